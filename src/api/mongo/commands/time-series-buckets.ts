@@ -96,7 +96,7 @@ async function insertBuckets(operation: Operation, collection: Collection, serie
     insertDocument(operation, collection, withId(operation, document));
   await batch.run(
     async (bucket) => settleAll(documentsOf(series, new Fields('bucket', bucket)).map(insertOne)),
-    () => true,
+    () => ({ kind: 'insert' }),
   );
   return batch.reply(doc({ n: batch.results.size }));
 }

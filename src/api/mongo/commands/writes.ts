@@ -6,6 +6,7 @@ import type { Command, Commands, Operation } from '../operation.ts';
 import { compileProjection } from '../projection/index.ts';
 import { type Query, queryOf } from '../query/query.ts';
 import { compileUpdate, type Updater } from '../update/index.ts';
+import { InsertQueue, independenceOf } from '../write/independence.ts';
 import { insert } from '../write/insert.ts';
 import { upsert, writeMatches } from '../write/matches.ts';
 import { earlierAttempt, RetryableStatement } from '../write/retry.ts';
@@ -39,15 +40,6 @@ function checkStatement(name: string, body: Doc, fields: string[], required: str
   statement.documents('arrayFilters');
 }
 
-/**
- * Whether a statement names one `_id` and cannot insert. Such statements may run concurrently: they still
- * reach each document in batch order.
- */
-function isPointWrite(statement: Doc): boolean {
-  const filter = statement.get('q');
-  return isDoc(filter) && filter.has('_id') && !isDoc(filter.get('_id')) && !statement.get('upsert');
-}
-
 function describeUpsert(before: Doc | undefined, after: Doc | undefined): Doc | undefined {
   return before === undefined ? doc({ upserted: after?.get('_id') }) : undefined;
 }
@@ -58,6 +50,8 @@ async function update(operation: Operation): Promise<Doc> {
     'updates',
   );
   for (const body of batch.statements) checkStatement('update.updates', body, UPDATE_FIELDS, 'u');
+  const inserts = batch.isOrdered ? undefined : new InsertQueue();
+  const independence = (body: Doc) => independenceOf(operation, body);
   await batch.run(async (body, position) => {
     const statement = new Fields('update.updates', body);
     const query = queryOf(operation, 'q', statement);
@@ -67,19 +61,22 @@ async function update(operation: Operation): Promise<Doc> {
       throw new MongoError('FailedToParse', 'multi update is not supported for replacement-style update');
     const write = statement.flag('upsert') ? upsert : writeMatches;
     const retry = isMulti ? undefined : RetryableStatement.of(operation, position, describeUpsert);
+    const turn = write === upsert ? inserts?.join() : undefined;
     try {
-      const { matched, modified, after } = await write(query, updater, { isMulti, retry });
+      const { matched, modified, after } = await write(query, updater, { isMulti, retry, turn });
       return { matched, modified, upsertedId: matched === 0 ? after?.get('_id') : undefined };
     } catch (error) {
       const upsertedId = earlierAttempt(error).result.get('upserted');
       const matched = upsertedId === undefined ? 1 : 0;
       return { matched, modified: matched, upsertedId };
+    } finally {
+      turn?.leave();
     }
-  }, isPointWrite);
+  }, independence);
   let n = 0;
   let nModified = 0;
   const upserted: Doc[] = [];
-  for (const [index, { matched, modified, upsertedId }] of batch.results) {
+  for (const [index, { matched, modified, upsertedId }] of [...batch.results].sort(([a], [b]) => a - b)) {
     n += matched;
     nModified += modified;
     if (upsertedId !== undefined) upserted.push(doc({ index, _id: upsertedId }));
@@ -92,6 +89,7 @@ async function update(operation: Operation): Promise<Doc> {
 async function remove(operation: Operation): Promise<Doc> {
   const batch = new WriteBatch<number>(operation, 'deletes');
   for (const body of batch.statements) checkStatement('delete.deletes', body, DELETE_FIELDS, 'limit');
+  const independence = (body: Doc) => independenceOf(operation, body);
   await batch.run(async (body, position) => {
     const statement = new Fields('delete.deletes', body);
     const isMulti = statement.count('limit') === 0;
@@ -100,7 +98,7 @@ async function remove(operation: Operation): Promise<Doc> {
       ({ matched }) => matched,
       (error: unknown) => earlierAttempt(error).writeCount,
     );
-  }, isPointWrite);
+  }, independence);
   return batch.reply(doc({ n: [...batch.results.values()].reduce((sum, count) => sum + count, 0) }));
 }
 

@@ -29,7 +29,7 @@ export async function insert(operation: Operation): Promise<Doc> {
   const { isOrdered, statements } = batch;
   const isSearched = operation.retry !== undefined && statements.some(isUnplaced);
   if (!isOrdered || statements.length === 1 || operation.transaction || isSearched)
-    await batch.run(insertOne, () => true);
+    await batch.run(insertOne, () => ({ kind: 'insert' }));
   else if (collection.shardKey !== undefined) {
     const prepare = (given: Doc) => nextChunk(operation, collection, [given])[0] as Insertion;
     await new OrderedInsert(operation, collection, batch, prepare).run();

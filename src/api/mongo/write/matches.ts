@@ -8,6 +8,7 @@ import { Query } from '../query/query.ts';
 import { decoderOf } from '../query/row-matcher.ts';
 import type { Updater } from '../update/index.ts';
 import { type Decision, insertDocument, modifyDocument, withId } from './documents.ts';
+import type { InsertTurn } from './independence.ts';
 import { upsertOperators } from './merge-edits.ts';
 import type { RetryableStatement } from './retry.ts';
 import { settleAll, WRITES_AT_ONCE } from './write-batch.ts';
@@ -19,6 +20,8 @@ export interface Selection {
   readonly retry?: RetryableStatement | undefined;
   /** The caller or its retry reads the deleted document. Otherwise it may have only the filter's fields. */
   readonly readsDeleted?: boolean;
+  /** For an upsert that runs beside others of its batch. */
+  readonly turn?: InsertTurn | undefined;
 }
 
 export interface WriteOutcome {
@@ -118,6 +121,7 @@ async function writeFirst(
 export async function upsert(query: Query, updater: Updater, selection: Selection): Promise<WriteOutcome> {
   const outcome = await writeMatches(query, updater, selection);
   if (outcome.matched > 0) return outcome;
+  await selection.turn?.take();
   const { operation, options } = query;
   const { catalog, newObjectId } = operation.services;
   const after = withId(operation, updater.upsert(options.filter, newObjectId));

@@ -3,6 +3,7 @@ import { bsonSize, type Doc, MongoError } from '../bson/index.ts';
 import { isCommandError, isEngineError, toMongoError, writeError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { WRITE_BATCH_MAX } from '../wire/message.ts';
+import type { Independence } from './independence.ts';
 
 /** Writes that start together share a group commit. */
 export const WRITES_AT_ONCE = 256;
@@ -54,10 +55,10 @@ export class WriteBatch<Result> {
     this.#errors.push(entry);
   }
 
-  /** Runs the unfinished statements. Neighbours for which `isIndependent` holds run concurrently. */
+  /** Runs the unfinished statements. In an unordered batch, independent neighbours run concurrently. */
   async run(
     execute: (statement: Doc, position: number) => Promise<Result>,
-    isIndependent: (statement: Doc) => boolean,
+    independenceOf: (statement: Doc) => Independence | undefined,
   ): Promise<void> {
     const attempt = async (position: number, statement: Doc) => {
       try {
@@ -67,11 +68,19 @@ export class WriteBatch<Result> {
       }
     };
     const running: Promise<void>[] = [];
+    const keys = new Set<string>();
+    let kind: string | undefined;
     for (const [position, statement] of this.statements.entries()) {
-      const isConcurrent = !this.isOrdered && isIndependent(statement);
-      if (running.length >= (isConcurrent ? WRITES_AT_ONCE : 1)) await settleAll(running.splice(0));
+      const own = this.isOrdered ? undefined : independenceOf(statement);
+      const joins = own?.kind === kind && !(own?.key !== undefined && keys.has(own.key));
+      if (running.length >= (joins ? WRITES_AT_ONCE : 1)) {
+        await settleAll(running.splice(0));
+        keys.clear();
+      }
       if (position > 0 && running.length === 0) await this.#operation.pause();
-      if (isConcurrent) running.push(attempt(position, statement));
+      kind = own?.kind;
+      if (own?.key !== undefined) keys.add(own.key);
+      if (own !== undefined) running.push(attempt(position, statement));
       else await attempt(position, statement);
       if (this.isStopped) return;
     }

@@ -1,0 +1,46 @@
+import { expect, test, vi } from 'vitest';
+import { openMongoRegions } from '../../../kit/mongo-regions.ts';
+import { watchScans } from '../../../kit/watched-scans.ts';
+
+const { endpoint, run, find } = await openMongoRegions({ regions: ['A'] });
+const upsert = (q, u) => ({ q, u, upsert: true });
+const bulk = (updates) => run({ update: 'c', updates, ordered: false });
+const index = (key, more = {}) =>
+  run({ createIndexes: 'c', indexes: [{ key, name: Object.keys(key).join(), ...more }] });
+
+test('unordered upserts of different documents run together, and load no other document', async () => {
+  await index({ k: 1, score: -1 });
+  await index({ k: 1, v: -1 }, { unique: true, sparse: true });
+  const { items } = endpoint('A').engine;
+  const modify = items.modify.bind(items);
+  let [running, most] = [0, 0];
+  vi.spyOn(items, 'modify').mockImplementation((...all) => {
+    most = Math.max(most, ++running);
+    return modify(...all).finally(() => running--);
+  });
+  const updates = Array.from({ length: 300 }, (_, n) =>
+    upsert({ k: 'z', v: `${n}` }, { $inc: { score: n } }),
+  );
+  const first = await watchScans(endpoint('A'), () => bulk(updates));
+  expect(first.result.upserted.map(({ index }) => index)).toEqual([...updates.keys()]);
+  expect([first.loaded, most > 100]).toEqual([0, true]);
+  expect(await watchScans(endpoint('A'), () => bulk(updates))).toMatchObject({
+    result: { n: 300 },
+    loaded: 300,
+  });
+  expect((await find('c')).map(({ score }) => score)).toEqual(updates.map((_, n) => 2 * n));
+});
+
+test.each([
+  [
+    'the same filter',
+    [upsert({ k: 1 }, { $inc: { n: 1 } }), upsert({ k: { $numberLong: '1' } }, { $inc: { n: 1 } })],
+  ],
+  ['other fields', [upsert({ k: 1, j: 1 }, { $inc: { n: 1 } }), upsert({ k: 1 }, { $inc: { n: 1 } })]],
+  ['a changed field', [upsert({ k: 0 }, { $set: { k: 1, n: 1 } }), upsert({ k: 1 }, { $inc: { n: 1 } })]],
+  ['a replacement', [upsert({ k: 0 }, { k: 1, n: 1 }), upsert({ k: 1 }, { $inc: { n: 1 } })]],
+])('an upsert finds the document of an earlier one with %s', async (_, updates) => {
+  await index({ k: 1 });
+  await bulk(updates);
+  expect(await find('c')).toMatchObject([{ k: 1, n: 2 }]);
+});
