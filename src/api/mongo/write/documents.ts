@@ -27,6 +27,7 @@ import { storedEdits } from './merge-edits.ts';
 import { throughOverload } from './overload.ts';
 import { type RetryableStatement, recordAttempt } from './retry.ts';
 import { checkSearchKeys } from './search-indexes.ts';
+import { warnOfInvalid } from './validation-warnings.ts';
 
 export interface NewVersion {
   readonly document: Doc;
@@ -94,7 +95,7 @@ function validate(
   const validator = options.get('validator');
   if (!isDoc(validator) || operation.flag('bypassDocumentValidation')) return;
   const level = options.get('validationLevel');
-  if (level === 'off' || options.get('validationAction') === 'warn') return;
+  if (level === 'off') return;
   const known = validators.get(operation);
   const matcher =
     known?.collection === collection
@@ -103,6 +104,10 @@ function validate(
   validators.set(operation, { collection, matcher });
   if (passes(matcher, document) || (level === 'moderate' && before !== undefined && !passes(matcher, before)))
     return;
+  if (options.get('validationAction') === 'warn') {
+    warnOfInvalid(operation, collection, document);
+    return;
+  }
   const details = explainMismatch(validator, document, operation.contextFor(collection));
   const errInfo = { failingDocumentId: document.get('_id'), details };
   throw new MongoError('DocumentValidationFailure', 'Document failed validation', doc({ errInfo }));

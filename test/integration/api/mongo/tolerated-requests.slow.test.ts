@@ -15,7 +15,7 @@ const REQUESTS = [
 
 describe('by default', async () => {
   const warnings = [];
-  const { run } = await openMongoRegions({ context: { warn: (line) => warnings.push(line) } });
+  const { regions, run } = await openMongoRegions({ context: { warn: (line) => warnings.push(line) } });
 
   test.each(REQUESTS)(
     'a request that MongoDB refuses with %i is accepted with a warning: %j',
@@ -24,6 +24,18 @@ describe('by default', async () => {
       expect(warnings.join()).toContain(`refuse a ${Object.keys(command)[0]} that`);
     },
   );
+
+  test('a validator that warns keeps the documents, and logs the first of a burst', async () => {
+    await run({ create: 'c', validator: { n: 1 }, validationAction: 'warn' });
+    const insert = (...ids) => run({ insert: 'c', documents: ids.map((_id) => ({ _id, n: _id })) });
+    expect(await insert(1, 2, 3)).toMatchObject({ n: 3 });
+    await regions.run(10_000);
+    await insert(4);
+    expect(warnings.filter((line) => line.includes('validator'))).toEqual([
+      'A document fails the validator of "mongo.c": _id "2"',
+      'A document fails the validator of "mongo.c", as did 1 more since the last warning: _id "4"',
+    ]);
+  });
 
   test('a stream has pre-images that nobody has enabled', async () => {
     const { operationTime } = await run({ insert: 'c', documents: [{ _id: 1 }] });
