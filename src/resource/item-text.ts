@@ -9,7 +9,7 @@ import {
   valueIn,
 } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import { checkJson, invalidContent } from './json-check.ts';
+import { checkJson, invalidContent, type MemberVisitor } from './json-check.ts';
 import { defineMember } from './path-edit.ts';
 import { checkItemId } from './resource-id.ts';
 
@@ -22,8 +22,19 @@ import { checkItemId } from './resource-id.ts';
 
 /** The size limit of an item without its system properties, in bytes of UTF-8. */
 export const ITEM_BYTES_MAX = 2 * 1024 * 1024;
-/** The limit for a MongoDB document: its JSON takes less than 18 times the 16 MiB that its BSON may have. */
-export const LARGE_ITEM_BYTES_MAX = 288 * 1024 * 1024;
+
+export interface ItemLimits {
+  readonly bytesMax: number;
+  /** The levels of nesting that are allowed beyond NESTING_MAX. */
+  readonly extraLevels: number;
+}
+
+const USUAL_LIMITS: ItemLimits = { bytesMax: ITEM_BYTES_MAX, extraLevels: 0 };
+/**
+ * The limits of a MongoDB document. Its JSON takes less than 18 times the 16 MiB that its BSON may have, and
+ * a few more than its 180 levels.
+ */
+export const LARGE_ITEM_LIMITS: ItemLimits = { bytesMax: 288 * 1024 * 1024, extraLevels: 64 };
 /** An allowance for the system properties, which clients send back with an item that they have read. */
 const SYSTEM_BYTES_MAX = 1024;
 
@@ -69,22 +80,23 @@ const systemNames: ReadonlySet<string> = new Set(SYSTEM_PROPERTIES);
 
 /**
  * Validates an item's text, and extracts the wanted members.
- * @throws DatabaseError `RequestEntityTooLarge` above `bytesMax`. `BadRequest` if the text is not a JSON
- * object in UTF-8, is nested too deeply, has a number outside the range of doubles, or has no legal `id`.
+ * @throws DatabaseError `RequestEntityTooLarge` above `limits.bytesMax`. `BadRequest` if the text is not a
+ * JSON object in UTF-8, is nested too deeply, has a number outside the range of doubles, or has no legal
+ * `id`.
  */
 export function readItem(
   received: Buffer,
   wanted = ALWAYS_WANTED,
   idBytesMax?: number,
-  bytesMax = ITEM_BYTES_MAX,
+  limits = USUAL_LIMITS,
 ): ReadItem {
-  if (received.length > bytesMax + SYSTEM_BYTES_MAX) throw tooLarge();
+  if (received.length > limits.bytesMax + SYSTEM_BYTES_MAX) throw tooLarge();
   try {
-    return readJsonItem(received, wanted, idBytesMax, bytesMax);
+    return readJsonItem(received, wanted, idBytesMax, limits);
   } catch (error) {
     const escaped = withEscapes(received);
     if (escaped === undefined) throw error;
-    return readJsonItem(escaped, wanted, idBytesMax, bytesMax);
+    return readJsonItem(escaped, wanted, idBytesMax, limits);
   }
 }
 
@@ -111,13 +123,13 @@ function readJsonItem(
   received: Buffer,
   wanted: WantedMembers,
   idBytesMax: number | undefined,
-  bytesMax: number,
+  { bytesMax, extraLevels }: ItemLimits,
 ): ReadItem {
   const text = trim(received);
   if (!isUtf8(text)) throw invalidContent('it is not UTF-8');
   const members: JsonObject = {};
   let system: Span[] | undefined;
-  checkJson(text, (nameFrom, nameTo, from, to) => {
+  const visit: MemberVisitor = (nameFrom, nameTo, from, to) => {
     const name = telltaleName(text, nameFrom, nameTo, wanted);
     if (name === undefined) return;
     if (systemNames.has(name)) {
@@ -127,7 +139,8 @@ function readJsonItem(
       if (name === '__proto__') defineMember(members, name, valueIn(text, from, to));
       else members[name] = valueIn(text, from, to);
     }
-  });
+  };
+  checkJson(text, visit, extraLevels);
   if (text[0] !== BRACE_OPEN) throw invalidContent('it is not a JSON object');
   const own = system === undefined ? text : withoutMembers(text, system);
   if (own.length > bytesMax) throw tooLarge();

@@ -37,12 +37,15 @@ const SAFE_NUMBER_BYTES = 200;
 
 /**
  * Calls `visit` for each member of the outermost value, if that is an object. It does not validate UTF-8.
- * @throws DatabaseError `BadRequest` if the text is not JSON, has more levels than NESTING_MAX, or has a
- * number outside the range of doubles, which would become null when it is serialized again.
+ * @throws DatabaseError `BadRequest` if the text is not JSON, has more levels than NESTING_MAX plus
+ * `extraLevels`, or has a number outside the range of doubles, which would become null when it is serialized
+ * again.
  */
-export function checkJson(text: Buffer, visit?: MemberVisitor): void {
+export function checkJson(text: Buffer, visit?: MemberVisitor, extraLevels = 0): void {
   const at = behindSpace(text, 0);
-  const end = text[at] === OPENING_BRACE ? checkObject(text, at, 1, visit) : checkValue(text, at, 0);
+  const level = -extraLevels;
+  const end =
+    text[at] === OPENING_BRACE ? checkObject(text, at, level + 1, visit) : checkValue(text, at, level);
   if (behindSpace(text, end) < text.length) throw notJson(text, behindSpace(text, end));
 }
 

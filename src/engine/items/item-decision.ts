@@ -23,6 +23,7 @@ import {
   childSelfLink,
   documentRid,
   formatEtag,
+  type ItemLimits,
   inheritedRid,
   itemTtl,
   matchPartitionKey,
@@ -132,9 +133,9 @@ export function readOwn(
   handle: ContainerHandle,
   partitionKey: PartitionKey | undefined,
   body: Buffer,
-  bytesMax?: number,
+  limits?: ItemLimits,
 ): ReadItem {
-  const item = readItem(body, handle.wanted, handle.idBytesMax, bytesMax);
+  const item = readItem(body, handle.wanted, handle.idBytesMax, limits);
   matchPartitionKey(handle.record.definition.partitionKey, { named: partitionKey, item: item.members });
   return item;
 }
@@ -144,9 +145,9 @@ export function readReplacement(
   handle: ContainerHandle,
   body: Buffer,
   target: { readonly id: string; readonly partitionKey: PartitionKey | undefined },
-  bytesMax?: number,
+  limits?: ItemLimits,
 ): ReadItem {
-  const item = readOwn(handle, target.partitionKey, body, bytesMax);
+  const item = readOwn(handle, target.partitionKey, body, limits);
   if (item.members.id === target.id) return item;
   throw new DatabaseError('BadRequest', 'The id in the body of the item does not match the id in the path.');
 }

@@ -17,8 +17,9 @@ import {
   assignedPaths,
   CELLS_PRIORITY,
   checkTtl,
+  type ItemLimits,
   inheritedRid,
-  LARGE_ITEM_BYTES_MAX,
+  LARGE_ITEM_LIMITS,
   ownTtl,
 } from '../../resource/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
@@ -53,7 +54,7 @@ export class ModelTransaction implements ItemTransaction {
   readonly #scope: Scope;
   readonly #inner: Transaction;
   readonly #onStep: ((step: WriteStep) => void) | undefined;
-  readonly #itemBytesMax: number | undefined;
+  readonly #limits: ItemLimits | undefined;
   /** Request units by item id. The charge of a write includes reading the item. */
   readonly #charges = new Map<string, number>();
 
@@ -64,7 +65,7 @@ export class ModelTransaction implements ItemTransaction {
     this.#inner = inner;
     // Only MongoDB documents may exceed the limit of the NoSQL API.
     const isLarge = handle.record.definition.model?.api === 'mongo';
-    this.#itemBytesMax = isLarge ? LARGE_ITEM_BYTES_MAX : undefined;
+    this.#limits = isLarge ? LARGE_ITEM_LIMITS : undefined;
     if (isLarge) inner.entryBytesMax = LARGE_ENTRY_BYTES_MAX;
   }
 
@@ -136,7 +137,7 @@ export class ModelTransaction implements ItemTransaction {
       this.#handle,
       body,
       { id, partitionKey: this.#scope.partitionKey },
-      this.#itemBytesMax,
+      this.#limits,
     );
     // In other data models `ttl` may be an ordinary field, so an invalid value is no error.
     const intent = putIntent(this.#handle, item, {}, linkedRid, ownTtl);

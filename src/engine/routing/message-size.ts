@@ -1,5 +1,5 @@
 import { DatabaseError } from '../../errors/index.ts';
-import { ITEM_BYTES_MAX, LARGE_ITEM_BYTES_MAX } from '../../resource/index.ts';
+import { ITEM_BYTES_MAX, LARGE_ITEM_LIMITS } from '../../resource/index.ts';
 
 /**
  * Half of the longest frame that every release accepts. A longer frame would close the channel and fail its
@@ -13,7 +13,9 @@ const DEPTH_MAX = 1_000;
 export function demandFit(bodies: readonly (Buffer | string | undefined)[]): void {
   const sizes = bodies.map((body = '') => Buffer.byteLength(body));
   // Large items exist only in accounts whose nodes all accept longer frames. A write carries two versions.
-  const bytesMax = sizes.some((size) => size > 2 * ITEM_BYTES_MAX) ? 2 * LARGE_ITEM_BYTES_MAX : BYTES_MAX;
+  const bytesMax = sizes.some((size) => size > 2 * ITEM_BYTES_MAX)
+    ? 2 * LARGE_ITEM_LIMITS.bytesMax
+    : BYTES_MAX;
   if (sizes.reduce((sum, size) => sum + size, 0) <= bytesMax) return;
   throw new DatabaseError(
     'RequestEntityTooLarge',

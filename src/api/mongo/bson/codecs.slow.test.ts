@@ -298,11 +298,11 @@ test('large and deep documents are transcoded both ways, up to the depth that is
     data,
     text: '"é'.repeat(99_999),
     zeros: Array(99_999).fill(0),
-    deep: nested(99),
+    deep: nested(179),
   });
   expect(expectSameItem(encodeDocument(large))).toBe(true);
   expect(expectSameBson(stored(toItemText(large)))).toBe(true);
-  expect(expectSameItem(encodeDocument(doc({ _id: 1, deep: nested(100) })))).toBe(false);
+  expect(expectSameItem(encodeDocument(doc({ _id: 1, deep: nested(180) })))).toBe(false);
   expect(receiveDocument(encodeDocument(large), 0, { containers: 100 })).toBeUndefined();
 });
 

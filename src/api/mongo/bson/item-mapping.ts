@@ -55,7 +55,7 @@ const UNDERSCORE = 0x5f;
 export const ISO_MS_MIN = -62_167_219_200_000;
 const OBJECT_ID = /^[\da-f]{24}$/;
 const ID_LENGTH_MAX = 255;
-export const STORED_DEPTH_MAX = 100;
+export const STORED_DEPTH_MAX = 180;
 
 /** Whether these bytes spell the name of a system property. */
 export function isSystemNameAt(bytes: Buffer, from: number, to: number): boolean {

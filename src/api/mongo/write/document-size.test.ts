@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { LARGE_ITEM_BYTES_MAX } from '../../../resource/index.ts';
+import { LARGE_ITEM_LIMITS } from '../../../resource/index.ts';
 import { bsonSize, MIN_KEY, Regex, toItemText, UNDEFINED } from '../bson/index.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
 
@@ -13,6 +13,6 @@ test.each([MIN_KEY, UNDEFINED, new Regex(''), '\u0001'.repeat(100)])(
     const document = filledWith(filledWith(value));
     const growth = Buffer.byteLength(toItemText(document)) / bsonSize(document);
     expect(growth).toBeGreaterThan(5);
-    expect(growth * BSON_BYTES_MAX).toBeLessThan(LARGE_ITEM_BYTES_MAX);
+    expect(growth * BSON_BYTES_MAX).toBeLessThan(LARGE_ITEM_LIMITS.bytesMax);
   },
 );
