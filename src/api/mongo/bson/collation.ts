@@ -19,6 +19,8 @@ const VARIANTS = new Map([
 
 /** The only locale that compares accents backwards. */
 const CANADIAN_FRENCH = /^fr[_-]CA$/;
+/** Apart from that, these locales have the same order, so it can stand in for them. */
+const UNTAILORED = /^(de|en|fr|ga|id|it|ms|nl|pt)([_-][A-Z]{2})?$/;
 
 interface Locale {
   /** Equal for two collations exactly if their locale and options are. */
@@ -101,6 +103,11 @@ const CHOICES = new Map<string, Value[]>([
   ['backwards', [true, false]],
 ]);
 
+/** Whether a `collation` option compares accents in the other direction than its locale does. */
+export function reversesAccents(spec: MaybeValue): boolean {
+  return isDoc(spec) && spec.get('backwards') === !CANADIAN_FRENCH.test(String(spec.get('locale')));
+}
+
 /** Reads a `collation` option; undefined means the order of bytes. */
 export function parseCollation(spec: MaybeValue): Collation | undefined {
   if (spec === undefined) return undefined;
@@ -117,8 +124,10 @@ export function parseCollation(spec: MaybeValue): Collation | undefined {
   if (locale === 'simple') return undefined;
   const strength = wholeNumber(spec.get('strength')) ?? 3;
   const ignorePunctuation = spec.get('alternate') === 'shifted';
-  if (spec.get('backwards') === true && !CANADIAN_FRENCH.test(locale))
-    throw unsupported('collation.backwards');
+  const isReversed = reversesAccents(spec);
+  if (isReversed && !UNTAILORED.test(locale))
+    throw unsupported(`collation.backwards with the locale '${locale}'`);
+  const language = isReversed ? (CANADIAN_FRENCH.test(locale) ? 'fr' : 'fr_CA') : locale;
   if (ignorePunctuation && (strength > 3 || spec.get('maxVariable') === 'space'))
     throw unsupported("collation.alternate 'shifted' with maxVariable 'space' or a strength above 3");
   const levels = spec.get('caseLevel') === true ? (['case'] as const) : (['base', 'accent'] as const);
@@ -130,9 +139,9 @@ export function parseCollation(spec: MaybeValue): Collation | undefined {
     caseFirst: caseFirst === 'off' ? 'false' : (caseFirst as 'upper' | 'lower' | undefined),
     ignorePunctuation: spec.has('alternate') ? ignorePunctuation : undefined,
   };
-  const given = JSON.stringify([locale, options]);
+  const given = JSON.stringify([language, options]);
   if (locales.size >= LOCALES_MAX && !locales.has(given)) locales.clear();
-  const known = locales.get(given) ?? localeOf(locale, options);
+  const known = locales.get(given) ?? localeOf(language, options);
   locales.set(given, known);
   return new Collation(known, spec);
 }

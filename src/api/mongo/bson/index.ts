@@ -1,7 +1,7 @@
 /**
  * BSON values: their order, their encodings, and the JSON items that store MongoDB documents in the engine.
  */
-export { Collation, expandCollation, parseCollation } from './collation.ts';
+export { Collation, expandCollation, parseCollation, reversesAccents } from './collation.ts';
 export { compareStrings, compareValues, isIdentical, keyOf, rankOf } from './compare.ts';
 export { Decimal128, type Rounding } from './decimal128.ts';
 export { DEPTH_MAX, type DecodeBudget, decodeCommand, decodeDocument } from './decode.ts';

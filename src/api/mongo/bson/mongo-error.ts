@@ -80,6 +80,7 @@ export const CODES = {
   APIStrictError: 323,
   MechanismUnavailable: 334,
   UnsupportedOpQueryCommand: 352,
+  CannotConvertIndexToUnique: 359,
   NotWritablePrimary: 10107,
   BSONObjectTooLarge: 10334,
   OutOfDiskSpace: 14031,

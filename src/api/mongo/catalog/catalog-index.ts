@@ -4,6 +4,7 @@
 import { type AccountState, type ContainerRecord, editedRids } from '../../../account/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import { Collection, nameOf } from './collection.ts';
+import { asParked, type Parked } from './parking.ts';
 
 interface Tables {
   readonly byRid: Map<string, Collection>;
@@ -14,6 +15,7 @@ interface Tables {
   readonly dropped: Map<string, Collection>;
   /** Collections created by a transaction whose outcome is not yet recorded in the catalog. */
   provisional: readonly Collection[];
+  parked: readonly Parked[];
 }
 
 export class CatalogIndex {
@@ -65,6 +67,7 @@ export class CatalogIndex {
     if (pairs.some(({ old, now }) => old && isLive(now) && nameOf(old.path) !== nameOf(now.path)))
       return false;
     tables.provisional = tables.provisional.filter(({ record }) => !rids.has(record.rid));
+    tables.parked = tables.parked.filter(({ collection }) => !rids.has(collection.record.rid));
     for (const { rid, old, now } of pairs) {
       if (now === undefined) tables.dropped.delete(rid);
       if (old === undefined || isLive(now)) continue;
@@ -99,8 +102,10 @@ function put(tables: Tables, collection: Collection | undefined): void {
   const siblings = tables.byDatabase.get(path.database) ?? new Map<string, Collection>();
   tables.byDatabase.set(path.database, siblings.set(path.container, collection));
   if (collection.creation !== undefined) tables.provisional = [...tables.provisional, collection];
+  const parked = asParked(collection);
+  if (parked !== undefined) tables.parked = [...tables.parked, parked];
 }
 
 function emptyTables(): Tables {
-  return { byRid: new Map(), byDatabase: new Map(), dropped: new Map(), provisional: [] };
+  return { byRid: new Map(), byDatabase: new Map(), dropped: new Map(), provisional: [], parked: [] };
 }

@@ -20,6 +20,7 @@ import { containerBodyOf, containerModelOf, type ModelOptions } from './containe
 import { changeOfRename, changesBetween, changesOfCreation, extended } from './definition-history.ts';
 import { checkNewName, collectionNameOf, containerIdOf } from './namespace.ts';
 import { completeSchema } from './option-indexes.ts';
+import type { Parked } from './parking.ts';
 import { withUniqueTables } from './unique-tables.ts';
 
 const ALTER_ATTEMPTS_MAX = 64;
@@ -83,6 +84,22 @@ export class Catalog {
   /** All provisional collections, visible or not. */
   get provisional(): readonly Collection[] {
     return this.#parts.index.tables.provisional;
+  }
+
+  get parked(): readonly Parked[] {
+    return this.#parts.index.tables.parked;
+  }
+
+  /** Whether the name is free only because its collection is parked. */
+  isParked(namespace: Namespace): boolean {
+    const isHome = ({ home }: Parked) => nameOf(home) === nameOf(namespace);
+    return this.parked.some(isHome) && this.#holder(namespace) === undefined;
+  }
+
+  /** Like `find`, for a command under way, which must not take a parked collection for an empty one. */
+  findUnparked(namespace: Namespace): Collection | undefined {
+    if (this.isParked(namespace)) throw changedConcurrently(namespace);
+    return this.find(namespace);
   }
 
   /** The collection or view that has this name, visible or not. */
@@ -197,6 +214,7 @@ export class Catalog {
         await this.#parts.vacate(holder, creation);
         continue;
       }
+      if (this.isParked(namespace)) throw changedConcurrently(namespace);
       await this.#addDatabase(database);
       // OwnerNotFound: the cleanup of an aborted transaction may delete the database concurrently.
       await succeeds(

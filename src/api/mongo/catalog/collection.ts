@@ -13,6 +13,7 @@ import {
   isDoc,
   itemIdOf,
   jsonOf,
+  keyOf,
   type MaybeValue,
   MongoError,
 } from '../bson/index.ts';
@@ -94,6 +95,10 @@ export function encodeSchema(schema: Schema): JsonObject {
     ...(creation && { creation: { ...creation } }),
   };
 }
+
+/** A text that changes with the options, indexes or shard key. */
+export const schemaTextOf = ({ options, indexes, shardKey }: Schema): string =>
+  keyOf([options, indexes.map(({ spec }) => spec), shardKey ?? null]);
 
 export function viewDefinitionOf(options: Doc): ViewDefinition | undefined {
   const fields = new Fields('options', options);

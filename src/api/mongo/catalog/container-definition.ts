@@ -7,7 +7,15 @@ import {
   type ModelUniqueKey,
   type SortedIndexDefinition,
 } from '../../../resource/index.ts';
-import { isIdentical, itemPath, show, unsupported } from '../bson/index.ts';
+import {
+  type Doc,
+  isIdentical,
+  itemPath,
+  reversesAccents,
+  show,
+  unsupported,
+  valueAtPath,
+} from '../bson/index.ts';
 import { type Collection, encodeSchema, type Schema } from './collection.ts';
 import { fieldPaths, languagePaths } from './field-paths.ts';
 import { cannotCreateIndex, ID_INDEX, type Index } from './index-definition.ts';
@@ -107,6 +115,12 @@ export function containerModelOf(schema: Schema, options: ModelOptions): Contain
   const { current, collatesIds } = options;
   const present = current && (current.record.definition.model?.uniqueKeys ?? []);
   for (const { partialFilter } of indexes) if (partialFilter) checkPartialFilter(partialFilter);
+  // A node of version 1 could not read the definition.
+  const isNew = (spec: Doc) =>
+    spec.has('prepareUnique') ||
+    (reversesAccents(spec.get('collation')) && valueAtPath(spec, ['collation', 'backwards']));
+  if (options.clusterVersion < 2 && [schema.options, ...indexes.map(({ spec }) => spec)].some(isNew))
+    throw unsupported('Until every node is upgraded, this option');
   const sortedOf = (index: Index) => sortedDefinitionOf(index, schema, usesMatcher(index, options));
   const uniqueKeys = indexes
     .filter(({ isUnique }) => isUnique)

@@ -6,7 +6,7 @@ import { ID_INDEX, type Index } from './index-definition.ts';
 
 const CHANGES_MAX = 128;
 /** The options of an index that `collMod` changes. */
-const INDEX_SETTINGS = ['hidden', 'expireAfterSeconds', 'unique'];
+const INDEX_SETTINGS = ['hidden', 'expireAfterSeconds', 'unique', 'prepareUnique'];
 
 export interface DefinitionChange {
   /** Rises within a collection, so it also identifies the change. */

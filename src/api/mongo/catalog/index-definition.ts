@@ -31,6 +31,7 @@ const OPTIONS = [
   ...GEO_OPTIONS,
   ...OBSOLETE,
   ...['key', 'name', 'v', 'background', 'unique', 'sparse', 'hidden', 'partialFilterExpression'],
+  'prepareUnique',
   ...['expireAfterSeconds', 'collation', 'weights', 'default_language', 'language_override'],
   ...['textIndexVersion', '2dsphereIndexVersion', 'wildcardProjection'],
 ];
@@ -47,6 +48,7 @@ export interface Index {
   readonly geoFields: readonly string[];
   /** The fields of a text index. */
   readonly weights: Map<string, number> | undefined;
+  /** Also set by `prepareUnique`. */
   readonly isUnique: boolean;
   readonly isSparse: boolean;
   readonly isHidden: boolean;
@@ -86,7 +88,7 @@ export function parseIndex(given: Doc): Index {
     fields: fieldsOf('value'),
     geoFields: fieldsOf('geo'),
     weights,
-    isUnique: options.flag('unique'),
+    isUnique: options.flag('unique') || options.flag('prepareUnique'),
     isSparse: options.flag('sparse'),
     isHidden: options.flag('hidden'),
     partialFilter: options.document('partialFilterExpression'),

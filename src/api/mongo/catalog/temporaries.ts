@@ -7,6 +7,7 @@ import type { Runtime } from '../../../runtime/index.ts';
 import { TEMPORARY_COLLECTION } from '../../protocol/index.ts';
 import type { Catalog } from './catalog.ts';
 import type { Namespace } from './collection.ts';
+import { copyNameOf } from './parking.ts';
 
 const RENEWAL_MS = 30_000;
 const ABANDONED_MS = 120_000;
@@ -28,7 +29,7 @@ export class Temporaries {
 
   /** Returns a new temporary name. `sweep` keeps the collection of that name alive until `release`. */
   reserve(database: string): Namespace {
-    const container = `tmp.agg_out.${this.#runtime.uuid()}`;
+    const container = copyNameOf(this.#runtime.uuid());
     this.#own.add(container);
     return { database, container };
   }
@@ -37,7 +38,10 @@ export class Temporaries {
     this.#own.delete(container);
   }
 
-  /** Renews this instance's temporary collections, and drops abandoned ones. Call it every few seconds. */
+  /**
+   * Renews this instance's temporary collections, drops abandoned ones, and gives the collections that they
+   * were to replace their names back. Call it every few seconds.
+   */
   async sweep(): Promise<void> {
     const nowMs = this.#runtime.monotonicMs();
     const found = this.#catalog.list().filter(({ path }) => TEMPORARY_COLLECTION.test(path.container));
@@ -51,6 +55,11 @@ export class Temporaries {
         if (ageMs > ABANDONED_MS) await this.#catalog.drop(collection);
       } else if (ageMs > RENEWAL_MS)
         await this.#catalog.alter(path, ({ options }) => ({ options: new Map(options) }));
+    }
+    for (const { collection, home, copyName } of this.#catalog.parked) {
+      const hasCopy = this.#catalog.list().some(({ path }) => path.container === copyName);
+      if (!hasCopy && this.#catalog.isParked(home))
+        await this.#catalog.rename(collection, home.container, { dropsTarget: false });
     }
   }
 }

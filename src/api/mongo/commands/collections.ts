@@ -1,4 +1,5 @@
 /** Creating, changing, listing and dropping collections and databases. */
+import { uniqueViolationOf } from '../../../engine/index.ts';
 import { type Doc, doc, expandCollation, firstName, keyOf, MongoError, show } from '../bson/index.ts';
 import { type Collection, nameOf, viewDefinitionOf } from '../catalog/collection.ts';
 import {
@@ -16,6 +17,7 @@ import { batchesOf } from '../query/aggregation.ts';
 import { pipelineContext } from '../query/pipeline-context.ts';
 import { sourceOf } from '../session/cursors.ts';
 import { checkViewGraph } from '../views/resolve-view.ts';
+import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { withChangedIndex } from './indexes.ts';
 import { refuseIfStrict } from './tolerance.ts';
 
@@ -79,11 +81,22 @@ async function create(operation: Operation): Promise<Doc> {
 async function collMod(operation: Operation): Promise<Doc> {
   const index = operation.nested('index');
   let reply = doc({});
-  await operation.services.catalog.alter(operation.namespace, (current) => {
+  const altering = operation.services.catalog.alter(operation.namespace, (current) => {
     const options = withViewChecked(operation, changedOptions(operation, current));
     const changed = index && withChangedIndex(current.indexes, index);
     reply = changed?.reply ?? reply;
     return { options, indexes: changed?.indexes ?? current.indexes };
+  });
+  await altering.catch((error: unknown) => {
+    if (uniqueViolationOf(error) === undefined) throw error;
+    const { message } = asDuplicateKey(
+      error,
+      operation.services.catalog.require(operation.namespace),
+    ) as MongoError;
+    throw new MongoError(
+      'CannotConvertIndexToUnique',
+      `Resolve the duplicates before running collMod: ${message}`,
+    );
   });
   return reply;
 }

@@ -93,6 +93,12 @@ async function dbStats(operation: Operation): Promise<Doc> {
     storageSize,
     indexes,
     indexSize,
+    // `storageSize` and `indexSize` count only live data.
+    ...(operation.flag('freeStorage') && {
+      freeStorageSize: 0,
+      indexFreeStorageSize: 0,
+      totalFreeStorageSize: 0,
+    }),
     scaleFactor,
   });
 }
@@ -115,7 +121,7 @@ const BUILD_INFO: Command = {
     }),
 };
 const COLL_STATS: Command = { access: 'read', fields: ['scale'], run: collStats };
-const DB_STATS: Command = { access: 'read', fields: ['scale'], run: dbStats };
+const DB_STATS: Command = { access: 'read', fields: ['scale', 'freeStorage'], run: dbStats };
 
 export const DIAGNOSTIC_COMMANDS: Commands = {
   ping: { access: 'open', run: () => doc({}) },

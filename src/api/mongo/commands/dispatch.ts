@@ -23,12 +23,15 @@ import { regionOf, timestampFrom } from '../session/cluster-time.ts';
 import { onceReplicated, writeConcernOf } from '../write/write-concern.ts';
 import { AGGREGATE_COMMANDS } from './aggregate.ts';
 import { COLLECTION_COMMANDS } from './collections.ts';
+import { CONCERN_COMMANDS } from './concerns.ts';
 import { DIAGNOSTIC_COMMANDS } from './diagnostics.ts';
 import { EXPLAIN_COMMANDS } from './explain.ts';
 import { CUSTOM_ACTIONS, EXTENSION_COMMANDS } from './extensions.ts';
 import { HANDSHAKE_COMMANDS, primaryRegion } from './handshake.ts';
 import { INDEX_COMMANDS } from './indexes.ts';
 import { OPERATION_COMMANDS } from './operations.ts';
+import { whileParked } from './parked-wait.ts';
+import { RANGE_COMMANDS } from './ranges.ts';
 import { READ_COMMANDS } from './reads.ts';
 import { RENAME_COMMANDS } from './rename.ts';
 import { SESSION_COMMANDS } from './sessions.ts';
@@ -44,6 +47,7 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map(
   [
     AGGREGATE_COMMANDS,
     COLLECTION_COMMANDS,
+    CONCERN_COMMANDS,
     DIAGNOSTIC_COMMANDS,
     EXPLAIN_COMMANDS,
     EXTENSION_COMMANDS,
@@ -53,6 +57,7 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map(
     PROFILE_COMMANDS,
     READ_COMMANDS,
     RENAME_COMMANDS,
+    RANGE_COMMANDS,
     SESSION_COMMANDS,
     VALIDATE_COMMANDS,
     WRITE_COMMANDS,
@@ -62,8 +67,8 @@ const ACTIONS: ReadonlyMap<string, Command> = new Map(Object.entries(CUSTOM_ACTI
 
 /** Commands of MongoDB that this server lacks. */
 const UNSUPPORTED = new Set([
-  ...['applyOps', 'cloneCollectionAsCapped', 'compact', 'convertToCapped', 'createRole', 'createUser'],
-  ...['dataSize', 'dbHash', 'dropRole', 'dropUser', 'filemd5', 'fsync', 'mapReduce', 'reIndex', 'shutdown'],
+  ...['applyOps', 'compact', 'createRole', 'createUser'],
+  ...['dbHash', 'dropRole', 'dropUser', 'fsync', 'mapReduce', 'reIndex', 'shutdown'],
   ...['replSetReconfig', 'replSetStepDown', 'reshardCollection', 'setParameter', 'updateRole', 'updateUser'],
 ]);
 
@@ -152,8 +157,10 @@ export function isSignedIn(services: Services, client: Client): boolean {
 /** Checks and runs the command of an authenticated client. */
 export function execute(operation: Operation): Doc | Promise<Doc> {
   const { name, database, services } = operation;
-  const revealing =
-    COMMANDS.get(name)?.access === 'open' ? undefined : services.provisionals.reveal(database);
+  if (COMMANDS.get(name)?.access === 'open') return executeNow(operation);
+  const parked = whileParked(operation);
+  if (parked !== undefined) return parked.then(() => execute(operation));
+  const revealing = services.provisionals.reveal(database);
   return revealing === undefined ? executeNow(operation) : revealing.then(() => executeNow(operation));
 }
 

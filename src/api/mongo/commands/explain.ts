@@ -1,5 +1,5 @@
 /** `explain` runs the read part of a command and reports the access path that the engine took. */
-import { type Doc, doc, firstName, unsupported } from '../bson/index.ts';
+import { type Doc, doc, firstName, isNumeric, unsupported } from '../bson/index.ts';
 import { nameOf } from '../catalog/collection.ts';
 import type { Index } from '../catalog/index-definition.ts';
 import type { SortedView } from '../catalog/sorted-definition.ts';
@@ -97,6 +97,14 @@ function accessStage({ plan, stats, options: { filter } }: Query): Doc {
   return plan.near ? doc({ stage: 'GEO_NEAR_2DSPHERE', inputStage: fetch }) : fetch;
 }
 
+function projectionStage(transformBy: Doc | undefined, inputStage: Doc): Doc {
+  if (!transformBy?.size) return inputStage;
+  const isSimple = [...transformBy].every(
+    ([field, flag]) => !field.includes('.') && (typeof flag === 'boolean' || isNumeric(flag)),
+  );
+  return doc({ stage: isSimple ? 'PROJECTION_SIMPLE' : 'PROJECTION_DEFAULT', transformBy, inputStage });
+}
+
 /** Never writes. With the verbosity `queryPlanner`, it reads only the first batch. */
 export async function explainCommand(operation: Operation, verbosity: string): Promise<Doc> {
   operation.isExplained = true;
@@ -108,7 +116,9 @@ export async function explainCommand(operation: Operation, verbosity: string): P
     if (!hasStats) break;
   }
   const access = accessStage(query);
-  const winningPlan = query.stats.sortsInMemory ? doc({ stage: 'SORT', inputStage: access }) : access;
+  const sorted = query.stats.sortsInMemory ? doc({ stage: 'SORT', inputStage: access }) : access;
+  const isProjected = operation.name === 'find' && access.get('stage') !== 'PROJECTION_COVERED';
+  const winningPlan = projectionStage(isProjected ? operation.document('projection') : undefined, sorted);
   const executionStats = {
     executionSuccess: true,
     nReturned,

@@ -8,6 +8,7 @@ import { parseNamespace } from '../catalog/namespace.ts';
 import { rangeTokens } from '../change-stream/stream-start.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { buildIndexes } from './indexes.ts';
+import { moveCollection } from './move-collection.ts';
 
 function throughputOf(operation: Operation): Throughput | undefined {
   const throughput = operation.count('offerThroughput');
@@ -140,11 +141,17 @@ async function shardCollection(operation: Operation): Promise<Doc> {
     ...DEFAULT_SCHEMA,
     shardKey,
   });
-  if (collection.shardKey !== shardKey)
+  if (collection.shardKey === shardKey) return doc({ collectionsharded: name });
+  if (collection.shardKey !== undefined)
+    throw new MongoError('IllegalOperation', `${name} is already sharded by ${collection.shardKey}`);
+  if (operation.services.strict)
     throw new MongoError(
       'IllegalOperation',
-      `${name} exists, and a shard key can only be set when a collection is created`,
+      `${name} exists. As in Azure, --strict shards only a new collection`,
     );
+  if (collection.cap !== undefined)
+    throw new MongoError('InvalidOptions', 'A capped collection cannot be sharded');
+  await moveCollection(operation, collection, { to: collection.path, changed: { shardKey } });
   return doc({ collectionsharded: name });
 }
 

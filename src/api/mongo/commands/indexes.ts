@@ -126,12 +126,24 @@ function secondaryIndex(indexes: readonly Index[], nameOrKey: Value): Index {
   return index;
 }
 
+/** `prepareUnique` puts the unique key in force, and `unique` then only names it so. */
+function uniquenessOf({ spec }: Index, change: Fields): { unique?: true; prepareUnique?: boolean } {
+  if (spec.has('unique')) return {};
+  if (!change.flag('unique'))
+    return change.body.has('prepareUnique') ? { prepareUnique: change.flag('prepareUnique') } : {};
+  if (spec.has('prepareUnique')) return { unique: true, prepareUnique: false };
+  throw new MongoError(
+    'InvalidOptions',
+    "Cannot make index unique with 'prepareUnique=false'. Run collMod to set it first.",
+  );
+}
+
 /** Applies the `index` field of `collMod`. `reply` names the settings before and after. */
 export function withChangedIndex(
   indexes: readonly Index[],
   change: Fields,
 ): { indexes: Index[]; reply: Doc } {
-  change.refuse(['unique', 'prepareUnique']).allow(['name', 'keyPattern', 'expireAfterSeconds', 'hidden']);
+  change.allow(['name', 'keyPattern', 'expireAfterSeconds', 'hidden', 'unique', 'prepareUnique']);
   const index = secondaryIndex(
     indexes,
     change.value('name') ?? change.value('keyPattern') ?? change.missing('name'),
@@ -139,6 +151,7 @@ export function withChangedIndex(
   const settings = doc({
     expireAfterSeconds: change.value('expireAfterSeconds'),
     hidden: change.value('hidden'),
+    ...uniquenessOf(index, change),
   });
   const changed = parseIndex(new Map([...index.spec, ...settings]));
   const secondsOf = ({ expireAfterSeconds }: Index) =>
@@ -149,6 +162,12 @@ export function withChangedIndex(
     expireAfterSeconds_old: secondsOf(index),
     expireAfterSeconds_new: secondsOf(changed),
     ...(changed.isHidden !== index.isHidden && { hidden_old: index.isHidden, hidden_new: changed.isHidden }),
+    ...(changed.spec.has('unique')
+      ? { unique_new: !index.spec.has('unique') || undefined }
+      : changed.isUnique !== index.isUnique && {
+          prepareUnique_old: index.isUnique,
+          prepareUnique_new: changed.isUnique,
+        }),
   });
   return { indexes: indexes.with(indexes.indexOf(index), changed), reply };
 }

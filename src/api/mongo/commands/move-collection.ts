@@ -1,38 +1,49 @@
 /**
- * Renames a collection across databases. As in MongoDB this copies the documents; here the reason is that a
- * container's rid names its database. The source stays available until the copy is nearly done. It is then
- * parked under a temporary name, which stops writes, while its last changes are copied.
+ * Replaces a collection by a copy: in another database, because a container's rid names its database, or with
+ * a shard key or a cap. The source stays available until the copy is nearly done. It is then parked (see
+ * catalog/parking.ts) while its last changes are copied.
  */
 import { servingRegions } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { sleep } from '../../../runtime/index.ts';
 import { type Doc, doc, MongoError } from '../bson/index.ts';
-import { type Collection, UNSHARDED } from '../catalog/collection.ts';
+import {
+  type Collection,
+  type DocumentKey,
+  nameOf,
+  type Schema,
+  schemaTextOf,
+  UNSHARDED,
+} from '../catalog/collection.ts';
 import { checkNewName, type Namespace } from '../catalog/namespace.ts';
+import { parkedNameFor } from '../catalog/parking.ts';
 import { ChangeReader } from '../change-stream/change-reader.ts';
 import type { Operation } from '../operation.ts';
 import { patientOperation } from '../patient-operation.ts';
 import { Query, wholeCollection } from '../query/query.ts';
 import { insertDocument, modifyDocument } from '../write/documents.ts';
 import { settleAll, WRITES_AT_ONCE } from '../write/write-batch.ts';
-import { hasReached } from '../write/write-concern.ts';
+import { hasReached, onceReplicated } from '../write/write-concern.ts';
 
 const POLL_MS = 20;
 /** How long the source may stay parked while a region does not answer. */
 const SETTLE_MS_MAX = 10_000;
 
-/** A failure leaves the source and the target as they were. */
-export async function moveCollection(
-  request: Operation,
-  source: Collection,
-  to: Namespace,
-  dropsTarget: boolean,
-): Promise<void> {
-  const { catalog, runtime, engine, temporaries } = request.services;
-  if (source.shardKey !== undefined)
-    throw new MongoError('CommandFailed', 'A sharded collection can be renamed only within its database');
+export interface Move {
+  readonly to: Namespace;
+  readonly dropsTarget?: boolean;
+  /** What the copy has in place of the source's own. */
+  readonly changed?: Partial<Pick<Schema, 'options' | 'indexes' | 'shardKey'>>;
+  /** Leaves the source as it is. The copy may then lack the writes that are made meanwhile. */
+  readonly keepsSource?: boolean;
+}
+
+/** The source must be unsharded. A failure leaves the source and the target as they were. */
+export async function moveCollection(request: Operation, source: Collection, move: Move): Promise<void> {
+  const { catalog, engine, temporaries } = request.services;
+  const { to, dropsTarget = false, changed, keepsSource } = move;
   checkNewName(to);
-  catalog.checkRenameTarget(to, dropsTarget);
+  if (keepsSource || nameOf(to) !== nameOf(source.path)) catalog.checkRenameTarget(to, dropsTarget);
   // Bypass validation: the source may have documents that predate its validator.
   const command = doc({ insert: source.name, bypassDocumentValidation: true, $db: source.path.database });
   const operation = patientOperation(
@@ -41,11 +52,9 @@ export async function moveCollection(
     command.set('maxTimeMS', request.count('maxTimeMS') ?? 0),
   );
   operation.interruption = request.interruption;
-  // `Temporaries.sweep` never drops a collection with such a name, so a crash loses no document.
-  const parkedName = `tmp${runtime.uuid().slice(0, 8)}.renameCollection`;
   const offer = Object.values(engine.account.offers).find((one) => one.resourceRid === source.record.rid);
   const { options, indexes } = source;
-  const schema = { options, indexes, shardKey: undefined };
+  const schema = { options, indexes, shardKey: undefined, ...changed };
   const temporary = temporaries.reserve(to.database);
   try {
     const copy = await catalog.ensure(temporary, schema, offer?.throughput);
@@ -55,11 +64,13 @@ export async function moveCollection(
       // again.
       await settleAll(batch.map((one) => insertDocument(operation, copy, one).catch(unlessDuplicate)));
     }
-    await catalog.rename(source, parkedName, { dropsTarget: false });
-    const parked = catalog.require({ ...source.path, container: parkedName });
-    await awaitAllRegions(operation, parked);
-    await copyChanges(operation, changes, parked, copy);
-    await catalog.rename(copy, to.container, { dropsTarget, replaced: parked });
+    await awaitReplicas(operation);
+    const parked = keepsSource ? undefined : await park(operation, source, temporary);
+    if (parked !== undefined) {
+      await copyChanges(operation, changes, parked, copy);
+      await awaitReplicas(operation);
+    }
+    await catalog.rename(copy, to.container, { dropsTarget, ...(parked && { replaced: parked }) });
   } catch (error) {
     await undo(request, source, temporary);
     throw error;
@@ -67,6 +78,23 @@ export async function moveCollection(
     temporaries.release(temporary);
     request.charge += operation.charge;
   }
+}
+
+/** Lets the other regions get the copy's documents, so that their clients do not find it half filled. */
+async function awaitReplicas(operation: Operation): Promise<void> {
+  const replicas = servingRegions(operation.services.engine.account).length - 1;
+  if (replicas > 0) await onceReplicated(operation, { replicas, timeoutMs: SETTLE_MS_MAX }, new Map());
+}
+
+async function park(operation: Operation, source: Collection, copy: Namespace): Promise<Collection> {
+  const { catalog } = operation.services;
+  const container = parkedNameFor(copy);
+  await catalog.rename(source, container, { dropsTarget: false });
+  const parked = catalog.require({ ...source.path, container });
+  if (schemaTextOf(parked) !== schemaTextOf(source))
+    throw new MongoError('ConflictingOperationInProgress', 'The options or indexes changed during the copy');
+  await awaitAllRegions(operation, parked);
+  return parked;
 }
 
 function unlessDuplicate(error: unknown): void {
@@ -114,21 +142,35 @@ async function copyChanges(
   await changes.catchUp(operation, source, ({ id, document }) => {
     changed.set(id, document && doc({ _id: { $eq: document.get('_id') } }));
   });
-  const inChunks = async (write: (id: string, filter: Doc | undefined) => Promise<void>) => {
-    const all = [...changed];
-    for (let at = 0; at < all.length; at += WRITES_AT_ONCE)
-      await settleAll(all.slice(at, at + WRITES_AT_ONCE).map((entry) => write(...entry)));
-  };
-  await inChunks((id) => modifyDocument(operation, copy, { partitionKey: UNSHARDED, id }, () => 'delete'));
+  const outdated = await keysIn(operation, copy, [...changed.keys()]);
+  await inChunks(outdated, (key) => modifyDocument(operation, copy, key, () => 'delete'));
   const context = operation.contextFor(source);
-  await inChunks(async (_, filter) => {
+  await inChunks([...changed.values()], async (filter) => {
     if (filter === undefined) return;
     for await (const batch of new Query(operation, source, { filter, context }).batches())
       for (const document of batch) await insertDocument(operation, copy, document);
   });
+  if (copy.cap !== undefined) return operation.services.capped.trim(operation.services, copy);
   const counts = await Promise.all([source, copy].map((one) => wholeCollection(operation, one).count()));
   if (counts[0] !== counts[1])
-    throw new MongoError('ConflictingOperationInProgress', 'The collection changed during the rename');
+    throw new MongoError('ConflictingOperationInProgress', 'The collection changed during the copy');
+}
+
+async function inChunks<T>(all: readonly T[], write: (one: T) => Promise<void>): Promise<void> {
+  for (let at = 0; at < all.length; at += WRITES_AT_ONCE)
+    await settleAll(all.slice(at, at + WRITES_AT_ONCE).map((one) => write(one)));
+}
+
+/** The keys under which the copy may have these items. A change does not tell the earlier shard key value. */
+async function keysIn(operation: Operation, copy: Collection, ids: string[]): Promise<DocumentKey[]> {
+  if (copy.shardKey === undefined || ids.length === 0)
+    return ids.map((id) => ({ partitionKey: UNSHARDED, id }));
+  const keys: DocumentKey[] = [];
+  const filter = { kind: 'in', path: ['id'], values: ids } as const;
+  for await (const batch of wholeCollection(operation, copy).byPaths(undefined, { filter }))
+    for (const document of batch) keys.push(copy.keyOf(document));
+  const wanted = new Set(ids);
+  return keys.filter(({ id }) => wanted.has(id));
 }
 
 async function undo(
@@ -136,14 +178,14 @@ async function undo(
   source: Collection,
   temporary: Namespace,
 ): Promise<void> {
-  const now = catalog.byRid(source.record.rid);
   const copy = catalog.find(temporary);
   if (copy !== undefined) await catalog.drop(copy);
-  if (now === undefined || now.name === source.name) return;
+  const now = catalog.byRid(source.record.rid);
+  if (now?.name !== parkedNameFor(temporary)) return;
   if (catalog.findAny(source.path) === undefined)
     return catalog.rename(now, source.name, { dropsTarget: false });
   throw new MongoError(
     'NamespaceExists',
-    `The rename failed, and ${source.name} has been created again: its earlier documents are in ${now.name}`,
+    `The copy failed, and ${source.name} has been created again: its earlier documents are in ${now.name}`,
   );
 }

@@ -24,6 +24,7 @@ import { itemEncoder } from '../query/sent-items.ts';
 import { cursorReply, sourceOf } from '../session/cursors.ts';
 import { countInView, findInView, planOnView, viewOf } from '../views/view-reads.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
+import { whileParked } from './parked-wait.ts';
 
 const UNSUPPORTED_OPTIONS = ['returnKey', 'showRecordId'];
 
@@ -127,6 +128,7 @@ async function readAcrossRenames(operation: Operation, run: Command['run']): Pro
         );
       const isRepeatable = operation.transaction === undefined && operation.written.size === 0;
       const isGone = isEngineError(error, 'IntendedContainerMismatch', 'NameCacheStale', 'OwnerNotFound');
+      if (isGone && isRepeatable) await whileParked(operation);
       if (!isGone || !isRepeatable || !operation.queries.splice(0).some(isReplaced)) throw error;
     }
   }

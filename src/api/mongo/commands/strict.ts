@@ -3,7 +3,9 @@ import { type Doc, firstName, isDoc, isTruthy, type MaybeValue, MongoError } fro
 import type { Operation } from '../operation.ts';
 
 const COMMANDS = new Set([
+  'cloneCollectionAsCapped',
   'collMod',
+  'convertToCapped',
   'killOp',
   'profile',
   'renameCollection',
@@ -41,6 +43,7 @@ function inPipeline(stages: MaybeValue): string[] {
     if (STAGES.has(name)) return `The stage ${name}`;
     if (name === '$match') return inFilter(spec);
     if (!isDoc(spec)) return [];
+    if (name === '$out' && spec.has('timeseries')) return "The option 'timeseries' of $out";
     if (name === '$lookup' && spec.has('let')) return "The option 'let' of $lookup";
     if (name === '$facet') return [...spec.values()].flatMap(inPipeline);
     return name === '$lookup' || name === '$unionWith' ? inPipeline(spec.get('pipeline')) : [];

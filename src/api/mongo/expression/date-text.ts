@@ -80,12 +80,36 @@ const USUAL_FORMATS = [
   '%d %B %Y',
   '%d-%B-%Y',
   '%Y-%m',
+  '%Y-%B-%d',
+  '%B %Y',
+  '%Y.%j',
+  '%G-W%V-%u',
+  '%G-W%V',
 ].flatMap((day) =>
   ['T%H:%M:%S.%f', 'T%H:%M:%S', '', 'T%H:%M', 'T%H:%M:%S%p', 'T%H:%M%p', 'T%H%p'].flatMap((time) => [
     `${day}${time}%z`,
     day + time,
   ]),
 );
+/** Other spellings, and how each turns into one of the usual formats. They apply in turn. */
+const RESPELLINGS: readonly (readonly [RegExp, string])[] = [
+  [/^(mon|tue|wed|thu|fri|sat|sun)[a-z]*,? |,|(?<=\d)(st|nd|rd|th)\b/gi, ''],
+  [/ +/g, ' '],
+  // C's `ctime` and the `date` command.
+  [/^([a-z]+ \d\d?) (\d\d?:\S+(?: \S+)?) (\d{4})$/i, '$1 $3 $2'],
+  // The common log format of web servers.
+  [/^(\d\d?)\/([a-z]{3})\/(\d{4}):(?=\S+ \S)/i, '$1 $2 $3 '],
+  // Exif.
+  [/^(\d{4}):(\d\d):(\d\d)(?= )/, '$1-$2-$3'],
+  [/^(\d\d?:\S+) (.+)$/, '$2 $1'],
+  [/^(\d{8})T?(\d\d)(\d\d)(\d\d)(?!\d)/, '$1T$2:$3:$4'],
+  [/^(\d{4})(\d\d)(\d\d)(?!\d)/, '$1-$2-$3'],
+  [/^(\d{4})W(\d\d)(\d)/, '$1-W$2-$3'],
+  // A year of two digits lies between 1970 and 2069.
+  [/(?<=^\d\d?(?:\/\d\d?\/|[ -][a-z]+[ -]))(?=[0-6]\d(?: |$))/i, '20'],
+  [/(?<=^\d\d?(?:\/\d\d?\/|[ -][a-z]+[ -]))(?=[7-9]\d(?: |$))/i, '19'],
+  [/ (?=\d\d?(:| ?[ap]m))/i, 'T'],
+];
 const ABBREVIATIONS: Readonly<Record<string, string>> = {
   EST: '-05',
   EDT: '-04',
@@ -148,14 +172,13 @@ function readDate(text: string, format: string): Reading | undefined {
 }
 
 function readUsualDate(text: string): Reading | undefined {
-  const plain = text
-    .trim()
-    .replace(/^(mon|tue|wed|thu|fri|sat|sun)[a-z]*,? |,|(?<=\d)(st|nd|rd|th)\b/gi, '')
-    .replace(/^(\d{4})(\d\d)(\d\d)(?!\d)/, '$1-$2-$3')
-    .replace(/ (?=\d\d?(:| ?[ap]m))/i, 'T');
+  const plain = RESPELLINGS.reduce((rest, [form, usual]) => rest.replace(form, usual), text.trim());
   for (const format of USUAL_FORMATS) {
     const reading = readDate(plain, format);
-    if (reading) return { dayOfMonth: 1, ...reading };
+    if (reading === undefined) continue;
+    // Here the days of the year count from 1, and in a format from 0.
+    if (reading.dayOfYear !== undefined) return { ...reading, dayOfYear: reading.dayOfYear - 1 };
+    return reading.isoWeek === undefined ? { dayOfMonth: 1, ...reading } : reading;
   }
   return undefined;
 }
@@ -165,6 +188,7 @@ export function parseDate(text: string, format?: string, zone?: Zone): DateTime 
   const refuse = (why: string): never =>
     fail('ConversionFailure', `Error parsing date string ${show(text)}: ${why}`);
   if (text.length > DATE_TEXT_MAX) refuse('it is too long');
+  if (format === undefined && /^@-?\d{1,12}$/.test(text)) return new DateTime(1000 * Number(text.slice(1)));
   const reading =
     (format === undefined ? readUsualDate(text) : readDate(text, format)) ??
     refuse('it does not fit the format');

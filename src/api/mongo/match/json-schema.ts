@@ -1,5 +1,6 @@
 /** `$jsonSchema`: draft 4 of JSON Schema with `bsonType`, and without references and formats. */
 import {
+  Binary,
   compareValues,
   type Doc,
   doc,
@@ -11,6 +12,7 @@ import {
   type MaybeValue,
   Regex,
   toNumber,
+  typeNamed,
   type Value,
 } from '../bson/index.ts';
 import {
@@ -39,6 +41,8 @@ const JSON_TYPES: Readonly<Record<string, string>> = {
   string: 'string',
   null: 'null',
 };
+
+const ALGORITHMS = ['AEAD_AES_256_CBC_HMAC_SHA_512-Deterministic', 'AEAD_AES_256_CBC_HMAC_SHA_512-Random'];
 
 /** Compiles a schema into a test. */
 export function compileSchema(spec: MaybeValue): ValueTest {
@@ -138,10 +142,42 @@ const byField =
 
 const remark: Keyword = (operand, name) => void needString(operand, name, 14);
 
+/** Checks the options that tell a driver how to encrypt a field. Only `bsonType` concerns the server. */
+function encryptionOptions(operand: Value, name: string, known: readonly string[]): Doc {
+  const options = needDoc(operand, name, 14);
+  const unknown = [...options.keys()].find((option) => !known.includes(option));
+  if (unknown !== undefined) fail(40415, `${name} has the unknown field '${unknown}'`);
+  const algorithm = needString(options.get('algorithm') ?? ALGORITHMS[0], name, 14);
+  return ALGORITHMS.includes(algorithm) ? options : fail('BadValue', `${name} has an unknown algorithm`);
+}
+
+export const isEncrypted = (value: MaybeValue): value is Binary =>
+  value instanceof Binary && value.subtype === 6;
+
+const encrypt: Keyword = (operand, name, schema) => {
+  const other = ['type', 'bsonType', 'encryptMetadata'].find((keyword) => schema.has(keyword));
+  if (other !== undefined) fail('FailedToParse', `${name} cannot be used in conjunction with '${other}'`);
+  const given = encryptionOptions(operand, name, ['algorithm', 'keyId', 'bsonType']).get('bsonType');
+  if (given === undefined) return isEncrypted;
+  const types = namesIn([given].flat(), name).map(
+    (type) => typeNamed(type) ?? fail('BadValue', `Unknown type name alias: ${type}`),
+  );
+  // A ciphertext starts with its algorithm, the 16 bytes of its key's id, and the type of its plaintext.
+  return (value) =>
+    isEncrypted(value) &&
+    (value.bytes[0] === 1 || value.bytes[0] === 2) &&
+    types.some((type) => type === typeNamed(value.bytes[17] ?? 0));
+};
+
 const KEYWORDS: Readonly<Record<string, Keyword>> = {
   title: remark,
   description: remark,
   required,
+  encrypt,
+  encryptMetadata: (operand, name) =>
+    encryptionOptions(operand, name, ['algorithm', 'keyId']).size > 0
+      ? undefined
+      : fail('FailedToParse', `${name} cannot be an empty object`),
   bsonType: (operand, name) => typeTest(namesIn([operand].flat(), name)),
   type: (operand, name) =>
     typeTest(

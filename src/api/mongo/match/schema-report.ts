@@ -11,7 +11,7 @@ import {
   type Value,
 } from '../bson/index.ts';
 import { compileRegexTest } from '../expression/index.ts';
-import { compileSchema, passesKeyword, withSortedFields } from './json-schema.ts';
+import { compileSchema, isEncrypted, passesKeyword, withSortedFields } from './json-schema.ts';
 
 type Details = Record<string, Literal>;
 
@@ -176,6 +176,9 @@ const REPORTERS: Readonly<Record<string, Reporter>> = {
   enum: plain('value was not found in enum'),
   type: ofType,
   bsonType: ofType,
+  encrypt: ({ value }) => ({
+    reason: isEncrypted(value) ? 'encrypted value has wrong type' : 'value was not encrypted',
+  }),
 };
 
 function unsatisfiedRules(spec: Value, value: Value): Doc[] {

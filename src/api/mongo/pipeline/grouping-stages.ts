@@ -4,9 +4,9 @@ import {
   doc,
   fail,
   isDoc,
+  isTruthy,
   type MaybeValue,
   rankOf,
-  unsupported,
   type Value,
   withPath,
 } from '../bson/index.ts';
@@ -21,6 +21,7 @@ import {
   optionsOf,
 } from '../expression/index.ts';
 import { countWhile, isOperatorDoc } from '../match/index.ts';
+import { checkRoundable, compileGranularity } from './granularity.ts';
 import { type Group, Grouping } from './grouping.ts';
 import { Sorter } from './sorter.ts';
 import { orderBy, sorting } from './sorting-stages.ts';
@@ -81,7 +82,7 @@ const bucketAuto: StageBuilder = (spec, context, { name }) => {
     granularity,
     output = COUNT_OUTPUT,
   } = optionsOf(spec, name, 'groupBy buckets output? granularity?');
-  if (granularity !== undefined) throw unsupported("The 'granularity' of $bucketAuto");
+  const round = granularity === undefined ? undefined : compileGranularity(granularity);
   const count = needInteger(buckets, name, 40243, 1);
   const order = orderBy(
     compileExpression(isDoc(groupBy) ? groupBy : needComputed(groupBy, name, 40239), context),
@@ -90,17 +91,27 @@ const bucketAuto: StageBuilder = (spec, context, { name }) => {
   const grouping = new Grouping(needDoc(output, name, 40244), context);
   async function* filled(sorter: Sorter): AsyncGenerator<Doc> {
     const size = Math.max(1, Math.round(sorter.count / count));
-    const resultOf = (group: Group, max: Value[]): Doc =>
-      grouping.resultOf({ ...group, id: new Map(group.id as Doc).set('max', max[0] as Value) });
-    let open: { group: Group; length: number } | undefined;
+    const resultOf = (group: Group, max: MaybeValue): Doc =>
+      grouping.resultOf({ ...group, id: new Map(group.id as Doc).set('max', max as Value) });
+    /**
+     * With a granularity, `limit` is the rounded boundary of a full bucket, which takes all values below it.
+     */
+    let open: { group: Group; length: number; limit?: MaybeValue } | undefined;
     let last: Value[] = [];
     let made = 0;
     for await (const rows of sorter.sorted()) {
       for (const [key, root] of rows) {
-        if (!open || (open.length >= size && made < count && order.compare(last, key) !== 0)) {
-          if (open) yield resultOf(open.group, key);
+        const [value] = key;
+        if (round) checkRoundable(value);
+        const isFull =
+          open !== undefined && open.length >= size && made < count && order.compare(last, key) !== 0;
+        if (open && isFull && round) open.limit ??= round(last[0], 'up');
+        if (!open || (isFull && (!round || compareValues(value, open.limit) >= 0))) {
+          // Zero cannot be rounded up, so the next value gives the boundary.
+          const boundary = isTruthy(open?.limit) ? open?.limit : (round?.(value, 'down') ?? value);
+          if (open) yield resultOf(open.group, boundary);
           const setting = { collation: context.collation, hold: new MemoryMeter(name).hold };
-          open = { group: grouping.start(doc({ min: key[0] }), setting), length: 0 };
+          open = { group: grouping.start(doc({ min: boundary }), setting), length: 0 };
           made++;
         }
         grouping.add(open.group, root);
@@ -108,7 +119,7 @@ const bucketAuto: StageBuilder = (spec, context, { name }) => {
         last = key;
       }
     }
-    if (open) yield resultOf(open.group, last);
+    if (open) yield resultOf(open.group, round?.(last[0], 'up') ?? last[0]);
   }
   return async function* (input) {
     const sorter = new Sorter(name, order.compare, context);

@@ -25,8 +25,8 @@ export interface PipelineContext extends Context {
   pause(): Promise<void>;
   /** Reads a superset of the collection's documents that match `filter`. The caller filters them again. */
   read(collection: string, filter: Doc, database?: string, narrowing?: Narrowing): Batches;
-  /** For `$out`. */
-  replaceAll?(target: Target, input: Batches): Promise<void>;
+  /** For `$out`. `timeseries` is its option of that name. */
+  replaceAll?(target: Target, input: Batches, timeseries?: Doc): Promise<void>;
   /** For `$merge`: inserts a document, or replaces the one with its `_id`. */
   save?(target: Target, document: Doc, isNew: boolean): Promise<void>;
   /** For `$merge`: whether it may match the documents of the target by these dotted paths. */

@@ -10,6 +10,7 @@ import {
   unsupported,
   type Value,
   valueAtPath,
+  withPath,
 } from '../bson/index.ts';
 import {
   type Context,
@@ -17,6 +18,7 @@ import {
   entryOf,
   fieldPath,
   type Named,
+  needDoc,
   needString,
   optionsOf,
 } from '../expression/index.ts';
@@ -157,10 +159,12 @@ const merge: StageBuilder = (spec, context, { name }) => {
 export const WRITING_STAGES: StageBuilders = {
   $merge: merge,
   $out: (spec, context, { name }) => {
-    const target = targetOf(spec, name);
+    const series = isDoc(spec) ? spec.get('timeseries') : undefined;
+    const timeseries = series === undefined ? undefined : needDoc(series, name, 14);
+    const target = targetOf(timeseries ? withPath(spec, ['timeseries'], undefined) : spec, name);
     if (!context.replaceAll) throw unsupported('$out in this command');
     return blocking(context, async (input) => {
-      await context.replaceAll?.(target, input);
+      await context.replaceAll?.(target, input, timeseries);
       return [];
     });
   },

@@ -35,9 +35,13 @@ export function pipelineContext(operation: Operation, context: Context): Pipelin
         return readView(operation, view, filter, (inner) => pipelineContext(operation, inner));
       const { variables = context.variables, sort, limit } = narrowing ?? {};
       const options = { filter: narrowing?.filter ?? filter, context: { ...context, variables } };
-      return sliced(ordered(new Query(operation, catalog.find(path), options), sort, limit), 0, limit);
+      return sliced(
+        ordered(new Query(operation, catalog.findUnparked(path), options), sort, limit),
+        0,
+        limit,
+      );
     },
-    replaceAll: (target, input) => replaceAll(operation, outputOf(target), input),
+    replaceAll: (target, input, timeseries) => replaceAll(operation, outputOf(target), input, timeseries),
     canMergeOn: ({ database = operation.database, collection: container }, fields) =>
       !operation.services.strict || areUnique(catalog.find({ database, container }), fields, context),
     save: async (target, given, isNew) => {

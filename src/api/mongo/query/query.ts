@@ -381,7 +381,7 @@ export function queryOf(
   statement: Fields = operation,
   isSent = false,
 ): Query {
-  const collection = operation.services.catalog.find(operation.namespace);
+  const collection = operation.services.catalog.findUnparked(operation.namespace);
   const filter = statement.document(filterField) ?? new Map();
   const shape = isSent && {
     filter,

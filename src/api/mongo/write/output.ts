@@ -1,9 +1,20 @@
 /** `$out` fills a temporary collection, which then takes the place of the target in one step. */
 import { securityOf, servingRegions } from '../../../account/index.ts';
-import { keyOf, MongoError } from '../bson/index.ts';
-import { type Collection, DEFAULT_SCHEMA, type Namespace, nameOf, UNSHARDED } from '../catalog/collection.ts';
+import { type Doc, doc, keyOf, MongoError } from '../bson/index.ts';
+import {
+  type Collection,
+  DEFAULT_SCHEMA,
+  type Namespace,
+  nameOf,
+  type Schema,
+  schemaTextOf,
+  UNSHARDED,
+} from '../catalog/collection.ts';
 import { checkNewName } from '../catalog/namespace.ts';
+import { initialIndexes } from '../catalog/option-indexes.ts';
+import { parseTimeSeries } from '../catalog/time-series.ts';
 import { toMongoError } from '../error-reply.ts';
+import { Fields } from '../fields.ts';
 import type { Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
 import { Query } from '../query/query.ts';
@@ -21,37 +32,56 @@ const CHANGE_BYTES = 300;
 const REPLICATION_MS_MAX = 30_000;
 
 /** Replaces the documents of a collection. A failure leaves those that it had. */
-export async function replaceAll(operation: Operation, namespace: Namespace, input: Batches): Promise<void> {
+export async function replaceAll(
+  operation: Operation,
+  namespace: Namespace,
+  input: Batches,
+  timeseries?: Doc,
+): Promise<void> {
   const { catalog, engine } = operation.services;
   checkNewName(namespace);
   const target = catalog.find(namespace);
   if (target?.shardKey !== undefined) throw new MongoError(28769, 'The target of $out cannot be sharded');
   if (target?.options.get('capped') === true)
     throw new MongoError(17152, `namespace '${nameOf(namespace)}' is capped so it can't be used for $out`);
+  const schema = schemaOf(target, timeseries);
   if (!securityOf(engine.account).disableKeyBasedMetadataWriteAccess)
-    await replaceByRename(operation, namespace, target, input);
-  else await replaceInPlace(operation, await catalog.ensure(namespace), input);
+    await replaceByRename(operation, namespace, target, schema, input);
+  else await replaceInPlace(operation, await catalog.ensure(namespace, schema), input);
+}
+
+/** The target's options and indexes, or those of a new collection. */
+function schemaOf(target: Collection | undefined, given: Doc | undefined): Schema {
+  const { options, indexes } = target ?? DEFAULT_SCHEMA;
+  if (given === undefined) return { options, indexes, shardKey: undefined };
+  const timeseries = parseTimeSeries(new Fields('$out.timeseries', given));
+  const fresh = doc({ timeseries });
+  if (target === undefined) return { options: fresh, indexes: initialIndexes(fresh), shardKey: undefined };
+  if (target.timeSeries === undefined)
+    throw new MongoError(
+      7268700,
+      'Cannot create a time-series collection from a non time-series collection.',
+    );
+  if (keyOf(timeseries) !== keyOf(options.get('timeseries')))
+    throw new MongoError(7406103, 'The time-series options of $out must match those of its target');
+  return { options, indexes, shardKey: undefined };
 }
 
 async function replaceByRename(
   operation: Operation,
   namespace: Namespace,
   target: Collection | undefined,
+  schema: Schema,
   input: Batches,
 ): Promise<void> {
   const { services } = operation;
   const { catalog, engine, temporaries } = services;
-  const { options, indexes } = target ?? DEFAULT_SCHEMA;
   const offer = Object.values(engine.account.offers).find(
     ({ resourceRid }) => resourceRid === target?.record.rid,
   );
   const path = temporaries.reserve(namespace.database);
   try {
-    const temporary = await catalog.ensure(
-      path,
-      { options, indexes, shardKey: undefined },
-      offer?.throughput,
-    );
+    const temporary = await catalog.ensure(path, schema, offer?.throughput);
     for await (const chunk of chunksOf(operation, temporary, input))
       await commit(operation, temporary, [], chunk);
     const replicas = servingRegions(engine.account).length - 1;
@@ -76,9 +106,6 @@ async function replaceByRename(
     temporaries.release(path);
   }
 }
-
-const schemaTextOf = ({ options, indexes, shardKey }: Collection): string =>
-  keyOf([options, indexes.map(({ spec }) => spec), shardKey ?? null]);
 
 /** Replaces the documents without a rename, for an account whose keys may not change metadata. */
 async function replaceInPlace(operation: Operation, collection: Collection, input: Batches): Promise<void> {

@@ -103,3 +103,66 @@ test('a rename across databases is undone if a region with writes does not answe
   await regions.run(10_000);
   expect([await names(), await names('other'), idsOf(await find('x'))]).toEqual([['x'], [], [1, 2]]);
 });
+
+const shard = (name, key) =>
+  run({ shardCollection: `mongo.${name}`, key: { [key]: 'hashed' }, $db: 'admin' });
+const shardKeyOf = async (collection) =>
+  (await run({ customAction: 'GetCollection', collection })).shardKeyDefinition;
+
+test('an existing collection is sharded with its indexes, and with the writes made meanwhile', async () => {
+  await run({ createIndexes: 'x', indexes: [{ key: { k: 1, n: 1 }, name: 'n', unique: true }] });
+  await run({ insert: 'x', documents: [1, 2, 3].map((_id) => ({ _id, k: _id })) });
+  await regions.run(2000);
+  const [a, b] = [await connect('A'), await connect('B')];
+  const { resources } = endpoint('A').engine;
+  const renameContainer = resources.renameContainer.bind(resources);
+  let waiting: Promise<unknown> | undefined;
+  vi.spyOn(resources, 'renameContainer').mockImplementationOnce(async (...all) => {
+    await b.start({ delete: 'x', deletes: [{ q: { _id: 1 }, limit: 1 }] });
+    await b.start({ update: 'x', updates: [{ q: { _id: 2 }, u: { $set: { k: 9 } } }] });
+    const renamed = await renameContainer(...all);
+    waiting = a.start({ update: 'x', updates: [{ q: { _id: 3 }, u: { $set: { n: 1 } } }] });
+    return renamed;
+  });
+  await shard('x', 'k');
+  expect(await regions.until(waiting)).toMatchObject({ nModified: 1 });
+  expect([await names(), await shardKeyOf('x')]).toEqual([['x'], { k: 'Hash' }]);
+  expect(await find('x', { sort: { _id: 1 } })).toEqual([
+    { _id: 2, k: 9 },
+    { _id: 3, k: 3, n: 1 },
+  ]);
+  await expect(run({ insert: 'x', documents: [{ k: 3, n: 1 }] })).rejects.toMatchObject({ code: 11000 });
+  await expect(shard('x', 'n')).rejects.toMatchObject({ code: 20 });
+});
+
+test('a document without the shard key leaves the collection unsharded', async () => {
+  await run({ insert: 'x', documents: [{ _id: 1, k: 1 }, { _id: 2 }] });
+  await expect(shard('x', 'k')).rejects.toMatchObject({ code: 61 });
+  expect([await names(), await shardKeyOf('x'), idsOf(await find('x'))]).toEqual([['x'], undefined, [1, 2]]);
+});
+
+test('after a crash during a rename across databases, the source gets its name back', async () => {
+  await run({ insert: 'x', documents: withIds(1) });
+  await regions.run(2000);
+  const b = await connect('B');
+  const { resources } = endpoint('B').engine;
+  const renameContainer = resources.renameContainer.bind(resources);
+  const parked = new Promise<void>((resolve) => {
+    vi.spyOn(resources, 'renameContainer').mockImplementationOnce(async (...all) => {
+      await renameContainer(...all);
+      resolve();
+      return new Promise(() => undefined);
+    });
+  });
+  b.start({ renameCollection: 'mongo.x', to: 'other.y', $db: 'admin' }).catch(() => 'the connection ends');
+  await regions.until(parked);
+  crash('B');
+  await regions.start('B');
+  expect(await names()).toEqual([expect.stringMatching(/renameCollection$/)]);
+  // The insert waits, and so does not create a second collection of that name.
+  await expect(run({ insert: 'x', documents: withIds(2), maxTimeMS: 500 })).rejects.toMatchObject({
+    code: 50,
+  });
+  await regions.run(130_000);
+  expect([await names(), await names('other'), await find('x')]).toEqual([['x'], [], withIds(1)]);
+});
