@@ -91,6 +91,8 @@ export interface CollationTable {
   readonly isNumeric: boolean;
   /** Whether accents compare from the end of a string. */
   readonly isBackwards: boolean;
+  /** Whether code points break the remaining ties. Needs cluster version 2. */
+  readonly isIdentical?: true;
 }
 
 /** What every character beyond ASCII equals, so that a unique index finds all duplicates. */

@@ -129,6 +129,14 @@ export class CollationKeys {
   }
 
   keyOf(text: string): CollationKey {
+    const weighted = this.#weightedKeyOf(text);
+    if (!this.#table.isIdentical) return weighted;
+    // Adding 1 to each byte keeps the terminator below all of them.
+    const points = Buffer.from(Buffer.from(text.normalize('NFD')).map((byte) => byte + 1));
+    return { ...weighted, key: `${weighted.key}${points.toString('latin1')}\0` };
+  }
+
+  #weightedKeyOf(text: string): CollationKey {
     const plain = this.#asciiKeyOf(text);
     if (plain !== undefined) return { key: plain, fit: 'exact' };
     let variants = '';

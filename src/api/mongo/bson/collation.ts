@@ -28,6 +28,8 @@ interface Locale {
   readonly tag: string;
   readonly options: Intl.CollatorOptions;
   readonly compare: (a: string, b: string) => number;
+  /** Set at strength 5. */
+  readonly isIdentical?: true;
   table?: CollationTable;
   uniqueTable?: CollationTable;
 }
@@ -60,7 +62,8 @@ export class Collation {
 
   /** This order as an index stores it. */
   get table(): CollationTable {
-    this.#locale.table ??= deriveTable(this.name, this.#locale.tag, this.#locale.options);
+    const { tag, options, isIdentical } = this.#locale;
+    this.#locale.table ??= { ...deriveTable(this.name, tag, options), ...(isIdentical && { isIdentical }) };
     return this.#locale.table;
   }
 
@@ -71,6 +74,8 @@ export class Collation {
   async uniqueTable(turn: () => Promise<void>): Promise<CollationTable> {
     const { tag, options } = this.#locale;
     const { table } = this;
+    // At strength 5, only canonically equivalent strings are equal.
+    if (table.isIdentical) return table;
     this.#locale.uniqueTable ??= { ...table, equals: await deriveEquals(table, tag, options, turn) };
     return this.#locale.uniqueTable;
   }
@@ -139,9 +144,9 @@ export function parseCollation(spec: MaybeValue): Collation | undefined {
     caseFirst: caseFirst === 'off' ? 'false' : (caseFirst as 'upper' | 'lower' | undefined),
     ignorePunctuation: spec.has('alternate') ? ignorePunctuation : undefined,
   };
-  const given = JSON.stringify([language, options]);
+  const given = JSON.stringify([language, options, strength === 5]);
   if (locales.size >= LOCALES_MAX && !locales.has(given)) locales.clear();
-  const known = locales.get(given) ?? localeOf(language, options);
+  const known = locales.get(given) ?? withStrength(localeOf(language, options), strength);
   locales.set(given, known);
   return new Collation(known, spec);
 }
@@ -166,6 +171,14 @@ export function expandCollation(spec: MaybeValue): Doc | undefined {
     backwards: spec.get('backwards') ?? CANADIAN_FRENCH.test(locale),
     version: LISTED_VERSION,
   });
+}
+
+/** `Intl` ends at strength 3. Strength 5 also compares the code points of the canonical decompositions. */
+function withStrength(locale: Locale, strength: number): Locale {
+  if (strength < 5) return locale;
+  const compare = (a: string, b: string) =>
+    locale.compare(a, b) || Buffer.compare(Buffer.from(a.normalize('NFD')), Buffer.from(b.normalize('NFD')));
+  return { ...locale, name: `${locale.name} identical`, isIdentical: true, compare };
 }
 
 function localeOf(locale: string, given: Intl.CollatorOptions): Locale {

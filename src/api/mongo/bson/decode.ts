@@ -22,7 +22,7 @@ import {
   type Value,
 } from './values.ts';
 
-/** The deepest nesting allowed in a message. A stored document may nest half as deep. */
+/** The deepest nesting allowed in a message. */
 export const DEPTH_MAX = 200;
 /** Up to this length, a loop builds ASCII text faster than a native call. */
 const SHORT_TEXT = 12;

@@ -121,7 +121,8 @@ export function containerModelOf(schema: Schema, options: ModelOptions): Contain
     (reversesAccents(spec.get('collation')) && valueAtPath(spec, ['collation', 'backwards']));
   if (options.clusterVersion < 2 && [schema.options, ...indexes.map(({ spec }) => spec)].some(isNew))
     throw unsupported('Until every node is upgraded, this option');
-  const sortedOf = (index: Index) => sortedDefinitionOf(index, schema, usesMatcher(index, options));
+  const sortedOf = (index: Index) =>
+    sortedDefinitionOf(withKnownStrength(index, schema, options), schema, usesMatcher(index, options));
   const uniqueKeys = indexes
     .filter(({ isUnique }) => isUnique)
     .map((index) => uniqueKeyOf(index, schema, sortedOf(index)));
@@ -136,6 +137,13 @@ export function containerModelOf(schema: Schema, options: ModelOptions): Contain
     uniqueKeys: uniqueKeys.map((key) => present?.find((old) => isSameKey(old, key)) ?? key),
     sortedIndexes: indexes.filter(isSorted).map(sortedOf),
   };
+}
+
+/** A node of version 1 would ignore the table's `isIdentical`, so it gets the table of strength 3. */
+function withKnownStrength(index: Index, schema: Schema, { clusterVersion }: ModelOptions): Index {
+  const collation = clusterVersion < 2 ? collationOf(index, schema) : undefined;
+  if (!collation?.table.isIdentical) return index;
+  return { ...index, spec: new Map(index.spec).set('collation', new Map(collation.spec).set('strength', 3)) };
 }
 
 /** An existing partial index keeps its kind of condition, so that no other change rebuilds it. */

@@ -2,12 +2,12 @@
  * Upgrades indexes in the background: adds sorted indexes to collections that earlier releases created, and
  * rebuilds those whose stored collation table differs from this process's.
  */
-import { servingRegions, takesWrites } from '../../../account/index.ts';
+import { clusterVersionOf, servingRegions, takesWrites } from '../../../account/index.ts';
 import { uniqueViolationOf } from '../../../engine/index.ts';
 import { toMongoError } from '../error-reply.ts';
 import type { Services } from '../operation.ts';
 import type { Collection } from './collection.ts';
-import { sortedViewsOf } from './sorted-definition.ts';
+import { collationOf, type SortedView, sortedViewsOf } from './sorted-definition.ts';
 
 /**
  * Whether the text index lacks postings for the documents' `language` field. Every text search then scans.
@@ -19,10 +19,12 @@ function lacksLanguages({ textIndex, record }: Collection): boolean {
   return !indexingPolicy.includedPaths.some(({ path }) => path === '/language/?');
 }
 
-function isOutdated(collection: Collection): boolean {
+function isOutdated(collection: Collection, clusterVersion: number): boolean {
   if (lacksLanguages(collection)) return true;
+  const mustWait = ({ index }: SortedView) =>
+    clusterVersion < 2 && collationOf(index, collection)?.table.isIdentical;
   return [...sortedViewsOf(collection).values()].some(
-    (view) => !view.isStored || view.collationName === undefined,
+    (view) => !view.isStored || (view.collationName === undefined && !mustWait(view)),
   );
 }
 
@@ -38,7 +40,7 @@ export async function upgradeIndexes(services: Services): Promise<void> {
   for (const collection of catalog.list()) {
     const namespace = { database: collection.path.database, container: collection.name };
     try {
-      if (!isOutdated(collection)) continue;
+      if (!isOutdated(collection, clusterVersionOf(account))) continue;
       await catalog.alter(namespace, rewrite, { collatesIds: true }).catch((error: unknown) => {
         // Some `_id` values are equal under the collation. Upgrade without making `_id` unique under it.
         if (uniqueViolationOf(error) === undefined) throw error;

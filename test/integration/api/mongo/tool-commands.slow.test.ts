@@ -169,3 +169,16 @@ test('explain shows the projection of a find', async () => {
     inputStage: { stage: 'IDHACK' },
   });
 });
+
+test('at strength 5, only canonically equivalent strings are equal, also in an index', async () => {
+  const collation = { locale: 'en', strength: 5 };
+  const words = ['a\u0001b', 'ab', 'a\u200bb', 'cote', 'Cote', 'é'];
+  await run({ createIndexes: 'c', indexes: [{ key: { v: 1 }, name: 'v', unique: true, collation }] });
+  await insert(words.toReversed().map((v) => ({ v })));
+  await fails(insert([{ v: 'e\u0301' }]), 11000);
+  for (const hint of ['v', { $natural: 1 }]) {
+    const found = async (more) => (await find('c', { collation, hint, ...more })).map(({ v }) => v);
+    expect(await found({ sort: { v: 1 } })).toEqual(words);
+    expect(await found({ filter: { v: { $in: ['ab', 'e\u0301'] } }, sort: { v: 1 } })).toEqual(['ab', 'é']);
+  }
+});
