@@ -1,7 +1,7 @@
 // Vectors in one partition: what the graph finds, against comparing with all of them.
 
 import { finish } from '../../dist/base/index.js';
-import { VectorIndex } from '../../dist/index/index.js';
+import { VectorCodec, VectorIndex } from '../../dist/index/index.js';
 
 const COUNT = 50_000;
 const DIMENSIONS = 256;
@@ -16,9 +16,10 @@ export function measureVectors({ vectors = COUNT } = {}) {
   const random = randomFrom(1);
   const make = clustered(random);
   const kind = { dimensions: DIMENSIONS, dataType: 'float32', distanceFunction: 'cosine' };
-  const index = new VectorIndex({ ...kind, isApproximate: true, random });
+  const codec = new VectorCodec({ ...kind, indexType: 'diskANN' });
+  const index = new VectorIndex(codec, random);
   const build = secondsOf(() => {
-    for (let number = 0; number < vectors; number++) index.set(number, make());
+    for (let number = 0; number < vectors; number++) index.set(number, codec.encode(make()));
     while (index.hasWork) index.work(1_000);
   });
   const queries = Array.from({ length: QUERIES }, make);
@@ -27,7 +28,8 @@ export function measureVectors({ vectors = COUNT } = {}) {
     const found = [];
     const seconds = secondsOf(() => {
       for (const query of queries) {
-        found.push(finish(index.nearestSteps(query, { count: NEAREST, beam: BEAM, isExact })).numbers);
+        const { numbers } = finish(index.search(query, { count: NEAREST, beam: BEAM, isExact }).steps());
+        found.push(numbers.slice(0, NEAREST));
       }
     });
     return { found, ms: (seconds * 1_000) / QUERIES, comparisons: (index.comparisons - before) / QUERIES };

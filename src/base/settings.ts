@@ -16,6 +16,8 @@ export interface Settings {
   readonly changeHistoryMinutes?: number | undefined;
   /** The cache budget that the regions and shards of a server or node share, if not the default. */
   readonly cacheBytes?: number | undefined;
+  /** Like `cacheBytes`, for the memory of vector indexes. */
+  readonly vectorBytes?: number | undefined;
   /** False serves all HTTP through `node:http`. */
   readonly httpFastPath?: boolean | undefined;
   /** Listeners refuse plain connections, so the addresses that the server announces ask for TLS. */

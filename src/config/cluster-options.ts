@@ -166,7 +166,7 @@ export const NODE_OPTIONS = {
   ...shared('publicUrl', 'requireTls', 'cassandraPeers'),
   ...shared('apis', 'mongoPort', 'cassandraPort', 'gremlinPort', 'tablePort', 'operationTimeout'),
   ...shared('rateLimit', 'probeSeconds', 'slowMs', 'oidcIssuer', 'oidcAudience', 'cacheSize', 'httpFastPath'),
-  ...shared('changeHistory'),
+  ...shared('changeHistory', 'vectorMemory'),
   ...shared('checkpointBytes', 'logKeep', 'strict', 'cors', 'tlsCert', 'tlsKey', 'logLevel', 'json'),
 } as const satisfies OptionTable;
 

@@ -116,6 +116,13 @@ export const OPTIONS = {
     see: 'operating.md#memory',
     help: 'Cache of items and index blocks for all regions and shards, 1MB to 1TB; 512MB unless given.',
   },
+  vectorMemory: {
+    type: 'text',
+    placeholder: 'SIZE',
+    default: undefined,
+    see: 'operating.md#memory',
+    help: 'Memory of vector indexes for all regions and shards, 1MB to 1TB; 1GB unless given.',
+  },
   checkpointBytes: {
     type: 'integer',
     placeholder: 'N',

@@ -120,8 +120,7 @@ export function readOptions(
     changeHistoryMinutes: values.changeHistory,
     ...readTokenSettings(values, values.key === WELL_KNOWN_KEY, problems),
     checkpointBytes: values.checkpointBytes,
-    logKeepBytes: readSize('--log-keep', values.logKeep, problems),
-    cacheBytes: readSize('--cache-size', values.cacheSize, problems),
+    ...readSizes(values, problems),
     cors: Object.freeze(readOrigins(values.cors, problems)),
   };
   const apis = readApiPorts(reading, problems);
@@ -167,6 +166,17 @@ export function readOptions(
     json: values.json,
   };
   return { kind: 'options', options: Object.freeze(options) };
+}
+
+function readSizes(
+  values: Readonly<Record<'logKeep' | 'cacheSize' | 'vectorMemory', string | undefined>>,
+  problems: string[],
+): Pick<Settings, 'logKeepBytes' | 'cacheBytes' | 'vectorBytes'> {
+  return {
+    logKeepBytes: readSize('--log-keep', values.logKeep, problems),
+    cacheBytes: readSize('--cache-size', values.cacheSize, problems),
+    vectorBytes: readSize('--vector-memory', values.vectorMemory, problems),
+  };
 }
 
 /** Units are powers of 1,024, and a number alone counts bytes. */

@@ -135,5 +135,7 @@ export {
   spellingsOf,
   typeRange,
 } from './value-range.ts';
-export { VectorIndex } from './vector/vector-index.ts';
+export { VectorCodec } from './vector/vector-codec.ts';
+export { VectorIndex, type VectorSearch } from './vector/vector-index.ts';
+export type { VectorRule } from './vector/vector-rule.ts';
 export { isSimilarity, readVector, vectorScore } from './vector/vector-similarity.ts';

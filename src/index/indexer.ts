@@ -5,7 +5,6 @@ import {
   type SearchPolicies,
   type SortedIndexDefinition,
   splitPath,
-  type VectorEmbedding,
 } from '../resource/index.ts';
 import { type CompositeIndex, type CompositePart, compileComposites, compositeIndex } from './composite.ts';
 import type { PathSegment } from './path-id.ts';
@@ -14,6 +13,7 @@ import { compileRules, type GeometryRule, parseIndexPath, type TextRule } from '
 import type { Coverage } from './path-tree.ts';
 import { type SortedIndex, sortedIndex } from './sorted/sorted-index.ts';
 import { TermList } from './term-list.ts';
+import { parseVectorRule, type VectorRule, vectorRule } from './vector/vector-rule.ts';
 
 export interface Indexer {
   /** The canonical text of the rules. Indexers with the same text give every item the same terms. */
@@ -25,8 +25,8 @@ export interface Indexer {
    */
   termsOf(text: Buffer): TermList;
   coverage(segments: readonly PathSegment[]): Coverage;
-  /** The paths that have a vector index. */
-  readonly vectors: readonly VectorEmbedding[];
+  /** The policy's vector indexes. They have codes in place of terms. */
+  readonly vectors: readonly VectorRule[];
   /** The policy's composite indexes. */
   readonly composites: readonly CompositeIndex[];
   /** The indexes of the container's model. `coverage` knows each as its name, then `SORT_KEYS`. */
@@ -42,28 +42,19 @@ export function compileIndexingPolicy(
   search: Partial<SearchPolicies> = {},
   sorted: readonly SortedIndexDefinition[] = [],
 ): Indexer {
-  return compileIndexer(
-    policy,
-    {
-      texts: textRules(policy, search, sorted.length > 0),
-      geometries: geometryRules(policy),
-      composites: compileComposites(policy),
-      sorted: [...new Map(sorted.map(sortedIndex).map((index) => [index.name, index])).values()],
-    },
-    search,
-  );
+  return compileIndexer(policy, {
+    texts: textRules(policy, search, sorted.length > 0),
+    geometries: geometryRules(policy),
+    composites: compileComposites(policy),
+    sorted: [...new Map(sorted.map(sortedIndex).map((index) => [index.name, index])).values()],
+    vectors: (search.embeddings ?? []).filter(({ indexType }) => indexType !== undefined).map(vectorRule),
+  });
 }
 
-function compileIndexer(
-  policy: IndexingPolicy,
-  special: SpecialRules,
-  { embeddings = [] }: Partial<SearchPolicies>,
-): Indexer {
+function compileIndexer(policy: IndexingPolicy, special: SpecialRules): Indexer {
   const rules = compileRules(policy, special.texts, special.geometries);
   if (rules === undefined) return NO_INDEX;
-  const text = rulesText(policy, special);
-  const vectors = embeddings.filter((each) => each.indexType !== undefined);
-  return new PathIndexer({ rules, text, vectors, composites: special.composites, sorted: special.sorted });
+  return new PathIndexer({ ...special, rules, text: rulesText(policy, special) });
 }
 
 /** The rules of the indexes that derive their own terms from a value. */
@@ -72,6 +63,7 @@ interface SpecialRules {
   readonly geometries: readonly GeometryRule[];
   readonly sorted: readonly SortedIndex[];
   readonly composites: readonly CompositeIndex[];
+  readonly vectors: readonly VectorRule[];
 }
 
 /** The spatial indexes of a policy. Paths inside arrays are dropped, since no condition could use them. */
@@ -113,13 +105,13 @@ const NO_RULES = 'none';
 /** The canonical text of the parts of a policy that determine terms. */
 function rulesText(
   { includedPaths, excludedPaths }: IndexingPolicy,
-  { texts, geometries, composites, sorted }: SpecialRules,
+  { texts, geometries, composites, sorted, vectors }: SpecialRules,
 ): string {
   const pathsOf = (paths: readonly { readonly path: string }[]) =>
     [...new Set(paths.map(({ path }) => (path === '/' ? '/*' : path)))].sort();
   const lines = (rules: readonly unknown[]) => rules.map((rule) => JSON.stringify(rule)).sort();
   const special = [texts, geometries, composites.map(({ parts }) => parts)].map(lines);
-  special.push(sorted.map(({ text }) => text).sort());
+  for (const rules of [sorted, vectors]) special.push(rules.map(({ text }) => text).sort());
   while (special.at(-1)?.length === 0) special.pop();
   return JSON.stringify([pathsOf(includedPaths), pathsOf(excludedPaths), ...special]);
 }
@@ -127,14 +119,9 @@ function rulesText(
 /** Rebuilds an indexer from its `rules`. It gives the same terms, but knows nothing else of the policy. */
 export function compileIndexRules(rules: string): Indexer {
   if (rules === NO_RULES) return NO_INDEX;
-  const [included, excluded, words = [], places = [], orders = [], keyed = []] = JSON.parse(rules) as [
-    string[],
-    string[],
-    string[]?,
-    string[]?,
-    string[]?,
-    string[]?,
-  ];
+  const [included, excluded, words = [], places = [], orders = [], keyed = [], embeddings = []] = JSON.parse(
+    rules,
+  ) as [string[], string[], ...string[][]];
   const policy: IndexingPolicy = {
     indexingMode: 'consistent',
     automatic: true,
@@ -144,7 +131,8 @@ export function compileIndexRules(rules: string): Indexer {
   const texts = words.map((word) => JSON.parse(word) as TextRule);
   const geometries = places.map((place) => JSON.parse(place) as GeometryRule);
   const composites = orders.map((order) => compositeIndex(JSON.parse(order) as CompositePart[]));
-  return compileIndexer(policy, { texts, geometries, composites, sorted: keyed.map(sortedIndex) }, {});
+  const [sorted, vectors] = [keyed.map(sortedIndex), embeddings.map(parseVectorRule)];
+  return compileIndexer(policy, { texts, geometries, composites, sorted, vectors });
 }
 
 const NO_TERMS = new TermList();

@@ -43,6 +43,7 @@ const KIND_REPEATS = 0x72;
 const KIND_CELLS = 0x63;
 const KIND_COMPOSITE = 0x6f;
 const KIND_SORT_KEYS = 0x73;
+const KIND_VECTORS = 0x76;
 
 /** A node in a trie that caches path ids, since queries name the same few paths repeatedly. */
 interface KnownPath {
@@ -89,6 +90,11 @@ export function childPathId(parent: Buffer, segment: PathSegment): Buffer {
 /** The path id of a composite index's entries. `text` lists its paths and directions. */
 export function compositePathId(text: string): Buffer {
   return idBelow(ROOT_PATH_ID, KIND_COMPOSITE, text);
+}
+
+/** The id of a vector index's stored codes. `text` is that of its rule. */
+export function vectorPathId(text: string): Buffer {
+  return idBelow(ROOT_PATH_ID, KIND_VECTORS, text);
 }
 
 function idBelow(parent: Buffer, kind: number, name: string): Buffer {

@@ -16,7 +16,6 @@ import {
   spells,
   valueIn,
 } from '../base/index.ts';
-import type { VectorEmbedding } from '../resource/index.ts';
 import { type CompositeIndex, compositeValue, PLACES_BYTES_MAX, placesOf } from './composite.ts';
 import { ARRAY_ELEMENT, PATH_ID_BYTES, type PathSegment, SORT_KEYS } from './path-id.ts';
 import type { PathRules } from './path-rules.ts';
@@ -38,6 +37,7 @@ import {
   writeIndexText,
   writeIndexValue,
 } from './value-encoding.ts';
+import type { VectorRule } from './vector/vector-rule.ts';
 
 const QUOTE = 0x22;
 const COMMA = 0x2c;
@@ -53,7 +53,7 @@ const terms = new TermList();
 /** The implementation of `Indexer`. */
 export class PathIndexer {
   readonly rules: string;
-  readonly vectors: readonly VectorEmbedding[];
+  readonly vectors: readonly VectorRule[];
   readonly composites: readonly CompositeIndex[];
   readonly sorted: readonly SortedIndex[];
   readonly #readMembers: (text: Buffer) => JsonObject;
@@ -69,7 +69,7 @@ export class PathIndexer {
   constructor(parts: {
     readonly rules: PathRules;
     readonly text: string;
-    readonly vectors: readonly VectorEmbedding[];
+    readonly vectors: readonly VectorRule[];
     readonly composites: readonly CompositeIndex[];
     readonly sorted: readonly SortedIndex[];
   }) {

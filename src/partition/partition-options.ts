@@ -40,7 +40,7 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly interpreters: Interpreters;
   /** See PartitionRules. */
   readonly replaysUpdates: () => boolean;
-  readonly vectorViews: Pick<VectorViewsOptions, 'runtime' | 'memory'>;
+  readonly vectorViews: Pick<VectorViewsOptions, 'runtime' | 'memory' | 'warn'>;
   /** Called for each change of an item, with the size of its new body and its previous state. */
   readonly onDirty: (partition: FlushablePartition, bytes: number, kind: DirtyKind) => void;
   /** Is notified of each change of an item. Undefined if shard snapshots are not used. */

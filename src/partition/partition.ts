@@ -90,7 +90,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     this.history = options.history;
     this.applied = new AppliedPosition(this.#flushed, options.origin, options.descent);
     this.deletions = new KeyDeletions(this.applied, () => this.rollback.fences);
-    this.indexes = new PartitionIndexes(options, this.applied);
+    this.indexes = new PartitionIndexes(options, this.applied, () => options.onBehind(this));
     this.#items = new PartitionItems({
       ...options,
       applied: this.applied,

@@ -62,6 +62,7 @@ export interface RegionAddresses {
 
 export interface RegionMemory {
   readonly cacheBytesMax: number;
+  readonly vectorBytesMax?: number;
   readonly dirtyBytesMax: number | (() => number);
   /** See PartitionHostOptions. */
   readonly batchItems?: number;

@@ -2,6 +2,8 @@ import type { RegionMemory, RegionOptions } from './region-interface.ts';
 
 /** The default of `--cache-size`. */
 const CACHE_BYTES = 512 << 20;
+/** The default of `--vector-memory`. */
+const VECTOR_BYTES = 1 << 30;
 /** Over all regions of a process. */
 export const DIRTY_BYTES = 96 << 20;
 
@@ -19,6 +21,7 @@ export function regionMemory(options: MemoryShares & Pick<RegionOptions, 'settin
   const { settings, regionsInProcess, cacheShares = regionsInProcess } = options;
   return {
     cacheBytesMax: (settings?.cacheBytes ?? CACHE_BYTES) / cacheShares(),
+    vectorBytesMax: (settings?.vectorBytes ?? VECTOR_BYTES) / cacheShares(),
     dirtyBytesMax: options.dirtyBytesMax ?? DIRTY_BYTES / regionsInProcess(),
   };
 }

@@ -129,6 +129,8 @@ export interface NearestRequest {
   readonly beam: number;
   /** Whether all vectors must be compared. */
   readonly isExact: boolean;
+  /** Whether the rounding of quantized vectors must not lose a neighbour, however unlikely that is. */
+  readonly isCertain?: boolean;
   /** Restricts the search to these items; requires `isExact`. */
   readonly members?: ReadonlySet<ItemNumber>;
 }

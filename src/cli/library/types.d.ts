@@ -21,6 +21,7 @@ export interface StartOptions {
   workers?: number;
   /** Bytes, or a size such as `'4GB'`. */
   cacheSize?: number | string;
+  vectorMemory?: number | string;
   logLevel?: 'debug' | 'info' | 'warn' | 'error' | 'silent';
   [flag: string]: string | number | boolean | readonly (string | number)[] | undefined;
 }

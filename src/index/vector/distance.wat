@@ -51,4 +51,26 @@
 
     (f64.add
       (f64.add (f64x2.extract_lane 0 (local.get $lowSum)) (f64x2.extract_lane 1 (local.get $lowSum)))
-      (f64.add (f64x2.extract_lane 0 (local.get $highSum)) (f64x2.extract_lane 1 (local.get $highSum))))))
+      (f64.add (f64x2.extract_lane 0 (local.get $highSum)) (f64x2.extract_lane 1 (local.get $highSum)))))
+
+  ;; The dot product of two vectors of int8 elements. $bytes is a multiple of 16.
+  (func (export "dotOfBytes") (param $a i32) (param $b i32) (param $bytes i32) (result i32)
+    (local $end i32) (local $sum v128)
+    (local.set $end (i32.add (local.get $a) (local.get $bytes)))
+
+    (loop $next
+      (local.set $sum
+        (i32x4.add
+          (local.get $sum)
+          (i32x4.add
+            (i32x4.dot_i16x8_s (v128.load8x8_s (local.get $a)) (v128.load8x8_s (local.get $b)))
+            (i32x4.dot_i16x8_s
+              (v128.load8x8_s offset=8 (local.get $a))
+              (v128.load8x8_s offset=8 (local.get $b))))))
+      (local.set $a (i32.add (local.get $a) (i32.const 16)))
+      (local.set $b (i32.add (local.get $b) (i32.const 16)))
+      (br_if $next (i32.lt_u (local.get $a) (local.get $end))))
+
+    (i32.add
+      (i32.add (i32x4.extract_lane 0 (local.get $sum)) (i32x4.extract_lane 1 (local.get $sum)))
+      (i32.add (i32x4.extract_lane 2 (local.get $sum)) (i32x4.extract_lane 3 (local.get $sum))))))

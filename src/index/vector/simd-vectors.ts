@@ -1,13 +1,11 @@
-import type { VectorDataType } from '../../resource/index.ts';
 import { DISTANCE_WASM } from './distance-wasm.ts';
-
-/** The elements of a stored vector. `float16` is stored in 32 bits. */
-export type Elements = Float32Array | Int8Array | Uint8Array;
+import { HEADER, type VectorCodec } from './vector-codec.ts';
 
 /** The exports of distance.wat. */
 interface Kernel {
   readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): number };
   readonly compare: (address: number, probeBytes: number, type: number, isEuclidean: number) => number;
+  readonly dotOfBytes: (a: number, b: number, bytes: number) => number;
 }
 
 declare const WebAssembly: {
@@ -16,82 +14,70 @@ declare const WebAssembly: {
 };
 
 const PAGE_BYTES = 65_536;
-/** Elements that the kernel reads at a time. */
+/** Elements that `compare` reads at a time. */
 const LANES = 4;
-/** The array class of each data type, and its number in distance.wat. */
-const TYPES = {
-  float32: { array: Float32Array, code: 0 },
-  float16: { array: Float32Array, code: 0 },
-  int8: { array: Int8Array, code: 1 },
-  uint8: { array: Uint8Array, code: 2 },
-} as const;
+
+/** Two places before slot 0: for the code of a query, and for a code that is compared only once. */
+export const [QUERY_SLOT, SPARE_SLOT] = [-2, -1];
 
 let compiled: object | undefined;
 
-/** Vectors of one length in WebAssembly memory, and one probe vector that SIMD code compares to them. */
+/** Codes of one length in WebAssembly memory, and one probe vector that SIMD code compares to plain codes. */
 export class SimdVectors {
-  readonly #dimensions: number;
-  readonly #array: (typeof TYPES)[VectorDataType]['array'];
-  readonly #typeCode: number;
+  /** All of the memory. It is valid until the next `write`, like the other views. */
+  view: DataView;
+  readonly #codec: VectorCodec;
   readonly #probeBytes: number;
-  readonly #vectorBytes: number;
-  readonly #memory: Kernel['memory'];
-  readonly #compare: Kernel['compare'];
-  #buffer: ArrayBuffer;
-  #probe = new Float64Array(0);
+  readonly #kernel: Kernel;
+  #bytes: Buffer;
 
-  constructor(dimensions: number, dataType: VectorDataType) {
+  constructor(codec: VectorCodec) {
     compiled ??= new WebAssembly.Module(Buffer.from(DISTANCE_WASM, 'base64'));
-    const { memory, compare } = new WebAssembly.Instance(compiled).exports;
-    this.#memory = memory;
-    this.#buffer = memory.buffer;
-    this.#compare = compare;
-    this.#dimensions = dimensions;
-    this.#array = TYPES[dataType].array;
-    this.#typeCode = TYPES[dataType].code;
-    this.#probeBytes = padded(dimensions) * Float64Array.BYTES_PER_ELEMENT;
-    this.#vectorBytes = storedBytes(dimensions, dataType);
+    this.#kernel = { ...new WebAssembly.Instance(compiled).exports };
+    this.#codec = codec;
+    this.#probeBytes = Math.ceil(codec.kind.dimensions / LANES) * LANES * Float64Array.BYTES_PER_ELEMENT;
+    this.#kernel.memory.grow(Math.ceil(this.addressOf(0) / PAGE_BYTES));
+    this.#bytes = Buffer.from(this.#kernel.memory.buffer);
+    this.view = new DataView(this.#bytes.buffer);
   }
 
-  write(slot: number, vector: readonly number[]): void {
-    const end = this.#address(slot + 1);
-    if (end > this.#buffer.byteLength) {
+  write(slot: number, code: Uint8Array): void {
+    const end = this.addressOf(slot + 1);
+    if (end > this.#bytes.length) {
       // This at least doubles the memory. The system backs a page only once it is written.
-      this.#memory.grow(Math.ceil(end / PAGE_BYTES));
-      this.#buffer = this.#memory.buffer;
-      this.#probe = new Float64Array(this.#buffer, 0, this.#dimensions);
+      this.#kernel.memory.grow(Math.ceil(end / PAGE_BYTES));
+      this.#bytes = Buffer.from(this.#kernel.memory.buffer);
+      this.view = new DataView(this.#bytes.buffer);
     }
-    this.read(slot).set(vector);
+    this.#bytes.set(code, this.addressOf(slot));
   }
 
-  /** A view that is valid until the next `write`. */
-  read(slot: number): Elements {
-    return new this.#array(this.#buffer, this.#address(slot), this.#dimensions);
+  holds(slot: number, code: Uint8Array): boolean {
+    return this.#bytes.compare(code, 0, code.length, this.addressOf(slot), this.addressOf(slot + 1)) === 0;
   }
 
-  /** Needs at least one stored vector. */
+  elements(slot: number): ArrayLike<number> {
+    const { type, kind } = this.#codec;
+    const buffer = this.#bytes.buffer as ArrayBuffer;
+    return new type.array(buffer, this.addressOf(slot) + HEADER.bytes, kind.dimensions);
+  }
+
   setProbe(vector: ArrayLike<number>): void {
-    this.#probe.set(vector);
+    new Float64Array(this.#bytes.buffer, 0, vector.length).set(vector);
   }
 
-  dotProduct(slot: number): number {
-    return this.#compare(this.#address(slot), this.#probeBytes, this.#typeCode, 0);
+  /** The squared Euclidean distance of the probe and a plain code, or else their dot product. */
+  compare(slot: number, isEuclidean: boolean): number {
+    const address = this.addressOf(slot) + HEADER.bytes;
+    return this.#kernel.compare(address, this.#probeBytes, this.#codec.type.code, isEuclidean ? 1 : 0);
   }
 
-  squaredDistance(slot: number): number {
-    return this.#compare(this.#address(slot), this.#probeBytes, this.#typeCode, 1);
+  /** The dot product of the elements of two quantized codes, given their addresses. */
+  dotOfCodes(a: number, b: number): number {
+    return this.#kernel.dotOfBytes(a + HEADER.bytes, b + HEADER.bytes, this.#codec.bytes - HEADER.bytes);
   }
 
-  #address(slot: number): number {
-    return this.#probeBytes + slot * this.#vectorBytes;
+  addressOf(slot: number): number {
+    return this.#probeBytes + (slot - QUERY_SLOT) * this.#codec.bytes;
   }
-}
-
-/** Bytes of one stored vector, with its padding. */
-export function storedBytes(dimensions: number, dataType: VectorDataType): number {
-  return padded(dimensions) * TYPES[dataType].array.BYTES_PER_ELEMENT;
-}
-
-function padded(dimensions: number): number {
-  return Math.ceil(dimensions / LANES) * LANES;
 }

@@ -72,16 +72,8 @@ export class VectorGraph {
   }
 
   insert(slot: Slot): void {
-    this.#reserve(slot);
-    assert(this.#states[slot] === 0, 'a slot is inserted once');
     const level = Math.floor(-Math.log(1 - this.#random()) / Math.log(LINKS));
-    if (level > 0) {
-      this.#upper.set(
-        slot,
-        Array.from({ length: level }, () => new Int32Array(LINKS + 1)),
-      );
-    }
-    this.#lowest[slot * (LINKS_LOWEST + 1)] = 0;
+    this.#allocate(slot, level);
     const distanceOf = (other: Slot) => this.#vectors.distance(slot, other);
     let entry = this.#entry;
     for (let at = this.#top; entry >= 0 && at > level; at--) entry = this.#descend(distanceOf, entry, at);
@@ -92,6 +84,31 @@ export class VectorGraph {
       for (const other of near) this.#link(other, slot, at);
       entry = found.slots[0] ?? entry;
     }
+    this.#publish(slot, level);
+  }
+
+  /** The links of a live vector, from the lowest level up. */
+  linksOf(slot: Slot): Int32Array[] {
+    const levels = 1 + (this.#upper.get(slot)?.length ?? 0);
+    return Array.from({ length: levels }, (_, level) => this.#links(slot, level));
+  }
+
+  /** Adds a vector with the links that `linksOf` gave. All linked vectors must be added before a search. */
+  adopt(slot: Slot, levels: readonly (readonly Slot[])[]): void {
+    this.#allocate(slot, levels.length - 1);
+    for (const [level, links] of levels.entries()) this.#setLinks(slot, level, links);
+    this.#publish(slot, levels.length - 1);
+  }
+
+  #allocate(slot: Slot, level: number): void {
+    this.#reserve(slot);
+    assert(this.#states[slot] === 0, 'a slot is inserted once');
+    const lists = Array.from({ length: level }, () => new Int32Array(LINKS + 1));
+    if (level > 0) this.#upper.set(slot, lists);
+    this.#lowest[slot * (LINKS_LOWEST + 1)] = 0;
+  }
+
+  #publish(slot: Slot, level: number): void {
     this.#states[slot] = 1;
     this.#live++;
     if (this.#entry < 0 || level > this.#top) {

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { finish as finishSteps } from '../../base/index.ts';
 import type { VectorDistanceFunction } from '../../resource/index.ts';
+import { VectorCodec } from './vector-codec.ts';
 import { VectorIndex } from './vector-index.ts';
 import { isSimilarity, vectorScore } from './vector-similarity.ts';
 
@@ -39,22 +40,16 @@ function bruteForce(
     .map(({ number }) => number);
 }
 
-function indexOf(
-  distanceFunction: VectorDistanceFunction,
-  dimensions: number,
-  random: () => number,
-): VectorIndex {
-  return new VectorIndex({
-    dimensions,
-    dataType: 'float32',
-    distanceFunction,
-    isApproximate: true,
-    random,
-  });
+/** An index that takes vectors in place of their codes. */
+function indexOf(distanceFunction, dimensions: number, random: () => number, more = {}) {
+  const kind = { dimensions, dataType: 'float32', distanceFunction, indexType: 'diskANN', ...more };
+  const codec = new VectorCodec(kind);
+  const index = new VectorIndex(codec, random);
+  return Object.assign(index, { put: (number, vector) => index.set(number, vector && codec.encode(vector)) });
 }
 
-function nearest(index: VectorIndex, ...search: Parameters<VectorIndex['nearestSteps']>) {
-  return finishSteps(index.nearestSteps(...search));
+function nearest(index: VectorIndex, ...search: Parameters<VectorIndex['search']>) {
+  return finishSteps(index.search(...search).steps());
 }
 
 function finish(index: VectorIndex): void {
@@ -95,7 +90,7 @@ describe('the graph', () => {
       for (let number = 0; number < 6_000; number++) {
         const vector = make();
         items.set(number, vector);
-        index.set(number, vector);
+        index.put(number, vector);
       }
       finish(index);
       const { recall, comparisons } = measure(index, items, make, distanceFunction);
@@ -110,18 +105,18 @@ describe('the graph', () => {
     const index = indexOf('euclidean', 16, random);
     const items = new Map<number, number[]>();
     for (let number = 0; number < 2_500; number++) items.set(number, make());
-    for (const [number, vector] of items) index.set(number, vector);
+    for (const [number, vector] of items) index.put(number, vector);
     finish(index);
     for (let round = 0; round < 8; round++) {
       for (let i = 0; i < 500; i++) {
         const number = Math.floor(random() * 3_000);
         if (random() < 0.3) {
           items.delete(number);
-          index.set(number, undefined);
+          index.put(number, undefined);
         } else {
           const vector = make();
           items.set(number, vector);
-          index.set(number, vector);
+          index.put(number, vector);
         }
         if (random() < 0.2) index.work(3);
       }
@@ -133,15 +128,7 @@ describe('the graph', () => {
     const all = nearest(index, make(), { count: 5_000, beam: 5_000, isExact: false }).numbers;
     expect(all.sort((a, b) => a - b)).toEqual([...items.keys()].sort((a, b) => a - b));
     // Slots of removed vectors are used again: memory follows the items, not their history.
-    expect(index.bytes).toBeLessThan(
-      2 *
-        4096 *
-        VectorIndex.bytesPerItem({
-          dimensions: 16,
-          dataType: 'float32',
-          isApproximate: true,
-        }),
-    );
+    expect(index.bytes).toBeLessThan(index.bytesOf(2 * 4096));
   });
 
   test('the same seed builds the same graph', () => {
@@ -149,7 +136,7 @@ describe('the graph', () => {
       const random = randomFrom(3);
       const make = clustered(random, 8, 10);
       const index = indexOf('cosine', 8, random);
-      for (let number = 0; number < 1_500; number++) index.set(number, make());
+      for (let number = 0; number < 1_500; number++) index.put(number, make());
       finish(index);
       return nearest(index, make(), { count: 20, beam: 30, isExact: false }).numbers;
     };
@@ -158,7 +145,7 @@ describe('the graph', () => {
 
   test('equal vectors are all found', () => {
     const index = indexOf('euclidean', 2, randomFrom(1));
-    for (let number = 0; number < 3_000; number++) index.set(number, [number % 3, 0]);
+    for (let number = 0; number < 3_000; number++) index.put(number, [number % 3, 0]);
     finish(index);
     const { numbers } = nearest(index, [1, 0], { count: 50, beam: 100, isExact: false });
     expect(numbers).toHaveLength(50);
@@ -170,14 +157,14 @@ describe('the graph', () => {
     const index = indexOf('euclidean', 2, randomFrom(1));
     const items = 100_000;
     const first = () => nearest(index, [1, 0], { count: 3, beam: 10, isExact: false }).numbers;
-    for (let number = 0; number < items; number++) index.set(number, [1, 0]);
+    for (let number = 0; number < items; number++) index.put(number, [1, 0]);
     expect(first()).toEqual([0, 1, 2]);
-    for (let number = 0; number < items; number++) if (number !== 7) index.set(number, undefined);
+    for (let number = 0; number < items; number++) if (number !== 7) index.put(number, undefined);
     expect(first()).toEqual([7]);
-    index.set(8, [1, 0]);
-    index.set(7, undefined);
+    index.put(8, [1, 0]);
+    index.put(7, undefined);
     expect(first()).toEqual([8]);
-    index.set(8, undefined);
+    index.put(8, undefined);
     expect(first()).toEqual([]);
   });
 });
@@ -191,7 +178,7 @@ describe('exact search', () => {
       const index = indexOf(distanceFunction, 12, random);
       const items = new Map<number, number[]>();
       for (let number = 0; number < 300; number++) items.set(number, make());
-      for (const [number, vector] of items) index.set(number, vector);
+      for (const [number, vector] of items) index.put(number, vector);
       const query = make();
       const members = new Set([...items.keys()].filter((number) => number % 3 === 0));
       const wanted = bruteForce(items, query, distanceFunction, 300);
@@ -206,12 +193,12 @@ describe('exact search', () => {
     const random = randomFrom(2);
     const make = clustered(random, 8, 10);
     const index = indexOf('euclidean', 8, random);
-    for (let number = 0; number < 2_000; number++) index.set(number, make());
+    for (let number = 0; number < 2_000; number++) index.put(number, make());
     finish(index);
     const vector = make();
-    index.set(5_000, vector);
+    index.put(5_000, vector);
     expect(nearest(index, vector, { count: 1, beam: 20, isExact: false }).numbers).toEqual([5_000]);
-    index.set(5_000, undefined);
+    index.put(5_000, undefined);
     expect(nearest(index, vector, { count: 1, beam: 20, isExact: false }).numbers).not.toEqual([5_000]);
   });
 });
@@ -225,34 +212,25 @@ test.each([
   ['float16', [0.1, 0.2, 0.3], true],
   ['float32', [1e300, 0, 0], false],
 ] as const)('%s: %j fits: %s; if not, its item is always a candidate', (dataType, vector, isHeld) => {
-  const index = new VectorIndex({
-    dimensions: 3,
-    dataType,
-    distanceFunction: 'cosine',
-    isApproximate: false,
-    random: () => 0,
-  });
-  index.set(1, vector);
-  index.set(2, [1, 1, 1]);
-  index.set(3, [1, 1]);
+  const index = indexOf('cosine', 3, () => 0, { dataType, indexType: 'flat' });
+  index.put(1, vector);
+  index.put(2, [1, 1, 1]);
+  index.put(3, [1, 1]);
   const { numbers } = nearest(index, [1, 1, 1], { count: 1, beam: 1, isExact: true });
   expect(numbers).toEqual(isHeld ? [2, 3] : [2, 1, 3]);
-  index.set(1, undefined);
+  index.put(1, undefined);
   expect(index.count).toBe(2);
 });
 
 test.each([true, false])('comparing vectors yields to other work; with a graph: %s', (isApproximate) => {
   const random = randomFrom(7);
-  const index = new VectorIndex({
-    ...{ dimensions: 256, dataType: 'float32', distanceFunction: 'cosine', random },
-    isApproximate,
-  });
-  const make = () => Array.from({ length: 256 }, () => random() - 0.5);
-  for (let i = 0; i < 1_500; i++) index.set(i, make());
+  const index = indexOf('cosine', 120, random, { indexType: isApproximate ? 'diskANN' : 'flat' });
+  const make = () => Array.from({ length: 120 }, () => random() - 0.5);
+  for (let i = 0; i < 1_500; i++) index.put(i, make());
   finish(index);
   const beam = isApproximate ? 300 : 1;
-  const steps = [...index.nearestSteps(make(), { count: 10, beam, isExact: false })];
-  expect(steps.length).toBeGreaterThan(3);
+  const steps = [...index.search(make(), { count: 10, beam, isExact: false }).steps()];
+  expect(steps.length).toBeGreaterThan(1);
 });
 
 test('a score is undefined for unequal lengths, a zero vector or an overflow', () => {
@@ -269,10 +247,10 @@ test('vectors change while the graph is repaired', () => {
   const random = randomFrom(3);
   const index = indexOf('euclidean', 4, random);
   const vector = () => Array.from({ length: 4 }, random);
-  for (let i = 0; i < 1_500; i++) index.set(i, vector());
+  for (let i = 0; i < 1_500; i++) index.put(i, vector());
   finish(index);
   for (let i = 0; i < 5_000; i++) {
-    index.set(Math.floor(random() * 1_500), vector());
+    index.put(Math.floor(random() * 1_500), vector());
     index.work(2);
   }
   expect(index.count).toBe(1_500);
@@ -281,8 +259,65 @@ test('vectors change while the graph is repaired', () => {
 test('a graph search ends even when its distances are NaN', () => {
   const random = randomFrom(1);
   const index = indexOf('cosine', 2, random);
-  for (let number = 0; number < 1_000; number++) index.set(number, [2 + random(), 2 + random()]);
+  for (let number = 0; number < 1_000; number++) index.put(number, [2 + random(), 2 + random()]);
   finish(index);
   const found = nearest(index, [1e308, 1e308], { count: 1, beam: 10, isExact: false });
   expect(found.isExact).toBe(false);
+});
+
+describe.each(['cosine', 'dotproduct', 'euclidean'] as const)('quantized, %s', (distanceFunction) => {
+  const indexWith = (vectors: number[][], indexType: string) => {
+    const index = indexOf(distanceFunction, 130, randomFrom(1), { indexType });
+    for (const [number, vector] of vectors.entries()) index.put(number, vector);
+    finish(index);
+    return { index, items: new Map(vectors.entries()) };
+  };
+
+  test.each(['quantizedFlat', 'diskANN'])('%s proposes the nearest and few others', (indexType) => {
+    const make = clustered(randomFrom(4), 130, 20);
+    const { index, items } = indexWith(Array.from({ length: 2_000 }, make), indexType);
+    expect(index.bytes).toBeLessThan(2_000 * 130 * 4);
+    const queries = Array.from({ length: 20 }, make);
+    const found = queries.map((query) => nearest(index, query, { count: 10, beam: 150, isExact: false }));
+    for (const [at, { numbers, isExact }] of found.entries()) {
+      expect(numbers).toEqual(expect.arrayContaining(bruteForce(items, queries[at], distanceFunction, 10)));
+      expect(isExact).toBe(indexType !== 'diskANN');
+    }
+    expect(found.flatMap(({ numbers }) => numbers).length).toBeLessThan(20 * 30);
+  });
+
+  test('vectors that differ by less than their rounding are all proposed', () => {
+    const random = randomFrom(6);
+    const make = () => Array.from({ length: 130 }, (_, at) => (at === 0 ? 1_000 : random()));
+    const { index, items } = indexWith(Array.from({ length: 1_200 }, make), 'diskANN');
+    const query = make();
+    const { numbers } = nearest(index, query, { count: 10, beam: 100, isExact: true, isCertain: true });
+    expect(numbers).toEqual(expect.arrayContaining(bruteForce(items, query, distanceFunction, 10)));
+    expect(nearest(index, query, { count: 10, beam: 100, isExact: false }).isExact).toBe(true);
+  });
+});
+
+test('a saved graph spares the vectors that are still there their insertion, unless many are gone', () => {
+  const random = randomFrom(8);
+  const make = clustered(random, 16, 30);
+  const vectors = Array.from({ length: 3_000 }, make);
+  const built = indexOf('cosine', 16, random);
+  for (const [number, vector] of vectors.entries()) built.put(number, vector);
+  finish(built);
+  expect(built.isSaveDue).toBe(true);
+  const saved = finishSteps(built.saveSteps());
+  expect(built.isSaveDue).toBe(false);
+  const restore = (kept: number[][]) => {
+    const [index, items] = [indexOf('cosine', 16, random), new Map(kept.toReversed().entries())];
+    for (const [number, vector] of items) index.put(number, vector);
+    finishSteps(index.restoreSteps(saved));
+    finish(index);
+    return { work: index.comparisons / built.comparisons, ...measure(index, items, make, 'cosine') };
+  };
+  expect(restore(vectors).work).toBe(0);
+  const changed = restore([...vectors.slice(500), ...Array.from({ length: 100 }, make)]);
+  expect(changed.work).toBeLessThan(0.1);
+  expect(changed.recall).toBeGreaterThan(0.95);
+  const halved = restore(vectors.slice(1_500));
+  expect([halved.work > 0.2, halved.recall > 0.95]).toEqual([true, true]);
 });

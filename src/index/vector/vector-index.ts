@@ -1,18 +1,9 @@
 import { StepCounter, type Steps } from '../../base/index.ts';
-import type { VectorDataType, VectorDistanceFunction } from '../../resource/index.ts';
-import { DistanceHeap } from './distance-heap.ts';
+import { restoreGraphSteps, saveGraphSteps } from './saved-graph.ts';
+import { Shortlist } from './shortlist.ts';
+import { HEADER, type VectorCodec } from './vector-codec.ts';
 import { GRAPH_BYTES_PER_VECTOR, VectorGraph } from './vector-graph.ts';
-import { bytesPerVector, type PreparedQuery, type Slot, VectorSet } from './vector-set.ts';
-
-export interface VectorIndexOptions {
-  readonly dimensions: number;
-  readonly dataType: VectorDataType;
-  readonly distanceFunction: VectorDistanceFunction;
-  /** Whether a graph is built for approximate search. Without one, every search is exhaustive. */
-  readonly isApproximate: boolean;
-  /** Uniform in [0, 1). */
-  readonly random: () => number;
-}
+import { type PreparedQuery, type Slot, VectorSet } from './vector-set.ts';
 
 export interface NearestOptions {
   readonly count: number;
@@ -20,17 +11,34 @@ export interface NearestOptions {
   readonly beam: number;
   /** Whether to compare with every vector. */
   readonly isExact: boolean;
+  /** Whether the result must hold even if all rounding errors point the same way; requires `isExact`. */
+  readonly isCertain?: boolean;
   /** Restricts the search to these items; requires `isExact`. */
   readonly members?: ReadonlySet<number>;
 }
 
-export interface Nearest {
-  /** Item numbers, nearest first, followed by the items whose vectors the index cannot hold. */
+interface Nearest {
+  /**
+   * Item numbers, nearest first, followed by the items whose vectors the index cannot hold. Quantized codes
+   * give more than `count`, if they cannot tell which are nearer.
+   */
   readonly numbers: number[];
   /** Whether the search was exhaustive, so that nothing nearer was missed. */
   readonly isExact: boolean;
   /** Whether `numbers` includes every item that has a vector (within `members`, if given). */
   readonly isComplete: boolean;
+}
+
+/** The index must not be used for anything else until the last step. */
+export interface VectorSearch {
+  /** Lets the code of an item that the index lacks compete. Call it before `steps`. */
+  offer(number: number, code: Uint8Array): void;
+  steps(): Steps<Nearest>;
+}
+
+interface Searching extends NearestOptions {
+  readonly query: PreparedQuery;
+  readonly list: Shortlist;
 }
 
 /** A graph pays from this many vectors on. The service's documentation names the same figure. */
@@ -41,7 +49,15 @@ const GRAPH_MIN = 1_000;
 const WAITING_SHARE = 4;
 /** A repair starts when more than one vector in this many is removed. */
 const REPAIR_SHARE = 5;
-const BYTES_PER_NUMBER = 64;
+const BYTES_PER_NUMBER = 96;
+/** Each index reserves gigabytes of address space, so the memory budget must also bound their number. */
+const INDEX_BYTES_MIN = 262_144;
+/** A graph is saved when one vector in this many is new since the last time: during a build, and after it. */
+const UNSAVED_SHARES = { building: 4, built: 20 };
+/** A beam this many times as wide as the result must end with a vector that is certainly not in it. */
+const CLEAR_BEAM = 4;
+/** Unless a search `isCertain`, it proposes at most this many candidates besides those asked for. */
+const DOUBTFUL_MAX = 1_000;
 
 /**
  * The vectors of one path in one partition, by item number. A new vector is found immediately, by direct
@@ -63,10 +79,13 @@ export class VectorIndex {
   /** Slots that the graph does not have yet. */
   readonly #waiting = new Set<Slot>();
   #isRepairing = false;
+  /** Vectors that have entered the graph since it was saved or restored. */
+  #unsaved = 0;
 
-  constructor(options: VectorIndexOptions) {
-    this.#set = new VectorSet(options);
-    if (options.isApproximate) this.#graph = new VectorGraph({ vectors: this.#set, random: options.random });
+  /** `random` is uniform in [0, 1). @throws RangeError if the system refuses WebAssembly memory. */
+  constructor(codec: VectorCodec, random: () => number) {
+    this.#set = new VectorSet(codec);
+    if (codec.kind.indexType === 'diskANN') this.#graph = new VectorGraph({ vectors: this.#set, random });
   }
 
   /** Items with a vector. */
@@ -76,8 +95,18 @@ export class VectorIndex {
 
   /** The approximate memory held, in bytes. */
   get bytes(): number {
-    const graph = this.#graph === undefined ? 0 : this.#set.slots * GRAPH_BYTES_PER_VECTOR;
-    return this.#set.bytes + graph + BYTES_PER_NUMBER * this.count;
+    if (this.count === 0 && this.#set.slots === 0) return 0;
+    const unshared = BYTES_PER_NUMBER * (this.count - this.#set.slots);
+    return Math.max(INDEX_BYTES_MIN, this.#bytesPerItem * this.#set.slots + unshared);
+  }
+
+  /** The bytes that this many more items take at most. */
+  bytesOf(count: number): number {
+    return Math.max(INDEX_BYTES_MIN - this.bytes, count * this.#bytesPerItem);
+  }
+
+  get #bytesPerItem(): number {
+    return this.#set.codec.bytes + (this.#graph ? GRAPH_BYTES_PER_VECTOR : 0) + BYTES_PER_NUMBER;
   }
 
   /** Comparisons of vectors made so far. */
@@ -85,31 +114,25 @@ export class VectorIndex {
     return this.#set.comparisons;
   }
 
-  /** Bytes that one more item takes. */
-  static bytesPerItem(
-    options: Pick<VectorIndexOptions, 'dimensions' | 'dataType' | 'isApproximate'>,
-  ): number {
-    const graph = options.isApproximate ? GRAPH_BYTES_PER_VECTOR : 0;
-    return bytesPerVector(options) + graph + BYTES_PER_NUMBER;
-  }
-
-  /** Sets the item's vector; undefined removes it. */
-  set(number: number, vector: readonly number[] | undefined): void {
+  /** Sets the code of the item's vector; undefined removes it. */
+  set(number: number, code: Uint8Array | undefined): void {
+    const old = this.#slots.get(number);
+    if (old !== undefined && code !== undefined && this.#set.holds(old, code)) return;
     this.#delete(number);
-    if (vector === undefined || vector.length === 0) return;
-    if (vector.length !== this.#set.dimensions || !this.#set.fits(vector)) {
+    if (code === undefined) return;
+    if (code.length === 0) {
       this.#odd.add(number);
       return;
     }
-    const fingerprint = fingerprintOf(vector);
+    const fingerprint = new DataView(code.buffer, code.byteOffset).getInt32(HEADER.fingerprint, true);
     const equal = this.#byFingerprint.get(fingerprint);
-    if (equal !== undefined && this.#set.holds(equal, vector)) {
+    if (equal !== undefined && this.#set.holds(equal, code)) {
       this.#slots.set(number, equal);
       const sharers = this.#sharers.get(equal) ?? new Set(this.#holders(equal));
       this.#sharers.set(equal, sharers.add(number));
       return;
     }
-    const slot = this.#set.add(vector);
+    const slot = this.#set.add(code);
     if (equal === undefined) this.#byFingerprint.set(fingerprint, slot);
     this.#slots.set(number, slot);
     if (slot >= this.#numbers.length) {
@@ -138,7 +161,7 @@ export class VectorIndex {
       this.#sharers.delete(slot);
       return;
     }
-    const fingerprint = fingerprintOf(this.#set.elements(slot));
+    const fingerprint = this.#set.fingerprint(slot);
     if (this.#byFingerprint.get(fingerprint) === slot) this.#byFingerprint.delete(fingerprint);
     this.#waiting.delete(slot);
     if (this.#graph?.has(slot) === true) this.#graph.remove(slot);
@@ -160,6 +183,7 @@ export class VectorIndex {
       if (left-- <= 0) return;
       this.#waiting.delete(slot);
       graph.insert(slot);
+      this.#unsaved++;
     }
     if (!this.#isRepairing && !this.#needsRepair()) return;
     const freed = graph.repair(count * 4);
@@ -172,50 +196,87 @@ export class VectorIndex {
     return graph !== undefined && graph.removedCount * REPAIR_SHARE > graph.count + graph.removedCount;
   }
 
+  get isSaveDue(): boolean {
+    const share = this.hasWork ? UNSAVED_SHARES.building : UNSAVED_SHARES.built;
+    const count = this.#graph?.count ?? 0;
+    return count >= GRAPH_MIN && this.#unsaved * share >= count;
+  }
+
+  /** The graph, for `restoreSteps`. The index must not change until the last step. */
+  *saveSteps(): Steps<Int32Array[]> {
+    this.#unsaved = 0;
+    return this.#graph === undefined ? [] : yield* saveGraphSteps(this.#graph, this.#set);
+  }
+
+  /** Spares the vectors of a saved graph their insertion. Call it before the first `work`. */
+  *restoreSteps(pieces: readonly Int32Array[]): Steps<void> {
+    if (this.#graph === undefined) return;
+    const slotOf = (fingerprint: number) => this.#byFingerprint.get(fingerprint);
+    for (const slot of yield* restoreGraphSteps(this.#graph, pieces, slotOf)) this.#waiting.delete(slot);
+  }
+
   /**
-   * The items whose vectors are nearest to the query, which must have the index's dimensions. The index must
-   * not be used for anything else until the last step.
+   * Begins a search for the items that are nearest to a vector of the index's dimensions. Undefined if that
+   * vector cannot be quantized.
    */
-  *nearestSteps(vector: readonly number[], options: NearestOptions): Steps<Nearest> {
-    const { count, beam, isExact } = options;
-    const graph = this.#graph;
-    const isWorthIt =
-      !isExact &&
-      graph !== undefined &&
-      graph.count >= GRAPH_MIN &&
-      (this.#waiting.size + graph.removedCount) * WAITING_SHARE < graph.count &&
-      Math.max(beam, count) * WAITING_SHARE < graph.count;
-    if (graph === undefined || !isWorthIt) return yield* this.#compareAllSteps(vector, options);
+  search(vector: readonly number[], options: NearestOptions): VectorSearch | undefined {
     const query = this.#set.query(vector);
-    const best = new DistanceHeap('farthest');
-    const { slots, distances } = yield* graph.searchSteps(query, count, beam);
-    for (let place = 0; place < slots.length; place++)
-      best.push(distances[place] as number, slots[place] as Slot);
-    yield* this.#offerSteps(best, this.#waiting, query, count);
-    const numbers = this.#drain(best, options);
+    if (query === undefined) return undefined;
+    const { count, isCertain = false, members } = options;
+    const list = new Shortlist(count, isCertain ? undefined : count + DOUBTFUL_MAX);
+    const odd = [...this.#odd].filter((number) => members?.has(number) !== false);
     return {
-      numbers: [...numbers, ...this.#odd],
-      isExact: false,
-      isComplete: numbers.length >= this.#slots.size,
+      offer: (number, code) => {
+        if (code.length === 0) return void odd.push(number);
+        const slot = this.#set.borrow(code);
+        const distance = this.#set.distanceTo(query, slot);
+        list.offer(number, distance, this.#set.marginOf(slot, distance, isCertain));
+      },
+      steps: () => this.#searchSteps({ ...options, query, list }, odd),
     };
   }
 
-  *#compareAllSteps(vector: readonly number[], options: NearestOptions): Steps<Nearest> {
-    const { count, members } = options;
-    const query = this.#set.query(vector);
-    const best = new DistanceHeap('farthest');
-    yield* this.#offerSteps(best, this.#slotsOf(members), query, count);
-    const odd = members === undefined ? this.#odd : [...this.#odd].filter((number) => members.has(number));
-    const numbers = this.#drain(best, options);
-    return { numbers: [...numbers, ...odd], isExact: true, isComplete: numbers.length < count };
-  }
-
-  *#offerSteps(best: DistanceHeap, slots: Iterable<Slot>, query: PreparedQuery, count: number): Steps<void> {
+  *#searchSteps(search: Searching, odd: readonly number[]): Steps<Nearest> {
+    const { list, members } = search;
+    const isExact = !(yield* this.#graphSteps(search));
     const steps = new StepCounter(this.#set.comparisonsPerStep);
-    for (const slot of slots) {
-      offer(best, this.#set.distanceTo(query, slot), slot, count);
+    for (const slot of isExact ? this.#slotsOf(members) : this.#waiting) {
+      this.#offer(search, slot, this.#set.distanceTo(search.query, slot));
       steps.add();
       if (steps.isDue()) yield;
+    }
+    const numbers = [...list.numbers(), ...odd];
+    return { numbers, isExact, isComplete: isExact && list.isComplete };
+  }
+
+  /** Offers what the graph finds. False if all vectors have to be compared instead. */
+  *#graphSteps(search: Searching): Steps<boolean> {
+    const { query, count, isExact } = search;
+    const [graph, width] = [this.#graph, Math.max(search.beam, count)];
+    if (isExact || graph === undefined || graph.count < GRAPH_MIN) return false;
+    if (Math.max(this.#waiting.size + graph.removedCount, width) * WAITING_SHARE >= graph.count) return false;
+    const { slots, distances } = yield* graph.searchSteps(query, width, width);
+    const boundAt = (place: number, side: number): number => {
+      const distance = distances[place] as number;
+      return distance + side * this.#set.marginOf(slots[place] as Slot, distance, false);
+    };
+    // The codes cannot tell the beam's vectors apart, so nearer ones may lie outside it.
+    if (slots.length >= CLEAR_BEAM * count && boundAt(slots.length - 1, -1) < boundAt(count - 1, 1))
+      return false;
+    for (const [place, slot] of slots.entries()) this.#offer(search, slot, distances[place] as number);
+    return true;
+  }
+
+  #offer({ list, count, members, isCertain = false }: Searching, slot: Slot, distance: number): void {
+    const margin = this.#set.marginOf(slot, distance, isCertain);
+    const sharers = this.#sharers.size === 0 ? undefined : this.#sharers.get(slot);
+    if (sharers === undefined) list.offer(this.#numbers[slot] as number, distance, margin);
+    let left = count;
+    for (const number of sharers ?? []) {
+      if (members?.has(number) === false) continue;
+      // Their vectors are equal, so any `count` of them are as good as the others.
+      if (left-- === 0) list.isComplete = false;
+      if (left < 0 || !list.offer(number, distance, margin)) return;
     }
   }
 
@@ -231,38 +292,4 @@ export class VectorIndex {
     }
     return slots;
   }
-
-  #drain(best: DistanceHeap, { count, members }: NearestOptions): number[] {
-    const slots: Slot[] = new Array(best.length);
-    for (let place = best.length - 1; place >= 0; place--) slots[place] = best.pop();
-    const numbers: number[] = [];
-    for (const slot of slots) {
-      for (const number of this.#holders(slot)) {
-        if (numbers.length >= count) return numbers;
-        if (members?.has(number) !== false) numbers.push(number);
-      }
-    }
-    return numbers;
-  }
 }
-
-function offer(best: DistanceHeap, distance: number, slot: Slot, count: number): void {
-  if (best.length >= count && distance >= best.topDistance) return;
-  best.push(distance, slot);
-  if (best.length > count) best.pop();
-}
-
-/** Equal vectors have equal fingerprints, also after they were rounded to 32 bits. */
-function fingerprintOf(vector: ArrayLike<number>): number {
-  let hash = vector.length;
-  for (let i = 0; i < vector.length; i++) {
-    // Adding zero makes minus zero plain zero, which it equals.
-    SCRATCH_NUMBER[0] = (vector[i] as number) + 0;
-    hash = Math.imul(hash ^ (SCRATCH_BITS[0] as number), 0x9e3779b1);
-    hash ^= hash >>> 15;
-  }
-  return hash;
-}
-
-const SCRATCH_NUMBER = new Float32Array(1);
-const SCRATCH_BITS = new Int32Array(SCRATCH_NUMBER.buffer);

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { VectorCodec } from './vector-codec.ts';
 import { VectorSet } from './vector-set.ts';
 import { vectorScore } from './vector-similarity.ts';
 
@@ -26,6 +27,12 @@ function expectScalar(distance, a, b, distanceFunction) {
   expect(Math.abs(distance - expected)).toBeLessThanOrEqual(1e-13 * magnitude);
 }
 
+/** A set that takes vectors in place of their codes. */
+function setOf(kind) {
+  const set = new VectorSet(new VectorCodec({ indexType: 'flat', ...kind }));
+  return Object.assign(set, { put: (vector) => set.add(set.codec.encode(vector)) });
+}
+
 const KINDS = Object.keys(ELEMENTS).flatMap((dataType) =>
   ['cosine', 'dotproduct', 'euclidean'].map((distanceFunction) => ({ dataType, distanceFunction })),
 );
@@ -39,8 +46,8 @@ test.each(KINDS)('SIMD and scalar $distanceFunction agree on $dataType', (kind) 
   });
   fc.assert(
     fc.property(triples, ([a, b, sought]) => {
-      const set = new VectorSet({ ...kind, dimensions: a.length });
-      const [first, second, query] = [set.add(a), set.add(b), set.query(sought)];
+      const set = setOf({ ...kind, dimensions: a.length });
+      const [first, second, query] = [set.put(a), set.put(b), set.query(sought)];
       expectScalar(set.distanceTo(query, first), sought, a, kind.distanceFunction);
       expectScalar(set.distance(first, second), a, b, kind.distanceFunction);
       expectScalar(set.distanceTo(query, second), sought, b, kind.distanceFunction);
@@ -48,12 +55,26 @@ test.each(KINDS)('SIMD and scalar $distanceFunction agree on $dataType', (kind) 
   );
 });
 
+test.each(['cosine', 'dotproduct', 'euclidean'])('a quantized %s distance is within its margin', (name) => {
+  const element = fc.integer({ min: -1e6, max: 1e6 }).map((n) => (n + 0.5) / 1e3);
+  const vector = fc.array(element, { minLength: 131, maxLength: 131 });
+  const set = setOf({ dimensions: 131, dataType: 'float32', distanceFunction: name, indexType: 'diskANN' });
+  fc.assert(
+    fc.property(vector, vector, (a, b) => {
+      const [slot, score] = [set.put(a), vectorScore(a, b, name)];
+      const distance = set.distanceTo(set.query(b), slot);
+      const exact = { cosine: 2 - 2 * score, dotproduct: -score, euclidean: score ** 2 }[name];
+      expect(Math.abs(distance - exact)).toBeLessThanOrEqual(set.marginOf(slot, distance, true) * 1.000_001);
+    }),
+  );
+});
+
 test('distances stay right when memory grows and when the slot of the probe is reused', () => {
-  const set = new VectorSet({ dimensions: 4_095, dataType: 'float32', distanceFunction: 'euclidean' });
+  const set = setOf({ dimensions: 4_095, dataType: 'float32', distanceFunction: 'euclidean' });
   const filled = (value) => new Array(4_095).fill(value);
-  for (let n = 0; n < 40; n++) expect(set.distance(0, set.add(filled(n)))).toBe(4_095 * n * n);
+  for (let n = 0; n < 40; n++) expect(set.distance(0, set.put(filled(n)))).toBe(4_095 * n * n);
   set.free(0);
-  expect(set.distance(set.add(filled(37)), 39)).toBe(4_095 * 4);
+  expect(set.distance(set.put(filled(37)), 39)).toBe(4_095 * 4);
 });
 
 test('the committed kernels are compiled from their sources', () => {

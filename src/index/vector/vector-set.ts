@@ -1,45 +1,45 @@
 import { assert } from '../../base/index.ts';
-import type { VectorDataType, VectorDistanceFunction } from '../../resource/index.ts';
-import { type Elements, SimdVectors, storedBytes } from './simd-vectors.ts';
+import { QUERY_SLOT, SimdVectors, SPARE_SLOT } from './simd-vectors.ts';
+import { HEADER, inverseLength, ODD_CODE, type VectorCodec } from './vector-codec.ts';
 
 /** A vector's position in a set. The slots of removed vectors are reused. */
 export type Slot = number;
 
-/** Memory is accounted for in blocks of this many vectors. */
-const BLOCK_SLOTS = 1024;
-/** Each set reserves gigabytes of address space, so the memory budget must also bound the number of sets. */
-const SET_BYTES_MIN = 262_144;
 /** The elements compared between two yields: a fraction of a millisecond. */
 const ELEMENTS_PER_STEP = 65_536;
+/**
+ * A likely bound on a rounding error's extent in one direction, in steps. The errors of the elements are
+ * uniform, so this is 2.4 standard deviations. A search goes wrong only if two errors add up to two bounds.
+ */
+const LIKELY_STEPS = 0.7;
+
+export interface PreparedQuery {
+  readonly elements: readonly number[];
+  readonly scale: number;
+  /** Only for a quantized set. */
+  readonly code: Uint8Array | undefined;
+}
 
 /**
- * Vectors of one length, and their distances. They only choose a query's candidates: the query computes
- * scores from the items.
+ * The codes of vectors, and their distances. They only choose a query's candidates: the query computes scores
+ * from the items.
  *
  * Distances here are only good for ordering: less is nearer, whatever the function.
  */
 export class VectorSet {
-  readonly dimensions: number;
-  readonly dataType: VectorDataType;
-  readonly #function: VectorDistanceFunction;
-  #vectors: SimdVectors | undefined;
-  /** The stored vector or query that `#vectors` has as its probe. */
+  readonly codec: VectorCodec;
+  readonly #vectors: SimdVectors;
+  /** The stored vector or query that `#vectors` has as its probe, or in its `QUERY_SLOT`. */
   #probe: Slot | PreparedQuery | undefined;
-  /** For cosine: the inverse of each vector's length. */
-  readonly #scales: number[] = [];
   readonly #free: Slot[] = [];
   #slots = 0;
   /** Comparisons made, for measuring. */
   comparisons = 0;
 
-  constructor(options: {
-    readonly dimensions: number;
-    readonly dataType: VectorDataType;
-    readonly distanceFunction: VectorDistanceFunction;
-  }) {
-    this.dimensions = options.dimensions;
-    this.dataType = options.dataType;
-    this.#function = options.distanceFunction;
+  /** @throws RangeError if the system refuses WebAssembly memory. */
+  constructor(codec: VectorCodec) {
+    this.codec = codec;
+    this.#vectors = new SimdVectors(codec);
   }
 
   /** Slots handed out so far, free ones included: one more than the highest. */
@@ -47,55 +47,31 @@ export class VectorSet {
     return this.#slots;
   }
 
-  get count(): number {
-    return this.#slots - this.#free.length;
-  }
-
   /** The comparisons made between two yields. */
   get comparisonsPerStep(): number {
-    return Math.ceil(ELEMENTS_PER_STEP / this.dimensions);
+    return Math.ceil((ELEMENTS_PER_STEP * (this.codec.isQuantized ? 8 : 1)) / this.codec.kind.dimensions);
   }
 
-  /** Bytes of memory held. */
-  get bytes(): number {
-    const blocks = Math.ceil(this.#slots / BLOCK_SLOTS);
-    return blocks === 0 ? 0 : Math.max(SET_BYTES_MIN, blocks * BLOCK_SLOTS * bytesPerVector(this));
-  }
-
-  /**
-   * Whether the arrays can hold the vector; if not, it must be read from its item. A zero vector has no
-   * cosine distance, so under that function it is not held either.
-   */
-  fits(vector: readonly number[]): boolean {
-    if (vector.length !== this.dimensions) return false;
-    const { dataType } = this;
-    if (dataType === 'int8' || dataType === 'uint8') {
-      const [min, max] = dataType === 'int8' ? [-128, 127] : [0, 255];
-      for (const x of vector) if (!Number.isInteger(x) || x < min || x > max) return false;
-    } else {
-      for (const x of vector) if (!Number.isFinite(Math.fround(x))) return false;
-    }
-    return this.#function !== 'cosine' || vector.some((x) => Math.fround(x) !== 0);
-  }
-
-  add(vector: readonly number[]): Slot {
-    assert(this.fits(vector), 'only vectors that fit are added');
+  add(code: Uint8Array): Slot {
+    assert(code.length === this.codec.bytes, 'only codes of the right length are added');
     const slot = this.#free.pop() ?? this.#slots++;
-    this.#stored.write(slot, vector);
+    this.#vectors.write(slot, code);
     this.#probe = undefined;
-    this.#scales[slot] = inverseLength(vector);
     return slot;
   }
 
-  /** A view of the stored vector, valid until the next `add`. */
-  elements(slot: Slot): Elements {
-    return this.#stored.read(slot);
+  /** Makes a code comparable without adding it, until the next call. */
+  borrow(code: Uint8Array): Slot {
+    this.#vectors.write(SPARE_SLOT, code);
+    return SPARE_SLOT;
   }
 
-  /** Whether the slot holds this vector, after rounding to 32 bits. */
-  holds(slot: Slot, vector: readonly number[]): boolean {
-    const elements = this.elements(slot);
-    return vector.every((x, i) => Math.fround(x) === elements[i]);
+  holds(slot: Slot, code: Uint8Array): boolean {
+    return this.#vectors.holds(slot, code);
+  }
+
+  fingerprint(slot: Slot): number {
+    return this.#vectors.view.getInt32(this.#vectors.addressOf(slot) + HEADER.fingerprint, true);
   }
 
   /** The slot may be handed out again. */
@@ -103,54 +79,78 @@ export class VectorSet {
     this.#free.push(slot);
   }
 
-  /** A vector that is not in the set, ready for `distanceTo`. */
-  query(vector: readonly number[]): PreparedQuery {
-    assert(vector.length === this.dimensions, 'a query has the dimensions of the set');
-    return { elements: vector, scale: inverseLength(vector) };
+  /** A vector that is not in the set, ready for `distanceTo`. Undefined if it cannot be quantized. */
+  query(vector: readonly number[]): PreparedQuery | undefined {
+    assert(vector.length === this.codec.kind.dimensions, 'a query has the dimensions of the set');
+    const code = this.codec.isQuantized ? this.codec.encode(vector) : undefined;
+    return code === ODD_CODE ? undefined : { elements: vector, scale: inverseLength(vector), code };
   }
 
   distanceTo(query: PreparedQuery, slot: Slot): number {
     if (this.#probe !== query) {
-      this.#stored.setProbe(query.elements);
+      if (query.code === undefined) this.#vectors.setProbe(query.elements);
+      else this.#vectors.write(QUERY_SLOT, query.code);
       this.#probe = query;
     }
-    return this.#distanceToProbe(slot, query.scale);
+    return query.code === undefined ? this.#toProbe(slot, query.scale) : this.#ofCodes(QUERY_SLOT, slot);
   }
 
-  /** Cheapest when consecutive calls have the same `a`. */
+  /** For plain codes, it is cheapest when consecutive calls have the same `a`. */
   distance(a: Slot, b: Slot): number {
+    if (this.codec.isQuantized) return this.#ofCodes(a, b);
     if (this.#probe !== a) {
-      this.#stored.setProbe(this.elements(a));
+      this.#vectors.setProbe(this.#vectors.elements(a));
       this.#probe = a;
     }
-    return this.#distanceToProbe(b, this.#scales[a] as number);
+    return this.#toProbe(b, this.#scaleOf(a));
   }
 
-  #distanceToProbe(slot: Slot, probeScale: number): number {
+  /**
+   * How far the true distance may be from one that `distanceTo` has given for the latest query. Unless
+   * `isCertain`, the bound assumes that rounding errors are independent of the direction between the vectors.
+   */
+  marginOf(slot: Slot, distance: number, isCertain: boolean): number {
+    if (!this.codec.isQuantized) return 0;
+    const { view } = this.#vectors;
+    const a = this.#vectors.addressOf(QUERY_SLOT);
+    const b = this.#vectors.addressOf(slot);
+    const errorA = view.getFloat32(a + HEADER.error, true);
+    const errorB = view.getFloat32(b + HEADER.error, true);
+    const stepA = view.getFloat32(a + HEADER.step, true);
+    const stepB = view.getFloat32(b + HEADER.step, true);
+    const extentA = isCertain ? errorA : Math.min(errorA, LIKELY_STEPS * stepA);
+    const extentB = isCertain ? errorB : Math.min(errorB, LIKELY_STEPS * stepB);
+    if (this.codec.kind.distanceFunction !== 'dotproduct')
+      return 2 * Math.sqrt(distance) * (extentA + extentB) + (errorA + errorB) ** 2;
+    const lengthA = stepA * Math.sqrt(view.getUint32(a + HEADER.squares, true));
+    const lengthB = stepB * Math.sqrt(view.getUint32(b + HEADER.squares, true));
+    return lengthA * extentB + lengthB * extentA + errorA * errorB;
+  }
+
+  /** For cosine, this is the squared Euclidean distance of the unit vectors. */
+  #ofCodes(one: Slot, other: Slot): number {
     this.comparisons++;
-    if (this.#function === 'euclidean') return this.#stored.squaredDistance(slot);
-    const dot = this.#stored.dotProduct(slot);
-    return this.#function === 'cosine' ? 1 - dot * probeScale * (this.#scales[slot] as number) : -dot;
+    const { view } = this.#vectors;
+    const a = this.#vectors.addressOf(one);
+    const b = this.#vectors.addressOf(other);
+    const stepA = view.getFloat32(a + HEADER.step, true);
+    const stepB = view.getFloat32(b + HEADER.step, true);
+    const dot = stepA * stepB * this.#vectors.dotOfCodes(a, b);
+    if (this.codec.kind.distanceFunction === 'dotproduct') return -dot;
+    const squaresA = stepA * stepA * view.getUint32(a + HEADER.squares, true);
+    const squaresB = stepB * stepB * view.getUint32(b + HEADER.squares, true);
+    return Math.max(0, squaresA + squaresB - 2 * dot);
   }
 
-  get #stored(): SimdVectors {
-    this.#vectors ??= new SimdVectors(this.dimensions, this.dataType);
-    return this.#vectors;
+  #toProbe(slot: Slot, probeScale: number): number {
+    this.comparisons++;
+    const { distanceFunction } = this.codec.kind;
+    if (distanceFunction === 'euclidean') return this.#vectors.compare(slot, true);
+    const dot = this.#vectors.compare(slot, false);
+    return distanceFunction === 'cosine' ? 1 - dot * probeScale * this.#scaleOf(slot) : -dot;
   }
-}
 
-export interface PreparedQuery {
-  readonly elements: readonly number[];
-  readonly scale: number;
-}
-
-/** Memory of one vector, its scale included. */
-export function bytesPerVector({ dimensions, dataType }: Pick<VectorSet, 'dimensions' | 'dataType'>): number {
-  return storedBytes(dimensions, dataType) + 8;
-}
-
-function inverseLength(vector: readonly number[]): number {
-  let squares = 0;
-  for (const x of vector) squares += x * x;
-  return squares === 0 ? 0 : 1 / Math.sqrt(squares);
+  #scaleOf(slot: Slot): number {
+    return this.#vectors.view.getFloat64(this.#vectors.addressOf(slot) + HEADER.scale, true);
+  }
 }

@@ -16,6 +16,7 @@ import { addPostings, RUN_POSTINGS, writeRun } from '../flush/view-writes.ts';
 import { holds } from '../host/split-lineage.ts';
 import { clearViews, invalidPosition } from '../host/stored-partitions.ts';
 import { encodeManifest, type IndexRun } from '../indexing/index-runs.ts';
+import { writeCodes } from '../indexing/stored-vectors.ts';
 import type { LoadListener } from './checkpoint-catalog.ts';
 import type { Checkpoint, StoreRecord } from './checkpoint-file.ts';
 
@@ -118,6 +119,7 @@ class Reindexer {
       case 'e':
       case 'f':
       case 'r':
+      case 'v':
       case 'x':
         return false;
       default:
@@ -130,7 +132,9 @@ class Reindexer {
     if (!this.#holds(key)) return false;
     this.counts.itemCount += 1;
     this.counts.itemBytes += put.body.length;
-    addPostings(key, put, this.#target.indexer, this.#postings);
+    const { number, indexer } = this.#target;
+    addPostings(key, put, indexer, this.#postings);
+    if (put.isUnindexed !== true) writeCodes(number, indexer.vectors, put, this.#batch);
     return true;
   }
 

@@ -20,11 +20,30 @@ import type { Lsn, PartitionNumber } from '../../log/index.ts';
  *   r                      the manifest, which lists the index runs, oldest first: see index-runs.ts
  *   f <run>                the fences of a run that has several blocks
  *   x <run> <place>        a block of postings
+ *   v <index> <number>     the code of an item's vector: see stored-vectors.ts
+ *   g <index> <place>      a piece of the saved graph of a vector index
  *   z …                    the last writes to each item: see change-index.ts
  *
  * Numbers and LSNs take 8 bytes, runs and places 4. All are big-endian, so that keys sort numerically.
  */
-export type KeyKind = 'a' | 'm' | 'c' | 'h' | 'o' | 'd' | 'e' | 'k' | 'u' | 'q' | 'r' | 's' | 'f' | 'x' | 'z';
+export type KeyKind =
+  | 'a'
+  | 'm'
+  | 'c'
+  | 'h'
+  | 'o'
+  | 'd'
+  | 'e'
+  | 'k'
+  | 'u'
+  | 'q'
+  | 'r'
+  | 's'
+  | 'f'
+  | 'x'
+  | 'v'
+  | 'g'
+  | 'z';
 
 /**
  * The formats added: 3, packed postings; 4, patches and time to live; 5, unique keys and other pending edits;
@@ -32,7 +51,7 @@ export type KeyKind = 'a' | 'm' | 'c' | 'h' | 'o' | 'd' | 'e' | 'k' | 'u' | 'q' 
  * lineages; 10, no duplicate postings, and a chain of marks; 11, record checksums.
  *
  * A store of an older format is rebuilt. Checkpoints outlive the store, so all kinds of record except `c`,
- * `e`, `f`, `r` and `x` must stay readable.
+ * `e`, `f`, `r`, `v` and `x` must stay readable.
  */
 export const STORE_FORMAT = 11;
 
@@ -153,6 +172,27 @@ export function blockKey(partition: PartitionNumber, run: number, place: number)
   return key;
 }
 
+/** `index` is the id of a vector index. */
+export function codeKey(partition: PartitionNumber, index: Uint8Array, number: number): Buffer {
+  return vectorKey(partition, 'v', index, number);
+}
+
+/** First key after the codes of a vector index. */
+export function codesEnd(partition: PartitionNumber, index: Uint8Array): Buffer {
+  return boundKey(partition, 'v', index, Uint8Array.of(0xff));
+}
+
+export function graphKey(partition: PartitionNumber, index: Uint8Array, place: number): Buffer {
+  return vectorKey(partition, 'g', index, place);
+}
+
+function vectorKey(partition: PartitionNumber, kind: KeyKind, index: Uint8Array, number: number): Buffer {
+  const key = begin(partition, kind, index.length + 8);
+  key.set(index, PREFIX_BYTES);
+  writeNumber(key, number, PREFIX_BYTES + index.length);
+  return key;
+}
+
 /** A bound for scans: partition, letter, then raw bytes. */
 export function boundKey(partition: PartitionNumber, kind: KeyKind, ...parts: readonly Uint8Array[]): Buffer {
   let bytes = 0;
@@ -173,7 +213,7 @@ export function kindEnd(partition: PartitionNumber, kind: KeyKind): Buffer {
   return key;
 }
 
-/** The number (or LSN) that ends a `c` or `d` key. */
+/** The number (or LSN) that ends a `c`, `d` or `v` key. */
 export function trailingNumber(key: Buffer): number {
   const offset = key.length - 8;
   return key.readUInt32BE(offset) * 0x1_0000_0000 + key.readUInt32BE(offset + 4);

@@ -16,6 +16,7 @@ import { encodeHorizon, type Horizon } from '../gc/horizon.ts';
 import type { IndexCompactor } from '../indexing/index-compactor.ts';
 import { convertSome, indexersByNumber, needsConversion } from '../indexing/index-conversion.ts';
 import { encodeManifest, type IndexRules, type IndexRun } from '../indexing/index-runs.ts';
+import { type SavedGraph, writeGraph } from '../indexing/stored-vectors.ts';
 import type { FlushablePartition, PartitionReader } from '../partition-interfaces.ts';
 import type { DirtyKind } from '../partition-options.ts';
 import { LinkChanges } from '../read/inherited-links.ts';
@@ -76,6 +77,7 @@ interface FlushBatch {
   readonly retries: RetryChanges | undefined;
   /** Undefined if the store already has the current horizon. */
   readonly horizon: Horizon | undefined;
+  readonly graphs: readonly SavedGraph[];
 }
 
 export class Flusher {
@@ -328,7 +330,7 @@ export class Flusher {
   }
 
   async #writeFeed(
-    { partition, position, changes, indexer, claims, retries, horizon }: FlushBatch,
+    { partition, position, changes, indexer, claims, retries, horizon, graphs }: FlushBatch,
     batch: StoreBatch,
     turn: Turn,
   ): Promise<void> {
@@ -361,6 +363,7 @@ export class Flusher {
       batch.set(checkpointKey(number, lsn), encodeVector(vector));
     }
     links.write(number, batch);
+    for (const graph of graphs) writeGraph(number, graph, this.#options.store, batch);
     if (claims !== undefined) writeClaims(number, claims, batch);
     if (retries !== undefined) await partition.retries.write(retries, position.time, batch);
     if (horizon !== undefined) batch.set(horizonKey(number), encodeHorizon(horizon));
@@ -379,7 +382,7 @@ export class Flusher {
     const { rules: known } = partition.index.committed;
     if (known !== undefined && known.conversion === undefined && known.rules === indexer.rules) return known;
     const postings = this.#postings;
-    const rules = await convertSome(partition, indexer, this.#options.store, postings, turn);
+    const rules = await convertSome(partition, indexer, this.#options.store, { postings, batch }, turn);
     if (!postings.isEmpty) added.push(await this.#writeRun(partition, postings, batch, turn));
     return rules;
   }
@@ -415,5 +418,6 @@ function takeFeed(partition: FlushablePartition): FlushBatch {
   const retries = partition.retries.takeChanges();
   const { indexer, horizon } = partition;
   partition.index.firstRules ??= indexer.rules;
-  return { partition, position, changes, claims, retries, indexer, horizon: horizon.unfed };
+  const graphs = partition.indexes.vectors?.takeGraphs() ?? [];
+  return { partition, position, changes, claims, retries, indexer, horizon: horizon.unfed, graphs };
 }

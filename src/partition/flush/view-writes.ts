@@ -11,6 +11,7 @@ import { blockKey, documentKey, fencesKey, stateKey, unsettledKey } from '../cod
 import { encodeDocument } from '../codec/stored-document.ts';
 import { encodeLeftovers, leftoversOf } from '../gc/leftovers.ts';
 import { ALL_TERM, type IndexRun, keyTerm, newRun, unindexedTerm } from '../indexing/index-runs.ts';
+import { deleteCodes, writeCodes } from '../indexing/stored-vectors.ts';
 import type { LinkChanges } from '../read/inherited-links.ts';
 import { type ExpiryBasis, writeExpiry } from '../ttl/expiry.ts';
 
@@ -67,6 +68,10 @@ export function writeViews(
     }
   }
   writePostings(change, indexing);
+  const vectorsOf = ({ incarnation }: StoredPut) => indexing.indexerOf(incarnation).vectors;
+  if (old !== undefined && (now === undefined || changesSides))
+    deleteCodes(partition, vectorsOf(old), old, batch);
+  if (now !== undefined && isIndexed(now)) writeCodes(partition, vectorsOf(now), now, batch);
 }
 
 function isIndexed(put: StoredPut | undefined): boolean {

@@ -52,6 +52,7 @@ export interface PartitionHostOptions
   readonly admitWrite?: (partition: PartitionNumber, head: number) => void;
   /** The memory for the vector indexes of all partitions, in bytes. Default 256 MiB. */
   readonly vectorBytesMax?: number;
+  readonly warn?: ((message: string) => void) | undefined;
   /** See PartitionOptions. */
   readonly fencing?: () => AccountFences;
   /** See PartitionOptions. */

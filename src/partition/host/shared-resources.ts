@@ -7,7 +7,7 @@ import { recoverViews } from '../checkpoint/recover-views.ts';
 import { Flusher } from '../flush/flusher.ts';
 import { GarbageCollector } from '../gc/garbage-collector.ts';
 import { IndexCompactor } from '../indexing/index-compactor.ts';
-import { VectorMemory } from '../indexing/vector-views.ts';
+import { VectorMemory } from '../indexing/vector-memory.ts';
 import { Partition } from '../partition.ts';
 import { EarlierVersions } from '../read/earlier-versions.ts';
 import type { SourceDependencies } from '../read/partition-source.ts';
@@ -23,8 +23,7 @@ export const BACKGROUND_SHARE = 0.25;
 const BATCH_ITEMS = 1024;
 /** Index blocks get this share of the cache, and items the rest. */
 const BLOCK_CACHE_SHARE = 1 / 8;
-/** Some 180,000 vectors of 256 dimensions, or 35,000 of 1,536, with their graphs. */
-const VECTOR_BYTES_MAX = 256 * 1024 * 1024;
+const VECTOR_BYTES_MAX = 256 << 20;
 
 export interface SharedResources {
   readonly options: PartitionHostOptions;
@@ -55,7 +54,7 @@ export function createSharedResources(options: PartitionHostOptions): SharedReso
     dependencies: { blocks: new WeightedCache(cacheBytesMax * BLOCK_CACHE_SHARE), turn },
     versions: new EarlierVersions(),
     parts: new ShardParts(),
-    vectorMemory: new VectorMemory(options.vectorBytesMax ?? VECTOR_BYTES_MAX),
+    vectorMemory: new VectorMemory(runtime, options.vectorBytesMax ?? VECTOR_BYTES_MAX),
     collector,
     compactor,
     flusher,
@@ -92,7 +91,11 @@ export async function loadPartition(
     uniqueKeys,
     interpreters: options.interpreters ?? {},
     replaysUpdates,
-    vectorViews: { runtime, memory: shared.vectorMemory },
+    vectorViews: {
+      runtime,
+      memory: shared.vectorMemory,
+      warn: (message) => options.warn?.(`partition ${number}: ${message}`),
+    },
     versions: shared.versions,
     onTwoPhase: (changed, record) => {
       if (record !== undefined) shared.flusher.markBehind(changed);

@@ -13,11 +13,12 @@ import {
   type PathSegment,
   type PostingGatherer,
 } from '../../index/index.ts';
-import type { Store } from '../../store/index.ts';
+import type { Store, StoreBatch } from '../../store/index.ts';
 import { decodeDocument } from '../codec/record.ts';
 import { documentKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 import type { IndexRules, Manifest } from './index-runs.ts';
+import { deleteCodes, rulesLacking, writeCodes, writeGraph } from './stored-vectors.ts';
 
 /** Items converted with one batch. */
 const ITEMS_PER_BATCH = 1_024;
@@ -58,7 +59,7 @@ export async function convertSome(
   { number, index }: Pick<PartitionReader, 'number' | 'index'>,
   indexer: Indexer,
   store: Store,
-  postings: PostingGatherer,
+  { postings, batch }: { readonly postings: PostingGatherer; readonly batch: StoreBatch },
   turn: () => Promise<void>,
 ): Promise<IndexRules> {
   const { rules } = index.committed;
@@ -68,6 +69,8 @@ export async function convertSome(
   const conversion = rules.conversion ?? { rules: indexer.rules, upTo: -1, items: 0 };
   const from = indexerOf(rules.rules, indexer);
   const to = indexerOf(conversion.rules, indexer);
+  const [gone, added] = [rulesLacking(from.vectors, to.vectors), rulesLacking(to.vectors, from.vectors)];
+  for (const rule of gone) writeGraph(number, { rule, pieces: [] }, store, batch);
   let { upTo, items } = conversion;
   const snapshot = store.snapshot();
   const cursor = snapshot.scan({ from: documentKey(number, upTo + 1), to: kindEnd(number, 'd') });
@@ -82,6 +85,8 @@ export async function convertSome(
         if (put.isUnindexed === true) continue;
         const text = asBuffer(put.body);
         postings.replaceAll(from.termsOf(text), () => to.termsOf(text), upTo);
+        deleteCodes(number, gone, put, batch);
+        writeCodes(number, added, put, batch);
       }
       items += pairs.length;
       // All stored items are converted. Those that are only in memory will be indexed by the new rules.
@@ -106,6 +111,8 @@ export function indexersByNumber(
 }
 
 type CommonCoverage = Pick<Indexer, 'coverage' | 'composites'> & {
+  /** The vector indexes whose stored codes are complete. */
+  readonly vectors?: Indexer['vectors'];
   readonly rules?: string | readonly string[];
 };
 
@@ -136,6 +143,9 @@ export function coverageOfRules(all: Iterable<string>, own: Indexer): CommonCove
   const indexers = [own, ...rest];
   return {
     rules: [own.rules, ...others],
+    vectors: own.vectors.filter((rule) =>
+      rest.every(({ vectors }) => rulesLacking([rule], vectors).length === 0),
+    ),
     composites: own.composites.map((composite) => {
       const isThere = rest.every(({ composites }) => composites.some(({ id }) => id.equals(composite.id)));
       return isThere ? composite : { ...composite, isComing: true };

@@ -9,10 +9,13 @@ type Options = Pick<PartitionOptions, 'indexer' | 'vectorViews'>;
 export class PartitionIndexes {
   readonly #options: Options;
   readonly #applied: Pick<Position, 'lsn' | 'itemCount'>;
+  readonly #onGraph: () => void;
   #indexer: Indexer;
   #vectors: VectorViews | undefined;
 
-  constructor(options: Options, applied: Pick<Position, 'lsn' | 'itemCount'>) {
+  /** `onGraph` asks for a flush. */
+  constructor(options: Options, applied: Pick<Position, 'lsn' | 'itemCount'>, onGraph: () => void) {
+    this.#onGraph = onGraph;
     this.#options = options;
     this.#applied = applied;
     this.#indexer = options.indexer;
@@ -31,10 +34,11 @@ export class PartitionIndexes {
   /** The flusher converts the stored index to the new policy in its next batches. */
   follow(indexer: Indexer): void {
     this.#indexer = indexer;
+    this.#vectors?.keepOnly(indexer.vectors);
     this.#watchVectors();
   }
 
-  /** Vector indexes track changes by LSN, so they are rebuilt after a change that has none. */
+  /** Vector indexes track changes by LSN, so they are loaded again after a change that has none. */
   rebuildAfter(change: () => void): void {
     this.#vectors?.close();
     this.#vectors = undefined;
@@ -44,7 +48,11 @@ export class PartitionIndexes {
 
   #watchVectors(): void {
     if (this.#vectors !== undefined || this.#indexer.vectors.length === 0) return;
-    const itemCount = () => this.#applied.itemCount;
-    this.#vectors = new VectorViews({ ...this.#options.vectorViews, start: this.#applied.lsn, itemCount });
+    const own = {
+      start: this.#applied.lsn,
+      itemCount: () => this.#applied.itemCount,
+      onGraph: this.#onGraph,
+    };
+    this.#vectors = new VectorViews({ ...this.#options.vectorViews, ...own });
   }
 }

@@ -4,11 +4,10 @@ import { HybridClock } from '../../causality/index.ts';
 import { compileIndexingPolicy } from '../../index/index.ts';
 import type { VectorEmbedding } from '../../resource/index.ts';
 import { createNodeRuntime } from '../../runtime/index.ts';
-import type { NearestRequest, QuerySource, SourceItem } from '../../scan/index.ts';
+import type { NearestRequest, QuerySource } from '../../scan/index.ts';
 import { itemKey } from '../codec/item-key.ts';
 import type { PartitionHost } from '../host/partition-host.ts';
 import type { Partition } from '../partition.ts';
-import { VectorMemory, VectorViews } from './vector-views.ts';
 
 function embedding(indexType: 'flat' | 'diskANN'): VectorEmbedding {
   return {
@@ -221,11 +220,14 @@ describe.each(['stored', 'in memory'])('an item that has expired, %s,', (where) 
   });
 });
 
-test('without memory for the vectors, the view gives no answer and keeps nothing', async () => {
+test('without memory for the vectors, a search reads their codes and keeps nothing', async () => {
   const node = await open('flat', 1_000);
   for (let i = 0; i < 30; i++) await node.put(`i${i}`, { v: [i, 0] });
+  await node.host.drain();
+  await node.put('dirty', { v: [0.5, 0] });
+  await node.remove('i1');
   const source = await node.host.openSource(node.partition);
-  expect(await node.nearest(source, {})).toBeUndefined();
+  expect(await node.nearest(source, {})).toEqual(['i0', 'dirty', 'i2']);
   expect(node.host.memory().vectorBytes).toBe(0);
   await source.close();
 });
@@ -250,42 +252,4 @@ test('paths without an index, and vectors of another length, have no answer', as
   expect(await node.nearest(source, { path: ['v'] })).toBeUndefined();
   expect(await node.nearest(source, { vector: [1, 2, 3] })).toBeUndefined();
   await source.close();
-});
-
-test('building a view from many small items yields to other work', async () => {
-  let nowMs = 0;
-  const turnsMs: number[] = [];
-  const views = new VectorViews({
-    runtime: {
-      random: Math.random,
-      monotonicMs: () => nowMs,
-      after: () => () => undefined,
-      soon: (run) => {
-        turnsMs.push(nowMs);
-        setImmediate(run);
-      },
-    },
-    memory: new VectorMemory(1e9),
-    start: 0,
-    itemCount: () => 10_000,
-  });
-  const numbers = Array.from({ length: 10_000 }, (_, i) => i);
-  const text = Buffer.from('{"deep":{"v":[1,2]}}');
-  const source = {
-    lsn: 0,
-    scanNumbers: () => ({
-      next: (count: number) => Promise.resolve(numbers.splice(0, count)),
-      close: () => Promise.resolve(),
-    }),
-    expiredNumbers: () => [],
-    loadWithExpired: (chunk: readonly number[]) => {
-      nowMs += 2;
-      return Promise.resolve(chunk.map(() => ({ text }) as SourceItem));
-    },
-  };
-  const request = { path: ['deep', 'v'], vector: [0, 0], count: 3, beam: 64, isExact: true };
-  expect((await views.nearest(source, embedding('flat'), request))?.numbers).toHaveLength(3);
-  const beforeMs = turnsMs.map((ms, i) => ms - (turnsMs[i - 1] ?? 0));
-  expect(nowMs).toBeGreaterThan(50);
-  expect(Math.max(...beforeMs, nowMs - (turnsMs.at(-1) ?? 0))).toBeLessThanOrEqual(6);
 });

@@ -14,7 +14,7 @@ import {
 } from '../../index/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
-import type { EpkRange, Filter, FilterPath, VectorEmbedding } from '../../resource/index.ts';
+import type { EpkRange, Filter, FilterPath } from '../../resource/index.ts';
 import type {
   Estimate,
   IndexScan,
@@ -53,6 +53,7 @@ import type { PartitionReader } from '../partition-interfaces.ts';
 import type { TransactionOverlay } from '../write/transaction.ts';
 import { DocumentLoader } from './document-loader.ts';
 import { FullScan } from './full-scan.ts';
+import { snapshotCodes } from './snapshot-codes.ts';
 import {
   ConvertedCursor,
   comparePostings,
@@ -169,10 +170,9 @@ class PartitionSource implements QuerySource {
   readonly #blocks: BlockCache;
   /** The manifests that the snapshot may hold: one, or two if a flush was running when it was taken. */
   readonly #manifests: readonly [Manifest, ...Manifest[]];
-  readonly indexer: QuerySource['indexer'];
+  readonly indexer: ReturnType<typeof commonCoverage>;
   #index: IndexReader | undefined;
   #vectors: VectorViews | undefined;
-  readonly #embeddings: readonly VectorEmbedding[];
   /** Dirty items that are visible, by number. */
   readonly #dirty = new Map<ItemNumber, UnstoredItem>();
   /** Dirty items that would be visible if they had not expired. */
@@ -211,7 +211,6 @@ class PartitionSource implements QuerySource {
     this.#vectors = partition.indexes.vectors;
     const { indexer } = partition;
     this.indexer = commonCoverage(this.#manifests, indexer);
-    this.#embeddings = indexer.vectors;
   }
 
   /** A later flush evicts the outdated versions that `load` caches, but one that has begun does not. */
@@ -397,27 +396,13 @@ class PartitionSource implements QuerySource {
   }
 
   async nearest(request: NearestRequest): Promise<Nearest | undefined> {
-    const { path, vector } = request;
-    const embedding = this.#embeddings.find((each) => isDeepStrictEqual(each.path, path));
-    if (embedding?.dimensions !== vector.length) return undefined;
-    return this.#vectors?.nearest(this, embedding, request);
-  }
-
-  *expiredNumbers(count: number): Generator<readonly ItemNumber[]> {
-    yield* this.#hidden.expired(count);
-    const unstored = [...this.#expired.keys()];
-    for (let place = 0; place < unstored.length; place += count) yield unstored.slice(place, place + count);
-  }
-
-  async loadWithExpired(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]> {
-    const items = await this.load(numbers);
-    return numbers.map((number, place) => items[place] ?? this.#expiredItem(number));
-  }
-
-  #expiredItem(number: ItemNumber): SourceItem | undefined {
-    if (!this.#hidden.isExpired(number)) return this.#expired.get(number);
-    const value = this.#snapshot.get(documentKey(this.#number, number));
-    return value && this.#sourceItem(number, value);
+    const rule = this.indexer.vectors?.find(({ path }) => isDeepStrictEqual(path, request.path));
+    if (rule?.codec.kind.dimensions !== request.vector.length || this.#mayShowOutdated) return undefined;
+    const codes = snapshotCodes(rule, {
+      ...{ number: this.#number, lsn: this.lsn, snapshot: this.#snapshot, hidden: this.#hidden },
+      unstored: [this.#dirty, this.#expired],
+    });
+    return this.#vectors?.nearest(codes, rule, request);
   }
 
   async load(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]> {

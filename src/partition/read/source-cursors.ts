@@ -48,12 +48,6 @@ export class HiddenNumbers {
     return this.has(number) && !this.#others.has(number);
   }
 
-  /** Yields the numbers for which `isExpired` holds, up to `count` at a time. */
-  *expired(count: number): Generator<ItemNumber[]> {
-    for (const left of this.#expired.map((numbers) => numbers.copy()))
-      while (!left.isEmpty) yield left.take(count).filter((number) => this.isExpired(number));
-  }
-
   add(number: ItemNumber): void {
     this.#others.add(number);
   }

@@ -8,7 +8,7 @@ import {
   values,
 } from '../../../test/kit/array-source.ts';
 import { finish, type Json, type JsonObject } from '../../base/index.ts';
-import { VectorIndex, vectorScore } from '../../index/index.ts';
+import { VectorCodec, VectorIndex, vectorScore } from '../../index/index.ts';
 import type { SearchPolicies, VectorEmbedding } from '../../resource/index.ts';
 import type { Nearest, NearestRequest } from '../../scan/index.ts';
 import { beginEnvironment } from '../eval/environment.ts';
@@ -37,17 +37,18 @@ class VectorSource extends ArraySource {
   constructor(items: readonly JsonObject[], embedding: VectorEmbedding | undefined) {
     super(items, DEFAULT_POLICY);
     if (embedding === undefined) return;
-    const isApproximate = embedding.indexType === 'diskANN';
-    this.#index = new VectorIndex({ ...embedding, isApproximate, random: () => 0.5 });
+    const codec = new VectorCodec(embedding);
+    this.#index = new VectorIndex(codec, () => 0.5);
     for (const { number, text } of this.items.values()) {
-      this.#index.set(number, (JSON.parse(text.toString()) as Item).v);
+      const { v } = JSON.parse(text.toString()) as Item;
+      this.#index.set(number, v && codec.encode(v));
     }
     while (this.#index.hasWork) this.#index.work(1_000);
   }
 
   nearest({ vector, ...request }: NearestRequest): Promise<Nearest | undefined> {
     this.asked++;
-    return Promise.resolve(this.#index && finish(this.#index.nearestSteps(vector, request)));
+    return Promise.resolve(this.#index && finish(this.#index.search(vector, request).steps()));
   }
 }
 

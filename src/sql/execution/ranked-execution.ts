@@ -259,9 +259,10 @@ async function rankByIndex(
   scored.loader.keepNext();
   // An unindexed filter or expired items may leave too few results, so the search may have to widen.
   let count = scored.countMax;
-  let isExact = members !== undefined || (await execution.evaluate(() => search.bruteForce(frame))) === true;
+  const isCertain = (await execution.evaluate(() => search.bruteForce(frame))) === true;
+  let isExact = isCertain || members !== undefined;
   for (;;) {
-    const found = await source.nearest({ ...request, count, isExact });
+    const found = await source.nearest({ ...request, count, isExact, isCertain });
     if (found === undefined) return false;
     const fresh = found.numbers.filter((number) => !seen.has(number));
     for (const number of fresh) seen.add(number);

@@ -1,0 +1,66 @@
+/**
+ * The stored part of a partition's vector indexes. An item's code is written in the batch that writes the
+ * item, so it is in every snapshot and checkpoint that has the item. A graph is saved only now and then.
+ */
+import { asBuffer } from '../../base/index.ts';
+import type { VectorRule } from '../../index/index.ts';
+import type { PartitionNumber } from '../../log/index.ts';
+import type { StoredPut } from '../../merge/index.ts';
+import type { Store, StoreBatch } from '../../store/index.ts';
+import { codeKey, graphKey } from '../codec/store-key.ts';
+
+type Writes = Pick<StoreBatch, 'set'>;
+type Reads = Pick<Store, 'get'>;
+
+export interface SavedGraph {
+  readonly rule: VectorRule;
+  readonly pieces: readonly Int32Array[];
+}
+
+export function writeCodes(
+  partition: PartitionNumber,
+  rules: readonly VectorRule[],
+  { incarnation, body }: StoredPut,
+  batch: Writes,
+): void {
+  for (const rule of rules) batch.set(codeKey(partition, rule.id, incarnation), rule.codeOf(asBuffer(body)));
+}
+
+export function deleteCodes(
+  partition: PartitionNumber,
+  rules: readonly VectorRule[],
+  { incarnation }: StoredPut,
+  batch: Writes,
+): void {
+  for (const { id } of rules) batch.set(codeKey(partition, id, incarnation), undefined);
+}
+
+export function rulesLacking(rules: readonly VectorRule[], others: readonly VectorRule[]): VectorRule[] {
+  return rules.filter(({ text }) => !others.some((other) => other.text === text));
+}
+
+/** Replaces the saved graph. One without pieces deletes it. */
+export function writeGraph(
+  partition: PartitionNumber,
+  { rule: { id }, pieces }: SavedGraph,
+  store: Reads,
+  batch: Writes,
+): void {
+  for (const [place, { buffer }] of pieces.entries())
+    batch.set(graphKey(partition, id, place), new Uint8Array(buffer));
+  for (let place = pieces.length; store.get(graphKey(partition, id, place)) !== undefined; place++)
+    batch.set(graphKey(partition, id, place), undefined);
+}
+
+export async function readGraph(
+  partition: PartitionNumber,
+  { id }: VectorRule,
+  store: Pick<Store, 'getMany'>,
+): Promise<Int32Array[]> {
+  const pieces: Int32Array[] = [];
+  for (;;) {
+    const [piece] = await store.getMany([graphKey(partition, id, pieces.length)]);
+    if (piece === undefined) return pieces;
+    pieces.push(new Int32Array(Uint8Array.from(piece).buffer));
+  }
+}

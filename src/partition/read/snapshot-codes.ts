@@ -1,0 +1,44 @@
+/** The codes of one vector index, as a query's snapshot has them. Expired items count too. */
+import type { VectorRule } from '../../index/index.ts';
+import type { Lsn, PartitionNumber } from '../../log/index.ts';
+import type { ItemNumber } from '../../scan/index.ts';
+import { type StoreSnapshot, scanBatches } from '../../store/index.ts';
+import { codeKey, codesEnd, trailingNumber } from '../codec/store-key.ts';
+import { readGraph } from '../indexing/stored-vectors.ts';
+import type { VectorSource } from '../indexing/vector-view.ts';
+import type { HiddenNumbers } from './source-cursors.ts';
+import type { UnstoredItem } from './unstored-item.ts';
+
+interface SnapshotParts {
+  readonly number: PartitionNumber;
+  readonly lsn: Lsn;
+  readonly snapshot: StoreSnapshot;
+  readonly hidden: HiddenNumbers;
+  /** The dirty items that are visible, and those that have expired. */
+  readonly unstored: readonly ReadonlyMap<ItemNumber, UnstoredItem>[];
+}
+
+export function snapshotCodes(rule: VectorRule, parts: SnapshotParts): VectorSource {
+  const { number: partition, lsn, snapshot, hidden, unstored } = parts;
+  const isCurrent = (number: ItemNumber): boolean => !hidden.has(number) || hidden.isExpired(number);
+  return {
+    lsn,
+    unstoredNumbers: () => unstored.flatMap((items) => [...items.keys()]),
+    savedGraph: () => readGraph(partition, rule, snapshot),
+    async *storedCodes(after) {
+      const range = { from: codeKey(partition, rule.id, after + 1), to: codesEnd(partition, rule.id) };
+      for await (const pairs of scanBatches(snapshot, range))
+        yield pairs
+          .map(([key, code]) => [trailingNumber(key), code] as const)
+          .filter(([number]) => isCurrent(number));
+    },
+    async codesOf(numbers) {
+      const stored = await snapshot.getMany(numbers.map((number) => codeKey(partition, rule.id, number)));
+      return numbers.map((number, place) => {
+        const item = unstored.find((items) => items.has(number))?.get(number);
+        if (item !== undefined) return rule.codeOf(item.text);
+        return isCurrent(number) ? stored[place] : undefined;
+      });
+    },
+  };
+}
