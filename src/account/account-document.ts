@@ -67,7 +67,7 @@ export function accountDocument(state: AccountState, endpoints: readonly RegionE
     writableLocations: writable,
     readableLocations: readable,
     enableMultipleWriteLocations: state.multipleWriteRegions,
-    continuousBackupEnabled: false,
+    continuousBackupEnabled: (state.historyMinutes ?? 0) > 0,
     enableNRegionSynchronousCommit: false,
     enablePerPartitionFailoverBehavior: false,
     userReplicationPolicy: ONE_REPLICA,

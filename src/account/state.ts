@@ -322,6 +322,8 @@ export interface AccountState {
   readonly burstCapacity?: boolean;
   /** The most RU/s of all offers in all regions together; -1 or undefined for no limit. */
   readonly totalThroughputLimit?: number;
+  /** For how long every NoSQL container keeps all versions of its items; 0 or undefined for not at all. */
+  readonly historyMinutes?: number;
   /** In a cluster: the regions that were wiped, and serve no client until they have caught up. */
   readonly wiped?: readonly string[];
   /** The MongoDB databases that were dropped recently, oldest first. */

@@ -32,4 +32,7 @@ test('each language has one line that names the certificate', () => {
     'Rust',
   ]);
   expect(lines[2]).toContain('https://localhost:8081/');
+  expect(welcomeLines(server, {})).toContain(
+    '  .NET string  AccountEndpoint=http://127.0.0.1:8081/;AccountKey=<key>;DisableServerCertificateValidation=True;',
+  );
 });

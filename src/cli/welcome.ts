@@ -2,7 +2,7 @@ import { type StartOptions, WELL_KNOWN_KEY } from '../config/index.ts';
 import type { RunningServer } from '../server/index.ts';
 
 /** How each language's client trusts the certificate, as in docs/clients.md. */
-function setUpByLanguage({ certificatePath, endpoint }: RunningServer): Record<string, string> {
+function setUpByLanguage({ certificatePath, endpoint }: RunningServer, sql: string): Record<string, string> {
   const file = /^[\w@%+=:,./\\-]+$/.test(certificatePath) ? certificatePath : `"${certificatePath}"`;
   const address = new URL(endpoint);
   address.protocol = 'https:';
@@ -10,9 +10,8 @@ function setUpByLanguage({ certificatePath, endpoint }: RunningServer): Record<s
   if (address.hostname === '127.0.0.1') address.hostname = 'localhost';
   return {
     JavaScript: `for HTTPS: NODE_EXTRA_CA_CERTS=${file}`,
-    '.NET':
-      `trust it (Linux: SSL_CERT_FILE=${file}), ` +
-      'or append DisableServerCertificateValidation=True; to the SQL line',
+    '.NET': `trust it (Linux: SSL_CERT_FILE=${file}), or connect with the next line`,
+    '.NET string': `${sql}DisableServerCertificateValidation=True;`,
     Java: `keytool -importcert -cacerts -alias orrery -file ${file}, then connect to ${address.href}`,
     Python: `for HTTPS: REQUESTS_CA_BUNDLE=${file} (asynchronous client: SSL_CERT_FILE)`,
     Go: `for HTTPS (Linux): SSL_CERT_FILE=${file}`,
@@ -32,9 +31,10 @@ function cassandraRegions({ regions }: RunningServer): string | undefined {
 export function welcomeLines(server: RunningServer, options: StartOptions): string[] {
   const key = options.key === WELL_KNOWN_KEY ? options.key : '<key>';
   const { mongo, cassandra, gremlin, table } = server.apis;
+  const sql = `AccountEndpoint=${server.endpoint};AccountKey=${key};`;
   const rows = {
     Console: options.publicUrl ?? server.management,
-    SQL: `AccountEndpoint=${server.endpoint};AccountKey=${key};`,
+    SQL: sql,
     MongoDB: mongo,
     Cassandra:
       cassandra &&
@@ -46,7 +46,7 @@ export function welcomeLines(server: RunningServer, options: StartOptions): stri
     Regions: server.regions.map(({ name, endpoint }) => `${name} :${new URL(endpoint).port}`).join(', '),
     Data: `${server.dataPath}${options.data === undefined ? ' (deleted at exit)' : ''}`,
     Certificate: server.certificatePath,
-    ...setUpByLanguage(server),
+    ...setUpByLanguage(server, sql),
   };
   return Object.entries(rows).flatMap(([label, text]) => (text ? [`  ${label.padEnd(12)} ${text}`] : []));
 }

@@ -216,6 +216,12 @@ export const OPTIONS = {
     max: 3_600_000,
     help: 'List operations that take this many milliseconds or more in GET /slow.',
   },
+  allVersionsFeed: {
+    type: 'switch',
+    default: false,
+    see: 'change-feed.md#all-versions-and-deletes-mode',
+    help: 'Keep all versions of the items of every NoSQL container for 7 days. The account remembers it.',
+  },
   changeHistory: {
     type: 'integer',
     placeholder: 'MINUTES',

@@ -46,6 +46,7 @@ describe('parsing options', () => {
       key: 'C2y6yDjf5/R+ob0N8A7Cgv30VRDJIWEHLM+4QDU5DE2nQ9nDuVTqobD4b8mGGyPMbIZnqyMsEcaGQy67XIw/Jw==',
       log: 'file',
       directory: 'embedded',
+      allVersionsFeed: false,
       allowFaults: true,
       json: false,
     });

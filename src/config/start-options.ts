@@ -47,6 +47,7 @@ export interface StartOptions {
   readonly topology: Topology;
   /** Whether a lost write region fails over automatically. Applies only to a new account. */
   readonly automaticFailover: boolean;
+  readonly allVersionsFeed: boolean;
   /** 0: every listener takes a free port. */
   readonly port: number;
   /** The fixed ports of `orrery emulator`, whose regions take free ones. */
@@ -149,6 +150,7 @@ export function readOptions(
     operationTimeoutMs: values.operationTimeout,
     topology: Object.freeze(topology),
     automaticFailover: values.automaticFailover,
+    allVersionsFeed: values.allVersionsFeed,
     port: values.port,
     apis,
     host: values.host,

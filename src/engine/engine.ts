@@ -369,7 +369,13 @@ export interface Resources {
   clusterVersion(): number;
   listOffers(): JsonObject[];
   readOffer(rid: string): JsonObject;
-  replaceOffer(rid: string, body: JsonObject, ifMatch?: string): Promise<JsonObject>;
+  /** With `migrateTo`, the offer keeps its rate if it can, and the body's is ignored. */
+  replaceOffer(
+    rid: string,
+    body: JsonObject,
+    ifMatch?: string,
+    migrateTo?: Throughput['kind'],
+  ): Promise<JsonObject>;
   /**
    * Resolves a database to its rid, for request signing and `x-ms-content-path`.
    *

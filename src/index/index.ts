@@ -100,6 +100,7 @@ export {
 } from './spatial/shape.ts';
 export { anchoredText, Spellings } from './spellings.ts';
 export { bm25Score } from './text/bm25.ts';
+export { containsFuzzySteps } from './text/fuzzy-phrase.ts';
 export { stopWordsOf } from './text/stop-words.ts';
 export {
   type AnalyzedText,

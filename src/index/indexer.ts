@@ -90,10 +90,11 @@ function textRules(
   { textPaths = [], defaultLanguage = 'en' }: Partial<SearchPolicies>,
   keepsParts: boolean,
 ): TextRule[] {
-  const languages = new Map(textPaths.map(({ path, language }) => [JSON.stringify(path), language]));
+  const policies = new Map(textPaths.map((one) => [JSON.stringify(one.path), one]));
   const paths = fullTextIndexes.map((index) => splitPath(String(index.path)));
   return paths.map((path) => {
-    const language = languages.get(JSON.stringify(path)) ?? defaultLanguage;
+    const { language = defaultLanguage, analysis } = policies.get(JSON.stringify(path)) ?? {};
+    if (analysis !== undefined) return [path, language, 'with counts', analysis];
     if (language !== 'en') return [path, language, 'with counts'];
     const rule = [path, language, 'with counts', 'SMART'] as const;
     return keepsParts ? [...rule, 'with parts'] : rule;

@@ -1,5 +1,5 @@
 import { assert } from '../base/index.ts';
-import type { FullTextLanguage, IndexingPolicy } from '../resource/index.ts';
+import type { FullTextLanguage, IndexingPolicy, TextAnalysis } from '../resource/index.ts';
 import { ARRAY_ELEMENT, type PathStep } from './path-id.ts';
 import type { StopList } from './text/stop-words.ts';
 
@@ -18,6 +18,7 @@ export interface PathRules {
   language: FullTextLanguage | undefined;
   /** The stop words that the full-text index omits. */
   stopList: StopList | undefined;
+  analysis: TextAnalysis | undefined;
   /** Whether the text's length and word frequencies are indexed too. */
   keepsCounts: boolean;
   /** Whether the parts of its words between typographic apostrophes are indexed too. */
@@ -43,7 +44,7 @@ export type TextRule = readonly [
   path: readonly string[],
   language: FullTextLanguage,
   counts?: 'with counts',
-  stopWords?: 'SMART',
+  stopWords?: 'SMART' | TextAnalysis,
   parts?: 'with parts',
 ];
 
@@ -74,6 +75,7 @@ export function compileRules(
     for (const name of path) rules = childRules(rules, name);
     rules.language = language;
     rules.stopList = language === 'en' && stopWords === undefined ? 'en before SMART' : language;
+    rules.analysis = typeof stopWords === 'object' ? stopWords : undefined;
     rules.keepsCounts = counts !== undefined;
     rules.keepsParts = parts !== undefined;
   }
@@ -93,6 +95,7 @@ function noRules(): PathRules {
     isExplicit: false,
     language: undefined,
     stopList: undefined,
+    analysis: undefined,
     keepsCounts: false,
     keepsParts: false,
     geometry: undefined,

@@ -19,6 +19,8 @@ import { type CellGrid, EARTH_GRID } from './spatial/cells.ts';
 import { analyzerFor, type TextAnalyzer } from './text/text-analyzer.ts';
 
 export interface Coverage {
+  /** For a full-text index: names its language and its stop words. */
+  readonly analysis?: string | undefined;
   /** Whether every item that has a value at the path has an entry for it. */
   readonly indexed: boolean;
   /**
@@ -41,6 +43,8 @@ const NAME_LENGTH_PER_NODE = 256;
 export interface WordIndex {
   readonly id: Buffer;
   readonly analyzer: TextAnalyzer;
+  /** Equal for indexes that give a text the same terms. */
+  readonly analysis: string;
   /** Whether the index uses the current stop words, and so has the words that queries see. */
   readonly isCurrent: boolean;
   readonly keepsParts: boolean;
@@ -99,12 +103,14 @@ export class PathTree {
     for (const segment of segments) {
       if (segment === TEXT_WORDS) {
         const indexed = node.words?.isCurrent === true;
-        return { indexed, explicit: false, ...(node.words?.keepsParts && { hasParts: true }) };
+        const hasParts = node.words?.keepsParts && ({ hasParts: true } as const);
+        return { indexed, explicit: false, ...hasParts, ...(indexed && { analysis: node.words?.analysis }) };
       }
       if (segment === TEXT_LENGTH || segment === TEXT_REPEATS) {
         return {
           indexed: node.words?.isCurrent === true && node.words.counts !== undefined,
           explicit: false,
+          ...(node.words && { analysis: node.words.analysis }),
         };
       }
       if (segment === SORT_KEYS) return { indexed: false, explicit: false };
@@ -144,7 +150,8 @@ export class PathTree {
       isExplicit: !isRoot && rules.isExplicit,
       words: rules.language && {
         id: this.#noted(childPathId(id, TEXT_WORDS)),
-        analyzer: analyzerFor(rules.language, rules.stopList),
+        analyzer: analyzerFor(rules.language, rules.analysis, rules.stopList),
+        analysis: JSON.stringify([rules.language, rules.analysis]),
         isCurrent: rules.stopList === rules.language,
         keepsParts: rules.keepsParts,
         counts: rules.keepsCounts

@@ -137,7 +137,7 @@ class RegionNode implements Region {
       expiryMs: () => this.#clock.peers.earliestMs(),
       endsByEntry: () => directory.state.consistency.level === 'Strong',
       mayExpire: () => this.#clock.peers.isConfirmed || directory.state.regions.length === 1,
-      warn: (message) => this.#options.warn?.(`region ${this.#options.region}: ${message}`),
+      warn: this.#options.warn,
       ...memory,
       ...this.storage?.hostOptions,
       fencing: () => directory.state.fencing,

@@ -96,11 +96,14 @@ function asObject(value: Json, name: string): JsonObject {
   return value;
 }
 
-/** How many minutes a container keeps all versions of its items, by its `changeFeedPolicy`; 0 for none. */
-export function historyMinutes({ others }: Pick<ContainerDefinition, 'others'>): number {
+/** How many minutes a container keeps all versions of its items, by its policy or its account; 0 for none. */
+export function historyMinutes({
+  others,
+  accountHistoryMinutes = 0,
+}: Pick<ContainerDefinition, 'others' | 'accountHistoryMinutes'>): number {
   const { changeFeedPolicy } = others;
   const minutes = isJsonObject(changeFeedPolicy) ? changeFeedPolicy.retentionDuration : 0;
-  return typeof minutes === 'number' ? minutes : 0;
+  return Math.max(typeof minutes === 'number' ? minutes : 0, accountHistoryMinutes);
 }
 
 /** The property from which the time to live of items counts; undefined for their last write. */

@@ -83,6 +83,7 @@ export {
   type ValueFilter,
 } from './filter.ts';
 export type { FullTextLanguage } from './full-text-language.ts';
+export { ignoredSearchFields } from './ignored-search-fields.ts';
 export { applyPatch, type Patch, parsePatch } from './item-patch.ts';
 export {
   checkTtl,
@@ -183,9 +184,11 @@ export {
   type VectorEmbedding,
 } from './search-policies.ts';
 export { checkContainerStrictly } from './strict-container.ts';
+export type { TextAnalysis } from './text-analysis.ts';
 export {
   checkThroughput,
   DEFAULT_THROUGHPUT,
+  migratedThroughput,
   parseThroughput,
   throughputMin,
   throughputOfOffer,

@@ -18,6 +18,7 @@ import {
   languageOfTag,
 } from './full-text-language.ts';
 import { splitPath } from './partition-key.ts';
+import { type TextAnalysis, textAnalysisOf } from './text-analysis.ts';
 import type { ContainerDefinition } from './types.ts';
 
 /** Checks of the vector and full-text policies. All throw DatabaseError `BadRequest`. */
@@ -50,14 +51,21 @@ export interface SearchPolicies {
   readonly embeddings: readonly VectorEmbedding[];
   /** The language of properties that the full-text policy does not name. */
   readonly defaultLanguage: FullTextLanguage;
-  readonly textPaths: readonly { readonly path: readonly string[]; readonly language: FullTextLanguage }[];
+  readonly textPaths: readonly TextPath[];
+}
+
+interface TextPath {
+  readonly path: readonly string[];
+  readonly language: FullTextLanguage;
+  readonly analysis?: TextAnalysis;
 }
 
 /** The policies of a checked definition. */
 export function searchPolicies({
   others,
   indexingPolicy,
-}: Pick<ContainerDefinition, 'others' | 'indexingPolicy'>): SearchPolicies {
+  followsTextSpecs,
+}: Pick<ContainerDefinition, 'others' | 'indexingPolicy' | 'followsTextSpecs'>): SearchPolicies {
   const indexes = new Map<string, VectorIndexType>();
   for (const index of indexingPolicy.vectorIndexes ?? []) {
     indexes.set(nameOf(stringAt(index, 'path')), wordAt(index, 'type', VECTOR_INDEX_TYPES));
@@ -73,12 +81,18 @@ export function searchPolicies({
     };
   });
   const policy = objectAt(others, 'fullTextPolicy') ?? {};
+  const spec = followsTextSpecs && isJsonObject(policy.defaultSpec) ? policy.defaultSpec : {};
   const defaultLanguage =
-    languageAt(policy, 'defaultLanguage') ?? languageOfTag(FULL_TEXT_LANGUAGE_DEFAULT) ?? 'en';
-  const textPaths = (objectsAt(policy, 'fullTextPaths') ?? []).map((each) => ({
-    path: splitPath(stringAt(each, 'path')),
-    language: languageAt(each, 'language') ?? defaultLanguage,
-  }));
+    languageOfTag(String(spec.language ?? '')) ??
+    languageAt(policy, 'defaultLanguage') ??
+    languageOfTag(FULL_TEXT_LANGUAGE_DEFAULT) ??
+    'en';
+  const textPaths = (objectsAt(policy, 'fullTextPaths') ?? []).map((each): TextPath => {
+    const own = Object.fromEntries(Object.entries(each).filter(([, value]) => value !== null));
+    const analysis = followsTextSpecs && textAnalysisOf({ ...spec, ...own });
+    const language = languageAt(each, 'language') ?? defaultLanguage;
+    return { path: splitPath(stringAt(each, 'path')), language, ...(analysis && { analysis }) };
+  });
   return { embeddings, defaultLanguage, textPaths };
 }
 

@@ -112,3 +112,15 @@ export function throughputMin(
   const least = Math.max(floor + extra * step, storedGb * perGb, highestEver / share);
   return Math.ceil(least / step) * step;
 }
+
+/** The throughput after a move between manual and autoscale: the same rate, or the least that is allowed. */
+export function migratedThroughput(
+  old: Throughput,
+  kind: Throughput['kind'],
+  highestEver: number,
+): Throughput {
+  if (old.kind === kind) return old;
+  const rate = Math.max(throughputRate(old), throughputMin(kind, { highestEver }));
+  if (kind === 'manual') return { kind, throughput: rate };
+  return { kind, maxThroughput: Math.ceil(rate / AUTOSCALE_STEP) * AUTOSCALE_STEP };
+}

@@ -66,6 +66,10 @@ export interface ContainerDefinition {
   readonly others: JsonObject;
   /** Undefined for a container of the SQL API. */
   readonly model?: ContainerModel;
+  /** For how long the account keeps all versions of this container's items, whatever its own policy. */
+  readonly accountHistoryMinutes?: number;
+  /** Whether the full-text policy's `defaultSpec` and analysis settings apply. Version 0.1.0 ignored them. */
+  readonly followsTextSpecs?: true;
 }
 
 /** Request units per second, provisioned by hand or scaled between a tenth and all of `maxThroughput`. */

@@ -149,7 +149,7 @@ function wordsAccess(filter: Extract<Filter, { kind: 'words' }>, { indexes, sear
   if (!indexed || (filter.findsParts && !hasParts)) return UNKNOWN;
   const formsOf = (term: string) => (filter.findsParts ? [term, partTerm(term)] : [term]);
   const policy = search.textPaths.find((each) => isDeepStrictEqual(each.path, filter.path));
-  const analyzer = analyzerFor(policy?.language ?? search.defaultLanguage);
+  const analyzer = analyzerFor(policy?.language ?? search.defaultLanguage, policy?.analysis);
   const words = [...new Set(finish(analyzePhraseSteps(analyzer, filter.text)))];
   const scans = words
     .filter((word) => word !== undefined)

@@ -49,6 +49,7 @@ import { ServiceFiles } from './service/service-files.ts';
 import { createTenantHost, tenantLogger } from './service/tenants.ts';
 import {
   applyAllowedRegions,
+  applyAllVersionsFeed,
   checkNewRegions,
   checkSameAccount,
   ignoredFlags,
@@ -424,6 +425,7 @@ class Server {
     if (tenant === undefined) await guardPublicKey(directory, this.#options, this.#around.terminal.logger);
     else if (!tenant.isKeyPublic) await rememberOwnKey(directory);
     await applyAllowedRegions(directory, this.#options);
+    await applyAllVersionsFeed(directory, this.#options);
     for (const line of ignoredFlags(directory.state, this.#options)) this.#around.terminal.logger.warn(line);
     const { workers: count } = this.#options;
     if (count > (directory.state.shards?.length ?? 1)) await directory.execute({ kind: 'addShards', count });

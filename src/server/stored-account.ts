@@ -117,3 +117,16 @@ export async function applyAllowedRegions(directory: Directory, options: StartOp
   const geoFences = [...own, ...stored.filter(({ name }) => name !== FLAG_FENCE)];
   if (!isDeepStrictEqual(geoFences, stored)) await directory.execute({ kind: 'changeGeoFences', geoFences });
 }
+
+/** The shorter of the two periods of Azure's continuous backup. */
+const HISTORY_MINUTES = 7 * 24 * 60;
+
+/** Applies `--all-versions-feed`. A start without the flag leaves the account as it is. */
+export async function applyAllVersionsFeed(directory: Directory, options: StartOptions): Promise<void> {
+  if (
+    !options.given.includes('allVersionsFeed') ||
+    options.allVersionsFeed === !!directory.state.historyMinutes
+  )
+    return;
+  await directory.execute({ kind: 'changeHistory', minutes: options.allVersionsFeed ? HISTORY_MINUTES : 0 });
+}

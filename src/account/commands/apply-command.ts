@@ -37,6 +37,7 @@ import { replaceQuorum } from '../topology/quorum.ts';
 import { completeSerialHandover, movingSerialRegion } from '../topology/serial-region.ts';
 import { checkTopology } from '../topology/topology.ts';
 import { accessRemovedWith, deleteAccess, putAccess } from './access.ts';
+import { inheriting } from './account-history.ts';
 import type { Command, CommandResult, RegionCommand } from './command.ts';
 import { allot, checkMatch, type Decision, find, nameTaken, stamp, step } from './decision.ts';
 import { reportFailover } from './failover-reports.ts';
@@ -109,6 +110,7 @@ function decideAny(view: AccountView, command: Command): Decision {
     case 'changeSecurity':
     case 'changeGeoFences':
     case 'changeThroughputLimit':
+    case 'changeHistory':
     case 'beginWriteModeChange':
     case 'changeWriteMode':
       return decidePolicy(view.state, command);
@@ -257,7 +259,7 @@ function deleteDatabase(view: AccountView, command: Of<'deleteDatabase'>): Decis
 
 function createContainer(view: AccountView, command: Of<'createContainer'>): Decision<ContainerRecord> {
   const { state } = view;
-  const { definition } = command;
+  const definition = inheriting(state, command.definition);
   const database = own(state.databases, command.databaseRid);
   if (database === undefined) throw new DatabaseError('OwnerNotFound', 'Owner resource does not exist');
   if (view.findContainer(database.id, definition.id)?.definition.id === definition.id) throw nameTaken();
@@ -314,7 +316,8 @@ function replaceContainer(state: AccountState, command: Of<'replaceContainer'>):
   checkMatch(old, command.ifMatch);
   // Inherited here and not by the caller, whose copy of the model may be stale.
   const model = command.definition.model ?? old.definition.model;
-  const definition = model === undefined ? command.definition : { ...command.definition, model };
+  const definition =
+    model === undefined ? inheriting(state, command.definition) : { ...command.definition, model };
   checkReplacement(old.definition, definition);
   const result: ContainerRecord = { ...old, ...stamp(state, command), definition };
   return { change: { ...step(state), containers: { put: [result] } }, result };

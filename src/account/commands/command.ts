@@ -315,6 +315,7 @@ export interface CommandResults {
   readonly changeSecurity: undefined;
   readonly changeGeoFences: undefined;
   readonly changeThroughputLimit: undefined;
+  readonly changeHistory: undefined;
   readonly beginWriteModeChange: undefined;
   readonly changeWriteMode: undefined;
   readonly markWiped: undefined;

@@ -1,4 +1,4 @@
-/** Commands that change an account's access settings, geo-fences, throughput limit and write mode. */
+/** Commands that change the policies of an account: access, geo-fences, throughput, history, write mode. */
 import { DatabaseError } from '../../errors/index.ts';
 import { checkConsistencyPolicy } from '../consistency-policy.ts';
 import type { AccountChange } from '../directory/account-change.ts';
@@ -6,6 +6,7 @@ import type { GeoFence } from '../security/geo-fence.ts';
 import { type Security, securityOf } from '../security/security.ts';
 import type { AccountState } from '../state.ts';
 import { roleOf, withRole } from '../topology/region-roles.ts';
+import { changeHistory } from './account-history.ts';
 import { type Decision, step } from './decision.ts';
 import { demandRoleSupport } from './role-commands.ts';
 
@@ -15,16 +16,21 @@ export type PolicyCommand =
   /** Existing regions stay, whatever the new fences allow. */
   | { readonly kind: 'changeGeoFences'; readonly geoFences: readonly GeoFence[] }
   | { readonly kind: 'changeThroughputLimit'; readonly limit: number }
+  | { readonly kind: 'changeHistory'; readonly minutes: number }
   /** Pauses writes by a handover from the first region to itself. `cancelHandover` resumes them. */
   | { readonly kind: 'beginWriteModeChange'; readonly isMultiple: boolean }
   /** Every region gets the role that the new mode implies, unless the command `keepsRoles`. */
   | { readonly kind: 'changeWriteMode'; readonly isMultiple: boolean; readonly keepsRoles?: boolean };
 
 export function decidePolicy(state: AccountState, command: PolicyCommand): Decision<undefined> {
+  if (command.kind === 'changeHistory') return changeHistory(state, command.minutes);
   return { change: { ...step(state), fields: fieldsOf(state, command) }, result: undefined };
 }
 
-function fieldsOf(state: AccountState, command: PolicyCommand): NonNullable<AccountChange['fields']> {
+function fieldsOf(
+  state: AccountState,
+  command: Exclude<PolicyCommand, { kind: 'changeHistory' }>,
+): NonNullable<AccountChange['fields']> {
   if (command.kind === 'changeGeoFences') return { geoFences: command.geoFences };
   if (command.kind === 'changeThroughputLimit') return { totalThroughputLimit: command.limit };
   if (command.kind === 'changeSecurity') {

@@ -39,6 +39,7 @@ export interface AccountChange {
       | 'rateLimit'
       | 'burstCapacity'
       | 'totalThroughputLimit'
+      | 'historyMinutes'
       | 'handover'
       | 'writerTerms'
       | 'fencing'

@@ -28,6 +28,7 @@ import {
   childSelfLink,
   containerBody,
   type Model,
+  migratedThroughput,
   normalizeContainer,
   rangesNeeded,
   selfLink,
@@ -302,7 +303,12 @@ class AccountResources implements Resources {
     return this.#offerBody(this.#offer(rid));
   }
 
-  async replaceOffer(rid: string, body: JsonObject, ifMatch?: string): Promise<JsonObject> {
+  async replaceOffer(
+    rid: string,
+    body: JsonObject,
+    ifMatch?: string,
+    migrateTo?: Throughput['kind'],
+  ): Promise<JsonObject> {
     const offer = this.#offer(rid);
     if (body._rid !== undefined && body._rid !== offer.rid) {
       throw new DatabaseError(
@@ -310,7 +316,10 @@ class AccountResources implements Resources {
         'The rid in the body of the offer does not match the rid in the path.',
       );
     }
-    const throughput = throughputOfOffer(body);
+    const throughput =
+      migrateTo === undefined
+        ? throughputOfOffer(body)
+        : migratedThroughput(offer.throughput, migrateTo, offer.maxThroughputEverProvisioned);
     const timeMs = this.#runtime.nowMs();
     const record = await this.#execute({ kind: 'replaceOffer', rid: offer.rid, throughput, ifMatch, timeMs });
     return this.#offerBody(record);

@@ -366,7 +366,7 @@ describe('all versions and deletes', () => {
     expect(await refusal(changes(a, BEGINNING, ALL))).toBe('BadRequest');
     expect(await refusal(changes(a, { kind: 'time', ms: 0 }, ALL))).toBe('BadRequest');
     const { etag } = await changes(a, NOW, ALL);
-    expect(await refusal(changes(a, etag))).toBe('BadRequest');
+    expect((await changes(a, etag)).isModified, 'an estimator reads the latest versions').toBe(false);
     deployment.skewMs = 9 * 60_000;
     const later = await changes(a, etag, ALL);
     deployment.skewMs = 18 * 60_000;

@@ -146,8 +146,12 @@ export function decodeChangeToken(
 ): ChangeToken {
   const token = etag.replace(/^"(.*)"$/, '$1');
   const isLong = token.length > TOKEN_LENGTH_MAX;
-  const sealed =
-    isLong && !isWide ? undefined : seal.open(purposeOf(identity), isLong ? token : fromDigits(token));
+  const open = (mode: ChangeMode) =>
+    isLong && !isWide
+      ? undefined
+      : seal.open(purposeOf({ ...identity, mode }), isLong ? token : fromDigits(token));
+  // The .NET client's estimator reads the latest versions from the position of an all-versions processor.
+  const sealed = open(identity.mode) ?? (identity.mode === 'latest' ? open('all') : undefined);
   const body = isWide && sealed?.[0] === WIDE_FORMAT ? inflateRawSync(sealed.subarray(1)) : sealed;
   if (body?.[0] !== FORMAT) {
     throw new DatabaseError(

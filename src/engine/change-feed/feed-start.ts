@@ -33,7 +33,9 @@ export function checkRetention(
   const why =
     minutes > 0
       ? 'It begins now, or where an earlier answer ended.'
-      : "The container has no 'changeFeedPolicy' with a 'retentionDuration'.";
+      : "The container has no 'changeFeedPolicy' with a 'retentionDuration', and the account keeps no " +
+        "history: start with --all-versions-feed, or set 'enableAllVersionsAndDeletesChangeFeed' together " +
+        'with continuous backup.';
   throw new DatabaseError(
     'BadRequest',
     `You must read the change feed from within the retention period. ${why}`,

@@ -1,4 +1,4 @@
-import type { FullTextLanguage } from '../../resource/index.ts';
+import type { FullTextLanguage, TextAnalysis } from '../../resource/index.ts';
 
 /** Earlier versions had fewer English stop words. Their list is kept for indexes that are not yet rebuilt. */
 export type StopList = FullTextLanguage | 'en before SMART';
@@ -83,6 +83,16 @@ const LISTS: Readonly<Record<StopList, string>> = {
     'um uma você à às é',
 };
 
-export function stopWordsOf(list: StopList): ReadonlySet<string> {
-  return new Set(LISTS[list].split(' '));
+/** Lucene's English list. The other languages have one list for `basic` and `extended`. */
+const BASIC =
+  'a an and are as at be but by for if in into is it no not of on or such that the their then there these ' +
+  'they this to was will with';
+
+export function stopWordsOf(list: StopList, analysis?: TextAnalysis): ReadonlySet<string> {
+  const { stopList, added = [], removed = [] } = analysis ?? {};
+  const listed =
+    stopList === 'none' ? [] : (stopList === 'basic' && list === 'en' ? BASIC : LISTS[list]).split(' ');
+  const words = new Set([...listed, ...added]);
+  for (const word of removed) words.delete(word);
+  return words;
 }

@@ -3,8 +3,8 @@
  * queries must use the same analyser. Indexes hold its output, so a change to any step requires rebuilding
  * them.
  */
-import { finish, lazyPackage, StepCounter, type Steps } from '../../base/index.ts';
-import type { FullTextLanguage } from '../../resource/index.ts';
+import { finish, lazyPackage, StepCounter, type Steps, WeightedCache } from '../../base/index.ts';
+import type { FullTextLanguage, TextAnalysis } from '../../resource/index.ts';
 import { type StopList, stopWordsOf } from './stop-words.ts';
 import { WORD_LENGTH_MAX, wordsByPieces } from './words.ts';
 
@@ -42,9 +42,9 @@ export class TextAnalyzer {
   readonly #recent: { readonly text: string; readonly terms: AnalyzedText }[] = [];
   #oldest = 0;
 
-  constructor(language: FullTextLanguage, stopList: StopList = language) {
-    this.#stopWords = stopWordsOf(stopList);
-    this.#stem = STEMMERS[language]().stemmer;
+  constructor(language: FullTextLanguage, stopList: StopList = language, analysis?: TextAnalysis) {
+    this.#stopWords = stopWordsOf(stopList, analysis);
+    this.#stem = analysis?.stems === false ? (word) => word : STEMMERS[language]().stemmer;
     this.#elision = ELISIONS[language];
   }
 
@@ -87,15 +87,17 @@ export class TextAnalyzer {
   }
 }
 
-const analyzers = new Map<StopList, TextAnalyzer>();
+const analyzers = new WeightedCache<string, TextAnalyzer>(64);
 
-/** All containers with the same stop list share one analyser, and its caches. */
-export function analyzerFor(language: FullTextLanguage, stopList: StopList = language): TextAnalyzer {
-  let analyzer = analyzers.get(stopList);
-  if (analyzer === undefined) {
-    analyzer = new TextAnalyzer(language, stopList);
-    analyzers.set(stopList, analyzer);
-  }
+/** All containers with the same settings share one analyser, and its caches. */
+export function analyzerFor(
+  language: FullTextLanguage,
+  analysis?: TextAnalysis,
+  stopList: StopList = language,
+): TextAnalyzer {
+  const name = analysis === undefined ? stopList : JSON.stringify([stopList, analysis]);
+  const analyzer = analyzers.get(name) ?? new TextAnalyzer(language, stopList, analysis);
+  analyzers.set(name, analyzer, 1);
   return analyzer;
 }
 

@@ -156,7 +156,8 @@ export function coverageOfRules(all: Iterable<string>, own: Indexer): CommonCove
         (each) =>
           each.indexed === first?.indexed &&
           each.explicit === first.explicit &&
-          each.hasParts === first.hasParts,
+          each.hasParts === first.hasParts &&
+          each.analysis === first.analysis,
       );
       if (isAlike && first !== undefined) return first;
       return { indexed: false, explicit: first?.explicit === true, isComing: first?.indexed === true };

@@ -7,7 +7,6 @@ import {
   type AnalyzedText,
   allRange,
   analyzePhraseSteps,
-  analyzerFor,
   bm25Score,
   COUNT_MAX,
   countOfRepeats,
@@ -32,7 +31,7 @@ import {
 } from '../../scan/index.ts';
 import type { DocumentPath } from '../binder/document-path.ts';
 import type { TextSearch } from '../binder/ranking.ts';
-import { languageOf } from '../functions/search-functions.ts';
+import { analyzerAt } from '../functions/search-functions.ts';
 import { soughtWords } from '../planner/search-access.ts';
 import type { Execution } from './execution.ts';
 import { parseItemSteps } from './item-reader.ts';
@@ -58,7 +57,7 @@ export async function scoresFromIndex(
   const { atMost } = source.estimate({ pathId: length.id, range: allRange() });
   if (atMost > numbers.length * VALUES_PER_LOAD) return undefined;
   const all = statisticsOf(execution, texts);
-  const analyzer = analyzerFor(languageOf(execution.frame.environment, property));
+  const analyzer = analyzerAt(execution.frame.environment, property);
   const sought = await execution.inTurns(soughtPhraseSteps(execution, texts, analyzer));
   if (all === undefined || all.hitCounts.length !== sought?.length) return undefined;
   const lengths = new Uint32Array(numbers.length);

@@ -9,6 +9,7 @@ import {
   analyzePhraseSteps,
   analyzerFor,
   bm25Score,
+  containsFuzzySteps,
   containsPhraseSteps,
   countWords,
   occurrenceSteps,
@@ -16,7 +17,7 @@ import {
   type TextAnalyzer,
   vectorScore,
 } from '../../index/index.ts';
-import type { FullTextLanguage, VectorEmbedding } from '../../resource/index.ts';
+import type { VectorEmbedding } from '../../resource/index.ts';
 import type { Value } from '../../scan/index.ts';
 import { type DocumentPath, isSamePath } from '../binder/document-path.ts';
 import type { QueryEnvironment } from '../eval/environment.ts';
@@ -28,15 +29,16 @@ import {
   type OptionsOperand,
   stable,
 } from './built-in-function.ts';
+import { searchPhrasesOf } from './search-phrase.ts';
 import { checkBruteForce, optionsProblem, vectorOptionsReader } from './vector-options.ts';
 
-/** The language that the container's policy sets for the property. */
-export function languageOf(
+/** The analyzer that the container's policy sets for the property. */
+export function analyzerAt(
   { search }: Pick<QueryEnvironment, 'search'>,
   path: DocumentPath | undefined,
-): FullTextLanguage {
+): TextAnalyzer {
   const property = path && search.textPaths.find((each) => isSamePath(each.path, path));
-  return property?.language ?? search.defaultLanguage;
+  return analyzerFor(property?.language ?? search.defaultLanguage, property?.analysis);
 }
 
 /** The container's vector embedding policy for the path. */
@@ -66,8 +68,8 @@ class PropertyReader {
   readonly analyzer: TextAnalyzer;
   readonly #phrases = new Map<string, AnalyzedText>();
 
-  constructor(language: FullTextLanguage) {
-    this.analyzer = analyzerFor(language);
+  constructor(analyzer: TextAnalyzer) {
+    this.analyzer = analyzer;
   }
 
   *phrase(text: string): Steps<AnalyzedText> {
@@ -91,7 +93,7 @@ function textFunction(
   evaluate: (text: AnalyzedText, reader: PropertyReader, operands: readonly Value[]) => Steps<Value>,
 ): BuiltInFunction {
   return stable(signature, about, ({ paths }) => {
-    const readerOf = perEnvironment((environment) => new PropertyReader(languageOf(environment, paths[0])));
+    const readerOf = perEnvironment((environment) => new PropertyReader(analyzerAt(environment, paths[0])));
     const atOnce = (environment: QueryEnvironment, text: Value, ...operands: Value[]) => {
       if (typeof text !== 'string') return undefined;
       const reader = readerOf(environment);
@@ -116,21 +118,22 @@ function asTexts(operands: readonly Value[]): readonly string[] | undefined {
   return operands.every((operand) => typeof operand === 'string') ? operands : undefined;
 }
 
-function* containsAll(text: AnalyzedText, reader: PropertyReader, operands: readonly Value[]): Steps<Value> {
-  const phrases = asTexts(operands);
-  if (phrases === undefined) return undefined;
-  for (const phrase of phrases)
-    if (!(yield* containsPhraseSteps(text, yield* reader.phrase(phrase)))) return false;
-  return true;
+/** `isAny`: one of the phrases is enough. */
+function containing(isAny: boolean): Parameters<typeof textFunction>[2] {
+  return function* (text, reader, operands) {
+    const phrases = searchPhrasesOf(operands);
+    if (phrases === undefined) return undefined;
+    for (const { term, distance } of phrases) {
+      const phrase = yield* reader.phrase(term);
+      const finding =
+        distance > 0 ? containsFuzzySteps(text, phrase, distance) : containsPhraseSteps(text, phrase);
+      if ((yield* finding) === isAny) return isAny;
+    }
+    return !isAny;
+  };
 }
 
-function* containsAny(text: AnalyzedText, reader: PropertyReader, operands: readonly Value[]): Steps<Value> {
-  const phrases = asTexts(operands);
-  if (phrases === undefined) return undefined;
-  for (const phrase of phrases)
-    if (yield* containsPhraseSteps(text, yield* reader.phrase(phrase))) return true;
-  return false;
-}
+const [containsAll, containsAny] = [containing(false), containing(true)];
 
 // biome-ignore lint/correctness/useYield: functions of texts are steps; this one is done at once
 function* wordCount(text: AnalyzedText): Steps<Value> {

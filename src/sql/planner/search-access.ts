@@ -3,7 +3,6 @@ import { rounded, type Steps } from '../../base/index.ts';
 import {
   type AnalyzedText,
   analyzePhraseSteps,
-  analyzerFor,
   EARTH,
   equalRange,
   PLANE,
@@ -20,7 +19,8 @@ import {
   union,
 } from '../../scan/index.ts';
 import type { Frame } from '../binder/binder.ts';
-import { languageOf } from '../functions/search-functions.ts';
+import { analyzerAt } from '../functions/search-functions.ts';
+import { searchPhrasesOf } from '../functions/search-phrase.ts';
 import type { CellsCondition, WordsCondition } from './condition.ts';
 
 /** Finds the grid cells in which a matching geometry may lie. The items must still be tested. */
@@ -47,15 +47,17 @@ export function* wordsSteps(
   frame: Frame,
 ): Steps<Access> {
   if (!indexes.coverage(path.segments).indexed) return UNKNOWN;
-  const analyzer = analyzerFor(languageOf(frame.environment, property));
+  const analyzer = analyzerAt(frame.environment, property);
   const values = yield* frame.work.settled(() => phrases.map((phrase) => phrase(frame)));
-  // As in the functions themselves, one phrase that is not a string makes the result undefined.
-  if (!values.every((value) => typeof value === 'string')) return NOTHING;
+  const sought = searchPhrasesOf(values);
+  // As in the functions themselves, one operand that is no phrase makes the result undefined.
+  if (sought === undefined) return NOTHING;
   const found: Access[] = [];
-  for (const value of values) {
-    const phrase = yield* analyzePhraseSteps(analyzer, value);
+  for (const { term, distance } of sought) {
+    const phrase = yield* analyzePhraseSteps(analyzer, term);
     const scans = soughtWords(phrase).map((word) => termScan(path, equalRange(word), true));
     if (scans.length === 0) found.push(NOTHING);
+    else if (distance > 0) found.push(UNKNOWN);
     else found.push(intersection(phrase.length === 1 ? scans : [...scans, UNKNOWN]));
   }
   return isAny ? union(found) : intersection(found);

@@ -15,7 +15,7 @@ import { isAddressRange } from '../../../runtime/index.ts';
 import { badRequest } from '../http/errors.ts';
 import { flag, integer, object, objects, required, tagMap, text } from '../http/fields.ts';
 import type { AccountRecord } from '../store.ts';
-import { readIdentity, readSettings } from './recorded-settings.ts';
+import { historyMinutesOf, readIdentity, readSettings } from './recorded-settings.ts';
 
 /** The account as the request wants it. What the request leaves out stays as it is. */
 export interface AccountRequest {
@@ -25,6 +25,8 @@ export interface AccountRequest {
   readonly automaticFailover: boolean;
   readonly burstCapacity: boolean | undefined;
   readonly totalThroughputLimit: number | undefined;
+  /** See `AccountState.historyMinutes`. */
+  readonly historyMinutes: number | undefined;
   readonly consistency: AccountState['consistency'];
   readonly security: Partial<Security>;
   readonly labels: Partial<
@@ -75,12 +77,14 @@ export function readAccountRequest(
   const zoneRedundantRegions = locations
     ?.filter((entry) => String(entry.isZoneRedundant).toLowerCase() === 'true')
     .map((entry) => regionNamed(required(text, entry, 'locationName'), current));
+  const recorded = readSettings(properties, settings);
   return {
     regions,
     multipleWriteRegions,
     automaticFailover: flag(properties, 'enableAutomaticFailover') ?? current.automaticFailover,
     burstCapacity: flag(properties, 'enableBurstCapacity'),
     totalThroughputLimit: readThroughputLimit(properties),
+    historyMinutes: historyMinutesOf(recorded),
     consistency: checkConsistencyPolicy(consistency, { regionCount, multipleWriteRegions, isUnsafe }),
     security: readSecurity(properties),
     labels: {
@@ -88,7 +92,7 @@ export function readAccountRequest(
       ...(capabilities && { capabilities }),
       ...(identity && { identity }),
       ...(zoneRedundantRegions && { zoneRedundantRegions }),
-      settings: readSettings(properties, settings),
+      settings: recorded,
     },
   };
 }

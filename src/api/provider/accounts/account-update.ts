@@ -21,6 +21,9 @@ export async function updateAccount(
       setting: 'burstCapacity',
       isOn: wanted.burstCapacity,
     });
+  const { historyMinutes: minutes } = wanted;
+  if (minutes !== undefined && minutes !== (directory.state.historyMinutes ?? 0))
+    await directory.execute({ kind: 'changeHistory', minutes });
   const limit =
     wanted.totalThroughputLimit === directory.state.totalThroughputLimit
       ? undefined

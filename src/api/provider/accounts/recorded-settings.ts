@@ -1,4 +1,4 @@
-/** The settings of an account that the provider stores and shows, but that have no effect. */
+/** The settings of an account that the provider stores and shows. Few of them have an effect. */
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
 import { badRequest } from '../http/errors.ts';
 import { object, required, text } from '../http/fields.ts';
@@ -59,6 +59,18 @@ export function readSettings(properties: JsonObject, old: JsonObject = {}): Json
     ...Object.fromEntries(given),
     ...(backup && { backupPolicy: readBackup(backup) }),
   });
+}
+
+/**
+ * For how long the account keeps all versions of its items: as long as its continuous backup reaches back.
+ * Undefined if the settings have never named the switch.
+ */
+export function historyMinutesOf(settings: JsonObject): number | undefined {
+  const isOn = settings.enableAllVersionsAndDeletesChangeFeed;
+  if (isOn === undefined) return undefined;
+  const tier = text(object(object(settings, 'backupPolicy'), 'continuousModeProperties'), 'tier');
+  const days = Number(/\d+/.exec(tier ?? '')?.[0] ?? 0);
+  return isOn === true ? days * 24 * 60 : 0;
 }
 
 export function readIdentity(body: JsonObject): JsonObject | undefined {

@@ -2,6 +2,7 @@
 import type { OfferRecord } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import {
+  migratedThroughput,
   type Throughput,
   throughputMin,
   throughputOfOffer,
@@ -13,8 +14,6 @@ import { integer, object } from '../http/fields.ts';
 import { type Call, ok, type Route } from '../http/route.ts';
 import { childResource, systemProperties } from './child-resource.ts';
 import { callSql } from './data-plane.ts';
-
-const AUTOSCALE_STEP = 1000;
 
 /** Reads `options` of a create, or the `resource` of throughput settings. */
 export function readThroughput(source: JsonObject | undefined): Throughput | undefined {
@@ -68,9 +67,8 @@ export function throughputRoutes(owner: string, ridOf: (call: Call) => string): 
   };
   const migrateTo = (kind: Throughput['kind']) => async (call: Call) => {
     const offer = offerOf(call);
-    const rate = Math.max(throughputRate(offer.throughput), minimumOf(offer, kind));
-    const maxThroughput = Math.ceil(rate / AUTOSCALE_STEP) * AUTOSCALE_STEP;
-    await replaceOffer(call, offer, kind === 'manual' ? { kind, throughput: rate } : { kind, maxThroughput });
+    const { throughput, maxThroughputEverProvisioned } = offer;
+    await replaceOffer(call, offer, migratedThroughput(throughput, kind, maxThroughputEverProvisioned));
     return read(call);
   };
   return [

@@ -15,6 +15,7 @@ import {
   partitionKeyOf,
   rangeIdOf,
 } from '../http/request-headers.ts';
+import { unnamedMigration } from './offer-handlers.ts';
 import { MAY_LOSE_ROWS, mayLoseRows, queryControlTokenOf } from './query-control-tokens.ts';
 
 /** Under `--strict`. @throws DatabaseError `BadRequest` for a request that only Orrery would accept. */
@@ -35,6 +36,9 @@ export function checkStrictly(exchange: Exchange): void {
     const body = objectBody(request);
     checkContainerStrictly(route.kind === 'container' ? { ...body, partitionKey: {} } : body);
     if (route.kind === 'container') checkEncryptionKept(exchange);
+  } else if (route.kind === 'offer' && request.method === 'PUT') {
+    const reason = unnamedMigration(exchange);
+    if (reason !== undefined) throw new DatabaseError('BadRequest', reason);
   } else if (route.type === 'sprocs' && route.id !== '' && request.method === 'POST') {
     if (/^\s*[-\d"tf]/.test(request.body.toString('latin1', 0, 64)))
       throw new DatabaseError('BadRequest', 'The arguments of a stored procedure must be a JSON array.');
