@@ -88,6 +88,29 @@ test.each(['Session', 'Strong'])('concurrent statements see all rows or none, an
   }),
 );
 
+test('logged batches over two tables and two shards neither fail nor repeat beside TRUNCATE', () =>
+  play('Session', async ({ cluster, codeOf, rows }) => {
+    expect(await codeOf('CREATE TABLE ks.lists (k int PRIMARY KEY, l list<int>)')).toBeUndefined();
+    await cluster.sleep(2_000);
+    let isOver = false;
+    const writers = [100, 200, 300].map(async (k) => {
+      const appended = [];
+      for (let n = 0; !isOver; appended.push(n++)) {
+        const fill = `UPDATE t SET v = 2 WHERE k IN (${[0, 1, 2, 3, 4, 5].map((offset) => k + offset)})`;
+        await rows('A2', `BEGIN BATCH ${fill}; UPDATE lists SET l = l + [${n}] WHERE k = ${k} APPLY BATCH`);
+      }
+      expect(await rows('A2', `SELECT l FROM lists WHERE k = ${k}`)).toEqual([[appended]]);
+    });
+    const truncate = async () => {
+      for (let round = 0; round < 6; round++) {
+        await cluster.sleep(20 + round);
+        expect(await codeOf('TRUNCATE ks.t')).toBeUndefined();
+      }
+      isOver = true;
+    };
+    await Promise.all([...writers, truncate()]);
+  }));
+
 test('prepared statements, the schema, the offer, the placement and a change feed reader carry on', () =>
   play('Session', async ({ cluster, connection, codeOf, rows, apiOf }) => {
     const prepared = await connection.request(frame(9, sized(4, 'INSERT INTO ks.t (k, v) VALUES (99, 2)')));

@@ -86,18 +86,22 @@ function addElements(edit: Edit, column: Column, value: Json, isPrepended = fals
   const { type } = column;
   let keyOf = (element: Json, index: number) => (type.udt ? String(index) : elementKey(type, element));
   if (type.kind === 'list') {
-    const { cells } = groupIn(edit, column);
-    let prefix: string;
-    // Another node of this region may have used the same microsecond, so retry until the key is free.
-    do {
-      const now = edit.request.node.tick();
-      const time = isPrepended ? `a${hexOf(Number.MAX_SAFE_INTEGER - now, 14)}` : `b${hexOf(now, 14)}`;
-      prefix = `${time}.${originOf(edit)}.`;
-    } while (cells.has(prefix + hexOf(0, 5)));
+    const prefix = edit.writer.chooseListKey(() => freePrefix(edit, column, isPrepended));
     keyOf = (_, index) => prefix + hexOf(index, 5);
   }
   for (const [index, element] of ((value ?? []) as Json[]).entries())
     if (element !== null) putElement(edit, column, keyOf(element, index), element);
+}
+
+function freePrefix(edit: Edit, column: Column, isPrepended: boolean): string {
+  const { cells } = groupIn(edit, column);
+  // Another node of this region may have used the same microsecond, so retry until the key is free.
+  for (;;) {
+    const now = edit.request.node.tick();
+    const time = isPrepended ? `a${hexOf(Number.MAX_SAFE_INTEGER - now, 14)}` : `b${hexOf(now, 14)}`;
+    const prefix = `${time}.${originOf(edit)}.`;
+    if (!cells.has(prefix + hexOf(0, 5))) return prefix;
+  }
 }
 
 /** The live elements of a list, in order. It shows this statement's writes, but not the rest of its batch. */
@@ -196,15 +200,22 @@ function elementOperation(column: Column, keyTerm: Term, isDeletion: boolean, sc
     const key = subscript(edit.request);
     putElement(edit, column, sortKey(partOf(type, 0), key), value === null ? null : { key, value });
   };
-  const setByIndex: Apply = (edit, value) => {
-    if (isDeletion && keyTerm.kind === 'marker' && edit.request.values[keyTerm.index] === undefined) return;
+  const keyAtIndex = (edit: Edit): string => {
     const [cells, index] = [listCells(edit, column), Number(subscript(edit.request))];
     if (cells.length === 0)
       refuse(
         `Attempted to ${isDeletion ? 'delete an element from' : 'set an element on'} a list which is null`,
       );
-    const [key] = cells[index] ?? refuse(`List index ${index} out of bound, list has size ${cells.length}`);
-    putElement(edit, column, key, value);
+    return cells[index]?.[0] ?? refuse(`List index ${index} out of bound, list has size ${cells.length}`);
+  };
+  const setByIndex: Apply = (edit, value) => {
+    if (isDeletion && keyTerm.kind === 'marker' && edit.request.values[keyTerm.index] === undefined) return;
+    putElement(
+      edit,
+      column,
+      edit.writer.chooseListKey(() => keyAtIndex(edit)),
+      value,
+    );
   };
   const receiver = { name: `value(${name})`, type: partOf(type, -1) };
   if (type.kind === 'list') return { receiver, apply: setByIndex, mayRefuse: () => true };

@@ -1,4 +1,5 @@
 /** Commits writes: one engine transaction for each partition or for a whole logged batch. */
+
 import { assert } from '../../../base/index.ts';
 import { commitsAcrossShards, type ItemTransaction, shardFor } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
@@ -13,6 +14,7 @@ import { PartitionWriter } from './partition-writer.ts';
 import { sweepRanges } from './range-sweep.ts';
 import { SharedCommits, type SharedWrite } from './shared-commits.ts';
 import { type Group, groupBy, transact } from './transactions.ts';
+import { isDueToTruncation } from './truncation.ts';
 
 /** What one statement does to one row or partition. */
 export interface Mutation extends Guarded {
@@ -32,6 +34,9 @@ interface BatchPart extends SharedWrite {
   readonly groups: readonly Group<Mutation>[];
   readonly time: CellTime;
 }
+
+/** The `PartitionWriter.listKeys` of each partition of a commit. */
+type ListKeys = readonly (readonly string[])[];
 
 const SHARED_COMMITS = new WeakMap<Node, SharedCommits<BatchPart, boolean>>();
 const REFUSALS = [400, 404, 413];
@@ -179,34 +184,54 @@ function commitParts(parts: readonly BatchPart[]): Promise<boolean>[] {
   return parts.map(async (part) => (await isDone) || commitJointly([part]));
 }
 
-async function commitJointly(parts: readonly BatchPart[]): Promise<boolean> {
+/**
+ * Runs again if a truncation of one of the tables interrupts it. The other tables may have the writes by
+ * then, so `earlier` makes the next attempt write the same cells there.
+ */
+async function commitJointly(parts: readonly BatchPart[], earlier?: ListKeys): Promise<boolean> {
   const { request } = parts.at(-1) as BatchPart;
+  const { context } = request.node;
+  const before = context.engine.account;
   const writes = groupBy(
     parts.flatMap(({ groups, time }) => groups.map((group) => ({ group, time }))),
     ({ group }) => partitionOf(group[0]),
   );
-  const [first, ...others] = writes.map(([{ group }]) => scopeOf(group));
+  const scopes = writes.map(([{ group }]) => scopeOf(group));
+  const [first, ...others] = scopes;
   assert(first !== undefined, 'a part of a batch has a partition');
-  let areRowsValid = false;
+  /** Set once the rows have proved valid. */
+  let chosen: ListKeys | undefined;
   const body = (transactions: readonly ItemTransaction[]) => {
-    areRowsValid = false;
-    for (const [index, ofPartition] of writes.entries()) {
+    chosen = undefined;
+    const keys = writes.map((ofPartition, index) => {
       const [{ table }] = ofPartition[0].group;
-      const writer = new PartitionWriter(table, transactions[index] as ItemTransaction, request);
+      const writer = new PartitionWriter(
+        table,
+        transactions[index] as ItemTransaction,
+        request,
+        earlier?.[index],
+      );
       for (const { group, time } of ofPartition) apply(writer, group, time);
       writer.flush();
-    }
-    areRowsValid = true;
+      return writer.listKeys;
+    });
+    chosen = keys;
   };
   try {
-    const { charge } = await request.node.context.engine.items.transactMany({ ...first, others }, body);
+    const { charge } = await context.engine.items.transactMany({ ...first, others }, body);
     const count = writes.flat().length;
     for (const part of parts) part.request.charge += charge * (part.groups.length / count);
     return true;
   } catch (error) {
-    if (areRowsValid && error instanceof DatabaseError && error.code === 'RequestEntityTooLarge')
-      return false;
-    throw error;
+    const code = error instanceof DatabaseError ? error.code : undefined;
+    if (chosen && !earlier && code === 'RequestEntityTooLarge') return false;
+    const paths = [...new Set(scopes.map(({ path }) => path))];
+    if (await isDueToTruncation(context, { paths, before, mayTimeOut: true }, error))
+      return commitJointly(parts, chosen ?? earlier);
+    const mayBeCommitted = earlier !== undefined || (chosen && code === 'OwnerNotFound' && paths.length > 1);
+    if (!mayBeCommitted) throw error;
+    const message = 'A table of the batch was truncated or dropped while it ran.';
+    throw new DatabaseError('RequestTimeout', message, { cause: error });
   }
 }
 

@@ -35,8 +35,18 @@ export class PartitionWriter {
   readonly #retentionSeconds: number;
   readonly #stored = new Map<string, ItemKey | undefined>();
   readonly #edited = new Map<string, CellRow>();
+  /** The keys of list elements that the edits have chosen, in order. */
+  readonly listKeys: string[] = [];
+  readonly #earlierListKeys: readonly string[];
 
-  constructor(table: Table, transaction: ItemTransaction, request: Request) {
+  /** `earlierListKeys`: the `listKeys` of an attempt at the same edits that may have been committed. */
+  constructor(
+    table: Table,
+    transaction: ItemTransaction,
+    request: Request,
+    earlierListKeys: readonly string[] = [],
+  ) {
+    this.#earlierListKeys = earlierListKeys;
     this.#table = table;
     this.#transaction = transaction;
     const { nowSeconds } = request;
@@ -84,6 +94,16 @@ export class PartitionWriter {
         if (time > latest && time <= ceiling) latest = time;
     }
     return cellTimeOf(jsonInteger(BigInt(latest) + 1n));
+  }
+
+  /**
+   * Chooses the key of a list element, or takes the choice of the earlier attempt. All other edits are
+   * idempotent at one timestamp.
+   */
+  chooseListKey(choose: () => string): string {
+    const key = this.#earlierListKeys[this.listKeys.length] ?? choose();
+    this.listKeys.push(key);
+    return key;
   }
 
   /** The row to change, with the partition's range tombstones applied. */

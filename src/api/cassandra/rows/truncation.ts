@@ -9,7 +9,6 @@ import {
   type ContainerPath,
   defineItems,
   type Engine,
-  type Items,
   operationOf,
 } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
@@ -39,21 +38,41 @@ function containerIn(account: AccountState, path: ContainerPath): ContainerRecor
   );
 }
 
-/** Whether the error may come from a truncation of the table since the account was `before`. */
-async function isDueToTruncation(
-  { engine, runtime }: ApiContext,
-  { path, before }: { readonly path: ContainerPath; readonly before: AccountState },
+interface Attempt {
+  readonly paths: readonly ContainerPath[];
+  readonly before: AccountState;
+  /** Set for a commit that may span shards. It times out if a truncation removes a prepared part. */
+  readonly mayTimeOut?: boolean;
+}
+
+/** Whether the table has been truncated or dropped since the account was `before`. */
+function isReplaced({ engine }: ApiContext, before: AccountState, path: ContainerPath): boolean {
+  const old = containerIn(before, path);
+  return old !== undefined && engine.account.containers[old.rid] === undefined;
+}
+
+/** Whether the error may come from a truncation of one of the tables since the account was `before`. */
+export async function isDueToTruncation(
+  context: ApiContext,
+  { paths, before, mayTimeOut = false }: Attempt,
   error: unknown,
 ): Promise<boolean> {
   if (!(error instanceof DatabaseError)) return false;
   // `BadRequest`, because a scan's continuation is valid only for the container that issued it.
-  if (!['OwnerNotFound', 'NotFound', 'BadRequest'].includes(error.code)) return false;
-  const old = containerIn(before, path);
-  if (old === undefined) return false;
-  const isUnchanged = () => engine.account.containers[old.rid] !== undefined;
-  for (let leftMs = before.shards ? NEWS_WAIT_MS : 0; leftMs > 0 && isUnchanged(); leftMs -= NEWS_POLL_MS)
-    await sleep(runtime, NEWS_POLL_MS);
-  return !isUnchanged() && containerIn(engine.account, path)?.firstRid === (old.firstRid ?? old.rid);
+  const isSuspect = ['OwnerNotFound', 'NotFound', 'BadRequest'].includes(error.code);
+  if (!isSuspect && !(mayTimeOut && error.code === 'RequestTimeout')) return false;
+  const known = paths.filter((path) => containerIn(before, path) !== undefined);
+  const replaced = () => known.filter((path) => isReplaced(context, before, path));
+  let leftMs = before.shards && known.length > 0 ? NEWS_WAIT_MS : 0;
+  for (; leftMs > 0 && replaced().length === 0; leftMs -= NEWS_POLL_MS)
+    await sleep(context.runtime, NEWS_POLL_MS);
+  const firstRidIn = (account: AccountState, path: ContainerPath) => {
+    const record = containerIn(account, path);
+    return record?.firstRid ?? record?.rid;
+  };
+  const isTruncated = (path: ContainerPath) =>
+    firstRidIn(context.engine.account, path) === firstRidIn(before, path);
+  return replaced().length > 0 && replaced().every(isTruncated);
 }
 
 /** Repeats `run` if a truncation of the table interrupts it. Its writes are gone with the old container. */
@@ -64,7 +83,7 @@ export function acrossTruncations<T>(
 ): Promise<T> {
   const before = context.engine.account;
   return run().catch(async (error: unknown) => {
-    if (!(await isDueToTruncation(context, { path, before }, error))) throw error;
+    if (!(await isDueToTruncation(context, { paths: [path], before }, error))) throw error;
     return acrossTruncations(context, path, run);
   });
 }
@@ -73,21 +92,6 @@ export function acrossTruncations<T>(
 export function truncationProofEngine(context: ApiContext): Engine {
   const { engine } = context;
   const { items } = engine;
-  const transactMany: Items['transactMany'] = (scope, body) => {
-    const { database, container } = scope.path;
-    const paths = [scope, ...scope.others].map(({ path }) => path);
-    const run = () => items.transactMany(scope, body);
-    if (paths.every((path) => path.database === database && path.container === container))
-      return acrossTruncations(context, scope.path, run);
-    return run().catch((error: unknown) => {
-      if (!(error instanceof DatabaseError && error.code === 'OwnerNotFound')) throw error;
-      // The parts in the other tables may be committed, so the batch must not run again.
-      throw new DatabaseError(
-        'RequestTimeout',
-        'A table of the batch was truncated or dropped while it ran.',
-      );
-    });
-  };
   return {
     ...engine,
     get account() {
@@ -98,7 +102,8 @@ export function truncationProofEngine(context: ApiContext): Engine {
         (name) => (request, argument) => operationOf(items, name).call(items, request, argument),
       ),
       transact: (scope, body) => acrossTruncations(context, scope.path, () => items.transact(scope, body)),
-      transactMany,
+      // A logged batch repeats itself, because it may have committed in its other tables.
+      transactMany: (scope, body) => items.transactMany(scope, body),
       changes: (request) => readChanges(engine, request),
     },
   };

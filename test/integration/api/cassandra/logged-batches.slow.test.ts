@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { DatabaseError } from '../../../../src/errors/index.ts';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { CREATE_KEYSPACE, cqlRows } from '../../../kit/cql-client.ts';
 
@@ -28,7 +29,9 @@ async function open(options) {
   return { ...deployment, run, valuesIn };
 }
 
-/** Crashes the region ever later during a batch, until one is acknowledged. Tells how much each crash left. */
+/**
+ * Crashes the region ever later during a batch, until one is acknowledged. Tells how much each crash left.
+ */
 async function outcomesOfCrashes(type) {
   const { regions, endpoint, crash, valuesIn } = await open({ regions: ['A', 'B'] });
   const outcomes = new Set();
@@ -119,4 +122,24 @@ test('a refused batch leaves nothing, and does not fail the batches that waited 
     [2, 2],
   ]);
   await regions.close();
+});
+
+test('a batch that TRUNCATE interrupts after its commit runs again, and changes a list only once', async () => {
+  const { regions, endpoint, run } = await open({ regions: ['A'] });
+  await run('CREATE TABLE lists (k int PRIMARY KEY, l list<int>)');
+  await run('INSERT INTO lists (k, l) VALUES (1, [1, 2])');
+  const { items, resources } = endpoint('A').engine;
+  const { transactMany } = items;
+  // The truncation ends the partition while the commit waits for its log.
+  vi.spyOn(items, 'transactMany').mockImplementationOnce(async (scope, body) => {
+    await transactMany(scope, body);
+    await resources.truncateContainer({ database: 'ks', container: 'orders' });
+    throw new DatabaseError('OwnerNotFound', 'Owner resource does not exist');
+  });
+  const changes = ['DELETE l[0] FROM lists WHERE k = 1', 'UPDATE lists SET l = l + [3] WHERE k = 1'];
+  await run(batchOf(['UPDATE orders SET n = 1 WHERE k = 1', ...changes]));
+  expect(await run('SELECT l FROM lists')).toEqual([[[2, 3]]]);
+  expect(await run('SELECT k, n FROM orders')).toEqual([[1, 1]]);
+  await regions.close();
+  expect(regions.failures).toEqual([]);
 });
