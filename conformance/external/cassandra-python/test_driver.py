@@ -21,7 +21,7 @@ def connect(keyspace=None, **options):
     cluster = Cluster([host], port=int(port), auth_provider=auth, connect_timeout=30,
                       control_connection_timeout=30, **options)
     unittest.addModuleCleanup(cluster.shutdown)
-    return cluster.connect(keyspace)
+    return cluster.connect(keyspace, wait_for_all_pools=True)
 
 
 class DriverTest(unittest.TestCase):

@@ -69,6 +69,21 @@ func TestLocalDataCenter(t *testing.T) {
 	}
 }
 
+// Without a host policy gocql uses every listed node, so the server lists the regions only on request.
+func TestDefaultPolicyUsesEveryListedRegion(t *testing.T) {
+	session, err := clusterOf(t, "CASSANDRA_SETTINGS_WITH_PEERS").CreateSession()
+	check(t, err)
+	defer session.Close()
+	regions := map[string]bool{}
+	// The driver connects to the second region in the background.
+	for deadline := time.Now().Add(30 * time.Second); len(regions) < 2 && time.Now().Before(deadline); {
+		var region string
+		check(t, session.Query("SELECT data_center FROM system.local").Scan(&region))
+		regions[region] = true
+	}
+	equal(t, regions, map[string]bool{"West US": true, "North Europe": true})
+}
+
 func TestTypes(t *testing.T) {
 	type point struct {
 		X int `cql:"x"`
