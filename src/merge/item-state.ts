@@ -14,10 +14,12 @@ import {
   encodeRow,
   etagWithin,
   formatEtag,
+  GRACE_SECONDS,
   joinRows,
   ownTtl,
   retentionOf,
   SYSTEM_PROPERTIES,
+  tombstoneSecondsOf,
   withSystemProperties,
 } from '../resource/index.ts';
 import {
@@ -294,6 +296,8 @@ export function joinsCells({ siblings }: ItemState): boolean {
   return siblings.length > 1 && siblings[0]?.priority === CELLS_PRIORITY;
 }
 
+const secondsOf = (time: number): number => Math.floor(unixMs(time) / 1000);
+
 /** @internal The join of all siblings, as one write that lists their dots like a merge of patches. */
 export function joinCells({ siblings }: ItemState): StoredPut {
   const { dot, time, incarnation, priority } = siblings[0] as StoredPut;
@@ -302,7 +306,12 @@ export function joinCells({ siblings }: ItemState): StoredPut {
   const row = items.map(decodeRow).reduce(joinRows);
   const merged = siblings.map((one) => one.dot).sort(compareDots);
   const body = mergedBody(stringifyJson(encodeRow(row)), { rid, self }, merged, time);
-  const { ttl, isUnindexed } = retentionOf(row, Math.floor(unixMs(time) / 1000));
+  const nowSeconds = secondsOf(time);
+  const { ttl: cellsTtl, isUnindexed } = retentionOf(row, nowSeconds);
+  // Only the writers knew the table's grace period, and it shows in the lifetimes that they gave their rows.
+  const lifetimes = siblings.map(({ ttl = -1, time }) => (ttl < 0 ? 0 : secondsOf(time) + ttl - nowSeconds));
+  const graceTtl = tombstoneSecondsOf(row, nowSeconds, GRACE_SECONDS);
+  const ttl = cellsTtl < 0 ? cellsTtl : Math.max(cellsTtl, graceTtl, ...lifetimes);
   const put = {
     dot,
     time,

@@ -2,9 +2,10 @@
  * Shows a Cassandra table to SQL queries as CQL sees it. A stored row keeps its expired cells, its dropped
  * columns and what a range tombstone covers until it is written again, so `load` removes them.
  */
+
 import { asBuffer, type JsonObject } from '../../base/index.ts';
 import { compileIndexingPolicy, pathId } from '../../index/index.ts';
-import { itemKey, type PartitionReader } from '../../partition/index.ts';
+import { coverageOfRules, itemKey, type PartitionReader } from '../../partition/index.ts';
 import {
   type CellSchema,
   hasDeadCells,
@@ -13,16 +14,23 @@ import {
   STATIC_ID,
   withoutDeadCells,
 } from '../../resource/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
 import { type QuerySource, type SourceItem, valueRangeOf } from '../../scan/index.ts';
+import type { CompiledQuery } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
+import { convertedSource } from './converted-source.ts';
 
 /** How a query reads a table. */
 export interface CellView {
   readonly nowSeconds: number;
-  /** Whether the query sorts. It then keeps the indexes, without which a large table would not fit. */
+  /**
+   * Whether the query sorts. It then keeps the indexes of a large table, whose keys would not fit in memory.
+   */
   readonly isSorted: boolean;
 }
 
+/** A query sorts a partition of up to this many rows itself if its indexes hold expired values. */
+const SORTED_ROWS_MAX = 100_000;
 const FIRST_EXPIRY = ['_cql', 'firstExpiry'];
 const FIRST_EXPIRY_TEXT = Buffer.from('"firstExpiry":');
 /** Enough for the digits of any expiry. */
@@ -34,9 +42,25 @@ const NO_INDEXES = compileIndexingPolicy({
   excludedPaths: [{ path: '/*' }],
 });
 
+/**
+ * Whether the container is a Cassandra table. Its indexes may list rows and values that CQL does not show.
+ */
+export const hasCells = ({ record }: ContainerHandle): boolean =>
+  record.definition.model?.mergeRule === 'cells';
+
+/** Undefined unless the container is a Cassandra table. */
+export function cellViewOf(
+  handle: ContainerHandle,
+  compiled: CompiledQuery,
+  runtime: Runtime,
+): CellView | undefined {
+  if (!hasCells(handle)) return undefined;
+  return { nowSeconds: Math.floor(runtime.nowMs() / 1000), isSorted: compiled.order.length > 0 };
+}
+
 /** `open` takes the partition's snapshot. */
 export async function openLiveCells(
-  { record }: ContainerHandle,
+  { record, indexer }: ContainerHandle,
   partition: PartitionReader,
   view: CellView,
   open: () => Promise<QuerySource>,
@@ -44,25 +68,15 @@ export async function openLiveCells(
   const schema = record.definition.model?.schema as unknown as CellSchema;
   const live = liveCellsOf(schema, partition, view.nowSeconds);
   const source = await open();
-  let isIndexStale: boolean;
+  const mayDoWithout = !view.isSorted || source.estimate(undefined).atMost <= SORTED_ROWS_MAX;
   try {
-    isIndexStale = !view.isSorted && (await hasExpiredCells(source, schema.ttlDisabledAt ?? view.nowSeconds));
+    const isStale = mayDoWithout && (await hasExpiredCells(source, schema.ttlDisabledAt ?? view.nowSeconds));
+    // As while the indexes are being built: the query reads the rows, and sorts them itself.
+    return convertedSource(source, live, isStale ? coverageOfRules([NO_INDEXES.rules], indexer) : undefined);
   } catch (error) {
     await source.close();
     throw error;
   }
-  return {
-    indexer: isIndexStale ? NO_INDEXES : source.indexer,
-    state: source.state,
-    scanIndex: (scan) => source.scanIndex(scan),
-    scanIndexNumbers: (scan) => source.scanIndexNumbers(scan),
-    scanValues: (scan) => source.scanValues(scan),
-    scanNumbers: (scan) => source.scanNumbers(scan),
-    count: (scope) => source.count(scope),
-    estimate: (scope) => source.estimate(scope),
-    load: async (numbers) => (await source.load(numbers)).map((item) => item && live(item)),
-    close: () => source.close(),
-  };
 }
 
 /** Whether indexes may hold expired values. A table with an indexed column also indexes the expiries. */

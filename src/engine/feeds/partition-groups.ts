@@ -17,6 +17,7 @@ import type { GroupingTask } from '../remote/snapshot-protocol.ts';
 import type { Pace } from '../requests/pace.ts';
 import { compiledFor } from './compile-query.ts';
 import type { OpenParts } from './feed-sources.ts';
+import { hasCells } from './live-cell-source.ts';
 
 interface GroupingContext {
   readonly runtime: Runtime;
@@ -38,6 +39,7 @@ export async function groupPartition(
     environment: { ...beginEnvironment(runtime, handle), ...times },
     source,
     indexer: source.indexer,
+    isIndexApproximate: hasCells(handle),
     itemCountMax: Number.POSITIVE_INFINITY,
     bytesMax,
     pause: pace.turn,

@@ -30,7 +30,7 @@ import { timedFunctionCaller } from '../scripts/function-caller.ts';
 import { narrower } from './feed-scope.ts';
 import { billOtherShards, type OpenParts, openParts, type Part } from './feed-sources.ts';
 import type { FeedStep } from './feed-token.ts';
-import { type CellView, openLiveCells } from './live-cell-source.ts';
+import { cellViewOf, openLiveCells } from './live-cell-source.ts';
 import { partitionGrouper } from './partition-groups.ts';
 import type { SuspendedQueries } from './suspended-queries.ts';
 
@@ -118,7 +118,8 @@ export class RangeReader {
     const { handle, step, parts, withUnindexed, compiled, request, environment, confine, room, run } = range;
     const { inner } = step;
     const epkRange = narrower(step, confine);
-    const cells = cellViewOf(range, runtime);
+    // A listing shows the items as they are stored.
+    const cells = withUnindexed ? undefined : cellViewOf(handle, compiled, runtime);
     const scope = { handle, request, records: step.records, parts, withUnindexed, cells };
     const open = (one: PartitionReader) =>
       cells === undefined
@@ -138,6 +139,7 @@ export class RangeReader {
         environment,
         source,
         indexer: source.indexer,
+        isIndexApproximate: cells !== undefined,
         itemCountMax: room.itemCountMax,
         bytesMax: room.bytesMax,
         isBegun: room.isBegun,
@@ -205,10 +207,4 @@ function keyOf({ run, step, confine, withUnindexed, request, room }: RangeRead):
   const hash = createHash('sha256').update(JSON.stringify([place, asked]));
   hash.update(stringifyWithLongs([spec.parameters, spec.resumeFilter]));
   return `${run.name} ${hash.digest('base64')}`;
-}
-
-/** Set for a query of a Cassandra table. A listing shows the items as they are stored. */
-function cellViewOf({ handle, withUnindexed, compiled }: RangeRead, runtime: Runtime): CellView | undefined {
-  if (withUnindexed || handle.record.definition.model?.mergeRule !== 'cells') return undefined;
-  return { nowSeconds: Math.floor(runtime.nowMs() / 1000), isSorted: compiled.order.length > 0 };
 }

@@ -46,7 +46,7 @@ export async function openColumns(
 ): Promise<ColumnRows | Gathered | undefined> {
   const { compiled, source, epkRange, meter } = execution;
   const wanted = compiled.columns();
-  if (wanted === undefined) return undefined;
+  if (wanted === undefined || execution.options.isIndexApproximate === true) return undefined;
   const found = await listRows({ source, access, epkRange, after, meter }, wanted.ofRows);
   if (found === undefined) return undefined;
   const paths = found.isExact ? wanted.ofRows : wanted.all;

@@ -16,6 +16,11 @@ export interface ExecuteOptions extends PageLimits {
   /** The execution reads it but never closes it. */
   readonly source: QuerySource;
   readonly indexer: IndexCoverage;
+  /**
+   * Set if the indexes may list items that `source.load` leaves out, or values that it removes. They then
+   * give only candidates: every item is loaded and tested, even for a count.
+   */
+  readonly isIndexApproximate?: boolean;
   /** Restricts the query to items whose effective partition key is in this range. */
   readonly epkRange?: EpkRange;
   /**

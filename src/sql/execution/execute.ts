@@ -8,8 +8,10 @@ import {
   type Candidates,
   chooseCandidates,
   type ItemNumber,
+  intersection,
   mayGather,
   NOTHING,
+  UNKNOWN,
 } from '../../scan/index.ts';
 import { type CompiledQuery, frameFor, windowOf } from '../binder/compiled-query.ts';
 import { FunctionCalls, NO_FUNCTIONS } from '../eval/user-functions.ts';
@@ -95,7 +97,7 @@ export async function executePartial(
   const execution = new Execution(compiled, frame, { after: -1, ...windowOf(compiled, frame) }, options);
   const { meter, memory } = execution;
   try {
-    const planned = await finishInTurns(accessSteps(compiled, indexer, frame), meter.turn);
+    const planned = trusted(await finishInTurns(accessSteps(compiled, indexer, frame), meter.turn), options);
     const groups = (await groupItems(execution, withComposites(planned, indexer)))?.partials(bytesMax);
     const { retrievedCount, retrievedBytes, indexHits } = execution.finish(undefined);
     return groups && { groups, retrievedCount, retrievedBytes, indexHits, postings: meter.postings };
@@ -117,7 +119,8 @@ async function fillFrom(
   // Binding a long condition or a large geometry yields. A short one ends in its first step, with no await.
   const binding = accessSteps(compiled, indexer, frame);
   const first = binding.next();
-  const planned = first.done === true ? first.value : await finishInTurns(binding, execution.meter.turn);
+  const bound = first.done === true ? first.value : await finishInTurns(binding, execution.meter.turn);
+  const planned = trusted(bound, execution.options);
   const access = withComposites(planned, indexer);
   if (compiled.isGathering) return executeGathering(execution, access, start);
   if (compiled.order.length === 0) return executePlain(execution, access, start);
@@ -128,6 +131,11 @@ async function fillFrom(
   return 'kind' in order
     ? executeSorted(execution, { access, composite: order.composite }, start, resume)
     : executeOrdered(execution, order, start, resume);
+}
+
+/** The access as far as the indexes can be trusted. */
+function trusted(access: Access, { isIndexApproximate }: ExecuteOptions): Access {
+  return isIndexApproximate === true ? intersection([access, UNKNOWN]) : access;
 }
 
 function functionsOf({ callsFunctions }: CompiledQuery, { callFunctions }: ExecuteOptions): FunctionCalls {

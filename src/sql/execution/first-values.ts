@@ -58,7 +58,8 @@ async function openFirstValues(
   access: Access,
   { after, valuesMax }: Search,
 ): Promise<ColumnScan | undefined> {
-  const { compiled, source, epkRange } = execution;
+  const { compiled, source, epkRange, options } = execution;
+  if (options.isIndexApproximate === true) return undefined;
   const [path, another] = compiled.columns()?.all ?? [];
   if (path === undefined || another !== undefined || access.kind === 'nothing') return undefined;
   // A property's index does not record the partition keys of its items.

@@ -129,17 +129,43 @@ test('SQL shows no expired cell and no dropped column, also where an index holds
   for (const order of ['', 'ORDER BY c.v'])
     expect(await sql('shown', `${columns} ${order}`)).toEqual([{ c: 1, s: [1], hasEtag: true }]);
   expect(await sql('shown', 'SELECT VALUE c.c FROM c WHERE c.v = 7')).toEqual([]);
+  expect(await sql('shown', 'SELECT VALUE c.c FROM c WHERE c.v = 7 ORDER BY c.v')).toEqual([]);
+  expect(await sql('shown', 'SELECT VALUE COUNT(1) FROM c')).toEqual([1]);
+  await run('INSERT INTO shown (k, c, v) VALUES (1, 3, 5)');
+  expect(await sql('shown', 'SELECT VALUE c.c FROM c ORDER BY c.v')).toEqual([1, 3]);
+});
+
+test('no stored procedure runs on a table, so none sees its dead cells', async () => {
+  const path = { database: 'ks', container: 'shown' };
+  const { scripts } = endpoint('A').engine;
+  await regions.until(
+    scripts.create({ ...path, kind: 'storedProcedure' }, { id: 'p', body: 'function () {}' }),
+  );
+  const execution = { path, id: 'p', partitionKey: ['1'], arguments: [], isLogging: false };
+  await expect(regions.until(scripts.execute(execution))).rejects.toThrow('is a Cassandra table');
 });
 
 test('SQL shows no row that arrived after a range delete that covers it', async () => {
-  await run('CREATE TABLE late (k int, c int, PRIMARY KEY (k, c))');
+  await run('CREATE TABLE late (k int, c int, v int, PRIMARY KEY (k, c))');
+  await run('CREATE INDEX ON late (v)');
   await regions.run(1000);
   regions.isolate('A');
-  for (const c of [1, 9]) await run(`INSERT INTO late (k, c) VALUES (1, ${c}) USING TIMESTAMP 1`, 'B');
+  for (const c of [1, 9])
+    await run(`INSERT INTO late (k, c, v) VALUES (1, ${c}, ${c}) USING TIMESTAMP 1`, 'B');
   await run('DELETE FROM late WHERE k = 1 AND c < 5');
   regions.heal();
   await regions.run(15_000);
   for (const region of ['A', 'B']) expect(await sql('late', 'SELECT VALUE c.c FROM c', region)).toEqual([9]);
+  for (const [query, rows] of [
+    ['SELECT VALUE COUNT(1) FROM c', [1]],
+    ['SELECT VALUE COUNT(1) FROM c WHERE c.v > 0', [1]],
+    ['SELECT VALUE MIN(c.v) FROM c', [9]],
+    ['SELECT DISTINCT VALUE c.v FROM c', [9]],
+    ['SELECT c.v, COUNT(1) AS n FROM c GROUP BY c.v', [{ v: 9, n: 1 }]],
+    ['SELECT VALUE c.v FROM c OFFSET 1 LIMIT 1', []],
+    ['SELECT VALUE c.v FROM c ORDER BY c.v OFFSET 1 LIMIT 1', []],
+  ])
+    expect(await sql('late', query), query).toEqual(rows);
 });
 
 test("a cell's tombstone outlives a cell that expires, unless one statement wrote both", async () => {
@@ -154,4 +180,17 @@ test("a cell's tombstone outlives a cell that expires, unless one statement wrot
   await run('UPDATE mixed USING TIMESTAMP 15 SET s = s + {1} WHERE k = 2');
   expect(await run('SELECT * FROM mixed')).toEqual([]);
   expect(await sql('mixed', 'SELECT * FROM c')).toEqual([]);
+});
+
+test("a cell's tombstone outlives an expiring cell that another region wrote meanwhile", async () => {
+  await run('CREATE TABLE joined (k int PRIMARY KEY, v int, w int) WITH gc_grace_seconds = 100');
+  await regions.run(1000);
+  regions.isolate('A');
+  await run('DELETE w FROM joined USING TIMESTAMP 20 WHERE k = 1');
+  await run('UPDATE joined USING TTL 5 AND TIMESTAMP 10 SET v = 1 WHERE k = 1', 'B');
+  regions.heal();
+  await regions.run(30_000);
+  await run('UPDATE joined USING TIMESTAMP 15 SET w = 1 WHERE k = 1', 'B');
+  await regions.run(1000);
+  for (const region of ['A', 'B']) expect(await run('SELECT * FROM joined', region)).toEqual([]);
 });
