@@ -74,6 +74,7 @@ export { RETIRED_VIEWS_MS } from './host/partition-lifecycle.ts';
 export { holds } from './host/split-lineage.ts';
 export { conversionPercent, coverageOfRules, rulesOfCoverage } from './indexing/index-conversion.ts';
 export { ALL_ITEMS_PATH_ID } from './indexing/index-runs.ts';
+export { withDerivedTokens } from './indexing/token-indexer.ts';
 export { Partition } from './partition.ts';
 export type { FlushablePartition, PartitionReader, PartitionWriter } from './partition-interfaces.ts';
 export type { EarlierVersions, ShardSnapshot } from './read/earlier-versions.ts';

@@ -48,6 +48,13 @@ export {
   tombstoneSecondsOf,
 } from './cells/cell-row.ts';
 export {
+  derivedTokenColumns,
+  type KeyColumn,
+  TOKEN_INDEX_VERSION,
+  type TokenSchema,
+  tokenAdder,
+} from './cells/derived-tokens.ts';
+export {
   type CellSchema,
   hasDeadCells,
   rangeDeletionOf,
@@ -55,6 +62,15 @@ export {
   STATIC_ID,
   withoutDeadCells,
 } from './cells/live-cells.ts';
+export {
+  hashOfRowKey,
+  TOKEN_MAX,
+  TOKEN_MIN,
+  TOKEN_PROPERTY,
+  tokenDigits,
+  tokenOfParts,
+  tokenPosition,
+} from './cells/partition-token.ts';
 export { cellTimeOf, decodeRow, encodeRow, jsonInteger, metadataOf } from './cells/row-item.ts';
 export {
   checkReplacement,

@@ -2,11 +2,15 @@ import type { ContainerRecord, DatabaseRecord, PartitionRecord } from '../../acc
 import { isJsonObject, isSharedDouble, type Json, parseWithLongs } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { compileIndexingPolicy, type Indexer } from '../../index/index.ts';
+import { withDerivedTokens } from '../../partition/index.ts';
 import {
   type ContainerDefinition,
+  derivedTokenColumns,
   type EffectivePartitionKey,
   type EpkRange,
   effectivePartitionKey,
+  type IndexingPolicy,
+  type KeyColumn,
   MODEL_ID_BYTES_MAX,
   type PartitionKey,
   type ReadItem,
@@ -15,6 +19,9 @@ import {
   searchPolicies,
   selfLink,
   splitPath,
+  TOKEN_PROPERTY,
+  type TokenSchema,
+  tokenAdder,
   type WantedMembers,
   wantedMembers,
 } from '../../resource/index.ts';
@@ -53,6 +60,8 @@ export interface ContainerHandle {
   /** The stored procedure that resolves conflicts, as the policy names it; undefined if there is none. */
   readonly mergeProcedure: string | undefined;
   readonly indexer: Indexer;
+  /** Set for a Cassandra table whose rows are indexed with a `_token` that they do not store. */
+  readonly addToken: ((text: Buffer) => Buffer) | undefined;
   /**
    * `chosen` indexes only the items whose write says `Include`; `automatic` all but those that say `Exclude`.
    */
@@ -69,24 +78,42 @@ export interface ContainerHandle {
 const indexers = new Map<string, Indexer>();
 const INDEXERS_MAX = 1000;
 
-function indexerFor(record: ContainerRecord): Indexer {
+function indexerFor(record: ContainerRecord, key: readonly KeyColumn[] | undefined): Indexer {
   const search = searchPolicies(record.definition);
   const sorted = record.definition.model?.sortedIndexes;
-  const text = JSON.stringify([record.definition.indexingPolicy, search, sorted]);
+  const text = JSON.stringify([record.definition.indexingPolicy, search, sorted, key]);
   let indexer = indexers.get(text);
   if (indexer === undefined) {
     if (indexers.size >= INDEXERS_MAX) indexers.clear();
-    indexer = compileIndexingPolicy(record.definition.indexingPolicy, search, sorted);
+    const { indexingPolicy } = record.definition;
+    indexer =
+      key === undefined
+        ? compileIndexingPolicy(indexingPolicy, search, sorted)
+        : withDerivedTokens(compileIndexingPolicy(withTablePaths(indexingPolicy), search), key);
     indexers.set(text, indexer);
   }
   return indexer;
 }
 
-/** `hasOneWriter`: the account has a single write region. */
+/** Adds the paths that a Cassandra table's own policy has from cluster version 2 on. */
+function withTablePaths(policy: IndexingPolicy): IndexingPolicy {
+  const added = [`/${TOKEN_PROPERTY}/?`, ...(policy.includedPaths.length > 0 ? ['/_cql/firstExpiry/*'] : [])];
+  return { ...policy, includedPaths: [...policy.includedPaths, ...added.map((path) => ({ path }))] };
+}
+
+/** What a handle depends on beside its container. */
+interface AccountTraits {
+  /** The account has a single write region. */
+  readonly hasOneWriter: boolean;
+  /** The cluster version has reached `TOKEN_INDEX_VERSION`. */
+  readonly derivesTokens: boolean;
+  readonly isStrict: boolean;
+}
+
 export function prepareContainer(
   database: DatabaseRecord,
   record: ContainerRecord,
-  { hasOneWriter, isStrict = false }: { readonly hasOneWriter: boolean; readonly isStrict?: boolean },
+  { hasOneWriter, derivesTokens, isStrict }: AccountTraits,
 ): ContainerHandle {
   const { definition } = record;
   const { conflictResolutionPath: priority, conflictResolutionProcedure: procedure } =
@@ -94,6 +121,10 @@ export function prepareContainer(
   const retainsLosers = definition.conflictResolutionPolicy.loserRetentionSeconds !== undefined;
   const keyPaths = definition.partitionKey.paths.map(splitPath);
   const priorityPath = priority === '' || priority === '/_ts' ? undefined : splitPath(priority);
+  const tokenColumns =
+    derivesTokens && definition.model?.api === 'cassandra' && definition.model.schema !== undefined
+      ? derivedTokenColumns(definition.model.schema as unknown as TokenSchema)
+      : undefined;
   return {
     record,
     path: `dbs/${database.id}/colls/${definition.id}`,
@@ -112,7 +143,8 @@ export function prepareContainer(
     contestsDeletes: hasOneWriter || retainsLosers || procedure !== '' ? true : undefined,
     mayReplay: !hasOneWriter && hasDefaultPolicy(definition),
     mergeProcedure: procedure === '' ? undefined : procedure,
-    indexer: indexerFor(record),
+    indexer: indexerFor(record, tokenColumns),
+    addToken: tokenColumns && tokenAdder(tokenColumns),
     indexing: indexingOf(definition),
     search: searchPolicies(definition),
     computed: computedPropertiesOf(definition),

@@ -1,5 +1,7 @@
 import {
+  type AccountState,
   type ContainerRecord,
+  clusterVersionOf,
   type DatabaseRecord,
   type Directory,
   isHiddenDatabase,
@@ -7,7 +9,7 @@ import {
 } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionReader, PartitionWriter } from '../../partition/index.ts';
-import { historyMinutes, ttlPathOf } from '../../resource/index.ts';
+import { historyMinutes, TOKEN_INDEX_VERSION, ttlPathOf } from '../../resource/index.ts';
 import type { ContainerPath } from '../engine.ts';
 import { type ContainerHandle, prepareContainer } from './container-handle.ts';
 import { ownerNotFound, type PartitionPolicies, type RegionPartitions } from './region-partitions.ts';
@@ -24,8 +26,9 @@ export class Containers {
   readonly #awaitWhole: AwaitWhole | undefined;
   /** By container rid; replaced when the record changes. */
   readonly #handles = new Map<string, ContainerHandle>();
-  /** The write mode that the handles were prepared for. */
+  /** The write mode and the cluster version that the handles were prepared for. */
   #isMultiWrite = false;
+  #features: AccountState['features'];
 
   constructor(directory: Directory, partitions: PartitionAccess, isStrict = false, awaitWhole?: AwaitWhole) {
     this.#awaitWhole = awaitWhole;
@@ -67,8 +70,9 @@ export class Containers {
   }
 
   handle(record: ContainerRecord): ContainerHandle {
-    const { databases, multipleWriteRegions } = this.#directory.state;
-    if (multipleWriteRegions !== this.#isMultiWrite) {
+    const { databases, multipleWriteRegions, features } = this.#directory.state;
+    if (multipleWriteRegions !== this.#isMultiWrite || features !== this.#features) {
+      this.#features = features;
       this.#isMultiWrite = multipleWriteRegions;
       this.#handles.clear();
     }
@@ -79,6 +83,7 @@ export class Containers {
     if (database === undefined) throw ownerNotFound();
     const handle = prepareContainer(database, record, {
       hasOneWriter: !multipleWriteRegions,
+      derivesTokens: clusterVersionOf(this.#directory.state) >= TOKEN_INDEX_VERSION,
       isStrict: this.#isStrict,
     });
     this.#handles.set(record.rid, handle);

@@ -4,7 +4,7 @@ import type { Directory, PartitionRecord } from '../../account/index.ts';
 import { asBuffer, assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { itemKey, type PartitionHost, type PartitionReader } from '../../partition/index.ts';
-import type { EpkRange, FilterPath } from '../../resource/index.ts';
+import { type EpkRange, type FilterPath, TOKEN_PROPERTY } from '../../resource/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import { isDecidable, planFilter, type QuerySource } from '../../scan/index.ts';
 import {
@@ -17,6 +17,7 @@ import type { Containers } from '../catalog/containers.ts';
 import type { ForwardedCall, Forwarder } from '../consistency/forwarding.ts';
 import { headOf, sessionDemand } from '../consistency/request-gate.ts';
 import type { FeedResult, OtherShards, ResultHead } from '../engine.ts';
+import { convertedSource } from '../feeds/converted-source.ts';
 import { scopeOf } from '../feeds/feed-scope.ts';
 import { billOtherShards, openParts, ownRecords, type Part, type PartsScope } from '../feeds/feed-sources.ts';
 import { EVERYTHING, intersectRanges } from '../feeds/feed-token.ts';
@@ -321,6 +322,8 @@ export class ModelReads {
           'The index that ordered the earlier pages is no longer available.',
         );
       }
+      if (handle.addToken !== undefined && order[0]?.path[0] === TOKEN_PROPERTY)
+        scope.source = withTokens(source, handle.addToken);
       const next = isDistinct
         ? await scanDistinct(scope, index, page)
         : await new OrderedScan(scope, index, page, start as OrderPosition | undefined).run();
@@ -380,6 +383,11 @@ export class ModelReads {
     if (heads.length === 1) return heads[0] as ResultHead;
     return { ...(heads[0] as ResultHead), sessionToken: heads.map((head) => head.sessionToken).join(',') };
   }
+}
+
+/** The source with the `_token` under which its rows are indexed. */
+function withTokens(source: QuerySource, addToken: (text: Buffer) => Buffer): QuerySource {
+  return convertedSource(source, ({ number, epk, text }) => ({ number, epk, text: addToken(text) }));
 }
 
 function windowOf(

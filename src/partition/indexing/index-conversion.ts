@@ -6,19 +6,14 @@
  * Meanwhile queries use only the paths that the old and new rules treat alike, which are always complete.
  */
 import { asBuffer } from '../../base/index.ts';
-import {
-  type Coverage,
-  compileIndexRules,
-  type Indexer,
-  type PathSegment,
-  type PostingGatherer,
-} from '../../index/index.ts';
+import type { Coverage, Indexer, PathSegment, PostingGatherer } from '../../index/index.ts';
 import type { Store, StoreBatch } from '../../store/index.ts';
 import { decodeDocument } from '../codec/record.ts';
 import { documentKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 import type { IndexRules, Manifest } from './index-runs.ts';
 import { deleteCodes, rulesLacking, writeCodes, writeGraph } from './stored-vectors.ts';
+import { compileRules } from './token-indexer.ts';
 
 /** Items converted with one batch. */
 const ITEMS_PER_BATCH = 1_024;
@@ -48,7 +43,7 @@ export function conversionPercent(partition: PartitionReader): number {
 
 /** The indexer for `rules`. Reuses `own` if it has those rules. */
 export function indexerOf(rules: string, own: Indexer): Indexer {
-  return rules === own.rules ? own : compileIndexRules(rules);
+  return rules === own.rules ? own : compileRules(rules);
 }
 
 /**

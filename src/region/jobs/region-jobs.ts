@@ -1,5 +1,10 @@
 /** A shard's background work: what runs every second, and what follows a change of a container. */
-import type { AccountChange, AccountState, ContainerRecord } from '../../account/index.ts';
+import {
+  type AccountChange,
+  type AccountState,
+  type ContainerRecord,
+  clusterVersionOf,
+} from '../../account/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import type { EngineParts } from '../../engine/index.ts';
 import type { PartitionHost } from '../../partition/index.ts';
@@ -68,6 +73,11 @@ export class RegionJobs {
   containersChanged({ containers }: AccountChange, previous: AccountState): void {
     void this.#attempt(this.#formerNames.look(containers?.put ?? []));
     for (const record of containers?.put ?? []) void this.#attempt(this.#openContainer(record));
+    const { state } = this.#options.directory;
+    // The indexer of an older Cassandra table depends on the cluster version.
+    if (clusterVersionOf(state) !== clusterVersionOf(previous))
+      for (const record of Object.values(state.containers))
+        if (record.definition.model?.api === 'cassandra') void this.#attempt(this.#region.parts.open(record));
     for (const rid of containers?.removed ?? []) {
       const record = previous.containers[rid];
       if (record !== undefined) void this.#attempt(this.#region.parts.drop(record));

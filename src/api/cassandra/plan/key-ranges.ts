@@ -1,9 +1,11 @@
 /** Evaluates key restrictions to partition keys, slices (ranges of row ids) and token ranges. */
+
 import type { Json } from '../../../base/index.ts';
+import { TOKEN_MIN } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
 import { afterPrefix, rowIdOf, type Slice } from '../rows/keys.ts';
-import { positionOfToken, type RingRange, TOKEN_MIN, wholeRing } from '../rows/ring.ts';
+import { positionOfToken, type RingRange, wholeRing } from '../rows/ring.ts';
 import type { Table } from '../schema/table.ts';
 import { collectionOf, compareText } from '../types/values.ts';
 import { isLowerBound, type Restriction, requiredOperands } from './restriction.ts';

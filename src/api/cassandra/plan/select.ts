@@ -2,6 +2,7 @@
  * Compiles SELECT: checks it by Cassandra's rules, and connects the choice of keys or index (`access.ts`),
  * the reading of rows (`readRows`) and the building of result pages (`Page`).
  */
+
 import type { Json } from '../../../base/index.ts';
 import type { Select, Term } from '../cql/syntax.ts';
 import { termText } from '../cql/term-text.ts';
@@ -13,13 +14,14 @@ import type { Screen, Verdict } from '../rows/read-options.ts';
 import { columnValue, type Row } from '../rows/row.ts';
 import { readRows } from '../rows/row-reader.ts';
 import { RowTranscoder } from '../rows/row-transcoder.ts';
-import type { Column, Table } from '../schema/table.ts';
+import { type Column, Table } from '../schema/table.ts';
 import { TYPES } from '../types/cql-type.ts';
 import { compareText } from '../types/values.ts';
 import { type BoundAccess, compileAccess, suggestedIndex } from './access.ts';
 import { coveredColumns, needsNoOrder } from './covered-columns.ts';
 import { compileNearest, type NearestRows } from './nearest.ts';
-import { Page, type PageRules } from './page.ts';
+import { continuesWithoutTokens, Page, type PageRules } from './page.ts';
+import { sharingSchemaReads } from './schema-reads.ts';
 import { compileSelection, type Selection } from './selection.ts';
 import { compileOptional, compileTerm, type Evaluate, type Scope } from './terms.ts';
 import { compileWhere, routingMarkers, type Where } from './where.ts';
@@ -98,8 +100,26 @@ export function compileSelect(select: Select, scope: Scope) {
     columns: selection.specs,
     routing: routingMarkers(where),
     suggestedIndex: suggestedIndex(table, where),
-    run,
+    run:
+      table.tokens === 'derived' && !where.partition
+        ? withEarlierScans(select, scope, run)
+        : sharingSchemaReads(select, table, run),
   };
+}
+
+/**
+ * A scan that began before its table had Cassandra's tokens ends with the tokens and the order of that time.
+ */
+function withEarlierScans(
+  select: Select,
+  scope: Scope,
+  run: (request: Request) => Promise<Rows>,
+): typeof run {
+  const { keyspace, name, stored } = scope.table;
+  return (request) =>
+    continuesWithoutTokens(request)
+      ? compileSelect(select, { table: new Table(keyspace, name, stored), variables: [] }).run(request)
+      : run(request);
 }
 
 /**

@@ -470,7 +470,7 @@ function tokenFunctionOf(table: Table): Overload {
     apply(values) {
       if (values.includes(null)) return null;
       const key = partitionKeyOf(table, values);
-      return jsonInteger(table.stored.hasTokenIndex ? murmur3Token(table, values) : hashToken(key));
+      return jsonInteger(table.tokens === 'own' ? hashToken(key) : murmur3Token(table, values));
     },
   };
 }

@@ -2,13 +2,15 @@
  * How rows map to the engine's items. Each row is one item. Its `_pk` is the text of the partition key, and
  * its `id` is `r` plus the clustering key in hex, encoded so that ids sort in clustering order.
  */
+
 import type { Json, JsonObject } from '../../../base/index.ts';
-import { MODEL_ID_BYTES_MAX, STATIC_ID } from '../../../resource/index.ts';
+import { MODEL_ID_BYTES_MAX, STATIC_ID, TOKEN_PROPERTY, tokenPosition } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
 import { type Column, namesOf, type Table } from '../schema/table.ts';
+import { containsType } from '../types/cql-type.ts';
 import { invertKey } from '../types/scalar.ts';
-import { sortKey } from '../types/values.ts';
-import { storedPosition, TOKEN_PROPERTY } from './ring.ts';
+import { serialize, sortKey } from '../types/values.ts';
+import { murmur3Token } from './ring.ts';
 
 export { STATIC_ID };
 
@@ -40,15 +42,21 @@ export function partitionKeyOf(table: Table, values: readonly Json[]): string {
   return key;
 }
 
-function partitionText({ partitionKey }: Table, values: readonly Json[]): string {
+function partitionText(table: Table, values: readonly Json[]): string {
+  const { partitionKey } = table;
   if (values.length > 1)
-    return JSON.stringify(partitionKey.map((column, index) => keyPart(column, values[index] as Json)));
+    return JSON.stringify(partitionKey.map((column, index) => keyPart(table, column, values[index] as Json)));
   const column = partitionKey[0] as Column;
-  const text = String(keyPart(column, values[0] as Json));
+  const text = String(keyPart(table, column, values[0] as Json));
   return text === (column.type.kind === 'blob' ? '0x' : '') ? refuse('Key may not be empty') : text;
 }
 
-const keyPart = ({ type }: Column, value: Json) => (type.scalar ? value : sortKey(type, value));
+function keyPart({ tokens }: Table, { type }: Column, value: Json): Json {
+  if (type.scalar) return value;
+  // 1.0 and 1.00 have one sort key, but different tokens. As in Cassandra, they name different partitions.
+  const isScaled = tokens === 'stored' && containsType(type, ({ kind }) => kind === 'decimal');
+  return isScaled ? `4${serialize(type, value).toString('hex')}` : sortKey(type, value);
+}
 
 /** The id of a row or, for fewer values, the common prefix of ids. */
 export function rowIdOf({ clustering }: Table, values: readonly Json[]): string {
@@ -75,7 +83,7 @@ export function itemKeyOf(table: Table, partition: readonly Json[], clustering?:
         `bytes as stored, and the maximum is ${(MODEL_ID_BYTES_MAX - 1) >> 1}`,
     );
   if (table.stored.hasTokenIndex)
-    Object.assign(key, { [TOKEN_PROPERTY]: storedPosition(table, partition, key._pk) });
+    Object.assign(key, { [TOKEN_PROPERTY]: tokenPosition(murmur3Token(table, partition), key._pk) });
   for (const [index, value] of [...partition, ...(clustering ?? [])].entries())
     key[(table.primaryKey[index] as Column).property] = value;
   return key;

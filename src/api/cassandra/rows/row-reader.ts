@@ -26,7 +26,7 @@ import { compareText } from '../types/values.ts';
 import { readContextOf } from './consistency.ts';
 import { afterPrefix, type ItemKey, type Slice, STATIC_ID } from './keys.ts';
 import type { Access, ReadOptions, RowAddress, Verdict } from './read-options.ts';
-import { type Placed, positionAfter, positionOf, type RingRange } from './ring.ts';
+import { type Placed, positionAfter, positionOf, type RingRange, wholeRing } from './ring.ts';
 import { columnExtractor, type LoadedItem, liveItem, parsedRow, parseItem } from './row.ts';
 import { readSlices, SNAPSHOT_ROWS_MAX } from './slice-reader.ts';
 import { systemItems } from './system-rows.ts';
@@ -81,6 +81,8 @@ class RowReader {
   #isTorn = false;
   /** Decodes the columns of the `Screen`. */
   #fields: FieldExtractor | undefined;
+  /** Set if the table's tokens are derived, and this read needs them. */
+  readonly #addToken: Table['addToken'];
 
   constructor(table: Table, request: Request, access: Access, options: ReadOptions, sliceRowsMin: number) {
     this.#sliceRowsMin = sliceRowsMin;
@@ -89,6 +91,12 @@ class RowReader {
     this.#access = access;
     this.#options = options;
     this.#context = table.keyspace.isSystem ? {} : readContextOf(request);
+    const { partitions, ring } = access;
+    const isPlaced =
+      partitions === undefined
+        ? !options.isUnordered || options.after !== undefined
+        : ring.min !== '' || ring.max !== wholeRing(table).max;
+    this.#addToken = isPlaced ? table.addToken : undefined;
   }
 
   get #isStopped(): boolean {
@@ -100,7 +108,7 @@ class RowReader {
     const { partitions } = this.#access;
     const { after } = this.#options;
     // The state has a `_token` and the table none, or the reverse: the table was dropped and created again.
-    if (after !== undefined && (after._token === undefined) === (this.#table.stored.hasTokenIndex === true))
+    if (after !== undefined && this.#table.tokens === (after._token === undefined ? 'stored' : 'own'))
       refuse('The paging state belongs to another table');
     if (this.#table.keyspace.isSystem) {
       const items = await systemItems(this.#table, this.#request, this.#access);
@@ -212,8 +220,13 @@ class RowReader {
     return item && { kind: 'parsed', item };
   }
 
+  #placed(body: Buffer): Buffer {
+    return this.#addToken === undefined ? body : this.#addToken(body);
+  }
+
   /** Decodes all that the visitor needs. `sibling` is an item of the same partition. */
-  #decode(body: Buffer, sibling?: Placed): LoadedItem {
+  #decode(stored: Buffer, sibling?: Placed): LoadedItem {
+    const body = this.#placed(stored);
     const skimmed = this.#options.transcoder?.skim(body, this.#request.nowSeconds, sibling);
     return skimmed ?? { kind: 'parsed', item: parseItem(body) };
   }
@@ -225,8 +238,9 @@ class RowReader {
     if (screen === undefined) return (body, sibling) => this.#decode(body, sibling);
     this.#fields ??= columnExtractor(this.#table, screen.columns);
     const fields = this.#fields;
-    fields.expect(bodies);
-    return (body) => {
+    if (this.#addToken === undefined) fields.expect(bodies);
+    return (stored) => {
+      const body = this.#placed(stored);
       const item = fields.read(body) as ItemKey;
       return item.id === STATIC_ID ? this.#decode(body) : { kind: 'partial', item, body };
     };
@@ -273,7 +287,7 @@ class RowReader {
       slices,
       isReversed,
       count: Math.max(this.#sliceRowsMin, expected()),
-      open: (body) => this.#openPartition(key, body && parseItem(body)),
+      open: (body) => this.#openPartition(key, body && parseItem(this.#placed(body))),
       take: (bodies) => {
         const load = this.#loaderOf(bodies);
         return bodies.every((body) => {
@@ -308,7 +322,7 @@ class RowReader {
     // The store's order is cheaper. But the scan of `#readFew` needs token order, for the index to continue
     // it.
     const isAnyOrder = isUnordered && after === undefined && this.#rowsLeft === Number.POSITIVE_INFINITY;
-    if (!this.#table.stored.hasTokenIndex) await this.#readSorted({ epkRange: range, order: {} });
+    if (this.#table.tokens === 'own') await this.#readSorted({ epkRange: range, order: {} });
     else if (isAnyOrder) await this.#readSorted({ order: {} });
     else if (this.#table.clustering.length > 0) await this.#readByToken(range);
     else if (!(await this.#readSorted(byToken(this.#table, range)))) await this.#readWithoutIndex(range);
@@ -413,7 +427,8 @@ class RowReader {
   async #staticItemsOf(partitions: readonly string[]): Promise<Map<string, ItemKey>> {
     if (this.#table.clustering.length === 0 || partitions.length === 0) return new Map();
     const keys = partitions.map((key) => ({ partitionKey: [key], id: STATIC_ID }));
-    const items = (await lookUp(this.#request, this.#table, this.#context, keys)).map(parseItem);
+    const bodies = await lookUp(this.#request, this.#table, this.#context, keys);
+    const items = bodies.map((body) => parseItem(this.#placed(body)));
     return new Map(items.map((item) => [item._pk, item]));
   }
 

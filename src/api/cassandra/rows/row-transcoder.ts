@@ -2,13 +2,15 @@
  * Converts the stored JSON of a row directly to the protocol's cells, without building its values (decision
  * 126). `skim` finds where each selected column lies in the text, and `encode` copies it from there.
  */
+
 import { assert, ByteSlabs, endOfString, endOfValue, spells, valueIn } from '../../../base/index.ts';
+import { TOKEN_PROPERTY } from '../../../resource/index.ts';
 import type { Column, Table } from '../schema/table.ts';
 import { Writer } from '../types/bytes.ts';
 import { type CqlType, isCollection, partOf } from '../types/cql-type.ts';
 import { writeValue } from '../types/values.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
-import { type Placed, TOKEN_PROPERTY } from './ring.ts';
+import type { Placed } from './ring.ts';
 import { columnValue, type Row, type SkimmedItem } from './row.ts';
 
 const QUOTE = 0x22;

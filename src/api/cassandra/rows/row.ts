@@ -5,11 +5,11 @@ import {
   hasDeadCells,
   metadataOf,
   NEVER_DELETED,
+  TOKEN_PROPERTY,
   withoutDeadCells,
 } from '../../../resource/index.ts';
 import type { Column, Table } from '../schema/table.ts';
 import type { ItemKey } from './keys.ts';
-import { TOKEN_PROPERTY } from './ring.ts';
 
 /** An item with all of its properties. */
 interface ParsedItem {

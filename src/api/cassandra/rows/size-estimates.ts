@@ -1,9 +1,9 @@
 /** The rows of `system.size_estimates`, by which Spark divides a table into tasks. */
 import type { JsonObject } from '../../../base/index.ts';
-import { pointRange } from '../../../resource/index.ts';
+import { hashOfRowKey, pointRange, TOKEN_MAX, TOKEN_MIN } from '../../../resource/index.ts';
 import type { Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
-import { hashOf, hashToken, TOKEN_MAX, TOKEN_MIN } from './ring.ts';
+import { hashToken } from './ring.ts';
 import { parseItem } from './row.ts';
 
 const SAMPLE = { pages: 64, pageSize: 16 };
@@ -29,7 +29,7 @@ async function countPartitions({ path }: Table, request: Request): Promise<numbe
   const keys = new Set<string>();
   let last: string | undefined;
   for (let page = 0; page < SAMPLE.pages; page++) {
-    const epkRange = { min: last === undefined ? '' : pointRange(hashOf(last)).max, max: 'FF' };
+    const epkRange = { min: last === undefined ? '' : pointRange(hashOfRowKey(last)).max, max: 'FF' };
     const scan = { path, epkRange, order: {}, itemCountMax: SAMPLE.pageSize };
     const { items } = request.node.context.engine;
     let result = await items.scan(scan);

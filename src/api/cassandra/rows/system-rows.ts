@@ -20,6 +20,8 @@ interface Selected {
 
 /** The tables whose rows follow from the schema alone, so every connection gets the same rows. */
 const SCHEMA_TABLES = ['tables', 'columns', 'indexes', 'types'];
+export const isSchemaTable = ({ keyspace, name }: Table): boolean =>
+  keyspace.isSystem === true && SCHEMA_TABLES.includes(name);
 /** After each change of the schema, every connected driver reads all of it. */
 const schemaItems = new WeakMap<Catalog, Map<Table, readonly ItemKey[]>>();
 
@@ -31,7 +33,7 @@ export async function systemItems(
 ): Promise<readonly ItemKey[]> {
   if (table.name.endsWith('_estimates'))
     return itemsOf(table, await estimateRecords(table, request, selected));
-  if (!SCHEMA_TABLES.includes(table.name)) return itemsOf(table, recordsOf(table, request));
+  if (!isSchemaTable(table)) return itemsOf(table, recordsOf(table, request));
   const { catalog } = request.node;
   const known = schemaItems.get(catalog) ?? new Map<Table, readonly ItemKey[]>();
   const items = known.get(table) ?? itemsOf(table, recordsOf(table, request));

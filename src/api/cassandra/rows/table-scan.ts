@@ -1,13 +1,15 @@
 /** Scans of a table's items in the engine. */
+
 import { FieldExtractor } from '../../../base/index.ts';
 import type { RequestContext, ScanRequest, ScanResult } from '../../../engine/index.ts';
+import { TOKEN_PROPERTY } from '../../../resource/index.ts';
 import { scanPages } from '../../protocol/index.ts';
 import type { Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
 import { compareText } from '../types/values.ts';
 import { readContextOf } from './consistency.ts';
 import type { ItemKey, Slice } from './keys.ts';
-import { type Placed, positionOf, type RingRange, TOKEN_PROPERTY } from './ring.ts';
+import { type Placed, positionOf, type RingRange } from './ring.ts';
 
 export const BATCH_MAX = 1000;
 const LISTED_PARTITIONS_MAX = 10_000;
@@ -64,7 +66,7 @@ export function idRangeOf({ from, to }: Slice, isDescending = false) {
  */
 export async function firstPartitions(
   request: Request,
-  { path }: Table,
+  { path, addToken }: Table,
   { min, max }: RingRange,
 ): Promise<Placed[]> {
   const fields = new FieldExtractor([['_pk'], [TOKEN_PROPERTY]]);
@@ -72,7 +74,8 @@ export async function firstPartitions(
     all.sort((a, b) => compareText(positionOf(a), positionOf(b))).slice(0, LISTED_PARTITIONS_MAX);
   let found: Placed[] = [];
   let lastKey: string | undefined;
-  await scanTable(request, { path, order: {}, ...readContextOf(request) }, (bodies) => {
+  await scanTable(request, { path, order: {}, ...readContextOf(request) }, (stored) => {
+    const bodies = addToken ? stored.map(addToken) : stored;
     fields.expect(bodies);
     for (const body of bodies) {
       const placed = fields.read(body) as ItemKey;

@@ -1,9 +1,15 @@
 /** Pages of the token index, which lists partitions in token order, and the items of each unsorted. */
 import type { ScanRequest } from '../../../engine/index.ts';
-import { cellTimeOf, metadataOf, NEVER_DELETED, rangeDeletionOf } from '../../../resource/index.ts';
+import {
+  cellTimeOf,
+  metadataOf,
+  NEVER_DELETED,
+  rangeDeletionOf,
+  TOKEN_PROPERTY,
+} from '../../../resource/index.ts';
 import type { Table } from '../schema/table.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
-import { type Placed, type RingRange, TOKEN_PROPERTY } from './ring.ts';
+import type { Placed, RingRange } from './ring.ts';
 import { type LoadedItem, parseItem } from './row.ts';
 
 /** A partition with more items is read by key, which needs no sorting and no further index entries. */

@@ -3,10 +3,9 @@ import { clusterVersionOf } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { containerBody } from '../../../resource/index.ts';
+import { containerBody, TOKEN_INDEX_VERSION, TOKEN_PROPERTY } from '../../../resource/index.ts';
 import type { Definition } from '../cql/syntax.ts';
 import { CqlError, refuse } from '../errors.ts';
-import { TOKEN_PROPERTY } from '../rows/ring.ts';
 import { type CqlType, containsType, nativeType } from '../types/cql-type.ts';
 import { Catalog, checkModifiable, type SchemaChange, tableOfIndex } from './catalog.ts';
 import { newIndex } from './indexes.ts';
@@ -16,8 +15,6 @@ import { type Keyspace, resolveType, Table } from './table.ts';
 import { alterTable, checkName, checkTable, newTable } from './table-changes.ts';
 
 const CHANGES = { create: 'CREATED', alter: 'UPDATED', drop: 'DROPPED' };
-/** From this cluster version on, every node writes `_token`. */
-const TOKEN_INDEX_VERSION = 2;
 const ATTEMPTS_MAX = 20;
 const RACES = ['PreconditionFailed', 'Conflict', 'NotFound'];
 
@@ -180,14 +177,9 @@ function saveTable(
   );
 }
 
-/** The schema of a new table, with a token index (see `rows/ring.ts`) if it can have one. */
-function withTokenIndex({ account }: Engine, { stored, partitionKey }: Table): StoredTable {
-  // Inside a frozen value, 1.0 and 1.00 give the same `_pk` but different tokens.
-  const hasNestedDecimal = partitionKey.some(
-    ({ type }) => !type.scalar && containsType(type, ({ kind }) => kind === 'decimal'),
-  );
-  const isPossible = clusterVersionOf(account) >= TOKEN_INDEX_VERSION && !hasNestedDecimal;
-  return isPossible ? { ...stored, hasTokenIndex: true } : stored;
+/** The schema of a new table, which stores its tokens (see `rows/ring.ts`) once every node can. */
+function withTokenIndex({ account }: Engine, stored: StoredTable): StoredTable {
+  return clusterVersionOf(account) >= TOKEN_INDEX_VERSION ? { ...stored, hasTokenIndex: true } : stored;
 }
 
 async function defineTable(engine: Engine, definition: Definition, keyspace: Keyspace): Promise<unknown> {
@@ -198,7 +190,7 @@ async function defineTable(engine: Engine, definition: Definition, keyspace: Key
     const { model, indexingPolicy } = containerOf(
       keyspace,
       name,
-      withTokenIndex(engine, new Table(keyspace, name, newTable(definition))),
+      withTokenIndex(engine, newTable(definition)),
     );
     const body = {
       id: name,

@@ -43,7 +43,8 @@ export interface StoredTable {
    */
   ttlDisabledAt?: number;
   /**
-   * The table has Cassandra's tokens (see `rows/ring.ts`). Set only at creation, from cluster version 2 on.
+   * The table's rows store their tokens (see `rows/ring.ts`). Set only at creation, from cluster version 2
+   * on.
    */
   hasTokenIndex?: true;
   /** WITH COMPACT STORAGE. */

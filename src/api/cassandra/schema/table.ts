@@ -1,6 +1,6 @@
 /** Keyspaces and tables with their types resolved. */
 import type { ContainerPath } from '../../../engine/index.ts';
-import { GRACE_SECONDS } from '../../../resource/index.ts';
+import { derivedTokenColumns, GRACE_SECONDS, tokenAdder } from '../../../resource/index.ts';
 import type { TypeSyntax } from '../cql/syntax.ts';
 import { typeText } from '../cql/term-text.ts';
 import { quoteName } from '../cql/tokens.ts';
@@ -119,8 +119,16 @@ export class Table {
   readonly defaultTtl: number;
   /** How long tombstones are kept: `gc_grace_seconds`, but at least `GRACE_SECONDS_MIN`. */
   readonly graceSeconds: number;
+  /**
+   * Cassandra's tokens are `stored` in the rows of new tables, and `derived` from the keys of older ones. A
+   * table that can have neither has Orrery's `own`. See `rows/ring.ts`.
+   */
+  readonly tokens: 'stored' | 'derived' | 'own';
+  /** Set if the tokens are derived. It gives a stored row its `_token`. */
+  readonly addToken: ((body: Buffer) => Buffer) | undefined;
 
-  constructor(keyspace: Keyspace, name: string, stored: StoredTable) {
+  /** `derivesTokens`: the cluster version has reached `TOKEN_INDEX_VERSION`. */
+  constructor(keyspace: Keyspace, name: string, stored: StoredTable, derivesTokens = false) {
     this.keyspace = keyspace;
     this.name = name;
     this.stored = stored;
@@ -143,6 +151,9 @@ export class Table {
     const { default_time_to_live: ttl = 0, gc_grace_seconds: grace = GRACE_SECONDS } = stored.options;
     this.defaultTtl = Number(ttl);
     this.graceSeconds = Math.max(GRACE_SECONDS_MIN, Number(grace));
+    const tokenColumns = derivesTokens ? derivedTokenColumns(stored) : undefined;
+    this.addToken = tokenColumns && tokenAdder(tokenColumns);
+    this.tokens = stored.hasTokenIndex ? 'stored' : tokenColumns ? 'derived' : 'own';
   }
 
   /**

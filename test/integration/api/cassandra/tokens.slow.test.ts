@@ -23,23 +23,6 @@ afterAll(async () => {
   expect(regions.failures).toEqual([]);
 });
 
-/** An empty table as a release before the token index defined it. */
-async function createOldTable(name) {
-  await run(`CREATE TABLE ${name} (k int PRIMARY KEY, v int)`);
-  const { resources } = endpoint('A').engine;
-  const path = { database: 'ks', container: name };
-  const { definition } = resources.containerOf(path);
-  const { hasTokenIndex, ...schema } = definition.model.schema;
-  expect(hasTokenIndex).toBe(true);
-  const indexingPolicy = { includedPaths: [], excludedPaths: [{ path: '/*' }] };
-  await regions.until(
-    resources.replaceContainer(path, { ...containerBody(definition), indexingPolicy }, undefined, {
-      ...definition.model,
-      schema,
-    }),
-  );
-}
-
 test('paging by token finds every key once, over several ranges', async () => {
   await run('CREATE TABLE narrow (k int PRIMARY KEY, v int) WITH cosmosdb_provisioned_throughput = 30000');
   await run(`UPDATE narrow SET v = 1 WHERE k IN (${range(100)})`);
@@ -109,18 +92,15 @@ test('a range of tokens costs what it holds, not what the table does', async () 
   expect(slice.charge).toBeLessThan(all.charge / 5);
 });
 
-test('a table of an earlier release keeps its tokens, its order and its paging states', async () => {
-  await createOldTable('old');
-  await run(`UPDATE old SET v = 1 WHERE k IN (${range(20)})`);
-  await run('ALTER TABLE old ADD w int');
-  const rows = await run('SELECT token(k), k FROM old');
-  expect(rows).toEqual(ascending(await run(`SELECT token(k), k FROM old WHERE k IN (${range(20)})`)));
-  expect(rows).not.toContainEqual(['-4069959284402364209', 1]);
-  const rest = await page('SELECT token(k), k FROM old', `5 1 r ${rows[4][1]}`);
-  expect(rest.rows.map(Object.values)).toEqual(rows.slice(5));
-});
-
 test('a paging state of the other order is refused', async () => {
   await expect(page('SELECT k FROM narrow', '5 1 r 7')).rejects.toThrow('belongs to another table');
-  await expect(page('SELECT k FROM old', '@80 5 1 r 7')).rejects.toThrow('belongs to another table');
+});
+
+test('decimals of different scales in a frozen key name partitions with tokens of their own', async () => {
+  await run('CREATE TABLE scaled (k frozen<list<decimal>> PRIMARY KEY)');
+  for (const value of ['1.0', '1.00']) await run(`INSERT INTO scaled (k) VALUES ([${value}])`);
+  const tokens = (await run('SELECT token(k) FROM scaled')).flat();
+  expect(new Set(tokens).size).toBe(2);
+  for (const token of tokens)
+    expect(await run(`SELECT k FROM scaled WHERE token(k) = ${token}`)).toHaveLength(1);
 });

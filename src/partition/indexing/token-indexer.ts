@@ -1,0 +1,28 @@
+/**
+ * An indexer for the rows of a Cassandra table that store no `_token`; see `resource/cells/derived-
+ * tokens.ts`.
+ */
+import { compileIndexRules, type Indexer } from '../../index/index.ts';
+import { type KeyColumn, tokenAdder } from '../../resource/index.ts';
+
+const PREFIX = 'tokens ';
+
+/** Indexes each row as `inner` would if the row had its `_token`. */
+export function withDerivedTokens(inner: Indexer, columns: readonly KeyColumn[]): Indexer {
+  const addToken = tokenAdder(columns);
+  return {
+    rules: PREFIX + JSON.stringify([columns, inner.rules]),
+    termsOf: (text) => inner.termsOf(addToken(text)),
+    coverage: (segments) => inner.coverage(segments),
+    vectors: inner.vectors,
+    composites: inner.composites,
+    sorted: inner.sorted,
+  };
+}
+
+/** Rebuilds any indexer from its `rules`. */
+export function compileRules(rules: string): Indexer {
+  if (!rules.startsWith(PREFIX)) return compileIndexRules(rules);
+  const [columns, inner] = JSON.parse(rules.slice(PREFIX.length)) as [KeyColumn[], string];
+  return withDerivedTokens(compileIndexRules(inner), columns);
+}
