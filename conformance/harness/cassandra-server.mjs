@@ -48,6 +48,7 @@ function settingsAt(port) {
     // As Orrery does, Cassandra then syncs a write before it acknowledges it.
     commitlog_sync: 'batch',
     auto_snapshot: false,
+    sasi_indexes_enabled: true,
     storage_compatibility_mode: 'NONE',
   };
 }

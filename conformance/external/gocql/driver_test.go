@@ -2,9 +2,11 @@
 package conformance
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"math/big"
+	"net"
 	"os"
 	"reflect"
 	"testing"
@@ -69,9 +71,26 @@ func TestLocalDataCenter(t *testing.T) {
 	}
 }
 
+// Dials the port on 127.0.0.1, whatever the address.
+type localDialer struct{ dialer net.Dialer }
+
+func (local localDialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	_, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+	return local.dialer.DialContext(ctx, network, net.JoinHostPort("127.0.0.1", port))
+}
+
 // Without a host policy gocql uses every listed node, so the server lists the regions only on request.
 func TestDefaultPolicyUsesEveryListedRegion(t *testing.T) {
-	session, err := clusterOf(t, "CASSANDRA_SETTINGS_WITH_PEERS").CreateSession()
+	cluster := clusterOf(t, "CASSANDRA_SETTINGS_WITH_PEERS")
+	// The policy tells nodes apart by their addresses, so each region gets its own, as in a cluster.
+	cluster.AddressTranslator = gocql.AddressTranslatorFunc(func(_ net.IP, port int) (net.IP, int) {
+		return net.IPv4(127, 1, byte(port>>8), byte(port)), port
+	})
+	cluster.Dialer = localDialer{}
+	session, err := cluster.CreateSession()
 	check(t, err)
 	defer session.Close()
 	regions := map[string]bool{}

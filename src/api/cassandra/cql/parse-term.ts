@@ -136,11 +136,10 @@ export function parseRelation(tokens: Tokens): Relation {
     return inner;
   }
   const left = parseTerm(tokens);
-  if (tokens.is('like')) refuse('LIKE restrictions are not supported');
   if (tokens.is('is')) refuse(`Unsupported restriction: ${termText(left)} IS NOT NULL`);
   const operator = tokens.accept('contains', 'key')
     ? 'contains key'
-    : (tokens.oneOf('=', '!=', '<', '<=', '>', '>=', 'in', 'contains') ?? tokens.fail());
+    : (tokens.oneOf('=', '!=', '<', '<=', '>', '>=', 'in', 'contains', 'like') ?? tokens.fail());
   if (operator === 'in' && tokens.accept('('))
     return { left, operator, right: { kind: 'list', items: tokens.until(')', parseTerm) } };
   if (operator === 'in' && (tokens.is('null') || tokens.peek().kind === 'integer')) tokens.fail();

@@ -44,7 +44,7 @@ export type Term =
 
 export type TermOf<Kind extends Term['kind']> = Term & { readonly kind: Kind };
 
-export type Operator = '=' | '!=' | '<' | '<=' | '>' | '>=' | 'in' | 'contains' | 'contains key';
+export type Operator = '=' | '!=' | '<' | '<=' | '>' | '>=' | 'in' | 'contains' | 'contains key' | 'like';
 
 export interface Relation {
   readonly left: Term;

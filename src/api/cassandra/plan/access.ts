@@ -9,11 +9,13 @@ import type { Access } from '../rows/read-options.ts';
 import { positionOf } from '../rows/ring.ts';
 import type { Row } from '../rows/row.ts';
 import { analyzerOf } from '../schema/indexes.ts';
+import { modeOf } from '../schema/sasi.ts';
 import type { StoredIndex } from '../schema/stored.ts';
 import type { Column, Table } from '../schema/table.ts';
 import { isText } from '../types/arithmetic.ts';
 import { isCollection } from '../types/cql-type.ts';
 import { combinationsOf, ringRangeOf, slicesOf } from './key-ranges.ts';
+import { parseLike } from './like.ts';
 import {
   filterOperands,
   isBound,
@@ -21,6 +23,7 @@ import {
   predicateOf,
   type Restriction,
   requiredOperands,
+  sasiIndexOf,
 } from './restriction.ts';
 import { checkClusteringOrder, type Where } from './where.ts';
 
@@ -48,10 +51,11 @@ function indexPartOf({ form, operator, left }: Restriction): string | undefined 
  * The index that permits a restriction without ALLOW FILTERING. An inequality needs a storage-attached index
  * (SAI).
  */
-function indexOf({ stored }: Table, restriction: Restriction): StoredIndex | undefined {
+function indexOf(table: Table, restriction: Restriction): StoredIndex | undefined {
+  if (restriction.operator === 'like') return sasiIndexOf(table, restriction.columns[0]);
   const isRange = restriction.form === 'column' && isBound(restriction);
   const wanted = isRange ? '' : indexPartOf(restriction);
-  const indexes = stored.indexes.filter(
+  const indexes = table.stored.indexes.filter(
     ({ column, part }) => column === restriction.columns[0].name && part === wanted,
   );
   return indexes.find(({ attached }) => attached) ?? (isRange ? undefined : indexes[0]);
@@ -73,9 +77,23 @@ function indexFilter(restriction: Restriction, request: Request): Filter {
   const path = isCollection(type) ? [property, ANY_ELEMENT] : [property];
   if (type.kind === 'map') path.push(operator === 'contains key' ? 'key' : 'value');
   const values = requiredOperands(restriction, request) as FilterValue[];
+  if (operator === 'like') {
+    const { text, place } = parseLike(values[0] as string);
+    if (place === 'start') return { kind: 'prefix', path, prefix: text };
+    return place === 'whole'
+      ? { kind: 'equals', path, value: text }
+      : { kind: 'substring', path, text, place };
+  }
   return operator === 'in'
     ? { kind: 'in', path, values }
     : { kind: 'equals', path, value: values[0] as FilterValue };
+}
+
+/** As in Cassandra, only an index in CONTAINS mode serves a pattern that begins with a wildcard. */
+function checkPattern(table: Table, restriction: Restriction, request: Request): void {
+  const [pattern] = requiredOperands(restriction, request) as [string];
+  if (pattern.startsWith('%') && modeOf(indexOf(table, restriction)?.attached ?? {}) !== 'CONTAINS')
+    refuse(`LIKE '${pattern}' needs a SASI index with 'mode': 'CONTAINS' on ${restriction.columns[0].name}`);
 }
 
 function allOf(terms: Filter[]): Filter | undefined {
@@ -164,7 +182,9 @@ export function compileAccess(
   );
   const testedColumns = tested.flatMap(({ columns }) => columns);
   const ranged = indexedBounds(table, unserved);
+  const patterns = all.filter(({ operator }) => operator === 'like');
   return (request) => {
+    for (const each of patterns) checkPattern(table, each, request);
     const ring = ringRangeOf(table, tokens, request);
     const tests: ((row: Row) => boolean)[] = tested.map((each) =>
       predicateOf(

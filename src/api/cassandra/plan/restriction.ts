@@ -1,13 +1,17 @@
 /** One relation of a WHERE or IF clause. */
+
 import type { Json } from '../../../base/index.ts';
 import type { Operator, Relation, Term } from '../cql/syntax.ts';
 import { termText } from '../cql/term-text.ts';
 import { CqlError, refuse } from '../errors.ts';
 import type { ColumnSpec, Request } from '../request.ts';
 import { columnValue, type Row } from '../rows/row.ts';
-import { type Column, namesOf } from '../schema/table.ts';
+import type { StoredIndex } from '../schema/stored.ts';
+import { type Column, namesOf, type Table } from '../schema/table.ts';
+import { isText } from '../types/arithmetic.ts';
 import { type CqlType, hasDuration, isCollection, partOf } from '../types/cql-type.ts';
 import { compareValues, type Entry, sortKey } from '../types/values.ts';
+import { matchesLike, parseLike } from './like.ts';
 import {
   compileOptional,
   compileTerm,
@@ -36,6 +40,10 @@ export interface Restriction {
 export const isEquality = ({ operator }: Restriction): boolean => operator === '=' || operator === 'in';
 export const isLowerBound = ({ operator }: Restriction): boolean => operator[0] === '>';
 export const isBound = ({ operator }: Restriction): boolean => operator[0] === '>' || operator[0] === '<';
+
+export function sasiIndexOf({ stored }: Table, { name }: Column): StoredIndex | undefined {
+  return stored.indexes.find(({ column, isSasi }) => isSasi && column === name);
+}
 
 function columnsOf(left: Term, { table }: Scope): Restriction['columns'] {
   const named = (term?: Term) =>
@@ -81,6 +89,15 @@ export function compileRestriction(relation: Relation, scope: Scope, isCondition
     left: { kind: form },
   } = relation;
   const columns = columnsOf(relation.left, scope);
+  if (operator === 'like' && isCondition) throw new CqlError('syntax', 'LIKE is not allowed in a condition');
+  if (
+    operator === 'like' &&
+    (form !== 'column' || !isText(columns[0].type) || !sasiIndexOf(scope.table, columns[0]))
+  )
+    refuse(
+      `LIKE restriction is only supported on properly indexed columns. ` +
+        `${termText(relation.left)} has no SASI index on text`,
+    );
   const left: Expression =
     form === 'tuple'
       ? {
@@ -196,6 +213,14 @@ export function predicateOf(
       if (value === null) return false;
       const order = compareValues(type, value, bound);
       return order === 0 ? operator.endsWith('=') : order > 0 === isLowerBound(restriction);
+    };
+  }
+  if (operator === 'like') {
+    const fold = analyze ?? ((text: string) => text);
+    const pattern = parseLike(fold(operands[0] as string));
+    return (row) => {
+      const value = left.evaluate(request, row);
+      return value !== null && matchesLike(pattern, fold(value as string));
     };
   }
   const keyOf = (value: Json) => sortKey(type, analyze && typeof value === 'string' ? analyze(value) : value);

@@ -46,6 +46,7 @@ function checkSelect({ selectors, where, groupBy, orderBy, isDistinct }: Select,
   for (const term of groupBy) checkTerm(term);
   for (const { left, operator, right } of where) {
     checkTerm(right);
+    if (operator === 'like') lacking('LIKE');
     if (operator === 'in' && columnOf(left)?.isKey === false)
       lacking('IN on a column outside the primary key');
   }

@@ -4,7 +4,7 @@ import { typeText } from '../cql/term-text.ts';
 import type { Request } from '../request.ts';
 import { type Catalog, tableIdOf } from '../schema/catalog.ts';
 import { indexTarget } from '../schema/describe.ts';
-import { ATTACHED_CLASS } from '../schema/indexes.ts';
+import { classOf } from '../schema/indexes.ts';
 import type { Column, Keyspace, Table } from '../schema/table.ts';
 import { tableOptions } from '../schema/table-options.ts';
 import { collectionOf } from '../types/values.ts';
@@ -127,7 +127,7 @@ function tableRecords(name: string, table: Table, isStrict: boolean): JsonObject
         index_name: index.name,
         kind: index.attached ? 'CUSTOM' : 'COMPOSITES',
         options: {
-          ...(index.attached && { ...index.attached, class_name: ATTACHED_CLASS }),
+          ...(index.attached && { ...index.attached, class_name: classOf(index) }),
           target: indexTarget(index),
         },
       }));

@@ -8,13 +8,14 @@ import type { Definition } from '../cql/syntax.ts';
 import { CqlError, refuse } from '../errors.ts';
 import { type CqlType, containsType, nativeType } from '../types/cql-type.ts';
 import { Catalog, checkModifiable, type SchemaChange, tableOfIndex } from './catalog.ts';
-import { newIndex } from './indexes.ts';
+import { classOf, newIndex } from './indexes.ts';
 import { setKeyspaceOptions, throughputOf } from './options.ts';
 import type { StoredKeyspace, StoredTable, StoredType } from './stored.ts';
 import { type Keyspace, resolveType, Table } from './table.ts';
 import { alterTable, checkName, checkTable, newTable } from './table-changes.ts';
 
 const CHANGES = { create: 'CREATED', alter: 'UPDATED', drop: 'DROPPED' };
+const SASI_VERSION = 2;
 const ATTEMPTS_MAX = 20;
 const RACES = ['PreconditionFailed', 'Conflict', 'NotFound'];
 
@@ -223,10 +224,12 @@ async function defineIndex(
   else {
     const isTaken = (name: string) => tableOfIndex(table.keyspace, name) !== undefined;
     const index = newIndex(table, syntax, options, isTaken);
+    if (index.isSasi && clusterVersionOf(engine.account) < SASI_VERSION)
+      refuse(`SASI indexes need cluster version ${SASI_VERSION}: finish the upgrade of all nodes`);
     if (isTaken(index.name)) return skip(`Index ${index.name} already exists`);
     const same = indexes.find(
-      ({ column, part, attached }) =>
-        column === index.column && part === index.part && !attached === !index.attached,
+      (other) =>
+        other.column === index.column && other.part === index.part && classOf(other) === classOf(index),
     );
     if (same) return skip(`Index ${index.name} is a duplicate of existing index ${same.name}`);
     indexes = [...indexes, index];

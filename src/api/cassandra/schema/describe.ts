@@ -7,7 +7,7 @@ import { refuse } from '../errors.ts';
 import { containsType, TYPES } from '../types/cql-type.ts';
 import { compareText, formatValue } from '../types/values.ts';
 import { type Catalog, tableIdOf } from './catalog.ts';
-import { ATTACHED_CLASS } from './indexes.ts';
+import { classOf } from './indexes.ts';
 import type { StoredIndex, StoredType } from './stored.ts';
 import { type Column, type Keyspace, namesOf, resolveType, type Table } from './table.ts';
 import { tableOptions } from './table-options.ts';
@@ -120,7 +120,7 @@ function indexStatement(index: StoredIndex, table: string): string {
   if (index.attached === undefined) return `CREATE ${definition};`;
   const options =
     Object.keys(index.attached).length > 0 ? ` WITH OPTIONS = ${literalOf(index.attached)}` : '';
-  return `CREATE CUSTOM ${definition} USING '${ATTACHED_CLASS}'${options};`;
+  return `CREATE CUSTOM ${definition} USING '${classOf(index)}'${options};`;
 }
 
 function describeTable(table: Table, { hasInternals, isStrict }: Style): Description[] {

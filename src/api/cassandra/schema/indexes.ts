@@ -1,16 +1,18 @@
 /**
  * Validates CREATE INDEX. A storage-attached index (SAI) is stored like any other, but permits more queries.
  */
+
 import type { IndexSyntax, Options } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
 import { isText } from '../types/arithmetic.ts';
 import { type CqlType, hasDuration, isCollection, partOf } from '../types/cql-type.ts';
 import { isFloatVector, SIMILARITIES } from '../types/vector.ts';
+import { checkSasi, SASI_CLASS, sasiAnalyzerOf } from './sasi.ts';
 import type { StoredIndex } from './stored.ts';
 import type { Column, Table } from './table.ts';
 import { checkName } from './table-changes.ts';
 
-export const ATTACHED_CLASS = 'org.apache.cassandra.index.sai.StorageAttachedIndex';
+const ATTACHED_CLASS = 'org.apache.cassandra.index.sai.StorageAttachedIndex';
 const ATTACHED_NAMES = ['sai', 'storageattachedindex', ATTACHED_CLASS.toLowerCase()];
 const TEXT_OPTIONS = ['case_sensitive', 'normalize', 'ascii'];
 
@@ -41,20 +43,25 @@ function checkOption(name: string, value: string, type: CqlType): void {
     refuse(`The index option '${name}' must be one of ${allowed.join(', ')}`);
 }
 
-/** The options of a storage-attached index; undefined for an ordinary one. */
+/** The options of a custom index; undefined for an ordinary one. */
 function attachedOptions(
-  { type }: Column,
+  column: Column,
   part: string,
   using: string | undefined,
   options: Options,
 ): StoredIndex['attached'] {
   if (using === undefined || using.toLowerCase() === 'legacy_local_table')
     return options.size > 0 ? refuse('Cannot specify options for a non-CUSTOM index') : undefined;
-  if (!ATTACHED_NAMES.includes(using.toLowerCase()))
-    refuse(`Custom indexes other than StorageAttachedIndex are not supported: ${using}`);
+  if (using !== SASI_CLASS && !ATTACHED_NAMES.includes(using.toLowerCase()))
+    refuse(`Custom indexes other than StorageAttachedIndex and SASIIndex are not supported: ${using}`);
   const { options: given = {}, ...others } = Object.fromEntries(options);
   if (typeof given === 'string' || Object.keys(others).length > 0)
     refuse('An index takes only a map of OPTIONS');
+  if (using === SASI_CLASS) {
+    checkSasi(column, given);
+    return given;
+  }
+  const { type } = column;
   const indexed = part === 'keys' || part === 'values' ? partOf(type, part === 'keys' ? 0 : -1) : type;
   for (const [name, value] of Object.entries(given)) checkOption(name, value, indexed);
   return given;
@@ -79,13 +86,21 @@ export function newIndex(
   let name = base;
   for (let suffix = 1; isTaken(name); suffix++) name = `${base}_${suffix}`;
   const attached = attachedOptions(column, part, syntax.using, options);
-  return { name: syntax.name ?? name, column: column.name, part, ...(attached && { attached }) };
+  const index = { name: syntax.name ?? name, column: column.name, part, ...(attached && { attached }) };
+  return syntax.using === SASI_CLASS ? { ...index, isSasi: true } : index;
+}
+
+/** The Java class of a custom index; empty for an ordinary one. */
+export function classOf({ attached, isSasi }: StoredIndex): string {
+  if (attached === undefined) return '';
+  return isSasi ? SASI_CLASS : ATTACHED_CLASS;
 }
 
 /**
  * The function that folds case or accents before text is compared; undefined if the index has no such option.
  */
-export function analyzerOf({ attached = {} }: StoredIndex): ((text: string) => string) | undefined {
+export function analyzerOf({ attached = {}, isSasi }: StoredIndex): ((text: string) => string) | undefined {
+  if (isSasi) return sasiAnalyzerOf(attached);
   const is = (option: string, value: string) => attached[option]?.toLowerCase() === value;
   const steps: ((text: string) => string)[] = [];
   if (is('case_sensitive', 'false')) steps.push((text) => text.toLowerCase());

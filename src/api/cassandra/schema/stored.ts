@@ -28,8 +28,10 @@ export interface StoredIndex {
   column: string;
   /** `keys`, `values`, `entries` or `full` for a collection, otherwise empty. */
   part: string;
-  /** The options of a storage-attached index. */
+  /** The options of a storage-attached index or a SASI index. */
   attached?: Record<string, string>;
+  /** From cluster version 2 on. */
+  isSasi?: true;
 }
 
 export interface StoredTable {

@@ -1,7 +1,6 @@
 /** Tables that were created at cluster version 1, before and after the version rises. */
 import { afterAll, expect, test } from 'vitest';
-import { namesOfVersion } from '../../../../src/account/cluster-version.ts';
-import { raiseClusterVersion } from '../../../../src/account/index.ts';
+import { namesOfVersion, raiseClusterVersion } from '../../../../src/account/index.ts';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { CREATE_KEYSPACE, cqlRows } from '../../../kit/cql-client.ts';
 
