@@ -94,6 +94,8 @@ export class JoinedSource implements QuerySource {
     const found = await Promise.all(this.#sources.map((source) => source.nearest?.(request)));
     const all = found.filter((one) => one !== undefined);
     if (all.length < found.length) return undefined;
+    const pending = all.find(({ isPending }) => isPending);
+    if (pending !== undefined) return pending;
     const numbers: ItemNumber[] = [];
     const longest = Math.max(...all.map((one) => one.numbers.length));
     for (let place = 0; place < longest; place++) {

@@ -131,6 +131,11 @@ export interface NearestRequest {
   readonly isExact: boolean;
   /** Whether the rounding of quantized vectors must not lose a neighbour, however unlikely that is. */
   readonly isCertain?: boolean;
+  /**
+   * Names the search within its source. With it, an answer may be `isPending`, and the same request then
+   * waits for the same search again.
+   */
+  readonly ticket?: string;
   /** Restricts the search to these items; requires `isExact`. */
   readonly members?: ReadonlySet<ItemNumber>;
 }
@@ -143,4 +148,6 @@ export interface Nearest {
   readonly numbers: ItemNumber[];
   /** Whether `numbers` includes every item that has a vector (within `members`, if given). */
   readonly isComplete: boolean;
+  /** The search goes on, as after a start or beyond its memory, and has no candidates yet. */
+  readonly isPending?: true;
 }

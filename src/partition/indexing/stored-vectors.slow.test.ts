@@ -120,3 +120,35 @@ test('beyond its memory an index reads the other codes from the store, and says 
   await cursor.close().then(() => source.close());
   expect(await search(node, 2_500.3, { members, isExact: true })).toBe(true);
 });
+
+test('a search that takes long is pending, and its ticket gets the answer without a second search', async () => {
+  const { open, fill } = await world();
+  const node = await open('quantizedFlat');
+  await fill(node, 1, 101);
+  await node.host.drain();
+  let openGate: () => void;
+  const gate = new Promise<void>((resolve) => {
+    openGate = resolve;
+  });
+  const snapshot = node.store.snapshot.bind(node.store);
+  spyOn(node.store, 'snapshot').mockImplementationOnce(() => {
+    const real = snapshot();
+    const scan = real.scan.bind(real);
+    spyOn(real, 'scan').mockImplementation((range) => {
+      const cursor = scan(range);
+      return { next: (count) => gate.then(() => cursor.next(count)), close: () => cursor.close() };
+    });
+    return real;
+  });
+  const [source, begin] = [
+    await node.host.openSource(node.partition),
+    spyOn(VectorIndex.prototype, 'search'),
+  ];
+  const request = { path: ['v'], vector: vectorOf(5), count: 1, beam: 10, isExact: false, ticket: 't' };
+  expect(await source.nearest(request)).toMatchObject({ isPending: true, numbers: [] });
+  openGate();
+  await expect.poll(async () => (await source.nearest(request)).numbers.length).toBeGreaterThan(0);
+  await source.nearest(request);
+  expect(begin).toHaveBeenCalledTimes(1);
+  await source.close();
+});

@@ -15,6 +15,9 @@ export interface VectorViewsOptions extends Pick<VectorViewOptions, 'runtime' | 
   readonly onGraph: () => void;
 }
 
+const WAIT_MS = 100;
+const PENDING: Nearest = { numbers: [], isComplete: false, isPending: true };
+
 export class VectorViews {
   readonly #options: VectorViewsOptions;
   readonly #changes: ChangeHistory;
@@ -43,6 +46,14 @@ export class VectorViews {
       this.#views.get(rule.text) ?? new VectorView({ ...this.#options, rule, changes: this.#changes, save });
     this.#views.set(rule.text, view);
     return view.nearest(source, request);
+  }
+
+  /** The answer, or one that `isPending` if it takes long. The query can then end its page in time. */
+  briefly(answer: Promise<Nearest | undefined>): Promise<Nearest | undefined> {
+    return new Promise((resolve, reject) => {
+      const cancel = this.#options.runtime.after(WAIT_MS, () => resolve(PENDING));
+      answer.then(resolve, reject).finally(cancel);
+    });
   }
 
   /** The graphs that are due to be stored. */

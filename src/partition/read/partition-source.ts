@@ -173,6 +173,7 @@ class PartitionSource implements QuerySource {
   readonly indexer: ReturnType<typeof commonCoverage>;
   #index: IndexReader | undefined;
   #vectors: VectorViews | undefined;
+  #search: { readonly ticket: string | undefined; readonly answer: Promise<Nearest | undefined> } | undefined;
   /** Dirty items that are visible, by number. */
   readonly #dirty = new Map<ItemNumber, UnstoredItem>();
   /** Dirty items that would be visible if they had not expired. */
@@ -398,11 +399,15 @@ class PartitionSource implements QuerySource {
   async nearest(request: NearestRequest): Promise<Nearest | undefined> {
     const rule = this.indexer.vectors?.find(({ path }) => isDeepStrictEqual(path, request.path));
     if (rule?.codec.kind.dimensions !== request.vector.length || this.#mayShowOutdated) return undefined;
+    if (this.#vectors === undefined) return undefined;
     const codes = snapshotCodes(rule, {
       ...{ number: this.#number, lsn: this.lsn, snapshot: this.#snapshot, hidden: this.#hidden },
       unstored: [this.#dirty, this.#expired],
     });
-    return this.#vectors?.nearest(codes, rule, request);
+    const { ticket } = request;
+    if (ticket === undefined || this.#search?.ticket !== ticket)
+      this.#search = { ticket, answer: this.#vectors.nearest(codes, rule, request) };
+    return ticket === undefined ? this.#search.answer : this.#vectors.briefly(this.#search.answer);
   }
 
   async load(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]> {
@@ -423,7 +428,9 @@ class PartitionSource implements QuerySource {
   }
 
   close(): Promise<void> {
-    return this.#snapshot.close();
+    const close = () => this.#snapshot.close();
+    // A pending search still reads the snapshot.
+    return this.#search?.answer.then(close, close) ?? close();
   }
 }
 

@@ -33,11 +33,13 @@ export function snapshotCodes(rule: VectorRule, parts: SnapshotParts): VectorSou
           .filter(([number]) => isCurrent(number));
     },
     async codesOf(numbers) {
-      const stored = await snapshot.getMany(numbers.map((number) => codeKey(partition, rule.id, number)));
+      const items = numbers.map((number) => unstored.find((some) => some.has(number))?.get(number));
+      const wanted = numbers.filter((number, place) => items[place] === undefined && isCurrent(number));
+      const keys = wanted.map((number) => codeKey(partition, rule.id, number));
+      const stored = keys.length === 0 ? [] : await snapshot.getMany(keys);
       return numbers.map((number, place) => {
-        const item = unstored.find((items) => items.has(number))?.get(number);
-        if (item !== undefined) return rule.codeOf(item.text);
-        return isCurrent(number) ? stored[place] : undefined;
+        const item = items[place];
+        return item === undefined ? stored[wanted.indexOf(number)] : rule.codeOf(item.text);
       });
     },
   };

@@ -255,15 +255,19 @@ async function rankByIndex(
     beam: Math.ceil(scored.countMax * options.searchListSizeMultiplier),
     ...(members === undefined ? {} : { members }),
   };
-  const seen = new Set<ItemNumber>();
+  const [name, seen] = [nameText(newName(execution)), new Set<ItemNumber>()];
   scored.loader.keepNext();
   // An unindexed filter or expired items may leave too few results, so the search may have to widen.
   let count = scored.countMax;
   const isCertain = (await execution.evaluate(() => search.bruteForce(frame))) === true;
   let isExact = isCertain || members !== undefined;
   for (;;) {
-    const found = await source.nearest({ ...request, count, isExact, isCertain });
+    const found = await source.nearest({ count, isExact, isCertain, ticket: `${name} ${count}`, ...request });
     if (found === undefined) return false;
+    if (found.isPending) {
+      await execution.pause();
+      continue;
+    }
     const fresh = found.numbers.filter((number) => !seen.has(number));
     for (const number of fresh) seen.add(number);
     await scored.add(fresh, gathered ?? UNKNOWN);
