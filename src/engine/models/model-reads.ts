@@ -52,6 +52,7 @@ import {
   unorderedWindow,
   wholeWindow,
 } from './scan-window.ts';
+import { requiredFilter } from './sorted-request.ts';
 import { type SortedPosition, SortedScan } from './sorted-scan.ts';
 import { scanUnordered } from './unordered-scan.ts';
 
@@ -287,7 +288,11 @@ export class ModelReads {
     const { handle, epkRange, page, start } = context;
     const { otherShards } = this.#options;
     const isFiltered = sorted === undefined && page.columns === undefined;
-    const opened = await openParts(context, (one) => this.#openSource(one, context, isFiltered), otherShards);
+    const opened = await openParts(
+      context,
+      (one) => this.#openSource(one, context, isFiltered, sorted),
+      otherShards,
+    );
     const { source, remoteTokens } = opened;
     context.remoteTokens.push(...remoteTokens);
     try {
@@ -344,11 +349,15 @@ export class ModelReads {
     partition: PartitionReader,
     { transaction, page }: ScanContext,
     isFiltered: boolean,
+    sorted: ScanRequest['sorted'],
   ): Promise<QuerySource> {
     const { host, transactions } = this.#options;
     const backpressure = () => host.scanBackpressure(partition)?.then(page.pace.resume);
     if (transaction === undefined)
-      return host.openSource(partition, { backpressure, ...(isFiltered && { matching: page.filter }) });
+      return host.openSource(partition, {
+        backpressure,
+        ...(isFiltered ? { matching: page.filter } : requiredFilter(sorted)),
+      });
     const overlayNow = () => transactions.get(transaction).overlay(partition);
     return host.openSource(partition, { backpressure, overlayNow });
   }

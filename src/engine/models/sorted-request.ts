@@ -1,6 +1,6 @@
 /** What a scan over the sorted indexes of a container's model takes and returns. */
 import type { KeyIntervals } from '../../index/index.ts';
-import type { KeyInterval } from '../../resource/index.ts';
+import type { Filter, FilterValue, KeyInterval } from '../../resource/index.ts';
 
 /** For each part of an index, the `TRAITS` that any of its items has there. */
 export type IndexTraits = readonly number[];
@@ -43,6 +43,13 @@ export interface SortedRequest {
    * numbers.
    */
   readonly skipped?: readonly number[] | undefined;
+  /**
+   * The caller wants only items that have each value somewhere in the path's top-level property. The scan may
+   * show the others in an outdated state, which spares it a visit of every dirty item.
+   */
+  readonly required?:
+    | readonly { readonly path: readonly string[]; readonly value: FilterValue }[]
+    | undefined;
   /** Asks only how many entries each group of branches has. */
   readonly groups?: readonly (readonly SortedBranch[])[];
 }
@@ -58,4 +65,10 @@ export interface SortedOutcome {
   readonly estimates?: readonly number[];
   /** With `estimates`: about how many items have the scan's partition key, if it has one. */
   readonly scopeCount?: number | undefined;
+}
+
+/** The request's `required` values, for `SourceView.matching`. */
+export function requiredFilter(request: SortedRequest | undefined): { matching?: Filter } {
+  const terms = request?.required?.map(({ path, value }): Filter => ({ kind: 'equals', path, value }));
+  return terms === undefined ? {} : { matching: { kind: 'and', terms } };
 }

@@ -250,7 +250,7 @@ export class Query {
       path,
       intendedContainerRid: record.rid,
       itemCountMax,
-      sorted,
+      sorted: { ...sorted, required: operation.snapshot === undefined ? plan?.required : undefined },
       countOnly: sorted.rows === 'none',
       ...(continuation && { continuation }),
       ...(plan?.partitionKey && { partitionKey: plan.partitionKey }),

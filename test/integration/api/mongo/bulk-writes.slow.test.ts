@@ -1,8 +1,9 @@
 import { expect, test, vi } from 'vitest';
+import { PartitionHost } from '../../../../src/partition/index.ts';
 import { openMongoRegions } from '../../../kit/mongo-regions.ts';
 import { watchScans } from '../../../kit/watched-scans.ts';
 
-const { endpoint, run, find } = await openMongoRegions({ regions: ['A'] });
+const { regions, endpoint, run, find } = await openMongoRegions({ regions: ['A'] });
 const upsert = (q, u) => ({ q, u, upsert: true });
 const bulk = (updates) => run({ update: 'c', updates, ordered: false });
 const index = (key, more = {}) =>
@@ -43,4 +44,23 @@ test.each([
   await index({ k: 1 });
   await bulk(updates);
   expect(await find('c')).toMatchObject([{ k: 1, n: 2 }]);
+});
+
+test('a lookup by equality overlays only the dirty documents that have or had its value', async () => {
+  await index({ v: 1 });
+  await run({ insert: 'c', documents: [{ _id: 'old', v: 'a' }] });
+  await regions.run(60_000);
+  const others = Array.from({ length: 100 }, (_, _id) => ({ _id, v: _id }));
+  await run({ insert: 'c', documents: [...others, { _id: 'list', v: ['a'] }] });
+  await bulk([upsert({ _id: 'old' }, { v: 'b' })]);
+  const openSource = PartitionHost.prototype.openSource;
+  const visible = [];
+  vi.spyOn(PartitionHost.prototype, 'openSource').mockImplementation(async function (...all) {
+    const source = await openSource.apply(this, all);
+    visible.push(await source.count());
+    return source;
+  });
+  expect(await find('c', { filter: { v: 'a' } })).toEqual([{ _id: 'list', v: ['a'] }]);
+  expect(await find('c', { filter: { v: 'b' } })).toEqual([{ _id: 'old', v: 'b' }]);
+  expect(Math.max(...visible)).toBe(2);
 });
