@@ -94,6 +94,8 @@ export function parseIndex(given: Doc): Index {
     partialFilter: options.document('partialFilterExpression'),
     expireAfterSeconds: options.count('expireAfterSeconds'),
   };
+  // MongoDB lists whole seconds as an int, whatever type of number it was given.
+  if (index.expireAfterSeconds !== undefined) spec.set('expireAfterSeconds', index.expireAfterSeconds);
   if ([...pattern.values()].includes('2dsphere')) spec.set('2dsphereIndexVersion', 3);
   parseCollation(options.document('collation'));
   if ([...pattern.values()].includes('2d')) checkGrid(options);

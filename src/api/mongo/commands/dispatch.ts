@@ -232,7 +232,10 @@ function applyReadConcern(operation: Operation): void {
   const concern = operation.nested('readConcern');
   if (concern === undefined) return;
   const { account, region } = operation.services.engine;
-  const level = concern.allow(['level', 'afterClusterTime', 'atClusterTime']).choice('level', READ_CONCERNS);
+  // `provenance` only tells where the concern came from.
+  const level = concern
+    .allow(['level', 'afterClusterTime', 'atClusterTime', 'provenance'])
+    .choice('level', READ_CONCERNS);
   if (concern.body.has('atClusterTime') && !isSnapshotRead(operation))
     throw new MongoError('InvalidOptions', 'atClusterTime needs the level snapshot, outside a transaction');
   if ((level === 'available' || level === 'linearizable') && operation.body.has('autocommit'))

@@ -182,3 +182,9 @@ test('at strength 5, only canonically equivalent strings are equal, also in an i
     expect(await found({ filter: { v: { $in: ['ab', 'e\u0301'] } }, sort: { v: 1 } })).toEqual(['ab', 'é']);
   }
 });
+
+test('a TTL index lists whole seconds, and a read concern may name its provenance', async () => {
+  await run({ createIndexes: 'c', indexes: [{ key: { at: 1 }, name: 'at', expireAfterSeconds: 3600.5 }] });
+  expect((await rows({ listIndexes: 'c' }))[1].expireAfterSeconds).toBe(3600);
+  expect(await find('c', { readConcern: { provenance: 'clientSupplied' } })).toEqual([]);
+});
