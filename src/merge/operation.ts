@@ -48,6 +48,8 @@ export interface Put extends Operation {
   readonly isUnindexed?: true | undefined;
   /** A full write that change streams report as an update. Only the log keeps it; no merge reads it. */
   readonly isUpdate?: true | undefined;
+  /** A patch that change streams report as a replacement. Only the log keeps it; no merge reads it. */
+  readonly isReplacement?: true | undefined;
   /** Set where the container has unique keys and replays updates. */
   readonly acquisition?: Acquisition | undefined;
   /** The losers that the origin had seen and that this write supersedes; see conflict.ts. */

@@ -210,12 +210,15 @@ class AllVersions implements ChangeScan {
     const commit = entry.retry;
     const stepped = new Set(steps.map(({ key }) => key));
     for (const one of own) if (!stepped.has(one.key)) this.told.push({ ...one, commit });
+    const rewritten = new Set(steps.flatMap(({ key, isPatch }) => (isPatch ? [] : key)));
     for (const { key, kind, isPatch, assigned, body, earlier, isLast } of steps) {
       if (!holds(range, key) || time < since || isFenced(this.#partition.rollback.fences, key, dot)) continue;
       if (!isLast) this.bytes += body?.length ?? 0;
+      // If the entry reports the item whole, one of its steps must too; see contested-items.ts.
+      const isWhole = earlier === undefined && !rewritten.has(key) && !last.get(key)?.isPatch;
       this.told.push({
         ...{ kind, key, lsn, dot, time, tick: time, body, commit, isExpired: false },
-        ...(isPatch && { isPatch, assigned }),
+        ...(isPatch && !isWhole && { isPatch, assigned }),
         replaced: earlier === undefined ? first.get(key)?.replaced : undefined,
         previous: earlier?.body && { lsn, body: earlier.body },
         doubt: isLast ? last.get(key)?.doubt : undefined,
@@ -227,7 +230,10 @@ class AllVersions implements ChangeScan {
   #noteIfLate(key: ItemKey, operation: ItemOperation): void {
     const { seen, withPrevious } = this.#request;
     const { dot, context } = operation;
-    if (withPrevious && operation.kind === 'put' && operation.isUpdate && context.total() < seen.total() - 1)
+    // Patches that are kept as conflicts do not always merge, so one can overwrite a concurrent write too.
+    const mayOverwrite =
+      operation.kind === 'put' && (operation.isUpdate || (operation.patch && operation.keeps));
+    if (withPrevious && mayOverwrite && context.total() < seen.total() - 1)
       this.late.push({ key, dot, context, told: seen.clone() });
   }
 
@@ -337,7 +343,7 @@ function toldOf(
     isExpired: false,
     ...((operation.update
       ? !isWholeItem(operation.update.assigned)
-      : operation.patch || operation.isUpdate) && { isPatch: true }),
+      : (operation.patch && !operation.isReplacement) || operation.isUpdate) && { isPatch: true }),
   };
 }
 

@@ -1,6 +1,6 @@
 /**
- * An update that was written as a whole item is reported as its difference from the writer's version. If it
- * overwrites a concurrent write that the reader has received, the reader needs the whole item instead.
+ * An update is reported as its difference from the writer's version. If it overwrites a concurrent write that
+ * the reader has received, instead of merging with it, the reader needs the whole item.
  */
 import { type Dot, sameDot, type VersionVector } from '../../causality/index.ts';
 import { decodeEntry, peekDot } from '../codec/entry.ts';

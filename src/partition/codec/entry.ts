@@ -26,7 +26,7 @@ import { decodeTwoPhaseRecord, encodeTwoPhaseRecord, type TwoPhaseRecord } from 
  * The fields, with optional parts in brackets:
  * - put: incarnation, flags, [priority], [time to live + 1], [patch: origin and n of its base, edits],
  *   [losers], body to the end. The flags are 1 = priority, 2 = patch, 4 = time to live, 8 = keeps, 16 =
- *   losers, 32 = unindexed, 64 = contests deletes, 128 = update (which older releases ignore).
+ *   losers, 32 = unindexed, 64 = contests deletes, 128 = update, or on a patch replacement.
  * - delete: count, incarnations, [losers]
  * - expiry: [losers]
  * - settle or refer: count, (origin, n) of each conflict
@@ -93,6 +93,7 @@ const FLAG_KEEPS = 8;
 const FLAG_LOSERS = 16;
 const FLAG_UNINDEXED = 32;
 const FLAG_CONTESTS_DELETES = 64;
+/** `isUpdate` of a full write, and `isReplacement` of a patch. Earlier releases ignore it on a patch. */
 const FLAG_UPDATE = 128;
 /** The flags that few puts have. */
 const MARKED = FLAG_KEEPS | FLAG_LOSERS | FLAG_UNINDEXED | FLAG_CONTESTS_DELETES | FLAG_UPDATE;
@@ -199,7 +200,7 @@ function encodeFields(writer: ByteWriter, operation: ItemOperation): void {
     (ttl === undefined ? 0 : FLAG_TTL) |
     (keeps === true ? FLAG_KEEPS : 0) |
     (losers === undefined ? 0 : FLAG_LOSERS) |
-    (operation.isUpdate === true ? FLAG_UPDATE : 0) |
+    ((patch === undefined ? operation.isUpdate : operation.isReplacement) === true ? FLAG_UPDATE : 0) |
     (operation.isUnindexed === true ? FLAG_UNINDEXED : 0) |
     (operation.contestsDeletes === true ? FLAG_CONTESTS_DELETES : 0);
   if (hasExtension(operation)) encodeExtension(writer, operation);
@@ -370,8 +371,9 @@ function decodePut(reader: ByteReader, head: EntryHead): Put {
   const keeps = (flags & FLAG_KEEPS) === 0 ? undefined : (true as const);
   const isUnindexed = (flags & FLAG_UNINDEXED) === 0 ? undefined : (true as const);
   const contestsDeletes = (flags & FLAG_CONTESTS_DELETES) === 0 ? undefined : (true as const);
-  const isUpdate = (flags & FLAG_UPDATE) === 0 ? undefined : (true as const);
-  return Object.assign(put, { keeps, losers, isUnindexed, contestsDeletes, isUpdate });
+  const isSet = (flags & FLAG_UPDATE) === 0 ? undefined : (true as const);
+  const report = patch === undefined ? { isUpdate: isSet } : { isReplacement: isSet };
+  return Object.assign(put, { keeps, losers, isUnindexed, contestsDeletes }, report);
 }
 
 function decodePatch(reader: ByteReader) {

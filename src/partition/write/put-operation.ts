@@ -75,6 +75,8 @@ function putOperation(
   if (!isUnmarked(fields))
     Object.assign(put, marksOf(fields), fields.keeps && { losers: keptLosers(covered) });
   if (isWhole && fields.isUpdate) Object.assign(put, { isUpdate: undefined });
+  // One write region replays nothing, but a forced failover leaves conflicts there too.
+  if (isWhole && patch !== undefined) Object.assign(put, { isReplacement: true });
   if (!isReplayed && !hasHistory) return put;
   const shown = covered?.visible?.incarnation === incarnation ? covered.visible : undefined;
   const write: PlannedWrite = {

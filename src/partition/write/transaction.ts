@@ -157,9 +157,12 @@ export class Transaction {
    * whose etag and time are final only if the partition takes no other write before the commit.
    * @throws DatabaseError `RequestEntityTooLarge` if the transaction's writes exceed the size of an entry.
    */
-  write(key: ItemKey, intent: Intent): StoredPut | undefined {
+  write(key: ItemKey, given: Intent): StoredPut | undefined {
     assert(!this.#isOver, 'a transaction takes no write after its commit or rollback');
     const touched = this.#touch(key);
+    // A patch on top of an update that was written whole is still an update to change streams.
+    const staysUpdate = given.kind !== 'delete' && given.edits !== undefined && touched.intent?.isUpdate;
+    const intent: Intent = staysUpdate ? { ...given, isUpdate: true } : given;
     if (intent.kind === 'delete') {
       assert(touched.shown !== undefined, 'only a visible item is deleted');
       this.#giveValuesBack(touched);

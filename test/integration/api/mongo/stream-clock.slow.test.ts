@@ -274,6 +274,56 @@ test('after any two concurrent writes, the events of each region lead to the sto
   }
 });
 
+test.each([true, false])(
+  'the first update after a lost write is a replace, with several write regions: %s',
+  async (isMulti) => {
+    const { run, regions } = await open(['a'], { multipleWriteRegions: isMulti });
+    const b = await connect('B');
+    const update = (ids, u) => ({ update: 'a', updates: ids.map((_id) => ({ q: { _id }, u })) });
+    await run({ insert: 'a', documents: [{ _id: 1 }, { _id: 2 }] });
+    const { cursor } = await run({ aggregate: 'a', pipeline: [{ $changeStream: {} }], cursor: {} });
+    await regions.run(2_000);
+    regions.isolate('A');
+    await run(update([1, 2], { from: 'A' }));
+    if (!isMulti) await regions.until(regions.changes.takeOffline('A'));
+    await regions.run(100);
+    await b.run(update([1, 2], { from: 'B' }));
+    regions.heal();
+    if (!isMulti) await regions.until(regions.changes.bringOnline('A'));
+    await regions.run(10_000);
+    const increment = { $inc: { n: 1 } };
+    await b.run(update([1, 1], increment));
+    await b.run({ ...update([2, 2], increment), ...SESSION, startTransaction: true });
+    await b.run({ commitTransaction: 1, ...SESSION });
+    const events = await (await b.watch('a', { resumeAfter: cursor.postBatchResumeToken })).read();
+    expect(
+      events.slice(-4).map((event) => event.fullDocument ?? event.updateDescription.updatedFields),
+    ).toEqual([{ _id: 1, from: 'B', n: 1 }, { n: 2 }, { _id: 2, from: 'B', n: 1 }, { n: 2 }]);
+  },
+);
+
+test('a region that returns from a failover reports the update that beat its own as a replace', async () => {
+  const { run, regions } = await open(['a'], { multipleWriteRegions: false });
+  const b = await connect('B');
+  const set = ($set) => ({ update: 'a', updates: [{ q: { _id: 1 }, u: { $set } }] });
+  await run({ insert: 'a', documents: [{ _id: 1 }] });
+  const watch = async (options) => {
+    const pipeline = [{ $changeStream: options }];
+    return (await run({ aggregate: 'a', pipeline, cursor: {}, $readPreference: { mode: 'nearest' } })).cursor;
+  };
+  const resumeAfter = (await watch({})).postBatchResumeToken;
+  await regions.run(2_000);
+  regions.isolate('A');
+  await run(set({ from: 'A', lost: true }));
+  await regions.until(regions.changes.takeOffline('A'));
+  await b.run(set({ from: 'B' }));
+  regions.heal();
+  await regions.until(regions.changes.bringOnline('A'));
+  await regions.run(10_000);
+  const events = (await watch({ resumeAfter })).firstBatch;
+  expect([events.at(-1).fullDocument]).toEqual((await b.run({ find: 'a' })).cursor.firstBatch);
+});
+
 test.each([
   [60, { code: 286 }],
   [180, ['insert a 1']],
