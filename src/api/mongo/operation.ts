@@ -194,7 +194,7 @@ export class Operation extends Fields {
   stamped<Scope extends PartitionScope>(collection: Collection, scope: Scope): Scope {
     const seen = this.seenTimestamp === undefined ? 0 : timeOf(this.seenTimestamp);
     const afterTime = Math.max(this.timeAfter(collection), this.services.clock.isPlausible(seen) ? seen : 0);
-    return { ...scope, afterTime };
+    return { afterTime, ...scope };
   }
 
   /** A timestamp that this node has not issued before. */

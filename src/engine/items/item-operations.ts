@@ -144,7 +144,8 @@ export class ItemOperations {
 
   /** Fixes the start of a request's deadline, so that a wait that restarts after a split keeps it. */
   #dated<R extends RequestContext>(request: R): R {
-    return { ...request, requestedAtMs: request.requestedAtMs ?? this.#options.runtime.monotonicMs() };
+    const requestedAtMs = request.requestedAtMs ?? this.#options.runtime.monotonicMs();
+    return Object.assign({ requestedAtMs }, request, { requestedAtMs });
   }
 
   /** Waits for a session token's demand: see `awaitSession`. */

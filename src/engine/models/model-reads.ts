@@ -136,7 +136,7 @@ export class ModelReads {
     }
     for (const [partition, lsn] of newestRead) await partition.settled(lsn);
     const head = this.#headOf(handle, parts, scanCharge(targets.length, bytes, 0));
-    return { ...head, rows, keyIndexes, continuation: undefined, metrics: undefined };
+    return { rows, keyIndexes, continuation: undefined, metrics: undefined, ...head };
   }
 
   async #readVersion(request: ReadManyRequest): Promise<ReadManyResult> {

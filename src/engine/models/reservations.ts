@@ -98,13 +98,9 @@ export class Reservations {
 
   /** Adds to a transaction's locks. Returns false, and never waits, if another owner blocks the writes. */
   lock(claimant: Claimant, transaction: string): boolean {
-    if (this.blocks([claimant], transaction)) return false;
-    this.#take(
-      { id: transaction, isTransaction: true },
-      placeOf(claimant),
-      claimant.transaction.taken(),
-      LOCK_LEASE_MS,
-    );
+    const [place, names] = [placeOf(claimant), claimant.transaction.taken()];
+    if (!this.isEmpty && this.#holderOf(place, names, transaction, this.#sweep()) !== undefined) return false;
+    this.#take({ id: transaction, isTransaction: true }, place, names, LOCK_LEASE_MS);
     return true;
   }
 
@@ -195,12 +191,25 @@ export class Reservations {
     if (this.isEmpty) return undefined;
     const nowMs = this.#sweep();
     for (const claimant of claimants) {
-      const holders = this.#holders.get(placeOf(claimant));
-      if (holders === undefined) continue;
-      for (const name of claimant.transaction.taken()) {
-        const holder = holders.get(name);
-        if (holder !== undefined && holder.id !== id && holder.untilMs > nowMs) return holder;
-      }
+      const place = placeOf(claimant);
+      const holder =
+        this.#holders.has(place) && this.#holderOf(place, claimant.transaction.taken(), id, nowMs);
+      if (holder) return holder;
+    }
+    return undefined;
+  }
+
+  /** An owner other than `id` that holds one of the names. */
+  #holderOf(
+    place: string,
+    names: readonly string[],
+    id: string | undefined,
+    nowMs: number,
+  ): Owner | undefined {
+    const holders = this.#holders.get(place);
+    for (const name of names) {
+      const holder = holders?.get(name);
+      if (holder !== undefined && holder.id !== id && holder.untilMs > nowMs) return holder;
     }
     return undefined;
   }

@@ -100,7 +100,8 @@ export class OperationRunner {
    * out.
    */
   dated<R extends RequestContext>(request: R): R {
-    return { ...request, requestedAtMs: request.requestedAtMs ?? this.#options.runtime.monotonicMs() };
+    const requestedAtMs = request.requestedAtMs ?? this.#options.runtime.monotonicMs();
+    return Object.assign({ requestedAtMs }, request, { requestedAtMs });
   }
 
   /** Runs an operation under its deadline, and counts it under its name. */

@@ -47,9 +47,9 @@ export function transactMany(
         headOf(directory.state, handle, record, partition, own);
       const parts = physical.map((place, at) => ({
         scope: place.scope,
-        head: { ...headAt(place, 0), time, lastTime: lastTimes[at] },
+        head: { time, lastTime: lastTimes[at], ...headAt(place, 0) },
       }));
-      return { ...headAt(places[0] as Place, charge), parts };
+      return { parts, ...headAt(places[0] as Place, charge) };
     };
     for (const { handle, record, partition } of physical) containers.requireOpen(handle, record, partition);
     const earlier = findEarlier(scope, places, physical);
@@ -121,7 +121,7 @@ async function openAll({ items }: ModelWritesOptions, joint: JointScope): Promis
     const place =
       opened.get(record.number) ?? (await items.openForTransaction(owner, record, epk, context, true));
     if (place.record === record) opened.set(record.number, place);
-    places.push({ ...place, scope, epk });
+    places.push({ scope, epk, ...place });
   }
   return places;
 }

@@ -79,7 +79,7 @@ export class OpenTransaction {
 
   /** The staged writes in their order. `scope` is an index into `scopes`. */
   get writes(): PreparedWrite[] {
-    return this.#writes.map(({ draft, ...write }) => ({ ...write, scope: draft.index }));
+    return this.#writes.map(({ draft, ...write }) => ({ scope: draft.index, ...write }));
   }
 
   get writeCount(): number {

@@ -64,10 +64,15 @@ async function open(
   { directory, containers }: StepOptions,
   handle: ContainerHandle,
   epk: string,
-): Promise<Place & { head(): ResultHead }> {
+): Promise<Place & { head(basedOn?: number): ResultHead }> {
   const record = partitionFor(handle, epk);
   const partition = await containers.partition(handle, record);
-  return { handle, partition, epk, head: () => headOf(directory.state, handle, record, partition, 0) };
+  return {
+    handle,
+    partition,
+    epk,
+    head: (basedOn) => headOf(directory.state, handle, record, partition, 0, basedOn),
+  };
 }
 
 async function begin(options: StepOptions, request: BeginRequest): Promise<BeginResult> {
@@ -95,7 +100,7 @@ async function begin(options: StepOptions, request: BeginRequest): Promise<Begin
       numbers.length > 0 && numbers.every((one) => host.get(one)?.prepared.hasFinished(part));
     return isIncluded ? at : [];
   });
-  return { ...head(), rows: [], continuation: undefined, metrics: undefined, required, included };
+  return { rows: [], continuation: undefined, metrics: undefined, required, included, ...head() };
 }
 
 function stage(
@@ -110,7 +115,7 @@ function stage(
     try {
       const isStaged = transactions.get(target.transaction).stage(place, target, change);
       // A staged write reveals nothing of stored items, so it waits for no commit.
-      return { ...place.head(), basedOn: 0, isSkipped: !isStaged };
+      return { isSkipped: !isStaged, ...place.head(0) };
     } catch (error) {
       if (isGone(error)) throw error;
       await place.partition.settled(place.partition.applied.lsn);
@@ -146,7 +151,7 @@ async function commit(
     // End the snapshot before the writes are applied, so that no old versions are kept for it.
     transactions.end(id);
   };
-  return transactMany(options, { ...first, others, retry, afterTime }, body, end);
+  return transactMany(options, { others, retry, afterTime, ...first }, body, end);
 }
 
 function validate(options: StepOptions, transaction: OpenTransaction, reads: ReadSet): void {

@@ -32,7 +32,7 @@ export class OtherParts {
       const name = nameOf(part, origin);
       const n = Math.max(part.n, this.#latest.get(name)?.n ?? 0);
       this.#latest.delete(name);
-      this.#latest.set(name, { ...part, origin, n });
+      this.#latest.set(name, { family: part.family, first: part.first, last: part.last, origin, n });
     }
     for (const name of this.#latest.keys()) {
       if (this.#latest.size <= PARTS_MAX) break;

@@ -216,10 +216,14 @@ export class Transaction {
 
   /** The keys of the items that it has written, and their unique values. With `keys`, only of those items. */
   taken(keys: Iterable<ItemKey> = this.#touched.keys()): string[] {
-    return [...keys].flatMap((key) => {
+    const taken: string[] = [];
+    for (const key of keys) {
       const { intent, endsOld, values = [] } = this.#touch(key);
-      return intent !== undefined || endsOld ? [key, ...values] : [];
-    });
+      if (intent === undefined && !endsOld) continue;
+      taken.push(key);
+      for (const value of values) taken.push(value);
+    }
+    return taken;
   }
 
   /** Whether the item has updates that a concurrent one may still be ordered before. */
@@ -275,7 +279,7 @@ export class Transaction {
     const { stamp } = this.#commitPoint;
     const incarnation = created ?? initial?.incarnation;
     assert(incarnation !== undefined, 'a replaced item exists');
-    const body = intent.render({ ...stamp, incarnation });
+    const body = intent.render({ incarnation, ...stamp });
     const { priority, ttl } = intent;
     const dot = { origin: stamp.origin, n: stamp.n };
     const put = { dot, time: stamp.time, incarnation, priority, ttl, body };

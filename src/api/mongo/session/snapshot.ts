@@ -100,7 +100,7 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
     if (this.#isEnded) throw lost();
     await this.#begin(request.path, keys);
     try {
-      return await read({ ...request, transaction: this.id, servedBy });
+      return await read(Object.assign({}, request, { transaction: this.id, servedBy }));
     } catch (error) {
       throw isEngineError(error, 'PreconditionFailed') ? lost() : error;
     }

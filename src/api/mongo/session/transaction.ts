@@ -120,14 +120,14 @@ export class Transaction {
     const result = encodeResult(doc({ lsid: operation.document('lsid'), turns }), key.partitionKey);
     if (this.#idleUpdates.size > 0) await this.#stageIdleUpdates(operation, [nameOf(place)]);
     try {
-      await this.#stage(operation, { ...place, change: { ...change, result }, found });
+      await this.#stage(operation, { collection, key, change: { result, ...change }, found });
     } catch (error) {
       throw asDuplicateKey(error, operation.services.catalog.find(collection.path) ?? collection, document);
     }
   }
 
   async #stage({ services: { engine, runtime } }: Operation, write: Write): Promise<void> {
-    const target = { ...write.collection.target(write.key), transaction: this.#snapshot.id };
+    const target = { transaction: this.#snapshot.id, ...write.collection.target(write.key) };
     const { isSkipped } = await engine.items.stage(target, write.change);
     if (isSkipped === true) return;
     this.#footprint.writes.push(write);
@@ -265,7 +265,7 @@ export class Transaction {
   #commitInShard(operation: Operation, first: PartitionScope): Promise<JointResult> {
     const { engine } = operation.services;
     const writeCount = this.#footprint.writes.length;
-    const request = { ...first, transaction: this.#snapshot.id, reads: [], writeCount };
+    const request = { transaction: this.#snapshot.id, reads: [], writeCount, ...first };
     return engine.items.commitTransaction(request).catch((error: unknown) => {
       const isLost = isEngineError(error, 'PreconditionFailed');
       if (!isLost || !this.#footprint.hasMoved(engine.account)) throw error;
