@@ -133,20 +133,26 @@ export function documentRid(container: string, incarnation: number, partition: n
  */
 export function childRid(kind: ContainerChild, container: string, number: number, above = 0): string {
   assert(Number.isSafeInteger(number) && number >= 0, 'numbers in rids are exact');
-  const bytes = childBytes;
-  // Consecutive calls are usually for the same container, whose bytes are then already in the buffer.
-  if (container !== childBytesOwner) {
-    decode(container, CONTAINER_BYTES).copy(bytes);
-    childBytesOwner = container;
-  }
+  const bytes = childBytesOf(container);
   bytes.writeUInt32LE(number >>> 0, 8);
   const high = Math.floor(number / 2 ** 32) + above * 2 ** NUMBER_BITS_ABOVE_32;
   bytes.writeUInt32LE(high + CHILD_MARKS[kind].nibble * 2 ** 28, 12);
   return encode(bytes);
 }
 
-const childBytes = Buffer.alloc(CHILD_BYTES);
-let childBytesOwner = '';
+const RECENT_CONTAINERS_MAX = 64;
+/** For each recently used container, a buffer for a child's rid that starts with the container's bytes. */
+const childBytes = new Map<string, Buffer>();
+
+function childBytesOf(container: string): Buffer {
+  let bytes = childBytes.get(container);
+  if (bytes !== undefined) return bytes;
+  bytes = Buffer.alloc(CHILD_BYTES);
+  decode(container, CONTAINER_BYTES).copy(bytes);
+  if (childBytes.size >= RECENT_CONTAINERS_MAX) childBytes.clear();
+  childBytes.set(container, bytes);
+  return bytes;
+}
 
 /** Parses a rid; undefined unless the text is a rid of a known kind in its canonical spelling. */
 export function parseRid(text: string): Rid | undefined {

@@ -418,7 +418,7 @@ export class ItemOperations {
     context: RequestContext,
   ): Promise<ItemLocation> {
     const { runtime, backpressure, backpressureTimeoutMs } = this.#options;
-    let place = { ...where, partition: await opening };
+    let place = { handle: where.handle, record: where.record, key: where.key, partition: await opening };
     if (demand !== undefined) {
       const request = this.#dated(context);
       const reach = () => this.reach({ partition: place.partition, demand, request });

@@ -279,7 +279,13 @@ export class Transaction {
     const { stamp } = this.#commitPoint;
     const incarnation = created ?? initial?.incarnation;
     assert(incarnation !== undefined, 'a replaced item exists');
-    const body = intent.render({ incarnation, ...stamp });
+    const body = intent.render({
+      origin: stamp.origin,
+      n: stamp.n,
+      time: stamp.time,
+      partition: stamp.partition,
+      incarnation,
+    });
     const { priority, ttl } = intent;
     const dot = { origin: stamp.origin, n: stamp.n };
     const put = { dot, time: stamp.time, incarnation, priority, ttl, body };

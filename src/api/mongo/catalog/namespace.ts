@@ -15,6 +15,7 @@ const ESCAPES = /\$(2F|5C|3F|23|20)/g;
 
 /** The container id for a collection name. A name that is already a container id is returned unchanged. */
 export function containerIdOf(name: string): string {
+  if (name.search(ILLEGAL_IN_IDS) < 0) return name;
   return name.replace(ILLEGAL_IN_IDS, (char) => `$${char.charCodeAt(0).toString(16).toUpperCase()}`);
 }
 

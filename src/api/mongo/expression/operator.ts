@@ -205,6 +205,7 @@ export function entryOf<T>(table: Readonly<Record<string, T>>, name: string): T 
 
 /** Splits a dotted path, refusing one that is too long. */
 export function splitPath(path: string): string[] {
+  if (!path.includes('.')) return [path];
   const parts = path.split('.', DEPTH_MAX + 1);
   return parts.length > DEPTH_MAX ? fail('Overflow', 'FieldPath is too long') : parts;
 }

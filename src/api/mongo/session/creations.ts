@@ -12,8 +12,8 @@ export class Creations {
 
   /** `id` is unique to the transaction. */
   constructor(services: Services, id: string, commit: Pick<Creation, 'session' | 'sequence'>) {
-    const { catalog, provisionals } = services;
-    const creation = { ...commit, owner: provisionals.ownerOf(id), stage: 'open' } as const;
+    const [{ catalog, provisionals }, { session, sequence }] = [services, commit];
+    const creation = { session, sequence, owner: provisionals.ownerOf(id), stage: 'open' } as const;
     const onCreated = ({ record }: Collection) => {
       this.#rids.add(record.rid);
       if (this.#isEnded) this.end(false);

@@ -26,7 +26,7 @@ interface Reads {
 export interface Write extends DocumentPlace {
   readonly change: Change;
   /** The fingerprint of the document before this write. */
-  readonly found: string;
+  readonly found: string | undefined;
 }
 
 export interface ShardReads {

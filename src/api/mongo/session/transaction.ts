@@ -37,6 +37,7 @@ import { Turns } from './turns.ts';
 export const LIFETIME_MS = 60_000;
 const BYTES_MAX = 32 << 20;
 const REGION_BYTES_MAX = 256 << 20;
+const ONLY_SHARD: ReadonlySet<number> = new Set([0]);
 
 /** A statement's effect on a document: returns the change, and the document after it. */
 type Modification = (current: Doc | undefined) => readonly [Change, Doc | undefined];
@@ -99,7 +100,8 @@ export class Transaction {
     operation.charge += charge;
     const [change, document] = modification(rows[0] && fromItemText(rows[0].toString()));
     this.noteRead(place);
-    const found = fingerprintOf(rows[0]);
+    // Only a move needs it. If the account gets a second shard meanwhile, a moved commit is a conflict.
+    const found = this.#tracksReads ? fingerprintOf(rows[0]) : undefined;
     if (change.kind === 'keep') {
       if (change.program === undefined) return;
       this.reserve(
@@ -246,9 +248,9 @@ export class Transaction {
       first.collection,
       first.collection.target(first.key, RetryableStatement.of(operation, 0)?.key),
     );
-    const shards = this.#tracksReads ? this.#footprint.shardsOfWrites(engine.account) : undefined;
+    const shards = this.#tracksReads ? this.#footprint.shardsOfWrites(engine.account) : ONLY_SHARD;
     try {
-      const { charge, parts } = await ((shards?.size ?? 1) > 1
+      const { charge, parts } = await (shards.size > 1
         ? this.#commitAcrossShards(operation, target)
         : this.#commitInShard(operation, target));
       this.#snapshot.end(shards);
