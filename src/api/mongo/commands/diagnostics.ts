@@ -89,6 +89,7 @@ async function dbStats(operation: Operation): Promise<Doc> {
     collections: all.length,
     views: services.catalog.listAll(database).filter(({ view }) => view !== undefined).length,
     objects,
+    avgObjSize: objects ? (scaleFactor * (dataSize ?? 0)) / objects : 0,
     dataSize,
     storageSize,
     indexes,

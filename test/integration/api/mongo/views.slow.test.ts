@@ -84,6 +84,8 @@ test('collMod changes a view, listCollections shows it, and drop leaves its sour
     { name: 'v', type: 'view', options: { viewOn: 'c', pipeline }, info: { readOnly: true } },
   ]);
   expect(await run({ dbStats: 1 })).toMatchObject({ collections: 1, views: 1, objects: 3 });
+  const { avgObjSize, dataSize } = await run({ dbStats: 1 });
+  expect(avgObjSize).toBeCloseTo(dataSize / 3);
   await run({ drop: 'v' });
   expect([await find('v'), await find('c')].map(idsOf)).toEqual([[], [1, 2, 3]]);
 });
