@@ -1,4 +1,4 @@
-// Needs Orrery and @azure/cosmos (see docs/clients.md). Run it with: node --test conflict.test.mjs
+// Needs Orrery and @azure/cosmos (see docs/start/clients.md). Run it with: node --test conflict.test.mjs
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';

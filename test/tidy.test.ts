@@ -395,18 +395,19 @@ describe('pages', () => {
   });
 
   test('each guarantee names a test that exists', () => {
-    const rows = readFileSync(join(ROOT, 'docs/guarantees.md'), 'utf8').match(/^\| (?!Event).*/gm) ?? [];
+    const rows =
+      readFileSync(join(ROOT, 'docs/concepts/guarantees.md'), 'utf8').match(/^\| (?!Event).*/gm) ?? [];
     const untested = rows.filter((row) => {
-      const [, title = '', path] = /\| \[([^\]]+)\]\(\.\.\/(\S+)\) \|$/.exec(row) ?? [];
+      const [, title = '', path] = /\| \[([^\]]+)\]\(\.\.\/\.\.\/(\S+)\) \|$/.exec(row) ?? [];
       return path === undefined || !readFileSync(join(ROOT, path), 'utf8').includes(title);
     });
     expect(rows.length).toBeGreaterThan(30);
     expect(untested).toEqual([]);
   });
 
-  test('docs/decisions/README.md lists every decision', async () => {
+  test('docs/internals/decisions/README.md lists every decision', async () => {
     const titles = pages.flatMap(({ path, text }) => {
-      const [, name, number] = /^docs\/decisions\/((\d{3})-[a-z0-9-]+\.md)$/.exec(path) ?? [];
+      const [, name, number] = /^docs\/internals\/decisions\/((\d{3})-[a-z0-9-]+\.md)$/.exec(path) ?? [];
       if (name === undefined) return [];
       const title = /^# (\d{3}) (.+)\n/.exec(text);
       expect(title?.[1], `the title of ${path} begins with its number`).toBe(number);
@@ -423,7 +424,7 @@ describe('pages', () => {
       '',
     ].join('\n');
     await expect(page).toMatchFileSnapshot(
-      relative(dirname(fileURLToPath(import.meta.url)), join(ROOT, 'docs/decisions/README.md')),
+      relative(dirname(fileURLToPath(import.meta.url)), join(ROOT, 'docs/internals/decisions/README.md')),
     );
   });
 });
@@ -473,9 +474,9 @@ describe('errors', () => {
     expect(wrong).toEqual([]);
   });
 
-  test('the catalogue and docs/errors.md are equal', async () => {
+  test('the catalogue and docs/reference/errors.md are equal', async () => {
     await expect(renderCatalogue()).toMatchFileSnapshot(
-      relative(dirname(fileURLToPath(import.meta.url)), join(ROOT, 'docs/errors.md')),
+      relative(dirname(fileURLToPath(import.meta.url)), join(ROOT, 'docs/reference/errors.md')),
     );
   });
 });

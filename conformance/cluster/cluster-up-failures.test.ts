@@ -1,4 +1,4 @@
-/** What docs/cluster.md invites a user of `orrery cluster up` to try. */
+/** What docs/operating/cluster.md invites a user of `orrery cluster up` to try. */
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';

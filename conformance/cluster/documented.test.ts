@@ -1,4 +1,4 @@
-/** Follows docs/cluster.md block by block, with the files of deploy/ as they are shipped. Needs root. */
+/** Follows docs/operating/cluster.md block by block, with the files of deploy/ as they are shipped. Needs root. */
 import { readFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { CosmosClient } from '@azure/cosmos';
@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { accountResourceId } from '../../src/api/protocol/index.ts';
 import { Machines, machinesOf } from './machines.ts';
 
-const PAGE = readFileSync(new URL('../../docs/cluster.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../docs/operating/cluster.md', import.meta.url), 'utf8');
 const BALANCERS = { us: '10.77.0.201', eu: '10.77.0.202' };
 
 const sectionOf = (title: string) => PAGE.split(/^#{2,3} /m).find((text) => text.startsWith(`${title}\n`));

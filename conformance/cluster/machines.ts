@@ -1,5 +1,5 @@
 /**
- * Machines for the commands of docs/cluster.md: each has its own address, host name, processes, /etc and
+ * Machines for the commands of docs/operating/cluster.md: each has its own address, host name, processes, /etc and
  * /var/lib, in namespaces on the private bridge of run.sh. Only `apt`, `scp` and `systemctl` are stand-ins.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';

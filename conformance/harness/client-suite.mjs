@@ -62,9 +62,9 @@ export function runStep(cwd, program, ...argv) {
   if (spawnSync(program, argv, { cwd, stdio: 'inherit' }).status !== 0) quit(`${program} ${argv[0]} failed`);
 }
 
-/** The first program in docs/clients.md, with the expression `endpoint` in place of the default address. */
+/** The first program in docs/start/clients.md, with the expression `endpoint` in place of the default address. */
 export function firstProgram(language, endpoint) {
-  const page = readFileSync(new URL('../../docs/clients.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../docs/start/clients.md', import.meta.url), 'utf8');
   const [, code, printed] = new RegExp(`\`\`\`${language}\n(.*?)\`\`\`.*?It prints \`(.*?)\``, 's').exec(
     page,
   );

@@ -51,7 +51,7 @@ async function openReader() {
 test('the tutorial runs, and prints what it shows', async () => {
   const reader = await openReader();
   let [output, checked] = ['', 0];
-  for (const { language, code } of blocksOf('docs/tutorial.md')) {
+  for (const { language, code } of blocksOf('docs/start/tutorial.md')) {
     const [isStart, regions, data] = /^orrery start (?:--regions "(.*)" )?--data (\S+)\n$/.exec(code) ?? [];
     if (isStart) await reader.start(regions ? ['--regions', regions] : [], data);
     else if (language === 'js') await reader.save(/^\/\/ (\S+)/.exec(code)[1], code);
@@ -71,14 +71,14 @@ test('the first program of each API and the page on scripts run', async () => {
   const inLanguage = (page, wanted) => blocksOf(page).filter(({ language }) => language === wanted);
   for (const [page, expected] of [
     ['README.md', "customer: 'ada'"],
-    ['docs/mongo.md', "customer: 'Ada'"],
-    ['docs/cassandra.md', 'total: 9.5'],
-    ['docs/gremlin.md', 'ada'],
-    ['docs/table.md', "rowKey: 'mars'"],
+    ['docs/apis/mongo.md', "customer: 'Ada'"],
+    ['docs/apis/cassandra.md', 'total: 9.5'],
+    ['docs/apis/gremlin.md', 'ada'],
+    ['docs/apis/table.md', "rowKey: 'mars'"],
   ])
     expect(await run(inLanguage(page, 'js').slice(0, 1)), page).toContain(expected);
-  expect(await run(inLanguage('docs/scripts.md', 'js'))).toBe(
-    inLanguage('docs/scripts.md', 'text')
+  expect(await run(inLanguage('docs/apis/scripts.md', 'js'))).toBe(
+    inLanguage('docs/apis/scripts.md', 'text')
       .map(({ code }) => code)
       .join(''),
   );
@@ -86,7 +86,7 @@ test('the first program of each API and the page on scripts run', async () => {
 
 test('the first program in JavaScript prints what the page says', async () => {
   const reader = await openReader();
-  const page = readFileSync(pathOf('../../docs/clients.md'), 'utf8');
+  const page = readFileSync(pathOf('../../docs/start/clients.md'), 'utf8');
   const [, code, printed] = /## A first program in JavaScript.*?```js\n(.*?)```.*?It prints `(.*?)`/s.exec(
     page,
   );

@@ -98,7 +98,7 @@ export async function readPage<Row = Item>(
   }
 }
 
-/** See docs/operating.md. */
+/** See docs/operating/operating.md. */
 export interface StatementOptions {
   continuation?: string;
   readOnly?: boolean;

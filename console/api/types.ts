@@ -1,4 +1,4 @@
-/** Responses of the management API; see docs/management-routes.md. */
+/** Responses of the management API; see docs/reference/management-routes.md. */
 
 export const API_NAMES = {
   sql: 'NoSQL',

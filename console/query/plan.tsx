@@ -13,7 +13,7 @@ interface PlanNode {
   further?: number;
 }
 
-/** The header `x-orrery-explain`; see docs/indexing.md. */
+/** The header `x-orrery-explain`; see docs/apis/indexing.md. */
 interface Explanation {
   totalMs: number;
   retrievedCount: number;

@@ -44,7 +44,7 @@ function extrasOf(options: EmulatorOptions, terminal: Terminal): ServerExtras {
   };
 }
 
-/** The lines for which test libraries and scripts wait; docs/emulator.md says who needs which. */
+/** The lines for which test libraries and scripts wait; docs/start/emulator.md says who needs which. */
 function readyLines(origin: string): string[] {
   return [
     `Now listening on: ${origin}`,

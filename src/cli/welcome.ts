@@ -1,7 +1,7 @@
 import { type StartOptions, WELL_KNOWN_KEY } from '../config/index.ts';
 import type { RunningServer } from '../server/index.ts';
 
-/** How each language's client trusts the certificate, as in docs/clients.md. */
+/** How each language's client trusts the certificate, as in docs/start/clients.md. */
 function setUpByLanguage({ certificatePath, endpoint }: RunningServer, sql: string): Record<string, string> {
   const file = /^[\w@%+=:,./\\-]+$/.test(certificatePath) ? certificatePath : `"${certificatePath}"`;
   const address = new URL(endpoint);

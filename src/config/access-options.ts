@@ -7,13 +7,13 @@ const LIST = { type: 'text', placeholder: '"A,B"', default: undefined } as const
 export const ACCESS_OPTIONS = {
   allowedRegions: {
     ...LIST,
-    see: 'management.md#geo-fencing',
+    see: 'apis/management.md#geo-fencing',
     help: 'The only regions that accounts may use; all unless given.',
   },
   oidcIssuer: {
     ...LIST,
     placeholder: 'URL',
-    see: 'access.md#bearer-tokens',
+    see: 'operating/access.md#bearer-tokens',
     help: 'OpenID issuer of bearer tokens, in place of the built-in one; needs --oidc-audience.',
   },
   oidcAudience: { ...LIST, help: 'Audiences that tokens of --oidc-issuer may have.' },
@@ -30,19 +30,19 @@ export const ACCESS_OPTIONS = {
   requireSignIn: {
     type: 'switch',
     default: false,
-    see: 'access.md#management-sign-in',
+    see: 'operating/access.md#management-sign-in',
     help: 'Management asks loopback callers to sign in too; needs --key.',
   },
   publicUrl: {
     ...LIST,
     placeholder: 'URL',
-    see: 'access.md#behind-a-proxy',
+    see: 'operating/access.md#behind-a-proxy',
     help: 'The address by which browsers and az reach management behind a proxy.',
   },
   allowPublicKey: {
     type: 'switch',
     default: false,
-    see: 'access.md#keys',
+    see: 'operating/access.md#keys',
     help: 'Let a data directory that has had its own key listen beyond loopback with the public one.',
   },
 } as const satisfies OptionTable;

@@ -49,14 +49,14 @@ const LOG_DURABILITY = {
 const ALLOW_FAULTS = {
   type: 'switch',
   default: false,
-  see: 'cluster.md#faults',
+  see: 'operating/cluster-failures.md#faults',
   help: 'Open the fault interface; every node needs it.',
 } as const;
 
 const OBJECT_OPTIONS = {
   objects: {
     ...text('s3://…', 'Bucket and prefix for checkpoints and old log; needs the four AWS_ variables.'),
-    see: 'object-storage.md',
+    see: 'operating/object-storage.md',
   },
   packSeconds: {
     type: 'integer',
@@ -121,7 +121,7 @@ export const NODE_OPTIONS = {
   logGroup: {
     ...text('NAME=URL', 'A further PostgreSQL group of the region, for shards that are added; repeat it.'),
     isRepeatable: true,
-    see: 'cluster.md#log-groups',
+    see: 'operating/cluster.md#log-groups',
   },
   logDurability: LOG_DURABILITY,
   etcdKey: text('FILE', "The private key for etcd, in place of the file in the directory's etcds:// URL."),

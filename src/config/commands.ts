@@ -1,4 +1,4 @@
-/** Every command of `orrery`. Each `--help` and docs/configuration.md are made from this table. */
+/** Every command of `orrery`. Each `--help` and docs/reference/configuration.md are made from this table. */
 import { BACKUP_OPTIONS, RESTORE_OPTIONS } from './backup-options.ts';
 import { CREDENTIALS_OPTIONS, INIT_OPTIONS, NODE_OPTIONS, UP_OPTIONS } from './cluster-options.ts';
 import {

@@ -1,4 +1,4 @@
-// Runs the walkthrough of docs/management.md, then further commands, with the Azure CLI against a fresh server.
+// Runs the walkthrough of docs/apis/management.md, then further commands, with the Azure CLI against a fresh server.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -87,7 +87,7 @@ async function checkGenericCommands() {
 }
 
 try {
-  const page = await readFile(new URL('../../../docs/management.md', import.meta.url), 'utf8');
+  const page = await readFile(new URL('../../../docs/apis/management.md', import.meta.url), 'utf8');
   for (const command of page.replaceAll('\\\n', '').match(/^az .*/gm)) await run(command);
   await run('az cosmosdb mongodb database create -g retail -a shop -n m');
   for (const [command, path, expected] of CHECKS)

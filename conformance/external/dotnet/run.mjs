@@ -1,4 +1,4 @@
-// Runs the first program of docs/clients.md and the tests of this folder against a fresh server.
+// Runs the first program of docs/start/clients.md and the tests of this folder against a fresh server.
 // `--short` leaves out the tests that start servers of their own; `--filter TEXT` selects tests by name.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -19,7 +19,7 @@ const ASSEMBLY = join(ARTIFACTS, 'bin/Conformance/debug/Conformance.dll');
 const { values } = parseArgs({ options: { short: { type: 'boolean' }, filter: { type: 'string' } } });
 if (!hasDotnet()) notRun(NO_DOTNET);
 
-const page = readFileSync(pathOf('../../../docs/clients.md'), 'utf8');
+const page = readFileSync(pathOf('../../../docs/start/clients.md'), 'utf8');
 const [, program, printed] = /```csharp\n(.*?)```.*?It prints `(.*?)`/s.exec(page);
 build(program.replace('"http://127.0.0.1:8081"', 'args[0]'));
 const server = await start();
@@ -38,7 +38,7 @@ function build(firstProgram) {
   buildProject(pathOf('Conformance.csproj'), ARTIFACTS);
 }
 
-/** The step that docs/clients.md describes. */
+/** The step that docs/start/clients.md describes. */
 async function trustCertificate() {
   const response = await fetch(new URL('_explorer/emulator.pem', server.endpoint));
   process.env.SSL_CERT_FILE = join(ARTIFACTS, 'ca.pem');
@@ -49,7 +49,7 @@ async function runFirstProgram() {
   const child = spawn('dotnet', [ASSEMBLY, server.endpoint], { stdio: ['ignore', 'pipe', 'inherit'] });
   const [output, [code]] = await Promise.all([text(child.stdout), once(child, 'exit')]);
   assert.deepEqual({ code, output: output.trim() }, { code: 0, output: printed });
-  console.log(`The first program of docs/clients.md printed "${printed}"`);
+  console.log(`The first program of docs/start/clients.md printed "${printed}"`);
 }
 
 async function runTests() {

@@ -60,7 +60,7 @@ function commandOf(mode, scenario) {
   if (scenario === 'table') return mode === 'gateway' ? java([], 'Tables') : undefined;
   if (scenario === 'spring') return java(TRUST, 'SpringData', mode);
   if (scenario !== 'trust') return java(TRUST, 'Scenarios', mode, scenario);
-  // The two settings of docs/clients.md that need no trust store.
+  // The two settings of docs/start/clients.md that need no trust store.
   const setting =
     mode === 'direct'
       ? 'EMULATOR_SERVER_CERTIFICATE_VALIDATION_DISABLED'

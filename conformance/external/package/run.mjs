@@ -17,10 +17,10 @@ const DEFAULT_PORTS = [8081, 8082, 8083, 8084, 8090, 8901, 8902, 10255, 10350];
 /** Each page, and what its first program prints. */
 const FIRST_PROGRAMS = {
   'README.md': "customer: 'ada'",
-  'docs/mongo.md': "customer: 'Ada'",
-  'docs/cassandra.md': 'total: 9.5',
-  'docs/gremlin.md': "'ada'",
-  'docs/table.md': "rowKey: 'mars'",
+  'docs/apis/mongo.md': "customer: 'Ada'",
+  'docs/apis/cassandra.md': 'total: 9.5',
+  'docs/apis/gremlin.md': "'ada'",
+  'docs/apis/table.md': "rowKey: 'mars'",
 };
 const QUIET = ['--prefer-offline', '--no-audit', '--no-fund'];
 

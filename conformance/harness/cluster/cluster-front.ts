@@ -16,7 +16,7 @@ export async function probe(host: string, port: number, path: string) {
   }
 }
 
-/** What docs/cluster.md puts before the nodes: a balancer for each region, and a global name. */
+/** What docs/operating/cluster.md puts before the nodes: a balancer for each region, and a global name. */
 export class ClusterFront {
   readonly #layout: Layout;
   readonly #regional = new Balancer();

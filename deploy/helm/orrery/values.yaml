@@ -12,7 +12,7 @@ secretName: orrery
 # Nodes of every region must be able to reach <pod>.<release>-peers.<namespace>.svc.<clusterDomain>:8071.
 clusterDomain: cluster.local
 
-# S3-compatible storage for checkpoints and old log; see docs/object-storage.md.
+# S3-compatible storage for checkpoints and old log; see docs/operating/object-storage.md.
 objects:
   # s3://BUCKET/PREFIX. Without it, everything stays in PostgreSQL.
   url: ""

@@ -1,4 +1,4 @@
-/** Reads what a seed file or folder declares; docs/data.md describes both. */
+/** Reads what a seed file or folder declares; docs/start/data.md describes both. */
 import { readdirSync, statSync } from 'node:fs';
 import { basename, dirname, join, parse, resolve } from 'node:path';
 import { isJsonObject, type Json, type JsonObject, parseExact } from '../../base/index.ts';

@@ -9,7 +9,7 @@ export const LATENCY_BOUNDS_MS = [
 /**
  * How an operation ended.
  * - `refused`: the caller's fault, including a script that runs too long.
- * - `throttled`: a 429. It is left out of availability; see docs/management-routes.md.
+ * - `throttled`: a 429. It is left out of availability; see docs/reference/management-routes.md.
  * - `timedOut`: a missed deadline. It counts against availability.
  * - `failed`: the server's fault. It counts against availability.
  */

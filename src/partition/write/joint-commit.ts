@@ -193,7 +193,8 @@ function bytesMaxOf({ share }: Written): number {
 /** Names the whole range, so that a later part with the same bounds supersedes this one; see OtherParts. */
 function partOf({ partition, share: { range, at } }: Written): JointPart {
   // Sorts below `max` and above every key in the range, because keys have only hexadecimal digits.
-  const last = `${range.max.slice(0, -1)}${String.fromCharCode(range.max.charCodeAt(range.max.length - 1) - 1)}~`;
+  const digit = String.fromCharCode(range.max.charCodeAt(range.max.length - 1) - 1);
+  const last = `${range.max.slice(0, -1)}${digit}~`;
   return { family: partition.family, first: range.min, last, n: at.stamp.n };
 }
 

@@ -1,4 +1,4 @@
-/** Generates docs/configuration.md from the table of commands. */
+/** Generates docs/reference/configuration.md from the table of commands. */
 import { expect, test } from 'vitest';
 import { COMMANDS } from '../../../src/config/commands.ts';
 import { flagOf, variableOf } from '../../../src/config/option.ts';
@@ -16,8 +16,9 @@ const NOTES = {
   start: `\`npm start --\` takes the same flags.
 
 Regions, write mode, level, topology and automatic failover belong to the account. The first start stores
-them, and they can be [changed](failover.md) while the server runs. A later start takes them from the data
-directory. It is refused if a given \`--regions\`, \`--write\`, \`--consistency\` or \`--staleness\` differs from the account's.
+them, and they can be [changed](../operating/failover.md) while the server runs. A later start takes
+them from the data directory.
+It is refused if a given \`--regions\`, \`--write\`, \`--consistency\` or \`--staleness\` differs from the account's.
 A flag without effect, such as another \`--topology\`, logs a warning. Ports, host and \`--key\` are not stored.
 
 * \`--latency real\` needs the names of public Azure regions.
@@ -33,7 +34,7 @@ function row([name, option]) {
   const meaning = [option.help.replace(/--[a-z-]+/g, code)];
   if (choices !== undefined && option.placeholder) meaning.push(`One of ${choices.map(code).join(', ')}.`);
   if (option.min !== undefined) meaning.push(`${option.min} to ${option.max}.`);
-  if (see !== undefined) meaning.push(`[More](${see})`);
+  if (see !== undefined) meaning.push(`[More](../${see})`);
   const cells = [
     code(type === 'switch' ? flagOf(name) : `${flagOf(name)} ${placeholder}`),
     option.variable === false ? '' : code(variableOf(name, option)),
@@ -58,7 +59,7 @@ function section({ name, summary, usage, options }) {
   ].flat();
 }
 
-test('docs/configuration.md has every command and flag', async () => {
+test('docs/reference/configuration.md has every command and flag', async () => {
   const page = `${[PREFACE, ...COMMANDS.flatMap(section)].join('\n\n')}\n`;
-  await expect(page).toMatchFileSnapshot('../../../docs/configuration.md');
+  await expect(page).toMatchFileSnapshot('../../../docs/reference/configuration.md');
 });

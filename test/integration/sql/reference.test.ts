@@ -13,7 +13,7 @@ import { KEY_P, sqlClient } from '../../kit/sql-client.ts';
 
 const all = FUNCTION_FAMILIES.flatMap((family) => family.functions);
 
-const SQL_PAGE = new URL('../../../docs/sql.md', import.meta.url);
+const SQL_PAGE = new URL('../../../docs/apis/sql.md', import.meta.url);
 
 interface Described {
   readonly signature: string;
@@ -59,11 +59,11 @@ function renderFunctions(): string {
   ].join('\n');
 }
 
-test('docs/sql-functions.md has the functions of the table', async () => {
-  await expect(renderFunctions()).toMatchFileSnapshot('../../../docs/sql-functions.md');
+test('docs/apis/sql-functions.md has the functions of the table', async () => {
+  await expect(renderFunctions()).toMatchFileSnapshot('../../../docs/apis/sql-functions.md');
 });
 
-test('each query of docs/sql.md has the result that it shows', async () => {
+test('each query of docs/apis/sql.md has the result that it shows', async () => {
   const page = readFileSync(SQL_PAGE, 'utf8');
   const deployment = await EngineDeployment.open();
   onTestFinished(() => deployment.close());

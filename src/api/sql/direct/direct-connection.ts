@@ -76,7 +76,7 @@ export function directMode(
       logger?.warn(
         `a client at ${peer} keeps leaving right after the TLS handshake, as .NET does in direct mode ` +
           'when it refuses the certificate; it must trust the certificate, which must name the host that ' +
-          'it dials (see "HTTPS" in docs/clients.md)',
+          'it dials (see "HTTPS" in docs/start/clients.md)',
       );
     },
   };
