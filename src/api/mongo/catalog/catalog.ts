@@ -288,6 +288,10 @@ export class Catalog {
         throw new MongoError('NamespaceNotFound', 'The source collection was dropped');
       // A concurrent rename has given it the name.
       if (this.findAny(to)?.record.rid === record.rid) return;
+      // Only a parked collection, or the copy that replaces it, may take its name.
+      const isOwn = ({ collection, home }: Parked): boolean =>
+        nameOf(home) === nameOf(to) && collection.record.rid === (replaced?.record ?? record).rid;
+      if (this.isParked(to) && !this.parked.some(isOwn)) throw changedConcurrently(to);
       const holder = this.#holder(to);
       if (holder !== undefined && !this.#isVisible(holder)) await this.#parts.vacate(holder, undefined);
       const dropped = this.checkRenameTarget(to, dropsTarget);

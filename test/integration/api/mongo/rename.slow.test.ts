@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { namesOfVersion } from '../../../../src/account/index.ts';
 import { idsOf, openMongoRegions, withIds } from '../../../kit/mongo-regions.ts';
 
 const { regions, endpoint, crash, connect, run, start, rows, find } = await openMongoRegions();
@@ -133,6 +134,34 @@ test('an existing collection is sharded with its indexes, and with the writes ma
   ]);
   await expect(run({ insert: 'x', documents: [{ k: 3, n: 1 }] })).rejects.toMatchObject({ code: 11000 });
   await expect(shard('x', 'n')).rejects.toMatchObject({ code: 20 });
+});
+
+test('no other collection takes the name of one that is being sharded', async () => {
+  await run({ insert: 'x', documents: [{ _id: 1, k: 1 }] });
+  await run({ insert: 'y', documents: withIds(2) });
+  const a = await connect('A');
+  const { resources } = endpoint('A').engine;
+  const renameContainer = resources.renameContainer.bind(resources);
+  let outcome: unknown;
+  vi.spyOn(resources, 'renameContainer').mockImplementationOnce(async (...all) => {
+    const renamed = await renameContainer(...all);
+    outcome = await a.start({ renameCollection: 'mongo.y', to: 'mongo.x', $db: 'admin' }).catch((e) => e);
+    return renamed;
+  });
+  await shard('x', 'k');
+  expect(outcome).toMatchObject({ code: 117 });
+  expect([idsOf(await find('x')), idsOf(await find('y'))]).toEqual([[1], [2]]);
+});
+
+test('during a rolling upgrade, no copy takes the place of its source', async () => {
+  await run({ insert: 'x', documents: [{ _id: 1, k: 1 }] });
+  const { engine } = endpoint('A');
+  const account = { ...engine.account, features: namesOfVersion(1) };
+  const version = vi.spyOn(engine, 'account', 'get').mockReturnValue(account);
+  await expect(shard('x', 'k')).rejects.toMatchObject({ code: 115 });
+  await expect(run({ convertToCapped: 'x', size: 4096 })).rejects.toMatchObject({ code: 115 });
+  version.mockRestore();
+  expect([await names(), idsOf(await find('x'))]).toEqual([['x'], [1]]);
 });
 
 test('a document without the shard key leaves the collection unsharded', async () => {
