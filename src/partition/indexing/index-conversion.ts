@@ -12,7 +12,7 @@ import { decodeDocument } from '../codec/record.ts';
 import { documentKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 import type { IndexRules, Manifest } from './index-runs.ts';
-import { deleteCodes, rulesLacking, writeCodes, writeGraph } from './stored-vectors.ts';
+import { deleteCodes, deleteLeftoverCodes, rulesLacking, writeCodes, writeGraph } from './stored-vectors.ts';
 import { compileRules } from './token-indexer.ts';
 
 /** Items converted with one batch. */
@@ -65,11 +65,13 @@ export async function convertSome(
   const from = indexerOf(rules.rules, indexer);
   const to = indexerOf(conversion.rules, indexer);
   const [gone, added] = [rulesLacking(from.vectors, to.vectors), rulesLacking(to.vectors, from.vectors)];
-  for (const rule of gone) writeGraph(number, { rule, pieces: [] }, store, batch);
+  const begun = rules.conversion === undefined ? added : [];
+  for (const rule of [...gone, ...begun]) writeGraph(number, { rule, pieces: [] }, store, batch);
   let { upTo, items } = conversion;
   const snapshot = store.snapshot();
   const cursor = snapshot.scan({ from: documentKey(number, upTo + 1), to: kindEnd(number, 'd') });
   try {
+    for (const rule of begun) await deleteLeftoverCodes(number, rule, snapshot, batch);
     for (let read = 0; read < ITEMS_PER_BATCH && postings.size < POSTINGS_PER_BATCH; read += READ_ITEMS) {
       const pairs = await cursor.next(READ_ITEMS);
       for (let place = 0; place < pairs.length; place++) {

@@ -4,7 +4,7 @@ import { makeFolder, PartitionNode } from '../../../test/kit/partition-node.ts';
 import { compileIndexingPolicy, VectorCodec, VectorIndex, vectorScore } from '../../index/index.ts';
 import { scanBatches } from '../../store/index.ts';
 import { itemKey } from '../codec/item-key.ts';
-import { boundKey, kindEnd } from '../codec/store-key.ts';
+import { boundKey, codeKey, kindEnd } from '../codec/store-key.ts';
 import { needsConversion } from './index-conversion.ts';
 
 const [NUMBER, DIMENSIONS] = [3, 128];
@@ -92,6 +92,14 @@ test('codes and graphs follow a change of the policy, and a search waits for no 
     expect(await search(node, 3)).toBe(false);
     await expect.poll(() => needsConversion(node.partition)).toBe(false);
   };
+  // A release without stored codes has deleted an item, and left its code.
+  const [rule] = indexerOf('diskANN').vectors;
+  const leftover = node.store.batch();
+  leftover.set(
+    codeKey(NUMBER, rule.id, 99_999),
+    rule.codeOf(Buffer.from(JSON.stringify({ v: vectorOf(1) }))),
+  );
+  await leftover.commit();
   await follow('diskANN');
   expect([await countOf(node, 'v'), await search(node, 1_090.4)]).toEqual([1_100, true]);
   await expect.poll(() => node.host.drain().then(() => countOf(node, 'g'))).toBeGreaterThan(0);

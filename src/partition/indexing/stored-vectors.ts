@@ -6,8 +6,8 @@ import { asBuffer } from '../../base/index.ts';
 import type { VectorRule } from '../../index/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
-import type { Store, StoreBatch } from '../../store/index.ts';
-import { codeKey, graphKey } from '../codec/store-key.ts';
+import { type Store, type StoreBatch, type StoreSnapshot, scanBatches } from '../../store/index.ts';
+import { codeKey, codesEnd, graphKey } from '../codec/store-key.ts';
 
 type Writes = Pick<StoreBatch, 'set'>;
 type Reads = Pick<Store, 'get'>;
@@ -33,6 +33,21 @@ export function deleteCodes(
   batch: Writes,
 ): void {
   for (const { id } of rules) batch.set(codeKey(partition, id, incarnation), undefined);
+}
+
+/**
+ * Deletes all codes of an index that is about to be built. It has some only after a rollback: a release
+ * without stored codes leaves them in the store, also those of the items that it deletes.
+ */
+export async function deleteLeftoverCodes(
+  partition: PartitionNumber,
+  { id }: VectorRule,
+  snapshot: StoreSnapshot,
+  batch: Writes,
+): Promise<void> {
+  const range = { from: codeKey(partition, id, 0), to: codesEnd(partition, id) };
+  for await (const pairs of scanBatches(snapshot, range))
+    for (const [key] of pairs) batch.set(key, undefined);
 }
 
 export function rulesLacking(rules: readonly VectorRule[], others: readonly VectorRule[]): VectorRule[] {
