@@ -195,7 +195,6 @@ export {
   searchPolicies,
   VECTOR_DATA_TYPES,
   VECTOR_DISTANCE_FUNCTIONS,
-  type VectorDataType,
   type VectorDistanceFunction,
   type VectorEmbedding,
 } from './search-policies.ts';
