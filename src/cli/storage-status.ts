@@ -19,6 +19,7 @@ interface StorageRow {
 const HOLDS = {
   retention: 'log kept for the change feed retention of',
   handover: 'log kept beyond --log-keep for a handover to',
+  standby: 'log kept for the standby',
   split: 'log kept for a split of',
   move: 'log kept for a move of',
   failover: 'log kept for a failover of',

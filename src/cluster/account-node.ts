@@ -322,6 +322,7 @@ export class AccountNode {
         const region = leased(shard)?.region;
         return region === undefined ? [] : collectedHorizons(region);
       },
+      holdLog: (call) => leased(call.shard)?.region?.storage?.holdLog(call),
       collect: async (shard) => {
         const region = leased(shard)?.region;
         await region?.collect();

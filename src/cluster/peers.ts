@@ -4,6 +4,7 @@ import type { BackupRequest, RegionMetrics, RegionStatus, ShardFill } from '../a
 import type { ApiName, NodeOutcome } from '../api/protocol/index.ts';
 import type { ShardCall, ShardOutcome, UnservedCounts } from '../engine/index.ts';
 import type { SlowOperation } from '../monitor/index.ts';
+import type { StandbyProgress } from '../region/index.ts';
 import {
   answerCalls,
   Caller,
@@ -39,6 +40,8 @@ export interface NodeCalls {
   slowOperations(): SlowOperation[];
   backup(call: { readonly shard: number; readonly request: BackupRequest }): Buffer | undefined;
   horizons(shard: number): readonly CollectedHorizon[];
+  /** From a standby. A node of cluster version 1 refuses it. */
+  holdLog(call: StandbyProgress & { readonly shard: number }): void;
   /** Garbage-collects a shard now. False if the node does not lead it. */
   collect(shard: number): boolean;
   /** Returns once the faults are in effect at the node. */

@@ -440,6 +440,11 @@ export class Shard {
         const leader = home.leader();
         return leader === undefined ? [] : peers.call(leader, 'horizons', number);
       },
+      holdLog: async (applied) => {
+        const leader = home.leader();
+        const call = { shard: number, standby: this.#options.address, applied };
+        if (leader !== undefined) await peers.call(leader, 'holdLog', call);
+      },
     });
   }
 }

@@ -12,7 +12,7 @@ import {
   type PartitionReader,
   SpaceReclaimer,
 } from '../partition/index.ts';
-import { INTERPRETERS, type Region } from '../region/index.ts';
+import { INTERPRETERS, type Region, type StandbyProgress } from '../region/index.ts';
 import { CooperativeScheduler, type Runtime } from '../runtime/index.ts';
 import { type Store, StoreFailedError } from '../store/index.ts';
 import { problemReporter } from './cluster-error.ts';
@@ -39,6 +39,8 @@ export interface StandbyOptions {
   /** With `isDamaged`, deletes the store first. */
   readonly openStore: (isDamaged: boolean) => Promise<Store>;
   readonly leaderHorizons: () => Promise<readonly CollectedHorizon[]>;
+  /** Asks the leader to keep the log that follows these positions. */
+  readonly holdLog: (applied: StandbyProgress['applied']) => Promise<void>;
 }
 
 /** The open partitions, for one revision of the account. */
@@ -54,7 +56,7 @@ const FOLLOW_MS = 400;
 /** The pause after a step that found nothing new. */
 const IDLE_FOLLOW_MS = 1_000;
 const WARM_STEP_MS = 3_000;
-const COLLECT_MS = 5_000;
+const CALL_LEADER_MS = 5_000;
 const DIRTY_BYTES_MAX = 32 << 20;
 
 /** Applies a shard's log to this node's store, so that a takeover replays only the last moments. */
@@ -64,7 +66,7 @@ export class Standby {
   readonly #options: StandbyOptions;
   readonly #log: StandbyLog;
   readonly #loop: Loop;
-  readonly #horizonLoop: Loop;
+  readonly #leaderLoop: Loop;
   #store: Store | undefined;
   #views: Views | undefined;
   #advancing: PartitionHost | undefined;
@@ -72,23 +74,25 @@ export class Standby {
   #isStoreDamaged = false;
   #isIdle = false;
   #horizons: readonly CollectedHorizon[] = [];
+  #applied: StandbyProgress['applied'] = [];
 
   constructor(options: StandbyOptions) {
-    const { runtime, logger, leaderHorizons } = options;
+    const { runtime, logger, leaderHorizons, holdLog } = options;
     this.#options = options;
     this.#log = options.follow();
     this.#log.limitRecent(options.memory.recentBytesMax);
     const pauseMs = () => (this.isWarm && this.#isIdle ? IDLE_FOLLOW_MS : FOLLOW_MS);
     this.#loop = new Loop(runtime, pauseMs, () => this.#step(), problemReporter(logger, 'standby'));
-    const askLeader = async () => {
+    const callLeader = async () => {
       if (this.#horizons.length === 0) this.#horizons = await leaderHorizons();
+      await holdLog(this.#applied);
     };
-    this.#horizonLoop = new Loop(runtime, COLLECT_MS, askLeader, () => undefined);
+    this.#leaderLoop = new Loop(runtime, CALL_LEADER_MS, callLeader, () => undefined);
   }
 
   /** Hands over the open store, if there is one. */
   async stop(): Promise<Store | undefined> {
-    void this.#horizonLoop.stop();
+    void this.#leaderLoop.stop();
     // Closing the log interrupts a long replay, and abandoning the host interrupts the work after it.
     await Promise.all([this.#loop.stop(), this.#log.close(), this.#advancing?.abandon()]);
     await this.#closeViews();
@@ -163,10 +167,11 @@ export class Standby {
     });
     const unindexed = partitions.filter(({ number, applied }) => indexedLsn(store, number) < applied.lsn);
     this.#isIdle = unindexed.length === 0;
-    if (this.#isIdle) return;
     // Without `drain` the flush would get only idle time, of which a node that relays clients has little.
-    await Promise.all([...unindexed.map((partition) => host.flush(partition)), host.drain()]);
+    if (!this.#isIdle)
+      await Promise.all([...unindexed.map((partition) => host.flush(partition)), host.drain()]);
     for (const partition of unindexed) await this.#index(store, partition);
+    this.#applied = partitions.map(({ number }) => [number, indexedLsn(store, number)]);
   }
 
   /**

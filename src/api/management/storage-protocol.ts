@@ -11,8 +11,8 @@ export interface SeedingProgress {
 /** Something that keeps a log from being trimmed. */
 export interface LogHolder {
   /** `handover`: a region that has trimmed past this one, and needs this one's log to merge its writes. */
-  readonly kind: 'region' | 'handover' | 'backup' | 'retention' | 'split' | 'move' | 'failover';
-  /** A region's name for the first two kinds, a backup's id, and DATABASE/CONTAINER for the rest. */
+  readonly kind: 'region' | 'handover' | 'backup' | 'standby' | 'retention' | 'split' | 'move' | 'failover';
+  /** A region's name for the first two kinds, a backup's id, a standby's address, and DATABASE/CONTAINER for the rest. */
   readonly name: string;
 }
 

@@ -1,8 +1,8 @@
 import type { LogHolder } from '../../api/management/index.ts';
 import type { StorageContext } from './storage-options.ts';
 
-/** A region that lags for less than this is not reported. */
-const REPORT_AFTER_MS = 5_000;
+/** Regions and standbys always lag a little, and are reported only after this long. */
+const REPORT_AFTER_MS: Partial<Record<LogHolder['kind'], number>> = { region: 5_000, standby: 30_000 };
 
 const WARNINGS: Partial<Record<LogHolder['kind'], (name: string) => string>> = {
   region: (name) =>
@@ -31,10 +31,7 @@ export class LogHolders {
   report(): void {
     const { runtime, warn } = this.#context;
     const holders = [...this.#noted.values()]
-      .filter(
-        ({ holder, sinceMs }) =>
-          holder.kind !== 'region' || runtime.monotonicMs() - sinceMs >= REPORT_AFTER_MS,
-      )
+      .filter(({ holder, sinceMs }) => runtime.monotonicMs() - sinceMs >= (REPORT_AFTER_MS[holder.kind] ?? 0))
       .map(({ holder }) => holder);
     for (const holder of holders) {
       const warning = WARNINGS[holder.kind]?.(holder.name);

@@ -24,6 +24,7 @@ import { LackingParts, type LackingPartsOptions } from './lacking-parts.ts';
 import { type SeedRequest, SeedSource } from './seed-source.ts';
 import { Seeder, SeedsReadyError } from './seeder.ts';
 import { SkewHistory } from './skew-history.ts';
+import type { StandbyProgress } from './standby-hold.ts';
 import type { StorageContext, StorageOptions } from './storage-options.ts';
 import { listed, TrimAnnouncer } from './trim-announcer.ts';
 import { TrimPacer } from './trim-pacer.ts';
@@ -187,6 +188,11 @@ export class RegionStorage {
     const { seeder, trimmer } = this.#jobs;
     seeder.admitWrite(partition);
     trimmer.limit.admitWrite(partition);
+  }
+
+  /** Keeps the log that a standby of this shard still needs. */
+  holdLog(progress: StandbyProgress): void {
+    this.#jobs.trimmer.standbys.renew(progress);
   }
 
   /** Answers the shard to which a partition is moving. */

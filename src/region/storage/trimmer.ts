@@ -7,6 +7,7 @@ import { historyMinutes } from '../../resource/index.ts';
 import type { BackupHold } from './backup-hold.ts';
 import { LogHolders } from './log-holders.ts';
 import { LogLimit } from './log-limit.ts';
+import { StandbyHold } from './standby-hold.ts';
 import type { StorageContext } from './storage-options.ts';
 import { isFenced, type ListedPartition, mayRollBack, type TrimAnnouncer } from './trim-announcer.ts';
 
@@ -14,8 +15,8 @@ import { isFenced, type ListedPartition, mayRollBack, type TrimAnnouncer } from 
 const PIN_MS = 60_000;
 
 /**
- * Trims each log to the newest checkpoint below which no region, change feed, rollback or backup reads.
- * Regions and silent backups hold a log only up to `--log-keep`.
+ * Trims each log to the newest checkpoint below which no region, standby, change feed, rollback or backup
+ * reads. Regions, standbys and silent backups hold a log only up to `--log-keep`.
  */
 export class Trimmer {
   readonly #context: StorageContext;
@@ -29,10 +30,13 @@ export class Trimmer {
   readonly #pinnedUntilMs = new WeakMap<Checkpoint, number>();
   /** Checkpoints that may become the base although a region lacks their writes. */
   readonly #announced = new WeakSet<Checkpoint>();
+  /** Checkpoints that may become the base although a standby lacks their entries. */
+  readonly #pastStandbys = new WeakSet<Checkpoint>();
   /** The logs that are kept only for a backup, each with a revision of the account that no longer has it. */
   readonly deleted = new Map<PartitionNumber, number>();
   readonly holders: LogHolders;
   readonly limit: LogLimit;
+  readonly standbys: StandbyHold;
 
   constructor(context: StorageContext, backups: BackupHold, announcer: TrimAnnouncer) {
     this.#context = context;
@@ -40,6 +44,7 @@ export class Trimmer {
     this.#announcer = announcer;
     this.limit = new LogLimit(context);
     this.holders = new LogHolders(context);
+    this.standbys = new StandbyHold(context.runtime);
   }
 
   async tick(): Promise<void> {
@@ -138,8 +143,8 @@ export class Trimmer {
   }
 
   /**
-   * The checkpoints that could become the base, unless a region or a backup holds the log. The newest is
-   * excluded: if one checkpoint is damaged, the other and the log must still rebuild the present state.
+   * The checkpoints that could become the base, unless a reader holds the log. The newest is excluded:
+   * if one checkpoint is damaged, the other and the log must still rebuild the present state.
    */
   #candidates(container: ContainerRecord, partition: PartitionReader): Checkpoint[] {
     const { catalog, store } = this.#context;
@@ -162,7 +167,15 @@ export class Trimmer {
   #isHeld(partition: PartitionReader, checkpoint: Checkpoint): boolean {
     if (checkpoint.position.lsn === partition.history.base.lsn) return false;
     const isBackedUp = this.#backups.allows(partition.number, this.#ownLsn(partition, checkpoint));
-    return !isBackedUp || this.#awaitsRegions(partition, checkpoint);
+    return (
+      !isBackedUp || this.#awaitsStandbys(partition, checkpoint) || this.#awaitsRegions(partition, checkpoint)
+    );
+  }
+
+  #awaitsStandbys({ number }: PartitionReader, checkpoint: Checkpoint): boolean {
+    return (
+      !this.#pastStandbys.has(checkpoint) && this.standbys.lacking(number, checkpoint.position.lsn).length > 0
+    );
   }
 
   #awaitsRegions(partition: PartitionReader, checkpoint: Checkpoint): boolean {
@@ -177,13 +190,14 @@ export class Trimmer {
     return position.lsn - history.log.tail() + this.#context.log.tail(number);
   }
 
-  /** Beyond `--log-keep`, stops keeping the log for silent backups and for regions. See decision 142. */
+  /** Beyond `--log-keep`, stops keeping the log for standbys, silent backups and regions. See decision 142. */
   async #enforceLimit(of: ListedPartition): Promise<void> {
     const { container, record, partition } = of;
     const { origin, warn } = this.#context;
     const wanted = this.#candidates(container, partition).at(-1);
     if (wanted === undefined || !this.#isHeld(partition, wanted)) return this.limit.release(partition);
     if (!(await this.limit.isExceededBy(partition)) || partition.isEnded) return;
+    this.#pastStandbys.add(wanted);
     if (await this.#backups.releaseSilent(partition.number, this.#ownLsn(partition, wanted)))
       warn('the log has passed --log-keep, and is no longer kept for a backup that has stopped reporting');
     const mayAnnounce = this.#announcer.isFinal(partition, wanted);
@@ -225,6 +239,8 @@ export class Trimmer {
       if (kind !== undefined) this.holders.note({ kind, name: this.#nameOf(container) });
       for (const id of this.#backups.lacking(number, this.#ownLsn(partition, wanted)))
         this.holders.note({ kind: 'backup', name: id });
+      for (const name of this.standbys.lacking(number, wanted.position.lsn))
+        this.holders.note({ kind: 'standby', name });
     }
     if (awaited.total() === 0) return;
     for (const region of directory.state.regions) {

@@ -3,9 +3,10 @@ import { NODES, SimulatedCluster } from './simulated-cluster.ts';
 
 const SINGLE = { multipleWriteRegions: false };
 
-function story(name: string, plan: object, play: (cluster: SimulatedCluster) => Promise<void>) {
+function story(name: string, { settings, ...plan }, play: (cluster: SimulatedCluster) => Promise<void>) {
   test(name, () => {
     const cluster = new SimulatedCluster(1, 'Session', plan);
+    Object.assign(cluster.settings, settings);
     return cluster.play(() => play(cluster));
   });
 }
@@ -30,6 +31,40 @@ story('a standby takes over within 3 s of a crash, from its own store', {}, asyn
   for (const { blobs } of cluster.logs.A.streams.values()) blobs.clear();
   expect(await cluster.until(() => writes(cluster, otherOf(leader)))).toBeLessThan(3_000);
   expect(await cluster.items(otherOf(leader))).toHaveLength(301);
+});
+
+/** Overwrites a few items until `isDone`, so that the leader checkpoints and trims every second. */
+async function overwrite(cluster: SimulatedCluster, node: string, isDone: () => boolean) {
+  let count = 0;
+  await cluster.until(async () => {
+    await cluster.client(node).upsert({ id: `item-${count++ % 3}`, padding: 'x'.repeat(2_000) });
+    return isDone();
+  });
+}
+
+story('a standby that reads slowly catches up while its leader trims the log', {}, async (cluster) => {
+  const leader = cluster.leader('A');
+  const standby = otherOf(leader);
+  cluster.crash(standby, { losesDisk: true });
+  await overwrite(cluster, leader, () => cluster.logs.A.counts.purged > 50);
+  cluster.logs.A.lagMs.set(standby, 600);
+  await cluster.start(standby);
+  await overwrite(cluster, leader, () => cluster.running.get(standby).node.shards.get(0)?.isWarm);
+  const { purged } = cluster.logs.A.counts;
+  await overwrite(cluster, leader, () => cluster.logs.A.counts.purged > purged + 200);
+  expect(cluster.lines.filter((line) => line.includes('standby: '))).toEqual([]);
+});
+
+const SMALL_LOG = { settings: { logKeepBytes: 1 << 20 } };
+
+story('a standby that cannot read holds the log only up to --log-keep', SMALL_LOG, async (cluster) => {
+  const leader = cluster.leader('A');
+  const holders = () => cluster.running.get(leader).node.shards.get(0).leased.status().storage.logHolders;
+  cluster.logs.A.cut.add(otherOf(leader));
+  await overwrite(cluster, leader, () => holders().length > 0);
+  expect(holders()).toEqual([{ kind: 'standby', name: `${otherOf(leader)}:1` }]);
+  expect(cluster.logs.A.counts.purged).toBeLessThan(20);
+  await overwrite(cluster, leader, () => cluster.logs.A.counts.purged > 200);
 });
 
 story('a standby collects the tombstones that its leader has collected', {}, async (cluster) => {

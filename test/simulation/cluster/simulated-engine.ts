@@ -35,6 +35,8 @@ export class SimulatedEngine {
   hangs = (_stream: string) => false;
   /** Sees each request, with the name of the machine that sends it. */
   onCall: ((machine: string) => void) | undefined;
+  /** By machine: how much longer each response takes. */
+  readonly lagMs = new Map<string, number>();
   /** The share of requests that arrive late or lose their response. */
   mishaps = 0;
   readonly counts = { fenced: 0, unknown: 0, undone: 0, purged: 0 };
@@ -138,7 +140,7 @@ export class SimulatedEngine {
           if (kind === 'write') this.counts.unknown++;
           return;
         }
-        machine.after(1, () => {
+        machine.after(1 + (this.lagMs.get(machine.name) ?? 0), () => {
           cancel();
           resolve(result);
         });
