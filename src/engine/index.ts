@@ -74,6 +74,8 @@ export type {
   Item,
   ItemTransaction,
   ModifyTarget,
+  NearestRow,
+  NearestScan,
   PartitionScope,
   PutChange,
   ReadManyResult,
@@ -85,6 +87,7 @@ export type {
 } from './model-operations.ts';
 export type { FenceCopy } from './models/attempt-fences.ts';
 export { mapScanPage } from './models/column-page.ts';
+export { nearestRows } from './models/nearest-scan.ts';
 export { RESERVATION_MS } from './models/reservations.ts';
 export type { IndexTraits, SortedBranch, SortedRequest } from './models/sorted-request.ts';
 export { defineItems, isReadOperation, operationOf } from './operations.ts';

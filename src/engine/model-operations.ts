@@ -1,4 +1,5 @@
 /** The item operations on which the Table, MongoDB, Cassandra and Gremlin APIs are built. */
+import type { Json } from '../base/index.ts';
 import type { HybridTime } from '../causality/index.ts';
 import type { EarlierOutcome, RetryKey } from '../partition/index.ts';
 import type {
@@ -6,9 +7,11 @@ import type {
   EpkRange,
   Filter,
   FilterPath,
+  Model,
   PartitionKey,
   PathEdit,
   UpdateProgram,
+  VectorDistanceFunction,
 } from '../resource/index.ts';
 import type { ColumnTable } from '../scan/index.ts';
 import type {
@@ -198,6 +201,29 @@ export interface ScanRequest extends FeedScope, InTransaction {
   readonly columns?: ColumnRequest | undefined;
   /** Reads sorted indexes, in place of `filter` and `order`. */
   readonly sorted?: SortedRequest | undefined;
+  /** Searches vectors, in place of `order`; `filter` only narrows the search. Needs cluster version 2. */
+  readonly nearest?: NearestScan | undefined;
+}
+
+/** Each page has the nearest of the items that it has covered, as `NearestRow`s. `nearestRows` merges them. */
+export interface NearestScan {
+  readonly path: readonly string[];
+  readonly vector: readonly number[];
+  readonly distanceFunction: VectorDistanceFunction;
+  readonly count: number;
+  /** The beam width of a graph search. */
+  readonly beam: number;
+  readonly isExact: boolean;
+  /** The condition on the items, in the language of an API. */
+  readonly where: { readonly api: Model['api']; readonly filter: string } | undefined;
+}
+
+export interface NearestRow {
+  /** As `VectorDistance` gives it. */
+  readonly score: number;
+  readonly id: string;
+  /** `{}` stands for a missing component. */
+  readonly partitionKey: readonly Json[];
 }
 
 export interface ColumnRequest {

@@ -56,7 +56,12 @@ export { type PostingRange, RunCursor } from './postings/run-cursor.ts';
 export { RunMerger } from './postings/run-merger.ts';
 export { numberIn } from './postings/signed-numbers.ts';
 export { collationKeys } from './sorted/collation-keys.ts';
-export { defineFilterLanguage, type FilterLanguage } from './sorted/item-filters.ts';
+export {
+  defineFilterLanguage,
+  type FilterLanguage,
+  filterLanguageOf,
+  type ItemTest,
+} from './sorted/item-filters.ts';
 export {
   ALL_KEYS,
   complementOf,
@@ -139,4 +144,4 @@ export {
 export { VectorCodec } from './vector/vector-codec.ts';
 export { VectorIndex, type VectorSearch } from './vector/vector-index.ts';
 export type { VectorRule } from './vector/vector-rule.ts';
-export { isSimilarity, readVector, vectorScore } from './vector/vector-similarity.ts';
+export { DIMENSIONS_MAX, isSimilarity, readVector, vectorScore } from './vector/vector-similarity.ts';

@@ -51,7 +51,7 @@ export function normalizeContainer(body: JsonObject, options: NormalizeOptions =
   const id = checkResourceId(body.id);
   const partitionKey = parseKey(body, options);
   const inherited: JsonObject = {};
-  for (const name of INHERITED_OTHERS) {
+  for (const name of ownsVectors(model) ? Object.keys(IMMUTABLE_OTHERS) : INHERITED_OTHERS) {
     const old = previous?.others[name];
     if (old !== undefined && body[name] === undefined) inherited[name] = old;
   }
@@ -133,7 +133,12 @@ export function checkReplacement(old: ContainerDefinition, changed: ContainerDef
   for (const [name, message] of Object.entries(IMMUTABLE_OTHERS)) {
     if (!isDeepStrictEqual(shown(old.others, name), shown(changed.others, name))) throw refuse(message);
   }
-  checkVectorReplacement(old, changed);
+  if (!ownsVectors(changed.model)) checkVectorReplacement(old, changed);
+}
+
+/** The MongoDB API derives the embeddings from a collection's indexes, which users can drop and change. */
+function ownsVectors(model: ContainerModel | undefined): boolean {
+  return model?.api === 'mongo';
 }
 
 /** A policy's value for comparison. A unique key policy without keys equals no policy at all. */

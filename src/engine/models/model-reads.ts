@@ -1,5 +1,6 @@
 /** `scan` and `readMany`: finds the partitions, honours the session token, and builds the result. */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { Directory, PartitionRecord } from '../../account/index.ts';
 import { asBuffer, assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -42,6 +43,7 @@ import { versionOf } from './container-versions.ts';
 import { scanDistinct } from './distinct-scan.ts';
 import { compileRegex } from './filter-regex.ts';
 import { scanInKeyOrder } from './key-order-scan.ts';
+import { type NearestTarget, scanNearest } from './nearest-scan.ts';
 import { chooseOrderIndex } from './order-index.ts';
 import { OrderedScan, type OrderPosition } from './ordered-scan.ts';
 import { ScanPage } from './scan-page.ts';
@@ -282,12 +284,12 @@ export class ModelReads {
 
   async #byIndex(
     context: ScanContext,
-    { sorted, isDistinct = false }: ScanRequest,
+    { sorted, nearest, isDistinct = false }: ScanRequest,
     order: readonly PathOrder[],
   ): Promise<ScanOutcome> {
     const { handle, epkRange, page, start } = context;
     const { otherShards } = this.#options;
-    const isFiltered = sorted === undefined && page.columns === undefined;
+    const isFiltered = sorted === undefined && nearest === undefined && page.columns === undefined;
     const opened = await openParts(
       context,
       (one) => this.#openSource(one, context, isFiltered, sorted),
@@ -317,6 +319,10 @@ export class ModelReads {
         meter: page.meter,
         after: typeof start === 'number' ? start : -1,
       };
+      if (nearest !== undefined) {
+        const next = await scanNearest(scope, page, nearest, nearestTarget(context, nearest.path));
+        return { next, isOrdered: true, indexPaths };
+      }
       if (order.length === 0)
         return { next: await scanUnordered(scope, page, target), isOrdered: true, indexPaths };
       const index = chooseOrderIndex(order, page.filter, indexes);
@@ -397,6 +403,13 @@ export class ModelReads {
 /** The source with the `_token` under which its rows are indexed. */
 function withTokens(source: QuerySource, addToken: (text: Buffer) => Buffer): QuerySource {
   return convertedSource(source, ({ number, epk, text }) => ({ number, epk, text: addToken(text) }));
+}
+
+/** A vector index holds no uncommitted writes and no earlier versions, so a transaction reads the items. */
+function nearestTarget({ handle, transaction }: ScanContext, path: readonly string[]): NearestTarget {
+  const embedding = handle.search.embeddings.find((one) => isDeepStrictEqual(one.path, path));
+  const indexedBy = transaction === undefined ? embedding?.distanceFunction : undefined;
+  return { keyPaths: handle.record.definition.partitionKey.paths, indexedBy };
 }
 
 function windowOf(

@@ -100,7 +100,7 @@ async function* numbersOf(candidates: Candidates, batchSize: () => number): Asyn
   }
 }
 
-async function* itemsOf(
+export async function* itemsOf(
   candidates: Candidates,
   { source }: CandidateScope,
   page: ScanPage,

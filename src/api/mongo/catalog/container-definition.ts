@@ -27,6 +27,7 @@ import {
   sortedDefinitionOf,
   sortedViewsOf,
 } from './sorted-definition.ts';
+import { VECTOR_OPTIONS, vectorFieldsOf } from './vector-definition.ts';
 
 /** How far back a change stream can resume, unless `--change-history` or a NoSQL client asks for more. */
 const RETENTION_MINUTES = 60;
@@ -62,10 +63,18 @@ function keptRules(field: string, isColumn: boolean): string[] {
 /** The container as the engine's resource operations take it. `keptMinutes` is its present retention. */
 export function containerBodyOf(id: string, schema: Schema, keptMinutes = 0): JsonObject {
   const { indexes, shardKey } = schema;
+  const embeddings = vectorFieldsOf(indexes).map(({ field, ...kind }) => {
+    return { path: pathText(itemPath(field.split('.'))), dataType: 'float32', ...kind };
+  });
   const rulesOf = (index: Index) => {
-    if (!isSorted(index)) return index.fields.flatMap(valueRules);
+    if (!isSorted(index)) return (index.vector?.filters ?? index.fields).flatMap(valueRules);
     const hasColumns = !index.partialFilter && !collationOf(index, schema);
-    return index.fields.flatMap((field) => keptRules(field, hasColumns));
+    // The filter of a vector search reads the inverted index.
+    const forFilters = embeddings.length > 0 ? index.fields.filter((field) => field !== '_id') : [];
+    return [
+      ...index.fields.flatMap((field) => keptRules(field, hasColumns)),
+      ...forFilters.flatMap(valueRules),
+    ];
   };
   const pathsOf = (fields: string[]) => [...new Set(fields)].flatMap((field) => fieldPaths(field) ?? []);
   const texts = pathsOf(
@@ -89,10 +98,14 @@ export function containerBodyOf(id: string, schema: Schema, keptMinutes = 0): Js
       excludedPaths: included.has('/*') ? [] : [{ path: '/*' }],
       spatialIndexes: places.map(({ direct }) => ({ path: `${pathText(direct)}/*` })),
       fullTextIndexes: fullTextPaths,
+      ...(embeddings.length > 0 && {
+        vectorIndexes: embeddings.map(({ path }) => ({ path, type: 'diskANN' })),
+      }),
     },
     fullTextPolicy: { defaultLanguage: 'en-US', fullTextPaths },
     changeFeedPolicy: { retentionDuration: Math.max(keptMinutes, RETENTION_MINUTES) },
   };
+  if (embeddings.length > 0) body.vectorEmbeddingPolicy = { vectorEmbeddings: embeddings };
   if (shardKey !== undefined)
     body.partitionKey = { paths: [pathText(itemPath(shardKey.split('.')))], kind: 'Hash', version: 2 };
   const ttl = indexes.find(
@@ -117,7 +130,7 @@ export function containerModelOf(schema: Schema, options: ModelOptions): Contain
   for (const { partialFilter } of indexes) if (partialFilter) checkPartialFilter(partialFilter);
   // A node of version 1 could not read the definition.
   const isNew = (spec: Doc) =>
-    spec.has('prepareUnique') ||
+    ['prepareUnique', ...VECTOR_OPTIONS].some((option) => spec.has(option)) ||
     (reversesAccents(spec.get('collation')) && valueAtPath(spec, ['collation', 'backwards']));
   if (options.clusterVersion < 2 && [schema.options, ...indexes.map(({ spec }) => spec)].some(isNew))
     throw unsupported('Until every node is upgraded, this option');

@@ -15,6 +15,12 @@ import {
 } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
 import { isTextLanguage } from '../match/index.ts';
+import {
+  isVectorType,
+  VECTOR_OPTIONS,
+  type VectorDefinition,
+  vectorDefinitionOf,
+} from './vector-definition.ts';
 
 const INDEXES_MAX = 64;
 const FIELDS_MAX = 32;
@@ -30,14 +36,23 @@ const NOT_FOR_ID = ['background', 'unique', 'sparse', 'partialFilterExpression',
 const OPTIONS = [
   ...GEO_OPTIONS,
   ...OBSOLETE,
+  ...VECTOR_OPTIONS,
   ...['key', 'name', 'v', 'background', 'unique', 'sparse', 'hidden', 'partialFilterExpression'],
   'prepareUnique',
   ...['expireAfterSeconds', 'collation', 'weights', 'default_language', 'language_override'],
   ...['textIndexVersion', '2dsphereIndexVersion', 'wildcardProjection'],
 ];
 /** Two specifications that agree in these options describe the same index. */
-const IDENTITY = ['key', 'partialFilterExpression', 'collation', 'unique', 'sparse', 'wildcardProjection'];
-const SETTINGS = ['name', 'expireAfterSeconds', 'weights', 'min', 'max', 'bits'];
+const IDENTITY = [
+  'key',
+  'partialFilterExpression',
+  'collation',
+  'unique',
+  'sparse',
+  'wildcardProjection',
+  'definition',
+];
+const SETTINGS = ['cosmosSearchOptions', 'name', 'expireAfterSeconds', 'weights', 'min', 'max', 'bits'];
 
 export interface Index {
   readonly name: string;
@@ -48,6 +63,7 @@ export interface Index {
   readonly geoFields: readonly string[];
   /** The fields of a text index. */
   readonly weights: Map<string, number> | undefined;
+  readonly vector: VectorDefinition | undefined;
   /** Also set by `prepareUnique`. */
   readonly isUnique: boolean;
   readonly isSparse: boolean;
@@ -88,6 +104,7 @@ export function parseIndex(given: Doc): Index {
     fields: fieldsOf('value'),
     geoFields: fieldsOf('geo'),
     weights,
+    vector: vectorDefinitionOf(spec),
     isUnique: options.flag('unique') || options.flag('prepareUnique'),
     isSparse: options.flag('sparse'),
     isHidden: options.flag('hidden'),
@@ -111,6 +128,9 @@ export function withKnownOptions(given: Doc): Doc {
     [...given].filter(([option]) => [...OPTIONS, 'storageEngine', 'clustered'].includes(option)),
   );
 }
+
+/** Whether only the commands for Atlas's search indexes show and change it. */
+export const isSearchIndex = ({ vector }: Index): boolean => vector?.form === 'vectorSearch';
 
 export const isOnId = ({ key }: Index): boolean => keyOf(key) === keyOf(ID_INDEX.key);
 
@@ -151,6 +171,7 @@ function kindOf(field: string, type: Value): string {
   if (!/^(?:[^.$][^.]*\.)*(?:[^.$][^.]*|\$\*\*|\$id|\$ref)$/.test(field))
     throw cannotCreateIndex(`Index key contains an illegal field name: '${field}'`);
   if (type === 'text' || field === '_ftsx') return 'text';
+  if (isVectorType(type)) return 'vector';
   if (type === '2dsphere' || type === '2d') return 'geo';
   if (type === 'hashed' || (isNumeric(type) && Math.abs(toNumber(type)) > 0)) return 'value';
   throw cannotCreateIndex(`The index type ${show(type)} is not supported`);

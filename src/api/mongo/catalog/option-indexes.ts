@@ -2,7 +2,14 @@
 import { type Doc, doc, expandCollation, isDoc, type MaybeValue, MongoError } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
 import type { Collection, Schema } from './collection.ts';
-import { cannotCreateIndex, ID_INDEX, type Index, isSameIndex, parseIndex } from './index-definition.ts';
+import {
+  cannotCreateIndex,
+  ID_INDEX,
+  type Index,
+  isSameIndex,
+  isSearchIndex,
+  parseIndex,
+} from './index-definition.ts';
 import { type TimeSeries, timeSeriesOf } from './time-series.ts';
 
 /**
@@ -51,9 +58,9 @@ export function withFullCollation(options: Doc, inherited?: MaybeValue): Doc {
   return shown;
 }
 
-/** An index's specification with its effective collation. A text or `2d` index inherits no collation. */
-export function listedSpec({ spec, key, weights }: Index, options: Doc): Doc {
-  const inherits = weights === undefined && ![...key.values()].includes('2d');
+/** An index's specification with its effective collation. A text, vector or `2d` index inherits no collation. */
+export function listedSpec({ spec, key, weights, vector }: Index, options: Doc): Doc {
+  const inherits = weights === undefined && vector === undefined && ![...key.values()].includes('2d');
   return withFullCollation(spec, inherits ? options.get('collation') : undefined);
 }
 
@@ -70,6 +77,7 @@ export function listedIndexes({ indexes, options, timeSeries }: Collection): Doc
   const clustered = options.get('clusteredIndex');
   return indexes.flatMap((index) => {
     const { name } = index;
+    if (isSearchIndex(index)) return [];
     if (timeSeries !== undefined && (name === TIME_INDEX || name === ID_INDEX.name)) return [];
     if (name !== ID_INDEX.name || !isDoc(clustered)) return listedSpec(index, options);
     const marks = doc({ expireAfterSeconds: options.get('expireAfterSeconds'), clustered: true });

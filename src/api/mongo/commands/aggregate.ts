@@ -10,6 +10,7 @@ import { batchesOf, planAggregation } from '../query/aggregation.ts';
 import { indexStats } from '../query/index-usage.ts';
 import { pipelineContext } from '../query/pipeline-context.ts';
 import { type CursorSource, sourceOf } from '../session/cursors.ts';
+import { listSearchIndexes } from '../vectors/search-index-commands.ts';
 import { planOnView, viewOf } from '../views/view-reads.ts';
 import { storageStats } from './diagnostics.ts';
 import { explainCommand } from './explain.ts';
@@ -63,6 +64,8 @@ async function reportOf(operation: Operation, stage: Doc): Promise<Doc[] | undef
   if (stage.has('$listLocalSessions')) throw unsupported('$listLocalSessions');
   if (stage.has('$currentOp')) return currentOperations(services);
   if (stage.has('$indexStats')) return indexStats(operation, services.catalog.require(operation.namespace));
+  const searchIndexes = new Fields('aggregate', stage).nested('$listSearchIndexes');
+  if (searchIndexes !== undefined) return listSearchIndexes(operation, searchIndexes);
   const options = new Fields('aggregate', stage).nested('$collStats');
   if (options === undefined) return undefined;
   options.refuse(['queryExecStats']).allow(['latencyStats', 'storageStats', 'count']);

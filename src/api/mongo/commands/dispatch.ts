@@ -20,6 +20,7 @@ import { type Client, type Command, Operation, type Services } from '../operatio
 import { PROFILE_COMMANDS, profileCommandOf } from '../profiler/profile-commands.ts';
 import { noteInProfile } from '../profiler/profile-entries.ts';
 import { regionOf, timestampFrom } from '../session/cluster-time.ts';
+import { SEARCH_INDEX_COMMANDS } from '../vectors/search-index-commands.ts';
 import { onceReplicated, writeConcernOf } from '../write/write-concern.ts';
 import { AGGREGATE_COMMANDS } from './aggregate.ts';
 import { COLLECTION_COMMANDS } from './collections.ts';
@@ -58,6 +59,7 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map(
     READ_COMMANDS,
     RENAME_COMMANDS,
     RANGE_COMMANDS,
+    SEARCH_INDEX_COMMANDS,
     SESSION_COMMANDS,
     VALIDATE_COMMANDS,
     WRITE_COMMANDS,

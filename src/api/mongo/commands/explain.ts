@@ -82,6 +82,7 @@ function sortedStage({ views, branches, unordered, orderedFields }: IndexAccess)
 
 function accessStage({ plan, stats, options: { filter } }: Query): Doc {
   if (plan === undefined) return doc({ stage: 'EOF' });
+  if (stats.vectorIndex) return doc({ stage: 'VECTOR_SEARCH', indexName: stats.vectorIndex, filter });
   if (plan.key !== undefined) return doc({ stage: 'IDHACK' });
   if (stats.access !== undefined) {
     const stage = stats.isCovered && stats.examined === 0 ? 'PROJECTION_COVERED' : 'FETCH';

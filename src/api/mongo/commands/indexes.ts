@@ -10,6 +10,7 @@ import {
   ID_INDEX,
   type Index,
   isOnId,
+  isSearchIndex,
   parseIndex,
   withIndex,
   withKnownOptions,
@@ -74,6 +75,8 @@ function requestedIndex(operation: Operation, given: Doc): Index {
   if (keyOf(given.get('key') ?? null) === keyOf(ID_INDEX.key))
     refuseIfStrict(operation, () => checkIdIndex(given));
   const index = parseIndex(operation.flag('ignoreUnknownIndexOptions') ? withKnownOptions(given) : given);
+  if (isSearchIndex(index))
+    throw new MongoError('CannotCreateIndex', 'Use createSearchIndexes for this index');
   if (clusterVersionOf(operation.services.engine.account) >= 2) return index;
   const { spec, partialFilter } = index;
   if (GEO_OPTIONS.some((option) => spec.has(option)) || (partialFilter && !lowerPartialFilter(partialFilter)))
@@ -119,7 +122,7 @@ async function createIndexes(operation: Operation): Promise<Doc> {
 
 function secondaryIndex(indexes: readonly Index[], nameOrKey: Value): Index {
   const index = findIndex(indexes, nameOrKey);
-  if (index === undefined)
+  if (index === undefined || isSearchIndex(index))
     throw new MongoError('IndexNotFound', `index not found with name or key ${show(nameOrKey)}`);
   if (index.name === ID_INDEX.name)
     throw new MongoError('InvalidOptions', 'cannot drop or change the _id index');
@@ -180,7 +183,7 @@ async function dropIndexes(operation: Operation): Promise<Doc> {
   const named = operation.value('index') ?? operation.missing('index');
   const nIndexesWas = catalog.require(namespace).indexes.length;
   await catalog.alter(namespace, ({ indexes }) => {
-    if (named === '*') return { indexes: [ID_INDEX] };
+    if (named === '*') return { indexes: [ID_INDEX, ...indexes.filter(isSearchIndex)] };
     const dropped = (Array.isArray(named) ? named : [named]).map((one) => secondaryIndex(indexes, one));
     return { indexes: indexes.filter((index) => !dropped.includes(index)) };
   });

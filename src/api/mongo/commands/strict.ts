@@ -6,23 +6,29 @@ const COMMANDS = new Set([
   'cloneCollectionAsCapped',
   'collMod',
   'convertToCapped',
+  'createSearchIndexes',
+  'dropSearchIndex',
   'killOp',
   'profile',
   'renameCollection',
   'serverStatus',
   'top',
+  'updateSearchIndex',
   'validate',
 ]);
 const OPTIONS = new Map([
   ['create', ['viewOn', 'capped', 'timeseries', 'clusteredIndex', 'storageEngine', 'indexOptionDefaults']],
   ['find', ['tailable']],
 ]);
-const STAGES = new Set(['$bucket', '$bucketAuto', '$collStats', '$currentOp', '$graphLookup', '$indexStats']);
+const STAGES = new Set([
+  ...['$bucket', '$bucketAuto', '$collStats', '$currentOp', '$graphLookup', '$indexStats'],
+  ...['$listSearchIndexes', '$search', '$vectorSearch'],
+]);
 const QUERY_OPERATORS = new Set([
   ...['$text', '$jsonSchema', '$bitsAllSet', '$bitsAnySet', '$bitsAllClear', '$bitsAnyClear', '$center'],
   ...['$centerSphere', '$box', '$polygon', '$sampleRate'],
 ]);
-const INDEX_TYPES: readonly MaybeValue[] = ['text', '2d'];
+const INDEX_TYPES: readonly MaybeValue[] = ['text', '2d', 'cosmosSearch'];
 const INDEX_FIELDS_MAX = 8;
 
 const documentsIn = (value: MaybeValue): Doc[] => [value].flat().filter(isDoc);

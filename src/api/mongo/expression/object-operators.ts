@@ -89,8 +89,11 @@ export const OBJECT_OPERATORS: Operators = {
   },
   $setField: settingField('field input value'),
   $unsetField: settingField('field input'),
-  $meta: (spec) => {
-    if (spec !== 'textScore') throw unsupported(`$meta: ${show(spec)}`);
+  $meta: (spec, { context }) => {
+    const isSearchScore = spec === 'searchScore' || spec === 'vectorSearchScore';
+    if (isSearchScore && !context.hasSearchScore)
+      fail(40218, `query requires $search score metadata (${spec}), but it is not available`);
+    if (spec !== 'textScore' && !isSearchScore) throw unsupported(`$meta: ${show(spec)}`);
     return (root) =>
       double(
         TEXT_SCORES.get(root) ?? fail(40218, 'query requires text score metadata, but it is not available'),

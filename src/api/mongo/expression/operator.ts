@@ -32,6 +32,8 @@ export interface Context {
   readonly variables?: Doc | undefined;
   /** The weights of the collection's text index, by path or `$**`. */
   readonly textFields?: ReadonlyMap<string, number> | undefined;
+  /** Whether the documents come from a vector search. */
+  readonly hasSearchScore?: boolean;
   /** The `default_language` of the text index. */
   readonly textLanguage?: Value | undefined;
   /** The `language_override` of the text index. */

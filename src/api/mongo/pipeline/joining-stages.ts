@@ -103,7 +103,16 @@ const foreignContext = (context: PipelineContext, variables = context.variables)
   variables,
   textFields: undefined,
   geoField: undefined,
+  hasSearchScore: false,
+  search: undefined,
 });
+
+/** Lets a nested pipeline that reads all of the collection `from` start with a vector search. */
+function searching(context: PipelineContext, from: MaybeValue, name: string): PipelineContext {
+  const { searchIn } = context;
+  if (searchIn === undefined || from === undefined) return context;
+  return { ...context, search: (stage) => searchIn(targetOf(from, name), stage) };
+}
 
 const lookup: StageBuilder = (spec, context, { name, nested }) => {
   const options = optionsOf(spec, name, 'from? as localField? foreignField? let? pipeline?');
@@ -118,11 +127,13 @@ const lookup: StageBuilder = (spec, context, { name, nested }) => {
   // Compile now, so that an invalid pipeline fails before any input arrives. The variables' specifications
   // stand in for their values.
   const declared = new Map([...(context.variables ?? []), ...((options.let ?? doc()) as Doc)]);
-  const constant = nested(pipeline, foreignContext(context, declared));
+  const compile = (inner: PipelineContext) =>
+    nested(pipeline, hasFields ? inner : searching(inner, options.from, name));
+  const constant = compile(foreignContext(context, declared));
   return expanding(context, async (root) => {
     await context.pause();
     const inner = options.let ? foreignContext(context, variablesOf(root)) : context;
-    const run = options.let ? nested(pipeline, inner) : constant;
+    const run = options.let ? compile(inner) : constant;
     const filter = local && foreign ? equalToAny(foreign, distinctValues(root, local)) : undefined;
     return [withPath(root, into, await gather(run(source(inner, filter)), new MemoryMeter(name)))];
   });
@@ -203,7 +214,8 @@ export const JOINING_STAGES: StageBuilders = {
       name,
       'coll? pipeline?',
     );
-    const [source, run] = [sourceOf(coll, pipeline, name), nested(pipeline, foreignContext(context))];
+    const source = sourceOf(coll, pipeline, name);
+    const run = nested(pipeline, searching(foreignContext(context), coll, name));
     return async function* (input) {
       yield* input;
       yield* run(source(context));

@@ -3,6 +3,7 @@ import { entryOf, needArray } from '../expression/index.ts';
 import { stageParts } from '../projection/index.ts';
 import { GROUPING_STAGES } from './grouping-stages.ts';
 import { JOINING_STAGES } from './joining-stages.ts';
+import { isSearchStage, SEARCH_STAGES } from './search-stages.ts';
 import { SORTING_STAGES } from './sorting-stages.ts';
 import {
   type Batches,
@@ -18,6 +19,7 @@ import { WRITING_STAGES } from './writing-stages.ts';
 
 const STAGES: StageBuilders = {
   ...STREAMING_STAGES,
+  ...SEARCH_STAGES,
   ...SORTING_STAGES,
   ...GROUPING_STAGES,
   ...JOINING_STAGES,
@@ -32,15 +34,10 @@ const FIRST_ONLY = new Set([
   '$indexStats',
   '$planCacheStats',
   '$currentOp',
-]);
-const REFUSED = new Set([
-  '$search',
-  '$searchMeta',
-  '$vectorSearch',
-  '$listSessions',
-  '$listLocalSessions',
   '$listSearchIndexes',
+  ...Object.keys(SEARCH_STAGES),
 ]);
+const REFUSED = new Set(['$searchMeta', '$listSessions', '$listLocalSessions']);
 const STAGES_MAX = 1000;
 const NESTING_MAX = 20;
 
@@ -55,11 +52,8 @@ function checkPlace(name: string, at: number, count: number, parent: string | un
   if (FIRST_ONLY.has(name) && at > 0) fail(40602, `${name} is only valid as the first stage in a pipeline`);
 }
 
-function compilePipeline(
-  specs: readonly Value[],
-  context: PipelineContext,
-  parents: readonly string[],
-): Stage {
+function compilePipeline(specs: readonly Value[], given: PipelineContext, parents: readonly string[]): Stage {
+  const context = isSearchStage(specs[0]) ? { ...given, hasSearchScore: true } : given;
   if (specs.length > STAGES_MAX) fail(7749501, `A pipeline can have at most ${STAGES_MAX} stages`);
   if (parents.length > NESTING_MAX) fail(232, `Pipelines can be nested at most ${NESTING_MAX} deep`);
   const stages = specs.map(stageParts).map(([name, spec], at) => {

@@ -25,6 +25,10 @@ export interface PipelineContext extends Context {
   pause(): Promise<void>;
   /** Reads a superset of the collection's documents that match `filter`. The caller filters them again. */
   read(collection: string, filter: Doc, database?: string, narrowing?: Narrowing): Batches;
+  /** Runs a `$vectorSearch` or `$search` on a collection. */
+  searchIn?(target: Target, stage: Doc): Batches;
+  /** The same for the pipeline's own collection; absent if the pipeline has another input. */
+  readonly search?: ((stage: Doc) => Batches) | undefined;
   /** For `$out`. `timeseries` is its option of that name. */
   replaceAll?(target: Target, input: Batches, timeseries?: Doc): Promise<void>;
   /** For `$merge`: inserts a document, or replaces the one with its `_id`. */
@@ -149,7 +153,7 @@ export function expanding(
       for (const root of batch) {
         const made = expand(root);
         for (const document of made instanceof Promise ? await made : made) {
-          output.push(context.textFields ? inheritScore(root, document) : document);
+          output.push(context.textFields || context.hasSearchScore ? inheritScore(root, document) : document);
           bytes += checkValueSize(heapSize(document, MEMORY_BYTES_MAX));
           if (output.length < BATCH_LENGTH && bytes < BATCH_BYTES) continue;
           yield output;

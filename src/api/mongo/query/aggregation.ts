@@ -6,12 +6,14 @@ import {
   type Batches,
   fieldsNeeded,
   firstOfEach,
+  isSearchStage,
   limitOf,
   runPipeline,
   skipOf,
   takeLeading,
   withEarlyMatch,
 } from '../pipeline/index.ts';
+import { planVectorSearch } from '../vectors/vector-search.ts';
 import { groupedFields } from './covered-fields.ts';
 import { ordered, sliced } from './ordering.ts';
 import { pipelineContext } from './pipeline-context.ts';
@@ -49,6 +51,12 @@ export function planAggregation(
   const context = operation.contextFor(collection);
   const geoField = collection?.indexes.flatMap(({ geoFields }) => geoFields)[0];
   const pipeline = { ...pipelineContext(operation, context), ...(geoField && { geoField }) };
+  const [first, ...rest] = stages;
+  if (isSearchStage(first)) {
+    const { query, results: input } = planVectorSearch(operation, collection, first);
+    const results = runPipeline(stages, batchesOf([]), { ...pipeline, search: () => input });
+    return { query, input, remaining: rest, isCount: false, results, encode: undefined };
+  }
   // Validates the stages in their original positions.
   runPipeline(stages, batchesOf([]), pipeline);
   const remaining = withEarlyMatch(stages);

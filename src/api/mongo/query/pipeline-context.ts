@@ -5,6 +5,7 @@ import { collationOf } from '../catalog/sorted-definition.ts';
 import type { Context } from '../expression/index.ts';
 import type { Operation } from '../operation.ts';
 import type { PipelineContext } from '../pipeline/index.ts';
+import { planVectorSearch } from '../vectors/vector-search.ts';
 import { readView } from '../views/joined-view.ts';
 import { resolveView } from '../views/resolve-view.ts';
 import { insertDocument, modifyDocument, withId } from '../write/documents.ts';
@@ -41,6 +42,8 @@ export function pipelineContext(operation: Operation, context: Context): Pipelin
         limit,
       );
     },
+    searchIn: ({ database = operation.database, collection: container }, stage) =>
+      planVectorSearch(operation, catalog.findUnparked({ database, container }), stage).results,
     replaceAll: (target, input, timeseries) => replaceAll(operation, outputOf(target), input, timeseries),
     canMergeOn: ({ database = operation.database, collection: container }, fields) =>
       !operation.services.strict || areUnique(catalog.find({ database, container }), fields, context),

@@ -31,7 +31,7 @@ const SLICE_ITEMS = 128;
 /** What a value from a column counts toward the memory of a cursor. */
 const COLUMN_VALUE_BYTES = 32;
 
-type ScanOptions = Pick<ScanRequest, 'filter' | 'order' | 'countOnly' | 'columns'>;
+type ScanOptions = Pick<ScanRequest, 'filter' | 'order' | 'countOnly' | 'columns' | 'nearest'>;
 
 export interface QueryOptions extends KeyLimits {
   readonly filter: Doc;
@@ -60,6 +60,8 @@ export class Query {
     isBackward: false,
     /** Whether the inverted index found the documents. */
     usesIndex: false,
+    /** The name of the index of a vector search. */
+    vectorIndex: undefined as string | undefined,
     sortsInMemory: false,
     sortField: undefined as string | undefined,
   };

@@ -1,17 +1,22 @@
-/** A geospatial index refuses an invalid geometry, and under `--strict` a text index an unknown language. */
-import { type Doc, doc } from '../bson/index.ts';
+/**
+ * A geospatial index refuses an invalid geometry, a vector index a vector that it cannot hold, and under
+ * `--strict` a text index an unknown language.
+ */
+import { type Doc, doc, isIdentical } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { boundsOf, type Index } from '../catalog/index-definition.ts';
 import { checkGeoKeys, compileFilter } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import { Query } from '../query/query.ts';
+import { checkVectors } from '../vectors/stored-vectors.ts';
 import { checkTextLanguages } from './text-languages.ts';
 
-const checksDocuments = ({ services }: Operation, { geoFields, weights }: Index): boolean =>
-  geoFields.length > 0 || (services.strict && weights !== undefined);
+const checksDocuments = ({ services }: Operation, { geoFields, weights, vector }: Index): boolean =>
+  geoFields.length > 0 || vector !== undefined || (services.strict && weights !== undefined);
 
 function checkKeys({ services }: Operation, index: Index, document: Doc, before?: Doc): void {
   if (index.geoFields.length > 0) checkGeoKeys(index.key, boundsOf(index.spec), document, before);
+  if (index.vector !== undefined) checkVectors(index.vector, document);
   if (services.strict) checkTextLanguages(index, document, before);
 }
 
@@ -38,8 +43,10 @@ export async function checkStoredSearchKeys(
 ): Promise<void> {
   for (const index of added) {
     const { partialFilter = doc() } = index;
-    if (!checksDocuments(operation, index) || collection.indexes.some(({ name }) => name === index.name))
-      continue;
+    const exists = collection.indexes.some(
+      ({ name, key }) => name === index.name && isIdentical(key, index.key),
+    );
+    if (!checksDocuments(operation, index) || exists) continue;
     const query = new Query(operation, collection, {
       filter: partialFilter,
       context: operation.contextFor(collection),
