@@ -1,5 +1,5 @@
 import { assert, finish, prefixEnd, SpreadMap, StepCounter, type Steps } from '../base/index.ts';
-import type { IndexedValue, Spellings } from '../index/index.ts';
+import { type IndexedValue, type Spellings, typeRange } from '../index/index.ts';
 
 /**
  * An access path: a condition bound to a container's indexes and to parameter values. It describes the item
@@ -112,6 +112,19 @@ export function intersection(terms: readonly Access[]): Access {
   if (restricting.length === 1)
     return only.isExact === isExact ? only : ({ ...only, isExact: false } as Access);
   return { kind: 'and', terms: restricting, isExact };
+}
+
+/**
+ * The access without its terms that find undefined or null values. An index that still lists a removed value
+ * would miss that item.
+ */
+export function withoutAbsence(access: Access): Access {
+  if ('terms' in access) {
+    const terms = access.terms.map(withoutAbsence);
+    return access.kind === 'and' ? intersection(terms) : union(terms);
+  }
+  if (!('range' in access)) return access;
+  return access.kind === 'except' || access.range.from.compare(typeRange('null').to) < 0 ? UNKNOWN : access;
 }
 
 /** The terms processed between two yields. */

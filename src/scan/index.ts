@@ -30,6 +30,7 @@ export {
   UNKNOWN,
   union,
   unionSteps,
+  withoutAbsence,
 } from './access.ts';
 export { type Candidates, chooseCandidates, mayGather } from './candidates.ts';
 export { listRows, readColumns } from './column-reader.ts';
@@ -47,7 +48,7 @@ export {
   VALUES_PER_LOAD,
 } from './gathering.ts';
 export { type IndexCoverage, type IndexedPath, indexedPath } from './indexed-path.ts';
-export { bandSize, JoinedSource, SourcesApart } from './joined-source.ts';
+export { bandSize, JoinedSource, MergedCursor, SourcesApart } from './joined-source.ts';
 export {
   type KeyEntry,
   type KeyRanges,
@@ -74,6 +75,7 @@ export {
 } from './ordered-entries.ts';
 export { PostingMeter } from './posting-meter.ts';
 export type {
+  Cursor,
   Estimate,
   IndexScan,
   IndexScope,

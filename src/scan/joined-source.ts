@@ -164,7 +164,7 @@ interface Lane<T> {
 }
 
 /** A k-way merge of sorted cursors. */
-class MergedCursor<T> implements Cursor<T> {
+export class MergedCursor<T> implements Cursor<T> {
   readonly #lanes: readonly Lane<T>[];
   readonly #compare: (a: T, b: T) => number;
   readonly #isConcurrent: boolean;

@@ -3,7 +3,7 @@
  * columns and what a range tombstone covers until it is written again, so `load` removes them.
  */
 
-import { asBuffer, type JsonObject } from '../../base/index.ts';
+import { asBuffer, type JsonObject, sortNumbersInTurns } from '../../base/index.ts';
 import { compileIndexingPolicy, pathId } from '../../index/index.ts';
 import { coverageOfRules, itemKey, type PartitionReader } from '../../partition/index.ts';
 import {
@@ -12,25 +12,24 @@ import {
   metadataOf,
   rangeDeletionOf,
   STATIC_ID,
+  type TokenSchema,
   withoutDeadCells,
 } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import { type QuerySource, type SourceItem, valueRangeOf } from '../../scan/index.ts';
+import { type IndexScan, type QuerySource, type SourceItem, valueRangeOf } from '../../scan/index.ts';
 import type { CompiledQuery } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import { convertedSource } from './converted-source.ts';
+import { scanLiveOrder } from './live-order.ts';
 
 /** How a query reads a table. */
 export interface CellView {
   readonly nowSeconds: number;
-  /**
-   * Whether the query sorts. It then keeps the indexes of a large table, whose keys would not fit in memory.
-   */
-  readonly isSorted: boolean;
+  /** Whether the query sorts by one term. It then walks an index, even one that holds expired values. */
+  readonly isSortedByColumn: boolean;
 }
 
-/** A query sorts a partition of up to this many rows itself if its indexes hold expired values. */
-const SORTED_ROWS_MAX = 100_000;
+const NUMBERS_PER_TURN = 4_096;
 const FIRST_EXPIRY = ['_cql', 'firstExpiry'];
 const FIRST_EXPIRY_TEXT = Buffer.from('"firstExpiry":');
 /** Enough for the digits of any expiry. */
@@ -55,44 +54,73 @@ export function cellViewOf(
   runtime: Runtime,
 ): CellView | undefined {
   if (!hasCells(handle)) return undefined;
-  return { nowSeconds: Math.floor(runtime.nowMs() / 1000), isSorted: compiled.order.length > 0 };
+  return { nowSeconds: Math.floor(runtime.nowMs() / 1000), isSortedByColumn: compiled.order.length === 1 };
 }
 
-/** `open` takes the partition's snapshot. */
+/** `open` takes the partition's snapshot. `turn` yields to other requests. */
 export async function openLiveCells(
   { record, indexer }: ContainerHandle,
   partition: PartitionReader,
   view: CellView,
-  open: () => Promise<QuerySource>,
+  { open, turn }: { readonly open: () => Promise<QuerySource>; readonly turn: () => Promise<void> },
 ): Promise<QuerySource> {
-  const schema = record.definition.model?.schema as unknown as CellSchema;
+  const schema = record.definition.model?.schema as unknown as CellSchema & TokenSchema;
   const live = liveCellsOf(schema, partition, view.nowSeconds);
   const source = await open();
-  const mayDoWithout = !view.isSorted || source.estimate(undefined).atMost <= SORTED_ROWS_MAX;
+  const expirySeconds = schema.ttlDisabledAt ?? view.nowSeconds;
   try {
-    const isStale = mayDoWithout && (await hasExpiredCells(source, schema.ttlDisabledAt ?? view.nowSeconds));
-    // As while the indexes are being built: the query reads the rows, and sorts them itself.
-    return convertedSource(source, live, isStale ? coverageOfRules([NO_INDEXES.rules], indexer) : undefined);
+    if ((await expiredRows(source, expirySeconds, 1, turn)).length === 0)
+      return convertedSource(source, live);
   } catch (error) {
     await source.close();
     throw error;
   }
+  // As while the indexes are being built: the query reads the rows, and sorts them itself.
+  if (!view.isSortedByColumn)
+    return convertedSource(source, live, coverageOfRules([NO_INDEXES.rules], indexer));
+  const rows = () => expiredRows(source, expirySeconds, Number.POSITIVE_INFINITY, turn);
+  const scanIndex = (scan: IndexScan) => {
+    const property = schema.columns.find((one) => pathId([one.property]).equals(scan.pathId))?.property;
+    if (property === undefined) return source.scanIndex(scan);
+    const has = ({ text }: SourceItem) => Object.hasOwn(JSON.parse(text.toString()), property);
+    const hasLostValue = (stored: SourceItem) => {
+      const shown = firstExpiryIn(stored.text) <= expirySeconds ? live(stored) : undefined;
+      return shown !== undefined && !has(shown) && has(stored);
+    };
+    return scanLiveOrder(source, scan, { rows, hasLostValue, turn });
+  };
+  return { ...convertedSource(source, live), scanIndex };
 }
 
-/** Whether indexes may hold expired values. A table with an indexed column also indexes the expiries. */
-async function hasExpiredCells(source: QuerySource, seconds: number): Promise<boolean> {
+/**
+ * Rows whose expired values the indexes may hold, ascending. A table with an indexed column also indexes the
+ * expiries.
+ */
+async function expiredRows(
+  source: QuerySource,
+  seconds: number,
+  countMax: number,
+  turn: () => Promise<void>,
+): Promise<Float64Array> {
   const range = valueRangeOf({
     kind: 'range',
     path: FIRST_EXPIRY,
     to: { value: seconds, isInclusive: true },
   });
-  if (range === undefined || !source.indexer.coverage(FIRST_EXPIRY).indexed) return false;
+  if (range === undefined || !source.indexer.coverage(FIRST_EXPIRY).indexed) return new Float64Array();
   const cursor = source.scanIndexNumbers({ pathId: pathId(FIRST_EXPIRY), range });
+  const numbers: number[] = [];
   try {
-    return (await cursor.next(1)).length > 0;
+    for (;;) {
+      const chunk = await cursor.next(Math.min(countMax, NUMBERS_PER_TURN));
+      numbers.push(...chunk);
+      if (chunk.length < NUMBERS_PER_TURN || numbers.length >= countMax) break;
+      await turn();
+    }
   } finally {
     await cursor.close();
   }
+  return sortNumbersInTurns(new Float64Array(numbers), turn);
 }
 
 /** Call it before the snapshot is taken. The result converts an item of that snapshot. */

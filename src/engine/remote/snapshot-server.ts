@@ -114,7 +114,10 @@ export class SnapshotServer {
         withUnindexed,
         ...(transaction && { overlayNow: () => transactions.get(transaction).overlay(partition) }),
       });
-    const source = await (request.cells ? openLiveCells(handle, partition, request.cells, open) : open());
+    const { cells } = request;
+    const source = await (cells
+      ? openLiveCells(handle, partition, cells, { open, turn: this.#turns.begin() })
+      : open());
     const head = headOf(directory.state, handle, record, partition, 0);
     const page = { ...head, rows: [], continuation: undefined, metrics: undefined };
     const id = runtime.uuid();

@@ -12,6 +12,7 @@ import {
   mayGather,
   NOTHING,
   UNKNOWN,
+  withoutAbsence,
 } from '../../scan/index.ts';
 import { type CompiledQuery, frameFor, windowOf } from '../binder/compiled-query.ts';
 import { FunctionCalls, NO_FUNCTIONS } from '../eval/user-functions.ts';
@@ -135,7 +136,7 @@ async function fillFrom(
 
 /** The access as far as the indexes can be trusted. */
 function trusted(access: Access, { isIndexApproximate }: ExecuteOptions): Access {
-  return isIndexApproximate === true ? intersection([access, UNKNOWN]) : access;
+  return isIndexApproximate === true ? intersection([withoutAbsence(access), UNKNOWN]) : access;
 }
 
 function functionsOf({ callsFunctions }: CompiledQuery, { callFunctions }: ExecuteOptions): FunctionCalls {

@@ -135,6 +135,38 @@ test('SQL shows no expired cell and no dropped column, also where an index holds
   expect(await sql('shown', 'SELECT VALUE c.c FROM c ORDER BY c.v')).toEqual([1, 3]);
 });
 
+test('ORDER BY walks the index, and sorts a row whose cell has expired as undefined', async () => {
+  await run('CREATE TABLE sorted (k int PRIMARY KEY, v int, w int)');
+  await run('CREATE INDEX ON sorted (v)');
+  const keysOf = (kind) => range(800).filter((k) => k % 4 === kind);
+  const inserts = range(800).map((k) => `INSERT INTO sorted (k, v) VALUES (${k}, ${k % 4 < 2 ? k : null})`);
+  await run(`BEGIN BATCH ${inserts.join(';')} APPLY BATCH`);
+  await run(`UPDATE sorted USING TTL 5 SET v = 400 WHERE k IN (${keysOf(2)})`);
+  await run(`UPDATE sorted USING TTL 5 SET w = 1 WHERE k IN (${[...keysOf(1), ...keysOf(3).slice(100)]})`);
+  await regions.run(30_000);
+  const page = (query, continuation?) => {
+    const request = { path: { database: 'ks', container: 'sorted' }, spec: { query, parameters: [] } };
+    return regions.until(endpoint('A').engine.items.query({ ...request, itemCountMax: 70, continuation }));
+  };
+  const paged = async (query, from?) => {
+    const { rows, continuation } = await page(query, from);
+    return [...rows.map(Number), ...(continuation === undefined ? [] : await paged(query, continuation))];
+  };
+  const [valued, lacking] = [range(800).filter((k) => k % 4 < 2), range(800).filter((k) => k % 4 >= 2)];
+  for (const [filter, keys] of [
+    ['', [...lacking, ...valued]],
+    ['WHERE c.v >= 400', valued.slice(200)],
+    ['WHERE NOT IS_DEFINED(c.v)', lacking],
+    ['WHERE c.v < 2 OR NOT IS_NUMBER(c.v)', [...lacking, 0, 1]],
+  ]) {
+    const query = `SELECT VALUE c.k FROM c ${filter} ORDER BY c.v`;
+    expect(await paged(query), query).toEqual(keys);
+    expect(await paged(`${query} DESC`), query).toEqual(keys.toReversed());
+  }
+  const top = await page('SELECT TOP 3 VALUE c.k FROM c ORDER BY c.v DESC');
+  expect(top.charge).toBeLessThan((await page('SELECT VALUE SUM(c.k) FROM c')).charge / 5);
+});
+
 test('no stored procedure runs on a table, so none sees its dead cells', async () => {
   const path = { database: 'ks', container: 'shown' };
   const { scripts } = endpoint('A').engine;
