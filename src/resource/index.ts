@@ -26,7 +26,7 @@ export {
   permissionScope,
 } from './access-definition.ts';
 export { ANNOTATION } from './annotation.ts';
-export { formatBirth, isBornAfter, markOf } from './birth.ts';
+export { formatBirth, isBornAfter, isSuccessorOf, markOf } from './birth.ts';
 export {
   type Cell,
   type CellGroup,
@@ -172,6 +172,7 @@ export {
   childRid,
   childSelfLink,
   containerRid,
+  creatorOf,
   databaseRid,
   documentRid,
   encryptionKeyRid,

@@ -1,4 +1,5 @@
 import { assert } from '../base/index.ts';
+import { ORIGIN_MAX, type Origin } from '../causality/index.ts';
 
 /**
  * Resource ids as clients see them: base64 of a few bytes, with '/' replaced by '-'. A child's bytes start
@@ -126,6 +127,11 @@ const PARTITIONS_MAX = 128;
  */
 export function documentRid(container: string, incarnation: number, partition: number): string {
   return childRid('document', container, incarnation, partition % PARTITIONS_MAX);
+}
+
+/** The region that created the item with this number; see `AppliedPosition.takeNumber`. */
+export function creatorOf(incarnation: number): Origin {
+  return incarnation % (ORIGIN_MAX + 1);
 }
 
 /**

@@ -11,10 +11,12 @@ import {
   epkOf,
   etagOf,
   type HeldItem,
+  type ItemKey,
   idIn,
   itemKey,
   type PartitionReader,
   type PartitionWriter,
+  registerOf,
 } from '../../partition/index.ts';
 import {
   effectivePartitionKey,
@@ -87,7 +89,11 @@ interface ItemLocation {
   readonly key: string;
 }
 
-type DecideIn = (visible: Parameters<Decide>[0], partition: PartitionWriter) => ReturnType<Decide>;
+type DecideIn = (
+  visible: Parameters<Decide>[0],
+  partition: PartitionWriter,
+  key: ItemKey,
+) => ReturnType<Decide>;
 
 const NOT_THERE = 'Entity with the specified id does not exist in the system.';
 
@@ -193,10 +199,13 @@ export class ItemOperations {
     if (birthName === undefined)
       return this.#writeBody(write, (handle, item) => decideCreate(handle, item, write));
     const { directory, region } = this.#options;
-    return this.#writeBody(write, (handle) => (visible, { applied }) => {
-      const birth = formatBirth(findRegion(directory.state, region)?.origin ?? 0, [
-        ...applied.vector.entries(),
-      ]);
+    return this.#writeBody(write, (handle) => (visible, partition, key) => {
+      const held = partition.lookup(key);
+      const birth = formatBirth(
+        findRegion(directory.state, region)?.origin ?? 0,
+        [...partition.applied.vector.entries()],
+        held === undefined ? [] : registerOf(held.state).tombstones.map(({ incarnation }) => incarnation),
+      );
       const members = write.body.subarray(0, write.body.lastIndexOf('}'));
       const body = Buffer.concat([members, Buffer.from(`,${JSON.stringify(birthName)}:"${birth}"}`)]);
       return decideCreate(handle, readItem(body, handle.wanted, handle.idBytesMax), write)(visible);
@@ -287,7 +296,7 @@ export class ItemOperations {
       this.#options.containers.requireOpen(handle, record, partition);
       const outcome = await partition.write(place.key, (visible) => {
         oldBytes = visible?.body.length ?? 0;
-        const decision = decide(visible, partition);
+        const decision = decide(visible, partition, place.key);
         status = decision.status;
         return decision.intent;
       });

@@ -2,17 +2,13 @@
  * The deletions of logical partitions that have begun and not finished (decision 055). Readers and writers
  * treat their items as absent, until `sweepDeletions` has logged a delete for each.
  */
-import { ORIGIN_MAX, type Origin, type VersionVector } from '../../causality/index.ts';
+import type { VersionVector } from '../../causality/index.ts';
 import { type Fence, type Incarnation, isFenced } from '../../merge/index.ts';
+import { creatorOf } from '../../resource/index.ts';
 import { candidateOf, type HeldItem } from '../cache/item-cache.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import { type KeyDeletionRecord, wholeKey } from '../codec/key-deletion-record.ts';
 import { NumberSet } from '../read/number-set.ts';
-
-/** The region that created the item; see `AppliedPosition.takeNumber`. */
-export function creatorOf(number: Incarnation): Origin {
-  return number % (ORIGIN_MAX + 1);
-}
 
 /** One pass over the items of a deletion, in key order. */
 export interface SweepPass {

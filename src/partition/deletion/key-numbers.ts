@@ -1,9 +1,9 @@
 /** Lists the item numbers of a logical partition from the index, without reading its items. */
 import type { Origin } from '../../causality/index.ts';
 import type { Incarnation } from '../../merge/index.ts';
-import { type EffectivePartitionKey, pointRange } from '../../resource/index.ts';
+import { creatorOf, type EffectivePartitionKey, pointRange } from '../../resource/index.ts';
 import type { QuerySource } from '../../scan/index.ts';
-import { creatorOf, type RunningDeletion } from './key-deletions.ts';
+import type { RunningDeletion } from './key-deletions.ts';
 
 const NUMBERS_PER_TURN = 16_384;
 

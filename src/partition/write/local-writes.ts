@@ -2,7 +2,7 @@
 import type { HybridTime, Origin } from '../../causality/index.ts';
 import { ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import type { Incarnation, ItemOperation, StoredPut } from '../../merge/index.ts';
-import type { EffectivePartitionKey } from '../../resource/index.ts';
+import { creatorOf, type EffectivePartitionKey } from '../../resource/index.ts';
 import type { HeldItem } from '../cache/item-cache.ts';
 import type { PartitionItems } from '../cache/partition-items.ts';
 import { recorded } from '../changes/history.ts';
@@ -10,7 +10,6 @@ import { type Change, type Entry, encodeEntry } from '../codec/entry.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import { wholeKey } from '../codec/key-deletion-record.ts';
 import { deleteDraft, withHiddenDeleted } from '../deletion/deletion-drafts.ts';
-import { creatorOf } from '../deletion/key-deletions.ts';
 import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import { cascadedDeletesOf, endSuppressedBy } from './cascaded-deletes.ts';

@@ -45,11 +45,12 @@ export interface StaleElement {
 }
 
 /**
- * Whether the vertex's `_birth` (see `layout.ts`) names a write that its partition has applied. If so, any
- * later vertex with this id is born after it, and readers can ignore the old edges without a tombstone. An
- * imported vertex may have no `_birth`, or one from another account.
+ * Whether the birth of any later vertex with this id will tell it from this one (see `layout.ts`), so that
+ * the drop needs no tombstone. That fails only for a `_birth` from another account, which names a write that
+ * the partition has not applied.
  */
-function hasLocalBirth({ item }: Element, { sessionToken, rangeId }: ResultHead): boolean {
+function hasLocalMarks({ item }: Element, { sessionToken, rangeId }: ResultHead): boolean {
+  if (typeof item[BIRTH] !== 'string') return true;
   const [, origin, n] = /^(\d+):(\d+)/.exec(String(item[BIRTH])) ?? [];
   const applied = parseSessionTokens(sessionToken, [rangeId]);
   return origin !== undefined && applied?.covers({ origin: Number(origin), n: Number(n) }) === true;
@@ -186,7 +187,8 @@ export class GraphWriter {
     const vertices = elements.filter((element) => element instanceof Vertex);
     const { path, reads } = this.#graph;
     const gone = new Set<Element>();
-    const withBirth = new Set<Element>();
+    const marked = new Set<Element>();
+    const hasBirths = clusterVersionOf(this.#context.engine.account) >= 2;
     const ifUnchanged = (change: Change) => async (element: Element) => {
       const found = { isGone: false, isStale: false };
       const head = await this.#modify(element, (current) => {
@@ -198,7 +200,7 @@ export class GraphWriter {
       });
       if (found.isStale) throw changedAfterRead(element);
       if (found.isGone) gone.add(element);
-      if (change === KEEP && hasLocalBirth(element, head)) withBirth.add(element);
+      if (change === KEEP && hasBirths && hasLocalMarks(element, head)) marked.add(element);
       if (change === DELETE) this.#graph.forget(element.key);
     };
     return this.#locks.hold({ purpose: 'write', path, keys: vertices.map(({ key }) => key) }, async () => {
@@ -214,8 +216,8 @@ export class GraphWriter {
       );
       const present = vertices.filter((vertex) => !gone.has(vertex));
       await this.#dropEdgesOf(present);
-      const birthless = present.filter((vertex) => needsTombstones && !withBirth.has(vertex));
-      await this.each(birthless, (vertex) => this.#writeTombstone(vertex));
+      const unmarked = present.filter((vertex) => needsTombstones && !marked.has(vertex));
+      await this.each(unmarked, (vertex) => this.#writeTombstone(vertex));
       await this.each(present, ifUnchanged(DELETE));
       for (const element of given) element.exists = false;
       for (const { key } of gone) this.#graph.forget(key);

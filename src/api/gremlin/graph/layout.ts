@@ -14,6 +14,7 @@ import { isJsonObject, isLong, type Json, type JsonObject } from '../../../base/
 import {
   extractPartitionKey,
   isBornAfter,
+  isSuccessorOf,
   markOf,
   type PartitionKey,
   type PartitionKeyDefinition,
@@ -67,7 +68,8 @@ export function entriesOf(item: JsonObject, name: string): JsonObject[] {
 export function isReborn({ item }: Vertex, rid: Json | undefined, mark: Json | undefined): boolean {
   const birth = item[BIRTH];
   if (typeof birth !== 'string' || typeof rid !== 'string' || rid === item._rid) return false;
-  return typeof mark !== 'string' || isBornAfter(birth, mark);
+  if (typeof mark !== 'string' || isBornAfter(birth, mark)) return true;
+  return mark !== markOf(birth, '') && isSuccessorOf(birth, rid);
 }
 
 function storedKey(key: PartitionKey): Json | undefined {

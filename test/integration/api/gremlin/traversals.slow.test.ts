@@ -218,25 +218,40 @@ test.each(['A', 'B'])(
   },
 );
 
-test('only the drop of an imported vertex leaves a tombstone', async () => {
-  const [a, b] = [await towns('tombstones'), runner('tombstones', 'B')];
-  const { items } = endpoint('A').engine;
-  const target = { path: { database: 'db', container: 'tombstones' }, partitionKey: ['n'] };
-  for (const item of [{ id: 'plain' }, { id: 'foreign', _birth: '1:900000' }])
-    await regions.until(items.create({ ...target, body: Buffer.from(JSON.stringify({ ...item, pk: 'n' })) }));
-  await regions.run(2_000);
-  regions.isolate('A');
-  await b(
-    "g.V('b', 'plain', 'foreign').property('seen', 1).iterate(); g.V('b', 'plain', 'foreign').addE('stale').to(V('a'))",
-  );
-  await a("g.V('b', 'plain', 'foreign').drop()");
-  await a("g.inject('b', 'plain', 'foreign').addV().property(id, identity()).property('pk', 'n')");
-  regions.heal();
-  await regions.run(10_000);
-  for (const run of [a, b]) expect(await run("g.E().hasLabel('stale')")).toEqual([]);
-  const { rows } = await regions.until(items.scan({ path: target.path, order: {} }));
-  expect(rows.filter((row) => row.includes('"id":"dropped-'))).toHaveLength(2);
-});
+test.each(['during the cut', 'long after it'])(
+  'an imported vertex that is dropped and added again %s gets no old edges',
+  async (when) => {
+    const graph = when.replaceAll(' ', '-');
+    const [a, b] = [await towns(graph), runner(graph, 'B')];
+    const { items } = endpoint('A').engine;
+    const target = { path: { database: 'db', container: graph }, partitionKey: ['n'] };
+    const put = (item) => regions.until(items.create({ ...target, body: Buffer.from(JSON.stringify(item)) }));
+    for (const item of [{ id: 'plain' }, { id: 'foreign', _birth: '1:900000' }])
+      await put({ ...item, pk: 'n' });
+    await regions.run(2_000);
+    regions.isolate('A');
+    const ids = "'b', 'plain', 'foreign'";
+    await b(`g.V(${ids}).property('seen', 1).iterate(); g.V(${ids}).addE('stale').to(V('a'))`);
+    await a(`g.V(${ids}).drop()`);
+    const add = `g.inject(${ids}).addV().property(id, identity()).property('pk', 'n').addE('fresh').to(V('a'))`;
+    if (when === 'during the cut') await a(`${add}; g.V(${ids}).drop(); ${add}`);
+    regions.heal();
+    await regions.run(60_000);
+    if (when === 'long after it') await a(add);
+    const { body } = await regions.until((async () => items.read({ ...target, id: 'plain' }))());
+    expect(JSON.parse(body)._birth.includes('#')).toBe(when === 'during the cut');
+    // An import of the new vertex changes its rid, and neither adds nor removes an edge.
+    await regions.until(items.delete({ ...target, id: 'plain' }));
+    await put(JSON.parse(body));
+    await regions.run(2_000);
+    for (const run of [a, b]) expect(await run("g.V('a').inE().label()")).toEqual(Array(3).fill('fresh'));
+    const { rows } = await regions.until(items.scan({ path: target.path, order: {} }));
+    expect(
+      rows.filter((row) => row.includes('"id":"dropped-')),
+      'only for the foreign birth',
+    ).toHaveLength(1);
+  },
+);
 
 test('a vertex added after the expiry of another with its id gets no old edges', async () => {
   const partitionKey = { paths: ['/pk'], kind: 'Hash', version: 2 };
