@@ -12,7 +12,7 @@ export interface SeedingProgress {
 export interface LogHolder {
   /** `handover`: a region that has trimmed past this one, and needs this one's log to merge its writes. */
   readonly kind: 'region' | 'handover' | 'backup' | 'standby' | 'retention' | 'split' | 'move' | 'failover';
-  /** A region's name for the first two kinds, a backup's id, a standby's address, and DATABASE/CONTAINER for the rest. */
+  /** A region's name for the first two kinds, a backup's id, a standby's address, or DATABASE/CONTAINER. */
   readonly name: string;
 }
 

@@ -190,7 +190,7 @@ export class Trimmer {
     return position.lsn - history.log.tail() + this.#context.log.tail(number);
   }
 
-  /** Beyond `--log-keep`, stops keeping the log for standbys, silent backups and regions. See decision 142. */
+  /** Beyond `--log-keep`, stops keeping the log for standbys, silent backups and regions (decision 142). */
   async #enforceLimit(of: ListedPartition): Promise<void> {
     const { container, record, partition } = of;
     const { origin, warn } = this.#context;
