@@ -4,6 +4,7 @@ import { isNestedAt, valueIn } from '../json-text.ts';
 import { numberOfText, parseWithLongs } from '../long-integers.ts';
 import { finish, type Steps } from '../steps.ts';
 import { type FieldNode, type FieldPath, type FieldTree, fieldTreeOf, type Spans } from './field-tree.ts';
+import { numberArrayIn } from './number-array.ts';
 import { scalarSearchSteps } from './scalar-search.ts';
 import { shortStringIn } from './short-strings.ts';
 import { SimdSearch } from './simd-search.ts';
@@ -19,6 +20,9 @@ export interface ExtractorOptions {
 
 const QUOTE = 0x22;
 const OPENING_BRACE = 0x7b;
+const OPENING_BRACKET = 0x5b;
+/** An array of this many bytes may be a vector. */
+const VECTOR_BYTES_MIN = 256;
 /** Shorter texts hold no long. */
 const LONG_LENGTH_MIN = 16;
 /** `readSteps` decodes a longer value in steps. */
@@ -136,6 +140,9 @@ export class FieldExtractor {
   #value(text: Buffer, from: number, to: number): Json {
     if (text[from] === QUOTE) return shortStringIn(text, from + 1, to - 1) ?? valueIn(text, from, to);
     if (this.#isExact) return parseExact(text.toString('utf8', from, to));
+    const isLongArray = to - from >= VECTOR_BYTES_MIN && text[from] === OPENING_BRACKET;
+    const numbers = isLongArray ? numberArrayIn(text, from) : undefined;
+    if (numbers !== undefined) return numbers;
     if (!this.#withLongs || to - from < LONG_LENGTH_MIN) return valueIn(text, from, to);
     const literal = text.toString('utf8', from, to);
     return isNestedAt(text, from) ? parseWithLongs(literal) : numberOfText(literal);

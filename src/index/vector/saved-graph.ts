@@ -5,7 +5,7 @@
  *   for each vector: its slot, its fingerprint, the number of its levels,
  *                    and for each level the number of its links and their slots
  */
-import { StepCounter, type Steps } from '../../base/index.ts';
+import type { Steps } from '../../base/index.ts';
 import type { VectorGraph } from './vector-graph.ts';
 import type { Slot, VectorSet } from './vector-set.ts';
 
@@ -36,49 +36,48 @@ export function* restoreGraphSteps(
   pieces: readonly Int32Array[],
   slotOf: (fingerprint: number) => Slot | undefined,
 ): Steps<Set<Slot>> {
-  const steps = new StepCounter(VECTORS_PER_STEP);
-  const [moved, taken] = [new Map<Slot, Slot>(), new Set<Slot>()];
+  const taken = new Set<Slot>();
+  /** By saved slot: the slot now, or -1. Pieces and their vectors are in the order of their slots. */
+  const moved = new Int32Array((pieces.at(-1)?.[0] ?? 0) + VECTORS_PER_STEP).fill(-1);
   let count = 0;
-  for (const { saved, fingerprint } of vectorsIn(pieces)) {
-    const slot = slotOf(fingerprint);
-    count++;
-    if (slot !== undefined && !taken.has(slot)) {
+  for (const piece of pieces) {
+    for (let at = 0; at < piece.length; at = endOf(piece, at), count++) {
+      const slot = slotOf(piece[at + 1] as number);
+      if (slot === undefined || taken.has(slot)) continue;
       taken.add(slot);
-      moved.set(saved, slot);
+      moved[piece[at] as number] = slot;
     }
-    steps.add();
-    if (steps.isDue()) yield;
+    yield;
   }
-  if ((count - moved.size) * LOST_SHARE > count) return new Set();
-  const renamed = (links: Int32Array): Slot[] => {
-    const slots: Slot[] = [];
-    for (const link of links) if (moved.has(link)) slots.push(moved.get(link) as Slot);
-    return slots;
-  };
-  for (const { saved, levels } of vectorsIn(pieces)) {
-    const slot = moved.get(saved);
-    if (slot !== undefined) graph.adopt(slot, levels.map(renamed));
-    steps.add();
-    if (steps.isDue()) yield;
+  if ((count - taken.size) * LOST_SHARE > count) return new Set();
+  for (const piece of pieces) {
+    for (let at = 0; at < piece.length; at = endOf(piece, at)) {
+      const slot = moved[piece[at] as number] as Slot;
+      if (slot >= 0) graph.adopt(slot, linksAt(piece, at, moved));
+    }
+    yield;
   }
   return taken;
 }
 
-function* vectorsIn(
-  pieces: readonly Int32Array[],
-): Generator<{ saved: Slot; fingerprint: number; levels: Int32Array[] }> {
-  for (const piece of pieces) {
-    let at = 0;
-    const next = (): number => piece[at++] as number;
-    while (at < piece.length) {
-      const [saved, fingerprint, levelCount] = [next(), next(), next()];
-      const levels: Int32Array[] = [];
-      while (levels.length < levelCount) {
-        const length = next();
-        levels.push(piece.subarray(at, at + length));
-        at += length;
-      }
-      yield { saved, fingerprint, levels };
+/** The end of the vector that starts at `start`. */
+function endOf(piece: Int32Array, start: number): number {
+  let at = start + 3;
+  for (let left = piece[start + 2] as number; left > 0; left--) at += 1 + (piece[at] as number);
+  return at;
+}
+
+/** The links of the vector that starts at `start` to those that are still there, by level. */
+function linksAt(piece: Int32Array, start: number, moved: Int32Array): Slot[][] {
+  const levels: Slot[][] = [];
+  for (let at = start + 3; levels.length < (piece[start + 2] as number); ) {
+    const links: Slot[] = [];
+    const end = at + 1 + (piece[at] as number);
+    for (at++; at < end; at++) {
+      const slot = moved[piece[at] as number] ?? -1;
+      if (slot >= 0) links.push(slot);
     }
+    levels.push(links);
   }
+  return levels;
 }

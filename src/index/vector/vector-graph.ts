@@ -103,8 +103,11 @@ export class VectorGraph {
   #allocate(slot: Slot, level: number): void {
     this.#reserve(slot);
     assert(this.#states[slot] === 0, 'a slot is inserted once');
-    const lists = Array.from({ length: level }, () => new Int32Array(LINKS + 1));
-    if (level > 0) this.#upper.set(slot, lists);
+    if (level > 0)
+      this.#upper.set(
+        slot,
+        Array.from({ length: level }, () => new Int32Array(LINKS + 1)),
+      );
     this.#lowest[slot * (LINKS_LOWEST + 1)] = 0;
   }
 

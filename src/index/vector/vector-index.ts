@@ -81,6 +81,8 @@ export class VectorIndex {
   #isRepairing = false;
   /** Vectors that have entered the graph since it was saved or restored. */
   #unsaved = 0;
+  /** The graph was last saved during its build, so it is saved again at the end. */
+  #isSavedPartly = false;
 
   /** `random` is uniform in [0, 1). @throws RangeError if the system refuses WebAssembly memory. */
   constructor(codec: VectorCodec, random: () => number) {
@@ -199,12 +201,13 @@ export class VectorIndex {
   get isSaveDue(): boolean {
     const share = this.hasWork ? UNSAVED_SHARES.building : UNSAVED_SHARES.built;
     const count = this.#graph?.count ?? 0;
-    return count >= GRAPH_MIN && this.#unsaved * share >= count;
+    return count >= GRAPH_MIN && (this.#unsaved * share >= count || (this.#isSavedPartly && !this.hasWork));
   }
 
   /** The graph, for `restoreSteps`. The index must not change until the last step. */
   *saveSteps(): Steps<Int32Array[]> {
     this.#unsaved = 0;
+    this.#isSavedPartly = this.hasWork;
     return this.#graph === undefined ? [] : yield* saveGraphSteps(this.#graph, this.#set);
   }
 
