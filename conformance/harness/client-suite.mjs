@@ -16,11 +16,16 @@ import { quit } from './requirements.mjs';
 const SCENARIO_MS_MAX = 180_000;
 const MULTI_WRITE = ['concurrency', 'search', 'paging', 'changes', 'outage'];
 /** `--short` takes the first. `failover` needs a single write region. */
-const DEPLOYMENTS = {
+export const DEPLOYMENTS = {
   default: { options: {}, scenarios: ['first', ...MULTI_WRITE] },
   single: { options: { write: 'single' }, scenarios: ['failover'] },
   workers: { options: { workers: 2 }, scenarios: MULTI_WRITE, isSecure: true },
   'single-workers': { options: { write: 'single', workers: 2 }, scenarios: ['failover'], isSecure: true },
+};
+/** For the clients that have these features. */
+export const FEATURE_DEPLOYMENTS = {
+  features: { options: { allVersionsFeed: true }, scenarios: ['history', 'policies', 'indexes'] },
+  'features-workers': { options: { workers: 2 }, scenarios: ['indexes'] },
 };
 const ROUTES = {
   split: '/split',

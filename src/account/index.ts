@@ -35,6 +35,7 @@ export type { FailoverReport } from './commands/failover-reports.ts';
 export { mustTakeOver } from './commands/fencing.ts';
 export { type NameReport, purgeTimeOf } from './commands/former-names.ts';
 export { dueReport, MERGED_PARTITIONS_MAX } from './commands/merges.ts';
+export { secondaryIndexFields, sourceOf } from './commands/secondary-indexes.ts';
 export { demandWithinThroughputLimit, NO_THROUGHPUT_LIMIT } from './commands/throughput-limit.ts';
 export { regionsTrimmedPast, type TrimCommand } from './commands/trims.ts';
 export {
@@ -133,6 +134,7 @@ export type {
   ContainerRecord,
   DatabaseRecord,
   FormerName,
+  IndexBuild,
   MergeRecord,
   OfferRecord,
   PartitionRecord,

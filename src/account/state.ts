@@ -192,6 +192,25 @@ export interface ContainerRecord {
   readonly formerNames?: readonly FormerName[];
   /** Set while the container is dropped, and kept for its change streams. See dropped-containers.ts. */
   readonly dropped?: { readonly database: string; readonly keptUntilMs: number };
+  /** For a global secondary index: what its builder has last reported. */
+  readonly build?: IndexBuild;
+}
+
+/** The state of the builder of a global secondary index (decision 198). */
+export interface IndexBuild {
+  readonly status: 'InitialBuildAfterCreate' | 'InitialBuildAfterRestore' | 'Active';
+  /** The progress of the pass; 100 without one. */
+  readonly percent: number;
+  readonly lagSeconds: number;
+  /** The circumstances in which the positions below are valid. */
+  readonly basis: string;
+  /** Positions in the two containers' change feeds. */
+  readonly sourceEtag: string;
+  readonly indexEtag: string;
+  /** Set while the builder reads all items and rows. */
+  readonly pass?: { readonly isInIndex: boolean; readonly continuation?: string; readonly readCount: number };
+  /** How many more items the source is known to have than the index. */
+  readonly surplus?: number;
 }
 
 /** A name that a container had, and the writes that it got under that name. */

@@ -205,7 +205,7 @@ export interface ScanRequest extends FeedScope, InTransaction {
   readonly nearest?: NearestScan | undefined;
 }
 
-/** Each page has the nearest of the items that it has covered, as `NearestRow`s. `nearestRows` merges them. */
+/** Each page has the nearest of the items that it covers, as `NearestRow`s. `nearestRows` merges them. */
 export interface NearestScan {
   readonly path: readonly string[];
   readonly vector: readonly number[];

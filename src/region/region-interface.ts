@@ -19,6 +19,8 @@ export interface RegionOptions {
   /** All three are absent in an account with one shard. */
   readonly shardLinks?: ShardLinks;
   readonly otherShards?: OtherShards;
+  /** With several shards: the engine that routes to all of them. */
+  readonly accountEngine?: Engine;
   readonly sharedBudgets?: SharedBudgets;
   /** Absent: every setting is off. */
   readonly settings?: Settings | undefined;

@@ -1,7 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isJsonObject, type JsonObject } from '../base/index.ts';
 import { objectAt, objectsAt, refuse } from './body-shape.ts';
-import { checkOthers, parseConflictPolicy, parseGeospatialConfig } from './container-policies.ts';
+import {
+  checkOthers,
+  parseConflictPolicy,
+  parseGeospatialConfig,
+  parseSecondaryIndex,
+} from './container-policies.ts';
 import { indexingPolicyBody, parseIndexingPolicy } from './indexing-policy.ts';
 import { checkTtl } from './item-text.ts';
 import type { ContainerModel } from './model.ts';
@@ -66,6 +71,7 @@ export function normalizeContainer(body: JsonObject, options: NormalizeOptions =
     objectAt(body, 'geospatialConfig') ?? previous?.geospatialConfig,
   );
   const ttl = body.defaultTtl;
+  const secondaryIndex = parseSecondaryIndex(body, previous);
   return {
     id,
     partitionKey,
@@ -84,6 +90,7 @@ export function normalizeContainer(body: JsonObject, options: NormalizeOptions =
     ...(ttl === undefined ? {} : { defaultTtl: checkTtl(ttl, 'defaultTtl') }),
     others,
     ...(model === undefined ? {} : { model }),
+    ...(secondaryIndex && { secondaryIndex }),
   };
 }
 

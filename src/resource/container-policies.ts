@@ -1,5 +1,5 @@
 import { isJsonObject, type Json, type JsonObject } from '../base/index.ts';
-import { objectsAt, plainPath, refuse, stringAt, withPhrase, wordAt } from './body-shape.ts';
+import { objectAt, objectsAt, plainPath, refuse, stringAt, withPhrase, wordAt } from './body-shape.ts';
 import { checkTtl, SYSTEM_PROPERTIES } from './item-text.ts';
 import { splitPath } from './partition-key.ts';
 import { checkEmbeddings, checkFullText } from './search-policies.ts';
@@ -73,7 +73,7 @@ const CHECKS: Readonly<Record<string, (value: Json, context: PolicyContext) => v
 };
 
 /** Policies that are not implemented. They are refused, because ignoring them would mislead the user. */
-const UNSUPPORTED = ['materializedViewDefinition', 'dataMaskingPolicy'];
+const UNSUPPORTED = ['dataMaskingPolicy'];
 
 /** Checks the known optional policies in a container's body, and returns them as they were given. */
 export function checkOthers(body: JsonObject, context: PolicyContext): JsonObject {
@@ -96,14 +96,57 @@ function asObject(value: Json, name: string): JsonObject {
   return value;
 }
 
-/** How many minutes a container keeps all versions of its items, by its policy or its account; 0 for none. */
+/** Clients send the definition of a global secondary index under its former name too, or only under that. */
+const INDEX_NAMES = ['globalSecondaryIndexDefinition', 'materializedViewDefinition'];
+const INDEX_FIELDS = [
+  ...['sourceCollectionId', 'sourceCollectionRid', 'definition', 'throughputBucketForBuild'],
+  // Clients send back what they have read.
+  ...['status', 'progressPercent', 'lagSeconds'],
+];
+/** The rows of an index stand for its source's items, so none may expire, collide or be encrypted apart. */
+const NOT_FOR_INDEXES = ['defaultTtl', 'clientEncryptionPolicy'];
+
+/** The definition of a global secondary index. A replacement keeps that of `previous`. */
+export function parseSecondaryIndex(
+  body: JsonObject,
+  previous: ContainerDefinition | undefined,
+): ContainerDefinition['secondaryIndex'] {
+  const given = INDEX_NAMES.map((name) => objectAt(body, name))
+    .filter((fields) => fields !== undefined)
+    .map((fields) => {
+      const unknown = Object.keys(fields).find((name) => !INDEX_FIELDS.includes(name));
+      if (unknown !== undefined) throw refuse(`A global secondary index has no field '${unknown}'.`);
+      const rid = fields.sourceCollectionRid ? { sourceRid: stringAt(fields, 'sourceCollectionRid') } : {};
+      return {
+        sourceId: stringAt(fields, 'sourceCollectionId'),
+        query: stringAt(fields, 'definition'),
+        ...rid,
+      };
+    });
+  const index = previous === undefined ? given[0] : previous.secondaryIndex;
+  if (given.some(({ sourceId, query }) => sourceId !== index?.sourceId || query !== index.query))
+    throw refuse('The source and the definition of a global secondary index cannot be changed.');
+  if (index === undefined) return undefined;
+  const hasKeys = objectsAt(objectAt(body, 'uniqueKeyPolicy') ?? {}, 'uniqueKeys')?.length;
+  const other = hasKeys ? 'uniqueKeyPolicy' : NOT_FOR_INDEXES.find((name) => (body[name] ?? null) !== null);
+  if (other !== undefined) throw refuse(`A global secondary index cannot have a '${other}'.`);
+  return index;
+}
+
+/** The builder of an index follows all versions. If it is further behind, it has to read every item. */
+const INDEX_HISTORY_MINUTES = 60;
+
+/** How many minutes a container keeps all versions of its items, for any reader; 0 for none. */
 export function historyMinutes({
   others,
   accountHistoryMinutes = 0,
-}: Pick<ContainerDefinition, 'others' | 'accountHistoryMinutes'>): number {
+  secondaryIndex,
+  indexedBy,
+}: Pick<ContainerDefinition, 'others' | 'accountHistoryMinutes' | 'secondaryIndex' | 'indexedBy'>): number {
   const { changeFeedPolicy } = others;
   const minutes = isJsonObject(changeFeedPolicy) ? changeFeedPolicy.retentionDuration : 0;
-  return Math.max(typeof minutes === 'number' ? minutes : 0, accountHistoryMinutes);
+  const forIndexes = secondaryIndex !== undefined || indexedBy?.length ? INDEX_HISTORY_MINUTES : 0;
+  return Math.max(typeof minutes === 'number' ? minutes : 0, accountHistoryMinutes, forIndexes);
 }
 
 /** The property from which the time to live of items counts; undefined for their last write. */

@@ -70,6 +70,14 @@ export interface ContainerDefinition {
   readonly accountHistoryMinutes?: number;
   /** Whether the full-text policy's `defaultSpec` and analysis settings apply. Version 0.1.0 ignored them. */
   readonly followsTextSpecs?: true;
+  /** Set for a global secondary index. The account sets `sourceRid`. */
+  readonly secondaryIndex?: {
+    readonly sourceId: string;
+    readonly sourceRid?: string;
+    readonly query: string;
+  };
+  /** The container's global secondary indexes. The account keeps this list. */
+  readonly indexedBy?: readonly { readonly id: string; readonly rid: string }[];
 }
 
 /** Request units per second, provisioned by hand or scaled between a tenth and all of `maxThroughput`. */

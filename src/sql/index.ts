@@ -27,6 +27,7 @@ export {
   type ComputedProperty,
   compileComputedProperties,
 } from './binder/computed-properties.ts';
+export { projectedPaths } from './binder/index-projection.ts';
 export { prepareParameters } from './binder/parameters.ts';
 export { parseFeatures } from './client-plan/client-features.ts';
 export {

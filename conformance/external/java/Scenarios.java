@@ -50,6 +50,9 @@ public class Scenarios {
                 case "session" -> session();
                 case "changes" -> changes();
                 case "processors" -> processors();
+                case "history" -> Features.history();
+                case "policies" -> Features.policies();
+                case "indexes" -> Features.indexes();
                 case "outage" -> outage();
                 case "failover" -> failover();
                 default -> throw new IllegalArgumentException(args[1]);

@@ -5,6 +5,7 @@ import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import {
   cacheFolder,
+  FEATURE_DEPLOYMENTS,
   firstProgram,
   runScenarios,
   runStep,
@@ -20,6 +21,7 @@ const DEPLOYMENTS = {
   distant: { options: { latency: 100 }, scenarios: ['session'] },
   workers: { options: { workers: 2 }, scenarios: MULTI_WRITE },
   'single-workers': { options: { write: 'single', workers: 2 }, scenarios: ['failover'] },
+  ...FEATURE_DEPLOYMENTS,
   cluster: { clusterFlags: [], scenarios: MULTI_WRITE },
   'single-cluster': { clusterFlags: ['--write=single'], scenarios: ['failover'] },
 };

@@ -1,11 +1,17 @@
 // The Python client, synchronous and asynchronous, in a virtual environment with requirements.txt.
 import { fileURLToPath } from 'node:url';
 import { start } from '../../../dist/cli/library.js';
-import { firstProgram, runScenarios, suiteArguments } from '../../harness/client-suite.mjs';
+import {
+  DEPLOYMENTS,
+  FEATURE_DEPLOYMENTS,
+  firstProgram,
+  runScenarios,
+  suiteArguments,
+} from '../../harness/client-suite.mjs';
 import { installRequirements, pythonWith, runPython } from '../../harness/python.mjs';
 
 const pathOf = (name) => fileURLToPath(new URL(name, import.meta.url));
-const options = suiteArguments();
+const options = suiteArguments({ ...DEPLOYMENTS, ...FEATURE_DEPLOYMENTS });
 const python = installRequirements('python', new URL('requirements.txt', import.meta.url));
 if (options.install) process.exit();
 if (options.isEverything && (options.on ?? 'default') === 'default') await runBasics();

@@ -7,7 +7,7 @@ import warnings
 from concurrent.futures import ThreadPoolExecutor
 
 from azure.core import MatchConditions
-from azure.cosmos import CosmosClient, PartitionKey, aio, exceptions
+from azure.cosmos import CosmosClient, GlobalSecondaryIndexDefinition, PartitionKey, aio, exceptions
 
 # The synchronous client skips the check of a certificate on loopback, and urllib3 warns at each request.
 warnings.filterwarnings("ignore", "Unverified HTTPS request")
@@ -141,6 +141,83 @@ async def changes(client):
         await write(container, range(first + 10, first + 20))
         numbers, token = await read(continuation=token)
         check(numbers, list(range(first, first + 20)))
+
+
+async def status_of(request):
+    try:
+        await request
+        return 200
+    except exceptions.CosmosHttpResponseError as error:
+        return error.status_code
+
+
+async def eventually(read, expected):
+    for _ in range(150):
+        if await read() == expected:
+            return
+        await asyncio.sleep(0.2)
+    check(await read(), expected)
+
+
+async def history(client):
+    """The account keeps all versions, and the container has no policy."""
+    database = await call(client.create_database, str(uuid.uuid4()))
+    container = await call(database.create_container, "c", PartitionKey("/pk"))
+    etags = []
+    note = {"raw_response_hook": lambda response: etags.append(response.http_response.headers.get("etag"))}
+    pages = container.query_items_change_feed(mode="AllVersionsAndDeletes", start_time="Now", **note)
+    check(await listed(pages), [])
+    token = container.client_connection.last_response_headers["etag"]
+    await write(container, [1, 1, 2])
+    await call(container.delete_item, "001", "p1")
+    changes = await listed(container.query_items_change_feed(continuation=token))
+    check([change["metadata"]["operationType"] for change in changes], ["create", "replace", "create", "delete"])
+    # An estimator reads the latest versions from the position of a reader of all versions.
+    latest = container.query_items_change_feed(partition_key_range_id="0", continuation=etags[-1])
+    check([item["id"] for item in await listed(latest)], ["002"])
+
+
+async def policies(client):
+    spec = {"language": "en-US", "stopWordListKind": "basic", "addStopWords": ["red"]}
+    policy = {"package": "standard", "defaultSpec": spec, "fullTextPaths": [{"path": "/t"}]}
+    container, _ = await new_container(client, full_text_policy=policy)
+    await call(container.create_item, {"id": "a", "pk": "a", "t": "red bicycle"})
+    for phrase, ids in [('"red"', []), ('"bycycle"', []), ('{"term": "bycycle", "distance": 2}', ["a"])]:
+        check(await listed(query(container, f"SELECT VALUE c.id FROM c WHERE FullTextContains(c.t, {phrase})")), ids)
+
+    # A write ignores If-None-Match.
+    await call(container.upsert_item, {"id": "a", "pk": "a", "n": 1}, match_condition=MatchConditions.IfMissing)
+    check((await call(container.read_item, "a", "a"))["n"], 1)
+
+    for kind, is_autoscale in [("autopilot", True), ("manual-throughput", False)]:
+        # The client has no option for this header, and its signature does not cover it.
+        def migrate(request, name=f"x-ms-cosmos-migrate-offer-to-{kind}"):
+            request.http_request.headers[name] = "true"
+
+        await call(container.replace_throughput, -1, raw_request_hook=migrate)
+        check((await call(container.get_throughput)).auto_scale_max_throughput is not None, is_autoscale)
+
+
+async def indexes(client):
+    source, path = await new_container(client)
+    database = client.get_database_client(path.split("/")[0])
+    await write(source, range(5))
+    options = {"global_secondary_index": GlobalSecondaryIndexDefinition("c", "SELECT c.n FROM c")}
+    index = await call(database.create_container, "by-n", PartitionKey("/n"), offer_throughput=12000, **options)
+
+    async def status():
+        return (await call(index.read))["globalSecondaryIndexDefinition"]["status"]
+
+    await eventually(status, "Active")
+    await call(source.upsert_item, {"id": "000", "pk": "p0", "n": 4})
+    await call(source.delete_item, "001", "p1")
+    rows = "SELECT VALUE [c._id, c.n] FROM c ORDER BY c._id"
+    await eventually(lambda: listed(query(index, rows)), [["000", 4], ["002", 2], ["003", 3], ["004", 4]])
+    check(await listed(query(index, rows, partition_key=4)), [["000", 4], ["004", 4]])
+    check(await status_of(call(index.create_item, {"id": "x", "n": 1})), 403)
+    check(await status_of(call(database.delete_container, "c")), 400)
+    await call(database.delete_container, "by-n")
+    await call(database.delete_container, "c")
 
 
 async def survive(client, *steps):

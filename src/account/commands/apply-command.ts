@@ -46,6 +46,7 @@ import { beginMerge, reportMerge } from './merges.ts';
 import { decidePolicy } from './policies.ts';
 import { decideRegions, markWiped, renewAllOrigins, renewOrigin } from './region-commands.ts';
 import { renameContainer } from './rename-container.ts';
+import { reportIndexBuild, withoutIndex, withSource } from './secondary-indexes.ts';
 import { beginSplit, finishSplit, holdSplit, reportSplit } from './splits.ts';
 import { checkThroughputLimit } from './throughput-limit.ts';
 import { decideTrim } from './trims.ts';
@@ -148,6 +149,7 @@ function decideUpkeep(
   view: AccountView,
   command:
     | Of<'addShards' | 'inShard' | 'changeBalancing' | 'completeSerialHandover' | 'truncateContainer'>
+    | Of<'reportIndexBuild'>
     | FormerNameCommand
     | MoveCommand
     | RegionCommand,
@@ -161,6 +163,8 @@ function decideUpkeep(
       return { change: { ...step(view.state), fields: { balancing: command.isOn } }, result: undefined };
     case 'completeSerialHandover':
       return completeSerialHandover(view.state, command.revision);
+    case 'reportIndexBuild':
+      return reportIndexBuild(view.state, command.rid, command.build);
     case 'truncateContainer':
       return truncateContainer(view, command);
     case 'reportFormerName':
@@ -278,14 +282,14 @@ function createContainer(view: AccountView, command: Of<'createContainer'>): Dec
     }),
   );
   const offers = throughput === undefined ? [] : [newOffer(state, rid, throughput, command)];
-  const result: ContainerRecord = {
+  const put = withSource(view, {
     databaseRid: database.rid,
     rid,
     ...stamp(state, command),
     definition,
     partitions,
     ...(state.shards && { shards: placeContainer(view, command, ranges.length, isShared) }),
-  };
+  });
   const next = {
     ...state.next,
     partition: state.next.partition + ranges.length,
@@ -295,10 +299,10 @@ function createContainer(view: AccountView, command: Of<'createContainer'>): Dec
     ...step(state),
     fields: { next },
     databases: { put: [{ ...database, containersMade }] },
-    containers: { put: [result] },
+    containers: { put },
     offers: { put: offers },
   };
-  return { change, result };
+  return { change, result: put[0] };
 }
 
 function checkShared(view: AccountView, database: string): void {
@@ -316,8 +320,9 @@ function replaceContainer(state: AccountState, command: Of<'replaceContainer'>):
   checkMatch(old, command.ifMatch);
   // Inherited here and not by the caller, whose copy of the model may be stale.
   const model = command.definition.model ?? old.definition.model;
-  const definition =
-    model === undefined ? inheriting(state, command.definition) : { ...command.definition, model };
+  const { indexedBy } = old.definition;
+  const given = { ...command.definition, ...(indexedBy && { indexedBy }) };
+  const definition = model === undefined ? inheriting(state, given) : { ...given, model };
   checkReplacement(old.definition, definition);
   const result: ContainerRecord = { ...old, ...stamp(state, command), definition };
   return { change: { ...step(state), containers: { put: [result] } }, result };
@@ -327,10 +332,10 @@ function deleteContainer(view: AccountView, command: Of<'deleteContainer'>): Dec
   const { state } = view;
   const container = find(state.containers, command.rid);
   checkMatch(container, command.ifMatch);
-  return {
-    change: { ...step(state), ...endNames(view, [container.rid], command.timeMs) },
-    result: undefined,
-  };
+  const sources = withoutIndex(state, container);
+  const edits = endNames(view, [container.rid], command.timeMs);
+  const containers = { ...edits.containers, put: [...(edits.containers?.put ?? []), ...sources] };
+  return { change: { ...step(state), ...edits, containers }, result: undefined };
 }
 
 function replaceOffer(view: AccountView, command: Of<'replaceOffer'>): Decision<OfferRecord> {

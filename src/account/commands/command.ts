@@ -14,6 +14,7 @@ import type {
   ContainerRecord,
   DatabaseRecord,
   Handover,
+  IndexBuild,
   MergeRecord,
   OfferRecord,
   RegionRecord,
@@ -210,6 +211,7 @@ export type Command =
       readonly isOn: boolean;
     }
   | ({ readonly kind: 'reportMerge'; readonly containerRid: string } & MergeReport)
+  | { readonly kind: 'reportIndexBuild'; readonly rid: string; readonly build: IndexBuild }
   | { readonly kind: 'changeBalancing'; readonly isOn: boolean }
   | MoveCommand
   | TrimCommand
@@ -304,6 +306,7 @@ export interface CommandResults {
   readonly createContainer: ContainerRecord;
   readonly replaceContainer: ContainerRecord;
   readonly renameContainer: ContainerRecord;
+  readonly reportIndexBuild: undefined;
   readonly truncateContainer: ContainerRecord;
   readonly deleteContainer: undefined;
   readonly replaceOffer: OfferRecord;

@@ -10,6 +10,7 @@ import {
   copyScripts,
   createLike,
   differences,
+  isSecondaryIndex,
   type Resource,
   type Sides,
 } from './definitions.ts';
@@ -142,7 +143,10 @@ export class AccountCopy {
       if (!present.some((other) => other.database.id === database.id))
         await createLike(this.#sides, 'dbs', database, database.id);
       for (const [name, resource] of containers)
-        await this.#start(name, database.id, resource, targets.get(name));
+        if (!isSecondaryIndex(resource)) await this.#start(name, database.id, resource, targets.get(name));
+      for (const [name, resource] of containers)
+        if (isSecondaryIndex(resource) && !targets.has(name))
+          await createLike(this.#sides, `dbs/${database.id}/colls`, resource, name);
     }
   }
 

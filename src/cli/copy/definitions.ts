@@ -23,12 +23,24 @@ interface Offer {
 }
 
 const SCRIPT_FEEDS = { sprocs: 'StoredProcedures', triggers: 'Triggers', udfs: 'UserDefinedFunctions' };
+const INDEX_NAMES = ['globalSecondaryIndexDefinition', 'materializedViewDefinition'];
 /** The last version of the protocol in which a container may lack a partition key. */
 const KEYLESS_VERSION = '2018-09-17';
 
 /** The resource without its system properties, as the body of a request to create it. */
 function definitionOf(resource: Resource): JsonObject {
-  return Object.fromEntries(Object.entries(resource).filter(([name]) => !name.startsWith('_')));
+  const isOwn = (name: string) => !name.startsWith('_') && name !== 'materializedViews';
+  const body = Object.fromEntries(Object.entries(resource).filter(([name]) => isOwn(name)));
+  for (const name of INDEX_NAMES.filter((one) => body[one])) {
+    const { sourceCollectionId, definition } = Object(body[name]);
+    body[name] = { sourceCollectionId, definition };
+  }
+  return body;
+}
+
+/** The target fills a global secondary index by itself. */
+export function isSecondaryIndex(container: Resource): boolean {
+  return INDEX_NAMES.some((name) => container[name]);
 }
 
 /** @throws CommandError when the target would put the source's items under other keys. */

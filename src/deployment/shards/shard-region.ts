@@ -2,6 +2,7 @@ import { type Directory, shardDirectory, shardOf } from '../../account/index.ts'
 import {
   type ContainerUsage,
   createRoutedEngine,
+  type Engine,
   growingEngine,
   type ShardCall,
   type ShardOutcome,
@@ -66,8 +67,7 @@ export class ShardRegion {
             moves: moveLinks(options),
             sharedBudgets,
             shardLinks: shardLinks(options),
-            // The engine counts the failure of an operation that reads from other shards.
-            otherShards: createRoutedEngine({ ...options, unserved: undefined }).items,
+            ...linksToShards(options),
           },
     );
   }
@@ -145,4 +145,12 @@ function moveLinks(options: ShardRegionOptions): MoveLinks {
       return (usage as ContainerUsage | undefined)?.itemBytes;
     },
   };
+}
+
+function linksToShards(
+  options: ShardRegionOptions,
+): Pick<LocalRegionOptions, 'otherShards'> & { readonly accountEngine: Engine } {
+  // The engine counts the failure of an operation that reads from other shards.
+  const accountEngine = createRoutedEngine({ ...options, unserved: undefined });
+  return { otherShards: accountEngine.items, accountEngine };
 }

@@ -14,6 +14,7 @@ import {
   type OfferRecord,
   rangeById,
   rangesOf,
+  secondaryIndexFields,
   writeRegionFor,
 } from '../../account/index.ts';
 import type { JsonObject } from '../../base/index.ts';
@@ -37,7 +38,7 @@ import {
   throughputRate,
 } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import type { MissingIndexes, QuerySpec } from '../../sql/index.ts';
+import { type MissingIndexes, projectedPaths, type QuerySpec } from '../../sql/index.ts';
 import type { ContainerPath, ContainerUsage, Resources } from '../engine.ts';
 import { computedPropertiesOf } from './container-handle.ts';
 import type { Containers } from './containers.ts';
@@ -176,6 +177,7 @@ class AccountResources implements Resources {
       encryptionKeyIds: this.#keyIds(databaseRid),
       allowMissingKey: model !== undefined,
     });
+    if (definition.secondaryIndex !== undefined) projectedPaths(definition.secondaryIndex.query);
     computedPropertiesOf(definition);
     const timeMs = this.#runtime.nowMs();
     const record = await this.#execute(
@@ -378,6 +380,7 @@ function databaseBody(database: DatabaseRecord): JsonObject {
 function containerResource(record: ContainerRecord): JsonObject {
   return {
     ...containerBody(record.definition),
+    ...secondaryIndexFields(record),
     _rid: record.rid,
     _ts: record.ts,
     _self: selfLink(record.rid),

@@ -383,9 +383,9 @@ export class ItemOperations {
     record: PartitionRecord,
     key: string,
     context: RequestContext,
-    allowsCells = false,
+    isModelWrite = false,
   ): ItemLocation | Promise<ItemLocation> {
-    if (!allowsCells) refuseCells(handle);
+    if (!isModelWrite) refusePlainWrite(handle);
     const { directory, region, containers, backpressure } = this.#options;
     demandWriteRole(directory.state, region);
     const partition = containers.partition(handle, record);
@@ -406,9 +406,9 @@ export class ItemOperations {
     record: PartitionRecord,
     epk: string,
     context: RequestContext,
-    allowsCells = false,
+    isModelWrite = false,
   ): Promise<ItemLocation> {
-    if (!allowsCells) refuseCells(handle);
+    if (!isModelWrite) refusePlainWrite(handle);
     const { directory, region, containers } = this.#options;
     demandWriteRole(directory.state, region);
     const partition = containers.partition(handle, record);
@@ -464,8 +464,10 @@ async function withinTimeout(runtime: Runtime, waiting: Promise<void>, timeoutMs
   if (!isThere) throw overloaded('backpressure', 1000);
 }
 
-/** Only `modify` and `transact` may write rows: any other write would lack the cells' timestamps. */
-function refuseCells({ record }: ContainerHandle): void {
+/** Only `modify` and `transact` may write an index's rows, or a table's, which need the cells' timestamps. */
+function refusePlainWrite({ record }: ContainerHandle): void {
+  if (record.definition.secondaryIndex !== undefined)
+    throw new DatabaseError('Forbidden', 'A global secondary index is read-only. Write to its source.');
   if (record.definition.model?.mergeRule === 'cells')
     throw new DatabaseError('BadRequest', 'This container is a Cassandra table. Write to it with CQL.');
 }

@@ -12,6 +12,7 @@ import type { Cancel } from '../../runtime/index.ts';
 import type { RegionClock } from '../region-clock.ts';
 import type { RegionOptions } from '../region-interface.ts';
 import type { RegionPeers } from '../region-peers.ts';
+import { IndexBuilders } from '../secondary-indexes/index-builders.ts';
 import { ExpiryRounds } from './expiry-rounds.ts';
 import { FormerNames } from './former-names.ts';
 import { Merges } from './merges.ts';
@@ -39,6 +40,7 @@ export class RegionJobs {
   readonly #splits: Splits;
   readonly #merges: Merges;
   readonly #formerNames: FormerNames;
+  readonly #indexBuilders: IndexBuilders;
   #cancelTick: Cancel | undefined;
   /** The round of garbage collection in progress. */
   #collecting: Promise<void> | undefined;
@@ -63,6 +65,12 @@ export class RegionJobs {
     this.#merges = new Merges({ directory, origin, vectorOf: (number) => host.get(number)?.vector });
     const [isDiskFull, isStopped] = [() => options.storage?.space?.isFull === true, () => this.#isStopped];
     this.#formerNames = new FormerNames({ runtime, directory, origin, host, isDiskFull, isStopped });
+    this.#indexBuilders = new IndexBuilders({
+      ...{ runtime, directory, origin, region: options.region },
+      engine: () => (directory.state.shard !== undefined && options.accountEngine) || parts.engine,
+      mayWrite: () => region.mayWrite() && region.isServing(),
+      warn: (message) => options.warn?.(message),
+    });
   }
 
   start(): void {
@@ -89,6 +97,7 @@ export class RegionJobs {
     this.#cancelTick?.();
     this.#splits.stop();
     this.#merges.stop();
+    this.#indexBuilders.stop();
     this.expiry.stop();
   }
 
@@ -108,6 +117,7 @@ export class RegionJobs {
       void this.#attempt(this.#splits.tick());
       void this.#attempt(this.#merges.look());
       void this.#attempt(this.#formerNames.tick());
+      void this.#attempt(this.#indexBuilders.tick());
       if (isServing()) void this.#attempt(parts.probe());
       // A round can be long after a region returns, so nothing else waits for it.
       this.#collecting ??= this.#attempt(collect()).finally(() => {

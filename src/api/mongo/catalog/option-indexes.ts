@@ -58,7 +58,7 @@ export function withFullCollation(options: Doc, inherited?: MaybeValue): Doc {
   return shown;
 }
 
-/** An index's specification with its effective collation. A text, vector or `2d` index inherits no collation. */
+/** An index's specification with its effective collation. A text, vector or `2d` index inherits none. */
 export function listedSpec({ spec, key, weights, vector }: Index, options: Doc): Doc {
   const inherits = weights === undefined && vector === undefined && ![...key.values()].includes('2d');
   return withFullCollation(spec, inherits ? options.get('collation') : undefined);

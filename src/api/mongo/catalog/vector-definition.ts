@@ -1,6 +1,6 @@
 /**
- * The two forms of a vector index. Azure's is an ordinary index whose key has the type `cosmosSearch`. Atlas's
- * has commands of its own, and is stored as an index whose key has the type `vectorSearch`.
+ * The two forms of a vector index. Azure's is an ordinary index whose key has the type `cosmosSearch`.
+ * Atlas's has commands of its own, and is stored as an index whose key has the type `vectorSearch`.
  */
 import { DIMENSIONS_MAX } from '../../../index/index.ts';
 import type { VectorDistanceFunction } from '../../../resource/index.ts';

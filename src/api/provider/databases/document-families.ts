@@ -1,5 +1,6 @@
 /** SQL containers, graphs and tables. */
 import { isDeepStrictEqual } from 'node:util';
+import { secondaryIndexFields } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import {
@@ -52,7 +53,7 @@ export const SQL: Family = {
     if (isUnchanged(body, definition)) return;
     await callSql(hosted, { method: 'PUT', path: ['dbs', database, 'colls', container], body });
   },
-  describe: (_, { definition }) => containerBody(definition),
+  describe: (_, record) => ({ ...containerBody(record.definition), ...secondaryIndexFields(record) }),
 };
 
 /** A graph is a SQL container. */

@@ -1,0 +1,76 @@
+/** The account's rules for global secondary indexes (decision 198). */
+import type { JsonObject } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { ContainerDefinition } from '../../resource/index.ts';
+import type { AccountView } from '../account-view.ts';
+import { clusterVersionOf } from '../cluster-version.ts';
+import type { AccountState, ContainerRecord, IndexBuild } from '../state.ts';
+import { type Decision, find, step } from './decision.ts';
+
+const INDEXES_MAX = 5;
+
+const refuse = (message: string): DatabaseError => new DatabaseError('BadRequest', message);
+
+/** A new container, and its source if it is an index. Each of the two then names the other. */
+export function withSource(
+  view: AccountView,
+  created: ContainerRecord,
+): [ContainerRecord, ...ContainerRecord[]] {
+  const { id, secondaryIndex } = created.definition;
+  if (secondaryIndex === undefined) return [created];
+  if (clusterVersionOf(view.state) < 2)
+    throw refuse('A global secondary index can be created once every node has been upgraded.');
+  const { sourceId } = secondaryIndex;
+  const source = view.containersOf(created.databaseRid).find(({ definition }) => definition.id === sourceId);
+  if (source === undefined || (secondaryIndex.sourceRid ?? source.rid) !== source.rid)
+    throw refuse(`The source container '${sourceId}' does not exist in this database, or has another rid.`);
+  const { model, others, indexedBy = [] } = source.definition;
+  if (model !== undefined || source.definition.secondaryIndex || others.clientEncryptionPolicy)
+    throw refuse('The source must be a container of the NoSQL API that is neither encrypted nor an index.');
+  if (indexedBy.length >= INDEXES_MAX)
+    throw refuse(`A container has at most ${INDEXES_MAX} global secondary indexes.`);
+  return [
+    redefined(created, { secondaryIndex: { ...secondaryIndex, sourceRid: source.rid } }),
+    redefined(source, { indexedBy: [...indexedBy, { id, rid: created.rid }] }),
+  ];
+}
+
+/** The source of a container that is being deleted, if it is an index. */
+export function withoutIndex(state: AccountState, { rid, definition }: ContainerRecord): ContainerRecord[] {
+  const ids = definition.indexedBy?.map(({ id }) => id).join(', ');
+  if (ids) throw refuse(`Delete the container's global secondary indexes first: ${ids}.`);
+  const source = sourceOf(state, definition);
+  const indexedBy = source?.definition.indexedBy?.filter((index) => index.rid !== rid) ?? [];
+  return source === undefined ? [] : [redefined(source, { indexedBy })];
+}
+
+export function sourceOf(state: AccountState, definition: ContainerDefinition): ContainerRecord | undefined {
+  const rid = definition.secondaryIndex?.sourceRid;
+  return rid === undefined ? undefined : state.containers[rid];
+}
+
+function redefined(record: ContainerRecord, fields: Partial<ContainerDefinition>): ContainerRecord {
+  return { ...record, definition: { ...record.definition, ...fields } };
+}
+
+/** Keeps the container's etag: progress is no change of its definition. */
+export function reportIndexBuild(state: AccountState, rid: string, build: IndexBuild): Decision<undefined> {
+  const put = [{ ...find(state.containers, rid), build }];
+  return { change: { ...step(state), containers: { put } }, result: undefined };
+}
+
+/** What the resource of an index or of its source shows. Clients know the definition under two names. */
+export function secondaryIndexFields({ definition, build }: ContainerRecord): JsonObject {
+  const { secondaryIndex, indexedBy = [] } = definition;
+  if (indexedBy.length > 0) return { materializedViews: indexedBy.map(({ id, rid }) => ({ id, _rid: rid })) };
+  if (secondaryIndex === undefined) return {};
+  const shown = {
+    sourceCollectionRid: secondaryIndex.sourceRid ?? null,
+    sourceCollectionId: secondaryIndex.sourceId,
+    definition: secondaryIndex.query,
+    status: build?.status ?? 'Initializing',
+    progressPercent: build?.percent ?? 0,
+    lagSeconds: build?.lagSeconds ?? 0,
+  };
+  return { globalSecondaryIndexDefinition: shown, materializedViewDefinition: shown };
+}

@@ -1,0 +1,92 @@
+/** Runs the builders of the global secondary indexes in this shard's charge, and saves their state. */
+import { isDeepStrictEqual } from 'node:util';
+import { type ContainerRecord, type Directory, hubOf, isInShard, takesWrites } from '../../account/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import { IndexBuilder, type IndexBuilderOptions } from './index-builder.ts';
+
+/** The least time between two reports of one status. After a crash, a builder repeats this much work. */
+const REPORT_MS = 5_000;
+
+export interface IndexBuildersOptions extends IndexBuilderOptions {
+  readonly runtime: Pick<Runtime, 'nowMs' | 'monotonicMs'>;
+  readonly directory: Directory;
+  readonly region: string;
+  readonly mayWrite: () => boolean;
+}
+
+interface Running {
+  readonly builder: IndexBuilder;
+  isBusy: boolean;
+  reportedMs: number;
+}
+
+export class IndexBuilders {
+  readonly #options: IndexBuildersOptions;
+  /** By the index's rid. */
+  readonly #running = new Map<string, Running>();
+  #indexes: { readonly among: unknown; readonly records: readonly ContainerRecord[] } | undefined;
+  #isStopped = false;
+
+  constructor(options: IndexBuildersOptions) {
+    this.#options = options;
+  }
+
+  /** Lets each idle builder work until it has caught up. */
+  async tick(): Promise<void> {
+    const { containers } = this.#options.directory.state;
+    if (this.#indexes?.among !== containers) {
+      const records = Object.values(containers).filter(({ definition }) => definition.secondaryIndex);
+      this.#indexes = { among: containers, records };
+    }
+    for (const [rid, { isBusy }] of this.#running)
+      if (!isBusy && !this.#isOurs(rid)) this.#running.delete(rid);
+    await Promise.all(this.#indexes.records.filter(({ rid }) => this.#isOurs(rid)).map(this.#run));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** The builder runs beside the index's first partition, in that shard's write region or hub. */
+  #isOurs(rid: string): boolean {
+    const { directory, region, mayWrite } = this.#options;
+    const { state } = directory;
+    const record = state.containers[rid];
+    const first = record?.partitions[0];
+    if (this.#isStopped || record === undefined || first === undefined) return false;
+    const isHub = hubOf(state).region === region && takesWrites(state, region);
+    return isHub && isInShard(state, record, first) && mayWrite();
+  }
+
+  readonly #run = async (record: ContainerRecord): Promise<void> => {
+    const { rid } = record;
+    const running = this.#running.get(rid) ?? {
+      builder: new IndexBuilder(this.#options, record),
+      isBusy: false,
+      reportedMs: Number.NEGATIVE_INFINITY,
+    };
+    this.#running.set(rid, running);
+    if (running.isBusy) return;
+    running.isBusy = true;
+    for (let hasMore = true; hasMore && this.#isOurs(rid); ) {
+      hasMore = (await unlessRefused(running.builder.step())) === true;
+      await unlessRefused(this.#report(rid, running));
+    }
+    running.isBusy = false;
+  };
+
+  async #report(rid: string, running: Running): Promise<void> {
+    const { runtime, directory } = this.#options;
+    const [{ build }, saved] = [running.builder, directory.state.containers[rid]?.build];
+    if (build === undefined || !this.#isOurs(rid) || isDeepStrictEqual(build, saved)) return;
+    if (build.status === saved?.status && runtime.monotonicMs() - running.reportedMs < REPORT_MS) return;
+    running.reportedMs = runtime.monotonicMs();
+    await directory.execute({ kind: 'reportIndexBuild', rid, build });
+  }
+}
+
+/** After an expected failure, such as a failover or rate limiting, the next tick goes on. */
+function unlessRefused<T>(work: Promise<T>): Promise<T | undefined> {
+  return work.catch((error: unknown) => (error instanceof DatabaseError ? undefined : Promise.reject(error)));
+}

@@ -1,0 +1,171 @@
+/** Makes the rows of a global secondary index agree with the items that its source has now. */
+import { createHash } from 'node:crypto';
+import type { ContainerRecord } from '../../account/index.ts';
+import { type Json, type JsonObject, parseExact, stringifyJson } from '../../base/index.ts';
+import type { Change, ContainerPath, Items } from '../../engine/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import {
+  extractPartitionKey,
+  type KeyComponent,
+  type PartitionKey,
+  SYSTEM_PROPERTIES,
+  valueAt,
+} from '../../resource/index.ts';
+import { projectedPaths } from '../../sql/index.ts';
+
+/** Names an item of the source. */
+export interface SourceKey {
+  readonly partitionKey: PartitionKey;
+  readonly id: string;
+}
+
+export interface IndexRowsOptions {
+  readonly items: Items;
+  readonly index: ContainerRecord;
+  readonly source: ContainerRecord;
+  readonly warn: (message: string) => void;
+}
+
+const NOT_COPIED: readonly string[] = [...SYSTEM_PROPERTIES, 'id', '_id', '_sourceKey'];
+const WRITES_AT_ONCE = 32;
+
+export const parseItem = (text: Buffer | string): JsonObject => parseExact(text.toString()) as JsonObject;
+
+/** A request of the builder. Rate limiting refuses it before those of clients. */
+export function requestOn({ databaseRid, rid }: ContainerRecord): { path: ContainerPath; priority: 'Low' } {
+  return { path: { database: databaseRid, container: rid }, priority: 'Low' };
+}
+
+export class IndexRows {
+  readonly #options: IndexRowsOptions;
+  readonly #paths: readonly string[][] | undefined;
+
+  constructor(options: IndexRowsOptions) {
+    this.#options = options;
+    this.#paths = projectedPaths(options.index.definition.secondaryIndex?.query ?? '');
+  }
+
+  keyOfItem(item: JsonObject): SourceKey {
+    const { partitionKey } = this.#options.source.definition;
+    return { partitionKey: extractPartitionKey(partitionKey, item), id: String(item.id) };
+  }
+
+  /** Undefined for a row that no builder has written. */
+  keyOfRow({ id, _id, _sourceKey }: JsonObject): SourceKey | undefined {
+    if (typeof _id !== 'string' || !Array.isArray(_sourceKey)) return undefined;
+    const componentOf = (value: Json) => (typeof value === 'object' && value !== null ? undefined : value);
+    const key = { partitionKey: _sourceKey.map(componentOf) as KeyComponent[], id: _id };
+    return rowIdOf(key) === id ? key : undefined;
+  }
+
+  /**
+   * Gives each of these items its one row, or none if it is gone. It reads the rows before the items, and
+   * writes only over what it has read, so a builder that was paused cannot undo a later one's work.
+   * @throws DatabaseError if it has to be repeated.
+   */
+  async reconcile(keys: readonly SourceKey[]): Promise<void> {
+    if (keys.length === 0) return;
+    const { items, source } = this.#options;
+    const byRowId = new Map(keys.map((key) => [rowIdOf(key), key]));
+    const present = await this.#rowsWith([...byRowId.keys()]);
+    const { rows } = await items.readMany({ ...requestOn(source), keys: [...byRowId.values()] });
+    const wanted = new Map(rows.map((text) => this.#rowOf(parseItem(text))).map((row) => [row.id, row]));
+    const work = [...byRowId.keys()].map((id) => () => this.#settle(wanted.get(id), present.get(id) ?? []));
+    for (let first = 0; first < work.length; first += WRITES_AT_ONCE) {
+      const outcomes = await Promise.allSettled(
+        work.slice(first, first + WRITES_AT_ONCE).map((run) => run()),
+      );
+      for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
+    }
+  }
+
+  remove(row: JsonObject): Promise<void> {
+    return this.#write(row, row._etag, { kind: 'delete' });
+  }
+
+  /** The rows by id. They may lie under any partition key. */
+  async #rowsWith(values: readonly string[]): Promise<Map<Json | undefined, JsonObject[]>> {
+    const { items, index } = this.#options;
+    const found = new Map<Json | undefined, JsonObject[]>();
+    const request = { ...requestOn(index), filter: { kind: 'in', path: ['id'], values } as const };
+    let continuation: string | undefined;
+    do {
+      const page = await items.scan({ ...request, ...(continuation && { continuation }) });
+      for (const row of page.rows.map(parseItem)) found.set(row.id, [...(found.get(row.id) ?? []), row]);
+      continuation = page.continuation;
+    } while (continuation !== undefined);
+    return found;
+  }
+
+  #rowOf(item: JsonObject): JsonObject {
+    const key = this.keyOfItem(item);
+    const selected = this.#paths?.map((path) => [path.at(-1) as string, valueAt(item, path)] as const);
+    const copied = (selected ?? Object.entries(item)).filter(
+      ([name, value]) => value !== undefined && !NOT_COPIED.includes(name),
+    );
+    const own = { id: rowIdOf(key), _id: key.id, _sourceKey: storedKeyOf(key) };
+    return { ...Object.fromEntries(copied), ...own } as JsonObject;
+  }
+
+  /** Removes first, so that a query never finds an item under two keys in one region. */
+  async #settle(wanted: JsonObject | undefined, present: readonly JsonObject[]): Promise<void> {
+    let same: JsonObject | undefined;
+    for (const row of present) {
+      if (wanted !== undefined && this.#haveSameKey(row, wanted)) same = row;
+      else await this.remove(row);
+    }
+    if (wanted === undefined || (same !== undefined && textOf(same) === textOf(wanted))) return;
+    try {
+      await this.#write(wanted, same?._etag, { kind: 'put', body: Buffer.from(textOf(wanted)) });
+    } catch (error) {
+      if (!isUnstorable(error)) throw error;
+      const { index, warn } = this.#options;
+      const names = [index.definition.id, wanted._id].map((name) => JSON.stringify(name));
+      warn(`the global secondary index ${names[0]} leaves out the item ${names[1]}: ${error.message}`);
+      if (same !== undefined) await this.remove(same);
+    }
+  }
+
+  #haveSameKey(a: JsonObject, b: JsonObject): boolean {
+    const keyText = (row: JsonObject) => JSON.stringify(storedKeyOf({ partitionKey: this.#keyIn(row) }));
+    try {
+      return keyText(a) === keyText(b);
+    } catch (error) {
+      if (isUnstorable(error)) return false;
+      throw error;
+    }
+  }
+
+  #keyIn(row: JsonObject): PartitionKey {
+    return extractPartitionKey(this.#options.index.definition.partitionKey, row);
+  }
+
+  async #write(row: JsonObject, etag: Json | undefined, change: Change): Promise<void> {
+    const { items, index } = this.#options;
+    const target = { ...requestOn(index), partitionKey: this.#keyIn(row), id: String(row.id) };
+    await items.modify({ ...target, isForwardable: true }, (current) => {
+      if (current?.etag !== etag) throw new DatabaseError('PreconditionFailed', 'The row has changed.');
+      return change;
+    });
+  }
+}
+
+/** The row is too large, or its partition key too long. */
+function isUnstorable(error: unknown): error is DatabaseError {
+  return error instanceof DatabaseError && [400, 413].includes(error.kind.status);
+}
+
+function storedKeyOf({ partitionKey }: Pick<SourceKey, 'partitionKey'>): Json[] {
+  return partitionKey.map((component) => (component === undefined ? {} : component));
+}
+
+/** Ids are unique only within a partition key of the source, so a row's id is a hash of both. */
+function rowIdOf(key: SourceKey): string {
+  const text = JSON.stringify([storedKeyOf(key), key.id]);
+  return createHash('sha256').update(text).digest('hex').slice(0, 32);
+}
+
+function textOf(row: JsonObject): string {
+  const system: readonly string[] = SYSTEM_PROPERTIES;
+  return stringifyJson(Object.fromEntries(Object.entries(row).filter(([name]) => !system.includes(name))));
+}
