@@ -488,7 +488,7 @@ export class AccountNode {
       network: this.#faults.network(this.#network),
       unserved: this.unserved,
       slowLog: this.#slowLog,
-      ...regionEndpoints(this.members, () => this.account, this.#options.endpoints),
+      ...regionEndpoints(this.members, () => this.account, this.#options.endpoints, this.#faults),
       // On one machine, a region's first process has all connections.
       apiNodes: this.#options.supervision === undefined ? this.#apiNodes : undefined,
       regionsInProcess: () => 1,

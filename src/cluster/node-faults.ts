@@ -39,6 +39,7 @@ export class NodeFaults {
   readonly #clocks: AdjustableClocks;
   #plan = NO_FAULTS;
   #isPaused = false;
+  #registry: FaultRegistry | undefined;
 
   constructor(options: NodeFaultsOptions) {
     this.#options = options;
@@ -63,6 +64,11 @@ export class NodeFaults {
     return this.#options.isAllowed ? this.#clocks.runtime : this.#options.runtime;
   }
 
+  /** Whether the plan has killed or paused a region. */
+  isStopped(region: string): boolean {
+    return this.#plan.killed.includes(region) || this.#registry?.isPaused(region) === true;
+  }
+
   isCutFrom(other: string): boolean {
     const { region, isAllowed } = this.#options;
     return isAllowed && (this.#links.isCut(region, other) || this.#links.isCut(other, region));
@@ -73,6 +79,7 @@ export class NodeFaults {
     if (!isAllowed || (plan.author === this.#plan.author && plan.version <= this.#plan.version)) return;
     this.#plan = plan;
     const registry = new FaultRegistry(undefined, plan.faults);
+    this.#registry = registry;
     const links = registry.listLinkFaults();
     for (const { id, fault } of links) this.#links.add(fault, id);
     for (const { id } of this.#links.list()) if (!links.some((one) => one.id === id)) this.#links.remove(id);

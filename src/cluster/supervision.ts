@@ -25,7 +25,7 @@ export interface Supervision {
   readonly link: AccountLink;
   /** One-way, between two regions. */
   readonly latencyMs: (from: string, to: string) => number;
-  readonly shared: Pick<LocalRegionOptions, 'endpoints' | 'apiAddressOf' | 'cacheShares'>;
+  readonly shared: Pick<LocalRegionOptions, 'endpoints' | 'apiAddressOf' | 'isRegionDown' | 'cacheShares'>;
   /** The shard is open, and waits for admission. */
   readonly onTerm: (region: LocalRegion) => void;
   /**
@@ -49,6 +49,8 @@ export interface Briefing {
   /** The nodes of the same region or the same shard. */
   readonly members: readonly Member[];
   readonly ports: readonly RegionPorts[];
+  /** The regions that have no process, are paused, or have yet to catch up. */
+  readonly down: readonly string[];
   readonly faults: FaultPlan;
   /** Whether the region has caught up, and may answer clients. */
   readonly isAdmitted: boolean;

@@ -152,6 +152,7 @@ export class LocalDeployment implements Deployment {
       runtime: clocks.runtime,
       spareTime: this.#spareTime,
       runner: this.#runner,
+      isRegionDown: (name: string) => this.#members.get(name)?.isServing === false,
     };
     const member = new LocalRegion({ ...options, ...place, paths: options.pathsOf(region) });
     this.#clocks.set(region, clocks);

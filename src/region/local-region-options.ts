@@ -42,6 +42,7 @@ export interface LocalRegionOptions
   readonly addressesOf: (region: string) => RegionAddresses | undefined;
   readonly keys: AccountKeys;
   readonly apiAddressOf?: ApiAddressOf;
+  readonly isRegionDown?: (region: string) => boolean;
   readonly apiNodes?: ApiNodes | undefined;
   readonly endpoints: (origin: ClientOrigin) => readonly RegionEndpoint[];
   /** Upper bound of every operation on items, in milliseconds. */

@@ -40,6 +40,7 @@ export interface RegionApisOptions
     | 'spillFolder'
     | 'stageBytesMax'
     | 'nodes'
+    | 'isRegionDown'
     | 'shard'
   > {
   readonly keys: () => AccountKeys;
@@ -252,6 +253,7 @@ export class RegionApis {
       spillFolder,
       stageBytesMax,
       addresses,
+      isRegionDown: this.#options.isRegionDown,
       keys: () => this.#currentKeys(),
     };
   }

@@ -166,6 +166,7 @@ export class RegionOpener {
     const apis = new RegionApis({
       ...shared,
       apiAddressOf,
+      isRegionDown: this.#options.isRegionDown,
       nodes: this.#options.apiNodes,
       shard: this.#options.directory.state.shard,
       spillFolder: this.#spillFolder,

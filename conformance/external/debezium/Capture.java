@@ -65,7 +65,7 @@ public final class Capture {
       switch (args[0]) {
         case "copy" -> capture.copy();
         case "large" -> capture.large();
-        case "outage" -> capture.survive(FIRST_REGION, "kill start", "kill offline", "start online");
+        case "outage" -> capture.survive(FIRST_REGION, "kill start", "kill", "offline", "start online");
         case "failover" -> capture.survive(System.getenv("SECOND_REGION"), "failover", "kill offline");
         default -> throw new IllegalArgumentException(args[0]);
       }

@@ -6,7 +6,7 @@ import { replicaSetVariables } from '../../harness/mongo-servers.mjs';
 const DEPLOYMENTS = {
   default: { options: {}, scenarios: ['copy', 'large', 'outage'] },
   single: { options: { write: 'single' }, scenarios: ['failover'] },
-  workers: { options: { workers: 2 }, scenarios: ['copy'] },
+  workers: { options: { workers: 2 }, scenarios: ['copy', 'outage'] },
 };
 
 const options = suiteArguments(DEPLOYMENTS);

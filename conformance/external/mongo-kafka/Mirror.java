@@ -77,7 +77,7 @@ public final class Mirror {
       switch (args[0]) {
         case "validation" -> pipeline.validate();
         case "mirror" -> pipeline.mirror();
-        case "outage" -> pipeline.survive(FIRST_REGION, "kill start", "kill offline", "start online");
+        case "outage" -> pipeline.survive(FIRST_REGION, "kill start", "kill", "offline", "start online");
         case "failover" -> pipeline.survive(System.getenv("SECOND_REGION"), "failover", "kill offline");
         default -> throw new IllegalArgumentException(args[0]);
       }

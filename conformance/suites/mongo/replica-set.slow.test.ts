@@ -47,6 +47,35 @@ describe('several write regions, each in its own process', () => {
   });
 });
 
+describe.each([
+  ['one process', []],
+  ['workers', ['--workers', '2']],
+])('several write regions in %s', (_, flags) => {
+  const server = TestedServer.during({ flags: [...REGIONS, ...flags] });
+  const connect = mongoClients();
+
+  test('the next region is the primary while the first is down', async () => {
+    const options = { serverSelectionTimeoutMS: 8000 };
+    const db = connect(replicaSetUri(server.apis.mongo), options).db('d');
+    const counter = db.collection('counter');
+    await counter.insertOne({ _id: 1, n: 0 });
+    const stream = counter.watch([{ $match: { operationType: 'delete' } }], { maxAwaitTimeMS: 50 });
+    await stream.tryNext();
+    await server.faults.quiesce();
+    await server.faults.kill('West US');
+    await counter.updateOne({ _id: 1 }, { $inc: { n: 1 } });
+    expect(await regionOf(db)).toBe('East US');
+    const direct = connect(server.apis.mongo, options).db('d');
+    expect(await direct.command({ hello: 1 })).toMatchObject({ isWritablePrimary: true });
+    await server.faults.start('West US');
+    await expect.poll(() => regionOf(db), { timeout: 8000 }).toBe('West US');
+    await server.faults.quiesce();
+    expect(await counter.findOneAndDelete({})).toEqual({ _id: 1, n: 1 });
+    expect(await stream.next()).toMatchObject({ documentKey: { _id: 1 } });
+    await stream.close();
+  });
+});
+
 describe('one write region', () => {
   const server = TestedServer.during({ flags: [...REGIONS, '--write', 'single'] });
   const connect = mongoClients();

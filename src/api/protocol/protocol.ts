@@ -51,6 +51,8 @@ export interface ApiContext {
   readonly strict: boolean;
   /** This API in each serving region, by failover priority, as the given connection's client reaches it. */
   readonly addresses: (client: { readonly host: string }) => readonly RegionAddress[];
+  /** Whether a region is known to serve no client. A broken replication link does not count. */
+  readonly isRegionDown?: ((region: string) => boolean) | undefined;
   /** `--cassandra-peers`. */
   readonly listsAllPeers?: boolean | undefined;
   /** Absent: this process has all of the region's connections. */

@@ -122,6 +122,7 @@ class ChildNode {
       shared: {
         endpoints: (origin) => endpointsFor(ports(), origin, host),
         apiAddressOf: (api, region) => ({ port: ports().find(({ name }) => name === region)?.apiPorts[api] }),
+        isRegionDown: (region) => this.#briefing?.down.includes(region) === true,
         cacheShares: () => account.state.regions.length * (account.state.shards?.length ?? 1),
       },
       onTerm: (region) => this.#onTerm(region),

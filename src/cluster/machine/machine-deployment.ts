@@ -230,6 +230,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     this.#serving.add(nodes);
     // A pause fault that is still active also applies to the restarted processes.
     if (this.faults.isPaused(region)) nodes.pause();
+    void this.#supervisor.spread();
   }
 
   #noteEnd(region: string, nodes: RegionNodes, how: string): void {
@@ -245,6 +246,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
   /** The region no longer counts as running, so the end of its processes is not reported. */
   #drop(region: string): void {
     this.#supervisor.running.delete(region);
+    void this.#supervisor.spread();
     this.forgetReadings(region);
   }
 

@@ -97,6 +97,7 @@ export class Supervisor implements LiveMembers {
         version: ++this.#lastVersion,
         members: [...this.#known.values()].filter((one) => one.region === region || shardOf(one) === shard),
         ports: directory.state.regions.flatMap(({ name }) => this.#ports.get(name) ?? []),
+        down: directory.state.regions.map(({ name }) => name).filter((name) => !this.#isServing(name)),
         faults: this.#planForNodes(),
       }),
       onRestart: () => {
@@ -133,6 +134,11 @@ export class Supervisor implements LiveMembers {
   async close(): Promise<void> {
     this.peers.close();
     await this.#listener?.close();
+  }
+
+  #isServing(region: string): boolean {
+    const nodes = this.running.get(region);
+    return nodes?.isAdmitted === true && !nodes.isPaused;
   }
 
   #note(nodes: RegionNodes): void {

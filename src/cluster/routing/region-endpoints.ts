@@ -1,13 +1,19 @@
-import type { AccountState, RegionEndpoint } from '../../account/index.ts';
+import { type AccountState, findRegion, type RegionEndpoint } from '../../account/index.ts';
 import type { Members } from '../members.ts';
+import type { NodeFaults } from '../node-faults.ts';
 import type { SharedRegionOptions } from '../shard.ts';
+
+/** A region stays up for this long without a leader of its first shard, so that a standby can take over. */
+const TAKEOVER_MS = 10_000;
 
 /** Where clients reach each region: what its nodes say, or else the `configured` endpoint. */
 export function regionEndpoints(
   members: Members,
   account: () => AccountState | undefined,
   configured: readonly RegionEndpoint[],
-): Required<Pick<SharedRegionOptions, 'endpoints' | 'apiAddressOf'>> {
+  faults: NodeFaults,
+): Required<Pick<SharedRegionOptions, 'endpoints' | 'apiAddressOf' | 'isRegionDown'>> {
+  const leaderlessSinceMs = new Map<string, number>();
   const memberOf = (name: string) =>
     [...members.live(), ...members.all()].find(({ region }) => region === name);
   return {
@@ -21,6 +27,20 @@ export function regionEndpoints(
     apiAddressOf(api, region) {
       const member = memberOf(region);
       return member && { host: new URL(member.endpoint).hostname, port: member.apiPorts[api] };
+    },
+    isRegionDown(region) {
+      if (faults.isStopped(region)) return true;
+      const state = account();
+      if (members.leaderOf(state && findRegion(state, region)?.origin, 0) !== undefined) {
+        leaderlessSinceMs.delete(region);
+        return false;
+      }
+      const nowMs = faults.runtime.monotonicMs();
+      // A region without a live node has no standby, and stays down until it has a leader again.
+      const hasNodes = members.live().some((member) => member.region === region);
+      const sinceMs = hasNodes ? (leaderlessSinceMs.get(region) ?? nowMs) : Number.NEGATIVE_INFINITY;
+      leaderlessSinceMs.set(region, sinceMs);
+      return nowMs - sinceMs >= TAKEOVER_MS;
     },
   };
 }

@@ -1,6 +1,6 @@
 /** Discovery and authentication. The regions appear as the members of one replica set. */
 
-import { foldedRegionName, readRegions, takesWrites, writeRegions } from '../../../account/index.ts';
+import { readRegions, takesWrites } from '../../../account/index.ts';
 import type { ApiKey } from '../../protocol/index.ts';
 import { Binary, DateTime, type Doc, doc, MongoError, ObjectId } from '../bson/index.ts';
 import type { Fields } from '../fields.ts';
@@ -8,6 +8,7 @@ import type { Commands, Operation } from '../operation.ts';
 import { timestampOf } from '../session/cluster-time.ts';
 import { SESSION_TIMEOUT_MINUTES } from '../session/sessions.ts';
 import { BSON_BYTES_MAX, MESSAGE_BYTES_MAX, WRITE_BATCH_MAX } from '../wire/message.ts';
+import { primaryAmong, runningWriters } from '../wire/primary.ts';
 import { authenticationFailed, SCRAM_DIGESTS } from '../wire/scram.ts';
 
 const SET_NAME = 'globaldb';
@@ -21,17 +22,13 @@ interface Member {
   readonly isHidden: boolean;
 }
 
-/**
- * The regions as replica set members. The primary is the write region named after the last `@` of `appName`,
- * or else the first write region. There is no primary while the write role is being handed over.
- */
+/** The regions as replica set members. There is no primary while the write role is being handed over. */
 function membersOf({ services, client }: Operation): Member[] {
   const { account, region } = services.engine;
   const addresses = services.addresses(client);
-  const writers = writeRegions(account).filter(({ name }) => addresses.some((one) => one.name === name));
+  const writers = runningWriters(services).filter((name) => addresses.some((one) => one.name === name));
   const readers = readRegions(account);
-  const preferred = foldedRegionName(client.appName?.split('@').slice(1).at(-1) ?? '');
-  const chosen = (writers.find(({ name }) => foldedRegionName(name) === preferred) ?? writers[0])?.name;
+  const chosen = primaryAmong(writers, client.appName);
   return addresses.map(({ name, host, port }) => ({
     region: name,
     address: `${host}:${port}`,

@@ -1,11 +1,12 @@
 /**
  * Keeps a retryable write from running twice when its client moves to another write region. There the retry
  * would look like a first attempt. Clients move when a region starts, or when another region becomes the
- * first by priority. So for a short time after either event, a session's first write here asks the other
+ * first running one. So for a short time after either event, a session's first write here asks the other
  * regions for earlier attempts. Other writes do not pay that cost.
  */
 import { servingRegions } from '../../../account/index.ts';
 import type { Operation } from '../operation.ts';
+import { isDown } from '../wire/primary.ts';
 import { ask, endEarlierAttempts } from './earlier-attempts.ts';
 
 /** Drivers give up a retry after 30 seconds without a server, by default. */
@@ -29,7 +30,7 @@ export class MovedSessions {
   mayHaveMoved({ services, startedMs, retry }: Operation, lastMs: number | undefined): boolean {
     const { account } = services.engine;
     if (!account.multipleWriteRegions || account.regions.length === 1 || retry === undefined) return false;
-    const first = account.regions[0]?.name;
+    const first = account.regions.find(({ name }) => !isDown(services, name))?.name;
     if (first !== this.#first) {
       this.#hasChanged = this.#first !== undefined;
       this.#first = first;
@@ -52,7 +53,9 @@ export class MovedSessions {
     if (collection === undefined) return;
     const regions = servingRegions(engine.account)
       .map(({ name }) => name)
-      .filter((name) => name !== engine.region && !this.#silent.has(name));
+      .filter(
+        (name) => name !== engine.region && !this.#silent.has(name) && !isDown(operation.services, name),
+      );
     await ask(operation, collection, { fence: 'lift' });
     const silent = await endEarlierAttempts(operation, {
       collections: [collection],

@@ -9,6 +9,7 @@ import type { ApiContext } from '../../protocol/index.ts';
 import { CODES, type Doc, doc, MongoError, ObjectId } from '../bson/index.ts';
 import type { Fields } from '../fields.ts';
 import type { RegionNodes } from '../nodes/region-nodes.ts';
+import { runningWriters } from './primary.ts';
 
 /** How often waiting monitors are checked. One timer serves all of them. */
 const CHECK_MS = 200;
@@ -45,6 +46,7 @@ export class Topology {
   /** By connection id. */
   readonly #waiters = new Map<number, Waiter>();
   #account: ApiContext['engine']['account'];
+  #writers: string;
   #changes = 1;
   #repeatUntilMs = -Infinity;
   #announcedMs = -Infinity;
@@ -55,6 +57,7 @@ export class Topology {
     this.#context = context;
     this.#nodes = nodes;
     this.#account = context.engine.account;
+    this.#writers = runningWriters(context).join();
     this.processId = processId;
   }
 
@@ -62,10 +65,12 @@ export class Topology {
     return doc({ processId: this.processId, counter: BigInt(this.#counter) });
   }
 
-  /** Any change of the account counts: a needless `hello` does no harm. */
+  /** Any change of the account or of the running write regions counts: a needless `hello` does no harm. */
   get #counter(): number {
     const { account } = this.#context.engine;
-    if (account === this.#account) return this.#changes;
+    const writers = runningWriters(this.#context).join();
+    if (account === this.#account && writers === this.#writers) return this.#changes;
+    this.#writers = writers;
     if (this.#account.handover !== null || account.regions[0]?.name !== this.#account.regions[0]?.name)
       this.#repeatUntilMs = this.#context.runtime.monotonicMs() + REPEAT_MS;
     this.#account = account;
