@@ -83,6 +83,7 @@ export {
   TRAITS,
 } from './sorted/sort-key.ts';
 export { IRREGULAR, memberReader, SECTIONS, type SortedIndex, sortedIndex } from './sorted/sorted-index.ts';
+export { byteLengthOf, bytesOfText, hasStrays, textWithStrays } from './sorted/stray-bytes.ts';
 export { searchCells } from './spatial/cells.ts';
 export { EARTH } from './spatial/earth.ts';
 export { PLANE } from './spatial/plane.ts';

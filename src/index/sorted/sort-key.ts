@@ -5,6 +5,7 @@
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { ANNOTATION } from '../../resource/index.ts';
 import type { CollationKeys } from './collation-keys.ts';
+import { bytesOfText, textWithStrays } from './stray-bytes.ts';
 
 const chr = String.fromCharCode;
 
@@ -190,7 +191,7 @@ function unescaped(bytes: string): string {
 }
 
 function textKey(text: string): string {
-  return `${PRINTABLE_ASCII.test(text) ? text : escaped(Buffer.from(text).toString('latin1'))}\0`;
+  return `${PRINTABLE_ASCII.test(text) ? text : escaped(bytesOfText(text).toString('latin1'))}\0`;
 }
 
 function uint32Key(value: number): string {
@@ -241,7 +242,7 @@ export function decodeSortKey(key: string): Annotated | undefined {
   const raw = unescaped(key.slice(1));
   switch (key[0]) {
     case KEY_TAGS.string:
-      return { value: Buffer.from(unescaped(raw), 'latin1').toString() };
+      return { value: textWithStrays(Buffer.from(unescaped(raw), 'latin1')) };
     case KEY_TAGS.number:
       return { value: doubleOf(raw) };
     case KEY_TAGS.date:

@@ -1,3 +1,4 @@
+import { bytesOfText, hasStrays } from '../../../index/index.ts';
 import type { Collation } from './collation.ts';
 import { compareNumbers, Decimal128 } from './decimal128.ts';
 import { encodeDocument } from './encode.ts';
@@ -55,12 +56,17 @@ export function rankOf(value: MaybeValue): number {
   return typeof value === 'string' ? RANKS.string : RANKS[typeName(value)];
 }
 
+const LOW_SURROGATE_MIN = 0xdc00;
+
 /** Compares in the order of UTF-8 bytes, which differs from JavaScript's above U+D7FF. */
 export function compareStrings(a: string, b: string): number {
   if (a === b) return 0;
   let at = 0;
   while (a.charCodeAt(at) === b.charCodeAt(at)) at++;
-  return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);
+  const left = a.codePointAt(at) ?? -1;
+  const right = b.codePointAt(at) ?? -1;
+  const mayStray = Math.max(left, right) >= LOW_SURROGATE_MIN && (hasStrays(a) || hasStrays(b));
+  return mayStray ? Buffer.compare(bytesOfText(a), bytesOfText(b)) : left - right;
 }
 
 const unwrapped = (value: MaybeValue): MaybeValue => {

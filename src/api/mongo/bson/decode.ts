@@ -1,7 +1,9 @@
 import { isUtf8 } from 'node:buffer';
 import { asBuffer, spells } from '../../../base/index.ts';
+import { textWithStrays } from '../../../index/index.ts';
 import { Decimal128 } from './decimal128.ts';
 import { fail } from './mongo-error.ts';
+import { repeatedName } from './repeated-fields.ts';
 import {
   Binary,
   BsonSymbol,
@@ -26,6 +28,7 @@ import {
 export const DEPTH_MAX = 200;
 /** Up to this length, a loop builds ASCII text faster than a native call. */
 const SHORT_TEXT = 12;
+const DOLLAR = 0x24;
 
 const invalid = (why: string): never => fail('InvalidBSON', `Invalid BSON: ${why}`);
 
@@ -34,7 +37,7 @@ export interface DecodeBudget {
   containers: number;
 }
 
-/** Decodes the document at `offset`. Of two fields with one name, the last value is kept. */
+/** Decodes the document at `offset`. A field that repeats a name gets a key of its own. */
 export function decodeDocument(
   bytes: Uint8Array,
   offset = 0,
@@ -46,9 +49,12 @@ export function decodeDocument(
 /** An alternative decoder for the document at `offset`. It returns undefined to use the general decoder. */
 type Receive = (bytes: Buffer, offset: number, budget: DecodeBudget) => Doc | undefined;
 
-/** Decodes a command. Each element of its array `documents` is first offered to `receive`. */
-export function decodeCommand(bytes: Buffer, budget: DecodeBudget, receive: Receive): Doc {
-  return new Decoder(bytes, 0, budget, receive).fields<Doc>(new Map(), 0);
+/**
+ * Decodes a command or one of its statements. Each element of its array `documents` is first offered to
+ * `receive`. Of two fields with one name the last counts, except in the documents that it inserts or replaces.
+ */
+export function decodeCommand(bytes: Buffer, budget: DecodeBudget, receive?: Receive): Doc {
+  return new Decoder(bytes, 0, budget, receive, false).fields<Doc>(new Map(), 0);
 }
 
 /** Decodes only the first top-level field of this name, of the document at `offset`. */
@@ -112,8 +118,10 @@ class Decoder {
   #at: number;
   /** Whether the decoder is within the top-level array `documents`. */
   #isReceiving = false;
+  #keepsRepeats: boolean;
 
-  constructor(bytes: Buffer, at: number, budget: DecodeBudget, receive?: Receive) {
+  constructor(bytes: Buffer, at: number, budget: DecodeBudget, receive?: Receive, keepsRepeats = true) {
+    this.#keepsRepeats = keepsRepeats;
     this.#receive = receive;
     this.#budget = budget;
     this.#bytes = bytes;
@@ -133,12 +141,27 @@ class Decoder {
       const type = this.#bytes[this.#at++] as number;
       const name = this.#cstring();
       if (depth === 0) this.#isReceiving = type === TYPE_CODES.array && name === 'documents';
+      const isOutside = !this.#keepsRepeats;
+      if (isOutside && depth <= 2) this.#keepsRepeats = this.#holdsDocuments(type, name);
       const value = this.value(type, depth + 1);
+      this.#keepsRepeats = !isOutside;
       if (Array.isArray(into)) into.push(value);
-      else into.set(name, value);
+      else if (isOutside || !into.has(name) || name === '_id') into.set(name, value);
+      else into.set(repeatedName(name, into.size), value);
     }
     if (this.#at++ !== last) invalid('a document has the wrong length');
     return into;
+  }
+
+  /** Whether the next value is the documents of an insert, or a replacement. */
+  #holdsDocuments(type: number, name: string): boolean {
+    if (type === TYPE_CODES.array) return name === 'documents';
+    // The first name of a document follows its length and a type.
+    return (
+      type === TYPE_CODES.object &&
+      (name === 'u' || name === 'update') &&
+      this.#bytes[this.#at + 5] !== DOLLAR
+    );
   }
 
   value(type: number, depth: number): Value {
@@ -228,17 +251,17 @@ class Decoder {
   #cstring(): string {
     let end = this.#at;
     while (this.#bytes[end]) end++;
-    return this.#text(this.#take(end + 1 - this.#at), end);
+    return this.#text(this.#take(end + 1 - this.#at), end, false);
   }
 
   #string(): string {
     const length = this.#int32();
     const start = this.#take(length);
     if (length < 1 || this.#bytes[this.#at - 1] !== 0) invalid('a string has no terminator');
-    return this.#text(start, this.#at - 1);
+    return this.#text(start, this.#at - 1, true);
   }
 
-  #text(start: number, end: number): string {
+  #text(start: number, end: number, mayStray: boolean): string {
     const bytes = this.#bytes;
     if (end - start <= SHORT_TEXT) {
       let ascii = '';
@@ -247,7 +270,7 @@ class Decoder {
       if (at === end) return ascii;
     }
     const text = bytes.toString(undefined, start, end);
-    if (text.includes('\ufffd') && !isUtf8(bytes.subarray(start, end))) invalid('a string is not UTF-8');
-    return text;
+    if (!text.includes('\ufffd') || isUtf8(bytes.subarray(start, end))) return text;
+    return mayStray ? textWithStrays(bytes.subarray(start, end)) : invalid('a name or pattern is not UTF-8');
   }
 }

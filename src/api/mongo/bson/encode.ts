@@ -1,5 +1,7 @@
+import { byteLengthOf, bytesOfText, hasStrays } from '../../../index/index.ts';
 import { DEPTH_MAX } from './decode.ts';
 import { fail } from './mongo-error.ts';
+import { writtenName } from './repeated-fields.ts';
 import {
   Binary,
   type Doc,
@@ -49,7 +51,7 @@ class Encoder {
     checkDepth(depth);
     const start = this.at;
     this.at += 4;
-    if (isDoc(fields)) for (const [name, value] of fields) this.#field(name, value, depth);
+    if (isDoc(fields)) for (const [name, value] of fields) this.#field(writtenName(name), value, depth);
     else {
       if (fields[0] instanceof RawDocument) this.#reserve(sizeOfBatch(fields));
       for (let index = 0; index < fields.length; index++)
@@ -178,7 +180,8 @@ class Encoder {
       for (; count < text.length && text.charCodeAt(count) < 128; count++)
         bytes[at + count] = text.charCodeAt(count);
     }
-    this.at += count === text.length ? count : bytes.write(text, at);
+    if (count === text.length) this.at += count;
+    else this.at += hasStrays(text) ? bytesOfText(text).copy(bytes, at) : bytes.write(text, at);
     bytes[this.at++] = 0;
   }
 }
@@ -198,14 +201,14 @@ const WRAPPER_BYTES = 7;
 
 /** The encoded size of a value. Counting stops soon after `limit`. */
 export function bsonSize(value: MaybeValue, limit = Infinity, depth = 0): number {
-  if (typeof value === 'string') return 5 + Buffer.byteLength(value);
+  if (typeof value === 'string') return 5 + byteLengthOf(value);
   if (value instanceof Binary) return 5 + value.bytes.length;
   if (!isDoc(value) && !Array.isArray(value))
     return FIXED_SIZES[typeName(value)] ?? encodeDocument(doc({ '': value })).length - WRAPPER_BYTES;
   checkDepth(depth);
   let size = 5;
   for (const [name, field] of value.entries()) {
-    size += 2 + Buffer.byteLength(`${name}`) + bsonSize(field, limit - size, depth + 1);
+    size += 2 + Buffer.byteLength(writtenName(`${name}`)) + bsonSize(field, limit - size, depth + 1);
     if (size > limit) break;
   }
   return size;

@@ -1,6 +1,8 @@
 /**
  * BSON values: their order, their encodings, and the JSON items that store MongoDB documents in the engine.
  */
+
+export { byteLengthOf } from '../../../index/index.ts';
 export { Collation, expandCollation, parseCollation, reversesAccents } from './collation.ts';
 export { compareStrings, compareValues, isIdentical, keyOf, rankOf } from './compare.ts';
 export { Decimal128, type Rounding } from './decimal128.ts';

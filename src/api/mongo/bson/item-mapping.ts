@@ -6,6 +6,7 @@
 
 import { createHash } from 'node:crypto';
 import { type Json, type JsonObject, spells } from '../../../base/index.ts';
+import { bytesOfText } from '../../../index/index.ts';
 import { keyOf } from './compare.ts';
 import { Decimal128 } from './decimal128.ts';
 import { decodeDocument } from './decode.ts';
@@ -87,10 +88,12 @@ export function itemIdOf(id: Value): string {
   if (id instanceof ObjectId) return id.hex;
   if (id instanceof BsonSymbol) return itemIdOf(id.text);
   const isUsable = (text: string): boolean =>
-    text.length <= ID_LENGTH_MAX && !/^$|[/\\#?%\p{Cc}]| $/u.test(text);
+    text.length <= ID_LENGTH_MAX && !/^$|[/\\#?%\p{Cc}\p{Cs}]| $/u.test(text);
   if (typeof id === 'string' && id[0] !== ESCAPE && isUsable(id) && !OBJECT_ID.test(id)) return id;
   const key = ESCAPE + keyOf(id);
-  return isUsable(key) ? key : `${ESCAPE}h${createHash('sha256').update(key).digest('base64url')}`;
+  return isUsable(key)
+    ? key
+    : `${ESCAPE}h${createHash('sha256').update(bytesOfText(key)).digest('base64url')}`;
 }
 
 /** A value as an item holds it. Numbers and dates are rounded or clamped in a way that keeps their order. */

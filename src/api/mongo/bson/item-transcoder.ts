@@ -15,6 +15,7 @@ import {
   ScratchBuffer,
   spells,
 } from '../../../base/index.ts';
+import { bytesOfText, hasStrays } from '../../../index/index.ts';
 import { systemTailOf } from '../../../resource/index.ts';
 import { encodeDocument } from './encode.ts';
 import { ANNOTATION, fromProperties, isSystemNameAt, STORED_DEPTH_MAX } from './item-mapping.ts';
@@ -369,7 +370,11 @@ class Transcoder {
     }
     const end = endOfString(text, this.#at);
     out.length = start + 4;
-    out.text(JSON.parse(text.toString('utf8', this.#at, end)) as string);
+    const parsed = JSON.parse(text.toString('utf8', this.#at, end)) as string;
+    if (hasStrays(parsed)) {
+      const bytes = bytesOfText(parsed);
+      out.copy(bytes, 0, bytes.length);
+    } else out.text(parsed);
     return end;
   }
 

@@ -1,6 +1,7 @@
 import {
   Binary,
   bsonSize,
+  byteLengthOf,
   CODES,
   DateTime,
   Decimal128,
@@ -145,6 +146,6 @@ export const TYPE_OPERATORS: Operators = {
   $isArray: listed(1, 1, ([value]) => Array.isArray(value)),
   $bsonSize: nullable(1, 1, ([value], name) => bsonSize(needDoc(value, name, 31393))),
   $binarySize: nullable(1, 1, ([value], name) =>
-    Buffer.byteLength(value instanceof Binary ? value.bytes : needString(value, name, 51276)),
+    value instanceof Binary ? value.bytes.length : byteLengthOf(needString(value, name, 51276)),
   ),
 };

@@ -1,5 +1,6 @@
 import {
   BsonSymbol,
+  byteLengthOf,
   Code,
   compareStrings,
   DateTime,
@@ -107,7 +108,7 @@ export const STRING_OPERATORS: Operators = {
     scope.charge(parts);
     return parts;
   }),
-  $strLenBytes: listed(1, 1, ([text], name) => Buffer.byteLength(needString(text, name, 34473))),
+  $strLenBytes: listed(1, 1, ([text], name) => byteLengthOf(needString(text, name, 34473))),
   $strLenCP: listed(
     1,
     1,

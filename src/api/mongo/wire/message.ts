@@ -137,9 +137,11 @@ function readSequence(section: Buffer, budget: DecodeBudget): [string, Doc[]] {
   const documents: Doc[] = [];
   for (let at = nameEnd + 1; at < section.length; ) {
     const bytes = sliceAt(section, at);
-    const received = name === 'documents' ? receiveDocument(bytes, 0, budget) : undefined;
-    if (documents.push(received ?? decodeDocument(bytes, 0, budget)) > WRITE_BATCH_MAX)
-      throw malformed('too many documents');
+    const document =
+      name === 'documents'
+        ? (receiveDocument(bytes, 0, budget) ?? decodeDocument(bytes, 0, budget))
+        : decodeCommand(bytes, budget);
+    if (documents.push(document) > WRITE_BATCH_MAX) throw malformed('too many documents');
     at += bytes.length;
   }
   return [name, documents];
