@@ -1,12 +1,13 @@
 import { expect, test } from 'vitest';
+import { namesOfVersion } from '../../../account/index.ts';
 import { Transaction } from './transaction.ts';
 
 const tooLarge = expect.objectContaining({ code: 257 });
 
 /** A transaction that reads nothing, and so needs no engine. */
-function begin(memory) {
+function begin(memory, account = {}) {
   const services = {
-    engine: { account: {} },
+    engine: { account },
     runtime: { uuid: () => 'id' },
     catalog: { seenBy: () => undefined },
     provisionals: { ownerOf: (id) => id, running: new Set() },
@@ -20,8 +21,11 @@ function write(transaction, mebibytes) {
   return transaction;
 }
 
-test('a transaction holds 32 MiB', () => {
-  const full = write(begin({ bytes: 0 }), 32);
+test.each([
+  [128, 2],
+  [32, 1],
+])('a transaction holds %i MiB at cluster version %i', (mebibytes, version) => {
+  const full = write(begin({ bytes: 0 }, { features: namesOfVersion(version) }), mebibytes);
   expect(() => write(full, 1)).toThrow(tooLarge);
 });
 

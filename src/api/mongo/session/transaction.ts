@@ -3,6 +3,7 @@
  * their locks, so that its indexes serve the transaction's queries.
  */
 
+import { clusterVersionOf } from '../../../account/index.ts';
 import {
   type Change,
   commitAcrossShards,
@@ -35,7 +36,9 @@ import {
 import { Turns } from './turns.ts';
 
 export const LIFETIME_MS = 60_000;
-const BYTES_MAX = 32 << 20;
+const BYTES_MAX = 128 << 20;
+/** A node of version 1 closes a channel at a frame of 64 MiB. */
+const VERSION_1_BYTES_MAX = 32 << 20;
 const REGION_BYTES_MAX = 256 << 20;
 const ONLY_SHARD: ReadonlySet<number> = new Set([0]);
 
@@ -47,6 +50,7 @@ export class Transaction {
   readonly #startedMs: number;
   /** Shared by all transactions of the region. */
   readonly #memory: { bytes: number };
+  readonly #bytesMax: number;
   #bytes = 0;
   #isActive = true;
   #commit: Promise<void> | undefined;
@@ -73,6 +77,7 @@ export class Transaction {
     this.#startedMs = operation.startedMs;
     this.#memory = memory;
     const { services } = operation;
+    this.#bytesMax = clusterVersionOf(services.engine.account) < 2 ? VERSION_1_BYTES_MAX : BYTES_MAX;
     const id = services.runtime.uuid();
     this.#tracksReads = services.engine.account.shards !== undefined;
     this.creations = new Creations(services, id, commit);
@@ -192,10 +197,10 @@ export class Transaction {
     this.requireActive();
     this.#bytes += bytes;
     this.#memory.bytes += bytes;
-    if (this.#bytes > BYTES_MAX || this.#memory.bytes > REGION_BYTES_MAX)
+    if (this.#bytes > this.#bytesMax || this.#memory.bytes > REGION_BYTES_MAX)
       throw new MongoError(
         'TransactionTooLarge',
-        'A transaction may hold 32 MiB, and all of a region 256 MiB.',
+        `A transaction may hold ${this.#bytesMax >> 20} MiB, and all of a region ${REGION_BYTES_MAX >> 20} MiB.`,
       );
   }
 
