@@ -162,9 +162,9 @@ class PatternParser {
     return { kind: 'sequence', parts };
   }
 
-  /** Skips comments, and white space under the flag `x`. Both may also stand before a quantifier. */
+  /** Skips comments, a stray `\E`, and white space under the flag `x`. All may also stand before a quantifier. */
   #skip(): void {
-    while (this.#take(this.#flags.x ? /\(\?#[^)]*\)|\s+|#.*\n?/y : /\(\?#[^)]*\)/y) !== undefined);
+    while (this.#take(this.#flags.x ? /\(\?#[^)]*\)|\\E|\s+|#.*\n?/y : /\(\?#[^)]*\)|\\E/y) !== undefined);
   }
 
   #takeCount(): RegExpExecArray | undefined {

@@ -23,6 +23,8 @@ const ESCAPES: Readonly<Record<string, string>> = {
   N: '[^\\n]',
   R: `(?:\\r\\n|[${VERTICAL}])`,
   e: '\\x1b',
+  // PCRE ignores an end of quoting that has no start.
+  E: '',
   // `NfaSearch` gives `$` the meaning that it has in PCRE.
   Z: '(?-m:$)',
 };

@@ -15,6 +15,9 @@ import { ModelKey } from './model-key.ts';
 const BATCH_SIZE = 128;
 const ALL_KEYS = { ranges: [{ from: '', to: 'FF' }], reverse: false, batchSize: BATCH_SIZE };
 
+const idsOf = (keys: readonly ModelUniqueKey[]) => keys.map((key) => new ModelKey(key).id);
+const strictOf = (keys: readonly ModelUniqueKey[]) => keys.filter(({ isPrepared }) => !isPrepared);
+
 type Options = Pick<PartitionOptions, 'store' | 'turn' | 'onBehind'>;
 
 /** Applies the changes to one partition's unique keys, one at a time. */
@@ -47,9 +50,9 @@ export class UniqueKeyChanges {
   propose(keys: readonly ModelUniqueKey[]): Promise<void> {
     this.#proposals.add(keys);
     return this.#enqueue(async () => {
-      await this.#add(keys, { isProposal: true });
+      await this.#add(strictOf(keys), { isProposal: true });
       const index = this.#items.unique;
-      for (const key of keys) {
+      for (const key of strictOf(keys)) {
         const contested = index?.proposed.get(new ModelKey(key).id);
         if (index !== undefined && contested !== undefined) this.#refuseDuplicates(index, contested);
       }
@@ -78,9 +81,8 @@ export class UniqueKeyChanges {
   async #reconcile(): Promise<void> {
     const index = this.#items.unique;
     if (index !== undefined) {
-      const idsOf = (keys: readonly ModelUniqueKey[]) => keys.map((key) => new ModelKey(key).id);
-      const declared = idsOf(this.#declared);
-      const wanted = [...declared, ...idsOf([...this.#proposals].flat())];
+      const declared = idsOf(strictOf(this.#declared));
+      const wanted = idsOf([this.#declared, ...this.#proposals].flat());
       const kept = index.modelKeys.filter(({ id }) => wanted.includes(id));
       const proposed = [...index.proposed.keys()].filter(
         (id) => wanted.includes(id) && !declared.includes(id),
@@ -111,7 +113,8 @@ export class UniqueKeyChanges {
         await this.#yieldToFlusher();
       }
       if (isProposal) this.#refuseDuplicates(index, contested);
-      const proposed = [...index.proposed.keys(), ...(isProposal ? added.map(({ id }) => id) : [])];
+      const hidingNothing = added.filter(({ definition }) => isProposal || definition.isPrepared);
+      const proposed = [...index.proposed.keys(), ...hidingNothing.map(({ id }) => id)];
       this.#enforce(index, [...present, ...added], proposed, contested);
     } finally {
       index.endBuild();

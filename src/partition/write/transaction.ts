@@ -302,7 +302,7 @@ export class Transaction {
     const values = unique.valuesOf(key, put.body);
     for (const value of values) {
       const holder = this.#holderOf(value, unique) ?? key;
-      if (holder !== key && !this.allowsDuplicates)
+      if (holder !== key && !this.allowsDuplicates && !unique.tolerates(value, key))
         throw unique.violation(
           value,
           holder,

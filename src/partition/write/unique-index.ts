@@ -60,7 +60,7 @@ export class UniqueIndex {
   #unjudged = new Set<UniqueValue>();
   #modelKeys: readonly ModelKey[];
   /**
-   * By id, the model keys that the container does not have yet, with their values that have had several
+   * By id, the model keys that are only proposed or prepared, with their values that have had several
    * claimants. Such a key refuses this region's writes, but hides no item and does not outlive the process.
    */
   #proposed: ReadonlyMap<string, Set<UniqueValue>> = new Map();
@@ -158,6 +158,11 @@ export class UniqueIndex {
     const isDuplicate = (text: string) => isTaken(`${epkOf(holder)}/${text}`);
     const values = body && this.#modelKeyOf(value)?.duplicateIn(parseBody(body), isDuplicate);
     return new UniqueViolation(this.keyNameOf(value), idIn(holder), values);
+  }
+
+  /** Whether the item already has this value of a prepared key, and so may keep it beside its duplicates. */
+  tolerates(value: UniqueValue, key: ItemKey): boolean {
+    return this.#modelKeyOf(value)?.definition.isPrepared === true && this.claimants(value).includes(key);
   }
 
   /** The unique values of an item. */

@@ -9,8 +9,10 @@ import {
 } from '../../../resource/index.ts';
 import {
   type Doc,
+  isDoc,
   isIdentical,
   itemPath,
+  type MaybeValue,
   reversesAccents,
   show,
   unsupported,
@@ -131,13 +133,14 @@ export function containerModelOf(schema: Schema, options: ModelOptions): Contain
   // A node of version 1 could not read the definition.
   const isNew = (spec: Doc) =>
     ['prepareUnique', ...VECTOR_OPTIONS].some((option) => spec.has(option)) ||
+    hasSubdocument(spec.get('wildcardProjection')) ||
     (reversesAccents(spec.get('collation')) && valueAtPath(spec, ['collation', 'backwards']));
   if (options.clusterVersion < 2 && [schema.options, ...indexes.map(({ spec }) => spec)].some(isNew))
     throw unsupported('Until every node is upgraded, this option');
   const sortedOf = (index: Index) =>
     sortedDefinitionOf(withKnownStrength(index, schema, options), schema, usesMatcher(index, options));
   const uniqueKeys = indexes
-    .filter(({ isUnique }) => isUnique)
+    .filter(({ isUnique, isPrepared }) => isUnique || isPrepared)
     .map((index) => uniqueKeyOf(index, schema, sortedOf(index)));
   const hasIdKey = collatesIds || (present?.some(({ name }) => name === ID_INDEX.name) ?? true);
   if (hasIdKey && collationOf(ID_INDEX, schema))
@@ -150,6 +153,10 @@ export function containerModelOf(schema: Schema, options: ModelOptions): Contain
     uniqueKeys: uniqueKeys.map((key) => present?.find((old) => isSameKey(old, key)) ?? key),
     sortedIndexes: indexes.filter(isSorted).map(sortedOf),
   };
+}
+
+function hasSubdocument(value: MaybeValue): boolean {
+  return isDoc(value) && [...value.values()].some(isDoc);
 }
 
 /** A node of version 1 would ignore the table's `isIdentical`, so it gets the table of strength 3. */
@@ -190,6 +197,7 @@ function uniqueKeyOf(index: Index, schema: Schema, sorted: SortedIndexDefinition
     paths: fields.map((field) => itemPath(field.split('.'))),
     isSparse,
     ...(where && { where }),
+    ...(index.isPrepared && { isPrepared: true }),
     sorted,
   };
 }

@@ -66,6 +66,8 @@ export interface Index {
   readonly vector: VectorDefinition | undefined;
   /** Also set by `prepareUnique`. */
   readonly isUnique: boolean;
+  /** Set by `prepareUnique`: the index refuses new duplicates, and may still have old ones. */
+  readonly isPrepared: boolean;
   readonly isSparse: boolean;
   readonly isHidden: boolean;
   readonly partialFilter: Doc | undefined;
@@ -105,7 +107,8 @@ export function parseIndex(given: Doc): Index {
     geoFields: fieldsOf('geo'),
     weights,
     vector: vectorDefinitionOf(spec),
-    isUnique: options.flag('unique') || options.flag('prepareUnique'),
+    isUnique: options.flag('unique'),
+    isPrepared: options.flag('prepareUnique') && !options.flag('unique'),
     isSparse: options.flag('sparse'),
     isHidden: options.flag('hidden'),
     partialFilter: options.document('partialFilterExpression'),
@@ -202,21 +205,31 @@ function checkCombination({
   key,
   fields,
   isUnique,
+  isPrepared,
   isSparse,
   partialFilter,
   expireAfterSeconds,
 }: Index): void {
   const isPlain = fields.length === key.size && !fields.some((field) => field.endsWith('$**'));
   if (name === '' || name === '*') throw cannotCreateIndex(`The index name '${name}' is not valid`);
-  if (isUnique && !isPlain) throw cannotCreateIndex('Wildcard, text and 2dsphere indexes cannot be unique');
+  if ((isUnique || isPrepared) && !isPlain)
+    throw cannotCreateIndex('Wildcard, text and 2dsphere indexes cannot be unique');
   if (isSparse && partialFilter)
     throw cannotCreateIndex('cannot mix "partialFilterExpression" and "sparse" options');
   if (expireAfterSeconds !== undefined && (!isPlain || key.size > 1 || key.has('_id')))
     throw cannotCreateIndex('TTL indexes are single-field indexes on a field other than _id');
 }
 
-function checkWildcardProjection(projection: Doc | undefined, pattern: Doc): void {
-  if (projection === undefined) return;
+/** The flags of a projection by dotted path: `{a: {b: 1}}` is `{'a.b': 1}`. */
+function flagsOf(projection: Doc, prefix = ''): [string, Value][] {
+  return [...projection].flatMap(([name, flag]): [string, Value][] =>
+    isDoc(flag) && flag.size > 0 ? flagsOf(flag, `${prefix}${name}.`) : [[prefix + name, flag]],
+  );
+}
+
+function checkWildcardProjection(given: Doc | undefined, pattern: Doc): void {
+  if (given === undefined) return;
+  const projection = new Map(flagsOf(given));
   const isFlag = (value: Value) => typeof value === 'boolean' || isNumeric(value);
   const modes = new Set(
     [...projection].filter(([field]) => field !== '_id').map(([, flag]) => isTruthy(flag)),
@@ -229,13 +242,13 @@ function checkWildcardProjection(projection: Doc | undefined, pattern: Doc): voi
   )
     throw new MongoError(
       'BadValue',
-      'wildcardProjection needs the key $**, and either includes or excludes dotted paths',
+      'wildcardProjection needs the key $**, and either includes or excludes paths',
     );
 }
 
 function isProjected(projection: MaybeValue, field: string): boolean {
   if (!isDoc(projection)) return true;
-  const flags = [...projection];
+  const flags = flagsOf(projection);
   const own = flags.find(([path]) => `${field}.`.startsWith(`${path}.`));
   return own ? isTruthy(own[1]) : flags.some(([path, flag]) => path !== '_id' && !isTruthy(flag));
 }

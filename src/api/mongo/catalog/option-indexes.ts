@@ -41,7 +41,7 @@ export function completeSchema(schema: Schema): Schema {
     throw cannotCreateIndex('Cannot create a TTL index on a capped collection');
   const series = seriesOf(options);
   if (series === undefined) return schema;
-  if (indexes.some(({ isUnique }) => isUnique))
+  if (indexes.some(({ isUnique, isPrepared }) => isUnique || isPrepared))
     throw new MongoError('InvalidOptions', 'Unique indexes are not supported on time-series collections');
   if (series.timeField === '_id' || indexes.some(({ name }) => name === TIME_INDEX)) return schema;
   return { ...schema, indexes: [...indexes, ascending(TIME_INDEX, [series.timeField, '_id'])] };

@@ -34,7 +34,8 @@ function withViewChecked(operation: Operation, options: Doc): Doc {
   checkViewGraph(services.catalog, namespace, view, options.get('collation') as Doc | undefined);
   // Check the pipeline as if text and geospatial indexes existed: the source collection may get them later.
   const context = { ...operation.contextFor(undefined), textFields: new Map() };
-  runPipeline(view.pipeline, batchesOf([]), { ...pipelineContext(operation, context), geoField: 'any' });
+  const anywhere = { geoField: 'any', geoFieldOf: () => 'any' };
+  runPipeline(view.pipeline, batchesOf([]), { ...pipelineContext(operation, context), ...anywhere });
   return options;
 }
 

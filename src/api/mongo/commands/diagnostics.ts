@@ -1,5 +1,14 @@
 /** The commands with which shells and tools inspect a server. */
-import { bsonSize, type Doc, doc, fromItemText, type Literal, MongoError } from '../bson/index.ts';
+import {
+  bsonSize,
+  type Doc,
+  doc,
+  fromItemText,
+  isTruthy,
+  type Literal,
+  MongoError,
+  valueAtPath,
+} from '../bson/index.ts';
 import { type Collection, nameOf } from '../catalog/collection.ts';
 import type { Command, Commands, Operation } from '../operation.ts';
 import { indexSizes, sampleOf } from '../query/index-usage.ts';
@@ -105,7 +114,9 @@ async function dbStats(operation: Operation): Promise<Doc> {
 }
 
 function getParameter({ body }: Operation): Doc {
-  const found = [...PARAMETERS].filter(([name]) => body.has(name) || body.get('getParameter') === '*');
+  const selector = body.get('getParameter');
+  const isAll = selector === '*' || isTruthy(valueAtPath(selector, ['allParameters']));
+  const found = [...PARAMETERS].filter(([name]) => isAll || body.has(name));
   if (found.length === 0) throw new MongoError('InvalidOptions', 'no option found to get');
   return new Map(found);
 }
@@ -124,6 +135,16 @@ const BUILD_INFO: Command = {
 const COLL_STATS: Command = { access: 'read', fields: ['scale'], run: collStats };
 const DB_STATS: Command = { access: 'read', fields: ['scale', 'freeStorage'], run: dbStats };
 
+/** The planner caches no plan and has no index filter, so a command on either finds nothing. */
+function onPlanCache(reply: () => Doc): Command {
+  const run = (operation: Operation): Doc => {
+    // Called only for its check: `find` throws for a view.
+    operation.services.catalog.find(operation.namespace);
+    return reply();
+  };
+  return { access: 'read', fields: ['query', 'sort', 'projection', 'collation'], run };
+}
+
 export const DIAGNOSTIC_COMMANDS: Commands = {
   ping: { access: 'open', run: () => doc({}) },
   buildInfo: BUILD_INFO,
@@ -133,6 +154,9 @@ export const DIAGNOSTIC_COMMANDS: Commands = {
   dbStats: DB_STATS,
   dbstats: DB_STATS,
   getParameter: { access: 'read', fields: 'any', run: getParameter },
+  planCacheClear: onPlanCache(() => doc({})),
+  planCacheClearFilters: onPlanCache(() => doc({})),
+  planCacheListFilters: onPlanCache(() => doc({ filters: [] })),
   whatsmyuri: { access: 'open', run: ({ client }) => doc({ you: client.peer }) },
   // These replies are nearly empty: tenants may not see the host, its options or its log, and account keys
   // replace users and roles.

@@ -129,7 +129,7 @@ function secondaryIndex(indexes: readonly Index[], nameOrKey: Value): Index {
   return index;
 }
 
-/** `prepareUnique` puts the unique key in force, and `unique` then only names it so. */
+/** `prepareUnique` refuses new duplicates, and `unique` then needs the old ones to be gone. */
 function uniquenessOf({ spec }: Index, change: Fields): { unique?: true; prepareUnique?: boolean } {
   if (spec.has('unique')) return {};
   if (!change.flag('unique'))
@@ -167,9 +167,9 @@ export function withChangedIndex(
     ...(changed.isHidden !== index.isHidden && { hidden_old: index.isHidden, hidden_new: changed.isHidden }),
     ...(changed.spec.has('unique')
       ? { unique_new: !index.spec.has('unique') || undefined }
-      : changed.isUnique !== index.isUnique && {
-          prepareUnique_old: index.isUnique,
-          prepareUnique_new: changed.isUnique,
+      : changed.isPrepared !== index.isPrepared && {
+          prepareUnique_old: index.isPrepared,
+          prepareUnique_new: changed.isPrepared,
         }),
   });
   return { indexes: indexes.with(indexes.indexOf(index), changed), reply };

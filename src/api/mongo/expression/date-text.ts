@@ -94,7 +94,7 @@ const USUAL_FORMATS = [
 /** Other spellings, and how each turns into one of the usual formats. They apply in turn. */
 const RESPELLINGS: readonly (readonly [RegExp, string])[] = [
   [/^(mon|tue|wed|thu|fri|sat|sun)[a-z]*,? |,|(?<=\d)(st|nd|rd|th)\b/gi, ''],
-  [/ +/g, ' '],
+  [/\s+/g, ' '],
   // C's `ctime` and the `date` command.
   [/^([a-z]+ \d\d?) (\d\d?:\S+(?: \S+)?) (\d{4})$/i, '$1 $3 $2'],
   // The common log format of web servers.

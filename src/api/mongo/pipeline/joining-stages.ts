@@ -114,6 +114,12 @@ function searching(context: PipelineContext, from: MaybeValue, name: string): Pi
   return { ...context, search: (stage) => searchIn(targetOf(from, name), stage) };
 }
 
+/** Lets a nested pipeline over the collection `from` start with `$geoNear`. */
+function located(context: PipelineContext, from: MaybeValue, name: string): PipelineContext {
+  const geoField = from === undefined ? undefined : context.geoFieldOf?.(targetOf(from, name));
+  return geoField === undefined ? context : { ...context, geoField };
+}
+
 const lookup: StageBuilder = (spec, context, { name, nested }) => {
   const options = optionsOf(spec, name, 'from? as localField? foreignField? let? pipeline?');
   const { localField, foreignField, pipeline = [] } = options;
@@ -128,7 +134,7 @@ const lookup: StageBuilder = (spec, context, { name, nested }) => {
   // stand in for their values.
   const declared = new Map([...(context.variables ?? []), ...((options.let ?? doc()) as Doc)]);
   const compile = (inner: PipelineContext) =>
-    nested(pipeline, hasFields ? inner : searching(inner, options.from, name));
+    nested(pipeline, located(hasFields ? inner : searching(inner, options.from, name), options.from, name));
   const constant = compile(foreignContext(context, declared));
   return expanding(context, async (root) => {
     await context.pause();
@@ -215,7 +221,7 @@ export const JOINING_STAGES: StageBuilders = {
       'coll? pipeline?',
     );
     const source = sourceOf(coll, pipeline, name);
-    const run = nested(pipeline, searching(foreignContext(context), coll, name));
+    const run = nested(pipeline, located(searching(foreignContext(context), coll, name), coll, name));
     return async function* (input) {
       yield* input;
       yield* run(source(context));

@@ -69,27 +69,32 @@ const geoNear: StageBuilder = (spec, context, { name, following }) => {
     options.key ??
     context.geoField ??
     fail('IndexNotFound', '$geoNear requires a 2d or 2dsphere index, but none were found');
-  const [near, minDistance, maxDistance] = [options.near, options.minDistance, options.maxDistance].map(
-    (value) => compileExpression(value, context)(doc()),
+  const bounds = [options.near, options.minDistance, options.maxDistance].map((value) =>
+    compileExpression(value, context),
   );
-  const nearness = compileNearness(pathOf(key), { ...options, near, minDistance, maxDistance });
   const factor = toNumber(options.distanceMultiplier ?? 1);
   if (!(factor >= 0)) fail('BadValue', 'distanceMultiplier must be a non-negative number');
   const distanceParts = pathOf(options.distanceField);
   const locationParts = options.includeLocs === undefined ? undefined : pathOf(options.includeLocs);
   const filter = matching(options.query ?? doc(), context);
-  const measure = expanding(context, (root) => {
-    const found = nearness.nearest(root);
-    if (found === undefined) return [];
-    const measured = withPath(root, distanceParts, double(found.distance * factor));
-    return [locationParts ? withPath(measured, locationParts, found.location) : measured];
-  });
+  const measure = (nearness: ReturnType<typeof compileNearness>) =>
+    expanding(context, (root) => {
+      const found = nearness.nearest(root);
+      if (found === undefined) return [];
+      const measured = withPath(root, distanceParts, double(found.distance * factor));
+      return [locationParts ? withPath(measured, locationParts, found.location) : measured];
+    });
   const sort = sorting(
     orderBy((root) => valueAtPath(root, distanceParts), context),
     context,
     demandOf(following),
   );
-  return (input) => sort(measure(filter(input)));
+  return (input) => {
+    // Evaluate only now: `$lookup` first compiles its pipeline without the values of its variables.
+    const [near, minDistance, maxDistance] = bounds.map((bound) => bound(doc()));
+    const nearness = compileNearness(pathOf(key), { ...options, near, minDistance, maxDistance });
+    return sort(measure(nearness)(filter(input)));
+  };
 };
 
 export const SORTING_STAGES: StageBuilders = {

@@ -44,6 +44,8 @@ export interface PipelineContext extends Context {
   noteProgress?(): void;
   /** The path of the collection's geospatial index, for `$geoNear`. */
   readonly geoField?: string | undefined;
+  /** The `geoField` of another collection, for a nested pipeline. */
+  geoFieldOf?(target: Target): string | undefined;
 }
 
 /** The first stages of a nested pipeline. A reader may leave out the documents that they would drop. */

@@ -44,6 +44,11 @@ export function pipelineContext(operation: Operation, context: Context): Pipelin
     },
     searchIn: ({ database = operation.database, collection: container }, stage) =>
       planVectorSearch(operation, catalog.findUnparked({ database, container }), stage).results,
+    geoFieldOf: ({ database = operation.database, collection: container }) => {
+      const path = { database, container };
+      const source = resolveView(catalog, path)?.source ?? catalog.findAny(path);
+      return source?.indexes.flatMap(({ geoFields }) => geoFields)[0];
+    },
     replaceAll: (target, input, timeseries) => replaceAll(operation, outputOf(target), input, timeseries),
     canMergeOn: ({ database = operation.database, collection: container }, fields) =>
       !operation.services.strict || areUnique(catalog.find({ database, container }), fields, context),

@@ -116,8 +116,8 @@ function validate(
 /** Two arrays in one unique index would claim every combination of their elements. */
 function checkParallelArrays(collection: Collection, document: Doc): void {
   for (const index of collection.indexes) {
-    const { isUnique, fields, partialFilter } = index;
-    if (!isUnique || fields.length === 1) continue;
+    const { isUnique, isPrepared, fields, partialFilter } = index;
+    if (!(isUnique || isPrepared) || fields.length === 1) continue;
     const prefixes = fields.flatMap((field) =>
       field.split('.').map((_, at, parts) => parts.slice(0, at + 1)),
     );

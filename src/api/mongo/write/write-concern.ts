@@ -3,7 +3,7 @@ import { servingRegions } from '../../../account/index.ts';
 import { parseSessionTokens } from '../../../causality/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { sleep } from '../../../runtime/index.ts';
-import { CODES, type Doc, doc, MongoError } from '../bson/index.ts';
+import { CODES, type Doc, doc, MongoError, toNumber } from '../bson/index.ts';
 import { interrupted } from '../interruption.ts';
 import type { Operation, Services, WritePosition } from '../operation.ts';
 
@@ -22,7 +22,8 @@ export function writeConcernOf(operation: Operation): WriteConcern | undefined {
   if (concern === undefined) return undefined;
   concern.flag('j');
   concern.flag('fsync');
-  const timeoutMs = concern.count('wtimeout') || Infinity;
+  // As in MongoDB, anything but a positive number means no timeout.
+  const timeoutMs = Math.max(0, Math.trunc(toNumber(concern.value('wtimeout')))) || Infinity;
   const mode = concern.value('w');
   if (typeof mode === 'string' && mode !== 'majority')
     throw new MongoError('UnknownReplWriteConcern', `No write concern mode named '${mode}' exists`);

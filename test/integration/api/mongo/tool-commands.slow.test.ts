@@ -129,14 +129,16 @@ test('collMod makes an index unique in two steps', async () => {
   await insert(numbered(2, () => ({ n: 1 })));
   const change = (settings) => run({ collMod: 'c', index: { name: 'n', ...settings } });
   await fails(change({ unique: true }), 72);
-  // MongoDB reports the duplicates only in the second step.
-  await fails(change({ prepareUnique: true }), 359);
-  await run({ delete: 'c', deletes: [{ q: { _id: 1 }, limit: 1 }] });
   expect(await change({ prepareUnique: true })).toMatchObject({
     prepareUnique_old: false,
     prepareUnique_new: true,
   });
   await fails(insert([{ n: 1 }]), 11000);
+  await run({ createIndexes: 'c', indexes: [{ key: { _id: 1, m: 1 }, name: 'other', unique: true }] });
+  await run({ update: 'c', updates: [{ q: {}, u: { $set: { m: 1 } }, multi: true }] });
+  await fails(change({ unique: true }), 359);
+  expect(await find('c', { filter: { n: 1, m: 1 } })).toHaveLength(2);
+  await run({ delete: 'c', deletes: [{ q: { _id: 1 }, limit: 1 }] });
   expect(await change({ unique: true })).toMatchObject({ unique_new: true });
   expect((await rows({ listIndexes: 'c' }))[1]).toEqual({ v: 2, key: { n: 1 }, name: 'n', unique: true });
 });
