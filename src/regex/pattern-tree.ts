@@ -162,7 +162,7 @@ class PatternParser {
     return { kind: 'sequence', parts };
   }
 
-  /** Skips comments, a stray `\E`, and white space under the flag `x`. All may also stand before a quantifier. */
+  /** Skips comments, a stray `\E`, and white space under the flag `x`. Any may precede a quantifier. */
   #skip(): void {
     while (this.#take(this.#flags.x ? /\(\?#[^)]*\)|\\E|\s+|#.*\n?/y : /\(\?#[^)]*\)|\\E/y) !== undefined);
   }

@@ -33,7 +33,7 @@ export interface ModelUniqueKey {
   readonly isSparse?: boolean;
   /** Exempts items that do not match. */
   readonly where?: Filter;
-  /** Refuses new duplicates in each region's own writes, but tolerates existing ones. Needs cluster version 2. */
+  /** Refuses new duplicates in each region's writes, but tolerates old ones. Needs cluster version 2. */
   readonly isPrepared?: true;
   /** If set, the values are the keys of this index, and the three fields above only describe it. */
   readonly sorted?: SortedIndexDefinition;

@@ -1,6 +1,6 @@
 /**
- * A BSON string may have stray bytes, which are not UTF-8. In memory and in an item, each gets a spelling that
- * no regular text has. Sort keys and the BSON encoder turn it back into the byte.
+ * A BSON string may have stray bytes, which are not UTF-8. In memory and in an item, each gets a spelling
+ * that no regular text has. Sort keys and the BSON encoder turn it back into the byte.
  */
 import { isUtf8 } from 'node:buffer';
 

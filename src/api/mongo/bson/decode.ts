@@ -51,7 +51,7 @@ type Receive = (bytes: Buffer, offset: number, budget: DecodeBudget) => Doc | un
 
 /**
  * Decodes a command or one of its statements. Each element of its array `documents` is first offered to
- * `receive`. Of two fields with one name the last counts, except in the documents that it inserts or replaces.
+ * `receive`. Of two fields with one name the last counts, except in an inserted or replacing document.
  */
 export function decodeCommand(bytes: Buffer, budget: DecodeBudget, receive?: Receive): Doc {
   return new Decoder(bytes, 0, budget, receive, false).fields<Doc>(new Map(), 0);

@@ -1,4 +1,4 @@
-/** BSON lets a field repeat the name of an earlier one. In a `Doc` and in an item, it has a key of its own. */
+/** A BSON field may repeat an earlier one's name. In a `Doc` and in an item, it has a key of its own. */
 
 /** Surrounds the place of a repeated field, after its name. JSON escapes its first unit. */
 const REPEAT_MARK = '\u0001\uffff';

@@ -200,7 +200,7 @@ export class Transaction {
     if (this.#bytes > this.#bytesMax || this.#memory.bytes > REGION_BYTES_MAX)
       throw new MongoError(
         'TransactionTooLarge',
-        `A transaction may hold ${this.#bytesMax >> 20} MiB, and all of a region ${REGION_BYTES_MAX >> 20} MiB.`,
+        `A transaction may hold ${this.#bytesMax >> 20} MiB, and all of a region 256 MiB.`,
       );
   }
 
