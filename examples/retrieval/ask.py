@@ -61,7 +61,10 @@ def ask(store, question):
     # The database fuses two rankings: BM25 of the question's words, and the distance to its embedding.
     words = [{"search_field": "text", "search_text": " ".join(re.findall(r"\w+", question))}]
     for passage in store.similarity_search(question, k=3, search_type="hybrid", full_text_rank_filter=words):
-        print(f"--- {passage.metadata['source']}\n{passage.page_content}\n")
+        # LangChain's hybrid search returns only the id and the text.
+        key = passage.metadata["id"]
+        source = store.get_container().read_item(key, key)["metadata"]["source"]
+        print(f"--- {source}\n{passage.page_content}\n")
 
 
 match sys.argv[1:]:

@@ -3,6 +3,7 @@ import asyncio
 import os
 import subprocess
 import sys
+import tempfile
 import uuid
 from pathlib import Path
 
@@ -156,11 +157,13 @@ def example():
     def run(*arguments):
         return subprocess.check_output([sys.executable, Path(mini_lm.__file__).with_name("ask.py"), *arguments], text=True)
 
-    pages = Path(__file__).parents[3] / "docs" / "concepts"
-    run("index", pages)
-    assert run("index", pages).endswith(", 0 of them new\n")
-    assert "--- conflicts.md" in run("ask", "What happens when two regions change the same item?")
-    assert "--- request-units.md" in run("ask", "Why is my request throttled with 429?")
+    with tempfile.TemporaryDirectory() as folder:
+        for place, text in enumerate(TEXTS):
+            Path(folder, f"{place}.md").write_text(text)
+        check(run("index", folder), "4 passages, 4 of them new\n")
+        Path(folder, "1.md").unlink()
+        check(run("index", folder), "3 passages, 0 of them new\n")
+    check(run("ask", "Which puppy was noisy?").splitlines()[:2], ["--- 0.md", TEXTS[0]])
 
 
 globals()[sys.argv[1]]()
