@@ -13,6 +13,7 @@
  * - `memory-log.ts` serves the simulator, which can cut its power during a sync.
  *
  * A `BlobStore` beside the log holds the checkpoints that stand in for trimmed entries.
+ * `encryption` wraps an engine or a `BlobStore`, so that nothing leaves the node readable.
  *
  * Read `log.ts` first for the contract, then `group-commit.ts`.
  */
@@ -27,6 +28,11 @@ export {
   verifyBlocks,
 } from './blob-blocks.ts';
 export { type BlobStore, createFileBlobStore } from './blob-store.ts';
+export { type DataKeys, isRotationDue, rotateDataKeys, unwrapDataKeys } from './encryption/data-keys.ts';
+export { readKeyFile } from './encryption/key-file.ts';
+export { type Cipher, type EncryptionKeyError, type Keyring, MissingKeyError } from './encryption/keyring.ts';
+export { SealedBlobs } from './encryption/sealed-blobs.ts';
+export { SealedEngine, type StreamEncryption } from './encryption/sealed-engine.ts';
 export { type FileLog, hasFileLog, openFileLog } from './file-log.ts';
 export {
   ENTRY_BYTES_MAX,

@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib';
+import { plainNameOf } from '../encryption/stream-blobs.ts';
 import type { Lsn, PartitionNumber } from '../log.ts';
-import { encodePackReference, packReferenceOf, verifyBatch } from '../remote/batch.ts';
+import { encodePackReference, isSealed, packReferenceOf, verifyBatch } from '../remote/batch.ts';
 import type { Batch } from '../remote/log-engine.ts';
 import type { RemoteLog } from '../remote/remote-log.ts';
 import type { ObjectBlobs } from './object-blobs.ts';
@@ -113,7 +114,7 @@ export class Offloader {
       for (const partition of this.#progress.keys()) await attempt(() => this.#pack(partition));
       await attempt(() => this.blobs.saveIdle());
       await attempt(() => this.#uploads.expireStaged());
-      await whenDue('moveOut', () => this.blobs.moveOut(rules.isFinal));
+      await whenDue('moveOut', () => this.blobs.moveOut((name) => rules.isFinal(plainNameOf(name))));
       await whenDue('collect', () => this.#uploads.collect(limits.collectAfterMs));
     }
     if (failures.length > 0) throw failures[0];
@@ -178,7 +179,7 @@ export class Offloader {
         if (endsRun && run.batches.length > 0) return { ...run, isLast: false };
         run.reached = row.lastLsn;
         if (isPacked) continue;
-        verifyBatch(row);
+        if (!isSealed(row)) verifyBatch(row);
         run.batches.push(row);
         run.bytes += row.data.length;
         if (run.bytes >= packBytes) return { ...run, isLast: false };

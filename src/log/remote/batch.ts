@@ -3,10 +3,12 @@
  *
  *   format 1   (length u32 | entry)*
  *   format 2   size u32 | crc u32 | key of the object that holds the batches of these LSNs
+ *   format 3   a body of format 1, encrypted
  */
 
 import { crc32 } from 'node:zlib';
 import { assert } from '../../base/index.ts';
+import type { Cipher } from '../encryption/keyring.ts';
 import { LogDamagedError, LogVersionError, type Lsn, type PartitionNumber } from '../log.ts';
 import { lacksStore } from '../objects/object-rows.ts';
 import type { Batch } from './log-engine.ts';
@@ -15,6 +17,7 @@ const FORMAT = 1;
 const CRC_BYTES = 4;
 const LENGTH_BYTES = 4;
 export const PACK_FORMAT = 2;
+const SEALED_FORMAT = 3;
 export const FORMAT_OFFSET = CRC_BYTES;
 const SIZE_OFFSET = FORMAT_OFFSET + 1;
 const PACK_CRC_OFFSET = SIZE_OFFSET + LENGTH_BYTES;
@@ -67,6 +70,32 @@ export function packReferenceOf(batch: Batch): PackReference | undefined {
   };
 }
 
+export function sealBatch(batch: Batch, cipher: Cipher): Batch {
+  return withBody(batch, SEALED_FORMAT, cipher.seal(batch.data.subarray(FORMAT_OFFSET + 1), placeOf(batch)));
+}
+
+/** Returns a plain or damaged batch as it is. @throws MissingKeyError, LogDamagedError if it is forged. */
+export function openBatch(batch: Batch, cipher: Cipher): Batch {
+  const { partition, firstLsn, data } = batch;
+  if (!isSealed(batch)) return batch;
+  const body = cipher.open(data.subarray(FORMAT_OFFSET + 1), placeOf(batch));
+  if (body !== undefined) return withBody(batch, FORMAT, body);
+  throw new LogDamagedError(`the batch at entry ${firstLsn} of partition ${partition} has been altered`);
+}
+
+/** Whether the batch is encrypted, and passes its checksum. */
+export function isSealed(batch: Batch): boolean {
+  return batch.data[FORMAT_OFFSET] === SEALED_FORMAT && batch.data.readUInt32BE() === checksumOf(batch);
+}
+
+function withBody(lsns: Batch, format: number, body: Buffer): Batch {
+  const data = Buffer.allocUnsafeSlow(FORMAT_OFFSET + 1 + body.length);
+  body.copy(data, data.writeUInt8(format, FORMAT_OFFSET));
+  const batch = { ...lsns, data };
+  data.writeUInt32BE(checksumOf(batch));
+  return batch;
+}
+
 /** @throws LogDamagedError, LogVersionError, and ObjectOutageError for a reference to a pack. */
 export function verifyBatch(batch: Batch): void {
   const { partition, firstLsn, data } = batch;
@@ -75,7 +104,7 @@ export function verifyBatch(batch: Batch): void {
     throw new LogDamagedError(`${name} fails its checksum`);
   const format = data.readUInt8(CRC_BYTES);
   if (format === PACK_FORMAT) throw lacksStore();
-  if (format !== FORMAT) throw new LogVersionError(name, format, PACK_FORMAT);
+  if (format !== FORMAT) throw new LogVersionError(name, format, SEALED_FORMAT);
 }
 
 /** The entries `from` to `to` that the batches hold without a gap, up to about `bytesMax`. */
@@ -97,6 +126,10 @@ export function entriesOf(batches: Iterable<Batch>, from: Lsn, to: Lsn, bytesMax
   return entries;
 }
 
-function checksumOf({ partition, firstLsn, lastLsn, data }: Batch): number {
-  return crc32(data.subarray(CRC_BYTES), crc32(`${partition} ${firstLsn} ${lastLsn}`));
+function placeOf({ partition, firstLsn, lastLsn }: Batch): string {
+  return `${partition} ${firstLsn} ${lastLsn}`;
+}
+
+function checksumOf(batch: Batch): number {
+  return crc32(batch.data.subarray(CRC_BYTES), crc32(placeOf(batch)));
 }
