@@ -44,8 +44,9 @@ export async function serve(
   const stopped = firstStopSignal(supervisor);
   try {
     // Loaded only here: help and the client commands need none of the server's modules.
-    const { createLogger, startServer } = await import('./server-modules.ts');
+    const { createLogger, openTelemetry, startServer } = await import('./server-modules.ts');
     const logger = createLogger(options, terminal.err);
+    const telemetry = await openTelemetry(environment(), logger);
     const started = await startServer(options, {
       logger,
       supervise,
@@ -59,6 +60,8 @@ export async function serve(
     announce(server, options, terminal);
     extras?.announce(server);
     await stopped;
+    // The last metrics need the regions.
+    await telemetry?.close();
     await server.close();
     return 0;
   } catch (error) {

@@ -27,3 +27,4 @@ export { isObjectUrl, readObjectLocation } from './object-location.ts';
 export { flagOf, type OptionTable, type Values } from './option.ts';
 export { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS, WELL_KNOWN_KEY } from './options.ts';
 export { type CertificateFiles, readOptions, type StartOptions } from './start-options.ts';
+export { readTelemetryOptions } from './telemetry-options.ts';

@@ -33,6 +33,7 @@ export { latencyOf } from './latency.ts';
 export { BODY_BYTES_MAX } from './limits.ts';
 export { LocalDeployment, type RegionListening } from './local-deployment.ts';
 export { createLogger, type LoggingOptions } from './logging.ts';
+export { openTelemetry } from './process-telemetry.ts';
 export { RegionChanges, type RegionHosts } from './region-changes.ts';
 export { combineStatus } from './shards/combine.ts';
 export { MetricsSum } from './shards/metrics-sum.ts';

@@ -13,7 +13,8 @@
  * - `alerts.ts` evaluates rules on that history, and calls webhooks at least once from a durable outbox.
  * - `sla-report.ts` computes the SLA figures from the same history.
  *
- * `slow-log.ts` stands apart: the APIs report their slow operations to it directly.
+ * `slow-log.ts` stands apart: the APIs report their slow operations to it directly. It also passes every
+ * request to `telemetry`, which exports spans and metrics over OTLP if the process has an endpoint.
  *
  * Read `monitor.ts` first, then `history.ts`.
  */
@@ -50,3 +51,5 @@ export {
   type SlowOperation,
 } from './slow-log.ts';
 export { aggregate, percentile, type Summary } from './summary.ts';
+export { activeTelemetry, startTelemetry } from './telemetry/active-telemetry.ts';
+export type { Labels, MetricFamily, Telemetry } from './telemetry/telemetry.ts';

@@ -1,21 +1,10 @@
 import type { Settings } from '../base/index.ts';
 import type { Runtime } from '../runtime/index.ts';
+import { activeTelemetry } from './telemetry/active-telemetry.ts';
+import type { RequestFacts, TraceCarrier } from './telemetry/telemetry.ts';
 
 /** What an API reports of one request. It names containers and properties, and never a value. */
-export interface OperationReport {
-  readonly api: 'sql' | 'mongo' | 'cassandra' | 'gremlin' | 'table';
-  /** Empty if the request names none; the same holds for `container`. */
-  readonly database: string;
-  readonly container: string;
-  readonly operation: string;
-  /** The request in its API's language, with `?` for each literal and parameter. */
-  readonly shape: string;
-  /** Request units. */
-  readonly charge: number;
-  /** The items that were loaded to find the result; null if the operation does not count them. */
-  readonly itemsRead: number | null;
-  readonly itemsReturned: number;
-  readonly failed: boolean;
+export interface OperationReport extends RequestFacts {
   /** The indexes that would let the request read fewer items, each in its API's own syntax. */
   readonly suggestedIndexes: readonly string[];
 }
@@ -43,13 +32,30 @@ export class SlowLog {
   readonly #runtime: Pick<Runtime, 'nowMs'>;
   readonly thresholdMs: number;
   readonly #operations: SlowOperation[] = [];
+  readonly #trace = activeTelemetry()?.trace;
 
   constructor(runtime: Pick<Runtime, 'nowMs'>, settings: Settings | undefined) {
     this.#runtime = runtime;
     this.thresholdMs = slowThresholdMs(settings);
   }
 
-  /** An API asks this before it builds a report, so that a fast operation costs one comparison. */
+  /** An API asks this before `report`, so that without tracing a fast operation costs nothing more. */
+  wants(durationMs: number): boolean {
+    return this.#trace !== undefined || this.isSlow(durationMs);
+  }
+
+  /** Lists the operation if it is slow, and traces it. Only a slow one needs suggested indexes. */
+  report(durationMs: number, describe: (isSlow: boolean) => OperationReport, parent?: TraceCarrier): void {
+    const slow = this.isSlow(durationMs) ? describe(true) : undefined;
+    if (slow !== undefined) this.add(durationMs, slow);
+    this.trace(durationMs, () => slow ?? describe(false), parent);
+  }
+
+  /** Records a span, if the process exports traces. */
+  trace(durationMs: number, describe: () => RequestFacts, parent?: TraceCarrier): void {
+    this.#trace?.(durationMs, () => shortened(describe()), parent);
+  }
+
   isSlow(durationMs: number): boolean {
     return durationMs >= this.thresholdMs;
   }
@@ -58,13 +64,8 @@ export class SlowLog {
     if (this.#operations.length === SLOW_OPERATIONS_MAX) this.#operations.shift();
     this.#operations.push({
       time: Math.floor(this.#runtime.nowMs()),
-      ...report,
-      database: cut(report.database, NAME_LENGTH_MAX),
-      container: cut(report.container, NAME_LENGTH_MAX),
-      operation: cut(report.operation, NAME_LENGTH_MAX),
-      shape: cut(report.shape, SHAPE_LENGTH_MAX),
+      ...shortened(report),
       durationMs: rounded(durationMs),
-      charge: rounded(report.charge),
       suggestedIndexes: report.suggestedIndexes
         .slice(0, SUGGESTIONS_MAX)
         .map((index) => cut(index, SHAPE_LENGTH_MAX)),
@@ -75,6 +76,17 @@ export class SlowLog {
   list(): SlowOperation[] {
     return this.#operations.toReversed();
   }
+}
+
+function shortened(facts: RequestFacts): RequestFacts {
+  return {
+    ...facts,
+    database: cut(facts.database, NAME_LENGTH_MAX),
+    container: cut(facts.container, NAME_LENGTH_MAX),
+    operation: cut(facts.operation, NAME_LENGTH_MAX),
+    shape: cut(facts.shape, SHAPE_LENGTH_MAX),
+    charge: rounded(facts.charge),
+  };
 }
 
 function rounded(value: number): number {

@@ -12,22 +12,21 @@ const SHAPED_LENGTH_MAX = 256 * 1024;
 export function noteIfSlow(request: Request, plans: readonly Plan[], result: Result | undefined): void {
   const { slowLog, runtime } = request.node.context;
   const durationMs = runtime.monotonicMs() - request.arrivedMs;
-  if (!slowLog?.isSlow(durationMs)) return;
+  if (!slowLog?.wants(durationMs)) return;
   const { table, source, suggestedIndex } = plans[0] ?? {};
   if (table === undefined || source === undefined || table.keyspace.isSystem) return;
-  const shape = listShape(new Set(plans), shapeOfPlan);
-  slowLog.add(durationMs, {
+  slowLog.report(durationMs, () => ({
     api: 'cassandra',
     database: table.path.database,
     container: table.path.container,
     operation: plans.length > 1 ? 'batch' : source.kind,
-    shape,
+    shape: listShape(new Set(plans), shapeOfPlan),
     charge: request.charge,
     itemsRead: source.kind === 'select' ? request.examined : null,
     itemsReturned: result?.kind === 'rows' ? result.rows.length : 0,
     failed: result === undefined,
     suggestedIndexes: suggestedIndex === undefined ? [] : [suggestedIndex],
-  });
+  }));
 }
 
 /** Shapes are cached, because under overload every run of a prepared statement is slow. */

@@ -27,6 +27,7 @@ export {
   ROUTES as MANAGEMENT_ROUTES,
   refuseForeignPage,
 } from './management-api.ts';
+export { readMetrics } from './metrics-text.ts';
 export { awaitPropagation } from './propagation.ts';
 export { SeedingWatch, type ShardFill } from './seeding-watch.ts';
 export type {

@@ -23,7 +23,7 @@ import {
 } from './console-routes.ts';
 import type { Deployment, PartitionStatus, RegionStatus } from './deployment.ts';
 import { parseFault } from './fault-body.ts';
-import { metricsText } from './metrics-text.ts';
+import { metricsText, readMetrics } from './metrics-text.ts';
 import {
   deleteAlert,
   listAlerts,
@@ -336,18 +336,9 @@ function queryOf({ target }: HttpRequest): URLSearchParams {
   return new URLSearchParams(target.split('?')[1]);
 }
 
-async function metrics(
-  { deployment, monitor }: ManagementOptions,
-  request: HttpRequest,
-): Promise<HttpResponse> {
+async function metrics(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
   const names = oneOf(['classic', 'standard'], queryOf(request).get('names') ?? 'classic', 'naming');
-  const reading = Promise.all(deployment.regions.map((region) => deployment.metrics(region)));
-  const [found, seeding] = await Promise.all([reading, deployment.seeding?.rows(), monitor?.refresh()]);
-  const body = metricsText(
-    deployment.regions,
-    found.filter((one) => one !== undefined),
-    { monitor, seeding, hasStandardNames: names === 'standard' },
-  );
+  const body = metricsText(await readMetrics(options, names));
   return { status: 200, headers: ['content-type', 'text/plain; version=0.0.4; charset=utf-8'], body };
 }
 

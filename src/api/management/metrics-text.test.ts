@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { RegionMetrics } from './deployment.ts';
-import { metricsText } from './metrics-text.ts';
+import { metricFamilies, metricsText as textOf } from './metrics-text.ts';
+
+const metricsText = (...args) => textOf(metricFamilies(...args));
 
 const latencyMs = { bounds: [1, 10], counts: [3, 0, 1], sum: 40 };
 

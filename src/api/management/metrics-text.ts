@@ -1,9 +1,17 @@
-/** Renders the regions' metrics in Prometheus's text format. */
+/** The regions' metrics as families of samples, and in Prometheus's text format. */
 
 import type { HistogramSnapshot } from '../../base/index.ts';
 import { DISCARD_CAUSES, isReadOperation } from '../../engine/index.ts';
-import { aggregate, METRICS, type MetricName, type Monitor, namesOf } from '../../monitor/index.ts';
-import type { PeerMetrics, RegionMetrics } from './deployment.ts';
+import {
+  aggregate,
+  type Labels,
+  METRICS,
+  type MetricFamily,
+  type MetricName,
+  type Monitor,
+  namesOf,
+} from '../../monitor/index.ts';
+import type { Deployment, PeerMetrics, RegionMetrics } from './deployment.ts';
 import type { SeedingFigures, SeedingRow } from './seeding-watch.ts';
 import type { ObjectsStatus } from './storage-protocol.ts';
 
@@ -34,20 +42,32 @@ const LABEL_OF_DIMENSION: Readonly<Record<string, string>> = {
   PartitionKeyRangeId: 'range',
 };
 
-type Labels = Readonly<Record<string, string | number>>;
-
 interface MetricsOptions {
   readonly monitor?: Monitor | undefined;
   readonly seeding?: readonly SeedingRow[] | undefined;
   readonly hasStandardNames?: boolean;
 }
 
+/** The account's metrics now, for `/metrics` and for OTLP. */
+export async function readMetrics(
+  { deployment, monitor }: { readonly deployment: Deployment; readonly monitor?: Monitor | undefined },
+  names: 'classic' | 'standard',
+): Promise<MetricFamily[]> {
+  const reading = Promise.all(deployment.regions.map((region) => deployment.metrics(region)));
+  const [found, seeding] = await Promise.all([reading, deployment.seeding?.rows(), monitor?.refresh()]);
+  return metricFamilies(
+    deployment.regions,
+    found.filter((one) => one !== undefined),
+    { monitor, seeding, hasStandardNames: names === 'standard' },
+  );
+}
+
 /** `regions` lists all regions of the account. Those without metrics in `found` are down. */
-export function metricsText(
+export function metricFamilies(
   regions: readonly string[],
   found: readonly RegionMetrics[],
   { monitor, seeding = [], hasStandardNames = false }: MetricsOptions = {},
-): string {
+): MetricFamily[] {
   const page = new Page(hasStandardNames);
   page.family('orrery_region_up', 'gauge', 'Whether the region runs and answers.');
   for (const region of regions) {
@@ -63,7 +83,7 @@ export function metricsText(
   addMemory(page, found);
   if (monitor !== undefined) addDiscards(page, found, monitor);
   if (monitor !== undefined) addSlas(page, monitor);
-  return page.text();
+  return page.families;
 }
 
 /** A series appears with its first discarded write, because an account may have thousands of ranges. */
@@ -272,11 +292,10 @@ function addMemory(page: Page, found: readonly RegionMetrics[]): void {
   for (const { id, heapBytes } of processes) page.sample({ process: id }, heapBytes);
 }
 
-/** Builds the response: metric families, each followed by its samples. */
+/** Collects metric families. A sample belongs to the family that was named last. */
 class Page {
-  readonly #lines: string[] = [];
+  readonly families: MetricFamily[] = [];
   readonly #hasStandardNames: boolean;
-  #name = '';
   /** Converts the current family's values to the unit in its name. */
   #divisor = 1;
 
@@ -290,8 +309,7 @@ class Page {
       type === 'counter' ? classic.replace(/(_total)?$/, '_total') : classic.replace(/_ms$/, '_seconds');
     const name = this.#hasStandardNames ? standard : classic;
     this.#divisor = this.#hasStandardNames && classic.endsWith('_ms') ? 1000 : 1;
-    this.#name = name;
-    this.#lines.push(`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`);
+    this.families.push({ name, type, help, samples: [] });
   }
 
   each(found: readonly RegionMetrics[], add: (metrics: RegionMetrics) => void): void {
@@ -307,26 +325,39 @@ class Page {
     }
   }
 
-  sample(labels: Labels, value: number, suffix = ''): void {
-    const pairs = Object.entries(labels).map(([name, label]) => `${name}="${escaped(String(label))}"`);
-    const isCount = suffix === '_bucket' || suffix === '_count';
-    this.#lines.push(`${this.#name}${suffix}{${pairs.join(',')}} ${isCount ? value : value / this.#divisor}`);
+  sample(labels: Labels, value: number): void {
+    this.families.at(-1)?.samples.push({ labels, value: value / this.#divisor });
   }
 
   histogram(labels: Labels, { bounds, counts, sum }: HistogramSnapshot): void {
-    let below = 0;
-    for (const [place, count] of counts.entries()) {
-      below += count;
-      const bound = bounds[place];
-      this.sample({ ...labels, le: bound === undefined ? '+Inf' : bound / this.#divisor }, below, '_bucket');
-    }
-    this.sample(labels, sum, '_sum');
-    this.sample(labels, below, '_count');
+    const value = { bounds: bounds.map((bound) => bound / this.#divisor), counts, sum: sum / this.#divisor };
+    this.families.at(-1)?.samples.push({ labels, value });
   }
+}
 
-  text(): string {
-    return `${this.#lines.join('\n')}\n`;
-  }
+export function metricsText(families: readonly MetricFamily[]): string {
+  const lines = families.flatMap(({ name, type, help, samples }) => [
+    `# HELP ${name} ${help}`,
+    `# TYPE ${name} ${type}`,
+    ...samples.flatMap(({ labels, value }) =>
+      typeof value === 'number' ? line(name, labels, value) : histogramLines(name, labels, value),
+    ),
+  ]);
+  return `${lines.join('\n')}\n`;
+}
+
+function histogramLines(name: string, labels: Labels, { bounds, counts, sum }: HistogramSnapshot): string[] {
+  let below = 0;
+  const buckets = counts.map((count, place) => {
+    below += count;
+    return line(`${name}_bucket`, { ...labels, le: bounds[place] ?? '+Inf' }, below);
+  });
+  return [...buckets, line(`${name}_sum`, labels, sum), line(`${name}_count`, labels, below)];
+}
+
+function line(name: string, labels: Labels, value: number): string {
+  const pairs = Object.entries(labels).map(([key, label]) => `${key}="${escaped(String(label))}"`);
+  return `${name}{${pairs.join(',')}} ${value}`;
 }
 
 function escaped(label: string): string {

@@ -1,11 +1,14 @@
 /** Reports a slow request on entities. */
-import { SHAPE_LENGTH_MAX } from '../../monitor/index.ts';
+import { type OperationReport, SHAPE_LENGTH_MAX } from '../../monitor/index.ts';
 import { type ApiContext, policyAdditions, TABLE_LAYOUT } from '../protocol/index.ts';
 import type { Meter } from './exchange.ts';
 import type { Condition } from './filter.ts';
 import { indexFilter } from './index-filter.ts';
 import type { TableRequest } from './request.ts';
 import { pathOf } from './tables.ts';
+
+/** A statement of the console has no HTTP request of this API. */
+type Reported = Pick<TableRequest, 'method' | 'resource' | 'table'> & Partial<Pick<TableRequest, 'http'>>;
 
 const ENTITY_OPERATIONS: Readonly<Record<string, string>> = {
   GET: 'read',
@@ -14,28 +17,35 @@ const ENTITY_OPERATIONS: Readonly<Record<string, string>> = {
   DELETE: 'delete',
 };
 
-/** Adds the request to the slow operations if it is one. */
-export function noteIfSlow(
-  { slowLog, runtime, engine }: ApiContext,
-  { method, resource, table }: Pick<TableRequest, 'method' | 'resource' | 'table'>,
-  meter: Meter,
-  failed: boolean,
-): void {
+/** Adds the request to the slow operations if it is one, and traces it. */
+export function noteIfSlow(context: ApiContext, request: Reported, meter: Meter, failed: boolean): void {
+  const { slowLog, runtime } = context;
   const durationMs = runtime.monotonicMs() - meter.arrivedMs;
-  if (!slowLog?.isSlow(durationMs) || !['entity', 'entities', 'batch'].includes(resource)) return;
+  if (!slowLog?.wants(durationMs) || !['entity', 'entities', 'batch'].includes(request.resource)) return;
+  const describe = (isSlow: boolean) => ({ ...reportOf(context, request, meter, isSlow), failed });
+  slowLog.report(durationMs, describe, request.http?.headers);
+}
+
+function reportOf(
+  { engine }: ApiContext,
+  { method, resource, table }: Reported,
+  meter: Meter,
+  isSlow: boolean,
+): Omit<OperationReport, 'failed'> {
   const { charge, condition, examined = null, returned = 0 } = meter;
   const onEntities = method === 'GET' ? 'query' : 'insert';
   const operation =
     resource === 'entity' ? ENTITY_OPERATIONS[method] : resource === 'batch' ? 'batch' : onEntities;
   const key = resource === 'entity' ? '(PartitionKey=?,RowKey=?)' : '';
   const filter = condition && conditionShape(condition);
-  const suggestedIndexes = condition
-    ? policyAdditions(engine.resources.missingIndexes(pathOf(table), indexFilter(condition)))
-    : [];
+  const suggestedIndexes =
+    isSlow && condition
+      ? policyAdditions(engine.resources.missingIndexes(pathOf(table), indexFilter(condition)))
+      : [];
   // The keys are the only index that the Table API itself defines.
   if (filter && !fixesPartition(condition) && (examined ?? 0) > 2 * (returned + 1))
     suggestedIndexes.push('PartitionKey eq ?');
-  slowLog.add(durationMs, {
+  return {
     api: 'table',
     database: TABLE_LAYOUT.database,
     container: meter.table ?? table,
@@ -44,9 +54,8 @@ export function noteIfSlow(
     charge,
     itemsRead: examined,
     itemsReturned: returned,
-    failed,
     suggestedIndexes,
-  });
+  };
 }
 
 function fixesPartition(condition: Condition): boolean {

@@ -2,6 +2,7 @@
 import { connectDirectory, type Directory, findRegion } from '../../account/index.ts';
 import { createHttpRefusal, directMode } from '../../api/sql/index.ts';
 import { assert, type Logger } from '../../base/index.ts';
+import { environment } from '../../config/index.ts';
 import {
   type ApiListeners,
   behindGlobalPorts,
@@ -10,6 +11,7 @@ import {
   latencyOf,
   listenApis,
   listenHttpApi,
+  openTelemetry,
 } from '../../deployment/index.ts';
 import type { UnservedKind } from '../../engine/index.ts';
 import { createMemoryLog } from '../../log/index.ts';
@@ -63,6 +65,8 @@ class ChildNode {
   async open(): Promise<void> {
     const runtime = this.#runtime;
     const { secret, supervisor, data, faults } = this.#launch;
+    const telemetry = await openTelemetry(environment(), this.#logger, { isChild: true });
+    if (telemetry !== undefined) this.#listeners.push(telemetry);
     const network = machineNetwork(runtime, secret);
     const [channel, { address }] = await Promise.all([
       network.connect(`${supervisor}/${DIRECTORY_SERVICE}`),

@@ -128,9 +128,9 @@ export class Execution {
     const { slowLog, engine } = this.#context;
     const durationMs = this.budget.elapsedMs;
     const path = this.#graphs[0]?.path;
-    if (path === undefined || this.#statements.length === 0 || !slowLog?.isSlow(durationMs)) return;
+    if (path === undefined || this.#statements.length === 0 || !slowLog?.wants(durationMs)) return;
     const terms = this.#graphs.flatMap(({ filters }) => filters);
-    slowLog.add(durationMs, {
+    slowLog.report(durationMs, (isSlow) => ({
       api: 'gremlin',
       ...path,
       operation: 'traversal',
@@ -139,8 +139,10 @@ export class Execution {
       itemsRead: this.#graphs.reduce((sum, { examined }) => sum + examined, 0),
       itemsReturned: this.returned,
       failed,
-      suggestedIndexes: policyAdditions(engine.resources.missingIndexes(path, { kind: 'and', terms })),
-    });
+      suggestedIndexes: isSlow
+        ? policyAdditions(engine.resources.missingIndexes(path, { kind: 'and', terms }))
+        : [],
+    }));
   }
 
   get #hasWritten(): boolean {

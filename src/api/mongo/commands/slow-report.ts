@@ -1,4 +1,5 @@
 /** Reports a slow command, with the indexes that its queries lacked. */
+import type { OperationReport } from '../../../monitor/index.ts';
 import { type Doc, isDoc } from '../bson/index.ts';
 import { fieldPaths } from '../catalog/field-paths.ts';
 import { covers } from '../catalog/index-definition.ts';
@@ -14,16 +15,18 @@ const REPORTED = new Set([
   ...['findandmodify', 'commitTransaction'],
 ]);
 const INDEX_FIELDS_MAX = 8;
+/** The protocol has no field for a trace's context, so clients put it into the command's comment. */
+const TRACEPARENT = /\b00-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}\b/;
 
 /** Adds the command to the slow-operation log if it was slow. `reply` is undefined if the command failed. */
 export function noteIfSlow(operation: Operation, reply: Doc | undefined): void {
   const { slowLog, runtime } = operation.services;
   const durationMs = runtime.monotonicMs() - operation.arrivedMs;
-  if (!slowLog?.isSlow(durationMs) || !REPORTED.has(operation.name)) return;
+  if (!slowLog?.wants(durationMs) || !REPORTED.has(operation.name)) return;
   const { body, name, queries, examined, isAwaiting } = operation.continued ?? operation;
   if (isAwaiting) return;
   const container = body.get(name);
-  slowLog.add(durationMs, {
+  const describe = (isSlow: boolean): OperationReport => ({
     api: 'mongo',
     database: operation.database,
     container: typeof container === 'string' ? container : '',
@@ -33,8 +36,11 @@ export function noteIfSlow(operation: Operation, reply: Doc | undefined): void {
     itemsRead: queries.length === 0 ? null : examined,
     itemsReturned: reply === undefined ? 0 : returnedCount(reply),
     failed: reply === undefined || reply.has('writeErrors'),
-    suggestedIndexes: queries.flatMap((query) => suggestedIndex(query) ?? []),
+    suggestedIndexes: isSlow ? queries.flatMap((query) => suggestedIndex(query) ?? []) : [],
   });
+  const comment = operation.body.get('comment');
+  const traceparent = typeof comment === 'string' ? TRACEPARENT.exec(comment)?.[0] : undefined;
+  slowLog.report(durationMs, describe, { traceparent });
 }
 
 export function returnedCount(reply: Doc): number {

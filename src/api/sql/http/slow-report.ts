@@ -17,13 +17,17 @@ const ITEM_OPERATIONS: Readonly<Record<string, string>> = {
   DELETE: 'delete',
 };
 
-/** Adds the request to the slow operations if it is one. Returns the response. */
+/** Adds the request to the slow operations if it is one, and traces it. Returns the response. */
 export function noteIfSlow(exchange: Exchange, response: HttpResponse): HttpResponse {
   const { slowLog, runtime } = exchange.service;
   const durationMs = runtime.monotonicMs() - exchange.startedMs;
-  if (!slowLog?.isSlow(durationMs)) return response;
+  if (!slowLog?.wants(durationMs)) return response;
   const operation = operationOf(exchange);
-  if (operation !== undefined) slowLog.add(durationMs, reportOf(exchange, operation, response));
+  const { headers, method } = exchange.request;
+  if (operation === undefined) {
+    const describe = () => reportOf(exchange, `${method} ${exchange.route.kind}`, response, false);
+    slowLog.trace(durationMs, () => ({ ...describe(), shape: '' }), headers);
+  } else slowLog.report(durationMs, (isSlow) => reportOf(exchange, operation, response, isSlow), headers);
   return response;
 }
 
@@ -39,7 +43,12 @@ function operationOf({ route, request }: Exchange): string | undefined {
   return isSet(request, 'x-ms-documentdb-is-upsert') ? 'upsert' : 'create';
 }
 
-function reportOf(exchange: Exchange, operation: string, response: HttpResponse): OperationReport {
+function reportOf(
+  exchange: Exchange,
+  operation: string,
+  response: HttpResponse,
+  isSlow: boolean,
+): OperationReport {
   const { service, route, request, query, itemsRead } = exchange;
   const { account, resources } = service.engine;
   const [database, container] = namesOf(account, route.container) ?? [route.database, route.container];
@@ -49,7 +58,7 @@ function reportOf(exchange: Exchange, operation: string, response: HttpResponse)
   };
   const found = operation === 'read' ? Number(response.status === 200) : undefined;
   const target = route.kind === 'script' ? `sprocs/${route.id}` : route.kind === 'item' ? 'docs/?' : 'docs';
-  const isAdvised = query !== undefined && request.body.length <= ADVISED_BYTES_MAX;
+  const isAdvised = isSlow && query !== undefined && request.body.length <= ADVISED_BYTES_MAX;
   return {
     api: 'sql',
     database,

@@ -1,0 +1,55 @@
+/** Decides from the standard OTEL_* variables what is exported. OpenTelemetry's SDK reads the others. */
+import type { Environment } from './flags.ts';
+
+const PROTOCOLS = ['http/protobuf', 'http/json'] as const;
+type Protocol = (typeof PROTOCOLS)[number];
+
+export interface TelemetryOptions {
+  /** Undefined: the signal is off. */
+  readonly traces: Protocol | undefined;
+  readonly metrics: Protocol | undefined;
+  readonly metricIntervalMs: number;
+  readonly metricTimeoutMs: number;
+  /** Other programs share these variables, so a value that Orrery cannot use does not fail a start. */
+  readonly warnings: readonly string[];
+}
+
+export function readTelemetryOptions(env: Environment): TelemetryOptions {
+  const warnings: string[] = [];
+  const isDisabled = env.OTEL_SDK_DISABLED?.trim().toLowerCase() === 'true';
+  const traces = isDisabled ? undefined : readSignal(env, 'TRACES', warnings);
+  const metrics = isDisabled ? undefined : readSignal(env, 'METRICS', warnings);
+  const readMs = (name: string, standard: number): number => {
+    const text = env[name]?.trim();
+    if (!text || metrics === undefined) return standard;
+    if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
+    warnings.push(`${name} must be a number of milliseconds; using ${standard}`);
+    return standard;
+  };
+  const metricIntervalMs = readMs('OTEL_METRIC_EXPORT_INTERVAL', 60_000);
+  const metricTimeoutMs = readMs('OTEL_METRIC_EXPORT_TIMEOUT', 30_000);
+  return { traces, metrics, metricIntervalMs, metricTimeoutMs, warnings };
+}
+
+/** No warning echoes an endpoint, which may hold a password. */
+function readSignal(env: Environment, signal: string, warnings: string[]): Protocol | undefined {
+  const setting = (name: string) =>
+    [`OTEL_EXPORTER_OTLP_${signal}_${name}`, `OTEL_EXPORTER_OTLP_${name}`]
+      .map((variable) => ({ variable, text: env[variable]?.trim() ?? '' }))
+      .find(({ text }) => text !== '');
+  const refuse = (problem: string) =>
+    void warnings.push(`${signal.toLowerCase()} are not exported: ${problem}`);
+  const endpoint = setting('ENDPOINT');
+  const exporters = (env[`OTEL_${signal}_EXPORTER`]?.trim() || 'otlp').toLowerCase().split(/\s*,\s*/);
+  if (endpoint === undefined || exporters.includes('none')) return undefined;
+  if (!exporters.includes('otlp')) return refuse(`OTEL_${signal}_EXPORTER must be otlp`);
+  // The SDK would replace an invalid endpoint by its default address.
+  if (!/^https?:\/\//i.test(endpoint.text) || !URL.canParse(endpoint.text))
+    return refuse(`${endpoint.variable} must be an http:// or https:// URL`);
+  const protocol = setting('PROTOCOL');
+  if (protocol === undefined) return PROTOCOLS[0];
+  return (
+    PROTOCOLS.find((known) => known === protocol.text) ??
+    refuse(`${protocol.variable} must be ${PROTOCOLS.join(' or ')}; a collector takes those on port 4318`)
+  );
+}

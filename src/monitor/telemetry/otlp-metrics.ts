@@ -1,0 +1,90 @@
+import { type HrTime, ValueType } from '@opentelemetry/api';
+import { millisToHrTime } from '@opentelemetry/core';
+import { OTLPMetricExporter as JsonExporter } from '@opentelemetry/exporter-metrics-otlp-http';
+import { OTLPMetricExporter as ProtobufExporter } from '@opentelemetry/exporter-metrics-otlp-proto';
+import type { Resource } from '@opentelemetry/resources';
+import {
+  AggregationTemporality,
+  DataPointType,
+  MeterProvider,
+  type MetricData,
+  type MetricProducer,
+  PeriodicExportingMetricReader,
+  type ScopeMetrics,
+} from '@opentelemetry/sdk-metrics';
+import type { Runtime } from '../../runtime/index.ts';
+import type { MetricFamily, Telemetry, TelemetrySettings } from './telemetry.ts';
+
+interface Source {
+  readonly account: string;
+  readonly read: () => Promise<readonly MetricFamily[]>;
+  readonly startTime: HrTime;
+}
+
+/** The regions count for themselves, so the SDK gets finished figures and has no instruments. */
+export function openMetrics(
+  runtime: Runtime,
+  resource: Resource,
+  { metrics: protocol, metricIntervalMs, metricTimeoutMs }: TelemetrySettings,
+): { readonly add: Telemetry['addMetrics']; close(): Promise<void> } {
+  const sources = new Set<Source>();
+  const scopeOf = async (source: Source): Promise<ScopeMetrics> => {
+    const families = (await source.read()).filter(({ samples }) => samples.length > 0);
+    const endTime = millisToHrTime(runtime.nowMs());
+    return { scope: { name: 'orrery' }, metrics: families.map((family) => dataOf(family, source, endTime)) };
+  };
+  const producer: MetricProducer = {
+    async collect() {
+      const results = await Promise.allSettled([...sources].map(scopeOf));
+      const scopeMetrics = results.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
+      const errors = results.flatMap((one) => (one.status === 'rejected' ? [one.reason] : []));
+      return { resourceMetrics: { resource, scopeMetrics }, errors };
+    },
+  };
+  const reader = new PeriodicExportingMetricReader({
+    exporter: protocol === 'http/json' ? new JsonExporter() : new ProtobufExporter(),
+    exportIntervalMillis: metricIntervalMs,
+    exportTimeoutMillis: Math.min(metricTimeoutMs, metricIntervalMs),
+    metricProducers: [producer],
+  });
+  const provider = new MeterProvider({ resource, readers: [reader] });
+  return {
+    add(account, read) {
+      const source = { account, read, startTime: millisToHrTime(runtime.nowMs()) };
+      sources.add(source);
+      return () => void sources.delete(source);
+    },
+    close: () => provider.shutdown(),
+  };
+}
+
+function dataOf({ name, type, help, samples }: MetricFamily, source: Source, endTime: HrTime): MetricData {
+  const { account, startTime } = source;
+  const common = {
+    // The name has the unit already, and a receiver would append it again.
+    descriptor: { name, description: help, unit: '', valueType: ValueType.DOUBLE },
+    aggregationTemporality: AggregationTemporality.CUMULATIVE,
+  };
+  const points = samples.map(({ labels, value }) => ({
+    startTime,
+    endTime,
+    attributes: { account, ...labels },
+    value,
+  }));
+  if (type === 'histogram') {
+    const dataPoints = points.flatMap(({ value, ...point }) => {
+      if (typeof value === 'number') return [];
+      const buckets = { boundaries: [...value.bounds], counts: [...value.counts] };
+      const count = buckets.counts.reduce((total, one) => total + one, 0);
+      return [{ ...point, value: { buckets, count, sum: value.sum } }];
+    });
+    return { ...common, dataPointType: DataPointType.HISTOGRAM, dataPoints };
+  }
+  // NaN stands for a figure without observations, and JSON has no form for it.
+  const dataPoints = points.flatMap(({ value, ...point }) =>
+    typeof value === 'number' && Number.isFinite(value) ? [{ ...point, value }] : [],
+  );
+  return type === 'gauge'
+    ? { ...common, dataPointType: DataPointType.GAUGE, dataPoints }
+    : { ...common, dataPointType: DataPointType.SUM, isMonotonic: true, dataPoints };
+}
