@@ -16,6 +16,7 @@ import { type BlobStore, BlobWriter, type Lsn, type PartitionNumber, readBlock }
 /**
  * 2: the first chains may be pruned, and the data may have retry records and merging upserts.
  * 3: the data may have updates for replay.
+ * The number 4 is taken by the envelope of encrypted-backup.ts.
  */
 export const BACKUP_FORMAT = 3;
 export const CATALOG = 'catalog';

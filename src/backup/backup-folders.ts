@@ -8,13 +8,14 @@ import {
   openEmbeddedDirectory,
 } from '../account/index.ts';
 import type { BackupRequest } from '../api/management/index.ts';
-import { type BlobStore, createFileBlobStore, openFileLog } from '../log/index.ts';
+import { type BlobStore, createFileBlobStore, openFileLog, readKeyFile } from '../log/index.ts';
 import { checkpointFolder, DataDirectory, markCaughtUp } from '../region/index.ts';
 import { createNodeDisk, createNodeRuntime, type Disk, type Runtime, sleep } from '../runtime/index.ts';
 import { BackupError } from './backup-catalog.ts';
 import { type BackupPlace, openForWriting, whileReading } from './backup-place.ts';
 import { type BackupSummary, BackupWriter } from './backup-writer.ts';
 import { withTtlDisabled } from './disable-ttl.ts';
+import { decrypted, encryptedForWriting } from './encrypted-backup.ts';
 import { planRestore, type RestorePlan, restoreRegion } from './restore.ts';
 
 const PASS_EVERY_MS = 1000;
@@ -34,12 +35,15 @@ export interface FolderBackup {
   /** Sends one request to the server, signed with the date `nowMs`. */
   readonly ask: (request: BackupRequest, nowMs: number) => Promise<Buffer>;
   readonly to: BackupPlace;
+  /** The path of `--encryption-key-file`, which is read again before each pass. */
+  readonly keyFile?: string | undefined;
   /** How far back restores must reach; undefined keeps everything. */
   readonly keepMs?: number | undefined;
   /** Called before each pass. If it returns false, that pass is the last. */
   readonly goesOn: () => boolean;
   readonly onProgress: (progress: BackupProgress) => void;
-  readonly onPass: (summary: BackupSummary) => void;
+  /** `keyId` names the key that an encrypted backup needs from now on. */
+  readonly onPass: (summary: BackupSummary, keyId?: string) => void;
   /** A pass of a continuous backup failed, and will be repeated. */
   readonly onRetry: (error: unknown) => void;
   readonly onWarning?: (message: string) => void;
@@ -57,28 +61,25 @@ function throttled(report: (progress: BackupProgress) => void): (progress: Backu
 }
 
 /** @throws BackupError, and whatever fails the last pass repeatedly. */
-export async function backUpToFolder({
-  to,
-  keepMs,
-  ask,
-  goesOn,
-  onProgress,
-  onPass,
-  onRetry,
-  onWarning,
-}: FolderBackup): Promise<void> {
+export async function backUpToFolder(options: FolderBackup): Promise<void> {
+  const { to, keyFile, keepMs, ask, goesOn, onProgress, onPass, onRetry, onWarning } = options;
   const [runtime, disk] = [createNodeRuntime(), createNodeDisk()];
-  const backup = await openForWriting(runtime, disk, to);
+  let keys = await readKeyFile({ runtime, disk }, keyFile);
+  const encrypt = (stored: BlobStore) => encryptedForWriting(runtime, stored, keys);
+  const backup = await openForWriting(runtime, disk, to, encrypt);
   const report = throttled(onProgress);
   let writer: BackupWriter | undefined;
   try {
     const run = runtime.uuid();
+    const encrypted = await encrypt(backup.blobs);
+    const marks = { run, ...(encrypted && { isEncrypted: true }) };
     writer = await BackupWriter.open(
       {
-        blobs: backup.blobs,
-        bucket: backup.bucket,
+        blobs: encrypted ?? backup.blobs,
+        // Shard leaders would stage plain bytes: they lack the backup's data keys.
+        bucket: encrypted ? undefined : backup.bucket,
         onWarning,
-        ask: (request) => ask({ ...request, run }, runtime.nowMs()),
+        ask: (request) => ask({ ...request, ...marks }, runtime.nowMs()),
         onProgress: (doneBytes) => report({ phase: 'copying', doneBytes }),
       },
       run,
@@ -86,6 +87,11 @@ export async function backUpToFolder({
     let pruneAtMs = 0;
     for (let failures = 0; ; await sleep(runtime, PASS_EVERY_MS)) {
       const isLast = !goesOn();
+      keys = await readKeyFile({ runtime, disk }, keyFile).catch(({ message }: Error) => {
+        onWarning?.(`${message}; keeping the former keys`);
+        return keys;
+      });
+      encrypted?.rotate(keys);
       try {
         let summary = await writer.pass();
         if (keepMs !== undefined && (isLast || runtime.monotonicMs() >= pruneAtMs)) {
@@ -97,7 +103,7 @@ export async function backUpToFolder({
           if (!(await backup.isBeingRestored())) await writer.sweep();
           summary = { ...summary, fromMs: Math.max(summary.fromMs, horizonMs), prunedBytes };
         }
-        onPass(summary);
+        onPass(summary, encrypted?.keyId);
         if (isLast) return;
       } catch (error) {
         if (error instanceof BackupError) throw error;
@@ -116,6 +122,8 @@ export interface FolderRestore {
   readonly allowedRegions?: readonly string[] | undefined;
   readonly disableTtl?: boolean;
   readonly from: BackupPlace;
+  /** The path of `--encryption-key-file`. */
+  readonly keyFile?: string | undefined;
   readonly data: string;
   /** Unix milliseconds; undefined for the end of the backup. */
   readonly atMs?: number | undefined;
@@ -125,7 +133,16 @@ export interface FolderRestore {
 /** Makes a new data directory. @throws BackupError, BlobDamagedError, DataDirectoryError */
 export async function restoreFromFolder(options: FolderRestore): Promise<RestorePlan> {
   const [runtime, disk] = [createNodeRuntime(), createNodeDisk()];
-  return whileReading(runtime, disk, options.from, (backup) => restoreLocked(runtime, disk, backup, options));
+  const keys = await readKeyFile({ runtime, disk }, options.keyFile);
+  return whileReading(runtime, disk, options.from, async (stored) => {
+    const backup = await decrypted(runtime, stored, keys);
+    const plan = await restoreLocked(runtime, disk, backup, options);
+    if (options.keyFile === undefined || backup !== stored) return plan;
+    return {
+      ...plan,
+      warnings: [...plan.warnings, 'the backup is not encrypted, so no key has verified it'],
+    };
+  });
 }
 
 async function restoreLocked(

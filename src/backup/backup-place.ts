@@ -27,16 +27,17 @@ const RENEW_MS = 60_000;
  */
 const MARK_MS = 20 * 60_000;
 
-/** @throws BackupError, ObjectStoreError */
+/** `check` may refuse a backup in a bucket before its last run is fenced. @throws BackupError */
 export async function openForWriting(
   runtime: Runtime,
   disk: Disk,
   place: BackupPlace,
+  check: (existing: BlobStore) => Promise<unknown>,
 ): Promise<WritableBackup> {
   if (typeof place === 'string') return lockFolder(disk, place);
   const store = await openObjectStore(runtime, place);
   try {
-    const bucket = await BucketBlobs.write(runtime, store);
+    const bucket = await BucketBlobs.write(runtime, store, check);
     return {
       blobs: bucket,
       bucket,

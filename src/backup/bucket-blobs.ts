@@ -65,13 +65,21 @@ export class BucketBlobs implements BlobStore, BackupBucket {
     );
   }
 
-  /** Begins a backup, or takes one over from a run that has ended or is silent. @throws BackupError */
-  static async write(runtime: Runtime, store: ObjectStore): Promise<BucketBlobs> {
+  /**
+   * Begins a backup, or takes one over from a run that has ended or is silent. `check` may refuse an existing
+   * backup before anything changes. @throws BackupError
+   */
+  static async write(
+    runtime: Runtime,
+    store: ObjectStore,
+    check?: (existing: BlobStore) => Promise<unknown>,
+  ): Promise<BucketBlobs> {
     const run = runtime.uuid();
     const found = await readManifest(store);
     if (found === undefined)
       for await (const _ of store.list(''))
         throw new BackupError(`${store.url} is not empty, and has no manifest of a backup`);
+    if (found !== undefined) await check?.(new BucketBlobs(runtime, store, found.manifest));
     if (found !== undefined && !found.manifest.isClosed) await sleep(runtime, SILENCE_MS);
     const before = found?.manifest ?? NO_MANIFEST;
     const manifest = { ...before, generation: before.generation + 1, run, serial: 0, isClosed: false };

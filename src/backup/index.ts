@@ -14,6 +14,7 @@
  *   to that time whose causal dependencies are included. The result is a new account.
  * - `prune.ts` drops what no restore within the retention period needs.
  * - `backup-place.ts` opens a folder or a bucket, and `bucket-blobs.ts` stores blobs as S3 objects.
+ * - `encrypted-backup.ts` encrypts the blobs of either place.
  *
  * Read `backup-catalog.ts` first for the format, then `backup-writer.ts`.
  */

@@ -22,6 +22,8 @@ export interface Settings {
   readonly httpFastPath?: boolean | undefined;
   /** Listeners refuse plain connections, so the addresses that the server announces ask for TLS. */
   readonly requireTls?: boolean | undefined;
+  /** The path of the keys for encryption at rest. With it, the server refuses plain backups. */
+  readonly encryptionKeyFile?: string | undefined;
   /** Every Cassandra driver is told of all regions. */
   readonly cassandraPeers?: boolean | undefined;
   /** Origins of the web pages that may be clients; `*` allows every origin. */

@@ -98,15 +98,21 @@ export function backup(argv: readonly string[], terminal: Terminal): Promise<num
   };
   if (goesOn) process.once('SIGINT', stop).once('SIGTERM', stop);
   let reportedMs = 0;
-  const onPass = ({ fromMs, untilMs, copiedBytes, prunedBytes, unreached }: BackupSummary) => {
+  let reportedKeyId: string | undefined;
+  const onPass = (
+    { fromMs, untilMs, copiedBytes, prunedBytes, unreached }: BackupSummary,
+    keyId?: string,
+  ) => {
     if (unreached.length > 0) reporter.warn(`the backup may lack the last writes of ${unreached.join(', ')}`);
-    if (goesOn && copiedBytes === 0 && !prunedBytes && untilMs - reportedMs < IDLE_REPORT_MS) return;
-    reportedMs = untilMs;
+    const isIdle = copiedBytes === 0 && !prunedBytes && keyId === reportedKeyId;
+    if (goesOn && isIdle && untilMs - reportedMs < IDLE_REPORT_MS) return;
+    [reportedMs, reportedKeyId] = [untilMs, keyId];
+    const needs = keyId === undefined ? '' : `, and needs the key ${keyId}`;
     const [from, until] = [iso(fromMs), iso(untilMs)];
     const pruned = prunedBytes ? `, pruned ${megabytes(prunedBytes)}` : '';
     reporter.result(
-      { event: 'backup', from, until, copiedBytes, prunedBytes, unreached },
-      `copied ${megabytes(copiedBytes)}${pruned}; the backup covers ${from} to ${until}`,
+      { event: 'backup', from, until, copiedBytes, prunedBytes, unreached, keyId },
+      `copied ${megabytes(copiedBytes)}${pruned}; the backup covers ${from} to ${until}${needs}`,
     );
   };
   const found = [
@@ -119,6 +125,7 @@ export function backup(argv: readonly string[], terminal: Terminal): Promise<num
   return reporter.run(found, () =>
     backUpToFolder({
       to: place,
+      keyFile: values.encryptionKeyFile,
       keepMs,
       ask: (request, nowMs) => askServer(managementUrl(values), key, JSON.stringify(request), nowMs),
       goesOn: () => goesOn,
@@ -155,6 +162,7 @@ export function restore(argv: readonly string[], terminal: Terminal): Promise<nu
     const allowedRegions = values.allowedRegions?.split(',');
     const plan = await restoreFromFolder({
       from: place,
+      keyFile: values.encryptionKeyFile,
       data,
       atMs,
       allowedRegions,

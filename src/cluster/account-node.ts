@@ -66,6 +66,8 @@ export interface AccountNodeOptions
   readonly management: ManagementFlags;
   /** Whether the account may gain shards while it runs. */
   readonly canGrow?: boolean;
+  /** Further fields of the node's record. */
+  readonly announces?: () => object;
   /** Called when a leader has changed. */
   readonly onRouteChange?: () => void;
 }
@@ -105,11 +107,8 @@ export class AccountNode {
   /** Does not wait for the coordinator, logs or other nodes. The node answers calls after `listen`. */
   static async open(options: AccountNodeOptions): Promise<AccountNode> {
     const { log } = options;
-    return new AccountNode(
-      options,
-      await readableAccount(log),
-      await LoggedValue.open<readonly Member[]>(log, []),
-    );
+    const copy = await readableAccount(log);
+    return new AccountNode(options, copy, await LoggedValue.open<readonly Member[]>(log, []));
   }
 
   private constructor(
@@ -356,6 +355,7 @@ export class AccountNode {
       knowsMoves: true,
       ...(this.#options.management.allowFaults && { allowsFaults: true }),
       ...(logGroups !== undefined && logGroups.size > 0 && { logGroups: [...logGroups.keys()] }),
+      ...this.#options.announces?.(),
       features: FEATURES,
       holdings: this.#balancer.holdings(),
     };

@@ -17,6 +17,10 @@ export const BACKUP_OPTIONS = {
     placeholder: 'DURATION',
     help: 'Prune what no restore within this time needs, like 90s, 30m, 12h or 7d.',
   },
+  encryptionKeyFile: {
+    ...OPTIONS.encryptionKeyFile,
+    help: 'Keys that encrypt the backup, the newest first.',
+  },
   ...CLIENT_OPTIONS,
   key: OPTIONS.key,
 } as const satisfies OptionTable;
@@ -40,5 +44,6 @@ export const RESTORE_OPTIONS = {
     ...OPTIONS.allowedRegions,
     help: 'A geo-fence in place of those that the backup violates.',
   },
+  encryptionKeyFile: { ...OPTIONS.encryptionKeyFile, help: 'Keys that open an encrypted backup.' },
   json: OPTIONS.json,
 } as const satisfies OptionTable;

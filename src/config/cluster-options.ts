@@ -53,6 +53,11 @@ const ALLOW_FAULTS = {
   help: 'Open the fault interface; every node needs it.',
 } as const;
 
+const ENCRYPTION_KEY_FILE = {
+  ...OPTIONS.encryptionKeyFile,
+  help: 'Keys that encrypt what goes to PostgreSQL, etcd and object storage, the newest first.',
+} as const;
+
 const OBJECT_OPTIONS = {
   objects: {
     ...text('s3://…', 'Bucket and prefix for checkpoints and old log; needs the four AWS_ variables.'),
@@ -94,6 +99,7 @@ export const INIT_OPTIONS = {
     isRepeatable: true,
   },
   logDurability: LOG_DURABILITY,
+  encryptionKeyFile: ENCRYPTION_KEY_FILE,
   key: { ...OPTIONS.key, help: 'Account key; a random one unless given.' },
   ...ACCOUNT_OPTIONS,
 } as const satisfies OptionTable;
@@ -105,6 +111,7 @@ export const UP_OPTIONS = {
   nodes: { type: 'integer', placeholder: 'N', default: 2, min: 1, max: 16, help: 'Nodes in each region.' },
   allowFaults: { ...ALLOW_FAULTS, help: 'Open the fault interface.' },
   ...OBJECT_OPTIONS,
+  encryptionKeyFile: ENCRYPTION_KEY_FILE,
   ...ACCOUNT_OPTIONS,
   shards: {
     ...ACCOUNT_OPTIONS.shards,
@@ -126,6 +133,7 @@ export const NODE_OPTIONS = {
   logDurability: LOG_DURABILITY,
   etcdKey: text('FILE', "The private key for etcd, in place of the file in the directory's etcds:// URL."),
   ...OBJECT_OPTIONS,
+  encryptionKeyFile: ENCRYPTION_KEY_FILE,
   data: { ...OPTIONS.data, default: './.orrery-node', help: "Folder of the node's store." },
   host: {
     ...OPTIONS.host,

@@ -267,6 +267,13 @@ export const OPTIONS = {
     see: 'operating/access.md#tls',
     help: 'Refuse connections without TLS, except for health probes; off unless given.',
   },
+  encryptionKeyFile: {
+    type: 'text',
+    placeholder: 'FILE',
+    default: undefined,
+    see: 'operating/encryption.md',
+    help: 'Keys for encryption at rest. The server then refuses a backup that is not encrypted.',
+  },
   singleEndpoint: {
     type: 'switch',
     default: false,

@@ -110,20 +110,7 @@ export function readOptions(
   const tls = readTls(reading, problems);
   const latency = readLatency(values.latency, regions, problems);
   const topology = readTopology(values.topology, regions, problems);
-  const settings: Settings = {
-    strict: values.strict,
-    rateLimit: values.rateLimit,
-    httpFastPath: values.httpFastPath,
-    requireTls: values.requireTls,
-    cassandraPeers: values.cassandraPeers,
-    probeSeconds: values.probeSeconds,
-    slowMs: values.slowMs,
-    changeHistoryMinutes: values.changeHistory,
-    ...readTokenSettings(values, values.key === WELL_KNOWN_KEY, problems),
-    checkpointBytes: values.checkpointBytes,
-    ...readSizes(values, problems),
-    cors: Object.freeze(readOrigins(values.cors, problems)),
-  };
+  const settings = readSettings(values, problems);
   const apis = readApiPorts(reading, problems);
   if (write === 'multi') checkConsistency(reading, problems);
   checkPorts(values.port, regions.length, problems);
@@ -168,6 +155,24 @@ export function readOptions(
     json: values.json,
   };
   return { kind: 'options', options: Object.freeze(options) };
+}
+
+function readSettings(values: Reading<typeof OPTIONS>['values'], problems: string[]): Settings {
+  return {
+    strict: values.strict,
+    rateLimit: values.rateLimit,
+    httpFastPath: values.httpFastPath,
+    requireTls: values.requireTls,
+    encryptionKeyFile: values.encryptionKeyFile,
+    cassandraPeers: values.cassandraPeers,
+    probeSeconds: values.probeSeconds,
+    slowMs: values.slowMs,
+    changeHistoryMinutes: values.changeHistory,
+    ...readTokenSettings(values, values.key === WELL_KNOWN_KEY, problems),
+    checkpointBytes: values.checkpointBytes,
+    ...readSizes(values, problems),
+    cors: Object.freeze(readOrigins(values.cors, problems)),
+  };
 }
 
 function readSizes(

@@ -18,7 +18,7 @@ import { directMode } from '../api/sql/index.ts';
 import { assert, type Logger } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
 import { endpointsFor, LocalDeployment, latencyOf, listenHttpApi, urlHost } from '../deployment/index.ts';
-import type { Log } from '../log/index.ts';
+import { type Log, readKeyFile } from '../log/index.ts';
 import {
   AccountAccess,
   AccountSpace,
@@ -73,6 +73,11 @@ const MANAGEMENT_OFFSET = 9;
  *   region can be used; and errors of listening, such as EADDRINUSE.
  */
 export async function startServer(options: StartOptions, terminal: ServerConsole): Promise<RunningServer> {
+  const { encryptionKeyFile } = options.settings;
+  if (encryptionKeyFile !== undefined) {
+    await readKeyFile({ runtime: createNodeRuntime(), disk: createNodeDisk() }, encryptionKeyFile);
+    terminal.logger.info('backups must be encrypted; the data directory needs an encrypted volume');
+  }
   return launch(options, { terminal }, (server) => server.start());
 }
 

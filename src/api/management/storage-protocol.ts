@@ -85,6 +85,8 @@ export type BackupRequest = BackupQuery & {
   readonly id: string;
   /** Tells the runs of one backup apart in the audit log. */
   readonly run?: string;
+  /** The backup encrypts what it gets. */
+  readonly isEncrypted?: boolean;
   /** The region whose log is copied, since each region has its own order; 0 before the first listing. */
   readonly origin: Origin;
 };

@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import type { ApiPorts } from '../../deployment/index.ts';
 import { slug } from '../../region/index.ts';
@@ -48,6 +49,15 @@ function objectVariables({ flags, env }: Workspace['options']): Record<string, s
   };
 }
 
+/** Passes `--encryption-key-file` and the OTEL_ variables on to a node, which runs in another folder. */
+function sharedVariables({ flags, env }: Workspace['options']): Workspace['options']['env'] {
+  const { encryptionKeyFile: path } = flags.values;
+  return {
+    ...Object.fromEntries(Object.entries(env).filter(([name]) => name.startsWith('OTEL_'))),
+    ...(path !== undefined && { ORRERY_ENCRYPTION_KEY_FILE: resolve(path) }),
+  };
+}
+
 /** The `orrery node` processes. */
 export class LocalNodes {
   readonly all: LocalNode[] = [];
@@ -82,7 +92,11 @@ export class LocalNodes {
     // Not a flag: every user can read arguments, and the URL has the password.
     const log = postgres.url(await detour?.(name, postgres.addresses));
     const variables = { ORRERY_LOG: log, ORRERY_GLOBAL_CASSANDRA_PORT: `${globalCassandra}` };
-    workspace.run(name, argv, { ...variables, ...objectVariables(workspace.options) });
+    workspace.run(name, argv, {
+      ...variables,
+      ...objectVariables(workspace.options),
+      ...sharedVariables(workspace.options),
+    });
     this.all.push(node);
     return node;
   }

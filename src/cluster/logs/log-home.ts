@@ -12,7 +12,9 @@ import {
   type LogEngine,
   ObjectEngine,
   Offloader,
+  SealedEngine,
   StandbyLog,
+  type StreamEncryption,
 } from '../../log/index.ts';
 import {
   checkpointFolder,
@@ -71,21 +73,25 @@ export function remoteHome(options: {
   engine: LogEngine;
   owner: string;
   leaseMs: number;
+  encryption?: StreamEncryption;
 }): LogHome {
-  const { engine, leaseMs } = options;
-  const candidate = new LogCandidate({ ...options, silenceMs: assumedMs(leaseMs) });
+  const { runtime, engine: stored, leaseMs, encryption } = options;
+  const sealed = encryption && new SealedEngine(runtime, stored, encryption);
+  const engine = sealed ?? stored;
+  const candidate = new LogCandidate({ ...options, engine, silenceMs: assumedMs(leaseMs) });
   return {
     async poll(mayClaim) {
       const log = await candidate.poll(mayClaim);
       if (log === undefined) return undefined;
       const { term, identity, claim } = log.position;
-      const offloader = engine instanceof ObjectEngine ? new Offloader(engine, log) : undefined;
-      const blobs = offloader?.blobs ?? engine.blobs?.(claim);
+      const offloader = stored instanceof ObjectEngine ? new Offloader(stored, log) : undefined;
+      const storedBlobs = offloader?.blobs ?? stored.blobs?.(claim);
+      const blobs = storedBlobs && (sealed?.sealBlobs(storedBlobs) ?? storedBlobs);
       return { log, term, identity, blobs, offloader, holdsLease: () => log.holdsLease() };
     },
     leader: () => candidate.leader,
     follow: () => new StandbyLog(engine),
-    identify: async () => (await engine.peek()).identity,
+    identify: async () => (await stored.peek()).identity,
     close: () => engine.close(),
   };
 }

@@ -1,5 +1,11 @@
 /** Turns the values of --directory and --log into the homes of logs. */
-import { type Durability, loadLogEngine, ObjectEngine, type ObjectStorage } from '../../log/index.ts';
+import {
+  type Durability,
+  loadLogEngine,
+  ObjectEngine,
+  type ObjectStorage,
+  type StreamEncryption,
+} from '../../log/index.ts';
 import type { Disk, Runtime } from '../../runtime/index.ts';
 import { ClusterError } from '../cluster-error.ts';
 import { COORDINATOR_LEASE_MS } from '../coordinator.ts';
@@ -13,6 +19,8 @@ export interface HomeContext {
   /** The node's address and folder. */
   readonly owner: string;
   readonly data: string;
+  /** Set even without a key file, to refuse an encrypted log by name. Absent where no entry is read. */
+  readonly encryption?: StreamEncryption;
   /** For the logs of shards, with `--objects`. */
   readonly objects?: ObjectStorage | undefined;
 }

@@ -10,7 +10,7 @@ import {
 } from '../../account/index.ts';
 import type { Logger } from '../../base/index.ts';
 import { type StartOptions, WELL_KNOWN_KEY } from '../../config/index.ts';
-import type { Durability } from '../../log/index.ts';
+import { type Durability, readKeyFile } from '../../log/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
 import { checkNewRegions, checkSameAccount, newAccount } from '../../server/index.ts';
 import { ClusterError } from '../cluster-error.ts';
@@ -19,6 +19,7 @@ import { LoggedValue } from '../logs/logged-value.ts';
 import { ADMIN, type ClusterDescription, writeCredentials } from './credentials.ts';
 import { directoryHome, fillLog, fixedCoordinator, type HomeContext } from './homes.ts';
 import { ImportedServer } from './import-server.ts';
+import { newestKeyOf } from './node-keys.ts';
 
 export interface ClusterPlan {
   readonly folder: string;
@@ -59,7 +60,8 @@ export async function initCluster(plan: ClusterPlan, logger: Logger): Promise<st
     endpoints,
     ...(start.tls.names.length > 0 && { tlsNames: start.tls.names }),
   };
-  const context = { runtime, disk, cluster, owner: 'init', data: folder };
+  const encryption = newestKeyOf(await readKeyFile({ runtime, disk }, start.settings.encryptionKeyFile));
+  const context = { runtime, disk, cluster, encryption, owner: 'init', data: folder };
   if (from === undefined) {
     checkNewRegions(start);
     return publish(context, forCluster(newAccount(start, runtime.uuid()), plan.shards), {});

@@ -1,7 +1,7 @@
 /** The composition root of `orrery node`. */
 import type { Logger } from '../../base/index.ts';
-import { type ClusterFlags, type NODE_OPTIONS, WELL_KNOWN_KEY } from '../../config/index.ts';
-import { createLogger, listenHttpApi, urlHost } from '../../deployment/index.ts';
+import { type ClusterFlags, environment, type NODE_OPTIONS, WELL_KNOWN_KEY } from '../../config/index.ts';
+import { createLogger, listenHttpApi, openTelemetry, urlHost } from '../../deployment/index.ts';
 import { ObjectStorage, openFileLog, openObjectStore } from '../../log/index.ts';
 import { DiskReserve, openRegionStore } from '../../region/index.ts';
 import {
@@ -28,6 +28,7 @@ import { type Credentials, readCredentials } from './credentials.ts';
 import { watchEngine } from './engine-watch.ts';
 import { directoryHome, type HomeContext } from './homes.ts';
 import { openNodeCertificates } from './node-certificates.ts';
+import { NodeKeys } from './node-keys.ts';
 import { type OpenLogGroups, openLogGroups } from './open-log-groups.ts';
 
 type NodeFlags = ClusterFlags<typeof NODE_OPTIONS>;
@@ -40,6 +41,8 @@ export interface RunningNode {
 
 interface NodeContext extends HomeContext {
   readonly cluster: Credentials;
+  readonly encryption: NodeKeys;
+  readonly telemetry: Awaited<ReturnType<typeof openTelemetry>>;
   readonly flags: NodeFlags;
   readonly logger: Logger;
   readonly region: string;
@@ -83,16 +86,13 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   await reserve.spend('start');
   const { log, logDurability, managementHost } = flags.values;
   const logs = await openLogGroups(context, `${log}`, flags.logGroups, logDurability);
-  const directoryWatch = await watchEngine(
-    context,
-    cluster.directory,
-    cluster.directoryDurability,
-    'directory',
-  );
+  const { directory, directoryDurability } = cluster;
+  const directoryWatch = await watchEngine(context, directory, directoryDurability, 'directory');
   const options = await nodeOptions(context, listening, clients, logs, peers);
   const stopReserve = reserve.keep(runtime);
   const node = await ClusterNode.open(options);
   opened = node;
+  context.encryption.watch(node.main);
   const manage = createNodeManagement(node.main);
   const management = await listenHttpApi('management', {
     // Without --management-host it listens on loopback only, where `curl` and port forwarding need no TLS.
@@ -106,6 +106,7 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   });
   const awaitReady = async () => {
     while (!node.main.isReady) await sleep(runtime, READY_POLL_MS);
+    context.encryption.noteReady();
     const scheme = tls.isRequired ? 'https' : 'http';
     const managementOrigin = managementHost ? `${scheme}://${urlHost(managementHost)}` : `http://${LOOPBACK}`;
     const endpoint = `${scheme}://${hostOf(address)}:${clients.port}/`;
@@ -122,6 +123,7 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
     ready: awaitReady(),
     async close() {
       stopWatching();
+      await Promise.all([context.encryption.close(), context.telemetry?.close()]);
       await Promise.all([clients.close(), management.close(), stopReserve()]);
       for (const watch of [logs, directoryWatch]) watch?.close();
       // Close this first, so that no shard's last flush waits for an upload.
@@ -146,7 +148,22 @@ async function readContext(flags: NodeFlags, writeLog: (line: string) => void): 
   const store = flags.objects && (await openObjectStore(runtime, flags.objects));
   const limits = { packAfterMs: 1000 * flags.values.packSeconds };
   const objects = store && new ObjectStorage({ runtime, logger, store, limits });
-  return { runtime, disk: createNodeDisk(), cluster, flags, logger, region, host, owner, data, objects };
+  const machine = { runtime, disk: createNodeDisk(), logger };
+  const encryption = await NodeKeys.open({
+    ...machine,
+    path: flags.values.encryptionKeyFile,
+    onUnusable: ({ message }) => exit(logger, new ClusterError(message)),
+  });
+  if (flags.values.encryptionKeyFile !== undefined && flags.values.log === 'file')
+    logger.warn('--encryption-key-file does not cover --log file; keep --data on an encrypted volume');
+  const telemetry = await openTelemetry(environment(), logger);
+  return { ...machine, cluster, flags, region, host, owner, data, objects, encryption, telemetry };
+}
+
+function exit(logger: Logger, reason: unknown): void {
+  const isBug = reason instanceof Error && !(reason instanceof ClusterError);
+  logger.error(`stopping: ${isBug ? reason.stack : reasonOf(reason)}`);
+  process.exit(1);
 }
 
 /** A service manager hands a private key to the node at a path of its own choice. */
@@ -191,6 +208,7 @@ async function nodeOptions(
     directoryHome: await directoryHome(context),
     ...logs.options,
     canGrow: true,
+    announces: context.encryption.record,
     bindings: cluster.bindings,
     management: {
       requireSignIn:
@@ -207,11 +225,7 @@ async function nodeOptions(
       listening,
       cluster.endpoints.find(({ name }) => name === region)?.endpoint ?? `http://${address}`,
     ),
-    onFatal(reason) {
-      const isBug = reason instanceof Error && !(reason instanceof ClusterError);
-      logger.error(`stopping: ${isBug ? reason.stack : reasonOf(reason)}`);
-      process.exit(1);
-    },
+    onFatal: (reason) => exit(logger, reason),
   };
 }
 

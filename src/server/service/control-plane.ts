@@ -1,13 +1,16 @@
 /** Wires an account's monitor, backup route and management API, on one machine and in a cluster. */
 import {
+  type BackupRequest,
   type ConsoleBackend,
   createManagementApi,
   type ManagementOptions,
+  readMetrics,
 } from '../../api/management/index.ts';
 import type { HostedAccount } from '../../api/provider/index.ts';
 import { serveBackup } from '../../backup/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import type { Log } from '../../log/index.ts';
-import { type MonitorOptions, openMonitor } from '../../monitor/index.ts';
+import { activeTelemetry, type MonitorOptions, openMonitor } from '../../monitor/index.ts';
 import { type AccountParts, consoleBackend, hostAccount } from './hosted-account.ts';
 import { openService, type Service, type ServiceOptions } from './service.ts';
 
@@ -32,7 +35,17 @@ export interface ControlPlane {
 export async function openControlPlane(options: ControlPlaneOptions): Promise<ControlPlane> {
   const { runtime, deployment, accountLog, access, requireSignIn } = options;
   const monitor = await openMonitor(options);
-  const serve = serveBackup.bind(undefined, { runtime, deployment, accountLog });
+  const serve = async (request: BackupRequest) => {
+    if (options.settings?.encryptionKeyFile !== undefined && request.isEncrypted !== true)
+      throw new DatabaseError(
+        'Forbidden',
+        'This server encrypts at rest: back up with --encryption-key-file.',
+      );
+    return serveBackup({ runtime, deployment, accountLog }, request);
+  };
+  const stopExport = activeTelemetry()?.addMetrics(monitor.state.id, () =>
+    readMetrics({ deployment, monitor }, 'standard'),
+  );
   const manage = createManagementApi({
     ...options,
     monitor,
@@ -43,6 +56,9 @@ export async function openControlPlane(options: ControlPlaneOptions): Promise<Co
   return {
     hosted,
     openService: (service) => openService({ ...options, ...service, defaultAccount: hosted }),
-    close: () => monitor.close(),
+    close() {
+      stopExport?.();
+      return monitor.close();
+    },
   };
 }
