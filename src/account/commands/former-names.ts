@@ -105,7 +105,7 @@ export function findLive({ containers }: AccountState, rid: string): ContainerRe
 }
 
 function withEndedName(state: AccountState, record: ContainerRecord, untilMs: number): FormerName[] {
-  const byShard = new Map(shardsOf(record).map((shard) => [shard, writersOf(shardState(state, shard))]));
+  const byShard = new Map(shardsOf(record).map((shard) => [shard, writersOf(shardState(state, shard, {}))]));
   const writers = [...new Set([...byShard.values()].flat())];
   const unwritten = writers.flatMap((origin) => {
     const others = record.partitions.filter((one) => !byShard.get(shardOf(record, one))?.includes(origin));

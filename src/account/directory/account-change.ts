@@ -80,13 +80,9 @@ export function withChanges(state: AccountState, changes: readonly AccountChange
     records: Readonly<Record<string, T>>,
     edits?: Edits<T>,
   ) => {
-    if (!edits?.put?.length && !edits?.removed?.length) return records;
-    const copy: Record<string, T> = copied.has(records) ? records : copyOf(records);
-    copied.add(copy);
-    for (const record of edits.put ?? []) copy[record.rid] = record;
-    for (const rid of edits.removed ?? []) delete copy[rid];
-    noteEdits(records, copy, [...(edits.put ?? []).map(({ rid }) => rid), ...(edits.removed ?? [])]);
-    return copy;
+    const edited = withEdits(records, edits, copied.has(records));
+    if (edited !== records) copied.add(edited);
+    return edited;
   };
   for (const change of changes) {
     assert(change.revision === next.revision + 1, 'the revisions of changes have no gaps');
@@ -103,6 +99,20 @@ export function withChanges(state: AccountState, changes: readonly AccountChange
     };
   }
   return next;
+}
+
+/** The table after the edits, which is a copy unless there are none or the caller `ownsTable`. */
+export function withEdits<T extends { readonly rid: string }>(
+  records: Readonly<Record<string, T>>,
+  edits: Edits<T> | undefined,
+  ownsTable = false,
+): Readonly<Record<string, T>> {
+  if (!edits?.put?.length && !edits?.removed?.length) return records;
+  const copy: Record<string, T> = ownsTable ? records : copyOf(records);
+  for (const record of edits.put ?? []) copy[record.rid] = record;
+  for (const rid of edits.removed ?? []) delete copy[rid];
+  noteEdits(records, copy, [...(edits.put ?? []).map(({ rid }) => rid), ...(edits.removed ?? [])]);
+  return copy;
 }
 
 /**

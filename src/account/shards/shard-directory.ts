@@ -1,11 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import { AccountView } from '../account-view.ts';
 import type { Command, CommandResult } from '../commands/command.ts';
-import type { AccountChange } from '../directory/account-change.ts';
+import { type AccountChange, withEdits } from '../directory/account-change.ts';
 import type { Directory } from '../directory/directory.ts';
-import type { AccountState } from '../state.ts';
+import { editedRids } from '../directory/edited-records.ts';
+import type { AccountState, ContainerRecord } from '../state.ts';
 import { SHARD_COMMANDS } from './shard-commands.ts';
-import { shardState } from './shard-state.ts';
+import { isSeenBy, shardState } from './shard-state.ts';
 
 /**
  * The directory as one shard sees it, for as long as `account` is open. For an account's only shard that is
@@ -25,9 +26,9 @@ class ShardDirectory extends AccountView implements Directory {
     this.#account = account;
     this.#shard = shard;
     this.closed = account.closed;
-    account.onChange((state, _previous, change) => {
+    account.onChange((state, previous, change) => {
       if (state.shards === undefined) this.moveTo(state, change);
-      else this.#follow(shardState(state, shard), change);
+      else this.#follow(state, this.#containersAfter(previous, state), change);
     });
   }
 
@@ -43,9 +44,35 @@ class ShardDirectory extends AccountView implements Directory {
     return this.#account.close();
   }
 
-  #follow(next: AccountState, change: AccountChange): void {
+  /**
+   * The shard's containers, from the few records that have changed. Undefined if only a pass over all of the
+   * account's containers can tell them, or their order.
+   */
+  #containersAfter(before: AccountState, after: AccountState): AccountState['containers'] | undefined {
+    const rids = editedRids(before.containers, after.containers);
+    if (rids === undefined || this.state.shard === undefined) return undefined;
+    const seen = this.state.containers;
+    const put: ContainerRecord[] = [];
+    const removed: string[] = [];
+    for (const rid of rids) {
+      const record = after.containers[rid];
+      if (record === undefined || !isSeenBy(this.#shard, record)) {
+        if (rid in seen) removed.push(rid);
+      } else if (rid in seen || !(rid in before.containers)) put.push(record);
+      else return undefined;
+    }
+    return withEdits(seen, { put, removed });
+  }
+
+  #follow(
+    state: AccountState,
+    containers: AccountState['containers'] | undefined,
+    change: AccountChange,
+  ): void {
+    const next = shardState(state, this.#shard, containers);
     // Listeners recognise unchanged parts by their identity.
-    for (const name of ['regions', 'quorum', 'fencing', 'handover', 'containers'] as const)
+    const parts = ['regions', 'quorum', 'fencing', 'handover'] as const;
+    for (const name of containers === undefined ? ([...parts, 'containers'] as const) : parts)
       if (isDeepStrictEqual(next[name], this.state[name])) Object.assign(next, { [name]: this.state[name] });
     const put = (change.containers?.put ?? []).flatMap(({ rid }) => next.containers[rid] ?? []);
     this.moveTo(next, { ...change, containers: { ...change.containers, put } });

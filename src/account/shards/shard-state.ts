@@ -49,8 +49,12 @@ export function isInShard(
   return shardOf(container, partition) === shard;
 }
 
-/** The account as one shard sees it. */
-export function shardState(state: AccountState, shard: number): AccountState {
+/** The account as one shard sees it. A caller that has the shard's `containers`, or reads none, saves a pass. */
+export function shardState(
+  state: AccountState,
+  shard: number,
+  containers?: AccountState['containers'],
+): AccountState {
   const { shards, ...account } = state;
   const record = shards?.[shard];
   if (shards === undefined || record === undefined) return state;
@@ -66,7 +70,7 @@ export function shardState(state: AccountState, shard: number): AccountState {
     shard,
     shardCount: shards.length,
     regions: inOrder(regions, state),
-    containers: containersIn(state.containers, shard),
+    containers: containers ?? containersIn(state.containers, shard),
   };
 }
 
@@ -78,13 +82,22 @@ const EVERY_SHARD = -1;
  */
 const containersByShard = new WeakMap<object, Map<number, [number, ContainerRecord][]>>();
 
+function shardsSeeing(container: ContainerRecord): number[] {
+  // A request may be routed by an older placement, and must be redirected rather than get a 404.
+  return container.placements === undefined ? shardsOf(container) : [EVERY_SHARD];
+}
+
+/** Whether the shard's view of the account has the container. */
+export function isSeenBy(shard: number, container: ContainerRecord): boolean {
+  return shardsSeeing(container).some((key) => key === shard || key === EVERY_SHARD);
+}
+
 function containersIn(containers: AccountState['containers'], shard: number): AccountState['containers'] {
   let byShard = containersByShard.get(containers);
   if (byShard === undefined) {
     byShard = new Map();
     for (const [place, container] of Object.values(containers).entries()) {
-      // A request may be routed by an older placement, and must be redirected rather than get a 404.
-      for (const key of container.placements === undefined ? shardsOf(container) : [EVERY_SHARD]) {
+      for (const key of shardsSeeing(container)) {
         const list = byShard.get(key) ?? [];
         byShard.set(key, list);
         list.push([place, container]);
