@@ -8,6 +8,7 @@ import { type Query, queryOf } from '../query/query.ts';
 import { compileUpdate, type Updater } from '../update/index.ts';
 import { InsertQueue, independenceOf } from '../write/independence.ts';
 import { insert } from '../write/insert.ts';
+import { JointSearch } from '../write/joint-search.ts';
 import { upsert, writeMatches } from '../write/matches.ts';
 import { earlierAttempt, RetryableStatement } from '../write/retry.ts';
 import { WriteBatch } from '../write/write-batch.ts';
@@ -51,6 +52,7 @@ async function update(operation: Operation): Promise<Doc> {
   );
   for (const body of batch.statements) checkStatement('update.updates', body, UPDATE_FIELDS, 'u');
   const inserts = batch.isOrdered ? undefined : new InsertQueue();
+  const search = batch.isOrdered ? undefined : new JointSearch();
   const independence = (body: Doc) => independenceOf(operation, body);
   await batch.run(async (body, position) => {
     const statement = new Fields('update.updates', body);
@@ -63,7 +65,7 @@ async function update(operation: Operation): Promise<Doc> {
     const retry = isMulti ? undefined : RetryableStatement.of(operation, position, describeUpsert);
     const turn = write === upsert ? inserts?.join() : undefined;
     try {
-      const { matched, modified, after } = await write(query, updater, { isMulti, retry, turn });
+      const { matched, modified, after } = await write(query, updater, { isMulti, retry, turn, search });
       return { matched, modified, upsertedId: matched === 0 ? after?.get('_id') : undefined };
     } catch (error) {
       const upsertedId = earlierAttempt(error).result.get('upserted');

@@ -12,16 +12,19 @@ const rootOf = (path: string): string => path.split('.', 1)[0] as string;
 const isScalar = (value: Value): boolean =>
   !isDoc(value) && !Array.isArray(value) && !(value instanceof Regex);
 
+/** Whether the filter only compares fields with scalars. */
+export const isEquality = (filter: Doc): boolean =>
+  [...filter].every(([field, value]) => !field.startsWith('$') && isScalar(value));
+
 /** For a statement of `update` or `delete`. Undefined if it must run alone. */
 export function independenceOf(operation: Operation, statement: Doc): Independence | undefined {
   const filter = statement.get('q') as Doc;
   // Writes by `_id` reach each document in the order of the batch.
   if (filter.has('_id') && !isDoc(filter.get('_id')) && !statement.get('upsert')) return { kind: 'point' };
   const fields = [...filter.keys()];
-  const isEquality = [...filter].every(([field, value]) => !field.startsWith('$') && isScalar(value));
   const isSingle =
     !statement.get('multi') && (operation.name === 'update' || Boolean(statement.get('limit')));
-  if (!isEquality || !isSingle || statement.has('collation') || !keepsFields(statement, fields))
+  if (!isEquality(filter) || !isSingle || statement.has('collation') || !keepsFields(statement, fields))
     return undefined;
   const collection = operation.services.catalog.findAny(operation.namespace);
   // A capped collection drops documents in the order of their insertion.

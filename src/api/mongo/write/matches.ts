@@ -9,6 +9,7 @@ import { decoderOf } from '../query/row-matcher.ts';
 import type { Updater } from '../update/index.ts';
 import { type Decision, insertDocument, modifyDocument, withId } from './documents.ts';
 import type { InsertTurn } from './independence.ts';
+import type { JointSearch } from './joint-search.ts';
 import { upsertOperators } from './merge-edits.ts';
 import type { RetryableStatement } from './retry.ts';
 import { settleAll, WRITES_AT_ONCE } from './write-batch.ts';
@@ -22,6 +23,7 @@ export interface Selection {
   readonly readsDeleted?: boolean;
   /** For an upsert that runs beside others of its batch. */
   readonly turn?: InsertTurn | undefined;
+  readonly search?: JointSearch | undefined;
 }
 
 export interface WriteOutcome {
@@ -119,12 +121,20 @@ async function writeFirst(
 
 /** Inserts if nothing matches. An upsert that loses the race for a unique key updates the winner. */
 export async function upsert(query: Query, updater: Updater, selection: Selection): Promise<WriteOutcome> {
-  const outcome = await writeMatches(query, updater, selection);
+  const isAbsent = selection.search !== undefined && (await selection.search.findsNothing(query));
+  const outcome = isAbsent ? { matched: 0, modified: 0 } : await writeMatches(query, updater, selection);
   if (outcome.matched > 0) return outcome;
   await selection.turn?.take();
   const { operation, options } = query;
   const { catalog, newObjectId } = operation.services;
-  const after = withId(operation, updater.upsert(options.filter, newObjectId));
+  let after: Doc;
+  try {
+    after = withId(operation, updater.upsert(options.filter, newObjectId));
+  } catch (error) {
+    // After a joint search, only the insert would have found the record of an earlier attempt.
+    if (isAbsent && query.collection) await selection.retry?.requireFirstAttempt(query.collection);
+    throw error;
+  }
   const collection = await catalog.ensure(operation.namespace);
   try {
     const operators = upsertOperators(query, collection, updater, after);

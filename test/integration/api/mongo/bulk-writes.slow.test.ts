@@ -32,6 +32,36 @@ test('unordered upserts of different documents run together, and load no other d
   expect((await find('c')).map(({ score }) => score)).toEqual(updates.map((_, n) => 2 * n));
 });
 
+test('upserts share a search, which never hides the document of one of them', async () => {
+  await index({ k: 1, v: -1 });
+  const updatesOf = (k) => Array.from({ length: 100 }, (_, v) => upsert({ k, v }, { $inc: { n: 1 } }));
+  await run({
+    insert: 'c',
+    documents: [
+      { k: ['b', 'x'], v: [{ $numberLong: '77' }], n: 1 },
+      { v: 5, n: 1 },
+    ],
+  });
+  await run({ count: 'c', query: { k: 'x' } });
+  const scan = vi.spyOn(endpoint('A').engine.items, 'scan');
+  expect((await bulk(updatesOf('a'))).upserted).toHaveLength(100);
+  expect(scan.mock.calls.length).toBeLessThanOrEqual(2);
+  for (const k of ['b', null]) expect(await bulk(updatesOf(k))).toMatchObject({ n: 100, nModified: 1 });
+  expect(await find('c', { filter: { n: 2 } })).toHaveLength(2);
+});
+
+test('a retry of upserts inserts nothing, although their documents are gone', async () => {
+  await index({ k: 1 });
+  const updates = Array.from({ length: 20 }, (_, k) => upsert({ k }, { $inc: { n: 1 } }));
+  const command = { update: 'c', updates, ordered: false, lsid: { id: 'bulk' }, txnNumber: 1 };
+  await run({ insert: 'c', documents: [{ k: 3 }] });
+  const { n, nModified, upserted } = await run(command);
+  await run({ delete: 'c', deletes: [{ q: {}, limit: 0 }] });
+  await run({ killAllSessions: [], $db: 'admin' });
+  expect(await run(command)).toMatchObject({ n, nModified, upserted });
+  expect([n, nModified, await find('c')]).toEqual([20, 1, []]);
+});
+
 test.each([
   [
     'the same filter',
