@@ -49,7 +49,7 @@ export function isInShard(
   return shardOf(container, partition) === shard;
 }
 
-/** The account as one shard sees it. A caller that has the shard's `containers`, or reads none, saves a pass. */
+/** The account as one shard sees it. Giving its `containers` saves a pass over those of the account. */
 export function shardState(
   state: AccountState,
   shard: number,
