@@ -16,7 +16,19 @@ test('it gives the doubles of JSON.parse', () => {
   );
 });
 
-test.each(['[]', '[1,null]', '[[1]]', '["1"]', '[1e5]', '[1e-30]', '[0.12345678901234567]', '[1 ]'])(
+test('it rounds long numbers as JSON.parse does, also next to a tie', () => {
+  const float = fc.float({ min: -8, max: 8, noNaN: true }).map(String);
+  const long = fc.tuple(fc.nat(1e6), fc.stringMatching(/^\d{14,26}$/)).map((parts) => parts.join('.'));
+  const ties = ['4503599627370496.5', '4503599627370497.5', '562949953421312.0625', '1E5', '-0.0', '1e-400'];
+  fc.assert(
+    fc.property(fc.array(fc.oneof(float, long), { size: 'large' }), (literals) => {
+      const text = `[${[...ties, ...literals]}]`;
+      expect(read(text)).toEqual(JSON.parse(text));
+    }),
+  );
+});
+
+test.each(['[]', '[1,null]', '[[1]]', '["1"]', '[12345678901234567]', '[1 ]'])(
   'it leaves %s to JSON.parse',
   (text) => expect(read(text)).toBeUndefined(),
 );

@@ -30,34 +30,37 @@ export function* saveGraphSteps(graph: VectorGraph, set: VectorSet): Steps<Int32
   return pieces;
 }
 
-/** Fills an empty graph with those saved vectors that have a slot now. Returns these slots. */
+/** Fills an empty graph with those saved vectors that have a slot now. All slots are below `slotCount`. */
 export function* restoreGraphSteps(
   graph: VectorGraph,
   pieces: readonly Int32Array[],
   slotOf: (fingerprint: number) => Slot | undefined,
-): Steps<Set<Slot>> {
-  const taken = new Set<Slot>();
+  slotCount: number,
+): Steps<void> {
+  const isTaken = new Uint8Array(slotCount);
+  let takenCount = 0;
   /** By saved slot: the slot now, or -1. Pieces and their vectors are in the order of their slots. */
   const moved = new Int32Array((pieces.at(-1)?.[0] ?? 0) + VECTORS_PER_STEP).fill(-1);
   let count = 0;
   for (const piece of pieces) {
     for (let at = 0; at < piece.length; at = endOf(piece, at), count++) {
       const slot = slotOf(piece[at + 1] as number);
-      if (slot === undefined || taken.has(slot)) continue;
-      taken.add(slot);
+      if (slot === undefined || isTaken[slot] === 1) continue;
+      isTaken[slot] = 1;
+      takenCount++;
       moved[piece[at] as number] = slot;
     }
     yield;
   }
-  if ((count - taken.size) * LOST_SHARE > count) return new Set();
+  if ((count - takenCount) * LOST_SHARE > count) return;
+  graph.reserve(slotCount - 1);
   for (const piece of pieces) {
     for (let at = 0; at < piece.length; at = endOf(piece, at)) {
       const slot = moved[piece[at] as number] as Slot;
-      if (slot >= 0) graph.adopt(slot, linksAt(piece, at, moved));
+      if (slot >= 0) adopt(graph, slot, piece, at, moved);
     }
     yield;
   }
-  return taken;
 }
 
 /** The end of the vector that starts at `start`. */
@@ -67,17 +70,15 @@ function endOf(piece: Int32Array, start: number): number {
   return at;
 }
 
-/** The links of the vector that starts at `start` to those that are still there, by level. */
-function linksAt(piece: Int32Array, start: number, moved: Int32Array): Slot[][] {
-  const levels: Slot[][] = [];
-  for (let at = start + 3; levels.length < (piece[start + 2] as number); ) {
-    const links: Slot[] = [];
+/** Adds the vector that starts at `start`, with its links to those that are still there. */
+function adopt(graph: VectorGraph, slot: Slot, piece: Int32Array, start: number, moved: Int32Array): void {
+  const levels = piece[start + 2] as number;
+  graph.adopt(slot, levels - 1);
+  for (let at = start + 3, level = 0; level < levels; level++) {
     const end = at + 1 + (piece[at] as number);
     for (at++; at < end; at++) {
-      const slot = moved[piece[at] as number] ?? -1;
-      if (slot >= 0) links.push(slot);
+      const other = moved[piece[at] as number] ?? -1;
+      if (other >= 0) graph.link(slot, other, level);
     }
-    levels.push(links);
   }
-  return levels;
 }

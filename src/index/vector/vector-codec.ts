@@ -98,6 +98,14 @@ function quantize(
   header.setUint32(HEADER.squares, squares, true);
 }
 
+/** Reads bytes, because a `DataView` for each code would slow the loading of an index. */
+export function fingerprintIn(code: Uint8Array): number {
+  let fingerprint = 0;
+  for (let at = 3; at >= 0; at--)
+    fingerprint = (fingerprint << 8) | (code[HEADER.fingerprint + at] as number);
+  return fingerprint;
+}
+
 export function inverseLength(vector: readonly number[]): number {
   let squares = 0;
   for (const x of vector) squares += x * x;

@@ -81,7 +81,7 @@ export class VectorGraph {
       const found = finish(this.#beamSteps(distanceOf, entry, at, BUILD_BEAM));
       const near = this.#choose(found, LINKS);
       this.#setLinks(slot, at, near);
-      for (const other of near) this.#link(other, slot, at);
+      for (const other of near) this.link(other, slot, at);
       entry = found.slots[0] ?? entry;
     }
     this.#publish(slot, level);
@@ -93,15 +93,14 @@ export class VectorGraph {
     return Array.from({ length: levels }, (_, level) => this.#links(slot, level));
   }
 
-  /** Adds a vector with the links that `linksOf` gave. All linked vectors must be added before a search. */
-  adopt(slot: Slot, levels: readonly (readonly Slot[])[]): void {
-    this.#allocate(slot, levels.length - 1);
-    for (const [level, links] of levels.entries()) this.#setLinks(slot, level, links);
-    this.#publish(slot, levels.length - 1);
+  /** Adds a vector whose links `link` will add. All linked vectors must be added before a search. */
+  adopt(slot: Slot, topLevel: number): void {
+    this.#allocate(slot, topLevel);
+    this.#publish(slot, topLevel);
   }
 
   #allocate(slot: Slot, level: number): void {
-    this.#reserve(slot);
+    this.reserve(slot);
     assert(this.#states[slot] === 0, 'a slot is inserted once');
     if (level > 0)
       this.#upper.set(
@@ -298,7 +297,7 @@ export class VectorGraph {
   }
 
   /** Adds a link. If that exceeds the limit, `#choose` picks the links that stay. */
-  #link(from: Slot, to: Slot, level: number): void {
+  link(from: Slot, to: Slot, level: number): void {
     const { list, offset } = this.#linkList(from, level);
     const count = list[offset] as number;
     const max = linksMax(level);
@@ -329,7 +328,8 @@ export class VectorGraph {
     return { list, offset: 0 };
   }
 
-  #reserve(slot: Slot): void {
+  /** Makes room for the slots up to this one. */
+  reserve(slot: Slot): void {
     if (slot < this.#states.length) return;
     const size = Math.max(1024, slot + 1, Math.ceil(this.#states.length * 1.5));
     const lowest = new Int32Array(size * (LINKS_LOWEST + 1));

@@ -1,7 +1,7 @@
 import { StepCounter, type Steps } from '../../base/index.ts';
 import { restoreGraphSteps, saveGraphSteps } from './saved-graph.ts';
 import { Shortlist } from './shortlist.ts';
-import { HEADER, type VectorCodec } from './vector-codec.ts';
+import { fingerprintIn, type VectorCodec } from './vector-codec.ts';
 import { GRAPH_BYTES_PER_VECTOR, VectorGraph } from './vector-graph.ts';
 import { type PreparedQuery, type Slot, VectorSet } from './vector-set.ts';
 
@@ -77,7 +77,7 @@ export class VectorIndex {
   /** Items whose vector has another length, or values that do not fit into the arrays. */
   readonly #odd = new Set<number>();
   /** Slots that the graph does not have yet. */
-  readonly #waiting = new Set<Slot>();
+  #waiting = new Set<Slot>();
   #isRepairing = false;
   /** Vectors that have entered the graph since it was saved or restored. */
   #unsaved = 0;
@@ -126,7 +126,7 @@ export class VectorIndex {
       this.#odd.add(number);
       return;
     }
-    const fingerprint = new DataView(code.buffer, code.byteOffset).getInt32(HEADER.fingerprint, true);
+    const fingerprint = fingerprintIn(code);
     const equal = this.#byFingerprint.get(fingerprint);
     if (equal !== undefined && this.#set.holds(equal, code)) {
       this.#slots.set(number, equal);
@@ -215,7 +215,10 @@ export class VectorIndex {
   *restoreSteps(pieces: readonly Int32Array[]): Steps<void> {
     if (this.#graph === undefined) return;
     const slotOf = (fingerprint: number) => this.#byFingerprint.get(fingerprint);
-    for (const slot of yield* restoreGraphSteps(this.#graph, pieces, slotOf)) this.#waiting.delete(slot);
+    const graph = this.#graph;
+    yield* restoreGraphSteps(graph, pieces, slotOf, this.#set.slots);
+    // Deleting nearly all slots one by one would rehash the set again and again.
+    this.#waiting = new Set([...this.#waiting].filter((slot) => !graph.has(slot)));
   }
 
   /**
