@@ -80,6 +80,8 @@ export interface PartitionScope extends RequestContext {
   readonly partitionKey: PartitionKey;
   /** A read region passes a `modify` or `transact` on to the write region. Not for use with `retry`. */
   readonly isForwardable?: boolean;
+  /** Only its builder may write to a global secondary index. */
+  readonly isIndexBuilder?: boolean;
   /** Makes a write idempotent: once an operation with this key has written, a second has no effect. */
   readonly retry?: RetryKey | undefined;
   /**
@@ -214,8 +216,10 @@ export interface NearestScan {
   /** The beam width of a graph search. */
   readonly beam: number;
   readonly isExact: boolean;
-  /** The condition on the items, in the language of an API. */
-  readonly where: { readonly api: Model['api']; readonly filter: string } | undefined;
+  /** The condition on the items, in the language of an API, and the paths that it reads. */
+  readonly where:
+    | { readonly api: Model['api']; readonly filter: string; readonly paths: readonly string[][] }
+    | undefined;
 }
 
 export interface NearestRow {

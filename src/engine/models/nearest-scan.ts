@@ -1,5 +1,5 @@
 /** Finds the items whose vectors are nearest to a given one: by a vector index, or else by reading them. */
-import type { JsonObject } from '../../base/index.ts';
+import { FieldExtractor } from '../../base/index.ts';
 import { filterLanguageOf, type ItemTest, isSimilarity, readVector, vectorScore } from '../../index/index.ts';
 import { splitPath, type VectorDistanceFunction, valueAt } from '../../resource/index.ts';
 import {
@@ -88,6 +88,9 @@ class BestItems {
   readonly #keyPaths: readonly string[][];
   readonly #page: ScanPage;
   readonly #test: ItemTest | undefined;
+  /** The vector is most of an item, so it is decoded only once the item has passed the test. */
+  readonly #tested: FieldExtractor;
+  readonly #scored: FieldExtractor;
   #rows: NearestRow[] = [];
 
   constructor(search: NearestScan, keyPaths: readonly string[], page: ScanPage) {
@@ -95,6 +98,8 @@ class BestItems {
     this.#keyPaths = keyPaths.map((path) => [...splitPath(path)]);
     this.#page = page;
     this.#test = search.where && filterLanguageOf(search.where.api)(search.where.filter);
+    this.#tested = new FieldExtractor(search.where?.paths ?? []);
+    this.#scored = new FieldExtractor([search.path, ['id'], ...this.#keyPaths]);
   }
 
   get isFull(): boolean {
@@ -106,10 +111,11 @@ class BestItems {
     this.seen.add(number);
     this.#page.examinedCount++;
     this.#page.examinedBytes += text.length;
-    const item = JSON.parse(text.toString()) as JsonObject;
+    if (this.#test?.(this.#tested.read(text)) === false) return;
+    const item = this.#scored.read(text);
     const own = readVector(valueAt(item, path));
     const score = own && vectorScore(own, vector, distanceFunction);
-    if (score === undefined || this.#test?.(item) === false) return;
+    if (score === undefined) return;
     const partitionKey = this.#keyPaths.map((keyPath) => {
       const value = valueAt(item, keyPath);
       return value === undefined || (typeof value === 'object' && value !== null) ? {} : value;

@@ -13,6 +13,15 @@ export function topFieldsOf(paths: Iterable<string>): Set<string> {
   return fields;
 }
 
+/** The members of a stored item that hold these top-level fields. */
+export function storedPathsOf(fields: ReadonlySet<string>): string[][] {
+  // An item that the NoSQL API wrote takes its `_id` from `id`, and its field names are not escaped.
+  const names = new Set(fields.has('_id') ? ['id'] : []);
+  for (const field of fields)
+    for (const name of [field, ...itemPath([field])]) names.add(name).add(name + ANNOTATION);
+  return Array.from(names, (name) => [name]);
+}
+
 /** Decodes some top-level fields of stored items. A field's type may depend on all that is inside it. */
 export class RowDecoder {
   readonly #fields: TopFields;
@@ -20,12 +29,7 @@ export class RowDecoder {
 
   constructor(fields: TopFields) {
     this.#fields = fields;
-    if (fields === undefined) return;
-    // An item that the NoSQL API wrote takes its `_id` from `id`, and its field names are not escaped.
-    const names = new Set(fields.has('_id') ? ['id'] : []);
-    for (const field of fields)
-      for (const name of [field, ...itemPath([field])]) names.add(name).add(name + ANNOTATION);
-    this.#extractor = new FieldExtractor(Array.from(names, (name) => [name]));
+    if (fields !== undefined) this.#extractor = new FieldExtractor(storedPathsOf(fields));
   }
 
   /** Announces the rows that `decode` will get next. */

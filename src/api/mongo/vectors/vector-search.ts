@@ -14,7 +14,7 @@ import { filterFields } from '../query/covered-fields.ts';
 import { noteUse } from '../query/index-usage.ts';
 import { allOf, anyOf, conjunctsOf, lowerField } from '../query/lowering.ts';
 import { Query } from '../query/query.ts';
-import { topFieldsOf } from '../query/row-matcher.ts';
+import { storedPathsOf, topFieldsOf } from '../query/row-matcher.ts';
 import { type SearchStage, searchStageOf } from './search-stage.ts';
 
 const READ_BATCH = 64;
@@ -40,10 +40,13 @@ export function planVectorSearch(
     throw new MongoError('BadValue', 'Cosine similarity cannot be calculated against a zero vector');
   query.stats.vectorIndex = index.name;
   noteUse(query, index);
-  const tested = [...topFieldsOf(filterFields(filter, []) ?? [])];
+  const tested = topFieldsOf(filterFields(filter, []) ?? []);
   const nearest: NearestScan = {
     ...{ path: itemPath(field.split('.')), vector, count, beam, isExact, distanceFunction },
-    where: filter.size === 0 ? undefined : { api: 'mongo', filter: storedFilterOf(filter, tested) },
+    where:
+      filter.size === 0
+        ? undefined
+        : { api: 'mongo', filter: storedFilterOf(filter, [...tested]), paths: storedPathsOf(tested) },
   };
   return { query, results: nearestDocuments(query, collection, nearest, search.indexName !== undefined) };
 }
