@@ -35,7 +35,12 @@ export type { FailoverReport } from './commands/failover-reports.ts';
 export { mustTakeOver } from './commands/fencing.ts';
 export { type NameReport, purgeTimeOf } from './commands/former-names.ts';
 export { dueReport, MERGED_PARTITIONS_MAX } from './commands/merges.ts';
-export { secondaryIndexFields, sourceOf } from './commands/secondary-indexes.ts';
+export {
+  demandIndexVersion,
+  INDEX_HEARTBEAT_MS,
+  secondaryIndexFields,
+  sourceOf,
+} from './commands/secondary-indexes.ts';
 export { demandWithinThroughputLimit, NO_THROUGHPUT_LIMIT } from './commands/throughput-limit.ts';
 export { regionsTrimmedPast, type TrimCommand } from './commands/trims.ts';
 export {

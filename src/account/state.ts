@@ -202,6 +202,8 @@ export interface IndexBuild {
   /** The progress of the pass; 100 without one. */
   readonly percent: number;
   readonly lagSeconds: number;
+  /** The time of this report, in Unix milliseconds. */
+  readonly reportedMs?: number;
   /** The circumstances in which the positions below are valid. */
   readonly basis: string;
   /** Positions in the two containers' change feeds. */

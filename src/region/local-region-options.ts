@@ -14,7 +14,8 @@ import type { MemoryShares } from './region-memory.ts';
 export interface LocalRegionOptions
   extends MemoryShares,
     Pick<RegionDisk['storage'], 'logHealth' | 'offloader'>,
-    Pick<RegionOptions, 'settings' | 'leases' | 'otherShards' | 'shardLinks' | 'sharedBudgets' | 'moves'> {
+    Pick<RegionOptions, 'settings' | 'leases' | 'moves'>,
+    Pick<RegionOptions, 'otherShards' | 'accountEngine' | 'shardLinks' | 'sharedBudgets'> {
   readonly media?: RegionMedia;
   /** The counter that the shards and listeners of a process share; by default the region has its own. */
   readonly unserved?: UnservedRequests | undefined;

@@ -1,4 +1,4 @@
-import { isJsonObject, type Json, type JsonObject, rounded } from '../base/index.ts';
+import { doubleOf, isJsonObject, type Json, type JsonObject, rounded } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { isWellFormed } from './resource-id.ts';
 import type { KeyComponent, PartitionKey, PartitionKeyDefinition } from './types.ts';
@@ -51,7 +51,8 @@ export function extractPartitionKey(definition: PartitionKeyDefinition, item: Js
       value = isJsonObject(value) && Object.hasOwn(value, name) ? value[name] : undefined;
       if (value === undefined) break;
     }
-    key.push(typeof value === 'object' && value !== null ? undefined : rounded(value));
+    // After `parseExact`, a number such as 1.0 is an object too.
+    key.push(typeof value === 'object' && value !== null ? doubleOf(value) : rounded(value));
   }
   checkComponents(key);
   return key;

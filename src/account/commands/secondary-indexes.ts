@@ -8,8 +8,18 @@ import type { AccountState, ContainerRecord, IndexBuild } from '../state.ts';
 import { type Decision, find, step } from './decision.ts';
 
 const INDEXES_MAX = 5;
+/** A builder reports at least this often, also if nothing has changed. */
+export const INDEX_HEARTBEAT_MS = 30_000;
+/** A builder that has not reported for this long counts as down. */
+const SILENCE_MS_MAX = INDEX_HEARTBEAT_MS + 10_000;
 
 const refuse = (message: string): DatabaseError => new DatabaseError('BadRequest', message);
+
+/** The proposer checks this too, because a coordinator of version 1 would create the container unchecked. */
+export function demandIndexVersion(state: AccountState): void {
+  if (clusterVersionOf(state) < 2)
+    throw refuse('A global secondary index can be created once every node has been upgraded.');
+}
 
 /** A new container, and its source if it is an index. Each of the two then names the other. */
 export function withSource(
@@ -18,8 +28,7 @@ export function withSource(
 ): [ContainerRecord, ...ContainerRecord[]] {
   const { id, secondaryIndex } = created.definition;
   if (secondaryIndex === undefined) return [created];
-  if (clusterVersionOf(view.state) < 2)
-    throw refuse('A global secondary index can be created once every node has been upgraded.');
+  demandIndexVersion(view.state);
   const { sourceId } = secondaryIndex;
   const source = view.containersOf(created.databaseRid).find(({ definition }) => definition.id === sourceId);
   if (source === undefined || (secondaryIndex.sourceRid ?? source.rid) !== source.rid)
@@ -60,17 +69,18 @@ export function reportIndexBuild(state: AccountState, rid: string, build: IndexB
 }
 
 /** What the resource of an index or of its source shows. Clients know the definition under two names. */
-export function secondaryIndexFields({ definition, build }: ContainerRecord): JsonObject {
+export function secondaryIndexFields({ definition, build, ts }: ContainerRecord, nowMs: number): JsonObject {
   const { secondaryIndex, indexedBy = [] } = definition;
   if (indexedBy.length > 0) return { materializedViews: indexedBy.map(({ id, rid }) => ({ id, _rid: rid })) };
   if (secondaryIndex === undefined) return {};
+  const silentMs = nowMs - (build?.reportedMs ?? 1000 * ts);
   const shown = {
     sourceCollectionRid: secondaryIndex.sourceRid ?? null,
     sourceCollectionId: secondaryIndex.sourceId,
     definition: secondaryIndex.query,
     status: build?.status ?? 'Initializing',
     progressPercent: build?.percent ?? 0,
-    lagSeconds: build?.lagSeconds ?? 0,
+    lagSeconds: (build?.lagSeconds ?? 0) + (silentMs > SILENCE_MS_MAX ? Math.floor(silentMs / 1000) : 0),
   };
   return { globalSecondaryIndexDefinition: shown, materializedViewDefinition: shown };
 }

@@ -2,7 +2,6 @@ import { type Directory, shardDirectory, shardOf } from '../../account/index.ts'
 import {
   type ContainerUsage,
   createRoutedEngine,
-  type Engine,
   growingEngine,
   type ShardCall,
   type ShardOutcome,
@@ -149,7 +148,7 @@ function moveLinks(options: ShardRegionOptions): MoveLinks {
 
 function linksToShards(
   options: ShardRegionOptions,
-): Pick<LocalRegionOptions, 'otherShards'> & { readonly accountEngine: Engine } {
+): Pick<LocalRegionOptions, 'otherShards' | 'accountEngine'> {
   // The engine counts the failure of an operation that reads from other shards.
   const accountEngine = createRoutedEngine({ ...options, unserved: undefined });
   return { otherShards: accountEngine.items, accountEngine };

@@ -212,3 +212,9 @@ export function partitionsOverlapping(handle: ContainerHandle, range: EpkRange):
     (partition) => partition.range.min < range.max && range.min < partition.range.max,
   );
 }
+
+/** @throws DatabaseError `Forbidden` if the container is a global secondary index. */
+export function refuseIndexWrite({ record }: ContainerHandle): void {
+  if (record.definition.secondaryIndex !== undefined)
+    throw new DatabaseError('Forbidden', 'A global secondary index is read-only. Write to its source.');
+}

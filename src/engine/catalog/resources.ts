@@ -9,6 +9,7 @@ import {
   clusterVersionOf,
   type DatabaseRecord,
   type Directory,
+  demandIndexVersion,
   demandWriteRole,
   isHiddenDatabase,
   type OfferRecord,
@@ -150,11 +151,13 @@ class AccountResources implements Resources {
 
   listContainers(database: string): JsonObject[] {
     const { rid } = this.#owner(database);
-    return this.#directory.containersOf(rid).map(containerResource);
+    return this.#directory
+      .containersOf(rid)
+      .map((record) => containerResource(record, this.#runtime.nowMs()));
   }
 
   readContainer(path: ContainerPath): JsonObject {
-    return containerResource(this.#containers.container(path));
+    return containerResource(this.#containers.container(path), this.#runtime.nowMs());
   }
 
   missingIndexes(path: ContainerPath, query: QuerySpec | Filter): MissingIndexes {
@@ -177,7 +180,10 @@ class AccountResources implements Resources {
       encryptionKeyIds: this.#keyIds(databaseRid),
       allowMissingKey: model !== undefined,
     });
-    if (definition.secondaryIndex !== undefined) projectedPaths(definition.secondaryIndex.query);
+    if (definition.secondaryIndex !== undefined) {
+      demandIndexVersion(this.#state);
+      projectedPaths(definition.secondaryIndex.query);
+    }
     computedPropertiesOf(definition);
     const timeMs = this.#runtime.nowMs();
     const record = await this.#execute(
@@ -192,7 +198,7 @@ class AccountResources implements Resources {
     );
     // Open the partitions first, so that the client can use the container as soon as it has the response.
     await this.#partitions.openAll(record, () => this.#containers.policiesNow(record));
-    return containerResource(record);
+    return containerResource(record, this.#runtime.nowMs());
   }
 
   async replaceContainer(
@@ -221,7 +227,7 @@ class AccountResources implements Resources {
       });
       // Start reindexing before the response, so that a client that reads the new policy sees its progress.
       await this.#partitions.openAll(record, () => this.#containers.policiesNow(record));
-      return containerResource(record);
+      return containerResource(record, this.#runtime.nowMs());
     });
   }
 
@@ -377,10 +383,10 @@ function databaseBody(database: DatabaseRecord): JsonObject {
   return { id, _rid: rid, _self: selfLink(rid), _etag: etag, _colls: 'colls/', _users: 'users/', _ts: ts };
 }
 
-function containerResource(record: ContainerRecord): JsonObject {
+function containerResource(record: ContainerRecord, nowMs: number): JsonObject {
   return {
     ...containerBody(record.definition),
-    ...secondaryIndexFields(record),
+    ...secondaryIndexFields(record, nowMs),
     _rid: record.rid,
     _ts: record.ts,
     _self: selfLink(record.rid),

@@ -110,7 +110,7 @@ async function forward(
   body: Body,
 ): Promise<ResultHead> {
   const { runtime, region, directory, forwarder, operationTimeoutMs } = options;
-  const { path, partitionKey, isSerial, requestedAtMs = runtime.monotonicMs() } = given;
+  const { path, partitionKey, isSerial, isIndexBuilder, requestedAtMs = runtime.monotonicMs() } = given;
   const usedMs = () => runtime.monotonicMs() - requestedAtMs;
   // A shard that lacks the partition redirects its caller before anything is written.
   await throughSplits(() => placeOf(options, given));
@@ -121,7 +121,7 @@ async function forward(
     const { state } = directory;
     const write = {
       kind: 'write',
-      scope: { path, partitionKey, ...(isSerial && { isSerial }) },
+      scope: { path, partitionKey, ...(isSerial && { isSerial }), ...(isIndexBuilder && { isIndexBuilder }) },
       attempt,
       revision: state.revision,
       sender: { region, holdMs },

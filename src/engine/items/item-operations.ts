@@ -28,7 +28,12 @@ import {
   readItem,
 } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import { type ContainerHandle, effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
+import {
+  type ContainerHandle,
+  effectiveKeyOf,
+  partitionFor,
+  refuseIndexWrite,
+} from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { isGone, throughSplits } from '../catalog/region-partitions.ts';
 import {
@@ -465,9 +470,8 @@ async function withinTimeout(runtime: Runtime, waiting: Promise<void>, timeoutMs
 }
 
 /** Only `modify` and `transact` may write an index's rows, or a table's, which need the cells' timestamps. */
-function refusePlainWrite({ record }: ContainerHandle): void {
-  if (record.definition.secondaryIndex !== undefined)
-    throw new DatabaseError('Forbidden', 'A global secondary index is read-only. Write to its source.');
-  if (record.definition.model?.mergeRule === 'cells')
+function refusePlainWrite(handle: ContainerHandle): void {
+  refuseIndexWrite(handle);
+  if (handle.record.definition.model?.mergeRule === 'cells')
     throw new DatabaseError('BadRequest', 'This container is a Cassandra table. Write to it with CQL.');
 }

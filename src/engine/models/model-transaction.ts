@@ -22,7 +22,7 @@ import {
   LARGE_ITEM_LIMITS,
   ownTtl,
 } from '../../resource/index.ts';
-import type { ContainerHandle } from '../catalog/container-handle.ts';
+import { type ContainerHandle, refuseIndexWrite } from '../catalog/container-handle.ts';
 import type { ItemResult } from '../engine.ts';
 import { putIntent, readReplacement, writeCharge } from '../items/item-decision.ts';
 import type { Change, Item, ItemTransaction, PartitionScope, PutChange } from '../model-operations.ts';
@@ -31,7 +31,7 @@ import type { Claimant, Reservations } from './reservations.ts';
 
 const NO_RESULT = Buffer.alloc(0);
 
-type Scope = Pick<PartitionScope, 'partitionKey' | 'retry'>;
+type Scope = Pick<PartitionScope, 'partitionKey' | 'retry' | 'isIndexBuilder'>;
 
 export function statusOf({ kind }: Change, exists: boolean): ItemResult['status'] {
   if (kind === 'put') return exists ? 200 : 201;
@@ -100,6 +100,7 @@ export class ModelTransaction implements ItemTransaction {
   }
 
   write(id: string, change: Change): Item | undefined {
+    if (this.#scope.isIndexBuilder !== true) refuseIndexWrite(this.#handle);
     const key = itemKey(this.#inner.epk, id);
     const old = this.#inner.get(key);
     const status = statusOf(change, old !== undefined);

@@ -36,7 +36,7 @@ export class IndexBuilder {
     this.#options = options;
     this.#rid = rid;
     this.#build = build;
-    this.#syncedMs = options.runtime.nowMs() - 1000 * (build?.lagSeconds ?? 0);
+    this.#syncedMs = (build?.reportedMs ?? options.runtime.nowMs()) - 1000 * (build?.lagSeconds ?? 0);
   }
 
   /** The state from which another builder can go on. */
@@ -81,6 +81,7 @@ export class IndexBuilder {
   async #begin(step: Step, before: IndexBuild | undefined): Promise<IndexBuild> {
     const { engine, index, source } = step;
     const basis = this.#basisOf(engine.account, source);
+    if (before === undefined) step.rows.warnOfMissingKey();
     const isRestored = before?.basis.startsWith(instanceOf(engine.account.tokenSecret)) === false;
     const sourceEtag = (await changesOf(step, source, { kind: 'now' })).etag;
     const indexEtag = (await changesOf(step, index, { kind: 'now' })).etag;

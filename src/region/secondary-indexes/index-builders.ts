@@ -1,6 +1,13 @@
 /** Runs the builders of the global secondary indexes in this shard's charge, and saves their state. */
 import { isDeepStrictEqual } from 'node:util';
-import { type ContainerRecord, type Directory, hubOf, isInShard, takesWrites } from '../../account/index.ts';
+import {
+  type ContainerRecord,
+  type Directory,
+  hubOf,
+  INDEX_HEARTBEAT_MS,
+  isInShard,
+  takesWrites,
+} from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { IndexBuilder, type IndexBuilderOptions } from './index-builder.ts';
@@ -79,10 +86,16 @@ export class IndexBuilders {
   async #report(rid: string, running: Running): Promise<void> {
     const { runtime, directory } = this.#options;
     const [{ build }, saved] = [running.builder, directory.state.containers[rid]?.build];
-    if (build === undefined || !this.#isOurs(rid) || isDeepStrictEqual(build, saved)) return;
-    if (build.status === saved?.status && runtime.monotonicMs() - running.reportedMs < REPORT_MS) return;
+    if (build === undefined || !this.#isOurs(rid)) return;
+    const isSame = isDeepStrictEqual({ ...build, reportedMs: 0 }, { ...saved, reportedMs: 0 });
+    const pauseMs = isSame ? INDEX_HEARTBEAT_MS : REPORT_MS;
+    if (build.status === saved?.status && runtime.monotonicMs() - running.reportedMs < pauseMs) return;
     running.reportedMs = runtime.monotonicMs();
-    await directory.execute({ kind: 'reportIndexBuild', rid, build });
+    await directory.execute({
+      kind: 'reportIndexBuild',
+      rid,
+      build: { ...build, reportedMs: runtime.nowMs() },
+    });
   }
 }
 

@@ -1,7 +1,7 @@
 /** Makes the rows of a global secondary index agree with the items that its source has now. */
 import { createHash } from 'node:crypto';
 import type { ContainerRecord } from '../../account/index.ts';
-import { type Json, type JsonObject, parseExact, stringifyJson } from '../../base/index.ts';
+import { doubleOf, type Json, type JsonObject, parseExact, stringifyJson } from '../../base/index.ts';
 import type { Change, ContainerPath, Items } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
@@ -9,6 +9,7 @@ import {
   type KeyComponent,
   type PartitionKey,
   SYSTEM_PROPERTIES,
+  splitPath,
   valueAt,
 } from '../../resource/index.ts';
 import { projectedPaths } from '../../sql/index.ts';
@@ -45,6 +46,17 @@ export class IndexRows {
     this.#paths = projectedPaths(options.index.definition.secondaryIndex?.query ?? '');
   }
 
+  /** A definition that leaves out the partition key is valid, but puts all rows under one key. */
+  warnOfMissingKey(): void {
+    if (this.#paths === undefined) return;
+    const { index, warn } = this.#options;
+    const names = [...this.#paths.map((path) => path.at(-1)), ...NOT_COPIED];
+    const missing = index.definition.partitionKey.paths.find((path) => !names.includes(splitPath(path)[0]));
+    if (missing === undefined) return;
+    const [name, key] = [index.definition.id, missing].map((text) => JSON.stringify(text));
+    warn(`the rows of the global secondary index ${name} have no property for its partition key ${key}`);
+  }
+
   keyOfItem(item: JsonObject): SourceKey {
     const { partitionKey } = this.#options.source.definition;
     return { partitionKey: extractPartitionKey(partitionKey, item), id: String(item.id) };
@@ -53,7 +65,8 @@ export class IndexRows {
   /** Undefined for a row that no builder has written. */
   keyOfRow({ id, _id, _sourceKey }: JsonObject): SourceKey | undefined {
     if (typeof _id !== 'string' || !Array.isArray(_sourceKey)) return undefined;
-    const componentOf = (value: Json) => (typeof value === 'object' && value !== null ? undefined : value);
+    const componentOf = (value: Json) =>
+      typeof value === 'object' && value !== null ? doubleOf(value) : value;
     const key = { partitionKey: _sourceKey.map(componentOf) as KeyComponent[], id: _id };
     return rowIdOf(key) === id ? key : undefined;
   }
@@ -143,7 +156,7 @@ export class IndexRows {
   async #write(row: JsonObject, etag: Json | undefined, change: Change): Promise<void> {
     const { items, index } = this.#options;
     const target = { ...requestOn(index), partitionKey: this.#keyIn(row), id: String(row.id) };
-    await items.modify({ ...target, isForwardable: true }, (current) => {
+    await items.modify({ ...target, isForwardable: true, isIndexBuilder: true }, (current) => {
       if (current?.etag !== etag) throw new DatabaseError('PreconditionFailed', 'The row has changed.');
       return change;
     });

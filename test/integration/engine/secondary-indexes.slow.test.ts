@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { IndexRows } from '../../../src/region/secondary-indexes/index-rows.ts';
 import { PATH, RegionDeployment } from '../../kit/region-deployment.ts';
 import { changeAny, INDEX_PATH, indexBody, rowsOf } from '../../kit/secondary-index.ts';
 
@@ -64,6 +65,10 @@ test('an index is read-only, and its definition is checked and fixed', async () 
   await expect(create(indexBody(undefined, lost))).rejects.toThrow('does not exist');
   const created = await create(indexBody('select * from ROOT'));
   await expect(put({ id: 'a', g: 1 }, INDEX_PATH)).rejects.toMatchObject({ code: 'Forbidden' });
+  // Gremlin writes in this way.
+  const row = { path: INDEX_PATH, partitionKey: [1], id: 'a' };
+  const change = { kind: 'put', body: Buffer.from('{"id":"a","g":1}') };
+  await expect(regions.until(regions.items('A').modify(row, () => change))).rejects.toThrow('read-only');
   const replace = (path, body) => regions.until(resources().replaceContainer(path, body));
   await replace(INDEX_PATH, created);
   await replace(PATH, SOURCE);
@@ -74,6 +79,60 @@ test('an index is read-only, and its definition is checked and fixed', async () 
   await regions.run(2_000);
   expect(regions.failures).toEqual([]);
   await regions.close();
+});
+
+test('keys count as numbers however they are spelled', async () => {
+  const { regions, create, expectInStep } = await open();
+  const numbers = ['1.0', '1E3', '0.10000000000000001', '1234567890123456789', '9007199254740992'];
+  const write = (id, pk, g) => {
+    const body = Buffer.from(`{"id":"${id}","pk":${pk},"g":${g}}`);
+    return regions.until(regions.items('A').upsert({ path: PATH, partitionKey: undefined, body }));
+  };
+  for (const number of numbers) await write('before', number, 1);
+  await create();
+  await regions.run(3_000);
+  for (const number of numbers) await write(number, '"p"', number);
+  await regions.run(3_000);
+  await expectInStep();
+  await regions.close();
+});
+
+test('the lag grows while the builder is down, and not while it is idle', async () => {
+  const { regions, resources, create, shown } = await open();
+  await create();
+  await regions.run(50_000);
+  expect(shown().lagSeconds).toBe(0);
+  regions.crash('A');
+  await regions.run(45_000);
+  const { lagSeconds } = resources('B').readContainer(INDEX_PATH).globalSecondaryIndexDefinition;
+  expect(lagSeconds).toBeGreaterThanOrEqual(45);
+  await regions.start('A');
+  await regions.run(10_000);
+  expect(shown().lagSeconds).toBe(0);
+  await regions.close();
+});
+
+test('before every node is upgraded, no index is proposed to the coordinator', async () => {
+  const { regions, create } = await open();
+  const { directory } = regions;
+  const state = vi.spyOn(directory, 'state', 'get').mockReturnValue({ ...directory.state, features: [] });
+  const execute = vi.spyOn(directory, 'execute');
+  await expect(create()).rejects.toThrow('upgraded');
+  expect(execute).not.toHaveBeenCalled();
+  state.mockRestore();
+  await regions.close();
+});
+
+test('a definition that does not select the partition key causes a warning', () => {
+  const warningsOf = (query, path) => {
+    const warnings = [];
+    const index = { definition: { id: 'i', partitionKey: { paths: [path] }, secondaryIndex: { query } } };
+    new IndexRows({ index, warn: (message) => warnings.push(message) }).warnOfMissingKey();
+    return warnings;
+  };
+  expect(warningsOf('SELECT c.home.zip FROM c', '/home/zip')).toEqual([expect.stringContaining('/home/zip')]);
+  expect(warningsOf('SELECT c.home.zip FROM c', '/zip')).toEqual([]);
+  expect(warningsOf('SELECT * FROM c', '/home/zip')).toEqual([]);
 });
 
 const SEEDS = Array.from({ length: Number(process.env.ORRERY_INDEX_SEEDS ?? 4) }, (_, at) => at + 1);

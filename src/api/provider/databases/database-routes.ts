@@ -174,7 +174,8 @@ class Catalog {
   async #showContainer(id: string, record: ContainerRecord): Promise<JsonObject> {
     const container = record.definition.id;
     const spelling = this.#call.account().record.spellings?.[record.rid];
-    const members = await this.#family.describe?.({ ...this.#target, container }, record, spelling);
+    const timeMs = this.#call.provider.options.runtime.nowMs();
+    const members = await this.#family.describe?.({ ...this.#target, container, timeMs }, record, spelling);
     return this.#show(id, record, { id: container, ...members });
   }
 

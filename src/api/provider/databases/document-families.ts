@@ -53,7 +53,10 @@ export const SQL: Family = {
     if (isUnchanged(body, definition)) return;
     await callSql(hosted, { method: 'PUT', path: ['dbs', database, 'colls', container], body });
   },
-  describe: (_, record) => ({ ...containerBody(record.definition), ...secondaryIndexFields(record) }),
+  describe: ({ timeMs }, record) => ({
+    ...containerBody(record.definition),
+    ...secondaryIndexFields(record, timeMs),
+  }),
 };
 
 /** A graph is a SQL container. */

@@ -36,5 +36,9 @@ export interface Family {
    */
   spellingOf?(definition: Definition): JsonObject;
   /** The API's own members of a container's `resource`. */
-  describe?(target: Target, record: ContainerRecord, spelling?: JsonObject): JsonObject | Promise<JsonObject>;
+  describe?(
+    target: Target & Pick<Definition, 'timeMs'>,
+    record: ContainerRecord,
+    spelling?: JsonObject,
+  ): JsonObject | Promise<JsonObject>;
 }
