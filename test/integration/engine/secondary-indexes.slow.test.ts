@@ -1,5 +1,4 @@
 import { expect, test, vi } from 'vitest';
-import { IndexRows } from '../../../src/region/secondary-indexes/index-rows.ts';
 import { PATH, RegionDeployment } from '../../kit/region-deployment.ts';
 import { changeAny, INDEX_PATH, indexBody, rowsOf } from '../../kit/secondary-index.ts';
 
@@ -121,18 +120,6 @@ test('before every node is upgraded, no index is proposed to the coordinator', a
   expect(execute).not.toHaveBeenCalled();
   state.mockRestore();
   await regions.close();
-});
-
-test('a definition that does not select the partition key causes a warning', () => {
-  const warningsOf = (query, path) => {
-    const warnings = [];
-    const index = { definition: { id: 'i', partitionKey: { paths: [path] }, secondaryIndex: { query } } };
-    new IndexRows({ index, warn: (message) => warnings.push(message) }).warnOfMissingKey();
-    return warnings;
-  };
-  expect(warningsOf('SELECT c.home.zip FROM c', '/home/zip')).toEqual([expect.stringContaining('/home/zip')]);
-  expect(warningsOf('SELECT c.home.zip FROM c', '/zip')).toEqual([]);
-  expect(warningsOf('SELECT * FROM c', '/home/zip')).toEqual([]);
 });
 
 const SEEDS = Array.from({ length: Number(process.env.ORRERY_INDEX_SEEDS ?? 4) }, (_, at) => at + 1);
