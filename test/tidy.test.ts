@@ -267,6 +267,8 @@ describe('module dependencies', () => {
   });
 
   test('files form no cycle', () => {
+    // The MongoDB API's `Operation` names the services whose methods take it.
+    const maySkip = (path: string, isTypeOnly: boolean) => isTypeOnly && path.startsWith('src/api/mongo/');
     const circles: string[] = [];
     const state = new Map<string, 'open' | 'done'>();
     const visit = (path: string, trail: readonly string[]): void => {
@@ -274,7 +276,7 @@ describe('module dependencies', () => {
       if (state.has(path)) return;
       state.set(path, 'open');
       for (const { target, isTypeOnly } of byPath.get(path)?.imports ?? []) {
-        if (target !== undefined && !isTypeOnly) visit(target, [...trail, path]);
+        if (target !== undefined && !maySkip(path, isTypeOnly)) visit(target, [...trail, path]);
       }
       state.set(path, 'done');
     };

@@ -1,48 +1,10 @@
 import { rm } from 'node:fs/promises';
 import { makeDataFolder, startServer, within } from './program.mjs';
+import type { Apis, Exit, NamedEndpoint, Running, StartRequest } from './running-server.ts';
 
 export { cleanUp, launch, makeDataFolder, runCommand, runCommandBlocking } from './program.mjs';
 
 const STOP_MS_MAX = 20_000;
-
-export interface Exit {
-  readonly code: number | null;
-  readonly signal: NodeJS.Signals | null;
-}
-
-/** What connects a client to each API besides SQL. */
-export interface Apis {
-  readonly mongo: string;
-  readonly cassandra: { contactPoint: string; localDataCenter: string; username: string; password: string };
-  readonly gremlin: string;
-  readonly table: string;
-}
-
-export interface NamedEndpoint {
-  readonly apis: Apis;
-  readonly name: string;
-  readonly endpoint: string;
-}
-
-export interface StartRequest {
-  /** Folder of an earlier server; a fresh one unless given. */
-  readonly data?: string;
-  /** The global port; a free one unless given. */
-  readonly port?: number;
-  /** A command that execs the server's command line. */
-  readonly launcher?: readonly string[];
-  readonly flags?: readonly string[];
-  readonly env?: Readonly<Record<string, string>>;
-  /** Regions that the test adds later. A cluster needs nodes in them beforehand. */
-  readonly spareRegions?: readonly string[];
-}
-
-/** A server that is ready: one process, or all nodes of a cluster. */
-export interface Running {
-  readonly process: { readonly pid?: number | undefined; kill(signal: NodeJS.Signals): unknown };
-  readonly exited: Promise<Exit>;
-  readonly ready: ReadyEvent;
-}
 
 /**
  * A real server process on free ports, with durable state in a folder of its own.
@@ -114,13 +76,4 @@ export class ServerProcess {
     await this.stop().catch(() => this.kill());
     await rm(this.data, { recursive: true, force: true });
   }
-}
-
-export interface ReadyEvent {
-  readonly certificate: string;
-  readonly resourceId: string;
-  readonly apis: Apis;
-  readonly endpoint: string;
-  readonly management: string;
-  readonly regions: readonly NamedEndpoint[];
 }

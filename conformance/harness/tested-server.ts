@@ -1,8 +1,9 @@
 import type { Container, CosmosClient } from '@azure/cosmos';
 import { afterAll, beforeAll } from 'vitest';
 import { FaultClient } from './fault-client.ts';
+import type { Apis, NamedEndpoint, StartRequest } from './running-server.ts';
 import { type ClientRequest, connect, type Sdk } from './sdks.ts';
-import { type Apis, type NamedEndpoint, ServerProcess, type StartRequest } from './server-process.ts';
+import { ServerProcess } from './server-process.ts';
 
 /** The server of a file or group of tests: it runs from before the first of them until after the last. */
 export class TestedServer {

@@ -7,7 +7,6 @@
  * that has a name which it does not know.
  */
 import { assert } from '../base/index.ts';
-import type { Directory } from './directory/directory.ts';
 import type { AccountState } from './state.ts';
 
 /** This release's version, and the minor number of the package. */
@@ -63,11 +62,4 @@ export function clusterVersionOf({ features = [] }: Versioned): number {
   const latest = features.findLast((name) => name.startsWith(PREFIX));
   if (latest !== undefined) return Number(latest.slice(PREFIX.length));
   return NAMES_OF_VERSION_1.every((name) => features.includes(name)) ? 1 : 0;
-}
-
-/** Does nothing if the account has this version or a later one. */
-export async function raiseClusterVersion(directory: Directory, version = CLUSTER_VERSION): Promise<void> {
-  assert(version <= CLUSTER_VERSION, 'a node raises an account only to a version that it can read');
-  if (version > clusterVersionOf(directory.state))
-    await directory.execute({ kind: 'enableFeatures', features: namesOfVersion(version) });
 }

@@ -25,13 +25,12 @@ export {
   CLUSTER_VERSION_MIN,
   clusterVersionOf,
   namesOfVersion,
-  raiseClusterVersion,
   type Versioned,
 } from './cluster-version.ts';
 export { accessOf } from './commands/access.ts';
 export { applyCommand } from './commands/apply-command.ts';
-export type { Command, CommandResult, RangePosition } from './commands/command.ts';
-export type { FailoverReport } from './commands/failover-reports.ts';
+export type { Command, CommandResult } from './commands/command.ts';
+export type { RangePosition } from './commands/fencing.ts';
 export { mustTakeOver } from './commands/fencing.ts';
 export { type NameReport, purgeTimeOf } from './commands/former-names.ts';
 export { dueReport, MERGED_PARTITIONS_MAX } from './commands/merges.ts';
@@ -60,6 +59,7 @@ export {
 export { DirectoryReplica, logAccount, loggedAccount } from './directory/directory-replica.ts';
 export { editedRids, RareContainers } from './directory/edited-records.ts';
 export { openEmbeddedDirectory } from './directory/embedded-directory.ts';
+export { raiseClusterVersion } from './directory/raise-version.ts';
 export { connectDirectory, serveDirectory } from './directory/remote-directory.ts';
 export {
   DROPPED_DATABASE,
@@ -69,6 +69,7 @@ export {
   owesReport,
   writesUnder,
 } from './dropped-containers.ts';
+export type { FailoverReport } from './failover-report.ts';
 export { type AccountPlan, initialAccountState } from './initial-state.ts';
 export { isHiddenDatabase, isProbeContainer, PROBE_PATH, userContainers } from './probe-container.ts';
 export {
@@ -110,8 +111,6 @@ export {
   isPinnedRange,
   isSealed,
   type MoveCommand,
-  type MovePart,
-  type MoveRecord,
   moveOf,
   movesOf,
   partsOf,
@@ -141,6 +140,8 @@ export type {
   FormerName,
   IndexBuild,
   MergeRecord,
+  MovePart,
+  MoveRecord,
   OfferRecord,
   PartitionRecord,
   Positions,

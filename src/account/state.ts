@@ -9,11 +9,9 @@ import type {
   ScriptDefinition,
   Throughput,
 } from '../resource/index.ts';
-import type { FailoverReport } from './commands/failover-reports.ts';
+import type { FailoverReport } from './failover-report.ts';
 import type { GeoFence } from './security/geo-fence.ts';
 import type { Security } from './security/security.ts';
-import type { MoveRecord } from './shards/moves.ts';
-import type { ShardRecord } from './shards/shard-state.ts';
 
 export type ConsistencyLevel = 'Strong' | 'BoundedStaleness' | 'Session' | 'ConsistentPrefix' | 'Eventual';
 
@@ -383,3 +381,40 @@ export interface WriterTerm {
   /** The length of each partition's log at the failover, by partition number. */
   readonly afterLsns: Readonly<Record<PartitionNumber, number>>;
 }
+
+/** One partition of a moving range. */
+export interface MovePart {
+  /** The partition's number in the source shard. */
+  readonly source: PartitionNumber;
+  /** The partition as it will be in the target shard, with a new number. */
+  readonly copy: PartitionRecord;
+  /** The union of the sealed positions. */
+  readonly goal: Position;
+}
+
+/** A move in progress, identified by the copy of its first partition. A shard takes part in at most one. */
+export interface MoveRecord extends MovePart {
+  readonly containerRid: string;
+  /** The further partitions of a merged range. */
+  readonly others?: readonly MovePart[];
+  readonly from: number;
+  readonly to: number;
+  readonly isPinned: boolean;
+  readonly step: 'copying' | 'sealing' | 'draining';
+  /** The regions that have completed the step. */
+  readonly ready: readonly Origin[];
+  /** How often a region has reported that it is still copying. */
+  readonly heartbeats: number;
+}
+
+/** The part of the account state that each shard has separately. */
+export interface ShardRecord extends Pick<AccountState, 'quorum' | 'fencing' | 'handover'> {
+  /** The PostgreSQL group of the shard's log in every region, unless it is the default. Never changes. */
+  readonly logGroup?: string;
+  /** The shard's write region, if that is not the account's. */
+  readonly writer?: string | undefined;
+  /** The regions that serve the account, but not this shard. */
+  readonly phases: Readonly<Record<Origin, RegionRecord['phase']>>;
+}
+
+export type Position = readonly (readonly [Origin, number])[];

@@ -72,4 +72,5 @@ export { sortInTurns, sortNumbersInTurns, sortSteps } from './sorting.ts';
 export { SpreadMap } from './spread-map.ts';
 export { finish, finishInTurns, StepCounter, type Steps } from './steps.ts';
 export { detached, detachedParts, digestSteps, endOfPiece, isHigh, isLow } from './text-pieces.ts';
+export { readValue, writeValue } from './value-codec.ts';
 export { WeightedCache } from './weighted-cache.ts';

@@ -11,26 +11,26 @@ import {
   isGone,
   logGroupsOf,
   namesOfVersion,
-  type RegionEndpoint,
   servingRegions,
   writeRegionFor,
 } from '../account/index.ts';
 import type { Origin } from '../causality/index.ts';
-import type { ApiPorts } from '../deployment/index.ts';
 import { UnservedRequests } from '../engine/index.ts';
-import type { Log } from '../log/index.ts';
 import { SlowLog } from '../monitor/index.ts';
 import { AccountAccess } from '../region/index.ts';
 import type { Channel, Network, NetworkListener } from '../runtime/index.ts';
+import type { AccountLink } from './account-link.ts';
+import type { AccountNodeOptions } from './account-node-options.ts';
 import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
 import type { AccountSeat, ManagementFlags } from './control/account-term.ts';
-import { type AccountLink, CoordinatorLink, type CoordinatorLinkOptions } from './coordinator-link.ts';
+import { CoordinatorLink } from './coordinator-link.ts';
 import { eraseWiped } from './logs/erase-origin.ts';
-import { demandWitness, homeIn, type LogGroups, PROBE_TIMEOUT_MS, probeGroups } from './logs/log-groups.ts';
+import { demandWitness, homeIn, PROBE_TIMEOUT_MS, probeGroups } from './logs/log-groups.ts';
 import { streamOf } from './logs/log-home.ts';
 import { LoggedValue } from './logs/logged-value.ts';
 import { Loop } from './loop.ts';
-import { type Member, Members } from './members.ts';
+import { Members } from './members.ts';
+import type { Member } from './membership/member.ts';
 import { PeerWatch } from './membership/peer-watch.ts';
 import { NodeFaults } from './node-faults.ts';
 import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from './peers.ts';
@@ -40,37 +40,11 @@ import { ClientRouter } from './routing/client-router.ts';
 import { NodeShards } from './routing/node-shards.ts';
 import { regionEndpoints } from './routing/region-endpoints.ts';
 import { TUNNEL_SERVICE } from './routing/tunnel.ts';
-import { Shard, type ShardOptions, type SharedRegionOptions } from './shard.ts';
+import { Shard, type SharedRegionOptions } from './shard.ts';
 import { ShardBalancer } from './shard-balancer.ts';
 import { ShardSelection } from './shard-selection.ts';
 import { collectedHorizons } from './standby.ts';
 import { FIXED_PLACEMENT } from './supervision.ts';
-
-export interface AccountNodeOptions
-  extends LogGroups,
-    Pick<ShardOptions, 'openStore' | 'dropStore' | 'onFatal' | 'memory' | 'supervision'>,
-    Pick<CoordinatorLinkOptions, 'coordinator' | 'onRoster'> {
-  /** Its `network` carries this account's services between nodes. */
-  readonly shared: Omit<SharedRegionOptions, 'endpoints' | 'regionsInProcess'>;
-  /** The `host:port` at which other nodes reach this one. */
-  readonly address: string;
-  /** Set for a tenant: the prefix of its streams' names. A tenant's failure does not end the process. */
-  readonly streamPrefix?: string;
-  /** The regions' endpoints in the node's credentials file. */
-  readonly endpoints: readonly RegionEndpoint[];
-  readonly apiPorts: ApiPorts;
-  /** The node's folder, and its own log, with copies of the account and of the list of nodes. */
-  readonly data: string;
-  readonly log: Log;
-  readonly logHealthOf?: (group: string) => SharedRegionOptions['logHealth'];
-  readonly management: ManagementFlags;
-  /** Whether the account may gain shards while it runs. */
-  readonly canGrow?: boolean;
-  /** Further fields of the node's record. */
-  readonly announces?: () => object;
-  /** Called when a leader has changed. */
-  readonly onRouteChange?: () => void;
-}
 
 const FEATURES = namesOfVersion(CLUSTER_VERSION);
 const RECONCILE_MS = 250;
@@ -123,7 +97,8 @@ export class AccountNode {
     this.#network = network;
     const isSupervised = supervision !== undefined;
     const watch = isSupervised ? undefined : this.#createWatch();
-    this.peers = new Peers(runtime, network, isSupervised, watch);
+    const hasOlderPeers = () => !isSupervised && clusterVersionOf(this.account ?? {}) < 2;
+    this.peers = new Peers(runtime, network, { isBatching: isSupervised, hasOlderPeers, watch });
     const common = { runtime, logger, network, peers: this.peers };
     const members = this.#createMembers(saved);
     this.members = members;
@@ -247,7 +222,8 @@ export class AccountNode {
   async listen(roles: Partial<NodeHandlers>): Promise<void> {
     const { address, shared } = this.#options;
     const handlers = this.#handlers(roles);
-    const serve = (channel: Channel) => serveCalls(shared.runtime, channel, handlers);
+    const warn = (line: string) => shared.logger.warn(line);
+    const serve = (channel: Channel) => serveCalls(shared.runtime, channel, handlers, warn);
     this.#listeners.push(
       await this.#network.listen(`${address}/${CALLS_SERVICE}`, serve),
       await this.#network.listen(`${address}/${TUNNEL_SERVICE}`, this.router.serveConnection),

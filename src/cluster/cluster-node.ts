@@ -3,7 +3,8 @@
 import type { AccountState } from '../account/index.ts';
 import { Files } from '../monitor/index.ts';
 import type { NetworkListener } from '../runtime/index.ts';
-import { AccountNode, type AccountNodeOptions } from './account-node.ts';
+import { AccountNode } from './account-node.ts';
+import type { AccountNodeOptions } from './account-node-options.ts';
 import { Coordinator } from './coordinator.ts';
 import type { Bindings } from './logs/log-bindings.ts';
 import type { LogHome } from './logs/log-home.ts';

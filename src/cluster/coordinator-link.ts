@@ -2,6 +2,7 @@ import { connectDirectory, type Directory, DirectoryReplica, logAccount } from '
 import type { Logger } from '../base/index.ts';
 import type { Log } from '../log/index.ts';
 import { type Network, NoResponseError, type Runtime } from '../runtime/index.ts';
+import type { AccountLink } from './account-link.ts';
 import { ClusterError, problemReporter } from './cluster-error.ts';
 import { Loop } from './loop.ts';
 import type { Members } from './members.ts';
@@ -36,15 +37,6 @@ export interface CoordinatorLinkOptions {
   /** The node's own log, and the copy of the account in it, which a new node lacks. */
   readonly log: Log;
   readonly account: DirectoryReplica | undefined;
-}
-
-/** The source of a node's account state and write lease. */
-export interface AccountLink {
-  readonly account: Directory | undefined;
-  readonly lease: Pick<WriteLease, 'isHeld'>;
-  /** Whether a coordinator has lately answered a heartbeat. */
-  readonly isAnswered?: boolean;
-  close(): Promise<void>;
 }
 
 type Heartbeat = ReturnType<NodeCalls['renew']> & Partial<ReturnType<NodeCalls['heartbeat']>>;

@@ -12,9 +12,9 @@ import { Binder, type Bindings } from './logs/log-bindings.ts';
 import { type Leadership, type LogHome, TermHistory } from './logs/log-home.ts';
 import { LoggedValue } from './logs/logged-value.ts';
 import { Loop } from './loop.ts';
-import type { Member } from './members.ts';
+import type { Member } from './membership/member.ts';
 import { describeCluster } from './node-management.ts';
-import type { NodeHandlers } from './peers.ts';
+import type { CoordinatorHandlers } from './peers.ts';
 import { isOutdated, isTooOld, readableAccount, refuseOutdated } from './release-gate.ts';
 import type { TenantNodes } from './tenants/tenant-nodes.ts';
 import { TenantTerms } from './tenants/tenant-terms.ts';
@@ -26,8 +26,6 @@ const POLL_MS = 500;
 const CALM_POLL_MS = 1_000;
 /** How many nodes of a region watch the directory while a coordinator answers. */
 const CANDIDATES = 3;
-
-export type CoordinatorHandlers = Pick<NodeHandlers, 'heartbeat' | 'renew' | 'bind' | 'manage' | 'roster'>;
 
 export interface CoordinatorOptions {
   /** The node's parts in the default account and in the tenants. */

@@ -6,7 +6,7 @@ import {
   type Network,
   type Runtime,
 } from '../runtime/index.ts';
-import type { Members } from './members.ts';
+import type { Member } from './membership/member.ts';
 
 /** All injected faults of an account. */
 export interface FaultPlan {
@@ -26,7 +26,7 @@ const FAULTY_SUFFIX = '/faulty';
 
 export interface NodeFaultsOptions extends LinkConditionsOptions {
   readonly region: string;
-  readonly members: Members;
+  readonly members: { all(): readonly Member[] };
   /** Without `--allow-faults` the node ignores every plan. */
   readonly isAllowed: boolean;
   readonly onChange: () => void;

@@ -8,16 +8,18 @@ import type { StandbyProgress } from '../region/index.ts';
 import {
   answerCalls,
   Caller,
+  type CallerOptions,
   type Channel,
   type HttpRequest,
   type HttpResponse,
   type Network,
+  nodeCalls,
   type Runtime,
   UnsendableError,
 } from '../runtime/index.ts';
 import { ClusterError, reasonOf } from './cluster-error.ts';
 import type { GroupProbes } from './logs/log-groups.ts';
-import type { Member } from './members.ts';
+import type { Member } from './membership/member.ts';
 import type { ListCall, ListReply } from './membership/member-list.ts';
 import type { PeerWatch } from './membership/peer-watch.ts';
 import type { FaultPlan } from './node-faults.ts';
@@ -25,7 +27,7 @@ import type { CollectedHorizon } from './standby.ts';
 import type { SupervisionCalls } from './supervision.ts';
 import type { Roster } from './tenants/roster.ts';
 
-/** What a node answers. Arguments and results are structured clones. */
+/** What a node answers. Arguments and results are plain values: see `writeValue`. */
 export interface NodeCalls {
   /** Exchanges the two nodes' own records. */
   gossip(caller: Member): Member;
@@ -87,7 +89,12 @@ export const CALLS_SERVICE = 'calls';
 const TIMEOUT_MS = 4_000;
 
 /** Answers the calls on a channel, and refuses those without a handler. */
-export function serveCalls(runtime: Runtime, channel: Channel, handlers: Partial<NodeHandlers>): void {
+export function serveCalls(
+  runtime: Runtime,
+  channel: Channel,
+  handlers: Partial<NodeHandlers>,
+  warn?: (line: string) => void,
+): void {
   const answer = async (question: unknown) => {
     try {
       const [name, argument] = question as [Name, never];
@@ -98,22 +105,32 @@ export function serveCalls(runtime: Runtime, channel: Channel, handlers: Partial
       return { refusal: reasonOf(error) };
     }
   };
-  answerCalls(channel, answer, undefined, runtime);
+  answerCalls(channel, answer, { batching: runtime, warn });
+}
+
+interface PeersOptions {
+  /** Whether the calls of one turn of the event loop share a frame. That needs nodes of one release. */
+  readonly isBatching?: boolean;
+  /** Whether other nodes may be of cluster version 1. By default they are not. */
+  readonly hasOlderPeers?: () => boolean;
+  readonly watch?: PeerWatch | undefined;
 }
 
 /** One channel to each node that is called. */
 export class Peers {
-  readonly #runtime: Runtime;
   readonly #network: Network;
   readonly #callers = new Map<string, Promise<Caller>>();
-  readonly #isBatching: boolean;
+  readonly #calling: Pick<CallerOptions, 'runtime' | 'encoding' | 'batching'>;
   readonly #watch: PeerWatch | undefined;
 
-  /** See Caller for `isBatching`, which needs nodes of one release. */
-  constructor(runtime: Runtime, network: Network, isBatching = false, watch?: PeerWatch) {
+  constructor(runtime: Runtime, network: Network, options: PeersOptions = {}) {
+    const { isBatching, hasOlderPeers = () => false, watch } = options;
     this.#watch = watch;
-    this.#isBatching = isBatching;
-    this.#runtime = runtime;
+    this.#calling = {
+      runtime,
+      encoding: nodeCalls(hasOlderPeers),
+      batching: isBatching ? runtime : undefined,
+    };
     this.#network = network;
   }
 
@@ -153,7 +170,7 @@ export class Peers {
     const forget = (): void => this.#forget(address, connecting);
     const connecting = this.#network
       .connect(`${address}/${CALLS_SERVICE}`)
-      .then((channel) => new Caller(this.#runtime, channel, forget, this.#isBatching));
+      .then((channel) => new Caller({ ...this.#calling, channel, onClosed: forget }));
     connecting.catch(forget);
     this.#callers.set(address, connecting);
     return connecting;
@@ -165,3 +182,5 @@ export class Peers {
     this.#watch?.noteFailure(address);
   }
 }
+
+export type CoordinatorHandlers = Pick<NodeHandlers, 'heartbeat' | 'renew' | 'bind' | 'manage' | 'roster'>;

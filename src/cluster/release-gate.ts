@@ -9,7 +9,7 @@ import {
 } from '../account/index.ts';
 import type { Log } from '../log/index.ts';
 import { ClusterError } from './cluster-error.ts';
-import type { Member } from './members.ts';
+import type { Member } from './membership/member.ts';
 
 /** Part of the protocol between nodes: a node recognizes the refusal by these words. */
 const TOO_OLD = "this node's release is too old for the cluster's data";

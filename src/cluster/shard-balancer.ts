@@ -2,8 +2,10 @@ import { type AccountState, DEFAULT_LOG_GROUP } from '../account/index.ts';
 import { type Placement, placementId, placeShards } from '../deployment/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import { exclusionOf, GroupReach } from './logs/group-reach.ts';
-import type { Holdings, Member, Members } from './members.ts';
-import type { Shard, ShardPolicy } from './shard.ts';
+import type { Members } from './members.ts';
+import type { Holdings, Member } from './membership/member.ts';
+import type { Shard } from './shard.ts';
+import type { ShardPolicy } from './shard-policy.ts';
 
 export interface ShardBalancerOptions {
   readonly runtime: Runtime;

@@ -24,6 +24,7 @@ import type { NodeFaults } from './node-faults.ts';
 import type { NodeMemory } from './node-memory.ts';
 import type { Peers } from './peers.ts';
 import { isOutdated, readableAccount } from './release-gate.ts';
+import type { ShardPolicy } from './shard-policy.ts';
 import { Standby } from './standby.ts';
 import type { Supervision } from './supervision.ts';
 import type { WriteLease } from './write-lease.ts';
@@ -33,18 +34,6 @@ export type SharedRegionOptions = Omit<
   LocalRegionOptions,
   'directory' | 'paths' | 'listenAddresses' | 'addressesOf' | 'onFatal'
 >;
-
-/** A node's decisions about a shard. */
-export interface ShardPolicy {
-  /** Whether the node should keep a store of the shard. */
-  shouldHold(shard: number): boolean;
-  /** How many shards the node holds, and so may have to lead. */
-  heldCount(): number;
-  /** Whether other nodes have taken over, so that this one may delete its store. */
-  mayDrop(shard: number): boolean;
-  /** See LogCandidate.poll. */
-  mayClaim(shard: number, vacantMs: number): boolean;
-}
 
 export interface ShardOptions {
   readonly shared: SharedRegionOptions;

@@ -4,10 +4,10 @@
  */
 import type { ApiListenOptions, ApiPorts } from '../deployment/index.ts';
 import type { LocalRegion, LocalRegionOptions } from '../region/index.ts';
-import type { AccountLink } from './coordinator-link.ts';
-import type { Member } from './members.ts';
+import type { AccountLink } from './account-link.ts';
+import type { Member } from './membership/member.ts';
 import type { FaultPlan } from './node-faults.ts';
-import type { ShardPolicy } from './shard.ts';
+import type { ShardPolicy } from './shard-policy.ts';
 
 /** No other node can lead a supervised node's shard. */
 export const FIXED_PLACEMENT: ShardPolicy = {

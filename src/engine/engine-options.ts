@@ -7,7 +7,7 @@ import type { ScriptRunner } from '../script/index.ts';
 import type { Peer } from './conflicts/conflict-barrier.ts';
 import type { Forwarder } from './consistency/forwarding.ts';
 import type { LevelGate } from './consistency/level-gate.ts';
-import type { OtherShards } from './engine.ts';
+import type { OtherShards } from './items-interface.ts';
 import type { SharedBudgets } from './throughput/shared-budgets.ts';
 import type { VoteLinks } from './transactions/votes.ts';
 

@@ -15,7 +15,7 @@
  * `catalog` resolves paths to containers and open partitions, and serves metadata. `conflicts` holds the
  * conflicts feed and runs merge procedures. `remote` reads snapshots of other shards.
  *
- * Read `engine.ts` first for the interface, then `create-engine.ts` and `create-items.ts` for the wiring.
+ * Read `messages.ts` and `engine.ts` first, then `create-engine.ts` and `create-items.ts` for the wiring.
  */
 
 export { uniqueViolationOf } from '../errors/index.ts';
@@ -27,7 +27,6 @@ export { guardDefinitions } from './catalog/definition-guard.ts';
 export { openPartitions } from './catalog/open-partitions.ts';
 export { numbersOf, rangeGone, servingPartition } from './catalog/region-partitions.ts';
 export type { ScriptPath } from './catalog/script-resources.ts';
-export type { LogHeads } from './change-feed/log-heads.ts';
 export type { LogMarks } from './change-feed/log-marks.ts';
 export { NARROW_RANGES_MAX } from './change-feed/wide-feed.ts';
 export type { Peer } from './conflicts/conflict-barrier.ts';
@@ -38,6 +37,9 @@ export {
 } from './consistency/forwarding.ts';
 export { checkIntendedContainer } from './consistency/request-gate.ts';
 export { createEngine, type EngineParts } from './create-engine.ts';
+export type { Engine, Resources, ScriptExecution } from './engine.ts';
+export { ResponseBudget } from './items/response-budget.ts';
+export type { Items, OtherShards } from './items-interface.ts';
 export type {
   BatchOperation,
   BatchOperationResult,
@@ -48,25 +50,20 @@ export type {
   ChangeStart,
   ContainerPath,
   ContainerUsage,
-  Engine,
   FeedResult,
   FeedScope,
   IndexingChoice,
   ItemResult,
-  Items,
   ItemTarget,
   ItemWrite,
-  OtherShards,
+  LogHeads,
   Preconditions,
   QueryMetrics,
   QueryRequest,
   RequestContext,
-  Resources,
   ResultHead,
-  ScriptExecution,
   TriggerNames,
-} from './engine.ts';
-export { ResponseBudget } from './items/response-budget.ts';
+} from './messages.ts';
 export type {
   Change,
   ColumnRequest,

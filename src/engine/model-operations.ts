@@ -21,7 +21,7 @@ import type {
   ItemResult,
   RequestContext,
   ResultHead,
-} from './engine.ts';
+} from './messages.ts';
 import type { SortedOutcome, SortedRequest } from './models/sorted-request.ts';
 
 /** One version of an item. */

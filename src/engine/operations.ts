@@ -1,7 +1,8 @@
 /** The one list of the item operations. Each layer around `Items` derives its methods from it. */
 
 import type { PartitionKey } from '../resource/index.ts';
-import type { ContainerPath, Items, RequestContext, ResultHead, TriggerNames } from './engine.ts';
+import type { Items } from './items-interface.ts';
+import type { ContainerPath, RequestContext, ResultHead, TriggerNames } from './messages.ts';
 
 interface OperationTraits {
   /**

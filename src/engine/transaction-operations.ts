@@ -3,7 +3,7 @@
  */
 import type { CommitDecision, Participant, RequiredPart, RetryKey, Vote } from '../partition/index.ts';
 import type { EpkRange, PartitionKey } from '../resource/index.ts';
-import type { ContainerPath, FeedResult, RequestContext, ResultHead } from './engine.ts';
+import type { ContainerPath, FeedResult, RequestContext, ResultHead } from './messages.ts';
 import type { Change, ItemTransaction, ModifyTarget, PartitionScope, Retried } from './model-operations.ts';
 
 export type LogicalPartition = Pick<PartitionScope, 'path' | 'partitionKey' | 'intendedContainerRid'>;

@@ -34,6 +34,7 @@ export { type Cipher, type EncryptionKeyError, type Keyring, MissingKeyError } f
 export { SealedBlobs } from './encryption/sealed-blobs.ts';
 export { SealedEngine, type StreamEncryption } from './encryption/sealed-engine.ts';
 export { type FileLog, hasFileLog, openFileLog } from './file-log.ts';
+export type { Batch } from './log.ts';
 export {
   ENTRY_BYTES_MAX,
   FencedError,
@@ -69,7 +70,6 @@ export { packReferenceOf } from './remote/batch.ts';
 export type { EngineHealth } from './remote/engine-health.ts';
 export { LogCandidate } from './remote/log-candidate.ts';
 export {
-  type Batch,
   type Extent,
   type LogEngine,
   LogEngineError,

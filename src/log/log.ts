@@ -113,3 +113,11 @@ export interface Log {
   /** Completes in-flight appends, then closes. */
   close(): Promise<void>;
 }
+
+/** Consecutive entries of one partition; see remote/batch.ts. */
+export interface Batch {
+  readonly partition: PartitionNumber;
+  readonly firstLsn: Lsn;
+  readonly lastLsn: Lsn;
+  readonly data: Buffer;
+}

@@ -10,10 +10,12 @@ import {
   valueAt,
 } from '../resource/index.ts';
 import { beginCorrection, type Correction, finishCorrection } from './correction.ts';
-import { type PendingSeed, seedOf } from './creation.ts';
+import { seedOf } from './creation.ts';
+import type { PendingSeed } from './edit-kinds.ts';
 import { exactSum, shownSum, termsOf } from './exact-sum.ts';
-import { type ItemState, parseItem, type StoredPut, visiblePut } from './item-state.ts';
+import { type ItemState, parseItem, visiblePut } from './item-state.ts';
 import { joinParts } from './lineage-parts.ts';
+import type { StoredPut } from './register.ts';
 import { absorbSteps } from './replay/corrections.ts';
 
 /**

@@ -17,21 +17,11 @@ import { assert } from '../base/index.ts';
 import { compareDots, type Dot, sameDot } from '../causality/index.ts';
 import { CELLS_PRIORITY, hasSeed } from '../resource/index.ts';
 import { isCreationBase, isDivisible } from './creation.ts';
-import {
-  headsOf,
-  type ItemState,
-  isDeleted,
-  isInLineage,
-  isOfBase,
-  type StoredPut,
-  sorted,
-  type Tombstone,
-  type WithdrawnHead,
-  writesOf,
-} from './item-state.ts';
+import { headsOf, type ItemState, isDeleted, isInLineage, isOfBase, sorted, writesOf } from './item-state.ts';
 import { seedsSeenBy, withoutDeletedParts } from './lineage-parts.ts';
-import type { Delete, Expiry, Incarnation, Put } from './operation.ts';
-import { isContested, type PatchPut, withPatch } from './pending-edit.ts';
+import type { Delete, Expiry, Incarnation, PatchPut, Put } from './operation.ts';
+import { isContested, withPatch } from './pending-edit.ts';
+import type { StoredPut, Tombstone, WithdrawnHead } from './register.ts';
 
 type Write = Put | Delete | Expiry;
 

@@ -3,6 +3,7 @@ import { doubleOf } from '../base/index.ts';
 import { type Dot, sameDot } from '../causality/index.ts';
 import { valueInBody } from './body-value.ts';
 import { collectConflicts } from './conflict.ts';
+import type { Counter } from './edit-kinds.ts';
 import { termsOf } from './exact-sum.ts';
 import {
   compareWinners,
@@ -14,13 +15,12 @@ import {
   isRival,
   joinCells,
   joinsCells,
-  type StoredPut,
   visiblePut,
-  type WithdrawnHead,
   writesOf,
 } from './item-state.ts';
 import { includesDeleted, joinParts } from './lineage-parts.ts';
-import { type Counter, isSeenBy, withoutDone } from './pending-edit.ts';
+import { isSeenBy, withoutDone } from './pending-edit.ts';
+import type { StoredPut, WithdrawnHead } from './register.ts';
 
 type IsStable = (dot: Dot) => boolean;
 

@@ -11,16 +11,9 @@
  */
 import { compareDots, type Dot, type Origin, sameDot } from '../causality/index.ts';
 import { applyWrite, withdraw } from './apply-write.ts';
-import {
-  hasConflictBook,
-  type ItemState,
-  isRival,
-  type Referral,
-  type Settlement,
-  type StoredPut,
-  writesOf,
-} from './item-state.ts';
+import { hasConflictBook, type ItemState, isRival, writesOf } from './item-state.ts';
 import type { ItemOperation, Loser, Refer, Settle } from './operation.ts';
+import type { Referral, Settlement, StoredPut } from './register.ts';
 
 /** The state after one more operation; `state` itself is not changed. */
 export function applyOperation(state: ItemState, operation: ItemOperation): ItemState {

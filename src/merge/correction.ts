@@ -11,8 +11,9 @@ import {
 } from '../resource/index.ts';
 import { valueInBody } from './body-value.ts';
 import { exactSum, shownSum, termsOf } from './exact-sum.ts';
-import { type ItemState, isInLineage, parseItem, type StoredPut, visiblePut } from './item-state.ts';
+import { type ItemState, isInLineage, parseItem, visiblePut } from './item-state.ts';
 import type { Patch } from './operation.ts';
+import type { StoredPut } from './register.ts';
 
 export interface Correction {
   /** The corrected item, without system properties. */

@@ -7,41 +7,9 @@
 import { asBuffer, type JsonObject } from '../base/index.ts';
 import { type Dot, sameDot } from '../causality/index.ts';
 import { numberAt, type SeedEdit } from '../resource/index.ts';
+import type { ItemLinks, PendingEdit, PendingSeed } from './edit-kinds.ts';
 import { exactSum, termsOf } from './exact-sum.ts';
-import type { Incarnation } from './operation.ts';
-import type { PatchPut, PendingEdit } from './pending-edit.ts';
-
-/** The winning seed of a lineage, or that of one part. While it is pending, so are the lineage's edits. */
-export interface PendingSeed {
-  readonly kind: 'seed';
-  readonly base: Dot;
-  readonly path: readonly [];
-  readonly value: JsonObject;
-  readonly uniqueKey: string | undefined;
-  readonly dot: Dot;
-  readonly time: number;
-  readonly part?: Incarnation;
-  /** With `part`: the `_rid` and `_self` of that incarnation, which may outlast all of its own bodies. */
-  readonly links?: ItemLinks;
-}
-
-export interface ItemLinks {
-  readonly rid: string;
-  readonly self: string;
-}
-
-/**
- * The marker that a deleted part leaves while its tombstone stays. It tells which bodies include that part.
- */
-export interface DeletedSeed {
-  readonly kind: 'deleted';
-  readonly base: Dot;
-  readonly path: readonly [];
-  readonly dot: Dot;
-  readonly part: Incarnation;
-  /** The concurrent deletes that ended it, sorted by dot. Not all of them need have named it. */
-  readonly by: readonly Dot[];
-}
+import type { PatchPut } from './operation.ts';
 
 export const CREATION_ORIGIN = 0;
 /** Creation bases from this number on are divisible. The base tells every region which rule applies. */

@@ -1,8 +1,9 @@
 /** Finds the acknowledged writes that lose when an operation arrives, so that a region can count them. */
 import { sameDot } from '../causality/index.ts';
 import { CELLS_PRIORITY } from '../resource/index.ts';
-import { type ItemState, isDeleted, isRival, parseItem, registerOf, type StoredPut } from './item-state.ts';
+import { type ItemState, isDeleted, isRival, parseItem, registerOf } from './item-state.ts';
 import type { ItemOperation } from './operation.ts';
+import type { StoredPut } from './register.ts';
 import { wasCompaction } from './replay/compaction.ts';
 import { changedPaths } from './replay/value-changes.ts';
 

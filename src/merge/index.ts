@@ -16,7 +16,7 @@
  * have the same unique value. `collection.ts` drops merge state once it is *stable*, which means that every
  * future operation will have seen it. That never changes what is visible.
  *
- * Read `operation.ts` first, then `item-state.ts` and `apply-write.ts`.
+ * Read `operation.ts` first, then `register.ts`, `item-state.ts` and `apply-write.ts`.
  */
 
 export { absorb, uniqueUpsertOf } from './absorption.ts';
@@ -60,7 +60,6 @@ export {
   isSettled,
   patchBase,
   registerOf,
-  type StoredPut,
   visibleIncarnation,
   visiblePut,
 } from './item-state.ts';
@@ -76,6 +75,7 @@ export type {
   Settle,
   UpdateRole,
 } from './operation.ts';
+export type { StoredPut } from './register.ts';
 export { decodeOverwrite, decodeUpdate, encodeOverwrite, encodeUpdate } from './replay/codec.ts';
 export { compactionOf, isCompaction, isHistoryFull, outlivesCompaction } from './replay/compaction.ts';
 export { withoutRepeat } from './replay/corrections.ts';

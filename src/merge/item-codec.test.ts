@@ -2,9 +2,10 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { AssertionError, ByteReader, ByteWriter, type Json } from '../base/index.ts';
 import { hybridTime, VersionVector } from '../causality/index.ts';
+import type { PendingEdit } from './edit-kinds.ts';
 import { decodeItemState, encodeItemState } from './item-codec.ts';
-import { EMPTY_ITEM, type ItemState, type StoredPut } from './item-state.ts';
-import type { PendingEdit } from './pending-edit.ts';
+import { EMPTY_ITEM, type ItemState } from './item-state.ts';
+import type { StoredPut } from './register.ts';
 
 function encoded(state: ItemState, withoutVisibleBody: boolean): Buffer {
   const writer = new ByteWriter();

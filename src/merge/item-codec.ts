@@ -10,17 +10,11 @@ import {
 import { type Dot, VersionVector } from '../causality/index.ts';
 import { decodePath, decodeSeed, encodePath, encodeSeed } from '../resource/index.ts';
 import type { PutMarks } from './apply-write.ts';
-import {
-  type ContestedLineage,
-  type ItemState,
-  type StoredPatch,
-  type StoredPut,
-  type Tombstone,
-  type WithdrawnHead,
-  writesOf,
-} from './item-state.ts';
+import type { Counter, PendingEdit, PlacedEdit } from './edit-kinds.ts';
+import { type ItemState, writesOf } from './item-state.ts';
 import type { Acquisition, Loser } from './operation.ts';
-import { type Counter, inPart, makingParents, type PendingEdit, type PlacedEdit } from './pending-edit.ts';
+import { inPart, makingParents } from './pending-edit.ts';
+import type { ContestedLineage, StoredPatch, StoredPut, Tombstone, WithdrawnHead } from './register.ts';
 
 /**
  * The stored encoding of an item's merge state. Nearly all items are settled and have their visible body in

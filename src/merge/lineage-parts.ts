@@ -9,19 +9,13 @@
 import type { Json } from '../base/index.ts';
 import { compareDots, type Dot, sameDot } from '../causality/index.ts';
 import { valueAt } from '../resource/index.ts';
-import { isDivisible, type PendingSeed, seedOf, seedsOf } from './creation.ts';
+import { isDivisible, seedOf, seedsOf } from './creation.ts';
+import type { Counter, PendingEdit, PendingSeed } from './edit-kinds.ts';
 import { exactSum, termsOf } from './exact-sum.ts';
-import type { ItemState, StoredPut, Tombstone } from './item-state.ts';
 import type { Delete } from './operation.ts';
 import { PathTree } from './path-tree.ts';
-import {
-  type Counter,
-  compareEdits,
-  comparePlaces,
-  isSeenBy,
-  makingParents,
-  type PendingEdit,
-} from './pending-edit.ts';
+import { compareEdits, comparePlaces, isSeenBy, makingParents } from './pending-edit.ts';
+import type { Register, StoredPut, Tombstone } from './register.ts';
 
 function hasSeen({ dot, patch }: StoredPut, other: Dot): boolean {
   return isSeenBy(other, { dot, context: patch?.context });
@@ -35,7 +29,7 @@ export function seedsSeenBy(head: StoredPut, pending: readonly PendingEdit[] = [
 }
 
 /** Whether the body of a head includes the part that the tombstone ends. */
-export function includesDeleted(head: StoredPut, mark: Tombstone, { pending = [] }: ItemState): boolean {
+export function includesDeleted(head: StoredPut, mark: Tombstone, { pending = [] }: Register): boolean {
   const seed = pending.find((one) => one.kind === 'deleted' && one.part === mark.incarnation);
   if (seed?.kind !== 'deleted' || head.patch === undefined || !sameDot(seed.base, head.patch.base))
     return false;
@@ -46,7 +40,7 @@ export function includesDeleted(head: StoredPut, mark: Tombstone, { pending = []
  * Drops the parts that a delete ends, and the heads that have seen no other part. An origin that has already
  * collected the parts into one names only that one, so a delete also ends the other parts that it has seen.
  */
-export function withoutDeletedParts(state: ItemState, { incarnations, context, dot }: Delete): ItemState {
+export function withoutDeletedParts(state: Register, { incarnations, context, dot }: Delete): Register {
   const { siblings, withdrawn = [], pending = [] } = state;
   const isNamed = (part: number | undefined) => part !== undefined && incarnations.includes(part);
   const heads = [...siblings, ...withdrawn.map(({ put }) => put)];

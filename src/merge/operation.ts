@@ -172,3 +172,6 @@ export interface Expiry extends Operation {
 }
 
 export type ItemOperation = Put | Delete | Expiry | Settle | Refer;
+
+/** @internal */
+export type PatchPut = Put & { readonly patch: Patch };

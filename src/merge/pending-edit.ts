@@ -28,53 +28,11 @@ import {
   valueAt,
 } from '../resource/index.ts';
 import { valueInBody } from './body-value.ts';
-import { type DeletedSeed, isDivisible, type PendingSeed, seedOf, withSeed } from './creation.ts';
+import { isDivisible, seedOf, withSeed } from './creation.ts';
+import type { CountEdit, Counter, PendingEdit, PlacedEdit } from './edit-kinds.ts';
 import { exactSum, shownSum, termsOf } from './exact-sum.ts';
-import type { Incarnation, Patch, Put } from './operation.ts';
+import type { Incarnation, PatchPut, Put } from './operation.ts';
 import { PathTree } from './path-tree.ts';
-
-/** A number that patches have incremented. */
-export interface Counter {
-  readonly path: readonly string[];
-  /** Its exact value, including the value before the first increment: see `exactSum`. */
-  readonly terms: readonly number[];
-  /** Each origin's last increment, unless that is done (see `withoutDone`). */
-  readonly increments: readonly Dot[];
-  readonly makesParents?: true;
-  /** Set while the lineage is in parts. `terms` then holds the increments of this part alone. */
-  readonly part?: Incarnation;
-}
-
-/** A counter on a number of the base. */
-interface CountEdit extends Counter {
-  readonly kind: 'count';
-  readonly base: Dot;
-}
-
-/** A path that a patch set or removed. */
-export interface PlacedEdit {
-  readonly kind: 'placed';
-  readonly base: Dot;
-  readonly path: readonly string[];
-  /** The value that was set; undefined for a removal. */
-  readonly value: Json | undefined;
-  /** The counters of later increments to numbers inside this value, sorted by path. */
-  readonly counters: readonly Counter[];
-  readonly dot: Dot;
-  /** The edit's index within its patch. */
-  readonly index: number;
-  readonly context: VersionVector;
-  readonly priority: number | undefined;
-  readonly time: number;
-  readonly makesParents?: true;
-  /** Set while the lineage is in parts; see lineage-parts.ts. */
-  readonly part?: Incarnation;
-}
-
-export type PendingEdit = PlacedEdit | CountEdit | PendingSeed | DeletedSeed;
-
-/** @internal */
-export type PatchPut = Put & { readonly patch: Patch };
 
 /**
  * Adds the edits of one more patch to the pending edits. `baseBody` is the item before the patch, from any

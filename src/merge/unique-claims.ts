@@ -6,8 +6,9 @@
  * bring A back. So no claim is forgotten, and the result is a function of the set of claims.
  */
 import { compareDots, VersionVector } from '../causality/index.ts';
-import { compareWinners, type StoredPut } from './item-state.ts';
+import { compareWinners } from './item-state.ts';
 import type { Acquisition, Put } from './operation.ts';
+import type { StoredPut } from './register.ts';
 
 /** An item that would be visible if no other item had its unique values. */
 export interface Claim {

@@ -30,7 +30,7 @@ export {
   registerOf,
   type StoredPut,
 } from '../merge/index.ts';
-export type { HeldItem } from './cache/item-cache.ts';
+export type { HeldItem } from './cache/held-item.ts';
 export type { KeyRange } from './cache/key-list.ts';
 export type { ItemVersion } from './changes/all-versions.ts';
 export { extendChangeIndex, indexedLsn, latestTimeIn } from './changes/change-index.ts';
@@ -76,7 +76,8 @@ export { conversionPercent, coverageOfRules, rulesOfCoverage } from './indexing/
 export { ALL_ITEMS_PATH_ID } from './indexing/index-runs.ts';
 export { withDerivedTokens } from './indexing/token-indexer.ts';
 export { Partition } from './partition.ts';
-export type { FlushablePartition, PartitionReader, PartitionWriter } from './partition-interfaces.ts';
+export type { FlushablePartition, PartitionWriter } from './partition-interfaces.ts';
+export type { PartitionReader } from './partition-reader.ts';
 export type { EarlierVersions, ShardSnapshot } from './read/earlier-versions.ts';
 export type { KeyedText } from './read/listed-scan.ts';
 export {

@@ -1,89 +1,24 @@
 /**
- * The narrow interfaces through which readers, writers and background jobs use a partition. Only the code
- * that opens, configures and ends partitions takes the class itself. Replication has `ReplicatedPartition`.
+ * The narrow interfaces through which writers and background jobs use a partition. Only the code that opens,
+ * configures and ends partitions takes the class itself. See also `PartitionReader` and
+ * `ReplicatedPartition`.
  */
 
-import type { VersionVector } from '../causality/index.ts';
-import type { Indexer } from '../index/index.ts';
-import type { Lsn, PartitionNumber } from '../log/index.ts';
-import type { Incarnation, StoredPut } from '../merge/index.ts';
+import type { StoredPut } from '../merge/index.ts';
 import type { EffectivePartitionKey } from '../resource/index.ts';
 import type { DirtyItem, DirtyItems } from './cache/dirty-item.ts';
-import type { HeldItem, PartitionCache } from './cache/item-cache.ts';
-import type { Positions } from './changes/positions.ts';
-import type { PartitionHistory } from './checkpoint/partition-history.ts';
 import type { ItemKey } from './codec/item-key.ts';
 import type { Position } from './codec/record.ts';
-import type { KeyDeletions } from './deletion/key-deletions.ts';
+import type { TwoPhaseRecord } from './codec/two-phase-record.ts';
 import type { CollectionHorizon, Horizon } from './gc/horizon.ts';
-import type { UnsettledItems } from './gc/unsettled-items.ts';
-import type { IndexRuns } from './indexing/index-runs.ts';
-import type { PartitionIndexes } from './indexing/partition-indexes.ts';
-import type { ReplicatedPartition } from './replicated-partition.ts';
-import type { DueItems } from './ttl/due-items.ts';
-import type { ExpiryRule } from './ttl/expiry.ts';
-import type { PreparedParts } from './two-phase/prepared-parts.ts';
+import type { PartitionReader } from './partition-reader.ts';
+import type { EarlierVersions } from './read/earlier-versions.ts';
 import type { UniqueKeyChanges } from './unique/key-changes.ts';
-import type { AppliedPosition } from './write/applied-position.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
 import type { LocalWrites } from './write/local-writes.ts';
 import type { ReplayRules } from './write/put-operation.ts';
-import type { RetryTable } from './write/retry-table.ts';
-import type { Rollback } from './write/rollback.ts';
 import type { Sequencer } from './write/sequencer.ts';
 import type { CommitPoint, Transaction } from './write/transaction.ts';
-import type { UniqueIndex } from './write/unique-index.ts';
-import type { Waiting } from './write/waiters.ts';
-
-/** For point reads, queries and change feeds. */
-export interface PartitionReader
-  extends Pick<ReplicatedPartition, 'number' | 'vector' | 'coveredLsn' | 'read'> {
-  /** The partition number in its items' rids: that of its first ancestor, if it came from a split. */
-  readonly family: PartitionNumber;
-  /** The position of the in-memory state, which includes writes that are not durable yet. */
-  readonly applied: Position & Pick<AppliedPosition, 'copy'>;
-  readonly durableLsn: Lsn;
-  /** The position up to which the store has been written. */
-  readonly flushed: Position;
-  /** Maps version vectors and dots to LSNs. */
-  readonly positions: Positions;
-  readonly history: PartitionHistory;
-  readonly rollback: Pick<Rollback, 'fences' | 'isDue'>;
-  readonly dirty: Pick<
-    DirtyItems,
-    'size' | 'isFeeding' | 'has' | 'get' | 'keysWhere' | 'list' | 'updateLookup' | 'listWith'
-  >;
-  readonly cache: PartitionCache;
-  readonly indexer: Indexer;
-  /** The runs of the index in the store. */
-  readonly index: IndexRuns;
-  readonly indexes: Pick<PartitionIndexes, 'vectors'>;
-  /** Undefined if the container has no unique keys. */
-  readonly unique: UniqueIndex | undefined;
-  /** The items that have merge state besides their visible version. */
-  readonly unsettled: UnsettledItems;
-  readonly expiry: ExpiryRule;
-  readonly deletions: KeyDeletions;
-  /** The expired items that are still in the store. */
-  readonly due: DueItems;
-  readonly retries: RetryTable;
-  readonly prepared: PreparedParts;
-  readonly isEnded: boolean;
-  /** @throws DatabaseError the reason why the partition has ended, if it has. */
-  demandOpen(): void;
-  /** False for an ancestor's item that went to another child of the split. */
-  holds(key: ItemKey): boolean;
-  /** The newest state of an item, possibly still in flight: see `settled`. */
-  lookup(key: ItemKey): HeldItem | undefined;
-  /** The version that readers see of an item from `lookup`; undefined if it is deleted, hidden or expired. */
-  shown(item: HeldItem | undefined): StoredPut | undefined;
-  /** The key of the visible item with this number, or with it in its `_self`. Not for hot paths. */
-  keyOf(number: Incarnation): ItemKey | undefined;
-  /** Resolves once everything up to `lsn` is durable; undefined if it already is. */
-  settled(lsn: Lsn): Promise<void> | undefined;
-  /** Resolves once `demand` is applied and durable here; undefined if it is. Callers bound the wait. */
-  covering(demand: VersionVector): Waiting | undefined;
-}
 
 /** For the writes that originate in this region. */
 export interface PartitionWriter extends PartitionReader {
@@ -124,4 +59,19 @@ export interface FlushablePartition extends PartitionReader, Pick<PartitionWrite
    * there was any. The result is derived from the log, so it is not logged.
    */
   collectItem(key: ItemKey, stable: Horizon): boolean;
+}
+
+/** The item's state before a change: already dirty (`waiting`), visible (`changed`) or absent (`created`). */
+export type DirtyKind = 'created' | 'changed' | 'waiting';
+
+/** How a partition reports its changes to the jobs of its host. */
+export interface PartitionListeners {
+  /** Called for each change of an item, with the size of its new body and its previous state. */
+  readonly onDirty: (partition: FlushablePartition, bytes: number, kind: DirtyKind) => void;
+  /** Is notified of each change of an item. Undefined if shard snapshots are not used. */
+  readonly versions?: Pick<EarlierVersions, 'note'> | undefined;
+  /** Called when the two-phase state has changed by a record, or else by a rollback. */
+  readonly onTwoPhase?: (partition: FlushablePartition, record: TwoPhaseRecord | undefined) => void;
+  /** Requests a flush although no item has changed. */
+  readonly onBehind: (partition: FlushablePartition) => void;
 }

@@ -7,16 +7,9 @@ import type { Store } from '../store/index.ts';
 import type { PartitionCache } from './cache/item-cache.ts';
 import type { PartitionHistory } from './checkpoint/partition-history.ts';
 import type { Change } from './codec/entry.ts';
-import type { TwoPhaseRecord } from './codec/two-phase-record.ts';
 import type { SplitLineage } from './host/split-lineage.ts';
 import type { VectorViewsOptions } from './indexing/vector-views.ts';
-import type { FlushablePartition } from './partition-interfaces.ts';
-import type { EarlierVersions } from './read/earlier-versions.ts';
 import type { ExpiryOptions } from './ttl/expiry.ts';
-
-/** What a partition is opened with. */
-/** The item's state before a change: already dirty (`waiting`), visible (`changed`) or absent (`created`). */
-export type DirtyKind = 'created' | 'changed' | 'waiting';
 
 /** The account's fences, by `Partition.family`. `generation` rises when they cancel more writes. */
 export interface AccountFences {
@@ -24,6 +17,7 @@ export interface AccountFences {
   readonly fences: Readonly<Record<PartitionNumber, readonly Fence[]>>;
 }
 
+/** What a partition is opened with. */
 export interface PartitionOptions extends ExpiryOptions {
   readonly number: PartitionNumber;
   readonly origin: Origin;
@@ -41,14 +35,6 @@ export interface PartitionOptions extends ExpiryOptions {
   /** See PartitionRules. */
   readonly replaysUpdates: () => boolean;
   readonly vectorViews: Pick<VectorViewsOptions, 'runtime' | 'memory' | 'warn'>;
-  /** Called for each change of an item, with the size of its new body and its previous state. */
-  readonly onDirty: (partition: FlushablePartition, bytes: number, kind: DirtyKind) => void;
-  /** Is notified of each change of an item. Undefined if shard snapshots are not used. */
-  readonly versions?: Pick<EarlierVersions, 'note'> | undefined;
-  /** Called when the two-phase state has changed by a record, or else by a rollback. */
-  readonly onTwoPhase?: (partition: FlushablePartition, record: TwoPhaseRecord | undefined) => void;
-  /** Requests a flush although no item has changed. */
-  readonly onBehind: (partition: FlushablePartition) => void;
   /** Resolves when the store has caught up enough for these entries; undefined when it has. */
   readonly backpressure: (entries: readonly Uint8Array[]) => Promise<void> | undefined;
   /** Yields to the event loop. */

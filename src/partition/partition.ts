@@ -18,7 +18,8 @@ import type { Lsn, PartitionNumber } from '../log/index.ts';
 import type { Incarnation, StoredPut } from '../merge/index.ts';
 import type { EffectivePartitionKey } from '../resource/index.ts';
 import type { DirtyItem } from './cache/dirty-item.ts';
-import type { HeldItem, PartitionCache } from './cache/item-cache.ts';
+import type { HeldItem } from './cache/held-item.ts';
+import type { PartitionCache } from './cache/item-cache.ts';
 import { PartitionItems } from './cache/partition-items.ts';
 import type { Positions } from './changes/positions.ts';
 import type { PartitionHistory } from './checkpoint/partition-history.ts';
@@ -32,7 +33,7 @@ import type { UnsettledItems } from './gc/unsettled-items.ts';
 import { familyIn, holds } from './host/split-lineage.ts';
 import { decodeManifest, IndexRuns, NO_RUNS } from './indexing/index-runs.ts';
 import { PartitionIndexes } from './indexing/partition-indexes.ts';
-import type { FlushablePartition, PartitionWriter } from './partition-interfaces.ts';
+import type { FlushablePartition, PartitionListeners, PartitionWriter } from './partition-interfaces.ts';
 import type { PartitionOptions } from './partition-options.ts';
 import type { ReplicatedPartition } from './replicated-partition.ts';
 import { DueItems } from './ttl/due-items.ts';
@@ -54,7 +55,7 @@ import type { Waiting } from './write/waiters.ts';
 export class Partition implements PartitionWriter, FlushablePartition, ReplicatedPartition {
   readonly number: PartitionNumber;
   readonly index: IndexRuns;
-  readonly #options: PartitionOptions;
+  readonly #options: PartitionOptions & PartitionListeners;
   /** The store's position. */
   #flushed: Position;
   readonly history: PartitionHistory;
@@ -77,7 +78,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   /** Whether entries record the versions that they replace. */
   keepsHistory = false;
 
-  constructor(options: PartitionOptions) {
+  constructor(options: PartitionOptions & PartitionListeners) {
     this.number = options.number;
     this.#options = options;
     this.expiry = new ExpiryRule(options);
@@ -90,7 +91,8 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     this.history = options.history;
     this.applied = new AppliedPosition(this.#flushed, options.origin, options.descent);
     this.deletions = new KeyDeletions(this.applied, () => this.rollback.fences);
-    this.indexes = new PartitionIndexes(options, this.applied, () => options.onBehind(this));
+    const onBehind = () => options.onBehind(this);
+    this.indexes = new PartitionIndexes(options, this.applied, onBehind);
     this.#items = new PartitionItems({
       ...options,
       applied: this.applied,
@@ -98,7 +100,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       keepsHistory: () => this.keepsHistory,
       onReplaced: (key, old, now, isNew) => this.#noteChange(key, old, now, isNew),
     });
-    this.modelKeys = new UniqueKeyChanges(this, this.#items, options);
+    this.modelKeys = new UniqueKeyChanges(this, this.#items, { ...options, onBehind });
     const isStable: ReplayRules['isStable'] = (dot) => this.horizon.heard?.vector.covers(dot) === true;
     this.retries = new RetryTable({ ...options, fences: () => this.rollback.fences, isStable });
     this.replay = { interpreters: options.interpreters, isOn: options.replaysUpdates, isStable };

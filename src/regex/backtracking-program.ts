@@ -9,7 +9,9 @@
  * instructions `recall`, `end`, `found` and `missed` memoize the places from which it matched or failed
  * (decision 037).
  */
-import { type LookNode, type PatternNode, parsePattern, UnknownConstruct } from './pattern-tree.ts';
+
+import type { LookNode, PatternNode } from './pattern-node.ts';
+import { parsePattern, UnknownConstruct } from './pattern-tree.ts';
 
 /** The default limit on a program's instructions. Counted repetitions are unrolled. */
 const PROGRAM_SIZE_MAX = 4_000;

@@ -1,5 +1,5 @@
 /** `\X`: one extended grapheme cluster, by the grammar of Unicode's annex 29. */
-import type { PatternNode } from './pattern-tree.ts';
+import type { PatternNode } from './pattern-node.ts';
 
 const one = (members: RegExp): PatternNode => ({
   kind: 'character',

@@ -7,39 +7,10 @@
 import { cachedClass } from './character-class.ts';
 import { GRAPHEME } from './grapheme.ts';
 import { testsOf } from './large-classes.ts';
+import type { PatternNode } from './pattern-node.ts';
 import { translatePattern } from './pcre-pattern.ts';
 import { re2 } from './re2.ts';
 import { isUnicodeBoundary, UNICODE_BOUNDARIES } from './unicode-classes.ts';
-
-export type PatternNode =
-  | { readonly kind: 'character'; readonly matches: (code: number) => boolean }
-  | { readonly kind: 'place'; readonly holds: (text: string, place: number) => boolean }
-  | { readonly kind: 'sequence'; readonly parts: readonly PatternNode[] }
-  | { readonly kind: 'choice'; readonly options: readonly PatternNode[] }
-  | { readonly kind: 'repetition'; readonly part: PatternNode; readonly count: Count }
-  | { readonly kind: 'group'; readonly part: PatternNode; readonly number: number }
-  | { readonly kind: 'reference'; readonly group: () => number; readonly ignoresCase: boolean }
-  /** A recursion: matches the pattern of a group, or with 0 the whole pattern. */
-  | { readonly kind: 'call'; readonly group: () => number }
-  /** `\K`: the reported match starts here. */
-  | { readonly kind: 'restart' }
-  /** An atomic group or possessive quantifier: once it has matched, the matcher never backtracks into it. */
-  | { readonly kind: 'atomic'; readonly part: PatternNode }
-  | LookNode;
-
-/** A lookahead or lookbehind, positive or negative. It consumes no text. */
-export interface LookNode {
-  readonly kind: 'look';
-  readonly part: PatternNode;
-  readonly isBehind: boolean;
-  readonly isNot: boolean;
-}
-
-interface Count {
-  readonly min: number;
-  readonly max: number;
-  readonly isLazy: boolean;
-}
 
 export interface PatternTree {
   readonly root: PatternNode;

@@ -34,16 +34,12 @@ export { API_LOADERS, INTERPRETERS } from './protocols.ts';
 export { openRegion } from './region.ts';
 export { type ApiAddressOf, RegionApis, UNAVAILABLE } from './region-apis.ts';
 export { damageReport, openUndamaged, RegionDamagedError, regionDamage } from './region-damage.ts';
-export {
-  checkpointFolder,
-  openRegionLog,
-  openRegionStore,
-  type RegionMedia,
-  type StoreMemory,
-} from './region-disk.ts';
+export { checkpointFolder, openRegionLog, openRegionStore, type StoreMemory } from './region-disk.ts';
 export { caughtUpOrigin, markCaughtUp, wipeRegion } from './region-files.ts';
-export type { Region, RegionAddresses, RegionOptions } from './region-interface.ts';
+export type { Region } from './region-interface.ts';
+export type { RegionMedia } from './region-media.ts';
 export { DIRTY_BYTES } from './region-memory.ts';
+export type { RegionAddresses, RegionOptions } from './region-options.ts';
 export { AccountSpace } from './storage/account-space.ts';
 export { copyBlob, PIECE_BYTES } from './storage/copy-blob.ts';
 export {

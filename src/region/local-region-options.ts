@@ -7,9 +7,10 @@ import type { SlowLog } from '../monitor/index.ts';
 import type { Disk, Network, Runtime, SpareTime } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
 import type { ApiAddressOf } from './region-apis.ts';
-import type { RegionDisk, RegionMedia } from './region-disk.ts';
-import type { Region, RegionAddresses, RegionOptions } from './region-interface.ts';
+import type { Region } from './region-interface.ts';
+import type { RegionDisk, RegionMedia } from './region-media.ts';
 import type { MemoryShares } from './region-memory.ts';
+import type { RegionAddresses, RegionOptions } from './region-options.ts';
 
 export interface LocalRegionOptions
   extends MemoryShares,

@@ -1,15 +1,15 @@
 /** Opens what a region keeps in its folder: its log, its store and its checkpoints. */
 import type { Settings } from '../base/index.ts';
-import { type BlobStore, createFileBlobStore, type FileLog, openFileLog } from '../log/index.ts';
+import { createFileBlobStore, type FileLog, openFileLog } from '../log/index.ts';
 import { STORE_FORMAT } from '../partition/index.ts';
 import { type Disk, type Runtime, retryWhenFull } from '../runtime/index.ts';
 import { destroyLevelStore, openLevelStore, type Store, StoreFailedError } from '../store/index.ts';
 import { originOf } from './account-facts.ts';
 import type { LocalRegionOptions } from './local-region-options.ts';
+import type { RegionDisk } from './region-media.ts';
 import { DiskReserve } from './storage/disk-reserve.ts';
 import { DiskSpace } from './storage/disk-space.ts';
 import { demandKnownLog, type LogIdentity, noteKnownLog } from './storage/known-logs.ts';
-import type { StorageOptions } from './storage/storage-options.ts';
 
 const CHECKPOINT_BYTES = 16 << 20;
 /** A round of checkpoints costs about a third of the CPU of the overwrites that pay for it. */
@@ -20,25 +20,10 @@ const SEGMENT_BYTES_MAX = 64 << 20;
 const WRITE_BUFFER_BYTES = 48 << 20;
 const WRITE_BUFFER_BYTES_MIN = 16 << 20;
 
-/** Replaces the files of a region's folder, for the leader of a shard. */
-export interface RegionMedia {
-  readonly log: FileLog;
-  readonly blobs: BlobStore | undefined;
-  openStore(): Promise<Store>;
-  /** Receives the region's DiskSpace at each opening, for a log that lies on that disk. */
-  readonly watchSpace?: ((space: DiskSpace) => void) | undefined;
-}
-
 /** What LevelDB may keep in memory for one store. */
 export interface StoreMemory {
   readonly writeBufferBytes: number;
   readonly cacheBytes?: number;
-}
-
-export interface RegionDisk {
-  readonly log: FileLog;
-  /** Stop `space` before closing the log, whose writes may be waiting for room. */
-  readonly storage: StorageOptions & { readonly space: DiskSpace };
 }
 
 /** The folder of a region's checkpoints. */

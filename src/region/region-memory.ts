@@ -1,4 +1,4 @@
-import type { RegionMemory, RegionOptions } from './region-interface.ts';
+import type { RegionMemory, RegionOptions } from './region-options.ts';
 
 /** The default of `--cache-size`. */
 const CACHE_BYTES = 512 << 20;

@@ -12,10 +12,12 @@ import type { LocalRegionOptions } from './local-region-options.ts';
 import { openRegion } from './region.ts';
 import { RegionApis } from './region-apis.ts';
 import { type RegionDamagedError, regionDamage } from './region-damage.ts';
-import { openRegionDisk, openRegionStore, type RegionDisk } from './region-disk.ts';
+import { openRegionDisk, openRegionStore } from './region-disk.ts';
 import type { RegionGate } from './region-gate.ts';
-import type { Region, RegionAddresses } from './region-interface.ts';
+import type { Region } from './region-interface.ts';
+import type { RegionDisk } from './region-media.ts';
 import { regionMemory } from './region-memory.ts';
+import type { RegionAddresses } from './region-options.ts';
 import type { FillTally } from './storage/fill-tally.ts';
 import { StoreRecovery, type StoreRemedy, stackOf } from './store-recovery.ts';
 

@@ -1,7 +1,7 @@
 /**
  * A shard's connections to the other regions, for replication and forwarding, and what those have reported.
  */
-import type { AccountState } from '../account/index.ts';
+import { type AccountState, clusterVersionOf } from '../account/index.ts';
 import { assert } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import {
@@ -18,7 +18,7 @@ import { membersOf, neighboursOf } from './account-facts.ts';
 import { PartArrivals } from './part-arrivals.ts';
 import { PeerExposure } from './peer-exposure.ts';
 import type { RegionClock } from './region-clock.ts';
-import type { RegionAddresses, RegionOptions } from './region-interface.ts';
+import type { RegionAddresses, RegionOptions } from './region-options.ts';
 import { StabilityTable } from './stability-table.ts';
 import type { RegionStorage } from './storage/region-storage.ts';
 
@@ -62,6 +62,7 @@ export class RegionPeers {
       network: options.network,
       addressOf: (name) => options.addressesOf(name)?.forwarding,
       timeoutMs: FORWARD_TIMEOUT_MS,
+      hasOlderPeers: () => clusterVersionOf(options.directory.state) < 2,
     });
   }
 
@@ -75,6 +76,7 @@ export class RegionPeers {
       listenAddresses.forwarding,
       localItems,
       serveForwarded,
+      this.#options.warn,
     );
   }
 

@@ -26,14 +26,8 @@ import { partitionStatuses } from './partition-status.ts';
 import { isWriting, owesDecisions } from './pending-work.ts';
 import { INTERPRETERS } from './protocols.ts';
 import { RegionClock } from './region-clock.ts';
-import type {
-  NodeMetrics,
-  NodeStatus,
-  Region,
-  RegionAddresses,
-  RegionMemory,
-  RegionOptions,
-} from './region-interface.ts';
+import type { NodeMetrics, NodeStatus, Region } from './region-interface.ts';
+import type { RegionAddresses, RegionMemory, RegionOptions } from './region-options.ts';
 import { RegionPeers } from './region-peers.ts';
 import { RegionStorage } from './storage/region-storage.ts';
 import { Takeover } from './takeover.ts';

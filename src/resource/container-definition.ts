@@ -9,7 +9,7 @@ import {
 } from './container-policies.ts';
 import { indexingPolicyBody, parseIndexingPolicy } from './indexing-policy.ts';
 import { checkTtl } from './item-text.ts';
-import type { ContainerModel } from './model.ts';
+import { type ContainerModel, traitsOf } from './model.ts';
 import {
   LEGACY_DEFINITION,
   parsePartitionKeyDefinition,
@@ -56,7 +56,7 @@ export function normalizeContainer(body: JsonObject, options: NormalizeOptions =
   const id = checkResourceId(body.id);
   const partitionKey = parseKey(body, options);
   const inherited: JsonObject = {};
-  for (const name of ownsVectors(model) ? Object.keys(IMMUTABLE_OTHERS) : INHERITED_OTHERS) {
+  for (const name of traitsOf(model).ownsVectors ? Object.keys(IMMUTABLE_OTHERS) : INHERITED_OTHERS) {
     const old = previous?.others[name];
     if (old !== undefined && body[name] === undefined) inherited[name] = old;
   }
@@ -140,12 +140,7 @@ export function checkReplacement(old: ContainerDefinition, changed: ContainerDef
   for (const [name, message] of Object.entries(IMMUTABLE_OTHERS)) {
     if (!isDeepStrictEqual(shown(old.others, name), shown(changed.others, name))) throw refuse(message);
   }
-  if (!ownsVectors(changed.model)) checkVectorReplacement(old, changed);
-}
-
-/** The MongoDB API derives the embeddings from a collection's indexes, which users can drop and change. */
-function ownsVectors(model: ContainerModel | undefined): boolean {
-  return model?.api === 'mongo';
+  if (!traitsOf(changed.model).ownsVectors) checkVectorReplacement(old, changed);
 }
 
 /** A policy's value for comparison. A unique key policy without keys equals no policy at all. */

@@ -132,6 +132,7 @@ export {
   type Model,
   type ModelUniqueKey,
   type SortedIndexDefinition,
+  traitsOf,
   type UnlistedCharacters,
 } from './model.ts';
 export {

@@ -8,6 +8,55 @@ export interface Model {
   readonly schema?: JsonObject;
 }
 
+/** What the core does differently for a model's containers. The core tests these, and not the API's name. */
+interface ModelTraits {
+  /** A read region passes a change of the catalog on to the write region, instead of refusing it. */
+  readonly forwardsCatalogChanges?: true;
+  /** Change streams read the logs, also across drops and renames, so logs and former names are kept. */
+  readonly hasChangeStreams?: true;
+  /** Transactions commit over several partitions. */
+  readonly hasJointCommits?: true;
+  /** Items may exceed the limits of the NoSQL API. */
+  readonly hasLargeItems?: true;
+  /** Partition keys have Murmur3 tokens, which a table of an earlier release gets from a derived index. */
+  readonly hasPartitionTokens?: true;
+  /** Clients can run operations that are linearizable across regions. */
+  readonly hasSerialOperations?: true;
+  /** A container can be renamed, so a name may come to mean another container. */
+  readonly isRenamable?: true;
+  /** A container with a system partition key is one logical partition, kept in its database's shard. */
+  readonly mayBeUnsharded?: true;
+  /** The API derives the vector policy from indexes that users can drop and change. */
+  readonly ownsVectors?: true;
+  /** The containers that share a database's throughput are placed in one shard. */
+  readonly staysWithDatabase?: true;
+}
+
+const NO_TRAITS: ModelTraits = {};
+const TRAITS: Readonly<Record<Model['api'], ModelTraits>> = {
+  table: { forwardsCatalogChanges: true },
+  mongo: {
+    hasChangeStreams: true,
+    hasJointCommits: true,
+    hasLargeItems: true,
+    isRenamable: true,
+    mayBeUnsharded: true,
+    ownsVectors: true,
+  },
+  cassandra: {
+    hasJointCommits: true,
+    hasPartitionTokens: true,
+    hasSerialOperations: true,
+    staysWithDatabase: true,
+  },
+  gremlin: NO_TRAITS,
+};
+
+/** A container of the NoSQL API has no model, and none of the traits. */
+export function traitsOf(model: Pick<Model, 'api'> | undefined): ModelTraits {
+  return model === undefined ? NO_TRAITS : TRAITS[model.api];
+}
+
 export interface ContainerModel extends Model {
   /** Items are `CellRow`s, whose concurrent versions are joined. The SQL API can only read them. */
   readonly mergeRule?: 'cells';

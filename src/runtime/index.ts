@@ -45,7 +45,8 @@ export { JsonClient } from './http/json-client.ts';
 export { listenHttp } from './http/node-http.ts';
 export { type PostWebhook, postWebhook } from './http/webhook.ts';
 export { addressMatcher, isAddressRange, isLoopback, ownAddresses } from './net/addresses.ts';
-export { answerCalls, Caller, NoResponseError, UnsendableError } from './net/calls.ts';
+export { type CallEncoding, nodeCalls } from './net/call-encodings.ts';
+export { answerCalls, Caller, type CallerOptions, NoResponseError, UnsendableError } from './net/calls.ts';
 export type { AcceptConnection, Connection, ConnectionHandler } from './net/connection.ts';
 export { listenConnections } from './net/connection-listener.ts';
 export { createLocalNetwork } from './net/local-network.ts';
@@ -76,6 +77,7 @@ export {
   type WasmModule,
 } from './process/wasm.ts';
 export { type Cancel, type Runtime, sleep } from './runtime.ts';
+export type { CertificateWithKey } from './tls/certificates.ts';
 export { createClusterCertificate } from './tls/cluster-certificates.ts';
 export {
   checkCertificate,
@@ -83,7 +85,4 @@ export {
   openCertificateArchive,
   type ServedCertificate,
 } from './tls/listener-tls.ts';
-export {
-  type CertificateWithKey,
-  createDevelopmentCertificates,
-} from './tls/node-tls-certificates.ts';
+export { createDevelopmentCertificates } from './tls/node-tls-certificates.ts';

@@ -20,6 +20,7 @@ import {
 } from '../../src/replication/transport/wire.ts';
 import { PlainConnections } from '../../src/runtime/http/plain-connections.ts';
 import { createNodeRuntime } from '../../src/runtime/index.ts';
+import { VALUE_CALLS } from '../../src/runtime/net/call-encodings.ts';
 import { TcpChannel } from '../../src/runtime/net/node-network.ts';
 import { behindProxies, clientAddress } from '../../src/runtime/net/proxy-protocol.ts';
 import { sized } from '../kit/cql-client.ts';
@@ -205,6 +206,24 @@ test('the frames of peers are cut from the stream, and decoded or refused', () =
       const decode = (frame) =>
         readFrameHead(frame).isEntries ? [countEntries(frame), decodeEntries(frame)] : decodeMessage(frame);
       return frames.filter((frame) => accepts(ProtocolError, () => decode(frame))).length > 0;
+    },
+  }));
+
+test("a peer's call is decoded or refused, and encodes to an equal one", () =>
+  fuzz({
+    inputs: 8_000,
+    samples: [
+      { id: 1, question: ['operate', { shard: 300, body: Buffer.from('{}'), at: -1.5, id: '\ud800' }] },
+      [
+        { id: 2, answer: new Map([[1n, new Set([null, true])]]) },
+        { id: 3, answer: new Float32Array(2) },
+      ],
+    ].map((content) => Buffer.from(VALUE_CALLS.encode(content))),
+    feed(input) {
+      if (!accepts(Error, () => VALUE_CALLS.decode(input))) return false;
+      const content = VALUE_CALLS.decode(input);
+      expect(VALUE_CALLS.decode(Buffer.from(VALUE_CALLS.encode(content)))).toEqual(content);
+      return true;
     },
   }));
 

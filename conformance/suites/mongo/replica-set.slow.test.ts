@@ -1,7 +1,8 @@
 import { ReadPreference } from 'mongodb';
 import { describe, expect, test } from 'vitest';
 import { codeOf, mongoClients, replicaSetUri } from '../../harness/mongo.ts';
-import { type Exit, runCommand } from '../../harness/server-process.ts';
+import type { Exit } from '../../harness/running-server.ts';
+import { runCommand } from '../../harness/server-process.ts';
 import { TestedServer } from '../../harness/tested-server.ts';
 
 const REGIONS = ['--regions', 'West US,East US'];

@@ -1,13 +1,7 @@
 import type { Origin } from '../../causality/index.ts';
-import type { PartitionNumber } from '../../log/index.ts';
-import type {
-  ContainerDefinition,
-  EpkRange,
-  Model,
-  ScriptDefinition,
-  Throughput,
-} from '../../resource/index.ts';
-import type { MoveCommand, MoveRecord } from '../shards/moves.ts';
+import type { ContainerDefinition, Model, ScriptDefinition, Throughput } from '../../resource/index.ts';
+import type { FailoverReport } from '../failover-report.ts';
+import type { MoveCommand } from '../shards/moves.ts';
 import type {
   AccessRecord,
   AccountState,
@@ -16,6 +10,7 @@ import type {
   Handover,
   IndexBuild,
   MergeRecord,
+  MoveRecord,
   OfferRecord,
   RegionRecord,
   RegionRole,
@@ -24,7 +19,7 @@ import type {
 } from '../state.ts';
 import type { DrainedPartition } from '../topology/writer-terms.ts';
 import type { AccessCommand } from './access.ts';
-import type { FailoverReport } from './failover-reports.ts';
+import type { TakeOverCommand } from './fencing.ts';
 import type { FormerNameCommand } from './former-names.ts';
 import type { MergeReport } from './merges.ts';
 import type { PolicyCommand } from './policies.ts';
@@ -266,14 +261,7 @@ export type RegionCommand =
       readonly kind: 'completeHandover';
     }
   | { readonly kind: 'cancelHandover' }
-  | {
-      /** The write region records its position in every partition before its first write; see fencing.ts. */
-      readonly kind: 'takeOver';
-      readonly origin: Origin;
-      /** The membership epoch in which it read the positions. */
-      readonly epoch: number;
-      readonly positions: readonly RangePosition[];
-    }
+  | TakeOverCommand
   | {
       /**
        * Declares a region lost. If it was the write region, `successor` takes that role at once and accepts
@@ -364,11 +352,3 @@ export interface CommandResults {
 }
 
 export type CommandResult<C extends Command> = CommandResults[C['kind']];
-
-/** A region's durable writes in one partition. */
-export interface RangePosition {
-  /** The number of the partition's oldest ancestor, or its own. */
-  readonly family: PartitionNumber;
-  readonly range: EpkRange;
-  readonly vector: readonly (readonly [Origin, number])[];
-}

@@ -4,10 +4,9 @@ import { formatEtag } from '../../resource/index.ts';
 import { own } from '../account-view.ts';
 import type { AccountChange } from '../directory/account-change.ts';
 import type { AccountState } from '../state.ts';
-import type { Command, CommandResults } from './command.ts';
 
 /** The change that a command makes, and its result. */
-export interface Decision<R = CommandResults[Command['kind']]> {
+export interface Decision<R = unknown> {
   readonly change: AccountChange;
   readonly result: R;
 }

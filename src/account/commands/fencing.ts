@@ -4,10 +4,10 @@
  */
 import { type Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import type { PartitionNumber } from '../../log/index.ts';
 import type { Fence } from '../../merge/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import type { AccountState, Fencing } from '../state.ts';
-import type { RangePosition, RegionCommand } from './command.ts';
 import { type Decision, step } from './decision.ts';
 
 /** The fencing state of an account that never lost a write region at Strong. */
@@ -26,7 +26,7 @@ export function mustTakeOver({ fencing, regions }: AccountState, origin: Origin)
 /** Closes the write region's own fences and, if its predecessor was lost, fences all other origins. */
 export function takeOver(
   state: AccountState,
-  { origin, epoch, positions }: Extract<RegionCommand, { kind: 'takeOver' }>,
+  { origin, epoch, positions }: TakeOverCommand,
 ): Decision<undefined> {
   if (epoch !== state.epoch || !mustTakeOver(state, origin)) {
     throw new DatabaseError('Conflict', 'The account has changed since the region began to take over.');
@@ -81,4 +81,21 @@ function openFences(
 
 function isOpenFor(fence: Fence, origin: Origin): boolean {
   return fence.origin === origin && fence.until === undefined;
+}
+
+/** A region's durable writes in one partition. */
+export interface RangePosition {
+  /** The number of the partition's oldest ancestor, or its own. */
+  readonly family: PartitionNumber;
+  readonly range: EpkRange;
+  readonly vector: readonly (readonly [Origin, number])[];
+}
+
+/** The write region records its position in every partition before its first write. */
+export interface TakeOverCommand {
+  readonly kind: 'takeOver';
+  readonly origin: Origin;
+  /** The membership epoch in which it read the positions. */
+  readonly epoch: number;
+  readonly positions: readonly RangePosition[];
 }

@@ -1,7 +1,7 @@
 /** The commands that end the name of a container, and delete a dropped one; see dropped-containers.ts. */
 import { type HybridTime, type Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { historyMinutes, SCRIPTS_MAX, type ScriptDefinition } from '../../resource/index.ts';
+import { historyMinutes, SCRIPTS_MAX, type ScriptDefinition, traitsOf } from '../../resource/index.ts';
 import type { AccountView } from '../account-view.ts';
 import { clusterVersionOf } from '../cluster-version.ts';
 import type { AccountChange } from '../directory/account-change.ts';
@@ -54,7 +54,9 @@ export function endNames(
 ): Edits {
   const { state } = view;
   const isKept = ({ definition }: ContainerRecord) =>
-    timeMs !== undefined && definition.model?.api === 'mongo' && historyMinutes(definition) > 0;
+    timeMs !== undefined &&
+    traitsOf(definition.model).hasChangeStreams === true &&
+    historyMinutes(definition) > 0;
   let lastMs = state.lastNameEndMs ?? 0;
   const withId = (record: ContainerRecord, id: string): ContainerRecord => {
     const definition = { ...record.definition, id };

@@ -1,5 +1,4 @@
 import { assert } from '../../base/index.ts';
-import type { ShardRecord } from '../shards/shard-state.ts';
 import type {
   AccessRecord,
   AccountState,
@@ -7,6 +6,7 @@ import type {
   DatabaseRecord,
   OfferRecord,
   ScriptRecord,
+  ShardRecord,
 } from '../state.ts';
 import { noteEdits } from './edited-records.ts';
 

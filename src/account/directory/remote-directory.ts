@@ -1,6 +1,13 @@
 import { assert, ByteReader, ByteWriter } from '../../base/index.ts';
 import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
-import type { Channel, Runtime } from '../../runtime/index.ts';
+import {
+  type CallEncoding,
+  Caller,
+  type CallerOptions,
+  type Channel,
+  NoResponseError,
+  type Runtime,
+} from '../../runtime/index.ts';
 import { AccountView } from '../account-view.ts';
 import type { Command, CommandResult } from '../commands/command.ts';
 import type { AccountState } from '../state.ts';
@@ -26,6 +33,7 @@ const KIND_COMMAND = 4;
 
 const PART_CHARS_MAX = 4 * 1024 * 1024;
 const TIMEOUT_MS = 30_000;
+const LOST_FRAME = 'a frame from the account directory was lost';
 
 /** A slice of the state's JSON, itself wrapped as JSON text. */
 interface StatePart {
@@ -60,7 +68,7 @@ class NumberedFrames {
   }
 
   /** Calls `onGap` when a frame was lost or damaged, and delivers no further frames. */
-  receive(onFrame: (kind: number, body: unknown) => void, onGap: () => void): void {
+  receive(onFrame: (kind: number, body: Buffer) => void, onGap: () => void): void {
     let isBroken = false;
     this.#channel.onFrame((frame) => {
       if (isBroken) return;
@@ -76,18 +84,30 @@ class NumberedFrames {
     });
   }
 
-  send(kind: number, body: unknown): void {
-    const bytes = Buffer.from(JSON.stringify(body));
+  send(kind: number, bytes: Uint8Array): void {
     this.#sent += 1;
     this.#channel.send(new ByteWriter(bytes.length + 16).u8(kind).uint(this.#sent).raw(bytes).finish());
   }
 }
 
 /** Undefined for a malformed frame: any program on this machine can write to the port. */
-function readFrame(frame: Buffer): { kind: number; sequence: number; body: unknown } | undefined {
+function readFrame(frame: Buffer): { kind: number; sequence: number; body: Buffer } | undefined {
   try {
     const reader = new ByteReader(frame);
-    return { kind: reader.u8(), sequence: reader.uint(), body: JSON.parse(reader.rest().toString()) };
+    return { kind: reader.u8(), sequence: reader.uint(), body: reader.rest() };
+  } catch {
+    return undefined;
+  }
+}
+
+function jsonOf(body: unknown): Buffer {
+  return Buffer.from(JSON.stringify(body));
+}
+
+/** Undefined for a damaged body. */
+function parsed<T>(body: Buffer): T | undefined {
+  try {
+    return (JSON.parse(body.toString()) as T | null) ?? undefined;
   } catch {
     return undefined;
   }
@@ -109,9 +129,9 @@ export function serveDirectory(
       const before = directory.state;
       const result = await directory.execute(command);
       if (beforeReply !== undefined) await beforeReply(before, command);
-      frames.send(KIND_ANSWER, { id, result } satisfies Reply);
+      frames.send(KIND_ANSWER, jsonOf({ id, result } satisfies Reply));
     } catch (error) {
-      frames.send(KIND_ANSWER, { id, error: describe(error) } satisfies Reply);
+      frames.send(KIND_ANSWER, jsonOf({ id, error: describe(error) } satisfies Reply));
     }
   }
 
@@ -119,9 +139,9 @@ export function serveDirectory(
   for (let start = 0; start < text.length; start += PART_CHARS_MAX) {
     const end = start + PART_CHARS_MAX;
     const part: StatePart = { text: text.slice(start, end), isLast: end >= text.length };
-    frames.send(KIND_STATE_PART, part);
+    frames.send(KIND_STATE_PART, jsonOf(part));
   }
-  const remove = directory.onChange((_state, _previous, change) => frames.send(KIND_CHANGE, change));
+  const remove = directory.onChange((_state, _previous, change) => frames.send(KIND_CHANGE, jsonOf(change)));
   const stop = () => {
     remove();
     channel.close();
@@ -129,7 +149,7 @@ export function serveDirectory(
   channel.onClose(remove);
   void directory.closed.then(stop);
   frames.receive((kind, body) => {
-    const question = body as Question | null;
+    const question = parsed<Question>(body);
     if (kind === KIND_COMMAND && typeof question?.id === 'number') void answer(question);
     else stop();
   }, stop);
@@ -177,15 +197,16 @@ export function connectDirectory(options: ConnectOptions): Promise<Directory> {
       (kind, body) => {
         if (directory !== undefined) return directory.receive(kind, body);
         assert(kind === KIND_STATE_PART, 'the first frame holds the account state');
-        const { text, isLast } = body as StatePart;
-        parts.push(text);
-        if (!isLast) return;
+        const part = parsed<StatePart>(body);
+        if (part === undefined) return end(LOST_FRAME);
+        parts.push(part.text);
+        if (!part.isLast) return;
         cancel();
         const state = JSON.parse(parts.join('')) as AccountState;
         directory = new RemoteDirectory(state, { runtime, frames, timeoutMs, end });
         resolve(directory);
       },
-      () => end('a frame from the account directory was lost'),
+      () => end(LOST_FRAME),
     );
   });
 }
@@ -196,57 +217,70 @@ interface RemoteDirectoryOptions extends Required<Pick<ConnectOptions, 'runtime'
   readonly end: (reason: string) => void;
 }
 
+const COMMAND_CALLS: CallEncoding = {
+  encode: ({ id, question }) => jsonOf({ id, command: question as Command } satisfies Question),
+  decode(body) {
+    const answer = JSON.parse(body.toString()) as Reply;
+    return { id: answer.id, answer };
+  },
+};
+
 class RemoteDirectory extends AccountView implements Directory {
   readonly closed: Promise<unknown>;
   readonly #options: RemoteDirectoryOptions;
-  readonly #pending = new Map<number, (answer: Reply) => void>();
-  readonly #resolveClosed: (reason: unknown) => void;
-  #lastId = 0;
+  readonly #caller: Caller;
+  #onAnswer: (body: Buffer) => void = () => undefined;
+  #onEnd: () => void = () => undefined;
+  #resolveClosed: (reason: unknown) => void = () => undefined;
   #isClosed = false;
 
   constructor(state: AccountState, options: RemoteDirectoryOptions) {
     super(state);
     this.#options = options;
-    let resolveClosed: (reason: unknown) => void = () => undefined;
     this.closed = new Promise((resolve) => {
-      resolveClosed = resolve;
+      this.#resolveClosed = resolve;
     });
-    this.#resolveClosed = resolveClosed;
+    // The caller sees only the frames of commands and their answers.
+    const channel: CallerOptions['channel'] = {
+      send: (body) => options.frames.send(KIND_COMMAND, body),
+      onFrame: (handler) => {
+        this.#onAnswer = handler;
+      },
+      onClose: (handler) => {
+        this.#onEnd = handler;
+      },
+      close: () => options.end('an answer of the account directory cannot be read'),
+    };
+    this.#caller = new Caller({ runtime: options.runtime, channel, encoding: COMMAND_CALLS });
   }
 
   /** Handles a frame that follows the initial state. */
-  receive(kind: number, body: unknown): void {
-    if (kind === KIND_CHANGE) {
-      const change = body as AccountChange;
-      this.moveTo(withChanges(this.state, [change]), change);
+  receive(kind: number, body: Buffer): void {
+    if (kind === KIND_ANSWER) {
+      this.#onAnswer(body);
       return;
     }
-    assert(kind === KIND_ANSWER, 'frames have known kinds');
-    this.#pending.get((body as Reply).id)?.(body as Reply);
+    assert(kind === KIND_CHANGE, 'frames have known kinds');
+    const change = parsed<AccountChange>(body);
+    if (change === undefined) this.#options.end(LOST_FRAME);
+    else this.moveTo(withChanges(this.state, [change]), change);
   }
 
   /** Fails the pending commands, because the channel has closed. */
   end(reason: string): void {
     this.#isClosed = true;
-    for (const [id, settle] of [...this.#pending]) settle({ id, error: unknownOutcome() });
+    this.#onEnd();
     this.#resolveClosed(reason);
   }
 
-  execute<C extends Command>(command: C): Promise<CommandResult<C>> {
-    if (this.#isClosed) return Promise.reject(unreachableDirectory());
-    const { runtime, frames, timeoutMs } = this.#options;
-    const id = ++this.#lastId;
-    return new Promise((resolve, reject) => {
-      const cancel = runtime.after(timeoutMs, () => settle({ id, error: unknownOutcome() }));
-      const settle = ({ result, error }: Reply) => {
-        this.#pending.delete(id);
-        cancel();
-        if (error === undefined) resolve(result as CommandResult<C>);
-        else reject(revive(error));
-      };
-      this.#pending.set(id, settle);
-      frames.send(KIND_COMMAND, { id, command } satisfies Question);
+  async execute<C extends Command>(command: C): Promise<CommandResult<C>> {
+    if (this.#isClosed) throw unreachableDirectory();
+    const answer = await this.#caller.call(command, this.#options.timeoutMs).catch((error: unknown) => {
+      throw error instanceof NoResponseError ? unknownOutcome() : error;
     });
+    const { result, error } = answer as Reply;
+    if (error !== undefined) throw revive(error);
+    return result as CommandResult<C>;
   }
 
   async close(): Promise<void> {
@@ -258,11 +292,11 @@ function unreachableDirectory(): DatabaseError {
   return new DatabaseError('ServiceUnavailable', 'The account directory cannot be reached.');
 }
 
-function unknownOutcome(): NonNullable<Reply['error']> {
-  return {
-    code: 'RequestTimeout',
-    message: 'The account directory did not answer; the command may have taken effect.',
-  };
+function unknownOutcome(): DatabaseError {
+  return new DatabaseError(
+    'RequestTimeout',
+    'The account directory did not answer; the command may have taken effect.',
+  );
 }
 
 function revive({ code, message, retryAfterMs, additionalInfo }: NonNullable<Reply['error']>): DatabaseError {

@@ -1,5 +1,4 @@
 /** An account's access settings. They are account state, so every region applies the same ones. */
-import type { AccountState } from '../state.ts';
 
 export const KEY_KINDS = ['primary', 'secondary', 'primaryReadOnly', 'secondaryReadOnly'] as const;
 export type KeyKind = (typeof KEY_KINDS)[number];
@@ -52,6 +51,6 @@ const DEFAULTS: Security = {
   assignments: [],
 };
 
-export function securityOf(state: AccountState): Security {
+export function securityOf(state: { readonly security?: Security | undefined }): Security {
   return state.security ?? DEFAULTS;
 }

@@ -2,19 +2,25 @@
  * A transaction writes to one shard, so the unsharded MongoDB collections of a database stay together
  * (decision 133). They are created in the database's home shard, and when one moves, the others follow.
  */
+
+import { traitsOf } from '../../resource/index.ts';
 import type { AccountState, ContainerRecord } from '../state.ts';
 import { shardsOf } from './shard-state.ts';
 
 /** Whether the container's API commits transactions over several partitions. */
 export function hasJointCommits({ definition: { model } }: ContainerRecord): boolean {
-  return model?.api === 'mongo' || model?.api === 'cassandra';
+  return traitsOf(model).hasJointCommits === true;
 }
 
 export function isUnshardedCollection({
   definition,
   dropped,
 }: Pick<ContainerRecord, 'definition' | 'dropped'>): boolean {
-  return !dropped && definition.model?.api === 'mongo' && definition.partitionKey.systemKey === true;
+  return (
+    !dropped &&
+    traitsOf(definition.model).mayBeUnsharded === true &&
+    definition.partitionKey.systemKey === true
+  );
 }
 
 /** The unsharded collections of each database that has any, by its rid. Oldest first. */

@@ -16,36 +16,17 @@ import { mustTakeOver } from '../commands/fencing.ts';
 import { withChanges } from '../directory/account-change.ts';
 import { isProbeContainer } from '../probe-container.ts';
 import { changeOf, type ListedRange, lineagesOf, rangeById, rangeIdOf } from '../ranges.ts';
-import type { AccountState, ContainerRecord, Fencing, PartitionRecord } from '../state.ts';
+import type {
+  AccountState,
+  ContainerRecord,
+  Fencing,
+  MovePart,
+  MoveRecord,
+  PartitionRecord,
+  Position,
+} from '../state.ts';
 import { isUnshardedCollection } from './homes.ts';
 import { fencesOfPartitions, shardOf, shardState } from './shard-state.ts';
-
-type Position = readonly (readonly [Origin, number])[];
-
-/** One partition of a moving range. */
-export interface MovePart {
-  /** The partition's number in the source shard. */
-  readonly source: PartitionNumber;
-  /** The partition as it will be in the target shard, with a new number. */
-  readonly copy: PartitionRecord;
-  /** The union of the sealed positions. */
-  readonly goal: Position;
-}
-
-/** A move in progress, identified by the copy of its first partition. A shard takes part in at most one. */
-export interface MoveRecord extends MovePart {
-  readonly containerRid: string;
-  /** The further partitions of a merged range. */
-  readonly others?: readonly MovePart[];
-  readonly from: number;
-  readonly to: number;
-  readonly isPinned: boolean;
-  readonly step: 'copying' | 'sealing' | 'draining';
-  /** The regions that have completed the step. */
-  readonly ready: readonly Origin[];
-  /** How often a region has reported that it is still copying. */
-  readonly heartbeats: number;
-}
 
 export type MoveCommand =
   | {

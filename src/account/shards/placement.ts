@@ -1,3 +1,4 @@
+import { traitsOf } from '../../resource/index.ts';
 import type { AccountView } from '../account-view.ts';
 import type { Command } from '../commands/command.ts';
 import { userContainers } from '../probe-container.ts';
@@ -14,7 +15,9 @@ export function placeContainer(
 ): number[] {
   const { state } = view;
   const others = view.containersOf(databaseRid);
-  const sibling = others.find((one) => definition.model?.api === 'cassandra' && staysWithKeyspace(view, one));
+  const sibling = others.find(
+    (one) => traitsOf(definition.model).staysWithDatabase && staysWithKeyspace(view, one),
+  );
   if (isShared && sibling !== undefined) return Array(count).fill(shardsOf(sibling)[0]);
   const home = homeShard(
     state,

@@ -1,23 +1,12 @@
 /** A shard sees the account as if it had only that shard's containers, write region and quorum set. */
 
-import type { Origin } from '../../causality/index.ts';
 import type { Fence } from '../../merge/index.ts';
 import { fencesWithin } from '../commands/fencing.ts';
 import { familyOf, rangesOf } from '../ranges.ts';
-import type { AccountState, ContainerRecord, PartitionRecord, RegionRecord } from '../state.ts';
+import type { AccountState, ContainerRecord, PartitionRecord, ShardRecord } from '../state.ts';
 import { inOrder } from '../topology/region-roles.ts';
 
 export const SHARDS_MAX = 4_096;
-
-/** The part of the account state that each shard has separately. */
-export interface ShardRecord extends Pick<AccountState, 'quorum' | 'fencing' | 'handover'> {
-  /** The PostgreSQL group of the shard's log in every region, unless it is the default. Never changes. */
-  readonly logGroup?: string;
-  /** The shard's write region, if that is not the account's. */
-  readonly writer?: string | undefined;
-  /** The regions that serve the account, but not this shard. */
-  readonly phases: Readonly<Record<Origin, RegionRecord['phase']>>;
-}
 
 export function shardCountOf({ shards }: AccountState): number {
   return shards?.length ?? 1;

@@ -1,4 +1,6 @@
 /** Which shards hold the containers that share their database's throughput; see decision 181. */
+
+import { traitsOf } from '../../resource/index.ts';
 import type { AccountView } from '../account-view.ts';
 import { userContainers } from '../probe-container.ts';
 import type { AccountState, ContainerRecord, OfferRecord } from '../state.ts';
@@ -31,7 +33,7 @@ export function sharingShards(account: Account): ReadonlyMap<string, readonly nu
  * such tables are created together, and only an operator moves them.
  */
 export function staysWithKeyspace(account: Account, { rid, definition }: ContainerRecord): boolean {
-  return definition.model?.api === 'cassandra' && account.offerFor(rid) === undefined;
+  return traitsOf(definition.model).staysWithDatabase === true && account.offerFor(rid) === undefined;
 }
 
 /** The offer that decides how many ranges a container needs: its database's, where ranges can spread it. */

@@ -3,6 +3,7 @@
  * regions, a successor begins only once it has the writes of its predecessors (decision 135).
  */
 import { DatabaseError } from '../../errors/index.ts';
+import { traitsOf } from '../../resource/index.ts';
 import { clusterVersionOf } from '../cluster-version.ts';
 import { type Decision, step } from '../commands/decision.ts';
 import type { AccountState, ContainerRecord, SerialTerm } from '../state.ts';
@@ -24,7 +25,7 @@ export function serialPredecessors({ multipleWriteRegions, serial }: AccountStat
 
 /** Whether clients can run serial operations on the container. */
 export function hasSerialOperations({ definition }: ContainerRecord): boolean {
-  return definition.model?.api === 'cassandra';
+  return traitsOf(definition.model).hasSerialOperations === true;
 }
 
 /** Extends any decision so that the serial region follows the first write region. */

@@ -7,7 +7,9 @@ import { Operations } from './accounts/operations.ts';
 import { Deployments } from './deployments/deployments.ts';
 import type { ProviderOptions } from './hosted-account.ts';
 import { badRequest, found, ProviderError } from './http/errors.ts';
-import { type Call, match, ok, type Route, sameName } from './http/route.ts';
+import { ok } from './http/exchange.ts';
+import { sameName } from './http/paths.ts';
+import { type Call, type InnerRequest, match, type Route } from './http/route.ts';
 import { demandUnlocked } from './resources/locks.ts';
 import { ROUTES } from './routes.ts';
 import { ProviderStore } from './store.ts';
@@ -18,16 +20,6 @@ const API_VERSION_MIN = '2015-01-01';
  * the default account may not use them.
  */
 const SHARED_ROUTE = /\/(metricAlerts|actionGroups|locks|deployments|eventtypes|\{operation\})(\/|$)/;
-
-/** An internal request that a route makes on behalf of its caller. */
-export interface InnerRequest {
-  readonly method: string;
-  /** The path, not yet escaped. */
-  readonly id: string;
-  readonly body?: JsonObject | undefined;
-  /** By default that of the outer request. */
-  readonly apiVersion?: string | undefined;
-}
 
 export class Provider {
   readonly options: ProviderOptions;

@@ -1,6 +1,6 @@
 import { ACCOUNT_ROUTES } from './accounts/account-routes.ts';
 import { KEY_ROUTES } from './accounts/key-routes.ts';
-import { OPERATION_ROUTES } from './accounts/operations.ts';
+import { OPERATION_ROUTES } from './accounts/operation-routes.ts';
 import { ROLE_ROUTES } from './accounts/role-routes.ts';
 import { DATABASE_ROUTES } from './databases/database-routes.ts';
 import { SCRIPT_ROUTES } from './databases/script-routes.ts';

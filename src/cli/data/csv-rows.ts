@@ -14,9 +14,8 @@ import {
   typedValue,
   unescapeFormula,
 } from './csv-values.ts';
-import type { BadRow } from './item-rows.ts';
 import { counted } from './output.ts';
-import type { Located, TextFile } from './text-file.ts';
+import type { BadRow, Located, TextFile } from './text-file.ts';
 
 export interface CsvOptions extends LayoutOptions {
   readonly decimal?: DecimalMark | undefined;

@@ -1,10 +1,11 @@
 import { IMPORT_OPTIONS } from '../../config/index.ts';
 import { CommandError, printable } from '../terminal.ts';
 import { containerCommand, type Invocation } from './container-command.ts';
-import { type BadRow, openItems } from './item-rows.ts';
+import { openItems } from './item-rows.ts';
 import { counted, noteLine, type Progress, startProgress } from './output.ts';
 import { keyNamesOf, partitionKeyOf } from './partition-keys.ts';
 import { RowLoader } from './row-loader.ts';
+import type { BadRow } from './text-file.ts';
 
 /** `orrery import`: exits with 1 if any row failed. */
 export const importItems = containerCommand({

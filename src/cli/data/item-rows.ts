@@ -12,7 +12,7 @@ import {
 import { CommandError, messageOf } from '../terminal.ts';
 import { type CsvOptions, openCsv } from './csv-rows.ts';
 import { jsonValues, oneLine } from './json-values.ts';
-import { type Located, TextFile } from './text-file.ts';
+import { type BadRow, type Located, TextFile } from './text-file.ts';
 import { type WrapOptions, wrappingName } from './wrapped-items.ts';
 
 export type Format = 'json' | 'jsonl' | 'csv';
@@ -20,11 +20,6 @@ export type Format = 'json' | 'jsonl' | 'csv';
 /** `text` is the item's JSON. */
 export interface ItemRow extends Located {
   readonly item: JsonObject;
-}
-
-export interface BadRow {
-  readonly line: number;
-  readonly problem: string;
 }
 
 export interface ReadOptions extends CsvOptions, WrapOptions {

@@ -1,10 +1,11 @@
 /** Writes the rows of a file to a container, and accounts for each. */
 import { hashText } from '../../base/index.ts';
 import { BulkWriter, identityOf, problemOf, type Write, type WriteResult } from './bulk-writer.ts';
-import type { BadRow, ItemRow } from './item-rows.ts';
+import type { ItemRow } from './item-rows.ts';
 import { counted } from './output.ts';
 import { keyReader, readPartitionKey } from './partition-keys.ts';
 import type { SqlClient } from './sql-client.ts';
+import type { BadRow } from './text-file.ts';
 
 export interface LoadOptions {
   readonly client: SqlClient;

@@ -1,11 +1,12 @@
 /** `--seed`: creates the databases, containers and items that are missing, and changes nothing else. */
 import { stringifyJson } from '../../base/index.ts';
 import { CommandError, messageOf } from '../terminal.ts';
-import { type BadRow, itemRows, openItems } from './item-rows.ts';
+import { itemRows, openItems } from './item-rows.ts';
 import { keyNamesOf, partitionKeyOf, readPartitionKey } from './partition-keys.ts';
 import { RowLoader, SeenItems } from './row-loader.ts';
 import { readSeed, type SeedContainer, type SeedDatabase } from './seed-files.ts';
 import { SqlClient } from './sql-client.ts';
+import type { BadRow } from './text-file.ts';
 
 const PROBLEMS_SHOWN = 10;
 

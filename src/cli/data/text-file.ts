@@ -108,3 +108,8 @@ export class TextFile {
 function isLineEnd(text: string, next: string): boolean {
   return text.endsWith('\n') || (text.endsWith('\r') && next !== '\n');
 }
+
+export interface BadRow {
+  readonly line: number;
+  readonly problem: string;
+}

@@ -20,7 +20,8 @@ import { type Network, type NetworkListener, type Runtime, sleep } from '../../r
 import { type ControlPlane, openControlPlane } from '../../server/index.ts';
 import { ClusterDeployment } from '../cluster-deployment.ts';
 import { DIRECTORY_SERVICE } from '../coordinator-link.ts';
-import type { Member, Members } from '../members.ts';
+import type { Members } from '../members.ts';
+import type { Member } from '../membership/member.ts';
 import type { NodeFaults } from '../node-faults.ts';
 import type { NodeCalls, Peers } from '../peers.ts';
 import { demandVersion } from '../release-gate.ts';

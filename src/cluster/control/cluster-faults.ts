@@ -2,7 +2,8 @@ import type { Fault, Faults } from '../../api/management/index.ts';
 import { type FaultEffects, FaultRegistry, type ListedFault } from '../../deployment/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import type { LiveMembers, Member } from '../members.ts';
+import type { LiveMembers } from '../members.ts';
+import type { Member } from '../membership/member.ts';
 import type { FaultPlan } from '../node-faults.ts';
 import type { Peers } from '../peers.ts';
 

@@ -13,7 +13,8 @@ import type { Growth, LogGroupStatus } from '../../api/management/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { reasonOf } from '../cluster-error.ts';
 import { type GroupProbes, PROBE_TIMEOUT_MS } from '../logs/log-groups.ts';
-import type { Member, Members } from '../members.ts';
+import type { Members } from '../members.ts';
+import type { Member } from '../membership/member.ts';
 import type { Peers } from '../peers.ts';
 
 export interface ShardGrowthOptions {

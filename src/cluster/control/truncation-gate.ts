@@ -12,7 +12,8 @@ import {
 } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
-import type { LiveMembers, Member } from '../members.ts';
+import type { LiveMembers } from '../members.ts';
+import type { Member } from '../membership/member.ts';
 import type { Peers } from '../peers.ts';
 
 /** Shorter than the time for which a node waits for the directory's reply. */

@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import type { ApiPorts } from '../../deployment/index.ts';
 import { slug } from '../../region/index.ts';
-import type { Member } from '../members.ts';
+import type { Member } from '../membership/member.ts';
 import { askNode } from '../setup/admin-client.ts';
 import { ADMIN, credentialsPath } from '../setup/credentials.ts';
 import type { LocalPostgres } from './local-postgres.ts';

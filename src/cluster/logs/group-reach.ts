@@ -1,4 +1,4 @@
-import type { Holdings } from '../members.ts';
+import type { Holdings } from '../membership/member.ts';
 
 /** Which nodes of a region get no shards of a log group, because others reach that group and they do not. */
 export class GroupReach {

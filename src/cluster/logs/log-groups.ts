@@ -1,7 +1,7 @@
 /** The PostgreSQL groups in which a node finds the logs of shards. */
 import { DEFAULT_LOG_GROUP } from '../../account/index.ts';
 import { ClusterError, reasonOf } from '../cluster-error.ts';
-import type { Member } from '../members.ts';
+import type { Member } from '../membership/member.ts';
 import type { LogHome } from './log-home.ts';
 
 export interface LogGroups {

@@ -28,7 +28,8 @@ import {
 import { createScriptPool } from '../../script/index.ts';
 import { watchServerCertificate } from '../../server/index.ts';
 import { destroyLevelStore } from '../../store/index.ts';
-import { AccountNode, type AccountNodeOptions } from '../account-node.ts';
+import { AccountNode } from '../account-node.ts';
+import type { AccountNodeOptions } from '../account-node-options.ts';
 import { DIRECTORY_SERVICE } from '../coordinator-link.ts';
 import { fileHome } from '../logs/log-home.ts';
 import { NodeMemory } from '../node-memory.ts';

@@ -3,7 +3,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import { RegionDamagedError } from '../../region/index.ts';
 import { type Child, type Runtime, sleep } from '../../runtime/index.ts';
 import { reasonOf } from '../cluster-error.ts';
-import type { Member } from '../members.ts';
+import type { Member } from '../membership/member.ts';
 import type { Peers } from '../peers.ts';
 import type { Briefing, Listening, ListenOrder, NodeFailure, OpenOutcome } from '../supervision.ts';
 

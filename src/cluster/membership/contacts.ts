@@ -1,5 +1,5 @@
 import type { Runtime } from '../../runtime/index.ts';
-import type { Member } from '../members.ts';
+import type { Member } from './member.ts';
 
 /** What a node knows of another. */
 export interface Contact {

@@ -7,10 +7,10 @@ import type { Logger } from '../../base/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 import { problemReporter } from '../cluster-error.ts';
 import { Loop } from '../loop.ts';
-import type { Member } from '../members.ts';
 import type { Peers } from '../peers.ts';
 import { type Contact, type Contacts, isLive } from './contacts.ts';
 import { ListCopies } from './list-copies.ts';
+import type { Member } from './member.ts';
 import { type ListCall, type ListChanges, type ListReply, MemberList } from './member-list.ts';
 
 export interface GossipOptions {

@@ -1,6 +1,6 @@
 import type { Cancel, Runtime } from '../../runtime/index.ts';
-import type { Member } from '../members.ts';
 import type { Contacts } from './contacts.ts';
+import type { Member } from './member.ts';
 import type { ListCall } from './member-list.ts';
 
 export interface ListCopiesOptions {

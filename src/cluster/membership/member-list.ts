@@ -1,5 +1,5 @@
 /** The list of live nodes: a registrar's original, and what it sends to bring a copy up to date. */
-import type { Member } from '../members.ts';
+import type { Member } from './member.ts';
 
 /** What has happened to a list after the version `since`. From version 0, it is the whole list. */
 export interface ListChanges {

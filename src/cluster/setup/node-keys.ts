@@ -11,7 +11,7 @@ import type { Disk, Runtime } from '../../runtime/index.ts';
 import type { AccountNode } from '../account-node.ts';
 import { problemReporter } from '../cluster-error.ts';
 import { Loop } from '../loop.ts';
-import type { Member } from '../members.ts';
+import type { Member } from '../membership/member.ts';
 
 const REREAD_MS = 1_000;
 const PLAIN = 'none';

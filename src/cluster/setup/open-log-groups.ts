@@ -2,7 +2,7 @@
 import { DEFAULT_LOG_GROUP } from '../../account/index.ts';
 import type { Logger } from '../../base/index.ts';
 import type { Durability } from '../../log/index.ts';
-import type { AccountNodeOptions } from '../account-node.ts';
+import type { AccountNodeOptions } from '../account-node-options.ts';
 import type { LogGroups } from '../logs/log-groups.ts';
 import { type EngineWatch, watchEngine } from './engine-watch.ts';
 import { type HomeContext, logHomes } from './homes.ts';

@@ -4,12 +4,13 @@ import type { ApiPorts } from '../../deployment/index.ts';
 import { sleep } from '../../runtime/index.ts';
 import type { ScriptRunner } from '../../script/index.ts';
 import { tenantKey, tenantLogger } from '../../server/index.ts';
-import { AccountNode, type AccountNodeOptions } from '../account-node.ts';
+import { AccountNode } from '../account-node.ts';
+import type { AccountNodeOptions } from '../account-node-options.ts';
 import { ClusterError, problemReporter, reasonOf } from '../cluster-error.ts';
-import type { CoordinatorHandlers } from '../coordinator.ts';
 import { eraseOrigin } from '../logs/erase-origin.ts';
 import type { LoggedValue } from '../logs/logged-value.ts';
 import { Loop } from '../loop.ts';
+import type { CoordinatorHandlers } from '../peers.ts';
 import { dropPartitions, openRoster, prefixOf, type Roster, tenantLog, tenantNetwork } from './roster.ts';
 
 /** A tenant's own resources on a node: its listeners, and threads for its scripts. */

@@ -22,6 +22,7 @@ import {
   TOKEN_PROPERTY,
   type TokenSchema,
   tokenAdder,
+  traitsOf,
   type WantedMembers,
   wantedMembers,
 } from '../../resource/index.ts';
@@ -122,7 +123,7 @@ export function prepareContainer(
   const keyPaths = definition.partitionKey.paths.map(splitPath);
   const priorityPath = priority === '' || priority === '/_ts' ? undefined : splitPath(priority);
   const tokenColumns =
-    derivesTokens && definition.model?.api === 'cassandra' && definition.model.schema !== undefined
+    derivesTokens && traitsOf(definition.model).hasPartitionTokens && definition.model?.schema !== undefined
       ? derivedTokenColumns(definition.model.schema as unknown as TokenSchema)
       : undefined;
   return {

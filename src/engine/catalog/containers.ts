@@ -9,8 +9,8 @@ import {
 } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionReader, PartitionWriter } from '../../partition/index.ts';
-import { historyMinutes, TOKEN_INDEX_VERSION, ttlPathOf } from '../../resource/index.ts';
-import type { ContainerPath } from '../engine.ts';
+import { historyMinutes, TOKEN_INDEX_VERSION, traitsOf, ttlPathOf } from '../../resource/index.ts';
+import type { ContainerPath } from '../messages.ts';
 import { type ContainerHandle, prepareContainer } from './container-handle.ts';
 import { ownerNotFound, type PartitionPolicies, type RegionPartitions } from './region-partitions.ts';
 
@@ -128,7 +128,7 @@ export class Containers {
     record: PartitionRecord,
     partition: PartitionReader,
   ): void {
-    if (container.definition.model?.api === 'mongo') this.#underSameName(container);
+    if (traitsOf(container.definition.model).isRenamable) this.#underSameName(container);
     this.#partitions.requireOpen(container, record, partition);
   }
 

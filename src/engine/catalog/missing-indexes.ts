@@ -11,7 +11,7 @@ import {
   type QuerySpec,
   unindexedPaths,
 } from '../../sql/index.ts';
-import type { ContainerPath } from '../engine.ts';
+import type { ContainerPath } from '../messages.ts';
 import type { Containers } from './containers.ts';
 
 export function missingIndexes(

@@ -1,6 +1,6 @@
 import { type ContainerRecord, type Directory, nextRangeId } from '../../account/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import type { ContainerPath, RequestContext } from '../engine.ts';
+import type { ContainerPath, RequestContext } from '../messages.ts';
 
 export interface RangeBarrierOptions {
   readonly runtime: Pick<Runtime, 'after'>;

@@ -21,7 +21,6 @@ import {
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { conversionPercent } from '../../partition/index.ts';
-import type { Filter } from '../../resource/index.ts';
 import {
   type ContainerModel,
   checkReplacement,
@@ -29,6 +28,7 @@ import {
   childRid,
   childSelfLink,
   containerBody,
+  type Filter,
   type Model,
   migratedThroughput,
   normalizeContainer,
@@ -37,10 +37,12 @@ import {
   type Throughput,
   throughputOfOffer,
   throughputRate,
+  traitsOf,
 } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { type MissingIndexes, projectedPaths, type QuerySpec } from '../../sql/index.ts';
-import type { ContainerPath, ContainerUsage, Resources } from '../engine.ts';
+import type { Resources } from '../engine.ts';
+import type { ContainerPath, ContainerUsage } from '../messages.ts';
 import { computedPropertiesOf } from './container-handle.ts';
 import type { Containers } from './containers.ts';
 import { missingIndexes } from './missing-indexes.ts';
@@ -86,7 +88,9 @@ class AccountResources implements Resources {
    * region.
    */
   async #execute<C extends Command>(command: C, model?: Pick<Model, 'api'>): Promise<CommandResult<C>> {
-    const region = model?.api === 'table' ? writeRegionFor(this.#state, this.#region) : this.#region;
+    const region = traitsOf(model).forwardsCatalogChanges
+      ? writeRegionFor(this.#state, this.#region)
+      : this.#region;
     demandWriteRole(this.#state, region);
     return this.#directory.execute(command);
   }

@@ -12,7 +12,7 @@ import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { normalizeScript, type ScriptResourceKind, scriptBody, selfLink } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import type { ContainerPath } from '../engine.ts';
+import type { ContainerPath } from '../messages.ts';
 import type { Containers } from './containers.ts';
 
 /** Addresses the scripts of one kind in a container. */

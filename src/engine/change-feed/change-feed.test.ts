@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { EngineDeployment, type EngineRegion } from '../../../test/kit/engine-deployment.ts';
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { ChangeRequest, ChangeResult, ChangeStart } from '../engine.ts';
+import type { ChangeRequest, ChangeResult, ChangeStart } from '../messages.ts';
 
 const PATH = { database: 'd', container: 'c' };
 

@@ -21,11 +21,11 @@ import {
   headOf,
   sessionDemand,
 } from '../consistency/request-gate.ts';
-import type { ChangeRequest, ChangeResult, ContainerPath, ResultHead } from '../engine.ts';
 import { scopeOf } from '../feeds/feed-scope.ts';
 import { ownRecords } from '../feeds/feed-sources.ts';
 import { EVERYTHING, intersectRanges } from '../feeds/feed-token.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
+import type { ChangeRequest, ChangeResult, ContainerPath, ResultHead } from '../messages.ts';
 import { changesCharge, rowsCharge } from '../requests/charge.ts';
 import { beginPace, type Pace } from '../requests/pace.ts';
 import { backlogOf } from './backlog.ts';

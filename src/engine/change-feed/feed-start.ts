@@ -5,7 +5,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import { type PartitionReader, writesBefore } from '../../partition/index.ts';
 import { historyMinutes } from '../../resource/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
-import type { ChangeStart } from '../engine.ts';
+import type { ChangeStart } from '../messages.ts';
 import { type ChangePosition, positionAfter } from './change-position.ts';
 
 export async function beginning(

@@ -1,34 +1,12 @@
 /** Tells a change stream which writes exist in a shard of any region, and from which time later ones date. */
 import { type Directory, isInShard } from '../../account/index.ts';
-import { type HybridTime, hybridTime, type Origin, SPREAD_MS_MAX } from '../../causality/index.ts';
+import { hybridTime, SPREAD_MS_MAX } from '../../causality/index.ts';
 import type { PartitionHost, PartitionReader } from '../../partition/index.ts';
+import { traitsOf } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
 import type { Forwarder } from '../consistency/forwarding.ts';
-import type { ContainerPath, RequestContext } from '../engine.ts';
-
-export interface LogHeadsRequest extends RequestContext {
-  /** The path of any container. */
-  readonly path: ContainerPath;
-  readonly shard: number;
-}
-
-interface LogHead {
-  readonly vector: readonly (readonly [Origin, number])[];
-  /** The time of the partition's latest change. */
-  readonly time: HybridTime;
-}
-
-export interface LogHeads {
-  /** The revision of the account that the shard knows. */
-  readonly revision: number;
-  /** Every write that the shard accepts from now on has at least this time, also after a restart. */
-  readonly nextTime: HybridTime;
-  /**
-   * By container rid and partition id. It includes writes in flight, and omits partitions that are not open.
-   */
-  readonly heads: ReadonlyMap<string, ReadonlyMap<string, LogHead>>;
-}
+import type { LogHead, LogHeads, LogHeadsRequest } from '../messages.ts';
 
 interface LogHeadsOptions {
   readonly runtime: Pick<Runtime, 'nowMs'>;
@@ -52,7 +30,7 @@ export async function logHeads(
   const heads = new Map<string, Map<string, LogHead>>();
   let latest: PartitionReader | undefined;
   for (const container of Object.values(state.containers)) {
-    if (container.definition.model?.api !== 'mongo') continue;
+    if (!traitsOf(container.definition.model).hasChangeStreams) continue;
     const own = new Map<string, LogHead>();
     for (const record of container.partitions) {
       const partition = isInShard(state, container, record) ? servingPartition(host, record) : undefined;

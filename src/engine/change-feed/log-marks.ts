@@ -2,7 +2,7 @@
 import type { Directory } from '../../account/index.ts';
 import type { PartitionHost } from '../../partition/index.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
-import type { ChangeRequest, ContainerPath, RequestContext } from '../engine.ts';
+import type { ChangeRequest, ContainerPath, RequestContext } from '../messages.ts';
 import { fenceAt } from './time-fence.ts';
 
 export interface LogMarksRequest extends RequestContext, Pick<ChangeRequest, 'fenceTime'> {

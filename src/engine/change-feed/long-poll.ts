@@ -4,7 +4,7 @@ import type { PartitionHost } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { numbersOf } from '../catalog/region-partitions.ts';
-import type { ChangeRequest, ChangeResult } from '../engine.ts';
+import type { ChangeRequest, ChangeResult } from '../messages.ts';
 
 export interface LongPollOptions {
   readonly runtime: Runtime;

@@ -4,7 +4,7 @@ import { assert } from '../../base/index.ts';
 import { sleep } from '../../runtime/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import { isGone } from '../catalog/region-partitions.ts';
-import type { ChangeRequest, ChangeResult, ChangeStart } from '../engine.ts';
+import type { ChangeRequest, ChangeResult, ChangeStart } from '../messages.ts';
 import { changesCharge, rowsCharge } from '../requests/charge.ts';
 import { type ChangePosition, placeFinder, seenOf } from './change-position.ts';
 import { type ChangeToken, decodeChangeToken, encodeWideToken } from './change-token.ts';

@@ -27,8 +27,8 @@ import {
 import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
-import type { ContainerPath } from '../engine.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
+import type { ContainerPath } from '../messages.ts';
 import { conflictDetails } from './conflict-details.ts';
 
 /**

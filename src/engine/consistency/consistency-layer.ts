@@ -1,4 +1,5 @@
-import type { ChangeRequest, ChangeResult, FeedResult, ItemResult, Items } from '../engine.ts';
+import type { Items } from '../items-interface.ts';
+import type { ChangeRequest, ChangeResult, FeedResult, ItemResult } from '../messages.ts';
 import { defineItems, OPERATIONS, type Operation, operationOf } from '../operations.ts';
 import type { ConsistencyGuard } from './consistency-guard.ts';
 import type { ForwardedCall } from './forwarding.ts';

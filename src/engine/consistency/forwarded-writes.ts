@@ -14,11 +14,13 @@ import {
 import { asBuffer } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
+import { awaitRevision } from '../catalog/await-revision.ts';
 import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
-import type { Items, ResultHead } from '../engine.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
+import type { Items } from '../items-interface.ts';
+import type { ResultHead } from '../messages.ts';
 import type { Item, ItemTransaction, PartitionScope } from '../model-operations.ts';
 import { modifyBy } from '../models/model-writes.ts';
 import { rethrowUnwrapped, wrappingErrors } from '../requests/callback-errors.ts';
@@ -30,7 +32,6 @@ import {
   replay,
   type Verdict,
 } from '../routing/optimistic-transaction.ts';
-import { awaitRevision } from '../routing/shard-server.ts';
 import { decodeError, encodeError } from '../routing/wire-error.ts';
 import type { ForwardedWrite, Forwarder, WriteOutcome } from './forwarding.ts';
 import type { PartitionHolds } from './partition-holds.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { DatabaseError } from '../../errors/index.ts';
 import { createLocalNetwork, createNodeRuntime } from '../../runtime/index.ts';
-import type { Items } from '../engine.ts';
+import type { Items } from '../items-interface.ts';
 import { createForwarder, serveForwarding } from './forwarding.ts';
 
 test('a 429 from another region keeps its retry time', async () => {

@@ -13,10 +13,12 @@ import {
   type Network,
   type NetworkListener,
   NoResponseError,
+  nodeCalls,
   type Runtime,
 } from '../../runtime/index.ts';
 import type { KeyAnswer, KeyRequest } from '../catalog/key-agreement.ts';
-import type { FeedResult, ItemResult, Items, ResultHead } from '../engine.ts';
+import type { Items } from '../items-interface.ts';
+import type { FeedResult, ItemResult, ResultHead } from '../messages.ts';
 import type { PartitionScope } from '../model-operations.ts';
 import { OPERATIONS, operationOf, type ReadName } from '../operations.ts';
 import { ResultError } from '../requests/result-error.ts';
@@ -70,10 +72,13 @@ export interface ForwarderOptions {
   readonly network: Network;
   readonly addressOf: (region: string) => string | undefined;
   readonly timeoutMs: number;
+  /** Whether other regions may be of cluster version 1. By default they are not. */
+  readonly hasOlderPeers?: () => boolean;
 }
 
 export function createForwarder(options: ForwarderOptions): Forwarder {
-  const { runtime, network, addressOf } = options;
+  const { runtime, network, addressOf, hasOlderPeers = () => false } = options;
+  const encoding = nodeCalls(hasOlderPeers);
   const callers = new Map<string, Promise<Caller>>();
   let isClosed = false;
   const connect = (region: string): Promise<Caller> => {
@@ -87,7 +92,7 @@ export function createForwarder(options: ForwarderOptions): Forwarder {
   const open = async (region: string, onClosed: () => void): Promise<Caller> => {
     const address = addressOf(region);
     if (address === undefined) throw unavailable(region);
-    return new Caller(runtime, await network.connect(address), onClosed);
+    return new Caller({ runtime, channel: await network.connect(address), encoding, onClosed });
   };
   // The operating system keeps trying for minutes to connect to a host that does not answer.
   const inTime = (connecting: Promise<Caller>, timeoutMs: number): Promise<Caller> =>
@@ -144,7 +149,7 @@ function unknownOutcome(region: string): DatabaseError {
 }
 
 /**
- * Repairs a forwarded result: structured cloning turns buffers into plain byte arrays, and `basedOn` is an
+ * Repairs a forwarded result: its buffers are views that would keep the whole frame, and `basedOn` is an
  * LSN of the other region's log.
  */
 function adopted(answer: ItemResult | FeedResult): ItemResult | FeedResult {
@@ -175,6 +180,7 @@ export async function serveForwarding(
   address: string,
   items: Items,
   serve: ServeForwarded,
+  warn?: (line: string) => void,
 ): Promise<NetworkListener> {
   const channels = new Set<Channel>();
   const listener = await network.listen(address, (channel) => {
@@ -184,7 +190,7 @@ export async function serveForwarding(
         (given) => ({ answer: given }),
         (error: unknown) => ({ error: describe(error) }),
       );
-    answerCalls(channel, respond, () => channels.delete(channel));
+    answerCalls(channel, respond, { onClosed: () => channels.delete(channel), warn });
   });
   return {
     address: listener.address,

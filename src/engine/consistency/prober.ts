@@ -14,7 +14,8 @@ import {
 import type { Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import type { ContainerPath, Items, RequestContext } from '../engine.ts';
+import type { Items } from '../items-interface.ts';
+import type { ContainerPath, RequestContext } from '../messages.ts';
 import type { ProbeCounts } from '../throughput/usage.ts';
 
 export interface ProberOptions {

@@ -18,7 +18,7 @@ import {
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
-import type { RequestContext, ResultHead } from '../engine.ts';
+import type { RequestContext, ResultHead } from '../messages.ts';
 
 /** @throws DatabaseError `BadRequest` when the request asks for more than the account promises. */
 export function checkConsistency(state: AccountState, asked: ConsistencyLevel | undefined): void {

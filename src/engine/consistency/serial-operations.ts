@@ -2,7 +2,8 @@
 import { type Directory, serialPredecessors, serialRegionOf, takesWrites } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
-import type { Items, RequestContext } from '../engine.ts';
+import type { Items } from '../items-interface.ts';
+import type { RequestContext } from '../messages.ts';
 import type { ForwardedCall, Forwarder } from './forwarding.ts';
 import type { LevelGate } from './level-gate.ts';
 

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { EngineDeployment, type EngineRegion } from '../../../test/kit/engine-deployment.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { planTextInTurns } from '../../sql/index.ts';
-import type { FeedResult, FeedScope, QueryRequest } from '../engine.ts';
+import type { FeedResult, FeedScope, QueryRequest } from '../messages.ts';
 
 const PATH = { database: 'd', container: 'c' };
 const RANGES = 5;

@@ -27,8 +27,8 @@ import {
   headOf,
   sessionDemand,
 } from '../consistency/request-gate.ts';
-import type { FeedResult, FeedScope, QueryMetrics, QueryRequest, ResultHead } from '../engine.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
+import type { FeedResult, FeedScope, QueryMetrics, QueryRequest, ResultHead } from '../messages.ts';
 import { beginPace, type Pace } from '../requests/pace.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import { compiledFor } from './compile-query.ts';

@@ -20,7 +20,8 @@ import {
 } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import { headOf } from '../consistency/request-gate.ts';
-import type { OtherShards, QueryRequest } from '../engine.ts';
+import type { OtherShards } from '../items-interface.ts';
+import type { QueryRequest } from '../messages.ts';
 import { RemoteSource } from '../remote/remote-source.ts';
 import { LOOKUP_CHARGE } from '../requests/charge.ts';
 import type { Pace } from '../requests/pace.ts';

@@ -2,7 +2,7 @@
  * Transactional batches: up to a hundred operations on items of one logical partition, as one transaction.
  * Each operation sees the effects of the earlier ones, and the first failure undoes them all.
  */
-import type { Directory } from '../../account/index.ts';
+import type { Directory, PartitionRecord } from '../../account/index.ts';
 import { asBuffer, assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { ENTRY_BYTES_MAX } from '../../log/index.ts';
@@ -16,6 +16,7 @@ import {
 import {
   effectivePartitionKey,
   type PartitionKey,
+  type Patch,
   parsePatch,
   requireKey,
   withVersionOf,
@@ -29,10 +30,14 @@ import type {
   BatchOperationResult,
   BatchRequest,
   BatchResult,
+  ContainerPath,
+  IndexingChoice,
   ItemResult,
   ItemTarget,
+  Preconditions,
+  RequestContext,
   ResultHead,
-} from '../engine.ts';
+} from '../messages.ts';
 import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { BatchEdits } from './batch-edits.ts';
@@ -43,20 +48,33 @@ import {
   decideRenamed,
   decideReplace,
   decideUpsert,
+  type ItemLocation,
   idOf,
   parseJson,
   readOwn,
   requireVisible,
   writeCharge,
 } from './item-decision.ts';
-import type { ItemOperations } from './item-operations.ts';
-import { ConditionPostponed } from './patch-condition.ts';
+import { ConditionPostponed, type YieldingWrites } from './patch-condition.ts';
 import { ResponseBudget } from './response-budget.ts';
+
+/** What a batch uses of `ItemOperations`. */
+interface ItemAccess {
+  readonly yieldingWrites: YieldingWrites;
+  owner(path: ContainerPath, context: RequestContext): ContainerHandle;
+  decidePatch(handle: ContainerHandle, patch: Patch, target: Preconditions & IndexingChoice): Decide;
+  openForTransaction(
+    handle: ContainerHandle,
+    record: PartitionRecord,
+    epk: string,
+    context: RequestContext,
+  ): Promise<ItemLocation>;
+}
 
 interface BatchOptions {
   readonly directory: Directory;
   readonly containers: Containers;
-  readonly items: ItemOperations;
+  readonly items: ItemAccess;
 }
 
 interface Write {
@@ -81,7 +99,7 @@ type Prepared =
 interface Scope {
   readonly handle: ContainerHandle;
   readonly partitionKey: PartitionKey;
-  readonly items: ItemOperations;
+  readonly items: ItemAccess;
 }
 
 /** The state of one attempt to run a batch. */

@@ -6,6 +6,7 @@
  * DatabaseError.
  */
 import { isUtf8 } from 'node:buffer';
+import type { PartitionRecord } from '../../account/index.ts';
 import {
   asBuffer,
   assert,
@@ -17,7 +18,14 @@ import {
 } from '../../base/index.ts';
 import { unixMs } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { etagOf, type Intent, type PutIntent, type Stamp, type StoredPut } from '../../partition/index.ts';
+import {
+  etagOf,
+  type Intent,
+  type PartitionWriter,
+  type PutIntent,
+  type Stamp,
+  type StoredPut,
+} from '../../partition/index.ts';
 import {
   applyPatch,
   childSelfLink,
@@ -36,7 +44,7 @@ import {
   withSystemProperties,
 } from '../../resource/index.ts';
 import { type ContainerHandle, priorityOf } from '../catalog/container-handle.ts';
-import type { IndexingChoice, ItemResult, Preconditions } from '../engine.ts';
+import type { IndexingChoice, ItemResult, Preconditions } from '../messages.ts';
 import { createCharge, replaceCharge } from '../requests/charge.ts';
 import type { PatchCondition } from './patch-condition.ts';
 
@@ -221,4 +229,12 @@ export function parseJson(body: Buffer): Json {
       cause,
     });
   }
+}
+
+/** An item's place: its container and the partition that owns it. */
+export interface ItemLocation {
+  readonly handle: ContainerHandle;
+  readonly record: PartitionRecord;
+  readonly partition: PartitionWriter;
+  readonly key: string;
 }

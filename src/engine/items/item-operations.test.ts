@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { EngineDeployment, type EngineRegion } from '../../../test/kit/engine-deployment.ts';
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { ItemResult, ItemTarget, ItemWrite } from '../engine.ts';
+import type { ItemResult, ItemTarget, ItemWrite } from '../messages.ts';
 import { ResultError } from '../requests/result-error.ts';
 
 const PATH = { database: 'd', container: 'c' };

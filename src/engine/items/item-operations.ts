@@ -55,7 +55,7 @@ import type {
   ItemWrite,
   Preconditions,
   RequestContext,
-} from '../engine.ts';
+} from '../messages.ts';
 import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
 import { overloaded } from '../requests/overload.ts';
 import { ResultError } from '../requests/result-error.ts';
@@ -67,6 +67,7 @@ import {
   decidePatch,
   decideReplace,
   decideUpsert,
+  type ItemLocation,
   idOf,
   parseJson,
   readOwn,
@@ -84,14 +85,6 @@ export interface ItemOperationsOptions extends SessionWaitOptions {
   readonly operationTimeoutMs: number;
   /** Resolves when the store has room for more writes; undefined when it has. */
   readonly backpressure: () => Promise<void> | undefined;
-}
-
-/** An item's place: its container and the partition that owns it. */
-interface ItemLocation {
-  readonly handle: ContainerHandle;
-  readonly record: PartitionRecord;
-  readonly partition: PartitionWriter;
-  readonly key: string;
 }
 
 type DecideIn = (

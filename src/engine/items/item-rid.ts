@@ -2,7 +2,7 @@
 import { epkOf, type ItemKey, itemKey, type PartitionReader } from '../../partition/index.ts';
 import { documentRid, type EffectivePartitionKey, parseRid } from '../../resource/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
-import type { ItemTarget } from '../engine.ts';
+import type { ItemTarget } from '../messages.ts';
 
 interface LogicalPartition {
   readonly handle: ContainerHandle;

@@ -1,5 +1,5 @@
 import { DatabaseError } from '../../errors/index.ts';
-import type { ItemResult } from '../engine.ts';
+import type { ItemResult } from '../messages.ts';
 
 /** Larger than any item, so that the first one always fits. */
 const ITEMS_BYTES_MAX = 4 * 1024 * 1024;

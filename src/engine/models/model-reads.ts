@@ -17,12 +17,13 @@ import {
 import type { Containers } from '../catalog/containers.ts';
 import type { ForwardedCall, Forwarder } from '../consistency/forwarding.ts';
 import { headOf, sessionDemand } from '../consistency/request-gate.ts';
-import type { FeedResult, OtherShards, ResultHead } from '../engine.ts';
 import { convertedSource } from '../feeds/converted-source.ts';
 import { scopeOf } from '../feeds/feed-scope.ts';
 import { billOtherShards, openParts, ownRecords, type Part, type PartsScope } from '../feeds/feed-sources.ts';
 import { EVERYTHING, intersectRanges } from '../feeds/feed-token.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
+import type { OtherShards } from '../items-interface.ts';
+import type { FeedResult, ResultHead } from '../messages.ts';
 import type {
   IdRange,
   PathOrder,

@@ -21,10 +21,11 @@ import {
   inheritedRid,
   LARGE_ITEM_LIMITS,
   ownTtl,
+  traitsOf,
 } from '../../resource/index.ts';
 import { type ContainerHandle, refuseIndexWrite } from '../catalog/container-handle.ts';
-import type { ItemResult } from '../engine.ts';
 import { putIntent, readReplacement, writeCharge } from '../items/item-decision.ts';
+import type { ItemResult } from '../messages.ts';
 import type { Change, Item, ItemTransaction, PartitionScope, PutChange } from '../model-operations.ts';
 import { LOOKUP_CHARGE, readCharge, roundCharge } from '../requests/charge.ts';
 import type { Claimant, Reservations } from './reservations.ts';
@@ -63,8 +64,7 @@ export class ModelTransaction implements ItemTransaction {
     this.#handle = handle;
     this.#scope = scope;
     this.#inner = inner;
-    // Only MongoDB documents may exceed the limit of the NoSQL API.
-    const isLarge = handle.record.definition.model?.api === 'mongo';
+    const isLarge = traitsOf(handle.record.definition.model).hasLargeItems;
     this.#limits = isLarge ? LARGE_ITEM_LIMITS : undefined;
     if (isLarge) inner.entryBytesMax = LARGE_ENTRY_BYTES_MAX;
   }

@@ -6,8 +6,8 @@ import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
-import type { ItemResult } from '../engine.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
+import type { ItemResult } from '../messages.ts';
 import type {
   Change,
   Item,

@@ -13,7 +13,7 @@ import type {
 } from '../../scan/index.ts';
 import type { PartialGroups } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
-import type { OtherShards } from '../engine.ts';
+import type { OtherShards } from '../items-interface.ts';
 import { loadCharge } from '../requests/charge.ts';
 import type {
   CursorScan,

@@ -3,8 +3,8 @@
 import type { EpkRange } from '../../resource/index.ts';
 import type { IndexScope, ItemNumber, NearestRequest, QuerySource } from '../../scan/index.ts';
 import type { PartialGroups, QuerySpec } from '../../sql/index.ts';
-import type { ContainerPath, FeedResult, RequestContext } from '../engine.ts';
 import type { CellView } from '../feeds/live-cell-source.ts';
+import type { ContainerPath, FeedResult, RequestContext } from '../messages.ts';
 
 type ScanMethod = 'scanIndex' | 'scanIndexNumbers' | 'scanValues' | 'scanNumbers';
 

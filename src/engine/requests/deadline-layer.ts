@@ -1,5 +1,5 @@
 import type { Conflicts } from '../conflicts/conflict-feed.ts';
-import type { Items, OtherShards } from '../engine.ts';
+import type { Items, OtherShards } from '../items-interface.ts';
 import { defineItems, OPERATIONS, operationOf } from '../operations.ts';
 import { rethrowUnwrapped, wrappingErrors } from './callback-errors.ts';
 import { rowsCharge } from './charge.ts';

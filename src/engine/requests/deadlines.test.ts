@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { Directory } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { FeedScope, ItemResult, Items, ItemTarget } from '../engine.ts';
+import type { Items } from '../items-interface.ts';
+import type { FeedScope, ItemResult, ItemTarget } from '../messages.ts';
 import { timedConflicts, withDeadlines } from './deadline-layer.ts';
 import { Deadlines } from './deadlines.ts';
 import { Meter } from './meter.ts';

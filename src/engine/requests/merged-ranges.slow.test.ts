@@ -2,8 +2,8 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { EngineDeployment } from '../../../test/kit/engine-deployment.ts';
 import { type ContainerRecord, dueReport, type ListedRange, rangesOf } from '../../account/index.ts';
 import { parseSessionTokens, withoutLanes } from '../../causality/index.ts';
-import type { ChangeRequest, QueryRequest } from '../engine.ts';
 import { intersectRanges } from '../feeds/feed-token.ts';
+import type { ChangeRequest, QueryRequest } from '../messages.ts';
 import { MergedRanges } from './merged-ranges.ts';
 import type { ResultError } from './result-error.ts';
 

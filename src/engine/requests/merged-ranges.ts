@@ -20,7 +20,7 @@ import type { PartitionHost } from '../../partition/index.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
 import type { LevelGate } from '../consistency/level-gate.ts';
 import { generationOf, originsOf, sessionDemand } from '../consistency/request-gate.ts';
-import type { ContainerPath, RequestContext, ResultHead } from '../engine.ts';
+import type { ContainerPath, RequestContext, ResultHead } from '../messages.ts';
 import { ResultError } from './result-error.ts';
 
 export interface MergedRangesOptions {

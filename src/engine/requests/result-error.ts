@@ -1,5 +1,5 @@
 import { DatabaseError, type ErrorCode, type ErrorDetails } from '../../errors/index.ts';
-import type { ResultHead } from '../engine.ts';
+import type { ResultHead } from '../messages.ts';
 
 /**
  * An error of a request that reached a partition. It has a head, because clients keep such errors' session

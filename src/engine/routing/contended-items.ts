@@ -1,4 +1,4 @@
-import type { ResultHead } from '../engine.ts';
+import type { ResultHead } from '../messages.ts';
 import type { PartitionScope } from '../model-operations.ts';
 import type { JointScope, LogicalPartition } from '../transaction-operations.ts';
 import type { OptimisticTransaction, StepOutcome } from './optimistic-transaction.ts';

@@ -6,7 +6,8 @@
 
 import { createHash } from 'node:crypto';
 import { DatabaseError } from '../../errors/index.ts';
-import type { Items, ResultHead } from '../engine.ts';
+import type { Items } from '../items-interface.ts';
+import type { ResultHead } from '../messages.ts';
 import type { Change, Item, ItemTransaction, PartitionScope } from '../model-operations.ts';
 import { REPEAT } from '../requests/callback-errors.ts';
 import { demandFit } from './message-size.ts';

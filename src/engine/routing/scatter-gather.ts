@@ -5,7 +5,7 @@ import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
-import type { ContainerPath, ContainerUsage } from '../engine.ts';
+import type { ContainerPath, ContainerUsage } from '../messages.ts';
 import type { ReadManyRequest, ReadManyResult, RetryRequest, RetryResult } from '../model-operations.ts';
 import { joinVersions } from '../models/container-versions.ts';
 import { roundCharge } from '../requests/charge.ts';

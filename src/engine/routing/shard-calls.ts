@@ -2,14 +2,9 @@
 
 import { assert, type JsonObject } from '../../base/index.ts';
 import type { ContainerModel, EpkRange, ModelUniqueKey, PartitionKey } from '../../resource/index.ts';
-import type {
-  BatchRequest,
-  ContainerPath,
-  Engine,
-  Items,
-  RequestContext,
-  ScriptExecution,
-} from '../engine.ts';
+import type { Engine, ScriptExecution } from '../engine.ts';
+import type { Items } from '../items-interface.ts';
+import type { BatchRequest, ContainerPath, RequestContext } from '../messages.ts';
 import type { ItemTransaction, PartitionScope, ReadManyRequest } from '../model-operations.ts';
 import type { JointScope } from '../transaction-operations.ts';
 import { demandFit } from './message-size.ts';

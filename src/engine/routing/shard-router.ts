@@ -13,8 +13,9 @@ import {
 import { DatabaseError } from '../../errors/index.ts';
 import { partitionKeyRange } from '../../resource/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
+import { awaitRevision } from '../catalog/await-revision.ts';
 import { ownerNotFound, rangeGone } from '../catalog/region-partitions.ts';
-import type { ContainerPath, ResultHead } from '../engine.ts';
+import type { ContainerPath, ResultHead } from '../messages.ts';
 import type { ItemTransaction, PartitionScope } from '../model-operations.ts';
 import { isReadOperation } from '../operations.ts';
 import { Deadlines } from '../requests/deadlines.ts';
@@ -31,7 +32,6 @@ import type {
   ShardOutcome,
   ShardTransport,
 } from './shard-calls.ts';
-import { awaitRevision } from './shard-server.ts';
 import { decodeError } from './wire-error.ts';
 
 export interface ShardRouterOptions {

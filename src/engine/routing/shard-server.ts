@@ -1,6 +1,7 @@
 import { type AccountState, type Directory, isGone, movesOf, sealingMove } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
+import { awaitRevision } from '../catalog/await-revision.ts';
 import type { Engine } from '../engine.ts';
 import { redirectionOf } from './redirect.ts';
 import { type ShardCall, type ShardOperations, type ShardOutcome, shardOperations } from './shard-calls.ts';
@@ -21,17 +22,10 @@ export interface ShardServerOptions {
   readonly onFault: (error: unknown) => void;
 }
 
-const REVISION_WAIT_MS = 1_000;
 const DRAIN_MS = 3_000;
-const POLL_MS = 2;
+const DRAIN_POLL_MS = 2;
 const SEALED_WAIT_MS = 500;
 const SEALED_POLL_MS = 10;
-
-/** Waits briefly for a change of the account that another process has already seen. */
-export async function awaitRevision(runtime: Runtime, directory: Directory, revision: number): Promise<void> {
-  const endMs = runtime.monotonicMs() + REVISION_WAIT_MS;
-  while (directory.state.revision < revision && runtime.monotonicMs() < endMs) await sleep(runtime, POLL_MS);
-}
 
 /** Answers the calls that are routed to one shard. */
 export class ShardServer {
@@ -98,7 +92,7 @@ export class ShardServer {
     const { runtime } = this.#options;
     this.#isDraining = true;
     const endMs = runtime.monotonicMs() + DRAIN_MS;
-    while (this.#running > 0 && runtime.monotonicMs() < endMs) await sleep(runtime, POLL_MS);
+    while (this.#running > 0 && runtime.monotonicMs() < endMs) await sleep(runtime, DRAIN_POLL_MS);
   }
 
   #accepts({ name, request: { path }, revision }: ShardCall): boolean {

@@ -10,7 +10,7 @@ import { sleep } from '../../runtime/index.ts';
 import { RENEWAL_MS } from '../catalog/key-agreement.ts';
 import { isGone } from '../catalog/region-partitions.ts';
 import { type EnforcedKeys, hasNewKey } from '../catalog/unique-key-proposal.ts';
-import type { ContainerPath } from '../engine.ts';
+import type { ContainerPath } from '../messages.ts';
 import type { ShardRouter, ShardRouterOptions } from './shard-router.ts';
 
 const ROUNDS_MAX = 64;

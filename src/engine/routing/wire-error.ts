@@ -6,7 +6,7 @@ import {
   UniqueViolation,
   uniqueViolationOf,
 } from '../../errors/index.ts';
-import type { ResultHead } from '../engine.ts';
+import type { ResultHead } from '../messages.ts';
 import { ResultError } from '../requests/result-error.ts';
 
 /** A DatabaseError as plain data. */

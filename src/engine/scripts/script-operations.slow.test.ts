@@ -3,7 +3,7 @@ import { EngineDeployment } from '../../../test/kit/engine-deployment.ts';
 import type { Json, JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionKey, ScriptResourceKind } from '../../resource/index.ts';
-import type { ItemTarget, ItemWrite, TriggerNames } from '../engine.ts';
+import type { ItemTarget, ItemWrite, TriggerNames } from '../messages.ts';
 
 const PATH = { database: 'd', container: 'c' };
 const KEY: PartitionKey = ['k'];

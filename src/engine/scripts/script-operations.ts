@@ -37,6 +37,10 @@ import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { findScript } from '../catalog/script-resources.ts';
 import { headOf } from '../consistency/request-gate.ts';
+import type { ScriptExecution, ScriptResult } from '../engine.ts';
+import { requireVisible } from '../items/item-decision.ts';
+import type { ItemOperations } from '../items/item-operations.ts';
+import { isByRid } from '../items/item-rid.ts';
 import type {
   IndexingChoice,
   ItemResult,
@@ -44,13 +48,8 @@ import type {
   ItemWrite,
   Preconditions,
   RequestContext,
-  ScriptExecution,
-  ScriptResult,
   TriggerNames,
-} from '../engine.ts';
-import { requireVisible } from '../items/item-decision.ts';
-import type { ItemOperations } from '../items/item-operations.ts';
-import { isByRid } from '../items/item-rid.ts';
+} from '../messages.ts';
 import { LOOKUP_CHARGE } from '../requests/charge.ts';
 import { ITEM_QUOTA, itemUsage } from '../requests/item-quota.ts';
 import { ResultError } from '../requests/result-error.ts';

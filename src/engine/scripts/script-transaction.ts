@@ -35,7 +35,6 @@ import type { QuerySource } from '../../scan/index.ts';
 import { type HostRequest, type HostResult, outOfTime, ThreadWaits } from '../../script/index.ts';
 import { beginEnvironment, compileQuery, executePage } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
-import type { IndexingChoice, Preconditions } from '../engine.ts';
 import {
   decideCreate,
   decideDelete,
@@ -50,6 +49,7 @@ import {
 } from '../items/item-decision.ts';
 import { keyByRid } from '../items/item-rid.ts';
 import { ConditionPostponed, PatchCondition } from '../items/patch-condition.ts';
+import type { IndexingChoice, Preconditions } from '../messages.ts';
 import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import { type FunctionCallerOptions, functionCaller } from './function-caller.ts';

@@ -1,7 +1,7 @@
 import { type ContainerRecord, type ListedRange, rangesOf } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { effectivePartitionKey, type PartitionKey } from '../../resource/index.ts';
-import type { FeedScope } from '../engine.ts';
+import type { FeedScope } from '../messages.ts';
 import type { ReadManyRequest } from '../model-operations.ts';
 import type { JointScope } from '../transaction-operations.ts';
 import type { Budget } from './budget.ts';

@@ -1,7 +1,8 @@
 /** Replies that wait while several shards open one snapshot; see `BeginRequest.holdMs`. */
 import type { Directory } from '../../account/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import type { ContainerPath, Items } from '../engine.ts';
+import type { Items } from '../items-interface.ts';
+import type { ContainerPath } from '../messages.ts';
 import { defineItems, OPERATIONS, type Operation, operationOf } from '../operations.ts';
 
 interface HeldRepliesOptions {

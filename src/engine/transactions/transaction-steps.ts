@@ -10,9 +10,9 @@ import {
 } from '../catalog/container-handle.ts';
 import { isGone, servingPartition, throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
-import type { ResultHead } from '../engine.ts';
 import type { EngineOptions } from '../engine-options.ts';
 import { EVERYTHING } from '../feeds/feed-token.ts';
+import type { ResultHead } from '../messages.ts';
 import type { ItemTransaction } from '../model-operations.ts';
 import type { Claimant } from '../models/reservations.ts';
 import { ResultError } from '../requests/result-error.ts';

@@ -5,8 +5,8 @@ import type { PartitionWriter, Vote } from '../../partition/index.ts';
 import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
-import type { ResultHead } from '../engine.ts';
 import type { EngineOptions } from '../engine-options.ts';
+import type { ResultHead } from '../messages.ts';
 import type { ModelWritesOptions } from '../models/model-writes.ts';
 import type {
   FinishRequest,

@@ -1,7 +1,7 @@
 import { assert, SerialQueue } from '../../base/index.ts';
-import type { Lsn, PartitionNumber } from '../log.ts';
+import type { Batch, Lsn, PartitionNumber } from '../log.ts';
 import { packReferenceOf } from '../remote/batch.ts';
-import type { Batch, LogEngine } from '../remote/log-engine.ts';
+import type { LogEngine } from '../remote/log-engine.ts';
 import { ObjectBlobs } from './object-blobs.ts';
 import type { ObjectRows } from './object-rows.ts';
 import type { ObjectStorage } from './object-storage.ts';

@@ -2,7 +2,7 @@
  * The operations that a log's database must provide for its checkpoints and old batches to live in objects.
  */
 import { DatabaseError } from '../../errors/index.ts';
-import type { Batch } from '../remote/log-engine.ts';
+import type { Batch } from '../log.ts';
 import type { ByteRange } from './object-store.ts';
 
 /** A row that points to the object with these bytes of a blob. */

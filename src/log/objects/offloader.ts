@@ -1,8 +1,7 @@
 import { crc32 } from 'node:zlib';
 import { plainNameOf } from '../encryption/stream-blobs.ts';
-import type { Lsn, PartitionNumber } from '../log.ts';
+import type { Batch, Lsn, PartitionNumber } from '../log.ts';
 import { encodePackReference, isSealed, packReferenceOf, verifyBatch } from '../remote/batch.ts';
-import type { Batch } from '../remote/log-engine.ts';
 import type { RemoteLog } from '../remote/remote-log.ts';
 import type { ObjectBlobs } from './object-blobs.ts';
 import type { ObjectEngine } from './object-engine.ts';

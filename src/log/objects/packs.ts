@@ -4,9 +4,8 @@
  */
 import { crc32 } from 'node:zlib';
 import { assert } from '../../base/index.ts';
-import type { PartitionNumber } from '../log.ts';
+import type { Batch, PartitionNumber } from '../log.ts';
 import type { PackReference } from '../remote/batch.ts';
-import type { Batch } from '../remote/log-engine.ts';
 import type { ObjectStorage } from './object-storage.ts';
 import { getRange, MissingObjectError } from './object-store.ts';
 

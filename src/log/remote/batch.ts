@@ -9,9 +9,9 @@
 import { crc32 } from 'node:zlib';
 import { assert } from '../../base/index.ts';
 import type { Cipher } from '../encryption/keyring.ts';
+import type { Batch } from '../log.ts';
 import { LogDamagedError, LogVersionError, type Lsn, type PartitionNumber } from '../log.ts';
 import { lacksStore } from '../objects/object-rows.ts';
-import type { Batch } from './log-engine.ts';
 
 const FORMAT = 1;
 const CRC_BYTES = 4;

@@ -5,11 +5,11 @@
  *   batch/P/LAST                             a StoredBatch
  *   chunk/P/LAST/CLAIM/N                     the data of a batch that does not fit into one request
  */
-import type { Lsn, PartitionNumber } from '../log.ts';
+import type { Batch, Lsn, PartitionNumber } from '../log.ts';
 import { type EngineHealth, ETCD_REVISIONS_MAX, etcdHealth } from './engine-health.ts';
+import type { EngineOptions } from './engine-options.ts';
 import { EtcdMember } from './etcd-member.ts';
 import {
-  type Batch,
   type Extent,
   type Group,
   type LogEngine,
@@ -18,7 +18,6 @@ import {
   type StreamHead,
   type StreamSnapshot,
 } from './log-engine.ts';
-import type { EngineOptions } from './open-engine.ts';
 
 /** etcd refuses requests above 1.5 MiB. */
 const CHUNK_BYTES = 1 << 20;

@@ -1,6 +1,6 @@
 /** The contract between a remote log and the replicated database that stores it. */
 import type { BlobStore } from '../blob-store.ts';
-import type { Lsn, PartitionNumber } from '../log.ts';
+import type { Batch, Lsn, PartitionNumber } from '../log.ts';
 import type { ObjectRows } from '../objects/object-rows.ts';
 import type { EngineHealth } from './engine-health.ts';
 
@@ -16,14 +16,6 @@ export interface StreamHead {
   readonly claim: string;
   /** The leader's address; empty when the stream is new or was released. */
   readonly owner: string;
-}
-
-/** Consecutive entries of one partition; see batch.ts. */
-export interface Batch {
-  readonly partition: PartitionNumber;
-  readonly firstLsn: Lsn;
-  readonly lastLsn: Lsn;
-  readonly data: Buffer;
 }
 
 /** Where a partition's log begins. */

@@ -1,14 +1,6 @@
-import type { Runtime } from '../../runtime/index.ts';
+import type { EngineOptions } from './engine-options.ts';
 import { memberUrls } from './engine-url.ts';
 import type { LogEngine } from './log-engine.ts';
-import type { Durability } from './postgres-durability.ts';
-
-export interface EngineOptions {
-  readonly runtime: Pick<Runtime, 'uuid'>;
-  /** The stream's name, in ASCII. */
-  readonly stream: string;
-  readonly durability?: Durability;
-}
 
 /** Loads the driver for a `postgres://`, `etcd://` or `etcds://` URL. An engine connects at its first use. */
 export async function loadLogEngine(url: string): Promise<(options: EngineOptions) => LogEngine> {

@@ -1,17 +1,16 @@
 import { assert } from '../../base/index.ts';
 import type { BlobStore } from '../blob-store.ts';
-import type { Lsn, PartitionNumber } from '../log.ts';
+import type { Batch, Lsn, PartitionNumber } from '../log.ts';
 import type { ObjectRows } from '../objects/object-rows.ts';
 import { type EngineHealth, type PostgresFigures, postgresHealth } from './engine-health.ts';
+import type { EngineOptions } from './engine-options.ts';
 import {
-  type Batch,
   type Group,
   type LogEngine,
   LogEngineError,
   type StreamHead,
   type StreamSnapshot,
 } from './log-engine.ts';
-import type { EngineOptions } from './open-engine.ts';
 import { createPostgresBlobs } from './postgres-blobs.ts';
 import { type DurabilitySettings, durabilityProblem } from './postgres-durability.ts';
 import { createPostgresObjectRows } from './postgres-objects.ts';

@@ -5,7 +5,9 @@
  * A slice is a row of the partition `-1 - P`. Its `last_lsn` is the `seq` of the swap that wrote it, and its
  * `first_lsn` is the last LSN of its batch, by which it is purged.
  */
-import type { Batch, SlicedBatch } from './log-engine.ts';
+
+import type { Batch } from '../log.ts';
+import type { SlicedBatch } from './log-engine.ts';
 
 const SLICE_BYTES = 1 << 20;
 /** Marks a reference. It takes the place of a batch's format byte, after the checksum. */

@@ -1,5 +1,4 @@
-import type { Lsn, PartitionNumber } from '../log.ts';
-import type { Batch } from './log-engine.ts';
+import type { Batch, Lsn, PartitionNumber } from '../log.ts';
 
 const BYTES_MAX = 16 << 20;
 const BATCH_OVERHEAD_BYTES = 256;

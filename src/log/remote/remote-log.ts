@@ -3,11 +3,10 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 import { FrameKind } from '../frame.ts';
 import { GroupCommit } from '../group-commit.ts';
-import { ENTRY_BYTES_MAX, type Log, type Lsn, type PartitionNumber } from '../log.ts';
+import { type Batch, ENTRY_BYTES_MAX, type Log, type Lsn, type PartitionNumber } from '../log.ts';
 import type { LogRecord } from '../log-record.ts';
 import { encodeBatch } from './batch.ts';
 import {
-  type Batch,
   type Extent,
   type Group,
   type LogEngine,

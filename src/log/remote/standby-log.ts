@@ -1,6 +1,6 @@
 import type { BlobStore } from '../blob-store.ts';
-import type { Log, Lsn, PartitionNumber } from '../log.ts';
-import { type Batch, LogEngineError, type StreamSnapshot } from './log-engine.ts';
+import type { Batch, Log, Lsn, PartitionNumber } from '../log.ts';
+import { LogEngineError, type StreamSnapshot } from './log-engine.ts';
 import { StreamView } from './stream-view.ts';
 
 /** A standby's read-only view of the log. It shows only groups that are known to have been acknowledged. */

@@ -1,8 +1,8 @@
 import { checkRead } from '../argument-checks.ts';
-import { LogDamagedError, type Lsn, type PartitionNumber } from '../log.ts';
+import { type Batch, LogDamagedError, type Lsn, type PartitionNumber } from '../log.ts';
 import { PartitionTable } from '../partition-table.ts';
 import { entriesOf, verifyBatch } from './batch.ts';
-import type { Batch, LogEngine, StreamSnapshot } from './log-engine.ts';
+import type { LogEngine, StreamSnapshot } from './log-engine.ts';
 import { RecentBatches } from './recent-batches.ts';
 
 /** The reading half of a remote log, shared by the leader and its standbys. */

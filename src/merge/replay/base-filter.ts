@@ -2,8 +2,9 @@
 import type { JsonObject } from '../../base/index.ts';
 import { sameDot } from '../../causality/index.ts';
 import { addAmounts, type Instruction, isSamePath, negateAmount, valueAt } from '../../resource/index.ts';
-import { parseItem, type StoredPut } from '../item-state.ts';
+import { parseItem } from '../item-state.ts';
 import type { Overwrite } from '../operation.ts';
+import type { StoredPut } from '../register.ts';
 import { firstDotOf, overlaps, type Step } from './history.ts';
 import { hashOfValue } from './value-changes.ts';
 

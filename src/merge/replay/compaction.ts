@@ -8,8 +8,9 @@
  */
 import { type Origin, sameDot } from '../../causality/index.ts';
 import { type Correction, rewriteOf } from '../correction.ts';
-import type { ItemState, StoredPut } from '../item-state.ts';
+import type { ItemState } from '../item-state.ts';
 import type { ItemOperation } from '../operation.ts';
+import type { StoredPut } from '../register.ts';
 import { bytesOfSteps } from './history.ts';
 
 const HISTORY_MAX = { steps: 32_768, bytes: 32 << 20 };

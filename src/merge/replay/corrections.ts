@@ -9,8 +9,9 @@ import {
 } from '../../resource/index.ts';
 import { valueInBody } from '../body-value.ts';
 import type { Correction } from '../correction.ts';
-import { type ItemState, type StoredPut, visiblePut } from '../item-state.ts';
+import { type ItemState, visiblePut } from '../item-state.ts';
 import type { Update } from '../operation.ts';
+import type { StoredPut } from '../register.ts';
 import { replay } from './derive.ts';
 import type { Step, UpdateHistory } from './history.ts';
 import { ReplayedItem } from './replayed-item.ts';

@@ -1,7 +1,8 @@
 /** Garbage collection of a history. It changes no visible version, now or after any future operation. */
 import type { Interpreters } from '../../resource/index.ts';
 import { collect } from '../collection.ts';
-import { dotsOf, EMPTY_ITEM, type ItemState, type StoredPut } from '../item-state.ts';
+import { dotsOf, EMPTY_ITEM, type ItemState } from '../item-state.ts';
+import type { StoredPut } from '../register.ts';
 import { expired, replay } from './derive.ts';
 import { displacersOf } from './displacement.ts';
 import { type IsStable, isRevoked, lastTurnOf, type Step, type UpdateHistory } from './history.ts';

@@ -15,12 +15,11 @@
  */
 import { type Dot, type HybridTime, sameDot, type VersionVector } from '../../causality/index.ts';
 import { type Instruction, isAtOrAbove, type UpdateProgram } from '../../resource/index.ts';
-import type { ItemState } from '../item-state.ts';
 import type { Acquisition, Incarnation, Overwrite } from '../operation.ts';
+import type { Register } from '../register.ts';
 
 export interface UpdateHistory {
-  /** Has no history of its own. */
-  readonly register: ItemState;
+  readonly register: Register;
   /** Sorted by `compareSteps`. */
   readonly steps: readonly Step[];
   /** The overwrite records of those siblings in the register that have one. */
@@ -71,7 +70,7 @@ export interface Run {
 
 export type IsStable = (dot: Dot) => boolean;
 
-export function emptyHistory(register: ItemState): UpdateHistory {
+export function emptyHistory(register: Register): UpdateHistory {
   return { register, steps: [], overwrites: [], expiries: [], lastTurn: 0, isStale: false, isAtRest: false };
 }
 

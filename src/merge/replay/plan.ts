@@ -5,8 +5,9 @@
 import { type Dot, type HybridTime, sameDot } from '../../causality/index.ts';
 import { type Instruction, isSamePath, type UpdateProgram } from '../../resource/index.ts';
 import { valueInBody } from '../body-value.ts';
-import { type ItemState, parseItem, type StoredPut, visiblePut } from '../item-state.ts';
+import { type ItemState, parseItem, visiblePut } from '../item-state.ts';
 import type { Overwrite, PathChange, Update, UpdateRole } from '../operation.ts';
+import type { StoredPut } from '../register.ts';
 import {
   bytesOfSteps,
   firstDotOf,

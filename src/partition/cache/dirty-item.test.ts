@@ -1,7 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type DirtyItem, DirtyItems } from './dirty-item.ts';
-import { type HeldItem, ItemCache } from './item-cache.ts';
+import type { HeldItem } from './held-item.ts';
+import { ItemCache } from './item-cache.ts';
 
 /** Slabs of 2 KB, so that freed memory is reused after a few writes. */
 const CACHE_BYTES = 32 << 10;

@@ -8,7 +8,8 @@ import { type Indexer, NO_TERMS, type PackedTerms, packTerms } from '../../index
 import type { Incarnation, StoredPut } from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { DirtyLookup, type FieldValues } from './dirty-lookup.ts';
-import type { HeldItem, PartitionCache } from './item-cache.ts';
+import type { HeldItem } from './held-item.ts';
+import type { PartitionCache } from './item-cache.ts';
 import { PackedItem, settledPut } from './packed-item.ts';
 
 /** With fewer dirty items than this, listing all of them is faster than using the lookup. */

@@ -7,7 +7,8 @@ import { trailingNumber } from '../codec/store-key.ts';
 import { encodeDocument, StoredDocument } from '../codec/stored-document.ts';
 import { DocumentLoader } from '../read/document-loader.ts';
 import { DirtyItems } from './dirty-item.ts';
-import { type HeldItem, ItemCache } from './item-cache.ts';
+import type { HeldItem } from './held-item.ts';
+import { ItemCache } from './item-cache.ts';
 import { settledItem } from './packed-item.ts';
 
 const key = (n: number) => `AA/größe ${n}`;

@@ -1,9 +1,7 @@
 import { fmix32, hashText, WeightedCache } from '../../base/index.ts';
-import type { Lsn } from '../../log/index.ts';
 import {
   bytesOfSteps,
   type Incarnation,
-  type ItemState,
   isMerged,
   registerOf,
   type StoredPut,
@@ -12,20 +10,11 @@ import {
 import type { ItemKey } from '../codec/item-key.ts';
 import { encodeDocument, StoredDocument } from '../codec/stored-document.ts';
 import { DocumentCache } from './document-cache.ts';
+import type { HeldItem } from './held-item.ts';
 import { HintTable } from './hint-table.ts';
 import { KeyList } from './key-list.ts';
 import { KeyLists } from './key-lists.ts';
 import { PackedItems, settledItem, settledPut } from './packed-item.ts';
-
-/** An item's in-memory form. */
-export interface HeldItem {
-  readonly key: ItemKey;
-  readonly state: ItemState;
-  /** The sibling that readers see. Also undefined while the item is suppressed: see `isSuppressed`. */
-  readonly visible: StoredPut | undefined;
-  /** The LSN of the entry that produced this state; 0 if the item was loaded from the store. */
-  readonly lsn: Lsn;
-}
 
 /** Whether the item is hidden only because other items have won its unique values: see unique-index.ts. */
 export function isSuppressed({ visible, state }: Pick<HeldItem, 'visible' | 'state'>): boolean {

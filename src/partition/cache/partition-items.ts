@@ -25,11 +25,12 @@ import { UnsettledItems } from '../gc/unsettled-items.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import { inheritedNumber } from '../read/inherited-links.ts';
 import { itemOf, stateRecord } from '../read/item-loader.ts';
-import { duplicatesOf } from '../unique/duplicate-upserts.ts';
+import { duplicatesOf } from '../unique/duplicates.ts';
 import { applyChange } from '../write/rollback.ts';
 import { loadUniqueIndex, UniqueIndex } from '../write/unique-index.ts';
 import { type DirtyItem, DirtyItems } from './dirty-item.ts';
-import { candidateOf, type HeldItem, isSuppressed } from './item-cache.ts';
+import type { HeldItem } from './held-item.ts';
+import { candidateOf, isSuppressed } from './item-cache.ts';
 import { StoredKeys } from './stored-keys.ts';
 
 const NOTICES_IN_ENTRY = 1000;

@@ -25,7 +25,7 @@ import { type Change, decodeEntry, type Entry, type EntryHead, peekDot } from '.
 import type { ItemKey } from '../codec/item-key.ts';
 import { isWholeKey } from '../codec/key-deletion-record.ts';
 import { holds } from '../host/split-lineage.ts';
-import type { PartitionReader } from '../partition-interfaces.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
 import { isWholeItem } from './contested-items.ts';
 import { findCrossed, type LateUpdate } from './crossed-updates.ts';

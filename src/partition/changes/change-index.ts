@@ -19,7 +19,7 @@ import { decodeEntry, peekEntry } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { encodeVector } from '../codec/record.ts';
 import { textKey } from '../codec/store-key.ts';
-import type { PartitionReader } from '../partition-interfaces.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 import { loadItem } from '../read/item-loader.ts';
 
 const Section = { mark: 0, item: 1, write: 2, deleted: 3, end: 4 } as const;

@@ -11,7 +11,7 @@ import type { Lsn } from '../../log/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import type { LogBase } from '../checkpoint/partition-history.ts';
 import { type EntryHead, peekEntry } from '../codec/entry.ts';
-import type { PartitionReader } from '../partition-interfaces.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 import { readRetained } from './write-search.ts';
 
 export interface ChangesRequest {

@@ -5,7 +5,7 @@
 import { type Dot, sameDot, type VersionVector } from '../../causality/index.ts';
 import { decodeEntry, peekDot } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import type { PartitionReader } from '../partition-interfaces.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 import { readRetained } from './write-search.ts';
 
 const READ_BYTES = 64 << 10;

@@ -1,6 +1,7 @@
 import type { Dot } from '../../causality/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
-import { candidateOf, type HeldItem } from '../cache/item-cache.ts';
+import type { HeldItem } from '../cache/held-item.ts';
+import { candidateOf } from '../cache/item-cache.ts';
 import type { Change, Entry } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 

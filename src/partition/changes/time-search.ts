@@ -1,6 +1,6 @@
 import { type Dot, type HybridTime, VersionVector } from '../../causality/index.ts';
 import { peekEntry } from '../codec/entry.ts';
-import type { PartitionReader } from '../partition-interfaces.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 import { latestTimeIn } from './change-index.ts';
 import { lsnOf, readRetained } from './write-search.ts';
 

@@ -4,7 +4,7 @@ import { LogDamagedError, type Lsn } from '../../log/index.ts';
 import type { Fence } from '../../merge/index.ts';
 import { visibleIncarnation } from '../../merge/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
-import type { HeldItem } from '../cache/item-cache.ts';
+import type { HeldItem } from '../cache/held-item.ts';
 import { peekDot } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { decodeState, type Position, START } from '../codec/record.ts';

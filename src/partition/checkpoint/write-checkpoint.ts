@@ -12,7 +12,7 @@ import {
   STORE_FORMAT,
 } from '../codec/store-key.ts';
 import { decodeHorizon } from '../gc/horizon.ts';
-import type { PartitionReader } from '../partition-interfaces.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 import { type CheckpointCatalog, checkpointName, renamedCheckpoint } from './checkpoint-catalog.ts';
 import { type StoreRecord, writeCheckpointFile } from './checkpoint-file.ts';
 

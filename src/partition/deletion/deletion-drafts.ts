@@ -1,8 +1,8 @@
 /** The deletes of single items by which a deletion of a logical partition is carried out. */
 import { DatabaseError } from '../../errors/index.ts';
-import type { HeldItem } from '../cache/item-cache.ts';
+import type { HeldItem } from '../cache/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import type { PartitionReader } from '../partition-interfaces.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 import type { ItemDraft } from '../write/transaction.ts';
 
 export function deleteDraft(key: ItemKey, before: HeldItem | undefined): ItemDraft {

@@ -5,7 +5,8 @@
 import type { VersionVector } from '../../causality/index.ts';
 import { type Fence, type Incarnation, isFenced } from '../../merge/index.ts';
 import { creatorOf } from '../../resource/index.ts';
-import { candidateOf, type HeldItem } from '../cache/item-cache.ts';
+import type { HeldItem } from '../cache/held-item.ts';
+import { candidateOf } from '../cache/item-cache.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import { type KeyDeletionRecord, wholeKey } from '../codec/key-deletion-record.ts';
 import { NumberSet } from '../read/number-set.ts';

@@ -4,7 +4,7 @@ import { encodeFences, type Indexer, type PostingGatherer, type TermText } from 
 import type { PartitionNumber } from '../../log/index.ts';
 import { type Incarnation, isEmpty, isSettled, type StoredPut } from '../../merge/index.ts';
 import type { StoreBatch } from '../../store/index.ts';
-import type { HeldItem } from '../cache/item-cache.ts';
+import type { HeldItem } from '../cache/held-item.ts';
 import { epkOf } from '../codec/item-key.ts';
 import { encodeState } from '../codec/record.ts';
 import { blockKey, documentKey, fencesKey, stateKey, unsettledKey } from '../codec/store-key.ts';

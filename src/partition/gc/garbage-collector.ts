@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts';
 import type { Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { dotsOf, type Incarnation, isCollectible } from '../../merge/index.ts';
@@ -105,6 +106,10 @@ export class GarbageCollector {
   async #forget(partition: FlushablePartition, horizon: Horizon): Promise<void> {
     const { store, turn } = this.#options;
     const { vector } = horizon;
+    assert(
+      partition.applied.vector.coversAll(vector),
+      'I18: the region that collects has every stable write',
+    );
     const isReady = ({ waitsFor }: Leftovers) => waitsFor === undefined || vector.covers(waitsFor);
     const unstored = partition.dirty.keysWhere(
       (dirty) => !dirty.isPacked && isCollectible(dirty.peek().state),

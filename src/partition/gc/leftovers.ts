@@ -7,7 +7,8 @@ import {
   isCollectible,
   registerOf,
 } from '../../merge/index.ts';
-import { type HeldItem, isSuppressed } from '../cache/item-cache.ts';
+import type { HeldItem } from '../cache/held-item.ts';
+import { isSuppressed } from '../cache/item-cache.ts';
 
 /**
  * A summary of the merge state that an item keeps beside its visible version, until that state is stable or

@@ -3,7 +3,7 @@ import { MemoryStoreState } from '../../../test/kit/memory-store.ts';
 import { makeFolder, PartitionNode } from '../../../test/kit/partition-node.ts';
 import { VersionVector } from '../../causality/index.ts';
 import { EMPTY_ITEM } from '../../merge/index.ts';
-import type { HeldItem } from '../cache/item-cache.ts';
+import type { HeldItem } from '../cache/held-item.ts';
 import { itemKey } from '../codec/item-key.ts';
 import { unsettledKey } from '../codec/store-key.ts';
 import { openConflicts } from '../read/open-conflicts.ts';

@@ -10,7 +10,7 @@ import type { VersionVector } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import { DISCARD_CAUSES, type DiscardCause } from '../../merge/index.ts';
 import type { Store, StoreSnapshot } from '../../store/index.ts';
-import type { HeldItem } from '../cache/item-cache.ts';
+import type { HeldItem } from '../cache/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { boundKey, keyText, kindEnd, unsettledKey } from '../codec/store-key.ts';
 import { loadItem } from '../read/item-loader.ts';

@@ -10,7 +10,7 @@ import type { Coverage, Indexer, PathSegment, PostingGatherer } from '../../inde
 import type { Store, StoreBatch } from '../../store/index.ts';
 import { decodeDocument } from '../codec/record.ts';
 import { documentKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
-import type { PartitionReader } from '../partition-interfaces.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 import type { IndexRules, Manifest } from './index-runs.ts';
 import { deleteCodes, deleteLeftoverCodes, rulesLacking, writeCodes, writeGraph } from './stored-vectors.ts';
 import { compileRules } from './token-indexer.ts';

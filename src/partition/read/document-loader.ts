@@ -4,7 +4,7 @@ import type { StoreSnapshot } from '../../store/index.ts';
 import type { PartitionCache } from '../cache/item-cache.ts';
 import { documentKey } from '../codec/store-key.ts';
 import { StoredDocument } from '../codec/stored-document.ts';
-import type { PartitionReader } from '../partition-interfaces.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 
 /** Up to this many reads cost less on this thread than a hop to the thread pool does. */
 const SYNC_READS_MAX = 4;

@@ -5,7 +5,7 @@
 import { sameDot } from '../../causality/index.ts';
 import type { Incarnation, StoredPut } from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import type { PartitionReader } from '../partition-interfaces.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 
 const BYTES_MAX = 128 << 20;
 const VERSION_OVERHEAD_BYTES = 200;

@@ -3,7 +3,7 @@ import type { PartitionNumber } from '../../log/index.ts';
 import { type Incarnation, isMerged, type StoredPut, visibleIncarnation } from '../../merge/index.ts';
 import { isWellFormed } from '../../resource/index.ts';
 import type { Store, StoreSnapshot } from '../../store/index.ts';
-import type { HeldItem } from '../cache/item-cache.ts';
+import type { HeldItem } from '../cache/held-item.ts';
 import { settledItem } from '../cache/packed-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { decodeDocument, decodeState, isSuppressedState } from '../codec/record.ts';

@@ -10,7 +10,7 @@ import type { ItemKey } from '../codec/item-key.ts';
 import { settledNumber } from '../codec/record.ts';
 import { keyText, stateKey } from '../codec/store-key.ts';
 import { endedBy } from '../deletion/key-deletions.ts';
-import type { PartitionReader } from '../partition-interfaces.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 import { DocumentLoader } from './document-loader.ts';
 import { loadItem } from './item-loader.ts';
 import { type KeyedText, type LogicalPage, readListed } from './listed-scan.ts';

@@ -4,7 +4,7 @@ import type { Incarnation } from '../../merge/index.ts';
 import type { EffectivePartitionKey } from '../../resource/index.ts';
 import { type KeyRange, MAY_BE_DIRTY } from '../cache/key-list.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import type { PartitionReader } from '../partition-interfaces.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 
 /** A page that ends with the item that reaches either limit. */
 export interface LogicalPage {

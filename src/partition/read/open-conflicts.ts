@@ -4,7 +4,7 @@ import { conflictsOf, EMPTY_ITEM, type Loser, registerOf } from '../../merge/ind
 import type { EffectivePartitionKey } from '../../resource/index.ts';
 import { isSuppressed } from '../cache/item-cache.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
-import type { PartitionReader } from '../partition-interfaces.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 
 /** An unresolved losing write, and the key of its item. */
 export interface OpenConflict {

@@ -49,7 +49,7 @@ import {
 import { MemoryPostings } from '../indexing/memory-postings.ts';
 import { MissingItems } from '../indexing/missing-items.ts';
 import type { VectorViews } from '../indexing/vector-views.ts';
-import type { PartitionReader } from '../partition-interfaces.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 import type { TransactionOverlay } from '../write/transaction.ts';
 import { DocumentLoader } from './document-loader.ts';
 import { FullScan } from './full-scan.ts';

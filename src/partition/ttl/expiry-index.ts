@@ -4,7 +4,7 @@ import { etagOf } from '../../merge/index.ts';
 import type { Store } from '../../store/index.ts';
 import { decodeDocument } from '../codec/record.ts';
 import { documentKey, expiryBounds, expiryMarkKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
-import type { PartitionReader } from '../partition-interfaces.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 import { type ExpiryBasis, writeExpiry } from './expiry.ts';
 
 const CHUNK = 500;

@@ -4,23 +4,13 @@
  */
 import type { Dot, Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { absorb, dotsOf, etagOf, type StoredPut, uniqueUpsertOf } from '../../merge/index.ts';
-import { candidateOf, type HeldItem, isSuppressed } from '../cache/item-cache.ts';
+import { absorb, dotsOf, etagOf, type StoredPut } from '../../merge/index.ts';
+import type { HeldItem } from '../cache/held-item.ts';
+import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
 import { correctionIntent } from '../write/correction-intent.ts';
-import type { UniqueIndex } from '../write/unique-index.ts';
-
-/** The other items with the unique value for which `item` was upserted. */
-export function duplicatesOf(item: HeldItem, unique: UniqueIndex | undefined): ItemKey[] {
-  const upsert = unique && uniqueUpsertOf(item.state);
-  if (unique === undefined || upsert === undefined) return [];
-  return unique
-    .valuesOf(item.key, upsert.body)
-    .filter((value) => unique.keyNameOf(value) === upsert.uniqueKey)
-    .map((value) => unique.claimants(value))
-    .flatMap((keys) => (keys.includes(item.key) ? keys.filter((key) => key !== item.key) : []));
-}
+import { duplicatesOf } from './duplicates.ts';
 
 /** A version of a suppressed item, and a write that suppresses it in every region that has both. */
 interface Suppression {

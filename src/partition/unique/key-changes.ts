@@ -6,8 +6,8 @@ import type { ModelUniqueKey } from '../../resource/index.ts';
 import { candidateOf } from '../cache/item-cache.ts';
 import type { PartitionItems } from '../cache/partition-items.ts';
 import { boundKey, keyText, kindEnd } from '../codec/store-key.ts';
-import type { FlushablePartition } from '../partition-interfaces.ts';
 import type { PartitionOptions } from '../partition-options.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 import { scanKeys } from '../read/key-scan.ts';
 import type { UniqueIndex, UniqueValue } from '../write/unique-index.ts';
 import { ModelKey } from './model-key.ts';
@@ -18,11 +18,14 @@ const ALL_KEYS = { ranges: [{ from: '', to: 'FF' }], reverse: false, batchSize: 
 const idsOf = (keys: readonly ModelUniqueKey[]) => keys.map((key) => new ModelKey(key).id);
 const strictOf = (keys: readonly ModelUniqueKey[]) => keys.filter(({ isPrepared }) => !isPrepared);
 
-type Options = Pick<PartitionOptions, 'store' | 'turn' | 'onBehind'>;
+type Options = Pick<PartitionOptions, 'store' | 'turn'> & {
+  /** Requests a flush although no item has changed. */
+  readonly onBehind: () => void;
+};
 
 /** Applies the changes to one partition's unique keys, one at a time. */
 export class UniqueKeyChanges {
-  readonly #partition: FlushablePartition;
+  readonly #partition: PartitionReader;
   readonly #items: PartitionItems;
   readonly #options: Options;
   /** The keys that the container has. */
@@ -31,7 +34,7 @@ export class UniqueKeyChanges {
   readonly #proposals = new Set<readonly ModelUniqueKey[]>();
   #queue: Promise<void> = Promise.resolve();
 
-  constructor(partition: FlushablePartition, items: PartitionItems, options: Options) {
+  constructor(partition: PartitionReader, items: PartitionItems, options: Options) {
     this.#partition = partition;
     this.#items = items;
     this.#options = options;
@@ -144,7 +147,7 @@ export class UniqueKeyChanges {
     index.setModelKeys(keys, proposedIds);
     const rivals = [...contested].flatMap((value) => index.claimants(value));
     this.#items.judge([...this.#items.unsettled.suppressed(), ...rivals]);
-    this.#options.onBehind(this.#partition);
+    this.#options.onBehind();
   }
 
   /** Deletes the claims of dropped keys and of unfinished builds. */
@@ -168,7 +171,7 @@ export class UniqueKeyChanges {
 
   #yieldToFlusher(): Promise<void> {
     this.#partition.demandOpen();
-    this.#options.onBehind(this.#partition);
+    this.#options.onBehind();
     return this.#options.turn();
   }
 }

@@ -1,7 +1,8 @@
 import { assert } from '../../base/index.ts';
 import { type Dot, sameDot } from '../../causality/index.ts';
 import { dotsOf, registerOf, type StoredPut } from '../../merge/index.ts';
-import { candidateOf, type HeldItem, isSuppressed } from '../cache/item-cache.ts';
+import type { HeldItem } from '../cache/held-item.ts';
+import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
 import type { ItemDraft } from './transaction.ts';

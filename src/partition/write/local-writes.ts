@@ -3,15 +3,15 @@ import type { HybridTime, Origin } from '../../causality/index.ts';
 import { ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import type { Incarnation, ItemOperation, StoredPut } from '../../merge/index.ts';
 import { creatorOf, type EffectivePartitionKey } from '../../resource/index.ts';
-import type { HeldItem } from '../cache/item-cache.ts';
+import type { HeldItem } from '../cache/held-item.ts';
 import type { PartitionItems } from '../cache/partition-items.ts';
 import { recorded } from '../changes/history.ts';
 import { type Change, type Entry, encodeEntry } from '../codec/entry.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import { wholeKey } from '../codec/key-deletion-record.ts';
 import { deleteDraft, withHiddenDeleted } from '../deletion/deletion-drafts.ts';
-import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
 import type { PartitionOptions } from '../partition-options.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 import { cascadedDeletesOf, endSuppressedBy } from './cascaded-deletes.ts';
 import type { Intent, WriteOutcome } from './intent.ts';
 import {
@@ -20,6 +20,7 @@ import {
   expiryChanges,
   intendedOperation,
   noticeChanges,
+  type ReplayRules,
 } from './put-operation.ts';
 import type { Sequencer } from './sequencer.ts';
 import {
@@ -31,20 +32,23 @@ import {
 } from './transaction.ts';
 import type { UniqueIndex } from './unique-index.ts';
 
-type Host = Pick<
-  FlushablePartition,
-  | 'number'
-  | 'family'
-  | 'lookup'
-  | 'shown'
-  | 'settled'
-  | 'expiry'
-  | 'unique'
-  | 'retries'
-  | 'replay'
-  | 'prepared'
-> &
-  Pick<PartitionWriter, 'keepsHistory' | 'deletions'>;
+interface Host
+  extends Pick<
+    PartitionReader,
+    | 'number'
+    | 'family'
+    | 'lookup'
+    | 'shown'
+    | 'settled'
+    | 'expiry'
+    | 'unique'
+    | 'retries'
+    | 'prepared'
+    | 'deletions'
+  > {
+  readonly replay: ReplayRules;
+  readonly keepsHistory: boolean;
+}
 type Options = Pick<PartitionOptions, 'origin' | 'clock' | 'admitWrite' | 'admitEntry'>;
 
 export class LocalWrites implements TransactionHost {

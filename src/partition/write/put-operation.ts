@@ -24,7 +24,8 @@ import {
   visiblePut,
 } from '../../merge/index.ts';
 import { assignedPaths, type Interpreters, type PathEdit } from '../../resource/index.ts';
-import { candidateOf, type HeldItem, isSuppressed } from '../cache/item-cache.ts';
+import type { HeldItem } from '../cache/held-item.ts';
+import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
 import { needsWholeReport, WHOLE_ITEM } from '../changes/contested-items.ts';
 import type { Change } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';

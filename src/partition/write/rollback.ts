@@ -16,8 +16,8 @@ import { type Change, decodeEntry, itemKeysIn, peekDot, peekLinks } from '../cod
 import { type ItemKey, idIn } from '../codec/item-key.ts';
 import { isWholeKey } from '../codec/key-deletion-record.ts';
 import type { TwoPhaseState } from '../codec/two-phase-record.ts';
-import type { PartitionReader } from '../partition-interfaces.ts';
 import type { PartitionOptions } from '../partition-options.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 import { withRecord } from '../two-phase/two-phase-state.ts';
 
 const NO_FENCES: readonly Fence[] = [];

@@ -19,7 +19,7 @@ import {
   type Instruction,
   type PathEdit,
 } from '../../resource/index.ts';
-import type { HeldItem } from '../cache/item-cache.ts';
+import type { HeldItem } from '../cache/held-item.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import type { RetryRecord } from '../codec/retry-record.ts';
 import type { KeyDeletions } from '../deletion/key-deletions.ts';

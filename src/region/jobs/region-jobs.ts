@@ -8,9 +8,10 @@ import {
 import type { Origin } from '../../causality/index.ts';
 import type { EngineParts } from '../../engine/index.ts';
 import type { PartitionHost } from '../../partition/index.ts';
+import { traitsOf } from '../../resource/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
 import type { RegionClock } from '../region-clock.ts';
-import type { RegionOptions } from '../region-interface.ts';
+import type { RegionOptions } from '../region-options.ts';
 import type { RegionPeers } from '../region-peers.ts';
 import { IndexBuilders } from '../secondary-indexes/index-builders.ts';
 import { ExpiryRounds } from './expiry-rounds.ts';
@@ -85,7 +86,8 @@ export class RegionJobs {
     // The indexer of an older Cassandra table depends on the cluster version.
     if (clusterVersionOf(state) !== clusterVersionOf(previous))
       for (const record of Object.values(state.containers))
-        if (record.definition.model?.api === 'cassandra') void this.#attempt(this.#region.parts.open(record));
+        if (traitsOf(record.definition.model).hasPartitionTokens)
+          void this.#attempt(this.#region.parts.open(record));
     for (const rid of containers?.removed ?? []) {
       const record = previous.containers[rid];
       if (record !== undefined) void this.#attempt(this.#region.parts.drop(record));

@@ -15,7 +15,7 @@ import type { Cancel } from '../../runtime/index.ts';
 import { StoreFailedError } from '../../store/index.ts';
 import { type CopyRequest, type CopyResponse, serveCopy } from '../moves/partition-copy.ts';
 import { ShardMoves } from '../moves/shard-moves.ts';
-import type { RegionOptions } from '../region-interface.ts';
+import type { RegionOptions } from '../region-options.ts';
 import { BackupHold } from './backup-hold.ts';
 import { answerBackup } from './backup-source.ts';
 import { Checkpointer } from './checkpointer.ts';

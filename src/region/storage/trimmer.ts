@@ -3,7 +3,7 @@ import type { LogHolder } from '../../api/management/index.ts';
 import { VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import { type Checkpoint, indexedLsn, type PartitionReader } from '../../partition/index.ts';
-import { historyMinutes } from '../../resource/index.ts';
+import { historyMinutes, traitsOf } from '../../resource/index.ts';
 import type { BackupHold } from './backup-hold.ts';
 import { LogHolders } from './log-holders.ts';
 import { LogLimit } from './log-limit.ts';
@@ -73,7 +73,7 @@ export class Trimmer {
   ): boolean {
     const { runtime, changeHistoryMinutes = 0 } = this.#context;
     if (mayRollBack(this.#context, partition, checkpoint)) return false;
-    const leastMinutes = definition.model?.api === 'mongo' ? changeHistoryMinutes : 0;
+    const leastMinutes = traitsOf(definition.model).hasChangeStreams ? changeHistoryMinutes : 0;
     const retentionMs = Math.max(historyMinutes(definition), leastMinutes) * 60_000;
     return retentionMs === 0 || runtime.nowMs() - checkpoint.createdMs > retentionMs;
   }

@@ -3,7 +3,14 @@
  * number u32 and a body: JSON in a request, bytes in its response. Requests must be idempotent, since frames
  * may be duplicated or reordered.
  */
-import type { Cancel, Channel, Network, Runtime } from '../../runtime/index.ts';
+import {
+  type CallEncoding,
+  Caller,
+  type Cancel,
+  type Channel,
+  type Network,
+  type Runtime,
+} from '../../runtime/index.ts';
 
 const LANE_TRANSFER = 2;
 const HEAD_BYTES = 5;
@@ -27,57 +34,62 @@ export async function answerTransfer(frame: Buffer, handler: TransferHandler): P
   return Buffer.concat([frame.subarray(0, HEAD_BYTES), body]);
 }
 
-/** The requesting end of one channel. Requests may be pipelined. */
+const TRANSFER_CALLS: CallEncoding = {
+  encode({ id, question }) {
+    const head = Buffer.alloc(HEAD_BYTES, LANE_TRANSFER);
+    head.writeUInt32BE(id, 1);
+    return Buffer.concat([head, Buffer.from(JSON.stringify(question))]);
+  },
+  decode: (frame) =>
+    isTransferFrame(frame) ? { id: frame.readUInt32BE(1), answer: frame.subarray(HEAD_BYTES) } : [],
+};
+
+/** The requesting end of one channel. Requests may be pipelined, and time out only if the peer is silent. */
 export class TransferClient<Request = never> {
   readonly #runtime: Pick<Runtime, 'after'>;
-  readonly #connected: Promise<void>;
-  readonly #pending = new Map<number, { resolve(body: Buffer): void; reject(error: Error): void }>();
+  /** Undefined if the client was closed before it had a connection. */
+  readonly #connected: Promise<Caller | undefined>;
+  #giveUp: () => void = () => undefined;
   #channel: Channel | undefined;
   #cancelTimeout: Cancel | undefined;
-  #requests = 0;
+  #pendingCount = 0;
   #isClosed = false;
 
   constructor(runtime: Pick<Runtime, 'after'>, network: Network, address: string) {
     this.#runtime = runtime;
-    this.#connected = this.#connect(network, address).catch(() => this.close());
-  }
-
-  async #connect(network: Network, address: string): Promise<void> {
-    const channel = await network.connect(address);
-    this.#channel = channel;
-    channel.onClose(() => this.close());
-    channel.onFrame((frame) => this.#receive(frame));
-    if (this.#isClosed) channel.close();
+    this.#connected = new Promise((resolve) => {
+      this.#giveUp = () => resolve(undefined);
+      const begin = (channel: Channel): void => {
+        if (this.#isClosed) return channel.close();
+        const caller = new Caller({ runtime, channel, encoding: TRANSFER_CALLS });
+        this.#channel = channel;
+        this.#giveUp = () => caller.close();
+        resolve(caller);
+      };
+      network.connect(address).then(begin, () => this.close());
+    });
   }
 
   /** Rejects with TransferError. The caller may abandon the promise. */
   ask(request: Request): Promise<Buffer> {
-    const number = ++this.#requests;
-    const response = new Promise<Buffer>((resolve, reject) => this.#pending.set(number, { resolve, reject }));
-    response.catch(() => undefined);
-    const head = Buffer.alloc(HEAD_BYTES, LANE_TRANSFER);
-    head.writeUInt32BE(number, 1);
-    void this.#connected.then(() =>
-      this.#channel?.send(Buffer.concat([head, Buffer.from(JSON.stringify(request))])),
-    );
-    if (this.#isClosed) this.close();
     // A further request must not restart the timeout of a silent peer.
-    else if (this.#pending.size === 1) this.#restartTimeout();
+    if (++this.#pendingCount === 1) this.#restartTimeout();
+    const response = this.#connected
+      .then((caller) => caller?.call(request).catch(() => undefined))
+      .then((body) => {
+        this.#pendingCount--;
+        this.#restartTimeout();
+        if (body === undefined) throw new TransferError('the transfer was interrupted');
+        return body as Buffer;
+      });
+    response.catch(() => undefined);
     return response;
-  }
-
-  #receive(frame: Buffer): void {
-    if (!isTransferFrame(frame)) return;
-    const number = frame.readUInt32BE(1);
-    this.#pending.get(number)?.resolve(frame.subarray(HEAD_BYTES));
-    this.#pending.delete(number);
-    this.#restartTimeout();
   }
 
   /** The timeout does not fire while a long frame is still arriving. */
   #restartTimeout(): void {
     this.#cancelTimeout?.();
-    if (this.#pending.size === 0) return;
+    if (this.#pendingCount === 0 || this.#isClosed) return;
     const arrived = () => this.#channel?.arrivingBytes ?? 0;
     const before = arrived();
     this.#cancelTimeout = this.#runtime.after(SILENCE_MS, () =>
@@ -86,12 +98,9 @@ export class TransferClient<Request = never> {
   }
 
   close(): void {
-    const wasOpen = !this.#isClosed;
+    if (this.#isClosed) return;
     this.#isClosed = true;
     this.#cancelTimeout?.();
-    if (wasOpen) this.#channel?.close();
-    for (const { reject } of this.#pending.values())
-      reject(new TransferError('the transfer was interrupted'));
-    this.#pending.clear();
+    this.#giveUp();
   }
 }

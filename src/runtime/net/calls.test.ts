@@ -1,11 +1,13 @@
 import { deserialize, serialize } from 'node:v8';
 import { expect, test, vi } from 'vitest';
 import { createNodeRuntime } from '../node-runtime.ts';
+import { nodeCalls, VALUE_CALLS } from './call-encodings.ts';
 import { answerCalls, Caller, NoResponseError, UnsendableError } from './calls.ts';
 import { createLocalNetwork } from './local-network.ts';
 import type { Channel } from './network.ts';
 
 const runtime = createNodeRuntime();
+const callerOn = (channel, more = {}) => new Caller({ runtime, channel, encoding: VALUE_CALLS, ...more });
 
 /** Both ends of a channel. */
 async function ends(): Promise<[Channel, Channel]> {
@@ -18,7 +20,7 @@ test('answers may overtake each other', async () => {
   const [near, far] = await ends();
   const waiting: (() => void)[] = [];
   answerCalls(far, (question) => new Promise((resolve) => waiting.push(() => resolve(`${question}!`))));
-  const caller = new Caller(runtime, near, () => undefined);
+  const caller = callerOn(near);
   const [first, second] = [caller.call('first', 1_000), caller.call('second', 1_000)];
   await expect.poll(() => waiting.length).toBe(2);
   waiting[1]?.();
@@ -32,29 +34,25 @@ test.each([
   ['a number', serialize(7)],
   ['an id that is no number', serialize({ id: 'as long as a frame may be' })],
   ['nothing', Buffer.alloc(0)],
+  ['a later version of the encoding', Buffer.from([0xfe, 2, 1])],
 ])('%s ends the channel, and nothing else, at either end', async (_, frame) => {
   const [near, far] = await ends();
-  let isClosed = false;
-  answerCalls(
-    far,
-    async () => 'never',
-    () => {
-      isClosed = true;
-    },
-  );
+  const warn = vi.fn();
+  const closed = new Promise((onClosed) => answerCalls(far, async () => 'never', { onClosed, warn }));
   near.send(frame);
-  await expect.poll(() => isClosed).toBe(true);
+  await closed;
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('cannot be read'));
 
   const [asking, silent] = await ends();
   silent.onFrame(() => silent.send(frame));
-  const call = new Caller(runtime, asking, () => undefined).call('question', 10_000);
+  const call = callerOn(asking).call('question', 10_000);
   await expect(call).rejects.toBeInstanceOf(NoResponseError);
 });
 
 test('closing fails the calls that wait, and those that come later, at once', async () => {
   const [near, far] = await ends();
   answerCalls(far, () => new Promise(() => undefined));
-  const caller = new Caller({ ...runtime, after: () => () => undefined }, near, () => undefined);
+  const caller = callerOn(near, { runtime: { after: () => () => undefined } });
   const failures: unknown[] = [];
   const call = () => void caller.call('question', 1_000).catch((error) => failures.push(error));
   call();
@@ -70,13 +68,10 @@ test('closing fails the calls that wait, and those that come later, at once', as
 test('a batching caller sends one frame a turn, and fails only the calls that cannot be sent', async () => {
   const [near, far] = await ends();
   const sent = [near, far].map((channel) => vi.spyOn(channel, 'send'));
-  answerCalls(
-    far,
-    async (question) => (question === 0 ? Symbol('no clone') : question + 1),
-    undefined,
-    runtime,
-  );
-  const caller = new Caller(runtime, near, () => undefined, true);
+  answerCalls(far, async (question) => (question === 0 ? Symbol('no clone') : question + 1), {
+    batching: runtime,
+  });
+  const caller = callerOn(near, { batching: runtime });
   const call = (question) => caller.call(question, 600_000).catch((error) => error);
   expect(await Promise.all([1, 2, 3].map(call))).toEqual([2, 3, 4]);
   expect(sent.map(({ mock }) => mock.calls.length)).toEqual([1, 1]);
@@ -86,7 +81,7 @@ test('a batching caller sends one frame a turn, and fails only the calls that ca
 
 test('a caller that does not batch gets single answers, which older releases read', async () => {
   const [near, far] = await ends();
-  answerCalls(far, async (question) => question, undefined, runtime);
+  answerCalls(far, async (question) => question, { batching: runtime });
   const answer = new Promise((resolve) => near.onFrame((frame) => resolve(deserialize(frame))));
   near.send(serialize({ id: 1, question: 'echo' }));
   expect(await answer).toEqual({ id: 1, answer: 'echo' });
@@ -97,8 +92,20 @@ test('an answer that the channel refuses fails the call, and not the process tha
   far.send = () => {
     throw new Error('frames are at most 64 MiB');
   };
-  const closed = new Promise((resolve) => answerCalls(far, async () => 'too long', resolve));
-  const call = new Caller(runtime, near, () => undefined).call('question', 600_000);
+  const closed = new Promise((resolve) => answerCalls(far, async () => 'too long', { onClosed: resolve }));
+  const call = callerOn(near).call('question', 600_000);
   await expect(call).rejects.toBeInstanceOf(NoResponseError);
   await closed;
+});
+
+test("calls leave V8's encoding when the cluster version rises, also with one still pending", async () => {
+  const [near, far] = await ends();
+  const sent = [near, far].map((channel) => vi.spyOn(channel, 'send'));
+  answerCalls(far, async (question) => question);
+  let isOlder = true;
+  const caller = callerOn(near, { encoding: nodeCalls(() => isOlder) });
+  const first = caller.call(1n, 600_000);
+  isOlder = false;
+  expect(await Promise.all([first, caller.call(2n, 600_000)])).toEqual([1n, 2n]);
+  for (const { mock } of sent) expect(mock.calls.map(([frame]) => frame[0])).toEqual([0xff, 0xfe]);
 });

@@ -1,23 +1,11 @@
 /**
- * RPC over a channel. Calls (*questions*) are numbered, so their answers may arrive in any order. Values are
- * structured clones; buffers arrive as plain byte arrays. A frame holds one message, or an array of them.
+ * The one RPC between regions and nodes. Calls (*questions*) on a channel are numbered, so their answers may
+ * arrive in any order, and a repeated answer is ignored. A `CallEncoding` writes them into frames.
  */
-import { deserialize, serialize } from 'node:v8';
 import type { Runtime } from '../runtime.ts';
+import { type CallEncoding, type CallMessage, encodingOf } from './call-encodings.ts';
 import type { Channel } from './network.ts';
 import { Outbox } from './outbox.ts';
-
-interface Question {
-  readonly id: number;
-  readonly question: unknown;
-}
-
-interface Reply {
-  readonly id: number;
-  readonly answer?: unknown;
-  /** In place of an answer that could not be sent. */
-  readonly isUnsendable?: true;
-}
 
 /**
  * No answer arrived, because the channel closed or the call timed out. The peer may or may not have acted.
@@ -34,48 +22,54 @@ interface PendingCall {
   fail(error?: NoResponseError): void;
 }
 
+export interface CallerOptions {
+  readonly runtime: Pick<Runtime, 'after'>;
+  /** The caller takes over its handlers. */
+  readonly channel: Pick<Channel, 'send' | 'onFrame' | 'onClose' | 'close'>;
+  readonly encoding: CallEncoding;
+  /** If given, the calls of one turn of the event loop share a frame of `VALUE_CALLS`. */
+  readonly batching?: Pick<Runtime, 'soon'> | undefined;
+  /** Called when the peer closes the channel, or sends a frame that cannot be read. */
+  readonly onClosed?: () => void;
+}
+
 export class Caller {
-  readonly #runtime: Runtime;
-  readonly #channel: Channel;
+  readonly #options: CallerOptions;
   readonly #pending = new Map<number, PendingCall>();
-  readonly #outbox: Outbox<Question> | undefined;
+  readonly #outbox: Outbox | undefined;
   #lastId = 0;
   #isClosed = false;
 
-  /**
-   * Takes over the channel's handlers, and calls `onClosed` when the channel closes. With `isBatching`, the
-   * calls of one turn of the event loop share a frame, which older releases cannot read.
-   */
-  constructor(runtime: Runtime, channel: Channel, onClosed: () => void, isBatching = false) {
-    this.#runtime = runtime;
-    this.#channel = channel;
-    this.#outbox = isBatching
-      ? new Outbox(runtime, channel, ({ id }) => this.#failUnsendable(id))
-      : undefined;
+  constructor(options: CallerOptions) {
+    const { channel, encoding, batching, onClosed } = options;
+    this.#options = options;
+    this.#outbox = batching && new Outbox(batching, channel, ({ id }) => this.#failUnsendable(id));
     const closed = (): void => {
       this.#failAll();
-      onClosed();
+      onClosed?.();
     };
     channel.onFrame((frame) => {
-      const content = read<Reply>(frame);
-      if (content === undefined) {
+      const content = read(encoding, frame);
+      if (content instanceof Error) {
         channel.close();
         closed();
-      } else if (Array.isArray(content)) for (const reply of content) this.#receive(reply);
+      } else if (isBatch(content)) for (const reply of content) this.#receive(reply);
       else this.#receive(content);
     });
     channel.onClose(closed);
   }
 
-  /** @throws NoResponseError after `timeoutMs`, or when the channel closes. */
-  call(question: unknown, timeoutMs: number): Promise<unknown> {
+  /** @throws NoResponseError when the channel closes, or after `timeoutMs` if that is given. */
+  call(question: unknown, timeoutMs?: number): Promise<unknown> {
     if (this.#isClosed) return Promise.reject(new NoResponseError('the channel is closed'));
+    const { runtime, channel, encoding } = this.#options;
     this.#lastId += 1;
     const id = this.#lastId;
     return new Promise((resolve, reject) => {
-      const cancelTimer = this.#runtime.after(timeoutMs, () => this.#pending.get(id)?.fail());
+      const cancelTimer =
+        timeoutMs === undefined ? undefined : runtime.after(timeoutMs, () => this.#pending.get(id)?.fail());
       const end = () => {
-        cancelTimer();
+        cancelTimer?.();
         this.#pending.delete(id);
       };
       this.#pending.set(id, {
@@ -89,17 +83,17 @@ export class Caller {
         },
       });
       if (this.#outbox !== undefined) this.#outbox.post({ id, question });
-      else this.#channel.send(serialize({ id, question } satisfies Question));
+      else channel.send(encoding.encode({ id, question }));
     });
   }
 
   close(): void {
-    this.#channel.close();
+    this.#options.channel.close();
     // Closing a channel notifies only the other end.
     this.#failAll();
   }
 
-  #receive({ id, answer, isUnsendable }: Reply): void {
+  #receive({ id, answer, isUnsendable }: CallMessage): void {
     if (isUnsendable) this.#failUnsendable(id);
     else this.#pending.get(id)?.settle(answer);
   }
@@ -114,55 +108,59 @@ export class Caller {
   }
 }
 
+export interface AnswerOptions {
+  /** If given, a Caller that batches gets its answers in batches too. */
+  readonly batching?: Pick<Runtime, 'soon'>;
+  readonly onClosed?: () => void;
+  /** Reports a frame that cannot be read, because of which the channel is closed. */
+  readonly warn?: ((line: string) => void) | undefined;
+}
+
 /**
- * Answers the questions of a Caller at the other end. `answer` must not reject: failures are answers. With a
- * `runtime`, a Caller that batches gets its answers in batches too.
+ * Answers the questions of a Caller at the other end, each in the encoding in which it came. `answer` must
+ * not reject: failures are answers.
  */
 export function answerCalls(
   channel: Channel,
   answer: (question: unknown) => Promise<unknown>,
-  onClosed: () => void = () => undefined,
-  runtime?: Pick<Runtime, 'soon'>,
+  { batching, onClosed = () => undefined, warn }: AnswerOptions = {},
 ): void {
   const close = (): void => {
     channel.close();
     onClosed();
   };
-  const reply = (message: Reply): void => {
-    try {
-      channel.send(serialize(message));
-    } catch {
-      // The answer exceeds a frame. Closing fails the call at once.
-      close();
-    }
-  };
-  const outbox: Outbox<Reply> | undefined =
-    runtime && new Outbox(runtime, channel, ({ id }) => outbox?.post({ id, isUnsendable: true }));
-  const replyInBatch = outbox?.post.bind(outbox) ?? reply;
-  const serve = ({ id, question }: Question, send: (message: Reply) => void): void =>
-    void answer(question).then((given) => send({ id, answer: given }));
+  const outbox: Outbox | undefined =
+    batching && new Outbox(batching, channel, ({ id }) => outbox?.post({ id, isUnsendable: true }));
+  const serve = ({ id, question }: CallMessage, encoding: CallEncoding, batch?: Outbox): void =>
+    void answer(question).then((given) => {
+      if (batch !== undefined) return batch.post({ id, answer: given });
+      try {
+        channel.send(encoding.encode({ id, answer: given }));
+      } catch {
+        // The answer exceeds a frame. Closing fails the call at once.
+        close();
+      }
+    });
   channel.onFrame((frame) => {
-    const content = read<Question>(frame);
-    if (content === undefined) close();
-    else if (Array.isArray(content)) for (const message of content) serve(message, replyInBatch);
-    else serve(content, reply);
+    const encoding = encodingOf(frame);
+    const content = read(encoding, frame);
+    if (content instanceof Error) {
+      warn?.(`a peer's call cannot be read, so its connection is closed: ${content.message}`);
+      close();
+    } else if (isBatch(content)) for (const message of content) serve(message, encoding, outbox);
+    else serve(content, encoding);
   });
   channel.onClose(onClosed);
 }
 
-/** Undefined for a frame that is not a valid message. The caller then closes the channel. */
-function read<T extends Question | Reply>(frame: Buffer): T | T[] | undefined {
+function read(encoding: CallEncoding, frame: Buffer): CallMessage | readonly CallMessage[] | Error {
   try {
-    const content: unknown = deserialize(frame);
-    if (!Array.isArray(content)) return isMessage(content) ? (content as T) : undefined;
-    // Unlike `every`, this visits the holes of a sparse array.
-    return content.findIndex((one) => !isMessage(one)) < 0 ? (content as T[]) : undefined;
-  } catch {
-    return undefined;
+    return encoding.decode(frame);
+  } catch (error) {
+    return error instanceof Error ? error : new RangeError(String(error));
   }
 }
 
-/** The id is echoed, so any value but a number could make the answer exceed the size of a frame. */
-function isMessage(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && 'id' in value && typeof value.id === 'number';
+function isBatch(content: CallMessage | readonly CallMessage[]): content is readonly CallMessage[] {
+  return Array.isArray(content);
 }

@@ -1,5 +1,5 @@
-import { serialize } from 'node:v8';
 import type { Runtime } from '../runtime.ts';
+import { type CallMessage, VALUE_CALLS } from './call-encodings.ts';
 import type { Channel } from './network.ts';
 
 /** Below the limit of a channel. */
@@ -8,35 +8,39 @@ const FRAME_BYTES_MAX = 1000 << 20;
 const SHARED_BYTES_MAX = 60 << 20;
 
 /** Sends the messages of one turn of the event loop as one array, and so with one system call. */
-export class Outbox<M> {
+export class Outbox {
   readonly #runtime: Pick<Runtime, 'soon'>;
-  readonly #channel: Channel;
-  readonly #onUnsendable: (message: M) => void;
-  readonly #messages: M[] = [];
+  readonly #channel: Pick<Channel, 'send'>;
+  readonly #onUnsendable: (message: CallMessage) => void;
+  readonly #messages: CallMessage[] = [];
 
-  /** `onUnsendable` gets each message that exceeds a frame, or that cannot be cloned. */
-  constructor(runtime: Pick<Runtime, 'soon'>, channel: Channel, onUnsendable: (message: M) => void) {
+  /** `onUnsendable` gets each message that exceeds a frame, or that cannot be encoded. */
+  constructor(
+    runtime: Pick<Runtime, 'soon'>,
+    channel: Pick<Channel, 'send'>,
+    onUnsendable: (message: CallMessage) => void,
+  ) {
     this.#runtime = runtime;
     this.#channel = channel;
     this.#onUnsendable = onUnsendable;
   }
 
-  post(message: M): void {
+  post(message: CallMessage): void {
     if (this.#messages.push(message) === 1) this.#runtime.soon(() => this.#send(this.#messages.splice(0)));
   }
 
-  #send(messages: readonly M[]): void {
+  #send(messages: readonly CallMessage[]): void {
     const frame = frameOf(messages);
     if (frame !== undefined) this.#channel.send(frame);
     else if (messages.length > 1) for (const message of messages) this.#send([message]);
-    else this.#onUnsendable(messages[0] as M);
+    else this.#onUnsendable(messages[0] as CallMessage);
   }
 }
 
 /** Undefined if the messages are too large, or nested too deeply. */
-function frameOf(messages: readonly unknown[]): Buffer | undefined {
+function frameOf(messages: readonly CallMessage[]): Uint8Array | undefined {
   try {
-    const frame = serialize(messages);
+    const frame = VALUE_CALLS.encode(messages);
     return frame.length <= (messages.length > 1 ? SHARED_BYTES_MAX : FRAME_BYTES_MAX) ? frame : undefined;
   } catch {
     return undefined;

@@ -5,7 +5,7 @@ import type {
   CertificateWithKey,
   DevelopmentCertificateOptions,
   DevelopmentCertificates,
-} from './node-tls-certificates.ts';
+} from './certificates.ts';
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const DAY_MS = 86_400_000;

@@ -1,4 +1,4 @@
-import type { CertificateWithKey } from './node-tls-certificates.ts';
+import type { CertificateWithKey } from './certificates.ts';
 
 /** A certificate for both ends of mutual TLS, signed by `authority`, or else by a new one. */
 export async function createClusterCertificate(options: {

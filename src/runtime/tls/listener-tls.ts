@@ -8,7 +8,7 @@ import {
   type TlsOptions,
 } from 'node:tls';
 import { assert } from '../../base/index.ts';
-import type { CertificateWithKey } from './node-tls-certificates.ts';
+import type { CertificateWithKey } from './certificates.ts';
 
 /** A PKCS #12 archive in base64, which holds the key, and the PEM text of its certificate. */
 interface ArchivedCertificate {

@@ -7,9 +7,9 @@ import { assert, type Json, type Steps } from '../../base/index.ts';
 import { elementOf, memberOf, type Value } from '../../scan/index.ts';
 import { isAggregateName } from '../eval/aggregates.ts';
 import { rowReader } from '../eval/block-rows.ts';
+import type { Block } from '../eval/compiled-block.ts';
 import { expressionSteps, type Predicate, predicateSteps } from '../eval/evaluate.ts';
-import type { Grouping } from '../eval/grouping.ts';
-import { type Projection, projectionSteps } from '../eval/projection.ts';
+import { projectionSteps } from '../eval/projection.ts';
 import { allRows, COLLECTORS, valueOfRows } from '../eval/row-collector.ts';
 import { EFFORT_OF_STEP, type Level } from '../eval/row-levels.ts';
 import { PLACE_BYTES } from '../execution/query-memory.ts';
@@ -26,26 +26,6 @@ import { unsupported } from '../syntax/syntax-error.ts';
 import { checkValueDepth } from '../syntax/value-depth.ts';
 import { type Binder, type Evaluator, type Frame, type GroupKey, ITEM_SLOT } from './binder.ts';
 import { type TouchedPaths, withPath } from './touched-paths.ts';
-
-/** A compiled query block. */
-export interface Block {
-  /** A subquery in FROM that must read all items before it has rows, because it groups or is DISTINCT. */
-  readonly inner: { readonly block: Block; readonly slot: number } | undefined;
-  /** The terms of WHERE that can be tested before any level is iterated; undefined if there are none. */
-  readonly predicate: Predicate | undefined;
-  /** The item properties that `predicate` reads. */
-  readonly tested: TouchedPaths;
-  /** The sources of FROM, except the item itself. */
-  readonly levels: readonly Level[];
-  /** Undefined if the query neither groups nor aggregates. */
-  readonly grouping: Grouping | undefined;
-  readonly isDistinct: boolean;
-  /** The call site for comparing and serializing rows: see `Binder.newSite`. */
-  readonly site: number;
-  readonly projection: Projection;
-  /** The cost of producing one row, in the unit of `EFFORT_AT_ONCE`. */
-  readonly effort: number;
-}
 
 /** The minimum cost of producing a row, in the unit of `EFFORT_AT_ONCE`. */
 const EFFORT_OF_ROW = 6;

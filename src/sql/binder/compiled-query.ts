@@ -2,6 +2,7 @@
 
 import { finish, finishInTurns, type Steps } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
+import type { Block } from '../eval/compiled-block.ts';
 import type { QueryEnvironment } from '../eval/environment.ts';
 import { expressionSteps, type Predicate } from '../eval/evaluate.ts';
 import { LongWork } from '../eval/long-work.ts';
@@ -27,15 +28,7 @@ import {
 } from '../syntax/syntax.ts';
 import { type CountClause, countError, queryError, unsupported } from '../syntax/syntax-error.ts';
 import { type AggregateCall, Binder, type Frame, ITEM_SLOT } from './binder.ts';
-import {
-  type Block,
-  blockSteps,
-  isGathering,
-  isWholeItem,
-  itemAliases,
-  itemQuery,
-  subquerySteps,
-} from './block.ts';
+import { blockSteps, isGathering, isWholeItem, itemAliases, itemQuery, subquerySteps } from './block.ts';
 import { type ColumnPaths, columnPaths } from './column-paths.ts';
 import { CompiledTexts } from './compiled-texts.ts';
 import { pathOf } from './document-path.ts';

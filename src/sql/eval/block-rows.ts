@@ -3,8 +3,8 @@
 import type { Steps } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
 import type { Frame } from '../binder/binder.ts';
-import type { Block } from '../binder/block.ts';
 import { type MemoryCount, QueryMemory } from '../execution/query-memory.ts';
+import type { Block } from './compiled-block.ts';
 import type { Predicate } from './evaluate.ts';
 import { DistinctRows, Groups } from './grouping.ts';
 import { LATER } from './long-work.ts';

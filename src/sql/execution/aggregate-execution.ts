@@ -17,8 +17,8 @@ import {
   type Value,
 } from '../../scan/index.ts';
 import { ITEM_SLOT } from '../binder/binder.ts';
-import type { Block } from '../binder/block.ts';
 import type { DocumentPath } from '../binder/document-path.ts';
+import type { Block } from '../eval/compiled-block.ts';
 import { DistinctRows, type GatheredRows, Groups } from '../eval/grouping.ts';
 import { LATER } from '../eval/long-work.ts';
 import { RowCursor } from '../eval/row-levels.ts';

@@ -1,10 +1,12 @@
 import { createHash } from 'node:crypto';
 import { stringifyWithLongs } from '../../base/index.ts';
-import type { Gathered } from '../../scan/index.ts';
+import type { EpkRange } from '../../resource/index.ts';
+import type { Gathered, QuerySource } from '../../scan/index.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
 import type { SortedRest } from '../binder/order-key.ts';
+import type { QueryEnvironment } from '../eval/environment.ts';
 import type { DistinctRows, GatheredRows } from '../eval/grouping.ts';
-import type { ExecuteOptions } from './execute-options.ts';
+import type { QuerySpec } from '../query-spec.ts';
 import type { QueryMemory } from './query-memory.ts';
 
 /** The state that a page leaves for the next page, which would otherwise have to read earlier items again. */
@@ -74,7 +76,17 @@ function bytesOf(candidates: CarryOver['candidates']): number {
 
 interface Asked {
   readonly compiled: CompiledQuery;
-  readonly options: ExecuteOptions;
+  /** See `ExecuteOptions`. */
+  readonly options: {
+    readonly parameters: QuerySpec['parameters'];
+    readonly environment: QueryEnvironment;
+    readonly source: Pick<QuerySource, 'state'>;
+    readonly epkRange?: EpkRange;
+    readonly continuation?: string;
+    readonly carryOvers?: CarryOvers;
+    readonly nowMs?: () => number;
+    readonly runName?: () => string | undefined;
+  };
 }
 
 /**

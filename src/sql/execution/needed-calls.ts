@@ -3,7 +3,9 @@ import type { Frame } from '../binder/binder.ts';
 import { LATER } from '../eval/long-work.ts';
 import { type Level, RowCursor } from '../eval/row-levels.ts';
 import { PENDING_CALL } from '../eval/user-functions.ts';
-import type { Execution } from './execution.ts';
+import type { ExecutionState } from './execution-state.ts';
+import type { ItemReader } from './item-reader.ts';
+import type { Pacing } from './pacing.ts';
 
 /** Assumes nothing about an item, so `admit` tests both its key range and the condition. */
 const UNKNOWN = { isExact: false, isConfined: false, isParsed: true };
@@ -16,13 +18,22 @@ const ROUNDS_BY_CHANCE_MAX = 2;
 
 type Found = 'row' | 'end' | 'busy';
 
+/** The parts of an `Execution` that a dry run uses. */
+interface Host extends Pick<ExecutionState, 'compiled' | 'frame'> {
+  readonly reader: Pick<ItemReader, 'keepNext'>;
+  readonly pacing: Pacing;
+  admit(item: SourceItem, known: typeof UNKNOWN): boolean;
+  settle<T>(evaluate: () => T): Promise<T>;
+  pause(): Promise<void>;
+}
+
 /**
  * Batches the calls of user-defined functions. It evaluates many rows in a dry run to collect their calls,
  * makes the calls, and repeats that for the rows that lacked a result. One call may need the result of
  * another, so there can be several rounds.
  */
 export class NeededCalls {
-  readonly #execution: Execution;
+  readonly #execution: Host;
   readonly #cursor: RowCursor;
   /** Whether the current item or group lacks the result of a call. */
   #isWaiting = false;
@@ -30,7 +41,7 @@ export class NeededCalls {
   #isBegun = false;
   #hasRow = false;
 
-  constructor(execution: Execution) {
+  constructor(execution: Host) {
     this.#execution = execution;
     const { levels } = execution.compiled.reader;
     this.#cursor = new RowCursor(

@@ -1,9 +1,9 @@
 import type { JsonObject, Steps } from '../../base/index.ts';
 import type { SourceItem } from '../../scan/index.ts';
 import type { Evaluator, Frame } from '../binder/binder.ts';
-import type { Block } from '../binder/block.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
 import type { OrderKey } from '../binder/order-key.ts';
+import type { Block } from '../eval/compiled-block.ts';
 import type { Predicate } from '../eval/evaluate.ts';
 import type { Projection } from '../eval/projection.ts';
 import type { Level } from '../eval/row-levels.ts';

@@ -1,5 +1,4 @@
 import type { Steps } from '../../base/index.ts';
-import type { QueryTrace, Timed } from './query-trace.ts';
 
 /** The operators that turn items into rows, ordered from the page down to the items. */
 export const OPERATORS = [
@@ -17,6 +16,17 @@ export const OPERATORS = [
 
 export type OperatorName = (typeof OPERATORS)[number];
 
+/** A part of a page's work, to which time is charged. */
+export interface Timed {
+  ms: number;
+}
+
+/** Charges time to the parts of a page; see `QueryTrace`. */
+interface Stopwatch {
+  during<T>(part: Timed, work: () => T): T;
+  waiting<T>(part: Timed, work: () => Promise<T>): Promise<T>;
+}
+
 /** What an operator did for a page. */
 export interface OperatorTime extends Timed {
   readonly operator: OperatorName;
@@ -28,7 +38,7 @@ export interface OperatorTime extends Timed {
 
 /** Records the time and the rows of each operator, for a trace. */
 export class OperatorTimes {
-  readonly #trace: QueryTrace;
+  readonly #trace: Stopwatch;
   readonly #times = new Map<OperatorName, OperatorTime>();
   readonly #lastItems = new Map<OperatorName, object>();
   /** The operator in which the last evaluation was deferred. */
@@ -36,7 +46,7 @@ export class OperatorTimes {
   /** Set during the dry run that collects user-defined function calls, whose rows must not count twice. */
   #isAsking = false;
 
-  constructor(trace: QueryTrace) {
+  constructor(trace: Stopwatch) {
     this.#trace = trace;
   }
 

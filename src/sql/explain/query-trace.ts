@@ -1,5 +1,5 @@
 import type { ValueRange } from '../../scan/index.ts';
-import { OperatorTimes } from './operator-times.ts';
+import { OperatorTimes, type Timed } from './operator-times.ts';
 
 /** One read of an index, or the total of all other reads of one kind. */
 export interface Read {
@@ -18,11 +18,6 @@ export interface Read {
   ms: number;
   /** For an index: whether the result was discarded, as too large or for a better access path. */
   isDropped: boolean;
-}
-
-/** A part of a page's work, to which time is charged. */
-export interface Timed {
-  ms: number;
 }
 
 /** Records the reads of a page and the time of its parts. Each moment is charged to exactly one part. */

@@ -1,5 +1,5 @@
-import type { Block } from '../binder/block.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
+import type { Block } from '../eval/compiled-block.ts';
 import { executePage } from '../execution/execute.ts';
 import type { ExecuteOptions, QueryPage } from '../execution/execute-options.ts';
 import { type Explanation, explain } from './explanation.ts';

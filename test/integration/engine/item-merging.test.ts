@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { JsonObject } from '../../../src/base/index.ts';
-import type { ItemTarget } from '../../../src/engine/engine.ts';
+import type { ItemTarget } from '../../../src/engine/messages.ts';
 import { EngineDeployment, type EngineRegion } from '../../kit/engine-deployment.ts';
 
 const TARGET: ItemTarget = { path: { database: 'd', container: 'c' }, id: 'i', partitionKey: ['p'] };

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { JsonObject } from '../../../src/base/index.ts';
-import type { ItemTarget } from '../../../src/engine/engine.ts';
+import type { ItemTarget } from '../../../src/engine/messages.ts';
 import { DatabaseError } from '../../../src/errors/index.ts';
 import { EngineDeployment, type EngineRegion } from '../../kit/engine-deployment.ts';
 

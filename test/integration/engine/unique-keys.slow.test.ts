@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { Json, JsonObject } from '../../../src/base/index.ts';
 import { VersionVector } from '../../../src/causality/index.ts';
-import type { BatchOperation, ItemResult } from '../../../src/engine/engine.ts';
+import type { BatchOperation, ItemResult } from '../../../src/engine/messages.ts';
 import { EngineDeployment, type EngineRegion } from '../../kit/engine-deployment.ts';
 
 const PATH = { database: 'd', container: 'c' };

@@ -20,10 +20,10 @@ import {
   isMerged,
   liveIncarnations,
   patchBase,
-  type StoredPut,
   visiblePut,
 } from '../../../src/merge/item-state.ts';
 import type { ItemOperation, Loser, Put } from '../../../src/merge/operation.ts';
+import type { StoredPut } from '../../../src/merge/register.ts';
 import { ownTtl, type PathEdit } from '../../../src/resource/index.ts';
 import { applyEdits, textOf } from '../../kit/item-edits.ts';
 import { referenceConflicts, referenceVisible, withoutSystem } from '../../kit/item-reference.ts';

@@ -365,9 +365,9 @@ class ChannelEnd implements Channel {
 }
 
 /**
- * Whether V8's serializer made the frame, as it does for calls between regions; no other begins like that. It
- * writes a whole number in one of two ways, as the number happens to be kept in memory, and that depends on
- * what the process did before: it is no part of the story.
+ * Whether V8's serializer made the frame, as it does for calls at cluster version 1; no other begins like
+ * that. It writes a whole number in one of two ways, as the number happens to be kept in memory, and that
+ * depends on what the process did before: it is no part of the story.
  */
 function isSerialized(frame: Buffer): boolean {
   return frame[0] === 0xff;

@@ -170,3 +170,10 @@ export function isLocal({ args }: Call): boolean {
 export function uses(args: readonly Argument[], steps: RegExp): boolean {
   return allCalls(args).some(({ name }) => steps.test(name));
 }
+
+/** A call with the calls that modulate it, such as `by()` and `option()`. */
+export interface Step extends Call {
+  readonly modulators: Call[];
+  /** How many modulators came before the step; only `repeat()` has any. */
+  readonly leading: number;
+}

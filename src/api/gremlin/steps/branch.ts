@@ -8,6 +8,7 @@ import {
   asPredicate,
   cannotBind,
   RECORDING,
+  type Step,
   Traversal,
   token,
   uses,
@@ -35,7 +36,6 @@ import {
   modulated,
   modulatorsOf,
   type Position,
-  type Step,
   type StepDefinition,
   type StepTable,
 } from '../traversal/step.ts';

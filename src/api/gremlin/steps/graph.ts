@@ -10,7 +10,7 @@ import { type Condition, conditionsKey } from '../graph/conditions.ts';
 import type { Direction, Graph } from '../graph/graph.ts';
 import type { ItemKey } from '../graph/layout.ts';
 import { Predicate } from '../language/predicate.ts';
-import { literal, token } from '../language/syntax.ts';
+import { literal, type Step, token } from '../language/syntax.ts';
 import { typed } from '../language/typed-number.ts';
 import {
   Edge,
@@ -33,7 +33,7 @@ import {
   paced,
   type Run,
 } from '../traversal/flow.ts';
-import { define, type Step, type StepDefinition, type StepTable, stringsOf } from '../traversal/step.ts';
+import { define, type StepDefinition, type StepTable, stringsOf } from '../traversal/step.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 import { conditionsOf } from './filter.ts';
 import { CACHED_LIST_MAX, hopOf, hopping, hoppingLazily } from './hop.ts';

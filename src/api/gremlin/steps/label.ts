@@ -2,7 +2,7 @@
 
 import { fail } from '../errors.ts';
 import { parseMath } from '../language/math.ts';
-import { Traversal } from '../language/syntax.ts';
+import { type Step, Traversal } from '../language/syntax.ts';
 import { typed } from '../language/typed-number.ts';
 import { numberOf, Path, setOf, Token, type Value, ValueMap } from '../language/values.ts';
 import {
@@ -21,7 +21,6 @@ import {
   define,
   modulated,
   modulatorsOf,
-  type Step,
   type StepTable,
   stringsOf,
 } from '../traversal/step.ts';

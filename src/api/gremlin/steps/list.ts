@@ -1,6 +1,7 @@
 /** The steps that treat one traverser's list, set or path as a whole. */
 import { fail } from '../errors.ts';
 import type { Predicate } from '../language/predicate.ts';
+import type { Step } from '../language/syntax.ts';
 import {
   checkValueSize,
   displayOf,
@@ -13,7 +14,7 @@ import {
   ValueMap,
 } from '../language/values.ts';
 import { filterValues, mapping, mapValues, type Operator } from '../traversal/flow.ts';
-import { define, type Step, type StepDefinition, type StepTable } from '../traversal/step.ts';
+import { define, type StepDefinition, type StepTable } from '../traversal/step.ts';
 import { joinTexts } from './text.ts';
 
 /** The least that `weigh` gives for one pair of `product()`. */

@@ -3,7 +3,7 @@
 import { isNumeric, sortInTurns } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import { compare } from '../language/compare.ts';
-import { isLocal, token } from '../language/syntax.ts';
+import { isLocal, type Step, token } from '../language/syntax.ts';
 import { typed } from '../language/typed-number.ts';
 import { numberOf, Path, Token, unfold, type Value, ValueMap } from '../language/values.ts';
 import { WORK_PER_SLICE } from '../traversal/budget.ts';
@@ -26,14 +26,7 @@ import {
   resultsOf,
   unbulk,
 } from '../traversal/flow.ts';
-import {
-  define,
-  modulated,
-  modulatorsOf,
-  type Step,
-  type StepDefinition,
-  type StepTable,
-} from '../traversal/step.ts';
+import { define, modulated, modulatorsOf, type StepDefinition, type StepTable } from '../traversal/step.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 
 /** A barrier between hops collects about this many distinct traversers before it passes them on. */

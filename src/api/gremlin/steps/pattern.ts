@@ -1,7 +1,7 @@
 /** `where()` and `match()`, in which `as()` at either end of a child traversal names a variable. */
 import { fail } from '../errors.ts';
 import { Predicate } from '../language/predicate.ts';
-import { type Argument, type Call, Traversal } from '../language/syntax.ts';
+import { type Argument, type Call, type Step, Traversal } from '../language/syntax.ts';
 import { isEqual, stringOf, unfold, type Value, ValueMap } from '../language/values.ts';
 import {
   type Batch,
@@ -17,7 +17,7 @@ import {
   resultsOf,
   singles,
 } from '../traversal/flow.ts';
-import { type Compiler, define, modulated, type Step, type StepTable, stringsOf } from '../traversal/step.ts';
+import { type Compiler, define, modulated, type StepTable, stringsOf } from '../traversal/step.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 import { connective } from './filter.ts';
 import { selection } from './label.ts';

@@ -1,6 +1,14 @@
 /** Steps that reduce traversers to one value, or record them in a side effect. */
 import { fail } from '../errors.ts';
-import { type Argument, allCalls, isRecording, literal, Traversal, token } from '../language/syntax.ts';
+import {
+  type Argument,
+  allCalls,
+  isRecording,
+  literal,
+  type Step,
+  Traversal,
+  token,
+} from '../language/syntax.ts';
 import { Token, unfold, type Value, ValueMap } from '../language/values.ts';
 import {
   afterBarrier,
@@ -20,7 +28,6 @@ import {
   define,
   modulated,
   modulatorsOf,
-  type Step,
   type StepDefinition,
   type StepTable,
   stringsOf,

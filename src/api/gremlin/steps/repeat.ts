@@ -7,7 +7,7 @@
  */
 import { isNumeric } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
-import { type Argument, type Call, Traversal, token } from '../language/syntax.ts';
+import { type Argument, type Call, type Step, Traversal, token } from '../language/syntax.ts';
 import { keyOf } from '../language/values.ts';
 import { SERVICE_LIMITS } from '../limits.ts';
 import { hasEffects, isBarrier, isLimit, someCall } from '../traversal/demand.ts';
@@ -20,7 +20,7 @@ import {
   type PerTraverser,
   paced,
 } from '../traversal/flow.ts';
-import { type Compiler, modulated, type Step, stringsOf } from '../traversal/step.ts';
+import { type Compiler, modulated, stringsOf } from '../traversal/step.ts';
 import { conditionsOf } from './filter.ts';
 import { growingBarrier } from './order.ts';
 import { GoalDistances, type RoutePlan, routePlanOf } from './route-plan.ts';

@@ -4,7 +4,7 @@
  * *goal*, a value that can be a result. The loop then abandons the paths that cannot reach a goal in time.
  */
 import { Predicate } from '../language/predicate.ts';
-import { type Argument, allCalls, asPredicate, type Call, Traversal } from '../language/syntax.ts';
+import { type Argument, allCalls, asPredicate, type Call, type Step, Traversal } from '../language/syntax.ts';
 import { keyOf, plainValue, type Value } from '../language/values.ts';
 import type { Holding } from '../traversal/budget.ts';
 import {
@@ -15,7 +15,7 @@ import {
   type PerTraverser,
   runEach,
 } from '../traversal/flow.ts';
-import { type Compiler, modulatorsOf, type Step } from '../traversal/step.ts';
+import { type Compiler, modulatorsOf } from '../traversal/step.ts';
 import { Traverser } from '../traversal/traverser.ts';
 import { withoutInfix } from './pattern.ts';
 

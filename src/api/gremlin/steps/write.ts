@@ -7,7 +7,16 @@ import { fail } from '../errors.ts';
 import type { Assignment } from '../graph/edits.ts';
 import { changedAfterRead } from '../graph/read-set.ts';
 import { Predicate } from '../language/predicate.ts';
-import { type Argument, allCalls, type Call, literal, token, uses, WRITING } from '../language/syntax.ts';
+import {
+  type Argument,
+  allCalls,
+  type Call,
+  literal,
+  type Step,
+  token,
+  uses,
+  WRITING,
+} from '../language/syntax.ts';
 import {
   CardinalityValue,
   Edge,
@@ -38,14 +47,7 @@ import {
   type Run,
   unbulk,
 } from '../traversal/flow.ts';
-import {
-  type Compiler,
-  define,
-  modulated,
-  modulatorsOf,
-  type Step,
-  type StepTable,
-} from '../traversal/step.ts';
+import { type Compiler, define, modulated, modulatorsOf, type StepTable } from '../traversal/step.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 import { selection } from './label.ts';
 import { applyUpdate, conflictOf, isSelfContained } from './update.ts';

@@ -4,7 +4,14 @@
  */
 import { fail } from '../errors.ts';
 import { Predicate } from '../language/predicate.ts';
-import { type Argument, type Call, literal, Traversal, unknownMethod } from '../language/syntax.ts';
+import {
+  type Argument,
+  type Call,
+  literal,
+  type Step,
+  Traversal,
+  unknownMethod,
+} from '../language/syntax.ts';
 import { plainValue, Token } from '../language/values.ts';
 import { BRANCH_STEPS } from '../steps/branch.ts';
 import { DATE_STEPS } from '../steps/date.ts';
@@ -31,7 +38,7 @@ import {
   singles,
 } from './flow.ts';
 import type { Profiler } from './profiler.ts';
-import { type Compiler, checkSignature, modulatorsOf, type Step, signatureOf } from './step.ts';
+import { type Compiler, checkSignature, modulatorsOf, signatureOf } from './step.ts';
 
 const STEPS = new Map(
   [

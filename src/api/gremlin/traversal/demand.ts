@@ -6,9 +6,16 @@
  */
 
 import { isNumeric } from '../../../base/index.ts';
-import { asPredicate, type Call, isLocal, isRecording, Traversal, WRITING } from '../language/syntax.ts';
+import {
+  asPredicate,
+  type Call,
+  isLocal,
+  isRecording,
+  type Step,
+  Traversal,
+  WRITING,
+} from '../language/syntax.ts';
 import { plainValue } from '../language/values.ts';
-import type { Step } from './step.ts';
 import type { Traverser } from './traverser.ts';
 
 /** Before a limit, each page or batch is this many times larger than the last, so a long search needs few. */

@@ -1,13 +1,6 @@
 /** How steps are declared: a signature of argument types, and a function that builds the operator. */
-import { type Argument, type Call, cannotBind, typeOf } from '../language/syntax.ts';
+import { type Argument, type Call, cannotBind, type Step, typeOf } from '../language/syntax.ts';
 import type { Operator, PerTraverser, Projection, Run } from './flow.ts';
-
-/** A call with the calls that modulate it, such as `by()` and `option()`. */
-export interface Step extends Call {
-  readonly modulators: Call[];
-  /** How many modulators came before the step; only `repeat()` has any. */
-  readonly leading: number;
-}
 
 export interface Compiler {
   readonly run: Run;

@@ -18,7 +18,7 @@ import {
   MongoError,
 } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
-import { type DefinitionChange, decodeHistory } from './definition-history.ts';
+import { type DefinitionChange, decodeHistory } from './definition-change.ts';
 import { ID_INDEX, type Index, parseIndex } from './index-definition.ts';
 import { collectionNameOf, type Namespace } from './namespace.ts';
 import { type TimeSeries, timeSeriesOf } from './time-series.ts';

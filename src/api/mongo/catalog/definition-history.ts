@@ -2,38 +2,14 @@
 import { type Doc, doc, isIdentical } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
 import type { Collection, Schema } from './collection.ts';
+import type { DefinitionChange } from './definition-change.ts';
 import { ID_INDEX, type Index } from './index-definition.ts';
 
 const CHANGES_MAX = 128;
 /** The options of an index that `collMod` changes. */
 const INDEX_SETTINGS = ['hidden', 'expireAfterSeconds', 'unique', 'prepareUnique'];
 
-export interface DefinitionChange {
-  /** Rises within a collection, so it also identifies the change. */
-  readonly timeMs: number;
-  /** The `operationType` of its event. */
-  readonly type: string;
-  readonly description: Doc;
-  /** For `modify`: the event's `stateBeforeChange`. */
-  readonly before?: Doc | undefined;
-  /** For `rename`: the old name, the new name, and the rid of the collection that the rename dropped. */
-  readonly from?: string | undefined;
-  readonly to?: string | undefined;
-  readonly droppedRid?: string | undefined;
-}
-
 type Untimed = Omit<DefinitionChange, 'timeMs'>;
-
-export function decodeHistory(stored: readonly Doc[]): DefinitionChange[] {
-  return stored.map((entry) => {
-    const fields = new Fields('history', entry);
-    const [type = '', from, to, droppedRid] = ['type', 'from', 'to', 'droppedRid'].map((name) =>
-      fields.string(name),
-    );
-    const [description = doc(), before] = ['description', 'before'].map((name) => fields.document(name));
-    return { timeMs: fields.count('timeMs') ?? 0, type, description, before, from, to, droppedRid };
-  });
-}
 
 /** Returns `history` with `changes` appended, and without the oldest entries if there are too many. */
 export function extended(

@@ -13,7 +13,8 @@ import {
   type Timestamp,
 } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
-import { type DefinitionChange, recordsImages } from '../catalog/definition-history.ts';
+import type { DefinitionChange } from '../catalog/definition-change.ts';
+import { recordsImages } from '../catalog/definition-history.ts';
 import { catalogTimestamp, timeOf, timestampOf } from '../session/cluster-time.ts';
 import { describeUpdate } from '../update/index.ts';
 

@@ -8,19 +8,10 @@ import {
 } from '../../../account/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { badRequest, found } from '../http/errors.ts';
+import { empty, list, ok } from '../http/exchange.ts';
 import { object, objects, required, text } from '../http/fields.ts';
-import {
-  ACCOUNT,
-  type Call,
-  empty,
-  GROUP,
-  list,
-  NAMESPACE,
-  ok,
-  type Route,
-  SUBSCRIPTION,
-  sameName,
-} from '../http/route.ts';
+import { ACCOUNT, GROUP, NAMESPACE, SUBSCRIPTION, sameName } from '../http/paths.ts';
+import type { Call, Route } from '../http/route.ts';
 import type { AccountRecord } from '../store.ts';
 import { LOCATIONS, locationNamed } from '../subscription/locations.ts';
 import { demandAllowed } from '../subscription/policies.ts';

@@ -5,7 +5,7 @@ import { assert } from '../../../base/index.ts';
 import { accountResourceId } from '../../protocol/index.ts';
 import type { HostedAccount, ProviderOptions, TenantPlan } from '../hosted-account.ts';
 import { badRequest, found, ProviderError } from '../http/errors.ts';
-import { sameName } from '../http/route.ts';
+import { sameName } from '../http/paths.ts';
 import type { AccountRecord, ProviderStore } from '../store.ts';
 import { policyFences } from '../subscription/policies.ts';
 

@@ -2,8 +2,10 @@
 import { KEY_KINDS, type KeyKind } from '../../../account/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { badRequest } from '../http/errors.ts';
+import { ok } from '../http/exchange.ts';
 import { required, text } from '../http/fields.ts';
-import { ACCOUNT, type Call, ok, type Route, sameName } from '../http/route.ts';
+import { ACCOUNT, sameName } from '../http/paths.ts';
+import type { Call, Route } from '../http/route.ts';
 import { KEY_NAMES } from './account-resource.ts';
 
 const READ_ONLY_KINDS = ['primaryReadOnly', 'secondaryReadOnly'] as const;

@@ -1,12 +1,11 @@
 /** Long-running operations, and the lock that allows one change of an account at a time. */
-import type { JsonObject } from '../../../base/index.ts';
 import { type HttpResponse, sleep } from '../../../runtime/index.ts';
 import { SUBSCRIPTION_ID } from '../../protocol/index.ts';
 import type { ProviderOptions } from '../hosted-account.ts';
 import { found, ProviderError } from '../http/errors.ts';
-import { type Call, NAMESPACE, ok, type Route, SUBSCRIPTION } from '../http/route.ts';
+import { type AuthorizedRequest, ok } from '../http/exchange.ts';
+import { NAMESPACE, SUBSCRIPTION } from '../http/paths.ts';
 import type { OperationRecord, ProviderStore } from '../store.ts';
-import { accountResource } from './account-resource.ts';
 
 const OPERATIONS_KEPT = 1000;
 /**
@@ -18,8 +17,8 @@ const STOP_WAIT_MS = 3000;
 const CONDITION_POLL_MS = 100;
 const CONDITION_TIMEOUT_MS = 3_600_000;
 /** Without this header, the Python clients poll only every 30 s. */
-const RETRY_AFTER = ['retry-after', '1'];
-const BASE = `${SUBSCRIPTION}${NAMESPACE}/locations/global`;
+export const RETRY_AFTER = ['retry-after', '1'];
+export const BASE = `${SUBSCRIPTION}${NAMESPACE}/locations/global`;
 
 export class Operations {
   readonly #options: ProviderOptions;
@@ -54,7 +53,11 @@ export class Operations {
   }
 
   /** Runs `work` in the background while holding `locks`, and returns the headers for polling it. */
-  async start(call: Call, locks: readonly string[], work: () => Promise<void>): Promise<string[]> {
+  async start(
+    call: AuthorizedRequest,
+    locks: readonly string[],
+    work: () => Promise<void>,
+  ): Promise<string[]> {
     const release = this.lock(locks);
     const id = this.#options.runtime.uuid();
     const record: OperationRecord = { id, account: call.param('account'), status: 'Dequeued' };
@@ -95,7 +98,11 @@ export class Operations {
   }
 
   /** As `start`, with the 202 response of an action or a deletion. */
-  async accept(call: Call, locks: readonly string[], work: () => Promise<void>): Promise<HttpResponse> {
+  async accept(
+    call: AuthorizedRequest,
+    locks: readonly string[],
+    work: () => Promise<void>,
+  ): Promise<HttpResponse> {
     return ok({ status: 'Enqueued' }, 202, await this.start(call, locks, work));
   }
 
@@ -158,25 +165,3 @@ export function interrupted(): ProviderError {
   const message = 'The operation was interrupted. Read the resource, and repeat the request if necessary.';
   return new ProviderError(503, 'OperationInterrupted', message);
 }
-
-function statusBody({ status, error }: OperationRecord): JsonObject {
-  return { status, ...(error && { error }) };
-}
-
-async function readStatus({ provider, param }: Call): Promise<HttpResponse> {
-  return ok(statusBody(await provider.operations.poll(param('operation'))), 200, RETRY_AFTER);
-}
-
-/** Clients read the result of an update from this route, so it returns the whole account. */
-async function readResult(call: Call): Promise<HttpResponse> {
-  const operation = await call.provider.operations.poll(call.param('operation'));
-  if (operation.status === 'Dequeued') return ok(statusBody(operation), 202, RETRY_AFTER);
-  if (operation.status === 'Failed') return ok(statusBody(operation), 400);
-  const record = call.provider.accounts.find(operation.account);
-  return ok(record === undefined ? statusBody(operation) : accountResource(call, record));
-}
-
-export const OPERATION_ROUTES: readonly Route[] = [
-  { method: 'GET', path: `${BASE}/operationsStatus/{operation}`, run: readStatus },
-  { method: 'GET', path: `${BASE}/operationResults/{operation}`, run: readResult },
-];

@@ -12,8 +12,10 @@ import {
 } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import { badRequest, found } from '../http/errors.ts';
+import { empty, list, ok } from '../http/exchange.ts';
 import { object, objects, required, text, texts } from '../http/fields.ts';
-import { ACCOUNT, type Call, empty, list, ok, type Route, sameName } from '../http/route.ts';
+import { ACCOUNT, sameName } from '../http/paths.ts';
+import type { Call, Route } from '../http/route.ts';
 
 const ROLES_MAX = 100;
 const ASSIGNMENTS_MAX = 2000;

@@ -2,7 +2,8 @@
 import type { JsonObject } from '../../../base/index.ts';
 import { badRequest } from '../http/errors.ts';
 import { object, required } from '../http/fields.ts';
-import { ACCOUNT, type Call } from '../http/route.ts';
+import { ACCOUNT } from '../http/paths.ts';
+import type { Call } from '../http/route.ts';
 
 /**
  * Wraps `properties` as a resource. Below the account, the segments of its id alternate between types and

@@ -4,8 +4,10 @@ import { type ContainerRecord, type DatabaseRecord, isHiddenDatabase } from '../
 import type { JsonObject } from '../../../base/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { badRequest, found } from '../http/errors.ts';
+import { empty, list, ok } from '../http/exchange.ts';
 import { object } from '../http/fields.ts';
-import { ACCOUNT, type Call, empty, list, ok, type Route } from '../http/route.ts';
+import { ACCOUNT } from '../http/paths.ts';
+import type { Call, Route } from '../http/route.ts';
 import { CASSANDRA } from './cassandra-family.ts';
 import { childResource, resourceOf, systemProperties } from './child-resource.ts';
 import { GREMLIN, SQL, TABLE } from './document-families.ts';

@@ -1,8 +1,10 @@
 /** Stored procedures, triggers and user-defined functions of SQL containers. */
 import type { JsonObject } from '../../../base/index.ts';
 import { unlessMissing } from '../http/errors.ts';
+import { empty, list, ok } from '../http/exchange.ts';
 import { objects } from '../http/fields.ts';
-import { ACCOUNT, type Call, empty, list, ok, type Route, sameName } from '../http/route.ts';
+import { ACCOUNT, sameName } from '../http/paths.ts';
+import type { Call, Route } from '../http/route.ts';
 import { childResource, resourceOf } from './child-resource.ts';
 import { callSql } from './data-plane.ts';
 

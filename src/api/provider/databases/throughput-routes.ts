@@ -10,8 +10,9 @@ import {
 } from '../../../resource/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { badRequest, found } from '../http/errors.ts';
+import { ok } from '../http/exchange.ts';
 import { integer, object } from '../http/fields.ts';
-import { type Call, ok, type Route } from '../http/route.ts';
+import type { Call, Route } from '../http/route.ts';
 import { childResource, systemProperties } from './child-resource.ts';
 import { callSql } from './data-plane.ts';
 

@@ -1,7 +1,8 @@
 /** Reads a deployment request, and refuses the errors that can be found without evaluating its template. */
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
 import { object, required, tagMap, text } from '../http/fields.ts';
-import { type Call, sameName } from '../http/route.ts';
+import { sameName } from '../http/paths.ts';
+import type { Call } from '../http/route.ts';
 import { EVALUATOR_FUNCTIONS, ownFunctionsOf } from './evaluator.ts';
 import { pureFunction } from './functions.ts';
 import { SCOPE_FUNCTIONS } from './scope-functions.ts';

@@ -4,17 +4,25 @@ import type { Caller } from '../../protocol/index.ts';
 import { interrupted } from '../accounts/operations.ts';
 import type { ProviderOptions } from '../hosted-account.ts';
 import { ProviderError } from '../http/errors.ts';
-import { isWithin, sameName } from '../http/route.ts';
-import { DEPLOYMENT_TYPE, typeOfId } from '../resources/resource-types.ts';
+import { DEPLOYMENT_TYPE, isWithin, sameName, typeOfId } from '../http/paths.ts';
 import type { DeploymentRecord, ProviderStore } from '../store.ts';
-import type { Result, TemplateRun } from './template-run.ts';
-import { SECRECY } from './values.ts';
+import { type Result, SECRECY } from './values.ts';
 
 /**
  * The history's size limit. Every change of the provider's state rewrites the history, so the oldest
  * deployments are dropped.
  */
 const HISTORY_CHARACTERS_MAX = 2 << 20;
+
+/** What the history reads of a `TemplateRun`. */
+interface Run {
+  readonly request: { readonly id: string; readonly tags: DeploymentRecord['tags'] };
+  readonly pass: { readonly correlationId: string };
+  readonly parameters: ReadonlyMap<string, Result>;
+  readonly outputs: ReadonlyMap<string, Result>;
+  readonly steps: readonly { readonly id: string; readonly error?: JsonObject }[];
+  execute(): Promise<void>;
+}
 
 export class Deployments {
   readonly #options: ProviderOptions;
@@ -64,7 +72,7 @@ export class Deployments {
    * Records the run as `Running`. The caller must call the returned function, which executes the run and
    * records its outcome.
    */
-  async begin(run: TemplateRun): Promise<() => Promise<void>> {
+  async begin(run: Run): Promise<() => Promise<void>> {
     const key = run.request.id.toLowerCase();
     this.demandIdle(key);
     this.#running.add(key);
@@ -100,7 +108,7 @@ export class Deployments {
   }
 
   #recordOf(
-    { request, pass, parameters, steps }: TemplateRun,
+    { request, pass, parameters, steps }: Run,
     startMs: number,
     outcome: JsonObject,
   ): DeploymentRecord {

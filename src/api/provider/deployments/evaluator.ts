@@ -3,7 +3,7 @@
  * loops and user-defined functions.
  */
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
-import { sameName } from '../http/route.ts';
+import { sameName } from '../http/paths.ts';
 import { checkValue, readDeclaration } from './declarations.ts';
 import { elementOf, pureFunction } from './functions.ts';
 import { type Expression, parseString } from './syntax.ts';

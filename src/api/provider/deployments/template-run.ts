@@ -4,9 +4,9 @@
  */
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
 import { ProviderError } from '../http/errors.ts';
-import { type Call, sameName } from '../http/route.ts';
-import type { InnerRequest } from '../provider.ts';
-import { DEPLOYMENT_TYPE, isKnownType, typeOfId } from '../resources/resource-types.ts';
+import { DEPLOYMENT_TYPE, sameName, typeOfId } from '../http/paths.ts';
+import type { Call, InnerRequest } from '../http/route.ts';
+import { isKnownType } from '../resources/resource-types.ts';
 import { checkValue, readDeclaration } from './declarations.ts';
 import {
   checkDeploymentName,
@@ -28,6 +28,7 @@ import {
   markSecret,
   measure,
   memberOf,
+  type Result,
   SECRECY,
   type Tracked,
   UNKNOWN,
@@ -43,11 +44,6 @@ export interface Pass {
   /** The requests for resources so far. A dry run sends none of them. */
   readonly requests: InnerRequest[];
   resourceCount: number;
-}
-
-/** A parameter or an output. */
-export interface Result extends Tracked {
-  readonly type: string;
 }
 
 /**

@@ -1,7 +1,7 @@
 /** The values of template expressions: their bounds, their secrecy, and their types. */
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
 import { ProviderError } from '../http/errors.ts';
-import { sameName } from '../http/route.ts';
+import { sameName } from '../http/paths.ts';
 
 /**
  * In a dry run, the placeholder for secure parameters and for values that only a deployed resource can
@@ -125,4 +125,9 @@ export async function within<T>(place: string, work: () => T | Promise<T>): Prom
     const placed = message.length > 1000 ? message : `${place}: ${message}`;
     throw new ProviderError(status, String(body.code), placed, { ...body, message: placed });
   }
+}
+
+/** A parameter or an output. */
+export interface Result extends Tracked {
+  readonly type: string;
 }

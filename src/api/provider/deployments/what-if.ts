@@ -2,8 +2,8 @@
 import { foldedRegionName } from '../../../account/index.ts';
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
 import { unlessMissing } from '../http/errors.ts';
-import type { InnerRequest } from '../provider.ts';
-import { typeOfId } from '../resources/resource-types.ts';
+import { typeOfId } from '../http/paths.ts';
+import type { InnerRequest } from '../http/route.ts';
 import type { Pass } from './template-run.ts';
 import { canonical, measure, memberOf, UNKNOWN } from './values.ts';
 

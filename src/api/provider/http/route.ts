@@ -1,14 +1,14 @@
 /** The route table's types, and matching of request paths against it. */
-import type { Json, JsonObject } from '../../../base/index.ts';
-import type { HttpRequest, HttpResponse } from '../../../runtime/index.ts';
-import { type Caller, jsonResponse, type Right } from '../../protocol/index.ts';
-import type { Account } from '../accounts/accounts.ts';
-import type { Provider } from '../provider.ts';
-
-export const SUBSCRIPTION = '/subscriptions/{subscription}';
-export const GROUP = `${SUBSCRIPTION}/resourceGroups/{group}`;
-export const NAMESPACE = '/providers/Microsoft.DocumentDB';
-export const ACCOUNT = `${GROUP}${NAMESPACE}/databaseAccounts/{account}`;
+import type { JsonObject } from '../../../base/index.ts';
+import type { HttpResponse } from '../../../runtime/index.ts';
+import type { Right } from '../../protocol/index.ts';
+import type { Account, Accounts } from '../accounts/accounts.ts';
+import type { Operations } from '../accounts/operations.ts';
+import type { Deployments } from '../deployments/deployments.ts';
+import type { ProviderOptions } from '../hosted-account.ts';
+import type { ProviderStore } from '../store.ts';
+import type { AuthorizedRequest } from './exchange.ts';
+import { sameName } from './paths.ts';
 
 export interface Route {
   readonly method: string;
@@ -27,20 +27,20 @@ export interface Route {
   readonly run: (call: Call) => HttpResponse | Promise<HttpResponse>;
 }
 
-/** An authorized request. Its subscription exists. */
-export interface Call {
-  readonly provider: Provider;
-  readonly caller: Caller;
-  readonly request: HttpRequest;
-  readonly query: URLSearchParams;
-  /** The decoded path, with the route's spelling of its fixed segments. */
-  readonly id: string;
-  /** The management listener as the caller reached it. */
-  readonly url: URL;
-  /** The decoded value of `{name}`; empty if the route has no such segment. */
-  param(name: string): string;
-  /** @throws ProviderError 400 unless the body is a JSON object. */
-  body(): JsonObject;
+/** What a route can use of the `Provider`, whose methods have the details. */
+interface ProviderParts {
+  readonly options: ProviderOptions;
+  readonly store: ProviderStore;
+  readonly accounts: Accounts;
+  readonly operations: Operations;
+  readonly deployments: Deployments;
+  send(outer: Call, inner: InnerRequest): Promise<JsonObject>;
+  check(outer: Call, inner: InnerRequest): void;
+}
+
+/** A request, with the provider that serves it. */
+export interface Call extends AuthorizedRequest {
+  readonly provider: ProviderParts;
   /** The running account that the path names. @throws ProviderError 404, or 409 if it is not running. */
   account(): Account;
 }
@@ -59,23 +59,12 @@ export function match({ path }: Route, segments: readonly string[]): Map<string,
   return values;
 }
 
-/** Resource Manager ignores case in names and ids. */
-export function sameName(a: string, b: string): boolean {
-  return a.toLowerCase() === b.toLowerCase();
-}
-
-/** Whether the id is the scope, or lies below it. */
-export function isWithin(id: string, scope: string): boolean {
-  return sameName(`${id}/`.slice(0, scope.length + 1), `${scope}/`);
-}
-
-/** A JSON response, with status 200 unless given. */
-export const ok = jsonResponse;
-
-export function list(value: readonly Json[]): HttpResponse {
-  return ok({ value: [...value] });
-}
-
-export function empty(status = 204): HttpResponse {
-  return { status, headers: [], body: undefined };
+/** An internal request that a route makes on behalf of its caller. */
+export interface InnerRequest {
+  readonly method: string;
+  /** The path, not yet escaped. */
+  readonly id: string;
+  readonly body?: JsonObject | undefined;
+  /** By default that of the outer request. */
+  readonly apiVersion?: string | undefined;
 }

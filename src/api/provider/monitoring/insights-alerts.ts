@@ -4,8 +4,10 @@ import type { JsonObject } from '../../../base/index.ts';
 import { type AlertRule, oneOf, parseAlertRule, parseWebhook } from '../../../monitor/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { badRequest, found, ProviderError } from '../http/errors.ts';
+import { empty, list, ok } from '../http/exchange.ts';
 import { flag, integer, object, objects, required, tagMap, text, texts } from '../http/fields.ts';
-import { type Call, empty, GROUP, list, ok, type Route, SUBSCRIPTION, sameName } from '../http/route.ts';
+import { GROUP, SUBSCRIPTION, sameName } from '../http/paths.ts';
+import type { Call, Route } from '../http/route.ts';
 import { INSIGHTS } from './insights-metrics.ts';
 import { durationMs, isoTime } from './time-span.ts';
 

@@ -15,7 +15,9 @@ import {
 } from '../../../monitor/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { badRequest } from '../http/errors.ts';
-import { ACCOUNT, type Call, list, ok, type Route } from '../http/route.ts';
+import { list, ok } from '../http/exchange.ts';
+import { ACCOUNT } from '../http/paths.ts';
+import type { Call, Route } from '../http/route.ts';
 import { localized } from './provider-metrics.ts';
 import { AVAILABILITIES, isoTime, spanOf } from './time-span.ts';
 

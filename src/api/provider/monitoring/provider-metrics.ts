@@ -17,7 +17,9 @@ import {
 } from '../../../monitor/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { badRequest, found } from '../http/errors.ts';
-import { ACCOUNT, type Call, list, type Route } from '../http/route.ts';
+import { list } from '../http/exchange.ts';
+import { ACCOUNT } from '../http/paths.ts';
+import type { Call, Route } from '../http/route.ts';
 import { AVAILABILITIES, isoTime, spanOf } from './time-span.ts';
 
 interface View {

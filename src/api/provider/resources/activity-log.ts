@@ -4,12 +4,13 @@ import type { JsonObject } from '../../../base/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { SUBSCRIPTION_ID } from '../../protocol/index.ts';
 import { badRequest } from '../http/errors.ts';
+import { ok } from '../http/exchange.ts';
 import { integer, objects } from '../http/fields.ts';
-import { type Call, isWithin, ok, type Route, SUBSCRIPTION, sameName } from '../http/route.ts';
+import { isWithin, SUBSCRIPTION, sameName, typeOfId } from '../http/paths.ts';
+import type { Call, Route } from '../http/route.ts';
 import { INSIGHTS } from '../monitoring/insights-metrics.ts';
 import { spanOf } from '../monitoring/time-span.ts';
 import { readFilter } from './filter.ts';
-import { typeOfId } from './resource-types.ts';
 
 type Named = { readonly value: string; readonly localizedValue: string };
 type Event = ReturnType<typeof eventOf>;

@@ -2,18 +2,10 @@
 import type { JsonObject } from '../../../base/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { badRequest, found } from '../http/errors.ts';
+import { empty, list, ok } from '../http/exchange.ts';
 import { object, required, text } from '../http/fields.ts';
-import {
-  type Call,
-  empty,
-  GROUP,
-  isWithin,
-  list,
-  ok,
-  type Route,
-  SUBSCRIPTION,
-  sameName,
-} from '../http/route.ts';
+import { GROUP, isWithin, SUBSCRIPTION, sameName } from '../http/paths.ts';
+import type { Call, Route } from '../http/route.ts';
 import type { LockRecord } from '../store.ts';
 import { LOCK_TYPE, RESOURCE_PATHS } from './resource-types.ts';
 

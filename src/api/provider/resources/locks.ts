@@ -1,6 +1,6 @@
 /** Management locks: which requests they refuse. */
 import { ProviderError } from '../http/errors.ts';
-import { isWithin } from '../http/route.ts';
+import { isWithin } from '../http/paths.ts';
 import type { LockRecord } from '../store.ts';
 
 /**

@@ -3,13 +3,11 @@ import { ACCOUNT_ROUTES } from '../accounts/account-routes.ts';
 import { ROLE_ROUTES } from '../accounts/role-routes.ts';
 import { DATABASE_ROUTES } from '../databases/database-routes.ts';
 import { SCRIPT_ROUTES } from '../databases/script-routes.ts';
-import { GROUP, sameName } from '../http/route.ts';
+import { DEPLOYMENT_TYPE, GROUP, sameName, typeOfId } from '../http/paths.ts';
 import { INSIGHTS_ALERT_ROUTES } from '../monitoring/insights-alerts.ts';
 import { POLICY_ROUTES } from '../subscription/policy-routes.ts';
 
 export const LOCK_TYPE = 'Microsoft.Authorization/locks';
-export const DEPLOYMENT_TYPE = 'Microsoft.Resources/deployments';
-
 /** The route paths of the resources in a resource group, without locks and deployments. */
 export const RESOURCE_PATHS: readonly string[] = [
   ACCOUNT_ROUTES,
@@ -31,15 +29,4 @@ export const RESOURCE_TYPES: readonly string[] = [
 
 export function isKnownType(type: string): boolean {
   return RESOURCE_TYPES.some((known) => sameName(known, type));
-}
-
-/** In an id, types and names alternate, and `providers` introduces a namespace. */
-export function typeOfId(id: string): string {
-  const segments = id.split('/').filter(Boolean);
-  let type = ['Microsoft.Resources'];
-  for (let at = segments.length > 2 ? 2 : 0; at < segments.length; at += 2) {
-    const [kind = '', name = ''] = segments.slice(at, at + 2);
-    type = sameName(kind, 'providers') ? [name] : [...type, kind];
-  }
-  return type.join('/');
 }

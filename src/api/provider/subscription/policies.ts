@@ -7,7 +7,7 @@ import type { JsonObject } from '../../../base/index.ts';
 import { groupId } from '../../protocol/index.ts';
 import { badRequest, ProviderError } from '../http/errors.ts';
 import { object, required, text, texts } from '../http/fields.ts';
-import { isWithin, sameName } from '../http/route.ts';
+import { isWithin, sameName } from '../http/paths.ts';
 import { LOCATIONS, locationNamed } from './locations.ts';
 
 export interface PolicyDefinition {

@@ -2,8 +2,10 @@
 import type { JsonObject } from '../../../base/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { badRequest, found } from '../http/errors.ts';
+import { empty, list, ok } from '../http/exchange.ts';
 import { object, required } from '../http/fields.ts';
-import { type Call, empty, GROUP, list, ok, type Route, SUBSCRIPTION, sameName } from '../http/route.ts';
+import { GROUP, SUBSCRIPTION, sameName } from '../http/paths.ts';
+import type { Call, Route } from '../http/route.ts';
 import { appliesTo, DEFINITIONS, fenceOf } from './policies.ts';
 
 const DEFINITIONS_PATH = '/providers/Microsoft.Authorization/policyDefinitions';

@@ -7,19 +7,10 @@ import type { JsonObject } from '../../../base/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { DEFAULT_GROUP, groupId, SUBSCRIPTION_ID } from '../../protocol/index.ts';
 import { badRequest, found, ProviderError } from '../http/errors.ts';
+import { empty, list, ok } from '../http/exchange.ts';
 import { required, tagMap, text } from '../http/fields.ts';
-import {
-  type Call,
-  empty,
-  GROUP,
-  isWithin,
-  list,
-  NAMESPACE,
-  ok,
-  type Route,
-  SUBSCRIPTION,
-  sameName,
-} from '../http/route.ts';
+import { GROUP, isWithin, NAMESPACE, SUBSCRIPTION, sameName } from '../http/paths.ts';
+import type { Call, Route } from '../http/route.ts';
 import { deleteAlertsOfGroup } from '../monitoring/insights-alerts.ts';
 import type { ProviderState } from '../store.ts';
 import { findLocation, LOCATIONS, type Location, locationNamed } from './locations.ts';

@@ -1,0 +1,76 @@
+/** The forms in which an item keeps the edits of patches until they are stable. See pending-edit.ts. */
+import type { Json, JsonObject } from '../base/index.ts';
+import type { Dot, VersionVector } from '../causality/index.ts';
+import type { Incarnation } from './operation.ts';
+
+/** A number that patches have incremented. */
+export interface Counter {
+  readonly path: readonly string[];
+  /** Its exact value, including the value before the first increment: see `exactSum`. */
+  readonly terms: readonly number[];
+  /** Each origin's last increment, unless that is done (see `withoutDone`). */
+  readonly increments: readonly Dot[];
+  readonly makesParents?: true;
+  /** Set while the lineage is in parts. `terms` then holds the increments of this part alone. */
+  readonly part?: Incarnation;
+}
+
+/** A counter on a number of the base. */
+export interface CountEdit extends Counter {
+  readonly kind: 'count';
+  readonly base: Dot;
+}
+
+/** A path that a patch set or removed. */
+export interface PlacedEdit {
+  readonly kind: 'placed';
+  readonly base: Dot;
+  readonly path: readonly string[];
+  /** The value that was set; undefined for a removal. */
+  readonly value: Json | undefined;
+  /** The counters of later increments to numbers inside this value, sorted by path. */
+  readonly counters: readonly Counter[];
+  readonly dot: Dot;
+  /** The edit's index within its patch. */
+  readonly index: number;
+  readonly context: VersionVector;
+  readonly priority: number | undefined;
+  readonly time: number;
+  readonly makesParents?: true;
+  /** Set while the lineage is in parts; see lineage-parts.ts. */
+  readonly part?: Incarnation;
+}
+
+export type PendingEdit = PlacedEdit | CountEdit | PendingSeed | DeletedSeed;
+
+/** The winning seed of a lineage, or that of one part. While it is pending, so are the lineage's edits. */
+export interface PendingSeed {
+  readonly kind: 'seed';
+  readonly base: Dot;
+  readonly path: readonly [];
+  readonly value: JsonObject;
+  readonly uniqueKey: string | undefined;
+  readonly dot: Dot;
+  readonly time: number;
+  readonly part?: Incarnation;
+  /** With `part`: the `_rid` and `_self` of that incarnation, which may outlast all of its own bodies. */
+  readonly links?: ItemLinks;
+}
+
+export interface ItemLinks {
+  readonly rid: string;
+  readonly self: string;
+}
+
+/**
+ * The marker that a deleted part leaves while its tombstone stays. It tells which bodies include that part.
+ */
+export interface DeletedSeed {
+  readonly kind: 'deleted';
+  readonly base: Dot;
+  readonly path: readonly [];
+  readonly dot: Dot;
+  readonly part: Incarnation;
+  /** The concurrent deletes that ended it, sorted by dot. Not all of them need have named it. */
+  readonly by: readonly Dot[];
+}

@@ -1,0 +1,13 @@
+import type { Lsn } from '../../log/index.ts';
+import type { ItemState, StoredPut } from '../../merge/index.ts';
+import type { ItemKey } from '../codec/item-key.ts';
+
+/** An item's in-memory form. */
+export interface HeldItem {
+  readonly key: ItemKey;
+  readonly state: ItemState;
+  /** The sibling that readers see. Also undefined while the item is suppressed: see `isSuppressed`. */
+  readonly visible: StoredPut | undefined;
+  /** The LSN of the entry that produced this state; 0 if the item was loaded from the store. */
+  readonly lsn: Lsn;
+}
