@@ -1,5 +1,5 @@
 import type { Directory } from '../account/index.ts';
-import { WriteLease } from './write-lease.ts';
+import type { WriteLease } from './write-lease.ts';
 
 /** The source of a node's account state and write lease. */
 export interface AccountLink {

@@ -1,4 +1,4 @@
-import { type Dot, VersionVector } from '../causality/index.ts';
+import type { Dot, VersionVector } from '../causality/index.ts';
 import type { PendingEdit } from './edit-kinds.ts';
 import type { Incarnation, Loser, Put } from './operation.ts';
 

@@ -1,7 +1,7 @@
 /** Where a region keeps its log, its store and its checkpoints. */
 import type { BlobStore, FileLog } from '../log/index.ts';
 import type { Store } from '../store/index.ts';
-import { DiskSpace } from './storage/disk-space.ts';
+import type { DiskSpace } from './storage/disk-space.ts';
 import type { StorageOptions } from './storage/storage-options.ts';
 
 /** Replaces the files of a region's folder, for the leader of a shard. */

@@ -60,11 +60,11 @@ export class TransferClient<Request = never> {
     this.#connected = new Promise((resolve) => {
       this.#giveUp = () => resolve(undefined);
       const begin = (channel: Channel): void => {
-        if (this.#isClosed) return channel.close();
         const caller = new Caller({ runtime, channel, encoding: TRANSFER_CALLS });
         this.#channel = channel;
         this.#giveUp = () => caller.close();
         resolve(caller);
+        if (this.#isClosed) caller.close();
       };
       network.connect(address).then(begin, () => this.close());
     });

@@ -9,8 +9,8 @@ const BEAM_PER_RESULT = 10;
 const BRANCHES = ['$and', '$or', '$nor'];
 /** The type bytes of BSON's vectors, and how each reads the elements. */
 const BINARY_ELEMENTS: Readonly<Record<number, (bytes: Buffer) => number[]>> = {
-  0x03: (bytes) => Array.from(bytes, (_, at) => bytes.readInt8(at)),
-  0x27: (bytes) => Array.from({ length: bytes.length >> 2 }, (_, at) => bytes.readFloatLE(4 * at)),
+  3: (bytes) => Array.from(bytes, (_, at) => bytes.readInt8(at)),
+  39: (bytes) => Array.from({ length: bytes.length >> 2 }, (_, at) => bytes.readFloatLE(4 * at)),
 };
 export const VECTOR_SUBTYPE = 9;
 
