@@ -70,8 +70,14 @@ function cosmosVectorOf(field: string, options: Fields): VectorField {
   return vectorFieldOf(field, options, 'dimensions', COSMOS_FUNCTIONS);
 }
 
+/**
+ * Whether it defines an index of Atlas's text search, which is stored and indexes nothing. Django adds such
+ * indexes in migrations on every server that lists search indexes, so a refusal would stop the migration.
+ */
+export const isTextDefinition = (definition: Doc): boolean => definition.has('mappings');
+
 export function atlasDefinitionOf(given: Doc): VectorDefinition {
-  if (given.has('mappings')) throw unsupported("A search index that is not of the type 'vectorSearch'");
+  if (isTextDefinition(given)) return { form: 'vectorSearch', vectors: [], filters: [] };
   const definition = new Fields('definition', given).allow(['fields']);
   const vectors: VectorField[] = [];
   const filters: string[] = [];

@@ -1,20 +1,27 @@
-/** Atlas's commands for search indexes, of which only the type `vectorSearch` exists here. */
+/** Atlas's commands for search indexes, of which only the type `vectorSearch` can be searched here. */
 import { createHash } from 'node:crypto';
-import { type Doc, doc, isIdentical, MongoError, unsupported } from '../bson/index.ts';
+import { type Doc, doc, isIdentical, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { type Index, isSearchIndex, parseIndex, withIndex } from '../catalog/index-definition.ts';
-import { atlasDefinitionOf } from '../catalog/vector-definition.ts';
+import { atlasDefinitionOf, isTextDefinition } from '../catalog/vector-definition.ts';
 import { Fields } from '../fields.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { forgetUses } from '../query/index-usage.ts';
 import { checkStoredSearchKeys } from '../write/search-indexes.ts';
 
-function searchIndexOf(name: string, options: Fields): Index {
-  if (options.choice('type', ['search', 'vectorSearch']) === 'search')
-    throw unsupported("A search index that is not of the type 'vectorSearch'");
+const typeOf = (definition: Doc): string => (isTextDefinition(definition) ? 'search' : 'vectorSearch');
+
+function searchIndexOf({ services }: Operation, name: string, options: Fields): Index {
   const definition = options.document('definition') ?? options.missing('definition');
-  const key = new Map(atlasDefinitionOf(definition).vectors.map(({ field }) => [field, 'vectorSearch']));
-  return parseIndex(doc({ key, name, definition }));
+  const type = options.choice('type', ['search', 'vectorSearch']) ?? typeOf(definition);
+  if (type !== typeOf(definition))
+    throw new MongoError('BadValue', `The definition does not fit a search index of the type '${type}'`);
+  if (type === 'search')
+    services.warn?.(`the search index ${JSON.stringify(name)} has no effect: text $search is not supported`);
+  // An index needs a key, although one for text search has no indexed field.
+  const fields =
+    type === 'search' ? ['_id'] : atlasDefinitionOf(definition).vectors.map(({ field }) => field);
+  return parseIndex(doc({ key: new Map(fields.map((field) => [field, 'vectorSearch'])), name, definition }));
 }
 
 function idOf({ record }: Collection, { name }: Index): string {
@@ -46,7 +53,7 @@ async function createSearchIndexes(operation: Operation): Promise<Doc> {
   const { namespace, services } = operation;
   const added = (operation.documents('indexes') ?? operation.missing('indexes')).map((given) => {
     const options = new Fields('createSearchIndexes.indexes', given).allow(['name', 'type', 'definition']);
-    return searchIndexOf(options.string('name') ?? 'default', options);
+    return searchIndexOf(operation, options.string('name') ?? 'default', options);
   });
   const collection = services.catalog.require(namespace);
   await checkStoredSearchKeys(operation, collection, added);
@@ -61,7 +68,7 @@ async function createSearchIndexes(operation: Operation): Promise<Doc> {
 async function updateSearchIndex(operation: Operation): Promise<Doc> {
   const { namespace, services } = operation;
   const collection = services.catalog.require(namespace);
-  const changed = searchIndexOf(named(collection, operation).name, operation);
+  const changed = searchIndexOf(operation, named(collection, operation).name, operation);
   await checkStoredSearchKeys(operation, collection, [changed]);
   await services.catalog.alter(namespace, (current) => ({
     indexes: current.indexes.with(current.indexes.indexOf(named(current, operation)), changed),
@@ -85,16 +92,17 @@ export async function listSearchIndexes(operation: Operation, options: Fields): 
   const collection = catalog.find(operation.namespace);
   if (collection === undefined) return [];
   const { indexPercent } = await engine.resources.usage(collection.path);
-  return selected(collection, options).map((index) =>
-    doc({
+  return selected(collection, options).map((index) => {
+    const definition = index.spec.get('definition') as Doc;
+    return doc({
       id: idOf(collection, index),
       name: index.name,
-      type: 'vectorSearch',
+      type: typeOf(definition),
       status: indexPercent < 100 ? 'BUILDING' : 'READY',
-      queryable: true,
-      latestDefinition: index.spec.get('definition'),
-    }),
-  );
+      queryable: !isTextDefinition(definition),
+      latestDefinition: definition,
+    });
+  });
 }
 
 export const SEARCH_INDEX_COMMANDS: Commands = {

@@ -73,6 +73,19 @@ test.each([
   expect(await scoreOf(atlas(), 'vectorSearchScore')).toBeCloseTo(atlasScore, 9);
 });
 
+test("an index of Atlas's text search is stored, and listed as not queryable", async () => {
+  const definition = { mappings: { dynamic: true } };
+  await run({ insert: 'texts', documents: [{ _id: 1 }] });
+  await run({ createSearchIndexes: 'texts', indexes: [{ name: 't', definition }] });
+  await run({ insert: 'texts', documents: [{ _id: 2 }] });
+  const listed = () => rows('texts', { $listSearchIndexes: {} });
+  await expect.poll(listed).toMatchObject([{ name: 't', type: 'search', status: 'READY', queryable: false }]);
+  expect((await run({ listIndexes: 'texts' })).cursor.firstBatch).toHaveLength(1);
+  expect(await ids('texts', { $match: { _id: { $gt: 1 } } })).toEqual([2]);
+  await run({ dropSearchIndex: 'texts', name: 't' });
+  expect(await listed()).toEqual([]);
+});
+
 test('a nested pipeline and another region can search', async () => {
   const far = atlas({ queryVector: [500, 1], limit: 1 });
   expect(await ids('line', cosmos({ k: 1 }), { $unionWith: { coll: 'line', pipeline: [far] } })).toEqual([
@@ -125,10 +138,7 @@ test.each([
   [2, () => run({ insert: 'line', documents: [{ v: [1, 2, 3] }] })],
   [115, () => rows('line', { $search: { text: { query: 'a', path: 't' } } })],
   [115, () => rows('line', atlas({ filter: { $expr: true } }))],
-  [
-    115,
-    () => run({ createSearchIndexes: 'line', indexes: [{ definition: { mappings: { dynamic: true } } }] }),
-  ],
+  [2, () => run({ createSearchIndexes: 'line', indexes: [{ type: 'search', definition: { fields: [] } }] })],
   [40602, () => rows('line', { $limit: 1 }, atlas())],
   [40218, () => rows('line', { $set: { s: { $meta: 'searchScore' } } })],
   [40415, () => cosmosIndex('other', { numLists: 1 })],
