@@ -180,7 +180,7 @@ export class Standby {
    */
   async #index(store: Store, partition: FlushablePartition): Promise<void> {
     const { runtime, origin } = this.#options;
-    const stable = partition.horizon.knownOf(origin) ?? new VersionVector();
+    const stable = partition.stored.horizon.knownOf(origin) ?? new VersionVector();
     const turn = new CooperativeScheduler(runtime).begin();
     const snapshot = store.snapshot();
     await extendChangeIndex({
@@ -189,7 +189,7 @@ export class Standby {
       snapshot,
       stable,
       turn,
-      last: partition.flushed.lsn,
+      last: partition.stored.position.lsn,
     }).finally(() => snapshot.close());
   }
 

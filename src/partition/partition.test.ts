@@ -256,9 +256,9 @@ describe('one region', () => {
       throw new DatabaseError('Conflict', 'exists');
     });
     expect(seen).toEqual({ id: 'a', v: 1 });
-    expect(node.partition.durableLsn, 'nothing is durable yet').toBe(0);
+    expect(node.partition.durable.lsn, 'nothing is durable yet').toBe(0);
     await expect(refused).rejects.toThrow('exists');
-    expect(node.partition.durableLsn, 'the conflict was told only once its cause was durable').toBe(1);
+    expect(node.partition.durable.lsn, 'the conflict was told only once its cause was durable').toBe(1);
     await first;
   });
 
@@ -436,7 +436,7 @@ describe('two regions', () => {
     await one.pull(two);
     await two.pull(one);
     expect(one.read('a')).toEqual(two.read('a'));
-    expect(one.partition.unsettled.counts).toMatchObject({ siblings: 1, tombstones: 0 });
+    expect(one.partition.items.unsettled.counts).toMatchObject({ siblings: 1, tombstones: 0 });
     await one.host.collect(
       () => new VersionVector([[1, 1]]),
       everything,
@@ -451,7 +451,7 @@ describe('two regions', () => {
       everything,
       () => [],
     );
-    expect(one.partition.unsettled.counts).toMatchObject({ siblings: 0, tombstones: 0 });
+    expect(one.partition.items.unsettled.counts).toMatchObject({ siblings: 0, tombstones: 0 });
     expect(one.read('a')).toEqual(two.read('a'));
   });
 
@@ -464,7 +464,7 @@ describe('two regions', () => {
     await one.host.close();
     await one.crash();
     await one.start();
-    expect(one.partition.unsettled.counts).toMatchObject({ siblings: 0, tombstones: 1 });
+    expect(one.partition.items.unsettled.counts).toMatchObject({ siblings: 0, tombstones: 1 });
     await one.host.collect(
       () =>
         new VersionVector([
@@ -475,7 +475,7 @@ describe('two regions', () => {
       () => [],
     );
     await one.host.drain();
-    expect(one.partition.unsettled.counts).toMatchObject({ siblings: 0, tombstones: 0 });
+    expect(one.partition.items.unsettled.counts).toMatchObject({ siblings: 0, tombstones: 0 });
   });
 
   test('an entry whose dependencies are missing is refused', async () => {
@@ -492,7 +492,7 @@ describe('two regions', () => {
     await one.put('a', { v: 1 });
     await two.pull(one);
     await two.partition.receive(await one.partition.read(1, 1 << 20));
-    expect(two.partition.durableLsn).toBe(1);
+    expect(two.partition.durable.lsn).toBe(1);
   });
 });
 
@@ -502,7 +502,7 @@ describe('dropping and failure of a partition', () => {
     await node.put('a', { v: 1 });
     await node.host.drain();
     const { partition } = node;
-    const waiting = partition.covering(new VersionVector([[2, 1]]))?.promise;
+    const waiting = partition.durable.covering(new VersionVector([[2, 1]]))?.promise;
     const failed = expect(waiting).rejects.toThrow('Owner resource does not exist');
     await node.host.lifecycle.drop(NUMBER);
     await failed;

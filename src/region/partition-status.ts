@@ -15,22 +15,22 @@ export function partitionStatuses(
     container.partitions.flatMap((range) => {
       const partition = servingPartition(host, range);
       if (partition === undefined) return [];
-      const { siblings, tombstones, conflicts } = partition.unsettled.counts;
+      const { siblings, tombstones, conflicts } = partition.items.unsettled.counts;
       return {
         container: container.rid,
         pkRangeId: range.id,
         vector: [...partition.vector.entries()],
-        ...(partition.applied.lsn > partition.durableLsn && {
+        ...(partition.applied.lsn > partition.durable.lsn && {
           acceptedVector: [...partition.applied.vector.entries()],
         }),
-        lsn: partition.durableLsn,
-        applied: partition.flushed.lsn,
+        lsn: partition.durable.lsn,
+        applied: partition.stored.position.lsn,
         trimmed: partition.history.log.head() - 1,
         bytes: partition.applied.itemBytes,
         siblings,
         tombstones,
         conflicts,
-        discarded: { ...partition.unsettled.discards },
+        discarded: { ...partition.items.unsettled.discards },
         lag: Object.fromEntries(replication?.lag(partition.number) ?? []),
         lease,
       };

@@ -16,7 +16,7 @@ export function owesDecisions(state: AccountState, region: string, host: Partiti
   return merged.some(({ partitions }) =>
     partitions.some((range) => {
       const partition = servingPartition(host, range);
-      return partition !== undefined && partition.unsettled.counts.undecided > 0;
+      return partition !== undefined && partition.items.unsettled.counts.undecided > 0;
     }),
   );
 }

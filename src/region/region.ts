@@ -156,7 +156,7 @@ class RegionNode implements Region {
       awaitsBeginning: awaitsAdmission,
       isRollingBack: () => this.#takeover.isRollingBack,
       heardBefore: (partition, origin, writer) =>
-        this.#host.get(partition)?.horizon.heardOf(origin)?.get(writer) ?? 0,
+        this.#host.get(partition)?.stored.horizon.heardOf(origin)?.get(writer) ?? 0,
       changeQuorum: (expectedEpoch, origins) =>
         directory.execute({ kind: 'changeQuorum', expectedEpoch, origins }),
     });

@@ -192,7 +192,7 @@ export class RegionPartitions {
         const partition = await this.#obtain(container, record, policiesNow().indexer);
         if (isWanted() !== true) continue;
         this.#host.lifecycle.setIndexer(partition, policiesNow().indexer);
-        partition.keepsHistory = policiesNow().keepsHistory;
+        partition.items.keepsHistory = policiesNow().keepsHistory;
         const { defaultTtl, ttlPath } = policiesNow();
         await this.#host.lifecycle.setDefaultTtl(partition, defaultTtl, ttlPath);
         await partition.modelKeys.declare(this.#now(container)?.definition.model?.uniqueKeys);

@@ -123,7 +123,7 @@ class Proposal {
 
   async #catchUp(partition: PartitionWriter, demand: Positions[string] = []): Promise<void> {
     const { runtime, region } = this.#options;
-    const covering = partition.covering(new VersionVector(demand));
+    const covering = partition.durable.covering(new VersionVector(demand));
     if (covering === undefined) return;
     const outcome = await within(runtime, REGION_WAIT_MS, covering.promise).finally(covering.cancel);
     partition.demandOpen();

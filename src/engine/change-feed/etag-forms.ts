@@ -121,7 +121,7 @@ export class EtagForms {
     let madeMs = runtime.nowMs();
     for (const record of mode === 'all' ? ownRecords(directory.state, handle, records) : []) {
       const partition = await containers.partition(handle, record);
-      const [next] = lsn < partition.durableLsn ? await readRetained(partition, lsn + 1, 1) : [];
+      const [next] = lsn < partition.durable.lsn ? await readRetained(partition, lsn + 1, 1) : [];
       if (next !== undefined) madeMs = Math.min(madeMs, unixMs(peekEntry(next).time));
     }
     return madeMs;

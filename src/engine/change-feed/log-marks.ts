@@ -39,7 +39,7 @@ export async function logMarks(
   const marks = new Map<string, number>();
   let total = 0;
   for (const { rid, partitions } of Object.values(containers)) {
-    const mark = partitions.reduce((sum, one) => sum + (servingPartition(host, one)?.durableLsn ?? 0), 0);
+    const mark = partitions.reduce((sum, one) => sum + (servingPartition(host, one)?.durable.lsn ?? 0), 0);
     marks.set(rid, mark);
     total += mark;
   }

@@ -123,7 +123,7 @@ export class NumericPositions {
     const isUnknown = isAmbiguous(feed.records) || (feed.mode === 'latest' && hasOfflineRegion(state));
     const places: ChangePosition[] = [];
     for (const { record, partition } of await this.#partitionsOf(feed.handle, feed.records)) {
-      let seen = await firstWrites(partition, isUnknown ? 0 : Math.min(lsn, partition.durableLsn));
+      let seen = await firstWrites(partition, isUnknown ? 0 : Math.min(lsn, partition.durable.lsn));
       for (const peer of state.regions.filter((region) => region.origin !== origin)) {
         const reported = gate.knownOf(partition.number, peer.origin);
         seen = seen.meet(without(reported, reported.total() - lsn));
@@ -142,7 +142,7 @@ export class NumericPositions {
     if (source + 1 !== this.#options.origin || isAmbiguous(feed.records)) return undefined;
     const places: ChangePosition[] = [];
     for (const { record, partition } of partitions) {
-      if (count > partition.durableLsn)
+      if (count > partition.durable.lsn)
         throw new DatabaseError('BadRequest', `Invalid Continuation Token: the range has no LSN ${count}.`);
       places.push(positionAfter(await firstWrites(partition, count), { rangeId: record.id }));
     }

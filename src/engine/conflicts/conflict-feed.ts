@@ -104,7 +104,7 @@ export function createConflictFeed(options: {
     const epk = epkOf(key);
     const record = partitionFor(handle, epk);
     const { partition } = await items.openForWrite(handle, record, key, {}, true);
-    const transaction = partition.begin(epk);
+    const transaction = partition.writes.begin(epk);
     // Check again in the same step as the write: a concurrent delete may have settled the conflict first.
     if (!conflictsIn(partition, key).some(({ dot }) => sameDot(dot, loser.dot))) {
       await partition.settled(partition.applied.lsn);

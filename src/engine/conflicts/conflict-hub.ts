@@ -211,7 +211,7 @@ export class ConflictHub {
   #casesOf(number: PartitionNumber): OpenCase[] {
     const before = this.#cases.get(number);
     // Keep the state while conflicts remain: if found anew, old losers would seem caused by the runs so far.
-    if (!this.#options.host.get(number)?.unsettled.counts.undecided) this.#cases.delete(number);
+    if (!this.#options.host.get(number)?.items.unsettled.counts.undecided) this.#cases.delete(number);
     const conflicts = this.#undecided(number);
     if (conflicts[0] === undefined) return [];
     const peers = this.#options.peersOf(conflicts[0].partition);
@@ -237,7 +237,7 @@ export class ConflictHub {
     const rid = this.#watched.get(number);
     const container = rid === undefined ? undefined : this.#options.directory.state.containers[rid];
     if (partition === undefined || container === undefined) return [];
-    if (partition.unsettled.counts.undecided === 0) return [];
+    if (partition.items.unsettled.counts.undecided === 0) return [];
     if (partition.isEnded || !this.#options.decidesConflicts(partition)) return [];
     const handle = this.#options.containers.handle(container);
     const record = container.partitions.find((candidate) => candidate.number === number);
@@ -281,7 +281,7 @@ export class ConflictHub {
     const { partition, key, loser } = conflict;
     if (!this.#isOpen(conflict)) return true;
     if (!this.#isHeard(conflict)) return false;
-    const transaction = partition.begin(epkOf(key));
+    const transaction = partition.writes.begin(epkOf(key));
     transaction.refer(key, [loser.dot]);
     await transaction.commit();
     return true;

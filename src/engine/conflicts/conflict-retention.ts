@@ -54,7 +54,7 @@ export class ConflictRetention {
         await this.#options.host.backpressure();
         if (!this.#mayWrite(partition)) continue;
         if (!conflictsIn(partition, key).some(({ dot }) => sameDot(dot, loser.dot))) continue;
-        const transaction = partition.begin(epkOf(key));
+        const transaction = partition.writes.begin(epkOf(key));
         transaction.settle(key, [loser.dot]);
         await transaction.commit();
       }

@@ -119,7 +119,7 @@ function presentToken(
   record: PartitionRecord,
   partition: PartitionReader,
 ): string {
-  const lsn = partition.durableLsn;
+  const lsn = partition.durable.lsn;
   const last = lastTokens.get(partition);
   if (last?.lsn === lsn && last.epoch === state.epoch) return last.token;
   const token = sessionTokenOf(state, container, record.id, partition.vector);
@@ -133,14 +133,14 @@ export function headOf(
   record: PartitionRecord,
   partition: PartitionReader,
   charge: number,
-  basedOn: number = partition.durableLsn,
+  basedOn: number = partition.durable.lsn,
 ): ResultHead {
   return {
     containerRid: handle.record.rid,
     containerPath: handle.path,
     rangeId: record.id,
     sessionToken: presentToken(state, handle.record, record, partition),
-    lsn: partition.durableLsn,
+    lsn: partition.durable.lsn,
     basedOn,
     charge,
     usage: { itemCount: partition.applied.itemCount, itemBytes: partition.applied.itemBytes },

@@ -50,7 +50,7 @@ export async function awaitSession(options: SessionWaitOptions, wait: SessionWai
   const { partition, demand } = wait;
   const isLost = () => gate.isLost(partition.number, demand);
   if (isLost()) return false;
-  const covering = partition.covering(demand);
+  const covering = partition.durable.covering(demand);
   if (covering === undefined) return true;
 
   const leftMs = timeLeft(options, wait.request);

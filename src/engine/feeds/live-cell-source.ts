@@ -131,7 +131,7 @@ function liveCellsOf(schema: CellSchema, partition: PartitionReader, nowSeconds:
   /** The static item, if it has range tombstones. A later one than the snapshot would show half a batch. */
   const rangedItemOf = (epk: string): JsonObject | undefined => {
     const held = partition.isEnded ? undefined : partition.lookup(itemKey(epk, STATIC_ID));
-    if (held?.visible === undefined || (held.lsn || partition.flushed.lsn) > lsn) return undefined;
+    if (held?.visible === undefined || (held.lsn || partition.stored.position.lsn) > lsn) return undefined;
     const text = asBuffer(held.visible.body);
     const item = text.includes('"ranges":') ? (JSON.parse(text.toString()) as JsonObject) : undefined;
     return item && metadataOf(item).ranges && item;

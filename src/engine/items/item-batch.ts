@@ -172,7 +172,7 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
     try {
       return await items.yieldingWrites.decide(() => {
         requireOpen();
-        return decideBatch(partition.begin(epk), prepared, context);
+        return decideBatch(partition.writes.begin(epk), prepared, context);
       });
     } catch (error) {
       const isVoid = error instanceof DatabaseError && error.code === 'RetryWith';

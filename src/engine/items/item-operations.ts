@@ -444,12 +444,12 @@ export class ItemOperations {
 
 /** The store keeps no LSNs. This is exact where one region writes, and otherwise an upper bound. */
 function storedLsn({ partition }: ItemLocation, dot: Dot): number {
-  return partition.positions.stretchOf(dot, { lsn: partition.durableLsn, vector: partition.vector }).last;
+  return partition.durable.positions.stretchOf(dot, { lsn: partition.durable.lsn, vector: partition.vector }).last;
 }
 
 /** The LSN that a read depends on. An item from the store has no LSN, but is no newer than the last flush. */
 function restsOn({ partition }: ItemLocation, item: HeldItem | undefined): number {
-  return item === undefined || item.lsn === 0 ? partition.flushed.lsn : item.lsn;
+  return item === undefined || item.lsn === 0 ? partition.stored.position.lsn : item.lsn;
 }
 
 async function withinTimeout(runtime: Runtime, waiting: Promise<void>, timeoutMs: number): Promise<void> {

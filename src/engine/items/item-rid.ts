@@ -21,7 +21,7 @@ export function isByRid({ record }: ContainerHandle, { path, id }: ItemTarget): 
 export function keyByRid({ handle, partition, epk }: LogicalPartition, name: string): ItemKey | undefined {
   const rid = parseRid(name);
   if (rid?.kind === 'document' && documentRid(handle.record.rid, rid.number, partition.family) === name) {
-    const known = partition.keyOf(rid.number);
+    const known = partition.items.keyOf(rid.number);
     // A request cannot reach an item in another logical partition.
     if (known !== undefined && epkOf(known) === epk) return known;
   }

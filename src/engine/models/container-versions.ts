@@ -9,7 +9,7 @@ const names = new WeakMap<PartitionReader, string>();
 function versionOfPartition(partition: PartitionReader, runtime: Runtime): string | undefined {
   partition.demandOpen();
   const { lsn, fenceGeneration } = partition.applied;
-  if (lsn !== partition.durableLsn || partition.expiry.hides || partition.rollback.isDue) return undefined;
+  if (lsn !== partition.durable.lsn || partition.expiry.hides || partition.rollback.isDue) return undefined;
   const name = names.get(partition) ?? runtime.uuid();
   names.set(partition, name);
   return `${name}:${fenceGeneration}:${lsn}`;

@@ -72,7 +72,7 @@ export function transact(
     }
     requireUnfenced(runtime, attempts, scope);
     partition.writes.follow(scope.afterTime);
-    const transaction = new ModelTransaction(handle, scope, partition.begin(epk));
+    const transaction = new ModelTransaction(handle, scope, partition.writes.begin(epk));
     try {
       const running = transaction.run(body, attempts.reservations);
       // The entry is applied by now, and no other has followed it yet.

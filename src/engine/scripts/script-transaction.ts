@@ -118,7 +118,7 @@ export class ScriptTransaction {
     this.#options = options;
     this.#scope = scope;
     this.waits = new ThreadWaits(options.runtime);
-    this.#transaction = scope.partition.begin(scope.epk);
+    this.#transaction = scope.partition.writes.begin(scope.epk);
   }
 
   /** Request units so far. */

@@ -154,7 +154,7 @@ export class CommitRecovery {
   }
 
   #reportLoss({ record, parts }: PreparedTransaction): void {
-    for (const { partition } of parts) partition.unsettled.discards.failover++;
+    for (const { partition } of parts) partition.items.unsettled.discards.failover++;
     this.#options.warn?.(
       `region ${this.#options.region}: aborted the unacknowledged transaction ${record.id}, because a ` +
         'forced failover replaced one of its shards; that shard may bring its part back when it returns',

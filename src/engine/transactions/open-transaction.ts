@@ -122,7 +122,7 @@ export class OpenTransaction {
   stage(place: Place, { path, partitionKey, id }: ModifyTarget, change: Change): boolean {
     const { handle, partition, epk } = place;
     const key = itemKey(epk, id);
-    if (change.kind === 'keep' && !partition.begin(epk).hasSteps(key)) return false;
+    if (change.kind === 'keep' && !partition.writes.begin(epk).hasSteps(key)) return false;
     this.demandUnchanged(partition, key);
     const containerRid = handle.record.rid;
     const name = `${containerRid} ${epk}`;
@@ -158,7 +158,7 @@ export class OpenTransaction {
   /** After a split, repeats the draft's writes in the child. */
   #scratchOf(draft: Draft, { handle, partition, epk }: Place): NonNullable<Draft['scratch']> {
     if (draft.scratch?.partition === partition) return draft.scratch;
-    const inner = partition.begin(epk);
+    const inner = partition.writes.begin(epk);
     const model = new ModelTransaction(handle, draft.scope, inner);
     for (const key of draft.keys) this.demandUnchanged(partition, key);
     if (draft.keys.size > 0) this.#repeatWrites((one) => (one === draft ? model : undefined));

@@ -48,7 +48,7 @@ test.each([100, 1_000])('a scan for a value visits the same few of %i dirty item
   expect(await find()).toEqual(['i7', 'new']);
   expect(visits.mock.calls.length).toBeLessThan(20);
   visits.mockRestore();
-  expect(partition.dirty.size).toBe(count + 1);
+  expect(partition.items.dirty.size).toBe(count + 1);
   expect(backpressure).not.toHaveBeenCalled();
 });
 

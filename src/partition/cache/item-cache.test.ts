@@ -124,7 +124,7 @@ function modelPartition(shared: ItemCache) {
       const items = [...stored.values()].filter((item) => !dirty.has(item.key));
       const get = (storeKey: Buffer) => recordOf(find(items, trailingNumber(storeKey)));
       const store = { get, getMany: async (keys: Buffer[]) => keys.map(get) } as unknown as StoreSnapshot;
-      return { items, loader: new DocumentLoader({ number: 1, cache }, store) };
+      return { items, loader: new DocumentLoader({ number: 1, items: { cache } }, store) };
     },
   };
 }

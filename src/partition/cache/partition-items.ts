@@ -30,7 +30,7 @@ import { applyChange } from '../write/rollback.ts';
 import { loadUniqueIndex, UniqueIndex } from '../write/unique-index.ts';
 import { type DirtyItem, DirtyItems } from './dirty-item.ts';
 import type { HeldItem } from './held-item.ts';
-import { candidateOf, isSuppressed } from './item-cache.ts';
+import { candidateOf, isSuppressed, type PartitionCache } from './item-cache.ts';
 import { StoredKeys } from './stored-keys.ts';
 
 const NOTICES_IN_ENTRY = 1000;
@@ -46,8 +46,6 @@ export interface PartitionItemsOptions
   /** The in-memory position. This class updates the counts in it. */
   readonly applied: Counts;
   readonly fences: () => readonly Fence[];
-  /** Whether the container has an all-versions feed. */
-  readonly keepsHistory: () => boolean;
   /** Called for each change of an item. `isNew` is true unless the item was already waiting for a flush. */
   readonly onReplaced: (
     key: ItemKey,
@@ -65,7 +63,11 @@ export class PartitionItems {
   readonly #options: PartitionItemsOptions;
   readonly dirty: DirtyItems;
   readonly #storedKeys: StoredKeys;
+  readonly cache: PartitionCache;
+  /** The items that have merge state besides their visible version. */
   readonly unsettled: UnsettledItems;
+  /** Whether entries record the versions that they replace, for the container's all-versions feed. */
+  keepsHistory = false;
   /** Items that a unique key has hidden or revealed, and that the all-versions feed has yet to report. */
   readonly #unreported = new Set<ItemKey>();
   /** Undefined when the container has no unique keys. */
@@ -78,6 +80,7 @@ export class PartitionItems {
   constructor(options: PartitionItemsOptions) {
     const { uniqueKeys, store, number, applied } = options;
     this.#options = options;
+    this.cache = options.cache;
     this.dirty = new DirtyItems(options.cache);
     this.unique = loadUniqueIndex(uniqueKeys, store, number, this.#candidateOf);
     this.#storedKeys = new StoredKeys({ store, number, count: () => applied.itemCount + applied.unsettled });
@@ -97,7 +100,7 @@ export class PartitionItems {
     const dirty = this.dirty.get(key);
     if (dirty !== undefined) return dirty;
     if (this.#isStoreEmpty || this.#storedKeys.lacks(key)) return undefined;
-    return this.#options.cache.get(key, this.#readDocument) ?? this.#load(key);
+    return this.cache.get(key, this.#readDocument) ?? this.#load(key);
   }
 
   #load(key: ItemKey): HeldItem | undefined {
@@ -120,6 +123,7 @@ export class PartitionItems {
   readonly #readDocument = (number: Incarnation): Buffer | undefined =>
     this.#options.store.get(documentKey(this.#options.number, number));
 
+  /** The key of the visible item with this number, or with it in its `_self`. Not for hot paths. */
   keyOf(number: Incarnation): ItemKey | undefined {
     const own = this.#keyOfOwn(number);
     if (own !== undefined && this.lookup(own)?.visible?.incarnation === number) return own;
@@ -155,7 +159,7 @@ export class PartitionItems {
     if (stale !== undefined) state = applyChange(this.#derive(stale), change, fences);
     this.#stale?.delete(key);
     state = this.#derive(state);
-    state = withContested(state, this.#options.keepsHistory() && isContestedAfter(old, operation, state));
+    state = withContested(state, this.keepsHistory && isContestedAfter(old, operation, state));
     const { dot } = operation;
     let put: StoredPut | undefined;
     if (operation.kind === 'put')
@@ -194,7 +198,7 @@ export class PartitionItems {
   /** Replaces the states of items without a log entry; see rollback.ts. */
   restore(states: ReadonlyMap<ItemKey, ItemState>): void {
     for (const [key, state] of states)
-      this.#setState(key, this.lookup(key), withContested(this.#derive(state), this.#options.keepsHistory()));
+      this.#setState(key, this.lookup(key), withContested(this.#derive(state), this.keepsHistory));
     this.judge();
   }
 
@@ -214,7 +218,7 @@ export class PartitionItems {
       assert(item !== undefined, 'the claimant of a unique value exists');
       if (isSuppressed(item) === isLosing) continue;
       const visible = isLosing ? undefined : visiblePut(item.state);
-      const keepsHistory = this.#options.keepsHistory();
+      const keepsHistory = this.keepsHistory;
       this.#replace(item, { key, state: withContested(item.state, keepsHistory), visible, lsn });
       if (keepsHistory) this.#unreported.add(key);
       // The visible item will absorb the updates of a duplicate upsert, so those are not lost.
@@ -239,7 +243,7 @@ export class PartitionItems {
     applied.itemBytes += (now?.body.length ?? 0) - (old?.body.length ?? 0);
     this.unsettled.note(before, after);
     applied.unsettled = this.unsettled.size;
-    this.#options.cache.keyLists.note(after.key, now !== undefined);
+    this.cache.keyLists.note(after.key, now !== undefined);
     onReplaced(after.key, old, now, this.dirty.replace(before, after));
   }
 
@@ -261,7 +265,10 @@ export class PartitionItems {
     if (applied.unsettled > 0) await this.unsettled.load(store, number);
   }
 
-  /** See Partition.collectItem. Returns false if there is nothing to drop. */
+  /**
+   * Drops the item's merge state that no region needs once all have applied `stable`, and returns whether
+   * there was any. The result is derived from the log, so it is not logged.
+   */
   collect(key: ItemKey, stable: VersionVector): boolean {
     const before = this.lookup(key);
     // Keep the merge state of a duplicate upsert: absorbing it needs its edits (see duplicate-upserts.ts).

@@ -78,7 +78,7 @@ export async function scanChanges(
     return { lsn: 0, isAll: false };
   }
   let lsn = Math.max(request.knownLsn, partition.coveredLsn(seen));
-  let tail = partition.durableLsn;
+  let tail = partition.durable.lsn;
   for (let isLast = false; ; isLast = true) {
     while (lsn < tail && !scan.isFull && !isOverdue()) {
       const entries = await readRetained(partition, lsn + 1, READ_BYTES);
@@ -106,6 +106,6 @@ export async function scanChanges(
     const isAll = lsn === tail && scan.basedOn <= tail;
     if (isAll || isLast || lsn < tail || scan.isFull || isOverdue()) return { lsn, isAll };
     // One more round for the deferred items, and no further: a scan would never catch up with busy writers.
-    tail = Math.min(scan.basedOn, partition.durableLsn);
+    tail = Math.min(scan.basedOn, partition.durable.lsn);
   }
 }

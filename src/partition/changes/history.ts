@@ -6,21 +6,21 @@ import type { Change, Entry } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 
 interface Recorded {
-  /** Whether the container keeps every version of its items: see decision 111. */
-  readonly keepsHistory: boolean;
+  /** `keepsHistory` says whether the container keeps every version of its items: see decision 111. */
+  readonly items: { readonly keepsHistory: boolean };
   lookup(key: ItemKey): HeldItem | undefined;
   shown(item: HeldItem | undefined): StoredPut | undefined;
 }
 
 /** Builds the entry for changes that are not applied yet, with the versions that they replace if needed. */
-export function recorded(changes: readonly Change[], items: Recorded): Entry {
-  if (!items.keepsHistory) return { changes };
+export function recorded(changes: readonly Change[], partition: Recorded): Entry {
+  if (!partition.items.keepsHistory) return { changes };
   const ended = new Set<ItemKey>();
   const replaced = changes.map(({ itemKey, operation }): Dot | undefined => {
-    const item = items.lookup(itemKey);
+    const item = partition.lookup(itemKey);
     // The other kinds may be about a hidden item: it has expired, is suppressed, or its key is being deleted.
     const visible =
-      operation.kind === 'put' || operation.kind === 'refer' ? items.shown(item) : candidateOf(item);
+      operation.kind === 'put' || operation.kind === 'refer' ? partition.shown(item) : candidateOf(item);
     const isThere = !ended.has(itemKey);
     if (operation.kind === 'delete' || operation.kind === 'expire') ended.add(itemKey);
     return isThere ? visible?.dot : undefined;

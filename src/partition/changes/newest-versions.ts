@@ -130,7 +130,7 @@ class NewestVersions implements ChangeScan {
 
 /** Looks up an item without caching it, so that a long feed read does not evict the items in use. */
 export function glance(
-  { dirty, cache, number }: PartitionReader,
+  { items: { dirty, cache }, number }: PartitionReader,
   store: Pick<Store, 'get'>,
   key: ItemKey,
 ): HeldItem | undefined {

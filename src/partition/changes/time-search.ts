@@ -37,7 +37,7 @@ async function checkpointedBefore({ history }: PartitionReader, time: HybridTime
 /** Some entries from before `time`, with all that they depend on. */
 async function bisectLog(partition: PartitionReader, time: HybridTime): Promise<VersionVector> {
   const seen = new VersionVector();
-  let [low, high] = [partition.history.base.lsn, partition.durableLsn];
+  let [low, high] = [partition.history.base.lsn, partition.durable.lsn];
   while (high - low > NEAR) {
     const middle = Math.floor((low + high) / 2);
     const [bytes] = await readRetained(partition, middle, 1);

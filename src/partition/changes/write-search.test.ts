@@ -10,21 +10,16 @@ import { lsnOf } from './write-search.ts';
 class CountedLog {
   readonly dots: Dot[] = [];
   readonly #entries: Uint8Array[] = [];
-  readonly #durable = new DurableLog({ lsn: 0, vector: new VersionVector() });
-  readonly vector = this.#durable.vector;
-  readonly positions = this.#durable.positions;
+  readonly durable = new DurableLog({ lsn: 0, vector: new VersionVector() });
+  readonly vector = this.durable.vector;
   reads = 0;
-
-  get durableLsn(): number {
-    return this.#durable.lsn;
-  }
 
   append(dot: Dot, context: VersionVector): void {
     const operation = { kind: 'delete' as const, dot, context: context.clone(), time: 1, incarnations: [1] };
     this.dots.push(dot);
     this.#entries.push(encodeEntry({ changes: [{ itemKey: 'x', operation }] }));
-    this.#durable.begin(this.#entries.length, dot);
-    this.#durable.reach(this.#entries.length);
+    this.durable.begin(this.#entries.length, dot);
+    this.durable.reach(this.#entries.length);
   }
 
   async read(fromLsn: number): Promise<Uint8Array[]> {

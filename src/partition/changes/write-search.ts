@@ -4,7 +4,7 @@ import { peekEntry } from '../codec/entry.ts';
 import type { PartitionReader } from '../partition-reader.ts';
 import type { LsnRange } from './positions.ts';
 
-type Searched = Pick<PartitionReader, 'read' | 'durableLsn' | 'vector' | 'positions'>;
+type Searched = Pick<PartitionReader, 'read' | 'durable' | 'vector'>;
 
 /** Bytes per read of a probe. The size doubles up to the maximum while the entries give no clue. */
 const PROBE_BYTES = 4 << 10;
@@ -17,7 +17,8 @@ const PROBE_BYTES_MAX = 128 << 10;
  * The write must not lie before `head`.
  */
 export async function lsnOf(partition: Searched, dot: Dot, head: Lsn = 1): Promise<Lsn | undefined> {
-  const { vector, positions, durableLsn: lsn } = partition;
+  const { vector } = partition;
+const { positions, lsn } = partition.durable;
   if (!vector.covers(dot)) return undefined;
   let stretch = positions.stretchOf(dot, { lsn, vector });
   stretch = { ...stretch, first: Math.max(stretch.first, head) };

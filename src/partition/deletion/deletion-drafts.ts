@@ -17,9 +17,10 @@ export function deleteDraft(key: ItemKey, before: HeldItem | undefined): ItemDra
  */
 export function withHiddenDeleted(
   drafts: readonly ItemDraft[],
-  partition: Pick<PartitionReader, 'deletions' | 'lookup' | 'unique'>,
+  partition: Pick<PartitionReader, 'deletions' | 'lookup' | 'items'>,
 ): readonly ItemDraft[] {
-  const { deletions, unique } = partition;
+  const { deletions } = partition;
+const { unique } = partition.items;
   if (deletions.all.length === 0) return drafts;
   const result = new Map(drafts.map((draft) => [draft.key, draft]));
   for (const { key, put } of drafts) {

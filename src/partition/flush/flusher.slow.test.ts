@@ -39,7 +39,7 @@ async function openBusy(item = {}) {
 test('a background flush skips most turns of a busy event loop', async () => {
   const { partition, turns, begin } = await openBusy();
   begin();
-  await expect.poll(() => partition.dirty.size).toBe(0);
+  await expect.poll(() => partition.items.dirty.size).toBe(0);
   expect(turns()).toBeGreaterThan(3 * PIECES);
 });
 
@@ -47,7 +47,7 @@ test.each([false, true])('an awaited flush runs at full speed; begun before: %s'
   const { host, partition, turns, begin } = await openBusy();
   if (isBegun) begin();
   await host.drain();
-  expect(partition.dirty.size).toBe(0);
+  expect(partition.items.dirty.size).toBe(0);
   expect(turns()).toBeLessThan(1.5 * PIECES);
 });
 
@@ -56,7 +56,7 @@ test('items with thousands of terms are indexed one in each turn', async () => {
     words: Array.from({ length: 1_500 }, (_, i) => `w${i}`),
   });
   const seen = new Set<number>();
-  for (const dirty of partition.dirty.list()) {
+  for (const dirty of partition.items.dirty.list()) {
     const view = dirty.view.bind(dirty);
     dirty.view = () => {
       seen.add(turns());
@@ -78,9 +78,9 @@ test('a trickle of new items is flushed in small batches; replaced ones wait for
     }
   };
   const expectFlushed = async (lsn: number) => {
-    await vi.waitFor(() => expect(partition.flushed.lsn).toBe(lsn));
+    await vi.waitFor(() => expect(partition.stored.position.lsn).toBe(lsn));
     await sleep(30);
-    expect(partition.flushed.lsn).toBe(lsn);
+    expect(partition.stored.position.lsn).toBe(lsn);
   };
   await write(0, 20);
   await expectFlushed(0);
@@ -100,5 +100,5 @@ test('a few large items make a batch without waiting for the timer', async () =>
   const render = () => Buffer.from(JSON.stringify({ id: 'a', text: 'x'.repeat(250_000) }));
   for (let id = 0; id < 30; id++)
     await partition.write(itemKey('00', `${id}`), () => ({ kind: 'put', priority: undefined, render }));
-  await expect.poll(() => partition.flushed.lsn).toBeGreaterThan(20);
+  await expect.poll(() => partition.stored.position.lsn).toBeGreaterThan(20);
 });

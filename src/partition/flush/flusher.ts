@@ -5,7 +5,6 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { assert } from '../../base/index.ts';
 import { type Indexer, PostingGatherer } from '../../index/index.ts';
 import { CLAIM_AWAITED, type Runtime, type SpareTime } from '../../runtime/index.ts';
 import type { Store, StoreBatch } from '../../store/index.ts';
@@ -201,7 +200,7 @@ export class Flusher {
    */
   scanBackpressure(partition: PartitionReader): Promise<void> | undefined {
     const { scans, dirtyItemsMin, waitMsMax } = SCAN_BACKPRESSURE;
-    if (partition.dirty.size < dirtyItemsMin || ++this.#costlyScans <= scans) return undefined;
+    if (partition.items.dirty.size < dirtyItemsMin || ++this.#costlyScans <= scans) return undefined;
     this.#scanWait ??= new Promise<void>((resolve) => {
       const cancel = this.#options.runtime.after(waitMsMax, resolve);
       this.#start();
@@ -318,12 +317,13 @@ export class Flusher {
     // Until the partition is notified, the items stay dirty and shadow the store, so this loop may yield.
     let told = 0;
     for (const { partition, position, changes, claims, retries, horizon } of done) {
-      partition.flushedUpTo(position);
-      if (horizon !== undefined) partition.horizon.flushed(horizon);
-      if (claims !== undefined) partition.unique?.flushed(claims);
+      partition.stored.advance(position);
+      if (horizon !== undefined) partition.stored.horizon.flushed(horizon);
+      if (claims !== undefined) partition.items.unique?.flushed(claims);
       if (retries !== undefined) partition.retries.flushed(retries);
       for (const item of changes) {
-        partition.flushedItem(item);
+        partition.stored.due.flushed(item);
+        partition.items.flushed(item);
         if (++told % PIECE_ITEMS === 0) await turn();
       }
     }
@@ -334,7 +334,8 @@ export class Flusher {
     batch: StoreBatch,
     turn: Turn,
   ): Promise<void> {
-    const { number, index } = partition;
+    const { number } = partition;
+const { index } = partition.stored;
     const added: IndexRun[] = [];
     const rules = await this.#convert(partition, indexer, added, batch, turn);
     const indexerOf = indexersByNumber(rules, indexer);
@@ -359,7 +360,7 @@ export class Flusher {
     if (added.length > 0 || index.hasFinished || !isDeepStrictEqual(rules, index.committed.rules)) {
       batch.set(manifestKey(number), encodeManifest(index.propose(added, rules)));
     }
-    for (const { lsn, vector } of partition.positions.after(partition.flushed.lsn)) {
+    for (const { lsn, vector } of partition.durable.positions.after(partition.stored.position.lsn)) {
       batch.set(checkpointKey(number, lsn), encodeVector(vector));
     }
     links.write(number, batch);
@@ -367,7 +368,7 @@ export class Flusher {
     if (claims !== undefined) writeClaims(number, claims, batch);
     if (retries !== undefined) await partition.retries.write(retries, position.time, batch);
     if (horizon !== undefined) batch.set(horizonKey(number), encodeHorizon(horizon));
-    const { heard } = partition.horizon;
+    const { heard } = partition.stored.horizon;
     if (heard !== undefined) batch.set(heardKey(number), encodeHorizon(heard));
     batch.set(positionKey(number), encodePosition(position));
   }
@@ -379,7 +380,7 @@ export class Flusher {
     batch: StoreBatch,
     turn: Turn,
   ): Promise<IndexRules> {
-    const { rules: known } = partition.index.committed;
+    const { rules: known } = partition.stored.index.committed;
     if (known !== undefined && known.conversion === undefined && known.rules === indexer.rules) return known;
     const postings = this.#postings;
     const rules = await convertSome(partition, indexer, this.#options.store, { postings, batch }, turn);
@@ -388,7 +389,7 @@ export class Flusher {
   }
 
   #writeRun(
-    { number, index }: FlushablePartition,
+    { number, stored: { index } }: FlushablePartition,
     postings: PostingGatherer,
     batch: StoreBatch,
     turn: Turn,
@@ -411,13 +412,13 @@ async function isSettled(partition: FlushablePartition, position: Position): Pro
 
 /** Captures everything of one partition that the store lacks at this moment. */
 function takeFeed(partition: FlushablePartition): FlushBatch {
-  const changes = partition.dirty.feed();
+  const changes = partition.items.dirty.feed();
   const position = partition.applied.copy();
-  assert(position.lsn >= partition.flushed.lsn, 'the flushed position only rises');
-  const claims = partition.unique?.takeChanges();
+  const claims = partition.items.unique?.takeChanges();
   const retries = partition.retries.takeChanges();
-  const { indexer, horizon } = partition;
-  partition.index.firstRules ??= indexer.rules;
+  const { indexer } = partition.indexes;
+const { horizon } = partition.stored;
+  partition.stored.index.firstRules ??= indexer.rules;
   const graphs = partition.indexes.vectors?.takeGraphs() ?? [];
   return { partition, position, changes, claims, retries, indexer, horizon: horizon.unfed, graphs };
 }

@@ -58,7 +58,7 @@ test('the collector does not read tombstones that are not stable yet', async () 
   // The first five of the deletes.
   await collect(25);
   expect(read).toHaveBeenCalledTimes(5);
-  expect(partition.unsettled.counts.tombstones).toBe(15);
+  expect(partition.items.unsettled.counts.tombstones).toBe(15);
   await collect(40);
-  expect(partition.unsettled.size).toBe(0);
+  expect(partition.items.unsettled.size).toBe(0);
 });

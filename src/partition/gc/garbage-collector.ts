@@ -63,27 +63,27 @@ export class GarbageCollector {
       // The partition may have been dropped or split since the round began.
       if (partition.isEnded) continue;
       // A region that is still catching up must not write, and has nothing stable until it has caught up.
-      if (partition.unique !== undefined && stableIn(partition).total() > 0)
+      if (partition.items.unique !== undefined && stableIn(partition).total() > 0)
         await reportVisibility(partition, isOurs);
       if (partition.deletions.all.length > 0)
         await sweepDeletions(partition, { ...this.#options, stable: stableIn(partition), isOurs });
-      if (partition.unsettled.overgrown.size > 0 && !partition.isEnded) await compactHistories(partition);
+      if (partition.items.unsettled.overgrown.size > 0 && !partition.isEnded) await compactHistories(partition);
       if (partition.isEnded) continue;
       const { expiry } = partition;
       const hasTtl = expiry.hides && expiry.building === undefined;
       const isCollectible = partition.applied.unsettled > 0 || hasTtl;
-      if (!isCollectible && partition.dirty.size === 0) continue;
+      if (!isCollectible && partition.items.dirty.size === 0) continue;
       const stable = stableIn(partition);
       const horizon = { vector: stable, origins: members() };
-      partition.horizon.hear(horizon);
+      partition.stored.horizon.hear(horizon);
       if (!isCollectible) continue;
       if (hasTtl && this.#options.mayExpire?.() !== false) await this.#expire(partition, stable, isOurs);
-      if (partition.unique?.keepsSuppressed === false) {
+      if (partition.items.unique?.keepsSuppressed === false) {
         const isLost = (key: ItemKey) => isLostHere(partition, key, stable, isOurs);
-        await this.#endItems(partition, partition.unsettled.suppressed(), isLost);
-      } else if (partition.unique !== undefined) await this.#duplicates.absorbAll(partition, stable, isOurs);
-      if (partition.isEnded || !partition.horizon.isWithin(stable)) continue;
-      if (partition.unsettled.beginRound(stable)) await this.#forget(partition, horizon);
+        await this.#endItems(partition, partition.items.unsettled.suppressed(), isLost);
+      } else if (partition.items.unique !== undefined) await this.#duplicates.absorbAll(partition, stable, isOurs);
+      if (partition.isEnded || !partition.stored.horizon.isWithin(stable)) continue;
+      if (partition.items.unsettled.beginRound(stable)) await this.#forget(partition, horizon);
     }
   }
 
@@ -93,7 +93,8 @@ export class GarbageCollector {
    */
   async endDue(partitions: readonly FlushablePartition[], mayEnd: () => boolean): Promise<void> {
     for (const partition of partitions) {
-      const { expiry, dirty } = partition;
+      const { expiry } = partition;
+const { dirty } = partition.items;
       if (partition.isEnded || expiry.defaultTtl === undefined) continue;
       const isDueNow = (key: ItemKey) => mayEnd() && expiry.isOver(partition.lookup(key)?.visible);
       if (expiry.building === undefined) await this.#expireStored(partition, 'the time alone', isDueNow);
@@ -111,7 +112,7 @@ export class GarbageCollector {
       'I18: the region that collects has every stable write',
     );
     const isReady = ({ waitsFor }: Leftovers) => waitsFor === undefined || vector.covers(waitsFor);
-    const unstored = partition.dirty.keysWhere(
+    const unstored = partition.items.dirty.keysWhere(
       (dirty) => !dirty.isPacked && isCollectible(dirty.peek().state),
     );
     await this.#forgetThese(partition, unstored, horizon);
@@ -121,7 +122,7 @@ export class GarbageCollector {
       if (partition.isEnded) return;
       await turn();
     }
-    partition.unsettled.endRound(vector);
+    partition.items.unsettled.endRound(vector);
   }
 
   async #forgetThese(
@@ -135,7 +136,10 @@ export class GarbageCollector {
     for (const key of keys) {
       if (partition.isEnded) return;
       // When a region returns from a long outage, many items become stable at once.
-      if (partition.collectItem(key, horizon) && ++changed % CHANGES_AT_ONCE === 0) await backpressure();
+      if (partition.items.collect(key, horizon.vector)) {
+        partition.stored.horizon.reach(horizon);
+        if (++changed % CHANGES_AT_ONCE === 0) await backpressure();
+      }
       if (++visited % VISITS_IN_TURN === 0) await turn();
     }
   }
@@ -156,9 +160,9 @@ export class GarbageCollector {
     footing: string,
     isDueNow: (key: ItemKey) => boolean,
   ): Promise<void> {
-    await partition.due.reach();
+    await partition.stored.due.reach();
     for (let piece = 0; piece < PIECES_MAX; piece++) {
-      const numbers = partition.due.take(footing, EXPIRIES_MAX);
+      const numbers = partition.stored.due.take(footing, EXPIRIES_MAX);
       const isOver = await this.#expireThese(partition, numbers, isDueNow);
       if (isOver || numbers.length < EXPIRIES_MAX) return;
     }
@@ -171,7 +175,7 @@ export class GarbageCollector {
     isDueNow: (key: ItemKey) => boolean,
   ): Promise<boolean> {
     const { store, turn } = this.#options;
-    const { number: place, due } = partition;
+    const { number: place, stored: { due } } = partition;
     const ending = new Map<ItemKey, Incarnation>();
     for (let from = 0; from < numbers.length; from += VISITS_IN_TURN) {
       const some = numbers.slice(from, from + VISITS_IN_TURN);
@@ -255,6 +259,6 @@ function isLostHere(
   isOurs: (origin: Origin) => boolean,
 ): boolean {
   const [best] = partition.lookup(key)?.state.siblings ?? [];
-  if (partition.unique === undefined || best === undefined || !isOurs(best.dot.origin)) return false;
-  return isLostForGood(key, partition.unique, partition, (dot) => stable.covers(dot));
+  if (partition.items.unique === undefined || best === undefined || !isOurs(best.dot.origin)) return false;
+  return isLostForGood(key, partition.items.unique, partition, (dot) => stable.covers(dot));
 }

@@ -125,7 +125,7 @@ test('a rolled-back write does not affect the vector index', async () => {
   const { host, partition } = await PartitionNode.open({ number: 1, indexer: VECTORS });
   await partition.write(key('a'), () => put('a', { v: [0, 0] }));
   await partition.write(key('b'), () => put('b', { v: [1, 0] }));
-  const transaction = partition.begin('0A');
+  const transaction = partition.writes.begin('0A');
   transaction.write(key('a'), { kind: 'delete' });
   await nearest(await host.openSource(partition, { overlay: transaction.overlay() }));
   await transaction.rollBack();
@@ -135,7 +135,7 @@ test('a rolled-back write does not affect the vector index', async () => {
 test('a transaction that has written skips the vector index, which lacks its writes', async () => {
   const { host, partition } = await PartitionNode.open({ number: 1, indexer: VECTORS });
   await partition.write(key('a'), () => put('a', { v: [0, 0] }));
-  const transaction = partition.begin('0A');
+  const transaction = partition.writes.begin('0A');
   expect(await nearest(await host.openSource(partition, { overlay: transaction.overlay() }))).toEqual(['a']);
   transaction.write(key('b'), put('b', { v: [1, 0] }));
   expect(await nearest(await host.openSource(partition, { overlay: transaction.overlay() }))).toBeUndefined();
@@ -195,7 +195,7 @@ test('a query that waits for the expiry index during a split gets PartitionKeyRa
 test('a transaction that reads while its partition is dropped breaks no invariant', async () => {
   const { host, partition, store } = await PartitionNode.open({ number: 1 });
   await fill({ host, partition }, 1_100);
-  const transaction = partition.begin('0A');
+  const transaction = partition.writes.begin('0A');
   let thrown: unknown;
   const write = store.write.bind(store);
   store.write = async (writes) => {
@@ -304,7 +304,7 @@ test('a transaction that queries after its partition was dropped gets OwnerNotFo
   const { host, partition } = await PartitionNode.open({ number: 1 });
   await partition.write(key('a'), () => put('a'));
   await host.drain();
-  const transaction = partition.begin('0A');
+  const transaction = partition.writes.begin('0A');
   await host.lifecycle.drop(1);
   const opening = host.openSource(partition, { overlay: transaction.overlay() });
   await expect(opening).rejects.toMatchObject({ code: 'OwnerNotFound' });

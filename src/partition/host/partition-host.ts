@@ -22,7 +22,7 @@ import { rollBackAll } from '../write/rollback.ts';
 import type { PartitionHostOptions, PartitionRules } from './host-options.ts';
 import { OpenPartitions } from './open-partitions.ts';
 import { PartitionLifecycle } from './partition-lifecycle.ts';
-import { backpressureOf, createSharedResources, type SharedResources } from './shared-resources.ts';
+import { awaitRoom, backpressureOf, createSharedResources, type SharedResources } from './shared-resources.ts';
 
 /** All physical partitions of one region's node: they share its log, store, cache and flusher. */
 export class PartitionHost implements PartitionTable {
@@ -51,7 +51,8 @@ export class PartitionHost implements PartitionTable {
     return this.lifecycle.open(number, origin, indexer, rules);
   }
 
-  receiveTogether(batches: ReadonlyMap<ReplicatedPartition, readonly Uint8Array[]>): Promise<void> {
+  async receiveTogether(batches: ReadonlyMap<ReplicatedPartition, readonly Uint8Array[]>): Promise<void> {
+for (const [{ number }, entries] of batches) await awaitRoom(this.#shared, number, entries);
     return receiveTogether(batches as ReadonlyMap<Partition, readonly Uint8Array[]>);
   }
 

@@ -93,7 +93,7 @@ export class PartitionLifecycle {
     const grown = await growing;
     const { partition } = grown;
     this.setIndexer(partition, indexer);
-    partition.keepsHistory = rules.keepsHistory ?? false;
+    partition.items.keepsHistory = rules.keepsHistory ?? false;
     await this.setDefaultTtl(partition, rules.defaultTtl, rules.ttlPath);
     const pause = async () => {
       await this.#shared.dependencies.turn();
@@ -179,7 +179,7 @@ export class PartitionLifecycle {
   };
 
   async #release(partition: Partition): Promise<void> {
-    partition.cache.clear();
+    partition.items.cache.clear();
     // The running batch may still hold keys of the partition; later batches will not.
     await this.#shared.flusher.batchEnd();
     await this.#shared.compactor.leave(partition);
@@ -235,7 +235,7 @@ export class PartitionLifecycle {
 
   /** Applies the container's current indexing policy to queries and writes from now on. */
   setIndexer(partition: Partition, indexer: Indexer): void {
-    if (partition.indexer === indexer || partition.isEnded) return;
+    if (partition.indexes.indexer === indexer || partition.isEnded) return;
     partition.indexes.follow(indexer);
     if (needsConversion(partition)) this.#shared.flusher.markConverting(partition);
   }

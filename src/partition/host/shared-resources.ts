@@ -8,6 +8,7 @@ import { Flusher } from '../flush/flusher.ts';
 import { GarbageCollector } from '../gc/garbage-collector.ts';
 import { IndexCompactor } from '../indexing/index-compactor.ts';
 import { VectorMemory } from '../indexing/vector-memory.ts';
+import type { PartitionNumber } from '../../log/index.ts';
 import { Partition } from '../partition.ts';
 import { EarlierVersions } from '../read/earlier-versions.ts';
 import type { SourceDependencies } from '../read/partition-source.ts';
@@ -66,6 +67,11 @@ export function backpressureOf(shared: SharedResources): Promise<void> | undefin
   return shared.options.awaitTrim?.()?.then(() => backpressureOf(shared)) ?? shared.flusher.backpressure();
 }
 
+/** Resolves when the disk and the store have room for entries of other regions; undefined if they have. */
+export function awaitRoom(shared: SharedResources, number: PartitionNumber, entries: readonly Uint8Array[]): Promise<void> | undefined {
+  return shared.options.awaitSpace?.(number, entries) ?? backpressureOf(shared);
+}
+
 /** Recovers the partition's views and loads them. The partition has yet to catch up with its log. */
 export async function loadPartition(
   shared: SharedResources,
@@ -103,7 +109,7 @@ export async function loadPartition(
     },
     onBehind: (behind) => shared.flusher.markBehind(behind),
     onDirty: (...change) => shared.flusher.markDirty(...change),
-    backpressure: (entries) => options.awaitSpace?.(number, entries) ?? backpressureOf(shared),
+    backpressure: (entries) => awaitRoom(shared, number, entries),
     turn,
     admitWrite: options.admitWrite,
     admitEntry: options.admitEntry,
@@ -113,10 +119,11 @@ export async function loadPartition(
     endsByEntry: options.endsByEntry,
     onBroken: options.onFailed,
   });
-  partition.keepsHistory = keepsHistory;
+  partition.items.keepsHistory = keepsHistory;
   // Flushes during recovery must maintain the expiry index too.
   partition.expiry.isIndexed = hasExpiryIndex(store, number);
   partition.expiry.basis = storedExpiryBasis(store, number);
-  await partition.load();
+  await partition.durable.positions.load(store, number);
+  await partition.items.loadUnsettled();
   return { partition, log, run, round: Promise.resolve() };
 }

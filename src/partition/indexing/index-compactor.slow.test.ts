@@ -37,7 +37,7 @@ async function compareIndex({ host, partition }: PartitionNode): Promise<number>
     const listed = [...(await alone.next(7)), ...(await alone.next(10_000))];
     expect(listed.sort()).toEqual(wanted.sort());
     expect(await source.count(scope)).toBe(wanted.length);
-    expect(source.estimate(scope).atLeast).toBeLessThanOrEqual(wanted.length + partition.dirty.size);
+    expect(source.estimate(scope).atLeast).toBeLessThanOrEqual(wanted.length + partition.items.dirty.size);
   }
   const keyed = await source.scanNumbers({ epkRange: { min: '', max: 'FF' } }).next(10_000);
   await cursor.close();
@@ -106,7 +106,7 @@ describe('the runs of an index', () => {
       }
     }
     expect(await compareIndex(node)).toBe(present.size);
-    const { index } = node.partition;
+    const { index } = node.partition.stored;
     for (let wait = 0; wait < 500 && chooseRuns(index.committed.runs) !== undefined; wait++) await nextTurn();
     await node.host.drain();
     for (let wait = 0; wait < 50; wait++) await nextTurn();
@@ -137,7 +137,7 @@ describe('the runs of an index', () => {
         () => [1],
       );
       await host.drain();
-      return partition.index.committed.runs.length;
+      return partition.stored.index.committed.runs.length;
     };
     expect([await countRuns(), await countRuns()]).toEqual([5, 5]);
     for (let query = 0; query < 20; query++) await compareIndex(node);
@@ -166,7 +166,7 @@ describe('the runs of an index', () => {
       await partition.write(itemKey('0A', `i${run}`), () => intent);
       await host.drain();
     }
-    while (!partition.index.isMerging) await new Promise<void>((resolve) => runtime.soon(resolve));
+    while (!partition.stored.index.isMerging) await new Promise<void>((resolve) => runtime.soon(resolve));
     await new Promise<void>((resolve) => runtime.soon(resolve));
     const beforeMs = busyMs;
     await host.abandon();

@@ -64,7 +64,7 @@ export class IndexCompactor {
 
   /** Call it when a flush of this partition has been committed to the store. */
   settled(partition: FlushablePartition): void {
-    const { index } = partition;
+    const { index } = partition.stored;
     if (index.pending !== undefined) {
       const replaced = index.settle();
       if (replaced.length > 0) {
@@ -77,7 +77,7 @@ export class IndexCompactor {
 
   /** Starts a merge if one is due. Queries can make one due between batches. */
   check(partition: FlushablePartition): void {
-    const { isMerging, committed } = partition.index;
+    const { isMerging, committed } = partition.stored.index;
     if (!isMerging && chooseRuns(committed.runs, this.#options.hasRoomFor)) this.#due.add(partition);
     if (this.#due.size > 0 || this.#obsolete.length > 0) this.#start();
   }
@@ -131,7 +131,7 @@ export class IndexCompactor {
   /** See SpareTime. A cancelled merge needs a turn to notice that, while `stop` or `leave` waits for it. */
   #claim(partition: FlushablePartition): number {
     if (this.#isOver(partition)) return CLAIM_AWAITED;
-    return (partition.index.committed.runs.length / RUNS_URGENT) ** 3;
+    return (partition.stored.index.committed.runs.length / RUNS_URGENT) ** 3;
   }
 
   async #clear(partition: FlushablePartition, runs: readonly IndexRun[]): Promise<void> {
@@ -155,7 +155,8 @@ export class IndexCompactor {
   async #sweep(partition: FlushablePartition): Promise<void> {
     if (this.#swept.has(partition)) return;
     this.#swept.add(partition);
-    const { number, index } = partition;
+    const { number } = partition;
+const { index } = partition.stored;
     const { store } = this.#options;
     for (const [from, to] of index.gaps()) {
       await store.clear(blockKey(number, from, 0), blockKey(number, to, 0));
@@ -164,7 +165,8 @@ export class IndexCompactor {
   }
 
   async #merge(partition: FlushablePartition): Promise<void> {
-    const { index, number } = partition;
+    const { number } = partition;
+const { index } = partition.stored;
     const { store, spareTime, hasRoomFor } = this.#options;
     await this.#sweep(partition);
     // A flush may have marked the partition due again, but the previous merge must reach the manifest first.

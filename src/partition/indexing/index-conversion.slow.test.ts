@@ -84,7 +84,7 @@ async function checkCoveredPaths({ host, partition }: PartitionNode): Promise<nu
 /** Every posting in the store, against the terms of every item in it. */
 async function checkWholeIndex({ host, store, partition }: PartitionNode): Promise<void> {
   await host.drain();
-  const reader = new IndexReader(NUMBER, store, partition.index.committed, new WeightedCache(1 << 20));
+  const reader = new IndexReader(NUMBER, store, partition.stored.index.committed, new WeightedCache(1 << 20));
   const scan = reader.scan({ from: '', to: '\xff'.repeat(9) });
   const found: string[] = [];
   for (;;) {
@@ -98,7 +98,7 @@ async function checkWholeIndex({ host, store, partition }: PartitionNode): Promi
   const items = await source.load(await all.next(10_000));
   await all.close();
   await source.close();
-  const indexer = compileIndexRules(partition.indexer.rules);
+  const indexer = compileIndexRules(partition.indexes.indexer.rules);
   const expected = items.flatMap((item) => {
     if (item === undefined) return [];
     const terms = [ALL_TERM, keyTerm(item.epk), ...indexer.termsOf(item.text).texts()];

@@ -25,14 +25,17 @@ const READ_ITEMS = 64;
 const SLICE_ITEMS = 8;
 
 /** Whether any part of the index follows other rules than those of the partition's indexer. */
-export function needsConversion({ index, indexer }: PartitionReader): boolean {
+export function needsConversion(partition: PartitionReader): boolean {
+const { index } = partition.stored;
+const { indexer } = partition.indexes;
   const { rules } = index.committed;
   return rules !== undefined && (rules.conversion !== undefined || rules.rules !== indexer.rules);
 }
 
 /** The percentage of the index that follows the current policy; 100 only when the conversion is complete. */
 export function conversionPercent(partition: PartitionReader): number {
-  const { index, indexer } = partition;
+  const { index } = partition.stored;
+const { indexer } = partition.indexes;
   if (index.committed.rules === undefined)
     return (index.firstRules ?? indexer.rules) === indexer.rules ? 100 : 0;
   if (!needsConversion(partition)) return 100;
@@ -51,7 +54,7 @@ export function indexerOf(rules: string, own: Indexer): Indexer {
  * once `postings` are stored. Only the flusher may call it, before it adds a batch's other changes.
  */
 export async function convertSome(
-  { number, index }: Pick<PartitionReader, 'number' | 'index'>,
+  { number, stored: { index } }: Pick<PartitionReader, 'number' | 'stored'>,
   indexer: Indexer,
   store: Store,
   { postings, batch }: { readonly postings: PostingGatherer; readonly batch: StoreBatch },

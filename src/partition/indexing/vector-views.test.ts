@@ -181,7 +181,7 @@ describe.each(['stored', 'in memory'])('an item that has expired, %s,', (where) 
       node.clock.ms += 8_000;
       await node.put('young', { v: [1, 0] });
       if (where === 'stored') await node.host.drain();
-      expect(node.partition.dirty.list()).toHaveLength(where === 'stored' ? 0 : 2);
+      expect(node.partition.items.dirty.list()).toHaveLength(where === 'stored' ? 0 : 2);
     };
     const found = async () => {
       const source = await node.host.openSource(node.partition);

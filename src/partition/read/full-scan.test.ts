@@ -62,7 +62,7 @@ test('a full scan shows its snapshot, and caches no version that a flush has rep
 test('a full scan that may show outdated items caches none', async () => {
   const { partition, write, scan, source } = await open();
   await Promise.all(ALL.slice(0, 100).map((n) => write(n, -1)));
-  const offer = vi.spyOn(partition.cache, 'offer');
+  const offer = vi.spyOn(partition.items.cache, 'offer');
   await scan(await source({ matching: { kind: 'equals', path: ['group'], value: 300 } }));
   expect(offer).not.toHaveBeenCalled();
 });

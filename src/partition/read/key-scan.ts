@@ -55,7 +55,7 @@ async function* scanStore(
     (reverse ? -1 : 1) * compareStrings(a.key, b.key);
   const [lowest, highest] = reverse ? [ranges.at(-1), ranges[0]] : [ranges[0], ranges.at(-1)];
   const hull = { from: lowest?.from ?? '', to: highest?.to ?? '' };
-  const allDirty = dirtyWithin(partition.dirty.list(), hull).sort(compare);
+  const allDirty = dirtyWithin(partition.items.dirty.list(), hull).sort(compare);
   const shadowed = new Set(allDirty.map(({ key }) => key));
   const shown = partition.expiry.asOfNow();
   const deletions = partition.deletions.inForce;
@@ -83,7 +83,7 @@ async function* scanStore(
       rows.push(rowOf(item.key, item.hold().visible, MAY_BE_DIRTY));
     return { rows: rows.length > current.length ? rows.sort(compare) : rows, lastKey: last?.key };
   };
-  const endFill = page && partition.cache.keyLists.beginFill(page.epk);
+  const endFill = page && partition.items.cache.keyLists.beginFill(page.epk);
   const read: ListedRange[] = [];
   let cursor: StoreCursor | undefined;
   try {

@@ -31,7 +31,8 @@ export function readListed(
   { ranges, reverse }: { readonly ranges: readonly KeyRange[]; readonly reverse: boolean },
   { epk, countMax, bytesMax }: LogicalPage,
 ): KeyedText[] | undefined {
-  const { cache, dirty, expiry } = partition;
+  const { expiry } = partition;
+const { cache, dirty } = partition.items;
   const list = cache.keyLists.get(epk);
   // While the deletion of a partition key is in force, listed items may be hidden.
   if (list === undefined || partition.deletions.inForce.length > 0) return undefined;

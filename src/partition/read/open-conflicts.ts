@@ -14,7 +14,7 @@ export interface OpenConflict {
 
 /** The other visible items that now hold a unique value of the losing write; none without unique keys. */
 export function holdersOf(partition: PartitionReader, { key, loser }: OpenConflict): readonly ItemKey[] {
-  const { unique } = partition;
+  const { unique } = partition.items;
   if (unique === undefined) return [];
   const holders = new Set<ItemKey>();
   for (const value of unique.valuesOf(key, loser.body)) {
@@ -31,7 +31,7 @@ export function holdersOf(partition: PartitionReader, { key, loser }: OpenConfli
  */
 export function hasGivenWay(partition: PartitionReader, { key, loser }: OpenConflict): boolean {
   const item = partition.lookup(key);
-  if (partition.unique === undefined || item === undefined || loser.isTombstone === true) return false;
+  if (partition.items.unique === undefined || item === undefined || loser.isTombstone === true) return false;
   const { siblings, tombstones } = registerOf(item.state);
   if (tombstones.some(({ incarnation }) => incarnation === loser.incarnation)) return false;
   // An item that was suppressed and then removed is recorded as a losing create. So is the loser of two
@@ -42,7 +42,7 @@ export function hasGivenWay(partition: PartitionReader, { key, loser }: OpenConf
 
 /** The loser's item, and the items that claim one of its unique values, whether visible or not. */
 export function contestedItems(
-  { unique }: PartitionReader,
+  { items: { unique } }: PartitionReader,
   { key, loser }: OpenConflict,
 ): readonly ItemKey[] {
   const others = unique?.valuesOf(key, loser.body).flatMap((value) => unique.claimants(value)) ?? [];
@@ -80,7 +80,7 @@ export function openConflicts(
   readonly basedOn: Lsn;
 } {
   const conflicts: OpenConflict[] = [];
-  for (const key of partition.unsettled.conflicted()) {
+  for (const key of partition.items.unsettled.conflicted()) {
     if (epk !== undefined && epkOf(key) !== epk) continue;
     const item = partition.lookup(key);
     if (item === undefined) continue;

@@ -15,7 +15,7 @@ function rewrite(partition: Partition, id: string, group = 'another') {
 async function write(partition: Partition, count: number): Promise<void> {
   const groupOf = (i: number) => `a long name of group ${i % 7}`;
   await Promise.all(Array.from({ length: count }, (_, i) => rewrite(partition, `i${i}`, groupOf(i))));
-  expect(partition.dirty.size).toBe(count);
+  expect(partition.items.dirty.size).toBe(count);
 }
 
 test('a query over dirty items finds them all, and yields to other work', async () => {
@@ -44,7 +44,7 @@ test('repeated scans over many dirty items wait for a flush', async () => {
   await write(partition, 300);
   expect(host.scanBackpressure(partition)).toBeUndefined();
   await Promise.all(Array.from({ length: 100 }, () => host.scanBackpressure(partition)));
-  expect(partition.dirty.size).toBe(0);
+  expect(partition.items.dirty.size).toBe(0);
   expect(host.scanBackpressure(partition)).toBeUndefined();
 });
 

@@ -114,12 +114,12 @@ export async function openSource(
   view: SourceView,
 ): Promise<QuerySource> {
   if (partition.expiry.building !== undefined) await partition.expiry.building;
-  if (partition.expiry.hides) await partition.due.reach();
+  if (partition.expiry.hides) await partition.stored.due.reach();
   const isIndexed = (path: FilterPath): boolean =>
-    partition.indexer.coverage(path.map((step) => step ?? ARRAY_ELEMENT)).indexed;
+    partition.indexes.indexer.coverage(path.map((step) => step ?? ARRAY_ELEMENT)).indexed;
   const conditions = view.matching === undefined ? [] : impliedValues(view.matching, isIndexed);
-  while (conditions.length > 0 && !partition.dirty.updateLookup(conditions)) await dependencies.turn();
-  const found = conditions.length > 0 ? partition.dirty.listWith(conditions) : undefined;
+  while (conditions.length > 0 && !partition.items.dirty.updateLookup(conditions)) await dependencies.turn();
+  const found = conditions.length > 0 ? partition.items.dirty.listWith(conditions) : undefined;
   const wait = found === undefined ? view.backpressure?.() : undefined;
   if (wait !== undefined) {
     const { matching: _, backpressure: __, ...whole } = view;
@@ -136,11 +136,11 @@ export async function openSource(
   const overlay = view.overlayNow?.() ?? view.overlay;
   // Capture the whole state in this synchronous step. `correct` then processes it with yields.
   const source = new PartitionSource(partition, store, dependencies, view);
-  const unstored = found ?? partition.dirty.list();
-  if (unstored.length < partition.dirty.size) source.allowOutdated(partition.dirty);
+  const unstored = found ?? partition.items.dirty.list();
+  if (unstored.length < partition.items.dirty.size) source.allowOutdated(partition.items.dirty);
   const shown = view.withExpired === true ? (put?: StoredPut) => put : partition.expiry.asOfNow();
   const isShown = (key: string, put: StoredPut) => !!shown(put) && !endedBy(deletions, key, put.incarnation);
-  const { indexer } = partition;
+  const { indexer } = partition.indexes;
   const { lsn } = partition.applied;
   try {
     await source.correct(unstored, isShown, indexer);
@@ -199,18 +199,18 @@ class PartitionSource implements QuerySource {
     this.#number = partition.number;
     this.#blocks = blocks;
     this.#postings = new MemoryPostings(this.#dirty, turn);
-    const { committed, pending } = partition.index;
+    const { committed, pending } = partition.stored.index;
     this.#manifests = pending === undefined ? [committed] : [committed, pending];
     this.#snapshot = store.snapshot();
     this.#documents = new DocumentLoader(partition, this.#snapshot);
     this.lsn = partition.applied.lsn;
     this.#fenceGeneration = partition.applied.fenceGeneration;
     const expired = partition.deletions.inForce.map(({ numbers }) => numbers);
-    if (partition.expiry.hides) expired.push(partition.due.copy());
+    if (partition.expiry.hides) expired.push(partition.stored.due.copy());
     this.#hidden = new HiddenNumbers(view.withExpired === true ? [] : expired);
     this.#passing = { hidden: this.#hidden, turn };
     this.#vectors = partition.indexes.vectors;
-    const { indexer } = partition;
+    const { indexer } = partition.indexes;
     this.indexer = commonCoverage(this.#manifests, indexer);
   }
 

@@ -31,12 +31,12 @@ export class DuplicateUpserts {
     const before = this.#suppressions.get(partition);
     const waiting = new Map<ItemKey, Suppression>();
     this.#suppressions.set(partition, waiting);
-    for (const key of partition.unsettled.suppressed()) {
+    for (const key of partition.items.unsettled.suppressed()) {
       if (partition.isEnded) return;
       const loser = partition.lookup(key);
       const version = candidateOf(loser);
       if (!loser || !version || !isSuppressed(loser) || !isOurs(version.dot.origin)) continue;
-      const winner = duplicatesOf(loser, partition.unique)
+      const winner = duplicatesOf(loser, partition.items.unique)
         .map((other) => partition.lookup(other))
         .find((other) => partition.shown(other) !== undefined);
       if (winner?.visible === undefined || partition.expiry.shown(version) === undefined) continue;
@@ -57,7 +57,7 @@ async function commit(
   loser: HeldItem,
 ): Promise<void> {
   try {
-    const transaction = partition.begin(epkOf(key));
+    const transaction = partition.writes.begin(epkOf(key));
     transaction.write(
       key,
       correctionIntent(winner, absorb(winner, loser.state, partition.replay.interpreters)),

@@ -61,14 +61,14 @@ export class JointCommit {
       share = { at: { ...at, stamp }, range, transactions: new Map(), steps: [] };
       this.#shares.set(partition, share);
     }
-    const transaction = share.transactions.get(epk) ?? partition.begin(epk, share.at);
+    const transaction = share.transactions.get(epk) ?? partition.writes.begin(epk, share.at);
     share.transactions.set(epk, transaction);
     return transaction;
   }
 
   /** Records a write that a joined transaction has made, for change streams. */
   noteStep(partition: PartitionWriter, step: WriteStep): void {
-    if (partition.keepsHistory) this.#shares.get(partition)?.steps.push(step);
+    if (partition.items.keepsHistory) this.#shares.get(partition)?.steps.push(step);
   }
 
   /** Resolves when all that was read or written is durable. After a refusal, no partition has changed. */

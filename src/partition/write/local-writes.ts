@@ -41,13 +41,12 @@ interface Host
     | 'shown'
     | 'settled'
     | 'expiry'
-    | 'unique'
+    | 'items'
     | 'retries'
     | 'prepared'
     | 'deletions'
   > {
   readonly replay: ReplayRules;
-  readonly keepsHistory: boolean;
 }
 type Options = Pick<PartitionOptions, 'origin' | 'clock' | 'admitWrite' | 'admitEntry'>;
 
@@ -132,6 +131,7 @@ export class LocalWrites implements TransactionHost {
     return { lsn, put: puts.get(key) };
   }
 
+  /** Begins a transaction on one logical partition. One that is never committed needs no clean-up. */
   begin(epk: EffectivePartitionKey, at?: CommitPoint): Transaction {
     this.#sequencer.demandOpen();
     return new Transaction(this, epk, at);

@@ -47,7 +47,7 @@ export interface ReplayRules {
 /** Access to the current state of the items. */
 interface Items {
   readonly replay: ReplayRules;
-  readonly unique: Pick<UniqueIndex, 'valuesOf'> | undefined;
+  readonly items: { readonly unique: Pick<UniqueIndex, 'valuesOf'> | undefined };
   lookup(key: ItemKey): HeldItem | undefined;
 }
 
@@ -182,7 +182,7 @@ function draftedOperations(
   head: EntryStamp,
   { key, endsOld, isExpiry, put, edits, update, verdict }: ItemDraft,
   covered: HeldItem | undefined,
-  { replay, unique }: Items,
+  { replay, items: { unique } }: Items,
 ): ItemOperation[] {
   const operations: ItemOperation[] = [];
   let present = covered;

@@ -1,6 +1,7 @@
 /** Applies the entries of other regions. */
 import type { Lsn } from '../../log/index.ts';
 import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
+import type { PartitionOptions } from '../partition-options.ts';
 import { type Delivery, deliverable } from './delivery.ts';
 import { repeatOf, undoRepeat } from './repeated-writes.ts';
 import { applyKeepingVersion, threatensVersion } from './rewrites.ts';
@@ -9,19 +10,18 @@ import type { Rollback } from './rollback.ts';
 /** Thousands of entries arrive at once after a network partition. This many take a few milliseconds. */
 const RECEIVED_AT_ONCE = 256;
 
-interface Receiver extends PartitionWriter, Pick<FlushablePartition, 'horizon' | 'replay'> {
+interface Receiver extends PartitionWriter, Pick<FlushablePartition, 'replay'> {
+  readonly stored: FlushablePartition['stored'];
   readonly rollback: Rollback;
-  /** Resolves when the disk and the store have room for the entries; undefined if they have. */
-  awaitRoom(entries: readonly Uint8Array[]): Promise<void> | undefined;
 }
 
 /** See `ReplicatedPartition.receive`. */
 export async function receive(
   partition: Receiver,
   entries: readonly Uint8Array[],
-  turn: () => Promise<void>,
+  { backpressure, turn }: Pick<PartitionOptions, 'backpressure' | 'turn'>,
 ): Promise<void> {
-  await partition.awaitRoom(entries);
+  await backpressure(entries);
   partition.demandOpen();
   let durable: Promise<void> | undefined;
   let basedOn: Lsn = 0;
@@ -39,9 +39,8 @@ export async function receive(
   await partition.settled(basedOn);
 }
 
-/** See `PartitionTable.receiveTogether`. */
+/** See `PartitionTable.receiveTogether`. The caller has waited for backpressure. */
 export async function receiveTogether(batches: ReadonlyMap<Receiver, readonly Uint8Array[]>): Promise<void> {
-  for (const [partition, entries] of batches) await partition.awaitRoom(entries);
   const partitions = [...batches.keys()];
   const obstacle = (): Promise<void> | undefined =>
     [...batches].reduce<Promise<void> | undefined>(
@@ -68,7 +67,7 @@ function obstacleOf(partition: Receiver, entries: readonly Uint8Array[]): Promis
 function admit(partition: Receiver, entries: readonly Uint8Array[]): Delivery[] {
   partition.demandOpen();
   const fresh = deliverable(partition.applied.vector, entries);
-  if (fresh.length > 0) partition.horizon.admit(fresh, partition.applied.lsn, partition.number);
+  if (fresh.length > 0) partition.stored.horizon.admit(fresh, partition.applied.lsn, partition.number);
   return fresh;
 }
 

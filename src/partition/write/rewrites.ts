@@ -18,13 +18,13 @@ import type { FlushablePartition, PartitionWriter } from '../partition-interface
 import { correctionIntent } from './correction-intent.ts';
 import type { Transaction } from './transaction.ts';
 
-type Host = Pick<FlushablePartition, 'lookup' | 'shown' | 'unsettled' | 'begin'>;
+type Host = Pick<FlushablePartition, 'lookup' | 'shown' | 'items' | 'writes'>;
 type Receiver = Host & Pick<PartitionWriter, 'writes'>;
 
 /** Compacts the histories that this region has filled. After a refusal, the next update asks again. */
 export async function compactHistories(partition: Host): Promise<void> {
-  const keys = [...partition.unsettled.overgrown];
-  partition.unsettled.overgrown.clear();
+  const keys = [...partition.items.unsettled.overgrown];
+  partition.items.unsettled.overgrown.clear();
   const compactions = keys.flatMap((key) => {
     const item = partition.lookup(key);
     const visible = item && isHistoryFull(item.state) ? partition.shown(item) : undefined;
@@ -65,7 +65,7 @@ export function applyKeepingVersion(
   const { itemKey: key, operation } = change;
   const { origin } = partition.writes.commitPoint().stamp;
   const keep = (correction: Correction): void => {
-    const countLoss = () => partition.unsettled.discards.fullWrite++;
+    const countLoss = () => partition.items.unsettled.discards.fullWrite++;
     // A failed append reaches the partition's owner by `onBroken`.
     rewrite(partition, key, before, correction).then((isWritten) => isWritten || countLoss(), countLoss);
   };
@@ -86,7 +86,7 @@ async function rewrite(
   correction: Correction,
 ): Promise<boolean> {
   try {
-    const transaction = partition.begin(epkOf(key));
+    const transaction = partition.writes.begin(epkOf(key));
     transaction.write(key, correctionIntent(visible, correction));
     await transaction.commit();
     return true;

@@ -30,7 +30,7 @@ describe('a transaction', () => {
   test('is one entry with one position, read whole or not at all', async () => {
     const node = await open(1);
     await node.partition.write(key('old'), () => put({ id: 'old' }));
-    const transaction = node.partition.begin(EPK);
+    const transaction = node.partition.writes.begin(EPK);
     expect(transaction.get(key('a'))).toBeUndefined();
     transaction.write(key('a'), put({ id: 'a', v: 1 }));
     transaction.write(key('b'), put({ id: 'b', v: 1 }));
@@ -57,7 +57,7 @@ describe('a transaction', () => {
     const node = await open(1);
     await node.partition.write(key('a'), () => put({ id: 'a', v: 1 }));
     const old = node.partition.lookup(key('a'))?.visible?.incarnation;
-    const transaction = node.partition.begin(EPK);
+    const transaction = node.partition.writes.begin(EPK);
     transaction.write(key('a'), put({ v: 2 }));
     transaction.write(key('a'), { kind: 'delete' });
     transaction.write(key('a'), put({ v: 3 }));
@@ -79,7 +79,7 @@ describe('a transaction', () => {
     const folder = await makeFolder();
     const one = await open(1, folder);
     const two = await open(2);
-    const transaction = one.partition.begin(EPK);
+    const transaction = one.partition.writes.begin(EPK);
     for (let id = 0; id < 100; id++) transaction.write(key(`i${id}`), put({ id, text: 'x'.repeat(500) }));
     await transaction.commit();
     await two.partition.receive(await one.partition.read(1, 1 << 24));
@@ -100,10 +100,10 @@ describe('a transaction', () => {
   test('is refused when an item it read has changed, and restamped when another has', async () => {
     const { partition } = await open(1);
     await partition.write(key('a'), () => put({ v: 1 }));
-    const stale = partition.begin(EPK);
+    const stale = partition.writes.begin(EPK);
     stale.get(key('a'));
     stale.write(key('b'), put({ v: 1 }));
-    const fine = partition.begin(EPK);
+    const fine = partition.writes.begin(EPK);
     fine.write(key('c'), put({ v: 1 }));
     await partition.write(key('a'), () => put({ v: 2 }));
     await expect(stale.commit()).rejects.toMatchObject({ code: 'RetryWith' });
@@ -116,10 +116,10 @@ describe('a transaction', () => {
 
   test('leaves nothing when rolled back, and writes no entry when read-only', async () => {
     const { partition } = await open(1);
-    const transaction = partition.begin(EPK);
+    const transaction = partition.writes.begin(EPK);
     transaction.write(key('a'), put({ v: 1 }));
     await transaction.rollBack();
-    const empty = partition.begin(EPK);
+    const empty = partition.writes.begin(EPK);
     empty.get(key('a'));
     await empty.commit();
     expect(partition.tail()).toBe(0);
@@ -129,7 +129,7 @@ describe('a transaction', () => {
   test('is refused when its writes exceed one log entry, and later writes still succeed', async () => {
     const { partition } = await open(1);
     const large = put({ text: 'x'.repeat(2 << 20) });
-    const transaction = partition.begin(EPK);
+    const transaction = partition.writes.begin(EPK);
     for (let id = 0; id < 7; id++) transaction.write(key(`i${id}`), large);
     // An item that is written again counts once, and a deleted one does not count.
     transaction.write(key('i0'), large);
@@ -152,7 +152,7 @@ describe('a transaction', () => {
     for (let from = 1; from <= ids.length; from++)
       await one.partition.receive(await two.partition.read(from, 1));
     const before = one.partition.tail();
-    const transaction = one.partition.begin(EPK);
+    const transaction = one.partition.writes.begin(EPK);
     for (const id of ids) transaction.write(id, { kind: 'delete' });
     await expect(transaction.commit()).rejects.toMatchObject({ code: 'RequestEntityTooLarge' });
     expect(one.partition.tail()).toBe(before);
@@ -163,6 +163,6 @@ describe('a transaction', () => {
 
   test('stays in its logical partition', async () => {
     const { partition } = await open(1);
-    expect(() => partition.begin(EPK).get(itemKey('0B', 'a'))).toThrow('logical partition');
+    expect(() => partition.writes.begin(EPK).get(itemKey('0B', 'a'))).toThrow('logical partition');
   });
 });

@@ -355,7 +355,7 @@ async function settle(node: Node, name: string): Promise<void> {
   const [conflict] = conflictsIn(node.partition, key(name));
   if (conflict === undefined) return;
   const before = node.shown();
-  const transaction = node.partition.begin('0A');
+  const transaction = node.partition.writes.begin('0A');
   transaction.settle(key(name), [conflict.dot]);
   await transaction.commit();
   const left = conflictsIn(node.partition, key(name));
@@ -367,7 +367,7 @@ async function settle(node: Node, name: string): Promise<void> {
 async function refer({ partition }: Node, name: string): Promise<void> {
   const conflict = conflictsIn(partition, key(name)).find(({ isReferred }) => isReferred !== true);
   if (conflict === undefined) return;
-  const transaction = partition.begin('0A');
+  const transaction = partition.writes.begin('0A');
   transaction.refer(key(name), [conflict.dot]);
   await transaction.commit();
 }
@@ -375,7 +375,7 @@ async function refer({ partition }: Node, name: string): Promise<void> {
 /** Two items exchange their values in one transaction. */
 async function swap({ partition }: Node, one: string, other: string): Promise<void> {
   if (one === other) return;
-  const transaction = partition.begin('0A');
+  const transaction = partition.writes.begin('0A');
   const [a, b] = [transaction.get(key(one)), transaction.get(key(other))];
   if (a === undefined || b === undefined) return transaction.rollBack();
   const intent = (name: string, put: StoredPut): Intent => ({
@@ -393,7 +393,7 @@ async function swap({ partition }: Node, one: string, other: string): Promise<vo
 
 /** Checks that the totals of the partition equal the sums over its items. */
 function checkUnsettled(partition: Partition): void {
-  const { unsettled } = partition;
+  const { unsettled } = partition.items;
   const left = IDS.flatMap((one) => {
     const item = partition.lookup(key(one));
     return (item && leftoversOf(item)) ?? [];
@@ -530,7 +530,7 @@ describe('an item that lost its unique value', () => {
       await west.put('i0', { a: 'x', b: 3 });
       await world.meet();
       for (const { partition } of world.nodes) expect(conflictsIn(partition, key('i1'))).toEqual([entry]);
-      const transaction = east.partition.begin('0A');
+      const transaction = east.partition.writes.begin('0A');
       transaction.settle(key('i1'), [{ origin: 2, n: 1 }]);
       await transaction.commit();
       await world.meet();
@@ -553,7 +553,7 @@ describe('an item that lost its unique value', () => {
       const west = world.at(0);
       await west.put('i0', { a: 'x', b: 2 }, { ttl: 10 });
       world.ms += 11_000;
-      const transaction = west.partition.begin('0A');
+      const transaction = west.partition.writes.begin('0A');
       transaction.write(key('i1'), west.intent('i1', { a: 'x', b: 1 }));
       await west.host.lifecycle.setDefaultTtl(west.partition, undefined);
       await expect(transaction.commit()).rejects.toMatchObject({ code: 'RetryWith' });

@@ -182,7 +182,7 @@ export class MoveRun {
       const isComplete = partition.vector.coversAll(goal);
       // All regions will have these writes when the copy serves. Unless that is recorded, BoundedStaleness
       // would count them all as lag.
-      if (isComplete) partition.horizon.hear({ vector: goal, origins });
+      if (isComplete) partition.stored.horizon.hear({ vector: goal, origins });
       else await copy.copyEntries();
       return isComplete;
     });

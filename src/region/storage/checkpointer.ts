@@ -45,7 +45,7 @@ export class Checkpointer {
   noteShrunk(partition: FlushablePartition, bytes: number): void {
     const { checkpointBytes, catalog } = this.#context;
     if (bytes >= checkpointBytes || catalog.of(partition.number).length > 0)
-      this.#shrunkAt.set(partition, partition.flushed.lsn);
+      this.#shrunkAt.set(partition, partition.stored.position.lsn);
   }
 
   /** Writes one of the two checkpoints that it takes to trim the log past `lsn`. */
@@ -113,8 +113,8 @@ export class Checkpointer {
   }
 
   /** The log is trimmed to the older of two checkpoints, so an idle partition needs two at its tail. */
-  #hasChanged({ number, durableLsn }: FlushablePartition): boolean {
-    return (this.#context.catalog.of(number).at(-2)?.position.lsn ?? 0) < durableLsn;
+  #hasChanged({ number, durable }: FlushablePartition): boolean {
+    return (this.#context.catalog.of(number).at(-2)?.position.lsn ?? 0) < durable.lsn;
   }
 
   /**

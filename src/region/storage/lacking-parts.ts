@@ -101,7 +101,7 @@ export class LackingParts {
     const name = `${number} ${part.origin} ${part.n}`;
     if (this.#reported.has(name)) return true;
     this.#reported.add(name);
-    partition.unsettled.discards.failover++;
+    partition.items.unsettled.discards.failover++;
     warn(`partition ${number} lacks its part of a transaction, which was lost with the region that wrote it`);
     return true;
   }

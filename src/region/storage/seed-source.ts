@@ -140,7 +140,7 @@ export class SeedSource {
     const container = listed(this.#context, partition)?.container;
     if (container === undefined) return;
     const newest = () => partition.history.checkpoints().at(-1);
-    const behind = partition.durableLsn - (newest()?.position.lsn ?? 0);
+    const behind = partition.durable.lsn - (newest()?.position.lsn ?? 0);
     const isStale = behind * REPLAY_COST > partition.applied.itemCount;
     const hasFit = fitting().length > 0;
     if (hasFit && historyMinutes(container.definition) > 0) return;

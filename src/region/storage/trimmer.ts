@@ -126,7 +126,8 @@ export class Trimmer {
     await this.#announcer.retract(of);
     await this.#enforceLimit(of);
     const { catalog, store } = this.#context;
-    const { history, number, positions } = partition;
+    const { history, number } = partition;
+const { positions } = partition.durable;
     const target = this.#target(container, partition);
     const isAhead = target !== undefined && target.position.lsn > history.base.lsn;
     if (isAhead && !this.#trimmedTo.has(target)) {

@@ -102,7 +102,7 @@ test('a query source shows its snapshot, whatever later sources have read', asyn
       }));
     }
     await world.host.drain();
-    world.partition.cache.clear();
+    world.partition.items.cache.clear();
     const source = await world.host.openSource(world.partition);
     const cursor = source.scanNumbers({ isBare: true });
     opened.push({ source, numbers: await cursor.next(9), version });

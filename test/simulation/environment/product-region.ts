@@ -241,7 +241,7 @@ export class ProductRegion implements RegionUnderTest {
         return entries.map((bytes) => withoutOthers(bytes, (key) => cell.holds(key)));
       },
       lookup: (key) => partition.lookup(key),
-      isQuiet: () => partition.applied.lsn === partition.durableLsn && !partition.rollback.isDue,
+      isQuiet: () => partition.applied.lsn === partition.durable.lsn && !partition.rollback.isDue,
     };
   }
 

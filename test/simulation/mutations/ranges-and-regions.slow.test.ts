@@ -54,9 +54,10 @@ describe('in splits', () => {
     interface Growing {
       readonly family: number;
       readonly number: number;
-      readonly horizon: object;
-      readonly dirty: { keysWhere(isWanted: () => boolean): string[] };
-      collectItem(key: string, horizon: unknown): void;
+      readonly items: {
+        readonly dirty: { keysWhere(isWanted: () => boolean): string[] };
+        collect(key: string, stable: unknown): void;
+      };
       recover(pause: unknown, chunkBytes?: number): Promise<void>;
     }
     plant('partition/partition.ts', async (original) => {
@@ -67,12 +68,8 @@ describe('in splits', () => {
       Partition.prototype.recover = async function (this: Growing, ...how) {
         await recover.apply(this, how);
         if (this.family === this.number) return;
-        // It is not to find out by itself that it has forgotten too much.
-        const { horizon } = this;
-        const reach = Reflect.get(horizon, 'reach');
-        Object.assign(horizon, { reach: () => undefined });
-        for (const key of this.dirty.keysWhere(() => true)) this.collectItem(key, { vector, origins: [] });
-        Object.assign(horizon, { reach });
+        // The horizon does not rise, so the partition cannot detect that it has dropped too much.
+        for (const key of this.items.dirty.keysWhere(() => true)) this.items.collect(key, vector);
       };
       return { ...others, Partition };
     });

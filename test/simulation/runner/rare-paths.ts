@@ -98,7 +98,7 @@ export class RarePaths {
   #hasSiblings(number: number): boolean {
     return [...this.#entered.values()].some(({ region }) => {
       const partition = partitionOf(region, number);
-      return (partition?.unsettled.counts.siblings ?? 0) > 0;
+      return (partition?.items.unsettled.counts.siblings ?? 0) > 0;
     });
   }
 
