@@ -5,10 +5,24 @@
  * of tree nodes are queued by a lower bound on their distance. The first pair in the queue is split, down to
  * single pairs, whose distance is computed only when nothing in the queue can be nearer.
  */
+import FlatQueue from 'flatqueue';
 import type { Steps } from '../../base/index.ts';
-import { type PairKind, PairQueue } from './pair-queue.ts';
 import type { SegmentTree } from './segment-tree.ts';
 import type { Box, Position, Segment, Surface } from './surface.ts';
+
+/**
+ * `boxes` and `balls` pair two tree nodes, bounded by their boxes or enclosing balls; the others a vertex and
+ * a segment.
+ */
+type PairKind = 'boxes' | 'balls' | 'corner of a' | 'corner of b';
+
+interface Pair {
+  /** A lower bound on the pair's distance. */
+  readonly least: number;
+  readonly kind: PairKind;
+  readonly i: number;
+  readonly j: number;
+}
 
 /** A segment, or a point as a segment of zero length. */
 export type Piece = Pick<Segment, 'a' | 'b' | 'box' | 'distanceTo' | 'leastDistanceTo'>;
@@ -66,7 +80,7 @@ class Search {
   readonly #a: SegmentTree<Piece>;
   readonly #b: SegmentTree<Piece>;
   readonly #surface: Surface;
-  readonly #queue = new PairQueue();
+  readonly #queue = new FlatQueue<Pair>();
 
   constructor(a: SegmentTree<Piece>, b: SegmentTree<Piece>, surface: Surface) {
     this.#a = a;
@@ -77,7 +91,7 @@ class Search {
 
   /** Processes the next pair, and returns its cost in steps; 0 once `best` is final. */
   step(): number {
-    const pair = this.#queue.take();
+    const pair = this.#queue.pop();
     if (pair === undefined || pair.least >= this.best) return 0;
     const { kind, i, j, least } = pair;
     switch (kind) {
@@ -93,7 +107,7 @@ class Search {
         if (this.#surface.leastDistance(Math.min(1, sizes)) < least * BOX_SLACK) {
           const byMiddles = this.#leastByMiddles(i, j);
           if (byMiddles > least) {
-            this.#queue.add(byMiddles, 'balls', i, j);
+            this.#queue.push({ least: byMiddles, kind: 'balls', i, j }, byMiddles);
             return STEPS_OF_DISTANCE;
           }
         }
@@ -129,7 +143,7 @@ class Search {
     // A padding leaf has no segments, and so an infinite gap.
     if (gap === Infinity) return;
     const bound = Math.max(least, this.#surface.leastDistance(gap));
-    if (bound < this.best) this.#queue.add(bound, kind, u, v);
+    if (bound < this.best) this.#queue.push({ least: bound, kind, i: u, j: v }, bound);
   }
 
   #splitLeaves(u: number, v: number, least: number): number {
@@ -151,7 +165,7 @@ class Search {
   }
 
   #addCorner(kind: PairKind, i: number, j: number, least: number): void {
-    if (least < this.best) this.#queue.add(least, kind, i, j);
+    if (least < this.best) this.#queue.push({ least, kind, i, j }, least);
   }
 }
 

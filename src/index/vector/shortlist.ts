@@ -1,4 +1,4 @@
-import { DistanceHeap } from './distance-heap.ts';
+import FlatQueue from 'flatqueue';
 
 interface Entry {
   readonly number: number;
@@ -15,8 +15,8 @@ export class Shortlist {
   isComplete = true;
   readonly #count: number;
   readonly #lengthMax: number;
-  /** The lowest upper bounds. */
-  readonly #bounds = new DistanceHeap('farthest');
+  /** The lowest upper bounds, negated so that the highest of them comes first. */
+  readonly #bounds = new FlatQueue<number>();
   #entries: Entry[] = [];
   #pruneAt: number;
 
@@ -30,11 +30,11 @@ export class Shortlist {
   /** Returns whether the item is kept for now. */
   offer(number: number, distance: number, margin: number): boolean {
     const bounds = this.#bounds;
-    if (bounds.length >= this.#count && distance - margin >= bounds.topDistance) {
+    if (bounds.length >= this.#count && distance - margin >= this.#limit) {
       this.isComplete = false;
       return false;
     }
-    bounds.push(distance + margin, 0);
+    bounds.push(number, -(distance + margin));
     if (bounds.length > this.#count) bounds.pop();
     if (this.#entries.push({ number, distance, margin }) >= this.#pruneAt) this.#prune();
     return true;
@@ -46,8 +46,12 @@ export class Shortlist {
     return this.#entries.map(({ number }) => number);
   }
 
+  get #limit(): number {
+    return -(this.#bounds.peekValue() ?? Number.POSITIVE_INFINITY);
+  }
+
   #prune(): void {
-    const limit = this.#bounds.topDistance;
+    const limit = this.#limit;
     const kept = this.#entries
       .filter(({ distance, margin }) => !(distance - margin > limit))
       .sort((a, b) => a.distance - b.distance)

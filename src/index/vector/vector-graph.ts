@@ -8,8 +8,8 @@
  * Removed vectors stay as bridges until a repair links their neighbours to each other. That is how
  * "FreshDiskANN" (Singh et al., 2021) keeps its recall under change.
  */
+import FlatQueue from 'flatqueue';
 import { assert, finish, StepCounter, type Steps } from '../../base/index.ts';
-import { DistanceHeap } from './distance-heap.ts';
 import type { PreparedQuery, Slot, VectorSet } from './vector-set.ts';
 
 /** The links of a vector on each upper level. The lowest level has twice as many. */
@@ -48,8 +48,9 @@ export class VectorGraph {
   /** The number of the current search, and for each slot the last search that visited it. */
   #search = 0;
   #met = new Uint32Array(0);
-  readonly #open = new DistanceHeap('nearest');
-  readonly #best = new DistanceHeap('farthest');
+  readonly #open = new FlatQueue<Slot>();
+  /** By negated distance, so the farthest comes first. */
+  readonly #best = new FlatQueue<Slot>();
   #repair: { next: Slot; readonly slots: ReadonlySet<Slot> } | undefined;
 
   constructor(options: VectorGraphOptions) {
@@ -237,16 +238,16 @@ export class VectorGraph {
     const meet = (slot: Slot) => {
       this.#met[slot] = search;
       const distance = distanceOf(slot);
-      if (best.length >= width && distance >= best.topDistance) return;
-      open.push(distance, slot);
+      if (best.length >= width && distance >= -(best.peekValue() as number)) return;
+      open.push(slot, distance);
       if (this.#states[slot] !== 1) return;
-      best.push(distance, slot);
+      best.push(slot, -distance);
       if (best.length > width) best.pop();
     };
     meet(start);
     while (open.length > 0) {
-      if (best.length >= width && open.topDistance > best.topDistance) break;
-      const at = open.pop();
+      if (best.length >= width && (open.peekValue() as number) > -(best.peekValue() as number)) break;
+      const at = open.pop() as Slot;
       const { list, offset } = this.#linkList(at, level);
       const end = offset + 1 + (list[offset] as number);
       for (let place = offset + 1; place < end; place++) {
@@ -260,8 +261,8 @@ export class VectorGraph {
     const slots: Slot[] = new Array(best.length);
     const distances: number[] = new Array(best.length);
     for (let place = best.length - 1; place >= 0; place--) {
-      distances[place] = best.topDistance;
-      slots[place] = best.pop();
+      distances[place] = -(best.peekValue() as number);
+      slots[place] = best.pop() as Slot;
     }
     return { slots, distances };
   }
