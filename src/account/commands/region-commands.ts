@@ -19,7 +19,7 @@
  * catch up with a member between a forced `beginHandover` and `takeOffline`.
  */
 
-import { unreachable } from '../../base/index.ts';
+import { assert, unreachable } from '../../base/index.ts';
 import { ORIGIN_MAX, type Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { checkConsistencyPolicy } from '../consistency-policy.ts';
@@ -46,6 +46,19 @@ import { decideRole, demandRoleSupport } from './role-commands.ts';
 type Of<K extends RegionCommand['kind']> = Extract<RegionCommand, { kind: K }>;
 
 export function decideRegions(state: AccountState, command: RegionCommand): Decision {
+  const decided = decideByKind(state, command);
+  const after = { ...state, ...decided.change.fields };
+  const [writer] = state.regions;
+  if (!state.multipleWriteRegions && writer?.phase === undefined && after.regions[0]?.name !== writer?.name) {
+    assert(
+      after.handover !== null && after.epoch > state.epoch,
+      'I15: the write region changes only while writes pause, and a new epoch fences the old one',
+    );
+  }
+  return decided;
+}
+
+function decideByKind(state: AccountState, command: RegionCommand): Decision {
   switch (command.kind) {
     case 'addRegion':
       return addRegion(state, command);
