@@ -14,7 +14,7 @@ function exactNumber(text: string): Json {
   const value = Number(text);
   if (!Number.isFinite(value) || text === '-0') return value;
   const isPlain = String(value) === text && (Number.isSafeInteger(value) || !LONG_INTEGER.test(text));
-  return isPlain ? value : (new NumberText(text) as unknown as Json);
+  return isPlain ? value : new NumberText(text);
 }
 
 /** As `JSON.parse`, with each number as `exactNumber` returns it. @throws SyntaxError */
@@ -55,6 +55,12 @@ export function doubleOf(value: Json | undefined): number | undefined {
   if (value instanceof NumberText) return value.toJSON();
   if (typeof value === 'bigint') return Number(value);
   return typeof value === 'number' ? value : undefined;
+}
+
+/** A scalar with its number as the nearest double; undefined for an array or an object. */
+export function plainScalar(value: Json | undefined): string | number | boolean | null | undefined {
+  if (value === null) return null;
+  return typeof value === 'object' || typeof value === 'bigint' ? doubleOf(value) : value;
 }
 
 /** The integer that a number is written as; undefined for fractions, and beyond 20 digits. */

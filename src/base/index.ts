@@ -30,13 +30,14 @@ export {
   integerOf,
   mapChildren,
   parseExact,
+  plainScalar,
   restoreDigits,
   restoreMovedIntegers,
 } from './exact-json.ts';
 export { FieldExtractor } from './fields/field-extractor.ts';
 export { addCounts, FINE_BOUNDS, Histogram, type HistogramSnapshot } from './histogram.ts';
 export { unixMsOfDay, writeDigits, writeIsoTime } from './iso-time.ts';
-export { isJsonObject, type Json, type JsonObject, stringifyJson } from './json.ts';
+export { isJsonObject, isNested, type Json, type JsonObject, stringifyJson } from './json.ts';
 export {
   behindSpace,
   endOfScalar,

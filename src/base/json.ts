@@ -1,10 +1,13 @@
-/** What JSON.parse can give. */
-export type Json = null | boolean | number | string | Json[] | JsonObject;
+/**
+ * A JSON value. A number has one of three forms, by the parser that read it: `JSON.parse` gives only doubles,
+ * `parseWithLongs` also gives a `bigint`, and `parseExact` also gives a `NumberText`. `doubleOf` takes each.
+ */
+export type Json = null | boolean | number | bigint | NumberText | string | Json[] | JsonObject;
 export type JsonObject = { [name: string]: Json };
 
 /**
  * A number with the text that it was written in, where a double would print differently. Only `parseExact`
- * and `fromInteger` make one. It travels as a `Json` scalar, and `stringifyJson` writes the text back.
+ * and `fromInteger` make one. `stringifyJson` writes the text back.
  */
 export class NumberText {
   readonly text: string;
@@ -16,6 +19,11 @@ export class NumberText {
   toJSON(): number {
     return Number(this.text);
   }
+}
+
+/** Whether the value is an array or an object. `typeof` cannot tell, since a `NumberText` is a scalar. */
+export function isNested(value: Json | undefined): value is Json[] | JsonObject {
+  return typeof value === 'object' && value !== null && !(value instanceof NumberText);
 }
 
 export function isJsonObject(value: unknown): value is JsonObject {

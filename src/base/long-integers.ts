@@ -4,18 +4,18 @@
  * and `===`, `Set` and `Map` compare numbers exactly.
  */
 import { convertNumbers } from './exact-json.ts';
-import { type Json, stringifyJson } from './json.ts';
+import { isNested, type Json, stringifyJson } from './json.ts';
 
 const MAGNITUDE_END = 2n ** 64n;
 /** A more deeply nested value is assumed to have a long, since the exact parse needs no recursion. */
 const DEPTH_MAX = 256;
 const LONG_INTEGER = /^-?\d{16,20}$/;
 
-export function isLong(value: unknown): boolean {
+export function isLong(value: unknown): value is bigint {
   return typeof value === 'bigint';
 }
 
-export function isNumeric(value: unknown): boolean {
+export function isNumeric(value: unknown): value is number | bigint {
   return typeof value === 'number' || typeof value === 'bigint';
 }
 
@@ -31,10 +31,10 @@ export function rounded<T>(value: T): T | number {
 }
 
 /** The canonical form of an integer: a long, or else the nearest double. */
-export function numberOfInteger(integer: bigint): number {
+export function numberOfInteger(integer: bigint): number | bigint {
   const double = Number(integer);
   if (Number.isSafeInteger(double) || integer >= MAGNITUDE_END || -integer >= MAGNITUDE_END) return double;
-  return String(double) === String(integer) ? double : (integer as unknown as number);
+  return String(double) === String(integer) ? double : integer;
 }
 
 /** The inverse of `numberOfInteger`; undefined for anything but an integer. */
@@ -45,7 +45,7 @@ export function integerOfNumber(value: unknown): bigint | undefined {
 }
 
 /** The number that a decimal literal spells. */
-export function numberOfText(text: string): number {
+export function numberOfText(text: string): number | bigint {
   return LONG_INTEGER.test(text) ? numberOfInteger(BigInt(text)) : Number(text);
 }
 
@@ -75,7 +75,7 @@ export function stringifyWithLongs(value: Json | object): string {
 
 function hasSharedDouble(value: Json, depth: number): boolean {
   if (typeof value === 'number') return isSharedDouble(value);
-  if (typeof value !== 'object' || value === null) return false;
+  if (!isNested(value)) return false;
   if (depth === DEPTH_MAX) return true;
   if (Array.isArray(value)) {
     for (const element of value) if (hasSharedDouble(element, depth + 1)) return true;

@@ -22,7 +22,7 @@ export interface ValueBlock {
 }
 
 /** A value that an index holds completely; undefined for a missing property. */
-export type IndexedValue = string | number | boolean | null | undefined;
+export type IndexedValue = string | number | bigint | boolean | null | undefined;
 
 /** Stands for a value that an index does not hold completely: an array, object, long or truncated string. */
 export const OPAQUE = Symbol('opaque');

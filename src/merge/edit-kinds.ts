@@ -34,7 +34,7 @@ export interface PlacedEdit {
   /** The edit's index within its patch. */
   readonly index: number;
   readonly context: VersionVector;
-  readonly priority: number | undefined;
+  readonly priority: number | bigint | undefined;
   readonly time: number;
   readonly makesParents?: true;
   /** Set while the lineage is in parts; see lineage-parts.ts. */

@@ -237,12 +237,12 @@ export function decodeLosers(reader: ByteReader): Loser[] {
 }
 
 /** A double; or, for a long, NaN and its digits. Only accounts with `exactIntegers` write those. */
-export function encodePriority(writer: ByteWriter, priority: number): void {
+export function encodePriority(writer: ByteWriter, priority: number | bigint): void {
   if (isLong(priority)) writer.f64(Number.NaN).string(String(priority));
   else writer.f64(priority);
 }
 
-export function decodePriority(reader: ByteReader): number {
+export function decodePriority(reader: ByteReader): number | bigint {
   const double = reader.f64();
   return Number.isNaN(double) ? numberOfText(reader.string()) : double;
 }

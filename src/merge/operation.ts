@@ -31,7 +31,7 @@ export interface Put extends Operation {
    * The number at the container's conflict resolution path; undefined when it holds none, or the path is
    * `/_ts`.
    */
-  readonly priority: number | undefined;
+  readonly priority: number | bigint | undefined;
   /** The item's own time to live in seconds, -1 for never; undefined when it has none. */
   readonly ttl?: number | undefined;
   /** Set for an update that regions merge by path. A full write has neither this nor `update`. */

@@ -6,10 +6,10 @@
 
 import type { StoredPut } from '../merge/index.ts';
 import type { DirtyItems } from './cache/dirty-item.ts';
+import type { PartitionItems } from './cache/partition-items.ts';
 import type { ItemKey } from './codec/item-key.ts';
 import type { TwoPhaseRecord } from './codec/two-phase-record.ts';
 import type { StoredViews } from './flush/stored-views.ts';
-import type { PartitionItems } from './cache/partition-items.ts';
 import type { PartitionReader, ReadableItems } from './partition-reader.ts';
 import type { EarlierVersions } from './read/earlier-versions.ts';
 import type { UniqueKeyChanges } from './unique/key-changes.ts';
@@ -43,7 +43,8 @@ export interface PartitionWriter extends PartitionReader {
 
 /** For the background jobs that maintain the store: flushing, compaction and garbage collection. */
 export interface FlushablePartition extends PartitionReader, Pick<PartitionWriter, 'writes'> {
-  readonly items: ReadableItems & Pick<PartitionItems, 'flushed' | 'collect'> & { readonly dirty: Pick<DirtyItems, 'feed'> };
+  readonly items: ReadableItems &
+    Pick<PartitionItems, 'flushed' | 'collect'> & { readonly dirty: Pick<DirtyItems, 'feed'> };
   readonly stored: StoredViews;
   readonly replay: ReplayRules;
 }

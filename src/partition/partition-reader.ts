@@ -2,21 +2,22 @@ import type { Lsn, PartitionNumber } from '../log/index.ts';
 import type { Fence, StoredPut } from '../merge/index.ts';
 import type { DirtyItems } from './cache/dirty-item.ts';
 import type { HeldItem } from './cache/held-item.ts';
+import type { PartitionItems } from './cache/partition-items.ts';
 import type { PartitionHistory } from './checkpoint/partition-history.ts';
 import type { ItemKey } from './codec/item-key.ts';
 import type { Position } from './codec/record.ts';
 import type { KeyDeletions } from './deletion/key-deletions.ts';
+import type { StoredViews } from './flush/stored-views.ts';
 import type { PartitionIndexes } from './indexing/partition-indexes.ts';
 import type { ReplicatedPartition } from './replicated-partition.ts';
 import type { ExpiryRule } from './ttl/expiry.ts';
 import type { PreparedParts } from './two-phase/prepared-parts.ts';
 import type { AppliedPosition } from './write/applied-position.ts';
-import type { RetryTable } from './write/retry-table.ts';
 import type { DurableLog } from './write/durable-log.ts';
-import type { StoredViews } from './flush/stored-views.ts';
-import type { PartitionItems } from './cache/partition-items.ts';
+import type { RetryTable } from './write/retry-table.ts';
 
-export interface ReadableItems extends Readonly<Pick<PartitionItems, 'cache' | 'unique' | 'unsettled' | 'keyOf' | 'keepsHistory'>> {
+export interface ReadableItems
+  extends Readonly<Pick<PartitionItems, 'cache' | 'unique' | 'unsettled' | 'keyOf' | 'keepsHistory'>> {
   readonly dirty: Pick<
     DirtyItems,
     'size' | 'isFeeding' | 'has' | 'get' | 'keysWhere' | 'list' | 'updateLookup' | 'listWith'

@@ -23,7 +23,6 @@ import { decodeEntry } from './codec/entry.ts';
 import type { ItemKey } from './codec/item-key.ts';
 import { KeyDeletions } from './deletion/key-deletions.ts';
 import { StoredViews } from './flush/stored-views.ts';
-import type { DurableLog } from './write/durable-log.ts';
 import { familyIn, holds } from './host/split-lineage.ts';
 import { PartitionIndexes } from './indexing/partition-indexes.ts';
 import type { FlushablePartition, PartitionListeners, PartitionWriter } from './partition-interfaces.ts';
@@ -33,6 +32,7 @@ import { ExpiryRule } from './ttl/expiry.ts';
 import { PreparedParts } from './two-phase/prepared-parts.ts';
 import { UniqueKeyChanges } from './unique/key-changes.ts';
 import { AppliedPosition } from './write/applied-position.ts';
+import type { DurableLog } from './write/durable-log.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
 import { LocalWrites } from './write/local-writes.ts';
 import type { ReplayRules } from './write/put-operation.ts';
@@ -206,5 +206,4 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     }
     this.#options.clock.resumeAfter(this.applied.time);
   }
-
 }

@@ -1,4 +1,4 @@
-import { doubleOf, isJsonObject, type Json, type JsonObject, rounded } from '../base/index.ts';
+import { isJsonObject, isNested, type Json, type JsonObject, plainScalar } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { isWellFormed } from './resource-id.ts';
 import type { KeyComponent, PartitionKey, PartitionKeyDefinition } from './types.ts';
@@ -33,7 +33,7 @@ export function parsePartitionKeyHeader(text: string): PartitionKey {
 }
 
 function headerComponent(component: Json, text: string): KeyComponent {
-  if (typeof component !== 'object' || component === null) return component;
+  if (!isNested(component)) return plainScalar(component);
   if (isJsonObject(component) && Object.keys(component).length === 0) return undefined;
   throw new DatabaseError('BadRequest', `Partition key ${shorten(text)} is invalid.`);
 }
@@ -51,8 +51,7 @@ export function extractPartitionKey(definition: PartitionKeyDefinition, item: Js
       value = isJsonObject(value) && Object.hasOwn(value, name) ? value[name] : undefined;
       if (value === undefined) break;
     }
-    // After `parseExact`, a number such as 1.0 is an object too.
-    key.push(typeof value === 'object' && value !== null ? doubleOf(value) : rounded(value));
+    key.push(plainScalar(value));
   }
   checkComponents(key);
   return key;

@@ -1,5 +1,5 @@
 /** Access paths for equality: the items whose value at a path equals one value, or any of several. */
-import type { Json, StepCounter, Steps } from '../base/index.ts';
+import { isNested, type Json, type JsonObject, type StepCounter, type Steps } from '../base/index.ts';
 import {
   ARRAY_ELEMENT,
   encodeIndexValue,
@@ -37,7 +37,7 @@ export function equalTo(path: IndexedPath, value: Value, indexes: IndexCoverage)
   // Explicit paths have entries for undefined, but nothing is ever equal to it.
   if (value === undefined) return NOTHING;
   const found = scanPath(path, equalRange(value), indexes, { isPoint: true });
-  if (!hasParts(value)) return found;
+  if (!isNested(value)) return found;
   const parts = partsOf(value).map(([step, part]) =>
     scanPath(partPath(path, step), equalRange(part), indexes, { isPoint: true }),
   );
@@ -63,7 +63,7 @@ export function* equalToManySteps(
     if (sought === undefined || Number.isNaN(sought)) continue;
     steps.add();
     if (steps.isDue()) yield;
-    if (hasParts(sought) && shapes.add(sought)) continue;
+    if (isNested(sought) && shapes.add(sought)) continue;
     const encoded = encodeIndexValue(sought);
     isWhole &&= isExact(encoded);
     wanted.add(encoded);
@@ -74,15 +74,11 @@ export function* equalToManySteps(
   return union([...found, indexed ? wanted.at(path.id, isWhole) : UNKNOWN]);
 }
 
-function hasParts(value: Value): value is Json & object {
-  return typeof value === 'object' && value !== null;
-}
-
 /**
  * The first elements or members. An index stores only the type of an array or object, so these narrow the
  * search.
  */
-function partsOf(value: Json & object): [PathStep, Json][] {
+function partsOf(value: Json[] | JsonObject): [PathStep, Json][] {
   if (Array.isArray(value)) {
     return value.slice(0, PARTS_SOUGHT_MAX).map((element) => [ARRAY_ELEMENT, element]);
   }
@@ -118,7 +114,7 @@ class Shapes {
   }
 
   /** Returns false if the value has no parts, or there are too many shapes. */
-  add(value: Json & object): boolean {
+  add(value: Json[] | JsonObject): boolean {
     const parts = partsOf(value);
     const name = JSON.stringify(Array.isArray(value) ? parts.length : parts.map(([step]) => step));
     let shape = this.#shapes.get(name);

@@ -3,6 +3,7 @@ import {
   isHigh,
   isJsonObject,
   isLow,
+  isNested,
   isNumeric,
   type Json,
   stringifyWithLongs,
@@ -32,7 +33,7 @@ function typeRank(value: Value): number {
 /** Deep equality of two defined values; different types are simply not equal. */
 export function deepEqual(a: Json, b: Json): boolean {
   if (a === b) return true;
-  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false;
+  if (!isNested(a) || !isNested(b)) return false;
   if (Array.isArray(a)) {
     if (!Array.isArray(b) || a.length !== b.length) return false;
     return a.every((element, index) => deepEqual(element, b[index] as Json));
@@ -97,7 +98,7 @@ export function isPrimitive(value: Value): value is null | boolean | number | st
 
 /** A string that only deeply equal values share, whatever the order of their members. */
 export function canonicalText(value: Json): string {
-  if (typeof value !== 'object' || value === null) return stringifyWithLongs(value);
+  if (!isNested(value)) return stringifyWithLongs(value);
   if (Array.isArray(value)) return `[${value.map(canonicalText).join(',')}]`;
   const names = Object.keys(value).sort();
   const members = names.map((name) => `${JSON.stringify(name)}:${canonicalText(value[name] as Json)}`);

@@ -70,7 +70,7 @@ function checkName(name: string, strict: boolean): void {
 }
 
 function readValue(value: Json, numberText: string, annotation: Json | undefined): EdmValue | undefined {
-  if (typeof value === 'object') return undefined;
+  if (typeof value === 'object' || typeof value === 'bigint') return undefined;
   if (annotation === undefined) {
     if (typeof value === 'number') return parseNumber(numberText);
     return { $t: typeof value === 'string' ? EDM.String : EDM.Boolean, $v: value };

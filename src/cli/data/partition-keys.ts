@@ -1,5 +1,5 @@
 /** Partition keys and their ranges, as a client sees them. */
-import { childOf, doubleOf, type Json, type JsonObject, stringifyJson } from '../../base/index.ts';
+import { childOf, type Json, type JsonObject, plainScalar, stringifyJson } from '../../base/index.ts';
 import {
   type PartitionKey,
   type PartitionKeyDefinition,
@@ -36,8 +36,7 @@ export function keyReader({ paths }: PartitionKeyDefinition): (item: JsonObject)
   const steps = paths.map(splitPath);
   return (item) =>
     steps.map((names) => {
-      const value = names.reduce<Json | undefined>(childOf, item);
-      return typeof value === 'object' && value !== null ? doubleOf(value) : value;
+      return plainScalar(names.reduce<Json | undefined>(childOf, item));
     });
 }
 

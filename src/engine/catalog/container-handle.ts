@@ -176,7 +176,10 @@ export function computedPropertiesOf(definition: ContainerDefinition): ComputedP
 }
 
 /** The number, which may be a long, that ranks this item among concurrent writes; undefined for none. */
-export function priorityOf(handle: ContainerHandle, { members, text }: ReadItem): number | undefined {
+export function priorityOf(
+  handle: ContainerHandle,
+  { members, text }: ReadItem,
+): number | bigint | undefined {
   const { priorityPath: path } = handle;
   if (path === undefined) return undefined;
   const value = memberAt(members, path);

@@ -12,7 +12,9 @@ const READ_BYTES = 32 << 10;
 export async function firstWrites(partition: PartitionReader, lsn: Lsn): Promise<VersionVector> {
   const { base } = partition.history;
   if (lsn <= base.lsn) return without(base.vector, base.lsn - lsn);
-  const [end = { lsn: partition.durable.lsn, vector: partition.vector }] = partition.durable.positions.after(lsn - 1);
+  const [end = { lsn: partition.durable.lsn, vector: partition.vector }] = partition.durable.positions.after(
+    lsn - 1,
+  );
   const counts = new Map(end.vector.entries());
   // An origin's first write after `lsn` tells how many of its writes lie before.
   const unmet = new Set(counts.keys());

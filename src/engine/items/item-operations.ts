@@ -444,7 +444,8 @@ export class ItemOperations {
 
 /** The store keeps no LSNs. This is exact where one region writes, and otherwise an upper bound. */
 function storedLsn({ partition }: ItemLocation, dot: Dot): number {
-  return partition.durable.positions.stretchOf(dot, { lsn: partition.durable.lsn, vector: partition.vector }).last;
+  return partition.durable.positions.stretchOf(dot, { lsn: partition.durable.lsn, vector: partition.vector })
+    .last;
 }
 
 /** The LSN that a read depends on. An item from the store has no LSN, but is no newer than the last flush. */

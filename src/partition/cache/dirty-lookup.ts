@@ -1,4 +1,4 @@
-import type { Json } from '../../base/index.ts';
+import { isNested, type Json, plainScalar } from '../../base/index.ts';
 import type { Filter, FilterPath, FilterValue } from '../../resource/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 
@@ -57,9 +57,10 @@ export class DirtyLookup {
     for (const [field, byValue] of this.#fields) {
       const open = versions.map((version) => (Object.hasOwn(version, field) ? version[field] : undefined));
       while (open.length > 0) {
-        const value = open.pop();
-        if (typeof value === 'object' && value !== null) {
-          for (const member of Object.values(value)) open.push(member);
+        const json = open.pop();
+        const value = plainScalar(json);
+        if (isNested(json)) {
+          for (const member of Object.values(json)) open.push(member);
         } else if (value !== undefined) {
           byValue.set(value, (byValue.get(value) ?? new Set<ItemKey>()).add(key));
           entries.push([byValue, value]);

@@ -18,7 +18,7 @@ const PROBE_BYTES_MAX = 128 << 10;
  */
 export async function lsnOf(partition: Searched, dot: Dot, head: Lsn = 1): Promise<Lsn | undefined> {
   const { vector } = partition;
-const { positions, lsn } = partition.durable;
+  const { positions, lsn } = partition.durable;
   if (!vector.covers(dot)) return undefined;
   let stretch = positions.stretchOf(dot, { lsn, vector });
   stretch = { ...stretch, first: Math.max(stretch.first, head) };

@@ -20,7 +20,7 @@ export function withHiddenDeleted(
   partition: Pick<PartitionReader, 'deletions' | 'lookup' | 'items'>,
 ): readonly ItemDraft[] {
   const { deletions } = partition;
-const { unique } = partition.items;
+  const { unique } = partition.items;
   if (deletions.all.length === 0) return drafts;
   const result = new Map(drafts.map((draft) => [draft.key, draft]));
   for (const { key, put } of drafts) {

@@ -335,7 +335,7 @@ export class Flusher {
     turn: Turn,
   ): Promise<void> {
     const { number } = partition;
-const { index } = partition.stored;
+    const { index } = partition.stored;
     const added: IndexRun[] = [];
     const rules = await this.#convert(partition, indexer, added, batch, turn);
     const indexerOf = indexersByNumber(rules, indexer);
@@ -417,7 +417,7 @@ function takeFeed(partition: FlushablePartition): FlushBatch {
   const claims = partition.items.unique?.takeChanges();
   const retries = partition.retries.takeChanges();
   const { indexer } = partition.indexes;
-const { horizon } = partition.stored;
+  const { horizon } = partition.stored;
   partition.stored.index.firstRules ??= indexer.rules;
   const graphs = partition.indexes.vectors?.takeGraphs() ?? [];
   return { partition, position, changes, claims, retries, indexer, horizon: horizon.unfed, graphs };

@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { Store } from '../../store/index.ts';
 import { decodePosition, type Position, START } from '../codec/record.ts';
@@ -6,7 +7,6 @@ import { CollectionHorizon } from '../gc/horizon.ts';
 import { decodeManifest, IndexRuns, NO_RUNS } from '../indexing/index-runs.ts';
 import { DueItems } from '../ttl/due-items.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
-import { assert } from '../../base/index.ts';
 
 /**
  * Describes what the store holds of one partition. It is read from the store when the partition opens, and

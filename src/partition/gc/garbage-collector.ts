@@ -67,7 +67,8 @@ export class GarbageCollector {
         await reportVisibility(partition, isOurs);
       if (partition.deletions.all.length > 0)
         await sweepDeletions(partition, { ...this.#options, stable: stableIn(partition), isOurs });
-      if (partition.items.unsettled.overgrown.size > 0 && !partition.isEnded) await compactHistories(partition);
+      if (partition.items.unsettled.overgrown.size > 0 && !partition.isEnded)
+        await compactHistories(partition);
       if (partition.isEnded) continue;
       const { expiry } = partition;
       const hasTtl = expiry.hides && expiry.building === undefined;
@@ -81,7 +82,8 @@ export class GarbageCollector {
       if (partition.items.unique?.keepsSuppressed === false) {
         const isLost = (key: ItemKey) => isLostHere(partition, key, stable, isOurs);
         await this.#endItems(partition, partition.items.unsettled.suppressed(), isLost);
-      } else if (partition.items.unique !== undefined) await this.#duplicates.absorbAll(partition, stable, isOurs);
+      } else if (partition.items.unique !== undefined)
+        await this.#duplicates.absorbAll(partition, stable, isOurs);
       if (partition.isEnded || !partition.stored.horizon.isWithin(stable)) continue;
       if (partition.items.unsettled.beginRound(stable)) await this.#forget(partition, horizon);
     }
@@ -94,7 +96,7 @@ export class GarbageCollector {
   async endDue(partitions: readonly FlushablePartition[], mayEnd: () => boolean): Promise<void> {
     for (const partition of partitions) {
       const { expiry } = partition;
-const { dirty } = partition.items;
+      const { dirty } = partition.items;
       if (partition.isEnded || expiry.defaultTtl === undefined) continue;
       const isDueNow = (key: ItemKey) => mayEnd() && expiry.isOver(partition.lookup(key)?.visible);
       if (expiry.building === undefined) await this.#expireStored(partition, 'the time alone', isDueNow);
@@ -175,7 +177,10 @@ const { dirty } = partition.items;
     isDueNow: (key: ItemKey) => boolean,
   ): Promise<boolean> {
     const { store, turn } = this.#options;
-    const { number: place, stored: { due } } = partition;
+    const {
+      number: place,
+      stored: { due },
+    } = partition;
     const ending = new Map<ItemKey, Incarnation>();
     for (let from = 0; from < numbers.length; from += VISITS_IN_TURN) {
       const some = numbers.slice(from, from + VISITS_IN_TURN);

@@ -77,6 +77,11 @@ test.each(['this', 'an earlier'])('unsettled items stored by %s program are relo
   await before.crash();
   const { partition } = await PartitionNode.open(west);
   expect(openConflicts(partition).conflicts).toEqual(conflicts);
-  expect(partition.items.unsettled.counts).toEqual({ siblings: 1, tombstones: 1, conflicts: 1, undecided: 1 });
+  expect(partition.items.unsettled.counts).toEqual({
+    siblings: 1,
+    tombstones: 1,
+    conflicts: 1,
+    undecided: 1,
+  });
   expect(partition.applied.unsettled).toBe(2);
 });

@@ -22,7 +22,12 @@ import { rollBackAll } from '../write/rollback.ts';
 import type { PartitionHostOptions, PartitionRules } from './host-options.ts';
 import { OpenPartitions } from './open-partitions.ts';
 import { PartitionLifecycle } from './partition-lifecycle.ts';
-import { awaitRoom, backpressureOf, createSharedResources, type SharedResources } from './shared-resources.ts';
+import {
+  awaitRoom,
+  backpressureOf,
+  createSharedResources,
+  type SharedResources,
+} from './shared-resources.ts';
 
 /** All physical partitions of one region's node: they share its log, store, cache and flusher. */
 export class PartitionHost implements PartitionTable {
@@ -52,7 +57,7 @@ export class PartitionHost implements PartitionTable {
   }
 
   async receiveTogether(batches: ReadonlyMap<ReplicatedPartition, readonly Uint8Array[]>): Promise<void> {
-for (const [{ number }, entries] of batches) await awaitRoom(this.#shared, number, entries);
+    for (const [{ number }, entries] of batches) await awaitRoom(this.#shared, number, entries);
     return receiveTogether(batches as ReadonlyMap<Partition, readonly Uint8Array[]>);
   }
 

@@ -1,5 +1,6 @@
 /** What the partitions of a host share, and how a partition is built on it. */
 import { WeightedCache } from '../../base/index.ts';
+import type { PartitionNumber } from '../../log/index.ts';
 import { CooperativeScheduler, SpareTime } from '../../runtime/index.ts';
 import { ItemCache } from '../cache/item-cache.ts';
 import { PartitionHistory } from '../checkpoint/partition-history.ts';
@@ -8,7 +9,6 @@ import { Flusher } from '../flush/flusher.ts';
 import { GarbageCollector } from '../gc/garbage-collector.ts';
 import { IndexCompactor } from '../indexing/index-compactor.ts';
 import { VectorMemory } from '../indexing/vector-memory.ts';
-import type { PartitionNumber } from '../../log/index.ts';
 import { Partition } from '../partition.ts';
 import { EarlierVersions } from '../read/earlier-versions.ts';
 import type { SourceDependencies } from '../read/partition-source.ts';
@@ -68,7 +68,11 @@ export function backpressureOf(shared: SharedResources): Promise<void> | undefin
 }
 
 /** Resolves when the disk and the store have room for entries of other regions; undefined if they have. */
-export function awaitRoom(shared: SharedResources, number: PartitionNumber, entries: readonly Uint8Array[]): Promise<void> | undefined {
+export function awaitRoom(
+  shared: SharedResources,
+  number: PartitionNumber,
+  entries: readonly Uint8Array[],
+): Promise<void> | undefined {
   return shared.options.awaitSpace?.(number, entries) ?? backpressureOf(shared);
 }
 

@@ -156,7 +156,7 @@ export class IndexCompactor {
     if (this.#swept.has(partition)) return;
     this.#swept.add(partition);
     const { number } = partition;
-const { index } = partition.stored;
+    const { index } = partition.stored;
     const { store } = this.#options;
     for (const [from, to] of index.gaps()) {
       await store.clear(blockKey(number, from, 0), blockKey(number, to, 0));
@@ -166,7 +166,7 @@ const { index } = partition.stored;
 
   async #merge(partition: FlushablePartition): Promise<void> {
     const { number } = partition;
-const { index } = partition.stored;
+    const { index } = partition.stored;
     const { store, spareTime, hasRoomFor } = this.#options;
     await this.#sweep(partition);
     // A flush may have marked the partition due again, but the previous merge must reach the manifest first.

@@ -26,8 +26,8 @@ const SLICE_ITEMS = 8;
 
 /** Whether any part of the index follows other rules than those of the partition's indexer. */
 export function needsConversion(partition: PartitionReader): boolean {
-const { index } = partition.stored;
-const { indexer } = partition.indexes;
+  const { index } = partition.stored;
+  const { indexer } = partition.indexes;
   const { rules } = index.committed;
   return rules !== undefined && (rules.conversion !== undefined || rules.rules !== indexer.rules);
 }
@@ -35,7 +35,7 @@ const { indexer } = partition.indexes;
 /** The percentage of the index that follows the current policy; 100 only when the conversion is complete. */
 export function conversionPercent(partition: PartitionReader): number {
   const { index } = partition.stored;
-const { indexer } = partition.indexes;
+  const { indexer } = partition.indexes;
   if (index.committed.rules === undefined)
     return (index.firstRules ?? indexer.rules) === indexer.rules ? 100 : 0;
   if (!needsConversion(partition)) return 100;

@@ -23,7 +23,10 @@ export class DocumentLoader {
   readonly #snapshot: StoreSnapshot;
   readonly #flushes: number;
 
-  constructor({ number, items: { cache } }: Pick<PartitionReader, 'number' | 'items'>, snapshot: StoreSnapshot) {
+  constructor(
+    { number, items: { cache } }: Pick<PartitionReader, 'number' | 'items'>,
+    snapshot: StoreSnapshot,
+  ) {
     this.#partition = number;
     this.#cache = cache;
     this.#snapshot = snapshot;

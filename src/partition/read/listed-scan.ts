@@ -32,7 +32,7 @@ export function readListed(
   { epk, countMax, bytesMax }: LogicalPage,
 ): KeyedText[] | undefined {
   const { expiry } = partition;
-const { cache, dirty } = partition.items;
+  const { cache, dirty } = partition.items;
   const list = cache.keyLists.get(epk);
   // While the deletion of a partition key is in force, listed items may be hidden.
   if (list === undefined || partition.deletions.inForce.length > 0) return undefined;

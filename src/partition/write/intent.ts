@@ -23,7 +23,7 @@ export interface PutIntent {
   /** The complete item as JSON text. */
   readonly render: (stamp: Stamp) => Buffer;
   /** See merge's Put. */
-  readonly priority: number | undefined;
+  readonly priority: number | bigint | undefined;
   /** See merge's Put. */
   readonly ttl?: number | undefined;
   /** See merge's Put. */

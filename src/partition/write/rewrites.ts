@@ -14,12 +14,11 @@ import {
 import type { UpdateProgram } from '../../resource/index.ts';
 import type { Entry } from '../codec/entry.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
-import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
+import type { PartitionWriter } from '../partition-interfaces.ts';
 import { correctionIntent } from './correction-intent.ts';
 import type { Transaction } from './transaction.ts';
 
-type Host = Pick<FlushablePartition, 'lookup' | 'shown' | 'items' | 'writes'>;
-type Receiver = Host & Pick<PartitionWriter, 'writes'>;
+type Host = Pick<PartitionWriter, 'lookup' | 'shown' | 'items' | 'writes'>;
 
 /** Compacts the histories that this region has filled. After a refusal, the next update asks again. */
 export async function compactHistories(partition: Host): Promise<void> {
@@ -51,11 +50,7 @@ export function threatensVersion({ changes: [change, other] }: Entry): boolean {
 }
 
 /** Applies the entry by `apply`. In the same step, writes the item again if the entry would lose it. */
-export function applyKeepingVersion(
-  partition: Receiver,
-  { changes: [change] }: Entry,
-  apply: () => void,
-): void {
+export function applyKeepingVersion(partition: Host, { changes: [change] }: Entry, apply: () => void): void {
   const item = change && partition.lookup(change.itemKey);
   const before = partition.shown(item);
   if (change === undefined || item === undefined || before === undefined) {

@@ -101,7 +101,7 @@ export class Rollback {
 
   async #findFenced(fences: readonly Fence[]): Promise<Fenced> {
     const { applied, prepared } = this.#partition;
-const { positions } = this.#partition.durable;
+    const { positions } = this.#partition.durable;
     await this.#partition.settled(applied.lsn);
     const starts = fences.map(({ origin, after }) => positions.stretchOf({ origin, n: after + 1 }, applied));
     const keys = new Set<ItemKey>();

@@ -127,7 +127,7 @@ export class Trimmer {
     await this.#enforceLimit(of);
     const { catalog, store } = this.#context;
     const { history, number } = partition;
-const { positions } = partition.durable;
+    const { positions } = partition.durable;
     const target = this.#target(container, partition);
     const isAhead = target !== undefined && target.position.lsn > history.base.lsn;
     if (isAhead && !this.#trimmedTo.has(target)) {

@@ -1,5 +1,5 @@
 /** Validates and measures parameter values. Most are short, but some are lists of 100,000 elements. */
-import { finish, finishInTurns, type Json, type Steps } from '../../base/index.ts';
+import { finish, finishInTurns, isNested, type Json, type JsonObject, type Steps } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { plainParts } from '../eval/long-values.ts';
 import type { QuerySpec } from '../query-spec.ts';
@@ -32,7 +32,7 @@ export function parameterSize({ name, value }: Parameters[number]): number {
   return sizes.get(value) ?? finish(sizeSteps(name, value));
 }
 
-function* sizeSteps(name: string, value: Json & object): Steps<number> {
+function* sizeSteps(name: string, value: Json[] | JsonObject): Steps<number> {
   let size = 0;
   const isWhole = yield* plainParts(value, (part) => {
     size += plainSize(name, part);
@@ -40,10 +40,6 @@ function* sizeSteps(name: string, value: Json & object): Steps<number> {
   if (!isWhole) throw fault(name, 'is nested too deeply');
   sizes.set(value, size);
   return size;
-}
-
-function isNested(value: Json): value is Json & object {
-  return typeof value === 'object' && value !== null;
 }
 
 /** The size of a scalar, including the comma after it. */

@@ -1,6 +1,14 @@
 /** Compiles expressions to closures, which compute a value from the current `Frame`. */
 
-import { assert, finish, isNumeric, type Json, type Steps, unreachable } from '../../base/index.ts';
+import {
+  assert,
+  finish,
+  isJsonObject,
+  isNumeric,
+  type Json,
+  type Steps,
+  unreachable,
+} from '../../base/index.ts';
 import {
   elementOf,
   emptyObject,
@@ -271,8 +279,7 @@ function compileMember(object: Evaluator, name: string): Evaluator {
   if (isInheritedName(name)) return (frame) => memberOf(object(frame), name);
   return (frame) => {
     const value = object(frame);
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
-    return value[name];
+    return isJsonObject(value) ? value[name] : undefined;
   };
 }
 

@@ -4,6 +4,7 @@ import {
   endOfPiece,
   finish,
   isJsonObject,
+  isNested,
   type Json,
   type JsonObject,
   StepCounter,
@@ -25,7 +26,7 @@ const EFFORT_OF_ELEMENT = 4;
 /** The number of nodes in a value, with strings weighted by length. Counting stops above `most`. */
 function weightUpTo(most: number, value: Value): number {
   if (typeof value === 'string') return 1 + value.length / CHARACTERS_LIKE_ELEMENT;
-  if (typeof value !== 'object' || value === null) return 1;
+  if (!isNested(value)) return 1;
   let weight = 1;
   if (Array.isArray(value)) {
     for (const element of value) {
@@ -45,8 +46,7 @@ function weightUpTo(most: number, value: Value): number {
 
 /** The effort of one pass over a value. Above `EFFORT_AT_ONCE` the result is only a lower bound. */
 export function effortOf(value: Value): number {
-  if (typeof value !== 'object' || value === null)
-    return typeof value === 'string' ? value.length / CHARACTERS_LIKE_ELEMENT : 0;
+  if (!isNested(value)) return typeof value === 'string' ? value.length / CHARACTERS_LIKE_ELEMENT : 0;
   return EFFORT_OF_ELEMENT * weightUpTo(EFFORT_AT_ONCE / EFFORT_OF_ELEMENT, value);
 }
 
@@ -97,7 +97,7 @@ export function* equalSteps(a: Json, b: Json): Steps<boolean> {
 
 /** Like `sizeOf`, but yields between steps. */
 export function* sizeSteps(value: Json): Steps<number> {
-  if (typeof value !== 'object' || value === null) return sizeOf(value);
+  if (!isNested(value)) return sizeOf(value);
   const parts = new Parts();
   let size = SHELL_BYTES;
   if (Array.isArray(value)) {
@@ -185,7 +185,7 @@ function* textOf(value: Json, isCanonical: boolean, meter: TextMeter): Steps<str
   const whole = (part: Json) => meter.add(isCanonical ? canonicalText(part) : stringifyWithLongs(part));
   if (typeof value === 'string' && value.length > CHARACTERS_PER_TURN)
     return yield* quotedSteps(value, meter);
-  if (typeof value !== 'object' || value === null) return whole(value);
+  if (!isNested(value)) return whole(value);
   const text = new TextInPieces();
   const parts = new Parts();
   if (Array.isArray(value)) {
@@ -259,7 +259,7 @@ export function* plainParts(value: Json, look: (part: Json) => void): Steps<bool
     const deeper: (Json[] | JsonObject)[] = [];
     for (const nested of level) {
       for (const part of Array.isArray(nested) ? nested : membersOf(nested)) {
-        if (typeof part === 'object' && part !== null) deeper.push(part);
+        if (isNested(part)) deeper.push(part);
         else look(part);
         steps.add();
         if (steps.isDue()) yield;

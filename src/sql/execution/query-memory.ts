@@ -1,6 +1,6 @@
 /** Memory accounting for queries: a limit for each execution, and one for the whole process. */
 
-import { assert, type Json } from '../../base/index.ts';
+import { assert, isNested, type Json } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { namesOf } from '../eval/long-objects.ts';
 
@@ -108,7 +108,7 @@ function sizeUpTo(most: number, value: Json): number {
     case 'string':
       return 24 + 2 * value.length;
     case 'object': {
-      if (value === null) return 8;
+      if (!isNested(value)) return 8;
       let size = SHELL_BYTES;
       if (Array.isArray(value)) {
         for (const element of value) {

@@ -54,7 +54,8 @@ test.each([1, 2])('key lists follow writes, merges, flushes and expiry, seed %i'
     await deployment.run(random.pick([0, 0, 100, 4000]));
     for (let checks = 0; checks < 3; checks++) await deployment.until(check());
     const { partitions } = deployment.region('A');
-    if (below(10) === 0) for (const number of partitions.numbers()) partitions.get(number).items.cache.clear();
+    if (below(10) === 0)
+      for (const number of partitions.numbers()) partitions.get(number).items.cache.clear();
   }
   await deployment.close();
   expect(deployment.failures).toEqual([]);

@@ -10,7 +10,7 @@
  * vertex's history that `isReborn` compares with the current vertex's `_birth`.
  */
 
-import { isJsonObject, isLong, type Json, type JsonObject } from '../../../base/index.ts';
+import { isJsonObject, isLong, type Json, type JsonObject, plainScalar } from '../../../base/index.ts';
 import {
   extractPartitionKey,
   isBornAfter,
@@ -149,8 +149,7 @@ export class Layout {
 
   #keyIn(stored: Json | undefined): PartitionKey {
     return this.definition.paths.map((_, at) => {
-      const part = Array.isArray(stored) ? stored[at] : stored;
-      return typeof part === 'object' && part !== null ? undefined : part;
+      return plainScalar(Array.isArray(stored) ? stored[at] : stored);
     });
   }
 

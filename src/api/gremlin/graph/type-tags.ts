@@ -3,7 +3,7 @@
  * type cannot be inferred from its value (see `typed-number.ts`): a type such as `Int64`, or a type with
  * exact digits such as `BigDecimal:1.50`. The tag of a list is the list of its members' tags.
  */
-import { isJsonObject, isNumeric, type Json } from '../../../base/index.ts';
+import { isJsonObject, isNested, isNumeric, type Json, plainScalar } from '../../../base/index.ts';
 import {
   bigNumber,
   decimalText,
@@ -55,7 +55,7 @@ function withTag(value: PlainNumber, tag: string): Value {
 /** The value that an item stores as `json`. */
 export function fromJson(json: Json, tag?: Json): Value {
   if (typeof tag === 'string' && isNumeric(json)) return withTag(json as number, tag);
-  if (typeof json !== 'object' || json === null) return json;
+  if (!isNested(json)) return typeof json === 'bigint' ? json : (plainScalar(json) ?? null);
   if (!isJsonObject(json))
     return json.map((member, at) => fromJson(member, Array.isArray(tag) ? tag[at] : undefined));
   return new ValueMap(Object.entries(json).map(([key, value]) => [key, fromJson(value ?? null)]));

@@ -51,8 +51,8 @@ const objectIn = (json: Field): JsonObject =>
 const textIn = (json: Field): string =>
   typeof json === 'string' ? json : fail('malformed', 'Expected a string.');
 
-function numberIn(json: Field): number {
-  const number = isNumeric(json) ? (json as number) : numberOfText(textIn(json));
+function numberIn(json: Field): number | bigint {
+  const number = isNumeric(json) ? json : numberOfText(textIn(json));
   return Number.isNaN(number) && json !== 'NaN' ? fail('malformed', 'Expected a number.') : number;
 }
 

@@ -2,7 +2,7 @@
  * GraphSON 1 with types, which only the Java driver speaks. Each object names its Java class in `@class`.
  * Every other value, except strings, booleans, ints and doubles, is sent as the pair `[class, value]`.
  */
-import { isJsonObject, type Json } from '../../../base/index.ts';
+import { isJsonObject, isNested, type Json } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import { checkDepth } from './format.ts';
 
@@ -24,7 +24,7 @@ export function hasJavaClasses(body: Buffer): boolean {
 
 /** Converts a request to GraphSON 2. */
 export function withoutJavaClasses(json: Json, depth = 0): Json {
-  if (typeof json !== 'object' || json === null) return json;
+  if (!isNested(json)) return json;
   checkDepth(depth);
   const convert = (member: Json = null): Json => withoutJavaClasses(member, depth + 1);
   if (isJsonObject(json)) {
@@ -40,7 +40,7 @@ export function withoutJavaClasses(json: Json, depth = 0): Json {
 
 /** Converts an untyped response. */
 export function withJavaClasses(json: Json = null): Json {
-  if (typeof json !== 'object' || json === null) return json;
+  if (!isNested(json)) return json;
   if (!isJsonObject(json)) return ['java.util.ArrayList', json.map(withJavaClasses)];
   // The client would instantiate the class that such a key names.
   if (Object.hasOwn(json, CLASS)) fail('runtime', `GraphSON 1 with types cannot carry the key '${CLASS}'.`);

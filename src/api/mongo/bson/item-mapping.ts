@@ -5,7 +5,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { type Json, type JsonObject, spells } from '../../../base/index.ts';
+import { isNested, type Json, type JsonObject, plainScalar, spells } from '../../../base/index.ts';
 import { bytesOfText } from '../../../index/index.ts';
 import { keyOf } from './compare.ts';
 import { Decimal128 } from './decimal128.ts';
@@ -210,7 +210,7 @@ function readFields(object: JsonObject, into: Doc, isRoot: boolean, fields?: Rea
 function plainValue(json: Json): Value {
   if (typeof json === 'number')
     return (json | 0) !== json && Number.isSafeInteger(json) ? BigInt(json) : json;
-  if (typeof json !== 'object' || json === null) return json;
+  if (!isNested(json)) return typeof json === 'bigint' ? json : (plainScalar(json) ?? null);
   return Array.isArray(json) ? json.map(plainValue) : readFields(json, new Map(), false);
 }
 

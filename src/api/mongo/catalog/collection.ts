@@ -1,7 +1,7 @@
 /** A collection is a container whose model holds its options and index specifications. */
 import { createHash } from 'node:crypto';
 import type { ContainerRecord } from '../../../account/index.ts';
-import type { JsonObject } from '../../../base/index.ts';
+import { type JsonObject, plainScalar } from '../../../base/index.ts';
 import type { ModifyTarget, RetryKey } from '../../../engine/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
 import {
@@ -163,8 +163,8 @@ export class Collection implements Schema {
   /** Undefined if the value cannot be a shard key. A missing shard key differs from null. */
   partitionKeyFor(value: MaybeValue): PartitionKey | undefined {
     if (this.shardKey === undefined || value === undefined) return UNSHARDED;
-    const json = jsonOf(value);
-    return typeof json === 'object' && json !== null ? undefined : [json];
+    const scalar = plainScalar(jsonOf(value));
+    return scalar === undefined ? undefined : [scalar];
   }
 
   /** The value at the shard key's path, or the first array on that path. */

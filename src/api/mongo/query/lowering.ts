@@ -2,6 +2,7 @@
  * Lowers a MongoDB filter to an engine filter that matches a superset of its documents. Bounds are always
  * inclusive, because items hold rounded numbers. The caller applies the original filter to the results.
  */
+import { plainScalar } from '../../../base/index.ts';
 import type { Bound, Filter, FilterPath, FilterValue } from '../../../resource/index.ts';
 import {
   Binary,
@@ -37,8 +38,7 @@ export function operatorsOf(condition: Value): Operator[] {
 export function scalarOf(value: Value, isCollated = false): FilterValue | undefined {
   if (isDoc(value) || Array.isArray(value)) return undefined;
   if (isCollated && ['string', 'symbol'].includes(typeName(value))) return undefined;
-  const json = jsonOf(value);
-  return typeof json === 'object' && json !== null ? undefined : json;
+  return plainScalar(jsonOf(value));
 }
 
 /** The operators that must all hold, by field, looking through `$and`. `$or` and `$text` count as fields. */
