@@ -3,6 +3,7 @@ import { assert, cloneJson, doubleOf, stringifyJson } from '../base/index.ts';
 import {
   ANNOTATION,
   canSetAt,
+  INITIAL_VALUE,
   type Interpreters,
   numberAt,
   type PathEdit,
@@ -10,8 +11,8 @@ import {
   valueAt,
 } from '../resource/index.ts';
 import { beginCorrection, type Correction, finishCorrection } from './correction.ts';
-import { seedOf } from './creation.ts';
-import type { PendingSeed } from './edit-kinds.ts';
+import { initialValueOf } from './creation.ts';
+import type { PendingInitialValue } from './edit-kinds.ts';
 import { exactSum, shownSum, termsOf } from './exact-sum.ts';
 import { type ItemState, parseItem, visiblePut } from './item-state.ts';
 import { joinParts } from './lineage-parts.ts';
@@ -27,35 +28,39 @@ export function uniqueUpsertOf(
 ): { readonly uniqueKey: string; readonly body: Uint8Array } | undefined {
   const { uniqueKey, body } = state.history?.steps[0]?.creation ?? {};
   if (uniqueKey !== undefined && body !== undefined) return { uniqueKey, body };
-  const seed = uniqueSeedOf(state);
-  if (seed?.uniqueKey === undefined) return undefined;
-  return { uniqueKey: seed.uniqueKey, body: Buffer.from(stringifyJson(seed.value)) };
+  const initial = uniqueInitialValueOf(state);
+  if (initial?.uniqueKey === undefined) return undefined;
+  return { uniqueKey: initial.uniqueKey, body: Buffer.from(stringifyJson(initial.value)) };
 }
 
-function uniqueSeedOf({ siblings: [best], pending = [] }: ItemState): PendingSeed | undefined {
-  const seed = best?.patch === undefined || best.keeps ? undefined : seedOf(pending, best.patch.base);
-  return seed?.uniqueKey === undefined ? undefined : seed;
+function uniqueInitialValueOf({
+  siblings: [best],
+  pending = [],
+}: ItemState): PendingInitialValue | undefined {
+  const initial =
+    best?.patch === undefined || best.keeps ? undefined : initialValueOf(pending, best.patch.base);
+  return initial?.uniqueKey === undefined ? undefined : initial;
 }
 
 /** The winner with the loser's increments, and with the fields that only the loser's updates have set. */
 export function absorb(winner: StoredPut, loser: ItemState, interpreters: Interpreters): Correction {
   const replayed = loser.history && absorbSteps(winner, loser.history, interpreters);
   if (replayed !== undefined) return replayed;
-  const [seed, visible] = [uniqueSeedOf(loser), visiblePut(loser)];
-  assert(seed !== undefined && visible !== undefined, 'only an upserted item is absorbed');
+  const [initial, visible] = [uniqueInitialValueOf(loser), visiblePut(loser)];
+  assert(initial !== undefined && visible !== undefined, 'only an upserted item is absorbed');
   const [correction, source] = [beginCorrection(winner), parseItem(visible.body)];
   const { item, edits } = correction;
   // An annotation is taken only with its value: next to the winner's own value, it would change its type.
-  const pending = joinParts(loser.pending ?? [], seed.base).toSorted(
+  const pending = joinParts(loser.pending ?? [], initial.base).toSorted(
     (a, b) => Number(isAnnotation(a)) - Number(isAnnotation(b)),
   );
   for (const edit of pending) {
     if (isAnnotation(edit) && !edits.some((taken) => annotates(edit, taken))) continue;
     const { path } = edit;
-    if (edit.kind === 'seed' || !canSetAt(item, path, true)) continue;
+    if (edit.kind === INITIAL_VALUE || !canSetAt(item, path, true)) continue;
     const [own, value] = [valueAt(item, path), valueAt(source, path)];
     if (edit.kind === 'count' && (own === undefined || doubleOf(own) !== undefined)) {
-      const [by = 0] = exactSum([...edit.terms, ...termsOf(-numberAt(seed.value, path))]);
+      const [by = 0] = exactSum([...edit.terms, ...termsOf(-numberAt(initial.value, path))]);
       edits.push({ kind: 'increment', path, by, from: own ?? 0, makesParents: true });
       setAt(item, path, shownSum(exactSum([...termsOf(own), ...termsOf(by)])));
     } else if (own === undefined && value !== undefined) {

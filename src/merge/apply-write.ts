@@ -15,10 +15,10 @@
 
 import { assert } from '../base/index.ts';
 import { compareDots, type Dot, sameDot } from '../causality/index.ts';
-import { CELLS_PRIORITY, hasSeed } from '../resource/index.ts';
+import { CELLS_PRIORITY, hasInitialValue } from '../resource/index.ts';
 import { isCreationBase, isDivisible } from './creation.ts';
 import { headsOf, type ItemState, isDeleted, isInLineage, isOfBase, sorted, writesOf } from './item-state.ts';
-import { seedsSeenBy, withoutDeletedParts } from './lineage-parts.ts';
+import { initialValuesSeenBy, withoutDeletedParts } from './lineage-parts.ts';
 import type { Delete, Expiry, Incarnation, PatchPut, Put } from './operation.ts';
 import { isContested, withPatch } from './pending-edit.ts';
 import type { StoredPut, Tombstone, WithdrawnHead } from './register.ts';
@@ -44,8 +44,12 @@ export function applyWrite(state: ItemState, operation: Write): ItemState {
   if (!isPatch(operation)) return applyWhole(state, operation, grave !== undefined);
   const rest = withdraw(state, seenBy(operation), operation.dot);
   if (grave !== undefined)
-    return seedsSeenBy(stored(operation), rest.pending).length > 0 ? withHead(rest, operation) : rest;
-  return applyPatch(state, hasSeed(operation.patch.edits) ? withFreeBase(rest, operation) : rest, operation);
+    return initialValuesSeenBy(stored(operation), rest.pending).length > 0 ? withHead(rest, operation) : rest;
+  return applyPatch(
+    state,
+    hasInitialValue(operation.patch.edits) ? withFreeBase(rest, operation) : rest,
+    operation,
+  );
 }
 
 /** An upsert reuses the base of a lineage that it had seen only if its origin has collected that lineage. */
@@ -157,7 +161,7 @@ function applyDelete(state: ItemState, deletion: Delete): ItemState {
   for (const incarnation of incarnations) tombstones = withDeath(tombstones, incarnation, dot);
   const isFirst = tombstones.length > state.tombstones.length;
   const divided = withoutDeletedParts(isFirst ? brokenUp(state, isBrokenByDeletes) : state, deletion);
-  const goes = (put: StoredPut) => isEnded(put) && seedsSeenBy(put, divided.pending).length === 0;
+  const goes = (put: StoredPut) => isEnded(put) && initialValuesSeenBy(put, divided.pending).length === 0;
   const rest = withdraw(divided, (put) => isSeen(put) || goes(put), dot);
   const withdrawn = rest.withdrawn?.filter(({ put }) => !goes(put));
   const live = {

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { doubleOf } from '../base/index.ts';
 import { type Dot, sameDot } from '../causality/index.ts';
+import { INITIAL_VALUE } from '../resource/index.ts';
 import { valueInBody } from './body-value.ts';
 import { collectConflicts } from './conflict.ts';
 import type { Counter } from './edit-kinds.ts';
@@ -142,8 +143,10 @@ function withoutDoneEdits(state: ItemState, isStable: IsStable): ItemState {
     if (heads.length === 0) return own.filter(({ kind }) => kind === 'deleted');
     const shown = heads.map(({ dot, patch }) => ({ dot, context: patch?.context }));
     const isDone = (dot: Dot) => isStable(dot) && shown.every((one) => isSeenBy(dot, one));
-    // While a deleted part or an unfinished seed remains, a body may have to be rebuilt from a seed.
-    if (own.some((one) => one.kind === 'deleted' || (one.kind === 'seed' && !isDone(one.dot)))) return own;
+    // While a deleted part or an unfinished initial value remains, a body may have to be rebuilt from an
+    // initial value.
+    if (own.some((one) => one.kind === 'deleted' || (one.kind === INITIAL_VALUE && !isDone(one.dot))))
+      return own;
     return withoutDone(
       joinParts(own, base),
       isDone,

@@ -2,12 +2,12 @@
  * Inserting upserts are patches of an absent item, so that concurrent ones merge (decision 052).
  *
  * Their lineage has a *creation base*: a dot of origin 0, which no write has. Regions choose the same one
- * without coordination. The earliest upsert's initial value, its *seed*, stands in for the body of the base.
+ * without coordination. The earliest upsert's initial value stands in for the body of the base.
  */
 import { asBuffer, type JsonObject } from '../base/index.ts';
 import { type Dot, sameDot } from '../causality/index.ts';
-import { numberAt, type SeedEdit } from '../resource/index.ts';
-import type { ItemLinks, PendingEdit, PendingSeed } from './edit-kinds.ts';
+import { INITIAL_VALUE, type InitialValueEdit, numberAt } from '../resource/index.ts';
+import type { ItemLinks, PendingEdit, PendingInitialValue } from './edit-kinds.ts';
 import { exactSum, termsOf } from './exact-sum.ts';
 import type { PatchPut } from './operation.ts';
 
@@ -24,35 +24,37 @@ export function isDivisible(base: Dot): boolean {
   return isCreationBase(base) && base.n >= DIVISIBLE_BASE_MIN;
 }
 
-export function seedsOf(pending: readonly PendingEdit[], base: Dot): PendingSeed[] {
-  return pending.filter((one): one is PendingSeed => one.kind === 'seed' && sameDot(one.base, base));
+export function initialValuesOf(pending: readonly PendingEdit[], base: Dot): PendingInitialValue[] {
+  return pending.filter(
+    (one): one is PendingInitialValue => one.kind === INITIAL_VALUE && sameDot(one.base, base),
+  );
 }
 
-/** The earliest seed of a lineage. */
-export function seedOf(pending: readonly PendingEdit[], base: Dot): PendingSeed | undefined {
-  return seedsOf(pending, base).sort(compareSeeds)[0];
+/** The earliest initial value of a lineage. */
+export function initialValueOf(pending: readonly PendingEdit[], base: Dot): PendingInitialValue | undefined {
+  return initialValuesOf(pending, base).sort(compareInitialValues)[0];
 }
 
-function compareSeeds(a: PendingSeed, b: PendingSeed): number {
+function compareInitialValues(a: PendingInitialValue, b: PendingInitialValue): number {
   return a.time - b.time || a.dot.origin - b.dot.origin;
 }
 
 /**
- * Adds the seed of a new part. An indivisible lineage keeps only the earlier seed, and rebases its counters
- * on it.
+ * Adds the initial value of a new part. An indivisible lineage keeps only the earlier initial value, and
+ * rebases its counters on it.
  */
-export function withSeed(
+export function withInitialValue(
   pending: readonly PendingEdit[],
   { dot, time, incarnation, body, patch: { base } }: PatchPut,
-  { value, uniqueKey }: SeedEdit,
+  { value, uniqueKey }: InitialValueEdit,
 ): readonly PendingEdit[] {
-  const seed: PendingSeed = { kind: 'seed', base, path: [], value, uniqueKey, dot, time };
-  if (isDivisible(base)) return [...pending, { ...seed, part: incarnation, links: linksOf(body) }];
-  const known = seedOf(pending, base);
-  if (known === undefined) return [...pending, seed];
-  if (compareSeeds(known, seed) < 0) return pending;
+  const initial: PendingInitialValue = { kind: INITIAL_VALUE, base, path: [], value, uniqueKey, dot, time };
+  if (isDivisible(base)) return [...pending, { ...initial, part: incarnation, links: linksOf(body) }];
+  const known = initialValueOf(pending, base);
+  if (known === undefined) return [...pending, initial];
+  if (compareInitialValues(known, initial) < 0) return pending;
   return pending.map((one) => {
-    if (one === known) return seed;
+    if (one === known) return initial;
     if (one.kind !== 'count' || !sameDot(one.base, base)) return one;
     const terms = [
       ...one.terms,

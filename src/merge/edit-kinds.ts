@@ -1,6 +1,8 @@
 /** The forms in which an item keeps the edits of patches until they are stable. See pending-edit.ts. */
+
 import type { Json, JsonObject } from '../base/index.ts';
 import type { Dot, VersionVector } from '../causality/index.ts';
+import type { INITIAL_VALUE } from '../resource/index.ts';
 import type { Incarnation } from './operation.ts';
 
 /** A number that patches have incremented. */
@@ -41,11 +43,14 @@ export interface PlacedEdit {
   readonly part?: Incarnation;
 }
 
-export type PendingEdit = PlacedEdit | CountEdit | PendingSeed | DeletedSeed;
+export type PendingEdit = PlacedEdit | CountEdit | PendingInitialValue | DeletedInitialValue;
 
-/** The winning seed of a lineage, or that of one part. While it is pending, so are the lineage's edits. */
-export interface PendingSeed {
-  readonly kind: 'seed';
+/**
+ * The winning initial value of a lineage, or that of one part. While it is pending, so are the lineage's
+ * edits.
+ */
+export interface PendingInitialValue {
+  readonly kind: typeof INITIAL_VALUE;
   readonly base: Dot;
   readonly path: readonly [];
   readonly value: JsonObject;
@@ -65,7 +70,7 @@ export interface ItemLinks {
 /**
  * The marker that a deleted part leaves while its tombstone stays. It tells which bodies include that part.
  */
-export interface DeletedSeed {
+export interface DeletedInitialValue {
   readonly kind: 'deleted';
   readonly base: Dot;
   readonly path: readonly [];

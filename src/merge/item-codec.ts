@@ -8,7 +8,13 @@ import {
   stringifyJson,
 } from '../base/index.ts';
 import { type Dot, VersionVector } from '../causality/index.ts';
-import { decodePath, decodeSeed, encodePath, encodeSeed } from '../resource/index.ts';
+import {
+  decodeInitialValue,
+  decodePath,
+  encodeInitialValue,
+  encodePath,
+  INITIAL_VALUE,
+} from '../resource/index.ts';
 import type { PutMarks } from './apply-write.ts';
 import type { Counter, PendingEdit, PlacedEdit } from './edit-kinds.ts';
 import { type ItemState, writesOf } from './item-state.ts';
@@ -30,7 +36,8 @@ import type { ContestedLineage, StoredPatch, StoredPut, Tombstone, WithdrawnHead
  * - referred, if flagged: count, (conflict, refers) of each
  * - buried, if flagged: see `encodeLosers`
  * - pending edit: kind, base, [part, if flagged], then a counter; or dot, index, context, priority, time,
- *   path, value, counters (each after its part, if flagged); or dot, time, seed, [rid, self]; or dot, deletes
+ *   path, value, counters (each after its part, if flagged); or dot, time, initial value, [rid, self]; or
+ *   dot, deletes
  * - counter: [an empty path, if it makes its parents], path, terms, increments
  */
 const FLAG_SETTLED = 1;
@@ -332,14 +339,14 @@ function decodePatch(reader: ByteReader, flags: number): StoredPatch {
 const PENDING_COUNT = 0;
 const PENDING_SET = 1;
 const PENDING_REMOVED = 2;
-const PENDING_SEED = 3;
+const PENDING_INITIAL_VALUE = 3;
 const PENDING_SET_WITH_PARENTS = 4;
 const PENDING_DELETED = 5;
 const PENDING_IN_PART = 128;
 
 function codeOf(edit: PendingEdit): number {
   if (edit.kind === 'deleted') return PENDING_DELETED;
-  if (edit.kind !== 'placed') return edit.kind === 'count' ? PENDING_COUNT : PENDING_SEED;
+  if (edit.kind !== 'placed') return edit.kind === 'count' ? PENDING_COUNT : PENDING_INITIAL_VALUE;
   if (edit.value === undefined) return PENDING_REMOVED;
   return edit.makesParents ? PENDING_SET_WITH_PARENTS : PENDING_SET;
 }
@@ -357,8 +364,8 @@ function encodePending(writer: ByteWriter, edit: PendingEdit): void {
     encodeDots(writer, edit.by);
     return;
   }
-  if (edit.kind === 'seed') {
-    encodeSeed(writer.f64(edit.time), edit);
+  if (edit.kind === INITIAL_VALUE) {
+    encodeInitialValue(writer.f64(edit.time), edit);
     if (edit.links !== undefined) writer.string(edit.links.rid).string(edit.links.self);
     return;
   }
@@ -386,9 +393,11 @@ function decodePending(reader: ByteReader): PendingEdit {
     assert(tag.part !== undefined, 'only a part is deleted');
     return { kind: 'deleted', base, path: [], dot, part: tag.part, by: decodeDots(reader) };
   }
-  if (kind === PENDING_SEED) {
-    const seed = { base, path: [] as const, dot, time: reader.f64(), ...decodeSeed(reader) };
-    return code === kind ? seed : { ...seed, ...tag, links: { rid: reader.string(), self: reader.string() } };
+  if (kind === PENDING_INITIAL_VALUE) {
+    const initial = { base, path: [] as const, dot, time: reader.f64(), ...decodeInitialValue(reader) };
+    return code === kind
+      ? initial
+      : { ...initial, ...tag, links: { rid: reader.string(), self: reader.string() } };
   }
   const index = reader.uint();
   const context = VersionVector.decode(reader);

@@ -22,9 +22,16 @@ import {
   tombstoneSecondsOf,
   withSystemProperties,
 } from '../resource/index.ts';
-import { CREATION_ORIGIN, DIVISIBLE_BASE_MIN, isCreationBase, linksOf, seedOf, seedsOf } from './creation.ts';
+import {
+  CREATION_ORIGIN,
+  DIVISIBLE_BASE_MIN,
+  initialValueOf,
+  initialValuesOf,
+  isCreationBase,
+  linksOf,
+} from './creation.ts';
 import type { ItemLinks } from './edit-kinds.ts';
-import { includesDeleted, joinParts, seedsSeenBy } from './lineage-parts.ts';
+import { includesDeleted, initialValuesSeenBy, joinParts } from './lineage-parts.ts';
 import type { Incarnation, Put } from './operation.ts';
 import { applyPending, isSeenBy } from './pending-edit.ts';
 import type { Register, StoredPatch, StoredPut } from './register.ts';
@@ -153,7 +160,7 @@ function eldestOf(state: ItemState, best: StoredPut): LiveIncarnation {
     .filter((put) => !isRival(best, put))
     .flatMap((put): LiveIncarnation[] =>
       isDeleted(put, state)
-        ? seedsSeenBy(put, state.pending).flatMap(({ part, links }) =>
+        ? initialValuesSeenBy(put, state.pending).flatMap(({ part, links }) =>
             part === undefined || links === undefined ? [] : { incarnation: part, links },
           )
         : [put],
@@ -178,11 +185,12 @@ function mergePatches(state: ItemState): StoredPut {
   if (incarnation !== best.incarnation) links = 'links' in eldest ? eldest.links : linksOf(eldest.body);
   for (const name of SYSTEM_PROPERTIES) delete item[name];
   const own = joinParts(state.pending ?? [], patch.base);
-  const seed = seedOf(own, patch.base);
+  const initial = initialValueOf(own, patch.base);
   let shown = { dot, context: patch.context };
-  if (seed !== undefined && (!isSeenBy(seed.dot, shown) || isOutdated(best, state))) {
-    // The body started from a losing seed, or includes a deleted part, so rebuild it from the winning seed.
-    item = structuredClone(seed.value);
+  if (initial !== undefined && (!isSeenBy(initial.dot, shown) || isOutdated(best, state))) {
+    // The body started from a losing initial value, or includes a deleted part, so rebuild it from the
+    // winning initial value.
+    item = structuredClone(initial.value);
     shown = { dot: patch.base, context: new VersionVector() };
   }
   applyPending(item, own, shown, compareWinners);
@@ -271,8 +279,10 @@ function mergedEtag(dots: readonly Dot[], time: number, text: Uint8Array): strin
 export function liveIncarnations(state: ItemState): Incarnation[] {
   const { siblings, pending = [] } = state;
   const own = siblings.filter((put) => !isDeleted(put, state)).map(({ incarnation }) => incarnation);
-  const seeds = siblings.flatMap(({ patch }) => (patch === undefined ? [] : seedsOf(pending, patch.base)));
-  return [...new Set([...own, ...seeds.flatMap(({ part }) => part ?? [])])].sort((a, b) => a - b);
+  const initials = siblings.flatMap(({ patch }) =>
+    patch === undefined ? [] : initialValuesOf(pending, patch.base),
+  );
+  return [...new Set([...own, ...initials.flatMap(({ part }) => part ?? [])])].sort((a, b) => a - b);
 }
 
 /** The limit on withdrawn heads plus contested lineages, and on the bytes of those heads. */

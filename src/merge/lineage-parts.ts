@@ -3,14 +3,14 @@
  * delete drops the edits of its incarnations and no others (decision 052).
  *
  * No edit removes an edit of another part, and the counters of a part hold only what that part added.
- * `joinParts` applies both effects across parts. A head stays for as long as it has seen the seed of a live
- * part, even if its own incarnation is deleted: it may have replaced all heads of that part.
+ * `joinParts` applies both effects across parts. A head stays for as long as it has seen the initial value of
+ * a live part, even if its own incarnation is deleted: it may have replaced all heads of that part.
  */
 import type { Json } from '../base/index.ts';
 import { compareDots, type Dot, sameDot } from '../causality/index.ts';
-import { valueAt } from '../resource/index.ts';
-import { isDivisible, seedOf, seedsOf } from './creation.ts';
-import type { Counter, PendingEdit, PendingSeed } from './edit-kinds.ts';
+import { INITIAL_VALUE, valueAt } from '../resource/index.ts';
+import { initialValueOf, initialValuesOf, isDivisible } from './creation.ts';
+import type { Counter, PendingEdit, PendingInitialValue } from './edit-kinds.ts';
 import { exactSum, termsOf } from './exact-sum.ts';
 import type { Delete } from './operation.ts';
 import { PathTree } from './path-tree.ts';
@@ -21,19 +21,22 @@ function hasSeen({ dot, patch }: StoredPut, other: Dot): boolean {
   return isSeenBy(other, { dot, context: patch?.context });
 }
 
-/** The seeds of the live parts that a head has seen. */
-export function seedsSeenBy(head: StoredPut, pending: readonly PendingEdit[] = []): PendingSeed[] {
+/** The initial values of the live parts that a head has seen. */
+export function initialValuesSeenBy(
+  head: StoredPut,
+  pending: readonly PendingEdit[] = [],
+): PendingInitialValue[] {
   const base = head.patch?.base;
   if (base === undefined || !isDivisible(base)) return [];
-  return seedsOf(pending, base).filter(({ dot }) => hasSeen(head, dot));
+  return initialValuesOf(pending, base).filter(({ dot }) => hasSeen(head, dot));
 }
 
 /** Whether the body of a head includes the part that the tombstone ends. */
 export function includesDeleted(head: StoredPut, mark: Tombstone, { pending = [] }: Register): boolean {
-  const seed = pending.find((one) => one.kind === 'deleted' && one.part === mark.incarnation);
-  if (seed?.kind !== 'deleted' || head.patch === undefined || !sameDot(seed.base, head.patch.base))
+  const initial = pending.find((one) => one.kind === 'deleted' && one.part === mark.incarnation);
+  if (initial?.kind !== 'deleted' || head.patch === undefined || !sameDot(initial.base, head.patch.base))
     return false;
-  return hasSeen(head, seed.dot) && !seed.by.some((dot) => hasSeen(head, dot));
+  return hasSeen(head, initial.dot) && !initial.by.some((dot) => hasSeen(head, dot));
 }
 
 /**
@@ -51,7 +54,7 @@ export function withoutDeletedParts(state: Register, { incarnations, context, do
   if (bases.length === 0) return state;
   const isHit = (base: Dot | undefined) => base !== undefined && bases.some((one) => sameDot(one, base));
   const live = pending.flatMap((one) =>
-    one.kind === 'seed' && isHit(one.base) && !context.covers(one.dot) ? [one.part] : [],
+    one.kind === INITIAL_VALUE && isHit(one.base) && !context.covers(one.dot) ? [one.part] : [],
   );
   const isLive = ({ part }: Pick<Counter, 'part'>) => live.includes(part);
   const left = pending.flatMap((edit): PendingEdit[] => {
@@ -64,10 +67,10 @@ export function withoutDeletedParts(state: Register, { incarnations, context, do
     }
     if (isLive(edit))
       return [edit.kind === 'placed' ? { ...edit, counters: edit.counters.filter(isLive) } : edit];
-    if (edit.kind !== 'seed' || part === undefined) return [];
+    if (edit.kind !== INITIAL_VALUE || part === undefined) return [];
     return [{ kind: 'deleted', base, path: [], dot: edit.dot, part, by: [dot] }];
   });
-  const stays = (head: StoredPut) => !isHit(head.patch?.base) || seedsSeenBy(head, left).length > 0;
+  const stays = (head: StoredPut) => !isHit(head.patch?.base) || initialValuesSeenBy(head, left).length > 0;
   return {
     ...state,
     siblings: siblings.filter(stays),
@@ -79,11 +82,11 @@ export function withoutDeletedParts(state: Register, { incarnations, context, do
 /** The pending edits of one base, as if all live parts had been a single part. */
 export function joinParts(pending: readonly PendingEdit[], base: Dot): readonly PendingEdit[] {
   const own = pending.filter((edit) => edit.kind !== 'deleted' && sameDot(edit.base, base));
-  const seed = seedOf(own, base);
-  if (seed?.part === undefined) return own;
+  const initial = initialValueOf(own, base);
+  if (initial?.part === undefined) return own;
   const placed = own.filter((edit) => edit.kind === 'placed');
   const byPlace = new PathTree(placed);
-  const joined: PendingEdit[] = [seed];
+  const joined: PendingEdit[] = [initial];
   for (const { part, ...edit } of placed) {
     if (byPlace.atOrAbove(edit.path).some((over) => over.part !== part && isSeenBy(edit.dot, over))) continue;
     joined.push({ ...edit, counters: joinCounters(edit.counters, edit.value, edit.path) });
@@ -91,7 +94,7 @@ export function joinParts(pending: readonly PendingEdit[], base: Dot): readonly 
   const counts = own
     .filter((edit) => edit.kind === 'count')
     .filter(({ path }) => byPlace.atOrAbove(path).length === 0);
-  for (const counter of joinCounters(counts, seed.value, []))
+  for (const counter of joinCounters(counts, initial.value, []))
     joined.push({ kind: 'count', base, ...counter });
   return joined.sort(compareEdits);
 }

@@ -19,7 +19,8 @@ import { asBuffer, cloneJson, doubleOf, type Json, type JsonObject } from '../ba
 import { type Dot, sameDot, type VersionVector } from '../causality/index.ts';
 import {
   canSetAt,
-  hasSeed,
+  hasInitialValue,
+  INITIAL_VALUE,
   isAtOrAbove,
   isSamePath,
   type PathEdit,
@@ -28,7 +29,7 @@ import {
   valueAt,
 } from '../resource/index.ts';
 import { valueInBody } from './body-value.ts';
-import { isDivisible, seedOf, withSeed } from './creation.ts';
+import { initialValueOf, isDivisible, withInitialValue } from './creation.ts';
 import type { CountEdit, Counter, PendingEdit, PlacedEdit } from './edit-kinds.ts';
 import { exactSum, shownSum, termsOf } from './exact-sum.ts';
 import type { Incarnation, PatchPut, Put } from './operation.ts';
@@ -45,10 +46,11 @@ export function withPatch(
 ): readonly PendingEdit[] {
   let next = pending;
   const { base, edits } = put.patch;
-  const isInParts = isDivisible(base) && (hasSeed(edits) || seedOf(pending, base) !== undefined);
+  const isInParts =
+    isDivisible(base) && (hasInitialValue(edits) || initialValueOf(pending, base) !== undefined);
   const part = isInParts ? put.incarnation : undefined;
   for (const [index, edit] of edits.entries()) {
-    if (edit.kind === 'seed') next = withSeed(next, put, edit);
+    if (edit.kind === INITIAL_VALUE) next = withInitialValue(next, put, edit);
     else if (edit.kind === 'increment') next = withIncrement(next, put, edit, part, baseBody);
     else next = withPlaced(next, put, edit, part, index);
   }
@@ -67,7 +69,7 @@ export function isContested(pending: readonly PendingEdit[], put: PatchPut): boo
     const isTouched = (one: EditPath) => isAtOrAbove(one.path, path) || isAtOrAbove(path, one.path);
     const isCounted = (one: Counter) => isTouched(one) && one.increments.some(isNew);
     return own.some((one) => {
-      if (kind === 'seed' || one.kind === 'seed' || one.kind === 'deleted') return false;
+      if (kind === INITIAL_VALUE || one.kind === INITIAL_VALUE || one.kind === 'deleted') return false;
       if (one.kind === 'placed' && isNew(one.dot)) return isTouched(one);
       return kind !== 'increment' && (one.kind === 'count' ? [one] : one.counters).some(isCounted);
     });
@@ -136,9 +138,9 @@ function withIncrement(
   }
   if (part !== undefined)
     return [...next, { kind: 'count', base, ...increased({ path, terms: [], increments: [] }, more) }];
-  const seed = seedOf(pending, base)?.value;
+  const initial = initialValueOf(pending, base)?.value;
   let before: Json | undefined;
-  if (seed !== undefined) before = valueAt(seed, path);
+  if (initial !== undefined) before = valueAt(initial, path);
   else before = baseBody === undefined ? foundBy(put, edit) : valueInBody(baseBody, path);
   const terms = termsOf(before);
   return [...next, { kind: 'count', base, ...increased({ path, terms, increments: [] }, more) }];

@@ -22,7 +22,7 @@ export type PathEdit = (
   | { readonly kind: 'remove' }
   /** Adds to the number at the path, which the writer saw as `from`. A missing number counts as 0. */
   | { readonly kind: 'increment'; readonly by: Json; readonly from?: Json | undefined }
-  | SeedEdit
+  | InitialValueEdit
 ) & {
   readonly path: readonly string[];
   /** A merge creates the missing objects on the path, as MongoDB's operators do. */
@@ -30,8 +30,8 @@ export type PathEdit = (
 };
 
 /** The first edit of an upsert that inserts: the item to which the other edits apply. Its path is empty. */
-export interface SeedEdit {
-  readonly kind: 'seed';
+export interface InitialValueEdit {
+  readonly kind: typeof INITIAL_VALUE;
   readonly value: JsonObject;
   /** If the item's id was generated: the name of the unique key by which the upsert searched. */
   readonly uniqueKey?: string | undefined;
@@ -41,8 +41,11 @@ export interface SeedEdit {
   readonly isDivisible?: boolean;
 }
 
-export function hasSeed(edits: readonly PathEdit[] | undefined): boolean {
-  return edits?.[0]?.kind === 'seed';
+/** The kind of an `InitialValueEdit`. Nodes of the previous release know it by this name. */
+export const INITIAL_VALUE = 'seed';
+
+export function hasInitialValue(edits: readonly PathEdit[] | undefined): boolean {
+  return edits?.[0]?.kind === INITIAL_VALUE;
 }
 
 /** The paths that the edits assigned, including those within arrays. */
@@ -131,7 +134,7 @@ const CODES = {
   remove: 1,
   increment: 2,
   incrementFrom: 3,
-  seed: 4,
+  [INITIAL_VALUE]: 4,
   incrementText: 5,
   setWithin: 6,
 } as const;
@@ -145,7 +148,7 @@ export function encodePathEdits(writer: ByteWriter, edits: readonly PathEdit[]):
     encodePath(writer, edit.path);
     if (edit.kind === 'set') writer.string(stringifyJson(edit.value));
     if (edit.kind === 'set' && edit.within) encodePaths(writer, edit.within);
-    if (edit.kind === 'seed') encodeSeed(writer, edit);
+    if (edit.kind === INITIAL_VALUE) encodeInitialValue(writer, edit);
     if (edit.kind !== 'increment') continue;
     for (const operand of edit.from === undefined ? [edit.by] : [edit.by, edit.from]) {
       if (code === CODES.incrementText) writer.string(stringifyJson(operand));
@@ -188,20 +191,20 @@ function decodeEdit(reader: ByteReader, code: number, path: readonly string[]): 
       return { kind: 'increment', path, by: reader.f64(), from: reader.f64() };
     case CODES.incrementText:
       return { kind: 'increment', path, by: parseExact(reader.string()), from: parseExact(reader.string()) };
-    case CODES.seed:
-      return { ...decodeSeed(reader), path };
+    case CODES[INITIAL_VALUE]:
+      return { ...decodeInitialValue(reader), path };
     default:
       throw new RangeError('an edit of unknown kind');
   }
 }
 
-export function encodeSeed(writer: ByteWriter, { value, uniqueKey = '' }: SeedEdit): void {
+export function encodeInitialValue(writer: ByteWriter, { value, uniqueKey = '' }: InitialValueEdit): void {
   writer.string(stringifyJson(value)).string(uniqueKey);
 }
 
-export function decodeSeed(reader: ByteReader): Required<Omit<SeedEdit, 'isDivisible'>> {
+export function decodeInitialValue(reader: ByteReader): Required<Omit<InitialValueEdit, 'isDivisible'>> {
   const value = JSON.parse(reader.string()) as JsonObject;
-  return { kind: 'seed', value, uniqueKey: reader.string() || undefined };
+  return { kind: INITIAL_VALUE, value, uniqueKey: reader.string() || undefined };
 }
 
 export function encodePath(writer: ByteWriter, path: readonly string[]): void {

@@ -17,6 +17,7 @@ import {
   assignedPaths,
   CELLS_PRIORITY,
   checkTtl,
+  INITIAL_VALUE,
   type ItemLimits,
   inheritedRid,
   LARGE_ITEM_LIMITS,
@@ -151,7 +152,7 @@ export class ModelTransaction implements ItemTransaction {
         isUnindexed: isUnindexed || undefined,
       };
     const [first] = edits ?? [];
-    const uniqueKey = first?.kind === 'seed' ? first.uniqueKey : undefined;
+    const uniqueKey = first?.kind === INITIAL_VALUE ? first.uniqueKey : undefined;
     const update = program && this.#handle.mayReplay ? { program, uniqueKey } : undefined;
     if ((edits ?? update) === undefined && ttl === undefined && isUnindexed !== true && isUpdate !== true)
       return intent;

@@ -23,7 +23,7 @@ import {
   type UpdateRole,
   visiblePut,
 } from '../../merge/index.ts';
-import { assignedPaths, type Interpreters, type PathEdit } from '../../resource/index.ts';
+import { assignedPaths, INITIAL_VALUE, type Interpreters, type PathEdit } from '../../resource/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
 import { needsWholeReport, WHOLE_ITEM } from '../changes/contested-items.ts';
@@ -140,7 +140,7 @@ function patchOf(
   const state = before?.state ?? EMPTY_ITEM;
   // Writes that are kept when they lose must be able to conflict, which those of a divisible lineage cannot.
   const base =
-    first?.kind === 'seed'
+    first?.kind === INITIAL_VALUE
       ? creationBase(state, first.isDivisible === true && keeps !== true)
       : patchBase(state);
   return base && { base, edits };

@@ -15,7 +15,7 @@ import { etagOf, type Incarnation, isUnmarked, marksOf, type StoredPut } from '.
 import {
   appendEdit,
   type EffectivePartitionKey,
-  hasSeed,
+  hasInitialValue,
   type Instruction,
   type PathEdit,
 } from '../../resource/index.ts';
@@ -185,7 +185,8 @@ export class Transaction {
     this.#takeValues(key, put, touched);
     this.#writtenBytes = bytes;
     // Patches of one item are concatenated. If there is a full write among them, the result is a full write.
-    const isPatch = intent.edits !== undefined && hasSeed(intent.edits) === isCreation && !touched.endsOld;
+    const isPatch =
+      intent.edits !== undefined && hasInitialValue(intent.edits) === isCreation && !touched.endsOld;
     const isFirst = touched.intent === undefined;
     const joins = isPatch && (isFirst || touched.edits !== undefined);
     touched.created = created;

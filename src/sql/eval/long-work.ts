@@ -27,7 +27,7 @@ const ROWS_MAX = 2_000_000;
 
 /** Aborts an evaluation whose work is deferred. Its stack trace is never read, so one instance is shared. */
 class Postponed extends Error {}
-const POSTPONED = new Postponed('a part of the evaluation is put off');
+const POSTPONED = new Postponed('a part of the evaluation is deferred');
 
 /** Returned in place of a result when work was deferred. The caller must then `settle` the evaluation. */
 export const LATER = Symbol('later');

@@ -55,7 +55,7 @@ export interface Creation {
    * The initial value: the item with only the `_id`, the filter's equalities and the fields of
    * `$setOnInsert`.
    */
-  readonly seed: JsonObject;
+  readonly initial: JsonObject;
   /** The effect of the other operators on the initial value. */
   readonly edits: PathEdit[];
   readonly program: UpdateProgram;
@@ -105,7 +105,7 @@ function fixedPathsOf(filter: Doc): string[][] {
   });
 }
 
-function seedOf(filter: Doc, isIdOnly: boolean): Doc {
+function initialValueOf(filter: Doc, isIdOnly: boolean): Doc {
   const draft = new Draft(doc());
   const equalities = equalitiesOf(filter).filter(({ parts }) => !isIdOnly || parts[0] === '_id');
   for (const { parts, value } of inPathOrder(equalities, 'NotSingleValueField')) draft.set(parts, value);
@@ -136,7 +136,7 @@ function wholeUpdater(kind: Updater['kind'], reshape: Reshape): Updater {
       const isUpdate = kind === 'pipeline' && isReportedAsUpdate(original, result);
       return { doc: result, isModified: !isIdentical(original, result), edits: undefined, isUpdate };
     },
-    upsert: (filter, newId) => withId(run(seedOf(filter, kind === 'replacement')), newId),
+    upsert: (filter, newId) => withId(run(initialValueOf(filter, kind === 'replacement')), newId),
   };
 }
 
@@ -191,18 +191,18 @@ export function compileUpdate(
     },
     upsert(filter, newId) {
       stamp = undefined;
-      const seed = seedOf(filter, false);
-      return withId(checked(seed, run(seed, true).result), newId);
+      const initial = initialValueOf(filter, false);
+      return withId(checked(initial, run(initial, true).result), newId);
     },
     creationOf(filter, inserted) {
-      const equalities = seedOf(filter, false);
+      const equalities = initialValueOf(filter, false);
       const { result, touches } = run(equalities, true);
       const draft = new Draft(withId(equalities, () => inserted.get('_id')));
       for (const { operator, parts } of touches)
         if (operator === '$setOnInsert') draft.set(parts, new Draft(inserted).get(parts));
       const updates = touches.filter(({ operator }) => operator !== '$setOnInsert');
       return {
-        seed: toItem(checkStorable(draft.root)),
+        initial: toItem(checkStorable(draft.root)),
         edits: editsOf(draft.root, inserted, updates),
         program: programOf(source, equalities, undefined, touches),
         isIdGenerated: !result.has('_id'),

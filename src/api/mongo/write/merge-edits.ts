@@ -1,5 +1,5 @@
 /** The edits that a write carries, by which regions merge concurrent updates and upserts. */
-import type { PathEdit } from '../../../resource/index.ts';
+import { INITIAL_VALUE, type PathEdit } from '../../../resource/index.ts';
 import type { Doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Query } from '../query/query.ts';
@@ -28,7 +28,7 @@ export function upsertOperators(
 ): Pick<NewVersion, 'edits' | 'program'> | undefined {
   const { account } = operation.services.engine;
   if (account.regions.length === 1 || !updater.creationOf) return undefined;
-  const { seed, edits, program, isIdGenerated, searchedFields } = updater.creationOf(
+  const { initial, edits, program, isIdGenerated, searchedFields } = updater.creationOf(
     options.filter,
     inserted,
   );
@@ -37,7 +37,10 @@ export function upsertOperators(
   );
   if (isIdGenerated && index === undefined) return undefined;
   return {
-    edits: [{ kind: 'seed', path: [], value: seed, uniqueKey: index?.name, isDivisible: true }, ...edits],
+    edits: [
+      { kind: INITIAL_VALUE, path: [], value: initial, uniqueKey: index?.name, isDivisible: true },
+      ...edits,
+    ],
     program,
   };
 }
