@@ -75,7 +75,12 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       ...options,
       applied: this.applied,
       fences: () => this.rollback.fences,
-      onReplaced: (key, old, now, isNew) => this.#noteChange(key, old, now, isNew),
+      onReplaced: (key, old, now, isNew) => {
+        if (now !== undefined) this.deletions.note(key, now.incarnation);
+        options.versions?.note(this, key, this.deletions.ends(key, old?.incarnation) ? undefined : old, now);
+        if (old !== now) this.indexes.vectors?.note(this.applied.lsn, old?.incarnation, now?.incarnation);
+        options.onDirty(this, now?.body.length ?? 0, isNew ? (old ? 'changed' : 'created') : 'waiting');
+      },
     });
     this.modelKeys = new UniqueKeyChanges(this, this.items, { ...options, onBehind });
     const isStable: ReplayRules['isStable'] = (dot) => this.stored.horizon.heard?.vector.covers(dot) === true;
@@ -152,18 +157,6 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
 
   demandOpen(): void {
     this.sequencer.demandOpen();
-  }
-
-  #noteChange(key: ItemKey, old: StoredPut | undefined, now: StoredPut | undefined, isNew: boolean): void {
-    if (now !== undefined) this.deletions.note(key, now.incarnation);
-    this.#options.versions?.note(
-      this,
-      key,
-      this.deletions.ends(key, old?.incarnation) ? undefined : old,
-      now,
-    );
-    if (old !== now) this.indexes.vectors?.note(this.applied.lsn, old?.incarnation, now?.incarnation);
-    this.#options.onDirty(this, now?.body.length ?? 0, isNew ? (old ? 'changed' : 'created') : 'waiting');
   }
 
   // --- replication -------------------------------------------------------------------------------------

@@ -1,4 +1,4 @@
-import { type OnClockAhead, PeerClocks } from '../causality/index.ts';
+import { HybridClock, type OnClockAhead, PeerClocks } from '../causality/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 
 /** Long enough to connect and ask around the globe. After that, a region that is cut off writes anyway. */
@@ -9,6 +9,8 @@ export class RegionClock {
   readonly peers: PeerClocks;
   /** The machine's runtime, with the corrected wall clock. */
   readonly runtime: Runtime;
+  /** Gives writes their timestamps, from the corrected wall clock. */
+  readonly hybrid: HybridClock;
   #checking: Promise<void> | undefined;
   #endCheck: (() => void) | undefined;
 
@@ -23,6 +25,7 @@ export class RegionClock {
       after: (delayMs, task) => base.after(delayMs, task),
       soon: (task) => base.soon(task),
     };
+    this.hybrid = new HybridClock(this.runtime, undefined, onAhead);
   }
 
   /**

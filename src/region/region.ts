@@ -3,22 +3,13 @@
  * is injected, so the simulator opens exactly this.
  */
 
-import {
-  type AccountChange,
-  type AccountState,
-  demandWriteRole,
-  hubOf,
-  isSealed,
-  shownRole,
-  takesWrites,
-} from '../account/index.ts';
-import { type Dot, HybridClock, type Origin } from '../causality/index.ts';
-import { createEngine, type Engine, type EngineParts, rangeGone } from '../engine/index.ts';
-import { DatabaseError } from '../errors/index.ts';
+import { type AccountChange, type AccountState, shownRole } from '../account/index.ts';
+import type { Dot, Origin } from '../causality/index.ts';
+import { createEngine, type Engine, type EngineParts } from '../engine/index.ts';
 import { PartitionHost, type PartitionReader, type PartitionTable } from '../partition/index.ts';
 import { Levels } from '../replication/index.ts';
 import type { Runtime } from '../runtime/index.ts';
-import { boundReached, endsItemsOf, levelDemand, originOf, peersOf } from './account-facts.ts';
+import { endsItemsOf, levelDemand, originOf, peersOf } from './account-facts.ts';
 import { dropForgotten } from './forgotten-partitions.ts';
 import { RegionJobs } from './jobs/region-jobs.ts';
 import type { PartsQuestion } from './part-arrivals.ts';
@@ -31,6 +22,7 @@ import type { RegionAddresses, RegionMemory, RegionOptions } from './region-opti
 import { RegionPeers } from './region-peers.ts';
 import { RegionStorage } from './storage/region-storage.ts';
 import { Takeover } from './takeover.ts';
+import { WritePermission } from './write-permission.ts';
 
 const MEMORY_DEFAULT: RegionMemory = { cacheBytesMax: 64 << 20, dirtyBytesMax: 48 << 20 };
 const SESSION_TIMEOUT_MS = 1000;
@@ -61,26 +53,22 @@ class RegionNode implements Region {
   readonly #levels: Levels;
   readonly #takeover: Takeover;
   readonly #clock: RegionClock;
-  readonly #hybridClock: HybridClock;
   readonly runtime: Runtime;
   readonly #removals: (() => void)[] = [];
-  #isAdmitted: boolean;
-  #isPaused = false;
+  readonly #permission: WritePermission;
   #isStopped = false;
 
   constructor(options: RegionOptions, storage: RegionStorage | undefined) {
     const { log, directory, region, onFailed } = options;
     this.#options = options;
-    this.#isAdmitted = options.awaitsAdmission !== true;
     this.#clock = new RegionClock(options.runtime, storage?.skews.note);
     this.runtime = this.#clock.runtime;
     const { runtime } = this;
-    this.#hybridClock = new HybridClock(runtime, undefined, storage?.skews.note);
     this.name = region;
     this.origin = originOf(directory.state, region);
     this.storage = storage;
     this.#host = this.#createHost();
-    const isAdmitted = () => this.#isAdmitted && this.#peers.replication !== undefined;
+    const isAdmitted = () => this.#permission.isAdmitted && this.#peers.replication !== undefined;
     this.#takeover = new Takeover({ ...options, origin: this.origin, host: this.#host, isAdmitted });
     this.#levels = this.#createLevels();
     void log.failed.then((reason) => {
@@ -89,6 +77,8 @@ class RegionNode implements Region {
     const { origin } = this;
     const [host, levels, clock] = [this.#host, this.#levels, this.#clock];
     this.#peers = new RegionPeers(options, { origin, host, levels, clock, storage });
+    const [takeover, peers] = [this.#takeover, this.#peers];
+    this.#permission = new WritePermission(options, { origin, storage, takeover, levels, peers, clock });
     this.#parts = createEngine({
       ...options,
       runtime,
@@ -99,7 +89,7 @@ class RegionNode implements Region {
       forwarder: this.#peers.forwarder,
       gate: this.#levels,
       operationTimeoutMs: options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS,
-      decidesConflicts: (partition) => this.#decidesConflicts(partition),
+      decidesConflicts: (partition) => this.#permission.decidesConflicts(partition),
       peersOf: ({ number }) => peersOf(directory.state, this.origin, this.#peers.replication, number),
       onFailed: (reason) => {
         if (!this.#isStopped) onFailed(reason);
@@ -114,7 +104,7 @@ class RegionNode implements Region {
     this.#jobs = new RegionJobs(options, {
       ...{ origin, host, clock, parts: this.#parts, peers: this.#peers },
       mayWrite: () => isAdmitted() && this.#takeover.allowsWrites,
-      isServing: () => this.#isAdmitted && !this.#isPaused,
+      isServing: () => this.#permission.isAdmitted && !this.#permission.isPaused,
       collect: () => this.collect(),
     });
   }
@@ -126,7 +116,7 @@ class RegionNode implements Region {
       spareTime,
       log,
       store,
-      clock: this.#hybridClock,
+      clock: this.#clock.hybrid,
       interpreters: INTERPRETERS,
       expiryMs: () => this.#clock.peers.earliestMs(),
       endsByEntry: () => directory.state.consistency.level === 'Strong',
@@ -139,7 +129,7 @@ class RegionNode implements Region {
         directory.state.regions[0]?.origin === this.origin
           ? (directory.state.restoredOrigins ?? [])
           : undefined,
-      admitWrite: (partition, head) => this.#admitWrite(partition, head),
+      admitWrite: (partition, head) => this.#permission.demandWrite(partition, head),
       onFailed,
     });
   }
@@ -213,37 +203,6 @@ class RegionNode implements Region {
     this.#jobs.containersChanged(change, previous);
   }
 
-  /**
-   * Runs in the step that decides a write, so a change of the account stops writes at once.
-   * @throws DatabaseError `StalenessBoundReached`, and as `demandWriteRole`.
-   */
-  #admitWrite(partition: number, head: number): void {
-    demandWriteRole(this.#options.directory.state, this.name);
-    if (isSealed(this.#options.directory.state, partition)) throw rangeGone();
-    this.storage?.admitWrite(partition);
-    this.#options.leases?.demandWrite();
-    if (!this.#takeover.allowsWrites)
-      throw new DatabaseError('WriteForbidden', `The region '${this.name}' is still taking over.`);
-    const backlog = this.#levels.staleness.backlog(partition, head);
-    if (backlog !== undefined) throw boundReached(this.#options.directory.state, backlog);
-  }
-
-  /**
-   * Whether this region is the hub, and has every write of earlier hubs that any member has. Otherwise it
-   * might run a merge procedure again on a conflict that an earlier hub has resolved.
-   */
-  #decidesConflicts(partition: PartitionReader): boolean {
-    // While the region opens, replication does not yet track which of its writes the peers lack.
-    if (this.#peers.replication === undefined || this.#clock.checking !== undefined) return false;
-    const { state } = this.#options.directory;
-    if (hubOf(state).region !== this.name || !this.#isAdmitted || !takesWrites(state, this.name))
-      return false;
-    if (originOf(state, this.name) !== this.origin || !this.#takeover.allowsWrites) return false;
-    // In the first epoch there has been no other hub, and this one has had no other origin.
-    if (state.epoch === 1) return true;
-    return this.#peers.stability.hasHeardAll(partition.number, partition.vector);
-  }
-
   readonly #stableIn = (partition: PartitionReader) =>
     this.#peers.stability.stable(partition.number, partition.vector);
 
@@ -290,7 +249,7 @@ class RegionNode implements Region {
       lease: this.#levels.leases.areNeeded ? this.#levels.leases.status() : undefined,
       quorum: isStrong ? { epoch: quorum.epoch, size: quorum.origins.length } : undefined,
       clockCorrectionMs: this.#clock.peers.correctionMs,
-      clockRefusals: this.#hybridClock.refused,
+      clockRefusals: this.#clock.hybrid.refused,
       storage: this.storage?.status(),
       ...this.#host.memory(),
     };
@@ -304,18 +263,18 @@ class RegionNode implements Region {
   }
 
   admit(): void {
-    this.#isAdmitted = true;
+    this.#permission.isAdmitted = true;
     this.#levels.begin();
     void this.#takeover.advance();
   }
 
   pause(): void {
-    this.#isPaused = true;
+    this.#permission.isPaused = true;
     this.#peers.replication?.pause();
   }
 
   resume(): void {
-    this.#isPaused = false;
+    this.#permission.isPaused = false;
     this.#peers.replication?.resume();
   }
 

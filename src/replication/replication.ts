@@ -11,14 +11,14 @@
  *
  *   Replication ─┬─ SourceLinks ── PullLink (one per member) ── PullSession   what this region lacks
  *                ├─ Intake ── CausalBuffer (one per partition)
- *                ├─ Feed (one per puller) ── SourceSession                    what other regions lack
+ *                ├─ Feeds ── Feed (one per puller) ── SourceSession           what other regions lack
  *                └─ PeerProgress                                              what they have
  */
 import type { Origin, VersionVector } from '../causality/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
-import type { Cancel, Channel, NetworkListener } from '../runtime/index.ts';
+import type { Cancel } from '../runtime/index.ts';
+import { Feeds } from './feeds.ts';
 import { PeerProgress } from './peer-progress.ts';
-import { Feed } from './pull/feed.ts';
 import { Intake } from './pull/intake.ts';
 import type { Member } from './pull/pull-link.ts';
 import type { Lag } from './pull/reports.ts';
@@ -43,12 +43,11 @@ export class Replication {
   readonly #progress: PeerProgress;
   readonly #intake: Intake;
   readonly #sources: SourceLinks;
-  readonly #feeds = new Set<Feed>();
+  readonly #feeds: Feeds;
   readonly #removals: (() => void)[];
   /** Public, because local writes that are sent inside a checkpoint must be recorded here too. */
   readonly told: SentWatermarks;
   #epoch: number;
-  #listener: NetworkListener | undefined;
   #cancelTick: Cancel | undefined;
   #isClosed = false;
 
@@ -60,8 +59,9 @@ export class Replication {
     this.#network = new FreezableNetwork(options.network);
     this.#intake = new Intake({
       table,
-      nowMs: () => this.#nowMs(),
-      onWaiting: (partition, dot) => this.#options.levels.reports.hear(partition, dot, this.#nowMs()),
+      nowMs: () => this.#options.runtime.monotonicMs(),
+      onWaiting: (partition, dot) =>
+        this.#options.levels.reports.hear(partition, dot, this.#options.runtime.monotonicMs()),
       onFailure: (error) => this.#receiveFailed(error),
       partitionsOf: options.partitionsOf,
       isHeldElsewhere: (...commit) => options.otherShards?.isHeldElsewhere(...commit) ?? true,
@@ -82,18 +82,19 @@ export class Replication {
     this.#progress = new PeerProgress(options, {
       members: () => this.#sources.members,
       onStep: (...step) => {
-        for (const feed of this.#feeds) feed.session.noteRow(...step);
+        for (const feed of this.#feeds.all) feed.session.noteRow(...step);
       },
       pause: () => this.pause(),
     });
     this.told = this.#progress.told;
     this.#sources = new SourceLinks(options, this.#network, this.#intake, this.#progress);
+    this.#feeds = new Feeds(options, this.#sources, this.#progress);
     this.#removals = [
       table.onOpened((number, parent) => this.#opened(number, parent)),
       table.onDurable((numbers) => this.#durable(numbers)),
       table.onDropped((number) => this.#dropped(number)),
       levels.commits.onCommitted((number) => {
-        for (const feed of this.#feeds) feed.markCommitted(number);
+        for (const feed of this.#feeds.all) feed.markCommitted(number);
       }),
     ];
     for (const number of table.numbers()) this.#opened(number);
@@ -101,16 +102,14 @@ export class Replication {
 
   /** Called once, by `startReplication`. */
   async listen(): Promise<void> {
-    this.#listener = await this.#network.listen(this.#options.listenAddress, (channel) =>
-      this.#accept(channel),
-    );
+    await this.#feeds.listen(this.#network);
     this.membersChanged();
     this.#tickLater();
   }
 
   /** Where pullers reach this region; with the real port when `listenAddress` named port 0. */
   get address(): string {
-    return this.#listener?.address ?? this.#options.listenAddress;
+    return this.#feeds.address;
   }
 
   /** For the transactions whose other parts arrive in other shards. */
@@ -125,7 +124,7 @@ export class Replication {
     levels.opened(number, parent);
     this.told.open(number, this.#options.table.get(number)?.vector, parent);
     for (const link of this.#sources.links.values()) link.subscribe(number);
-    for (const feed of this.#feeds) feed.markOpened(number);
+    for (const feed of this.#feeds.all) feed.markOpened(number);
     // Peers do not repeat for a split child the positions that they reported for its parent.
     if (parent !== undefined)
       for (const [origin, row] of this.#options.levels.reports.rows(number)) onReport?.(number, origin, row);
@@ -134,13 +133,13 @@ export class Replication {
   #durable(numbers: readonly PartitionNumber[]): void {
     this.#options.levels.durable(numbers);
     for (const link of this.#sources.links.values()) link.noteChanges(numbers);
-    for (const feed of this.#feeds) feed.markDurable(numbers);
+    for (const feed of this.#feeds.all) feed.markDurable(numbers);
     for (const number of numbers) this.#intake.advance(number);
   }
 
   #dropped(number: PartitionNumber): void {
     for (const link of this.#sources.links.values()) link.unsubscribe(number);
-    for (const feed of this.#feeds) feed.session.markDropped(number);
+    for (const feed of this.#feeds.all) feed.session.markDropped(number);
     this.#intake.drop(number);
     this.#options.levels.dropped(number);
   }
@@ -166,7 +165,7 @@ export class Replication {
       .members()
       .filter((member) => member.region !== this.#options.self.region);
     const current = new Map(this.#sources.members.map((member) => [member.region, member]));
-    for (const feed of [...this.#feeds]) {
+    for (const feed of [...this.#feeds.all]) {
       const { peer } = feed.session;
       if (peer !== undefined && current.get(peer.region)?.origin !== peer.origin) feed.end();
     }
@@ -181,60 +180,14 @@ export class Replication {
     if (epoch === this.#epoch) return;
     this.#epoch = epoch;
     this.#options.levels.retain(new Set());
-    for (const feed of [...this.#feeds]) feed.end();
+    this.#feeds.endAll();
     this.restart('the membership changed');
     // A retired origin's writes count as lost if no region reports them. So finish the running appends before
     // any new session reports a position.
     this.#network.hold(this.#intake.settled());
   }
 
-  #accept(channel: Channel): void {
-    if (this.#isClosed) {
-      channel.close();
-      return;
-    }
-    const { runtime, account, epoch, self, table, levels, onFailure } = this.#options;
-    const feed = new Feed({
-      runtime,
-      channel,
-      account,
-      epoch,
-      self,
-      table,
-      isMember: (region, origin) =>
-        this.#sources.members.some((one) => one.region === region && one.origin === origin),
-      rowOf: (partition, origin) => this.#options.levels.reports.rows(partition).get(origin),
-      knownOf: (partition, origin) => this.#progress.knownOf(partition, origin),
-      onKnown: (partition, origin, known) => this.#progress.isWhole(partition, origin, known),
-      answer: (origin, question) => {
-        this.#sources.help(origin, question);
-        return this.#progress.answer(origin, question);
-      },
-      onTold: (partition, n) => this.told.note(partition, n),
-      committedOf: (partition) => levels.commits.committedVector(partition),
-      onTransfer: this.#options.seeding?.onTransfer,
-      onMet: (met) => this.#endOlderFeeds(met),
-      onRows: (origin, rows) => {
-        for (const row of rows) this.#progress.learn(row, origin);
-      },
-      onEnd: (ended) => this.#feeds.delete(ended),
-      onFailure,
-    });
-    this.#feeds.add(feed);
-  }
-
-  /** A puller has one session at a time: if it begins another, it has abandoned the previous one. */
-  #endOlderFeeds(met: Feed): void {
-    for (const feed of [...this.#feeds]) {
-      if (feed !== met && feed.session.peer?.region === met.session.peer?.region) feed.end();
-    }
-  }
-
   // --- time --------------------------------------------------------------------------------------------
-
-  #nowMs(): number {
-    return this.#options.runtime.monotonicMs();
-  }
 
   #tickLater(): void {
     this.#cancelTick = this.#options.runtime.after(TICK_MS, () => {
@@ -244,10 +197,10 @@ export class Replication {
   }
 
   #tick(): void {
-    const nowMs = this.#nowMs();
+    const nowMs = this.#options.runtime.monotonicMs();
     this.#intake.tick();
     this.#sources.tickLinks(nowMs);
-    for (const feed of [...this.#feeds]) feed.tick();
+    for (const feed of [...this.#feeds.all]) feed.tick();
     this.#sources.repair(nowMs);
     this.#options.levels.commits.tick();
     this.#sources.updateWants();
@@ -271,7 +224,10 @@ export class Replication {
     const applied = this.#options.table.get(partition)?.vector;
     if (applied === undefined) return lags;
     for (const { region, origin } of this.#sources.members) {
-      lags.set(region, this.#options.levels.reports.lag(partition, origin, applied, this.#nowMs()));
+      lags.set(
+        region,
+        this.#options.levels.reports.lag(partition, origin, applied, this.#options.runtime.monotonicMs()),
+      );
     }
     return lags;
   }
@@ -280,7 +236,7 @@ export class Replication {
   isIdle(): boolean {
     if (this.#intake.waitingBytes > 0 || this.#intake.receivingBytes > 0) return false;
     for (const link of this.#sources.links.values()) if (!link.isIdle) return false;
-    for (const feed of this.#feeds) if (!feed.session.isIdle) return false;
+    for (const feed of this.#feeds.all) if (!feed.session.isIdle) return false;
     return this.#progress.visibility.isSettled;
   }
 
@@ -295,7 +251,7 @@ export class Replication {
   }
 
   #peerStatus({ region, origin }: Member): PeerStatus {
-    const feeds = [...this.#feeds].filter((feed) => feed.session.peer?.region === region);
+    const feeds = [...this.#feeds.all].filter((feed) => feed.session.peer?.region === region);
     const link = this.#sources.links.get(region);
     return peerStatus({
       region,
@@ -306,7 +262,7 @@ export class Replication {
       table: this.#options.table,
       visibility: this.#progress.visibility,
       levels: this.#options.levels,
-      nowMs: this.#nowMs(),
+      nowMs: this.#options.runtime.monotonicMs(),
     });
   }
 
@@ -321,20 +277,20 @@ export class Replication {
   resume(): void {
     if (!this.#network.isFrozen) return;
     this.#network.thaw();
-    for (const feed of [...this.#feeds]) feed.end();
+    this.#feeds.endAll();
     this.restart('paused');
   }
 
   /** Ends all sessions; resolves when no partition is receiving any more. */
   async close(): Promise<void> {
-    await Promise.all([this.#stop(), this.#listener?.close()]);
+    await Promise.all([this.#stop(), this.#feeds.closeListener()]);
   }
 
   /** Stops as a crash would: it drops whatever is not durable, and waits for nothing. */
   abandon(): void {
     void this.#stop();
-    // The listener may close late without harm, because `#accept` now closes every new channel.
-    this.#listener?.close().catch(() => undefined);
+    // The listener may close late without harm, because `Feeds` now closes every new channel.
+    this.#feeds.closeListener().catch(() => undefined);
   }
 
   #stop(): Promise<void> {
@@ -342,7 +298,7 @@ export class Replication {
     this.#cancelTick?.();
     for (const remove of this.#removals) remove();
     for (const link of this.#sources.links.values()) link.close();
-    for (const feed of [...this.#feeds]) feed.end();
+    this.#feeds.stop();
     return this.#intake.close();
   }
 }

@@ -26,7 +26,7 @@ import type { PartitionOptions } from '../partition-options.ts';
 import { inheritedNumber } from '../read/inherited-links.ts';
 import { itemOf, stateRecord } from '../read/item-loader.ts';
 import { duplicatesOf } from '../unique/duplicates.ts';
-import { applyChange } from '../write/rollback.ts';
+import { applyChange } from '../write/apply-change.ts';
 import { loadUniqueIndex, UniqueIndex } from '../write/unique-index.ts';
 import { type DirtyItem, DirtyItems } from './dirty-item.ts';
 import type { HeldItem } from './held-item.ts';

@@ -3,22 +3,16 @@
  * the items that those writes changed are computed again from it.
  */
 import type { Lsn } from '../../log/index.ts';
-import {
-  applyFenced,
-  EMPTY_ITEM,
-  type Fence,
-  type ItemState,
-  isFenced,
-  recordOperation,
-} from '../../merge/index.ts';
+import { EMPTY_ITEM, type Fence, type ItemState, isFenced } from '../../merge/index.ts';
 import { crossedFences, fencesOver } from '../checkpoint/partition-history.ts';
-import { type Change, decodeEntry, itemKeysIn, peekDot, peekLinks } from '../codec/entry.ts';
-import { type ItemKey, idIn } from '../codec/item-key.ts';
+import { decodeEntry, itemKeysIn, peekDot, peekLinks } from '../codec/entry.ts';
+import type { ItemKey } from '../codec/item-key.ts';
 import { isWholeKey } from '../codec/key-deletion-record.ts';
 import type { TwoPhaseState } from '../codec/two-phase-record.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import type { PartitionReader } from '../partition-reader.ts';
 import { withRecord } from '../two-phase/two-phase-state.ts';
+import { applyChange } from './apply-change.ts';
 
 const NO_FENCES: readonly Fence[] = [];
 
@@ -29,15 +23,6 @@ interface Fenced {
 }
 
 const NOTHING_FENCED: Fenced = { keys: [], hasTwoPhase: false };
-
-/**
- * The state of an item after one more change, which may be fenced. It may be stale: see `recordOperation`.
- */
-export function applyChange(state: ItemState, change: Change, fences: readonly Fence[]): ItemState {
-  const { itemKey, operation } = change;
-  if (isFenced(fences, itemKey, operation.dot)) return applyFenced(state, operation, idIn(itemKey));
-  return recordOperation(state, operation);
-}
 
 /**
  * Replaces the items' states and the two-phase state, and records that they now respect the fences of

@@ -169,7 +169,8 @@ export async function executeGathering(
   access: Access | undefined,
   start: Pick<Continuation, 'after' | 'order'>,
 ): Promise<QueryPage> {
-  if (execution.gathered !== undefined) return giveRows(execution, execution.gathered, start);
+  const carried = execution.carried.state?.gathered;
+  if (carried !== undefined) return giveRows(execution, carried, start);
   const { first, last } = chainOf(execution);
   if (access === undefined) await new ItemRows(execution, first).addAll(0);
   else if (!(await mergePartialGroups(execution, first.groups))) await collect(execution, access, first);

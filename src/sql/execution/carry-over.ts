@@ -3,7 +3,7 @@ import { stringifyWithLongs } from '../../base/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import type { Gathered, QuerySource } from '../../scan/index.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
-import type { SortedRest } from '../binder/order-key.ts';
+import { isSortedInMemory, type SortedRest } from '../binder/order-key.ts';
 import type { QueryEnvironment } from '../eval/environment.ts';
 import type { DistinctRows, GatheredRows } from '../eval/grouping.ts';
 import type { QuerySpec } from '../query-spec.ts';
@@ -13,7 +13,9 @@ import type { QueryMemory } from './query-memory.ts';
 export interface CarryOver {
   readonly memory: QueryMemory;
   readonly distinct?: DistinctRows | undefined;
+  /** The rows of a blocking query. */
   readonly gathered?: GatheredRows;
+  /** Items that the page sorted but did not return. */
   readonly sorted?: SortedRest;
   /** Candidates from an index that were costly to gather; `many` if there were too many to be useful. */
   readonly candidates?: Gathered | 'many';
@@ -89,12 +91,43 @@ interface Asked {
   };
 }
 
+/** One page's access to the cache: what the previous page left, and what this page leaves. */
+export class Carried {
+  /** Undefined on the first page, after an eviction, and for a query that needs none. */
+  readonly state: CarryOver | undefined;
+  readonly #asked: Asked;
+  /** Whether the next page would have to read earlier items again without a carry-over. */
+  readonly #isNeeded: boolean;
+
+  constructor(asked: Asked) {
+    const { block, isGathering, order } = asked.compiled;
+    this.#asked = asked;
+    this.#isNeeded = block.isDistinct || isGathering || isSortedInMemory(order);
+    this.state = this.#isNeeded ? takeCarryOver(asked) : undefined;
+  }
+
+  /** Whether DISTINCT lacks a carry-over, and so must read the items of earlier pages again. */
+  get hasToReplay(): boolean {
+    const { block, isGathering } = this.#asked.compiled;
+    return block.isDistinct && !isGathering && this.state === undefined;
+  }
+
+  /** The candidates that the previous page gathered, if they were carried over. */
+  takeCandidates(): CarryOver['candidates'] {
+    return (this.#isNeeded ? this.state : takeCarryOver(this.#asked))?.candidates;
+  }
+
+  keep(token: string, left: CarryOver): void {
+    if (this.#isNeeded || left.candidates !== undefined) keepCarryOver(this.#asked, token, left);
+  }
+}
+
 /**
  * Stores a carry-over under the source's state, which any write changes. A long query would then repeat its
  * scan for each page, so its groups and distinct rows are stored under its run name instead. Lists of items
  * never are, because they must reflect writes.
  */
-export function keepCarryOver(asked: Asked, token: string, left: CarryOver): void {
+function keepCarryOver(asked: Asked, token: string, left: CarryOver): void {
   const { carryOvers, source, runName } = asked.options;
   const outlastsWrites = left.sorted === undefined && (left.gathered ?? left.distinct) !== undefined;
   const name = outlastsWrites ? runName?.() : undefined;
@@ -103,7 +136,7 @@ export function keepCarryOver(asked: Asked, token: string, left: CarryOver): voi
 }
 
 /** The previous page's carry-over, if it is still cached. */
-export function takeCarryOver(asked: Asked): CarryOver | undefined {
+function takeCarryOver(asked: Asked): CarryOver | undefined {
   const { carryOvers, continuation, source, runName } = asked.options;
   if (carryOvers === undefined || carryOvers.isEmpty || continuation === undefined) return undefined;
   const take = (owner: string) => carryOvers.take(keyOf(asked, owner, continuation), nowOf(asked));

@@ -160,7 +160,8 @@ async function executeWithoutItems(execution: Execution, start: Continuation): P
 }
 
 async function executePlain(execution: Execution, access: Access, start: Continuation): Promise<QueryPage> {
-  const { source, epkRange, meter, page, hasToReplay } = execution;
+  const { source, epkRange, meter, page } = execution;
+  const { hasToReplay } = execution.carried;
   // Without a carry-over, DISTINCT must read the earlier pages' items again to learn which rows they gave.
   const after = hasToReplay ? -1 : start.after;
   const position = { after, replayTo: start.after };
@@ -174,7 +175,7 @@ async function executePlain(execution: Execution, access: Access, start: Continu
   }
   const isBare = page.skip > SKIPPED_BARE_MIN;
   const scope = { source, access, epkRange, after, meter, isBare, isOptional: true };
-  const kept = start.after >= 0 && mayGather(scope) ? execution.takeCandidates() : undefined;
+  const kept = start.after >= 0 && mayGather(scope) ? execution.carried.takeCandidates() : undefined;
   const candidates = await chooseCandidates(scope, kept);
   try {
     const isMore =

@@ -5,10 +5,9 @@ import type { EpkRange } from '../../resource/index.ts';
 import { type ItemNumber, PostingMeter, type QuerySource, type SourceItem } from '../../scan/index.ts';
 import { type Frame, ITEM_SLOT } from '../binder/binder.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
-import { isSortedInMemory, type SortedRest } from '../binder/order-key.ts';
-import { DistinctRows, type GatheredRows } from '../eval/grouping.ts';
+import { DistinctRows } from '../eval/grouping.ts';
 import { LATER } from '../eval/long-work.ts';
-import { type CarryOver, keepCarryOver, takeCarryOver } from './carry-over.ts';
+import { Carried, type CarryOver } from './carry-over.ts';
 import { type Continuation, encodeContinuation, type PartialItem } from './continuation.ts';
 import type { ExecuteOptions, QueryPage } from './execute-options.ts';
 import type { ExecutionState } from './execution-state.ts';
@@ -47,14 +46,8 @@ export class Execution implements ExecutionState {
   hits = 0;
   /** Set while earlier pages' items are read again: DISTINCT records their rows but does not return them. */
   isReplaying = false;
-  /** The rows of a blocking query, carried over from the previous page. */
-  readonly gathered: GatheredRows | undefined;
-  /** Items that the previous page sorted but did not return. */
-  readonly sorted: SortedRest | undefined;
-  /** Whether DISTINCT lacks a carry-over, and so must read the items of earlier pages again. */
-  readonly hasToReplay: boolean;
   readonly options: ExecuteOptions;
-  readonly #carried: CarryOver | undefined;
+  readonly carried: Carried;
   #chunksAhead = 0;
 
   constructor(compiled: CompiledQuery, frame: Frame, start: Continuation, options: ExecuteOptions) {
@@ -66,8 +59,8 @@ export class Execution implements ExecutionState {
     this.options = options;
     this.pacing = new Pacing(this, start);
     const { block, isGathering } = compiled;
-    const carried = this.#carriesOver ? takeCarryOver(this) : undefined;
-    this.#carried = carried;
+    this.carried = new Carried(this);
+    const carried = this.carried.state;
     this.memory = carried?.memory.resume() ?? new QueryMemory({ isShared: true });
     frame.work.memory = this.memory;
     this.meter = new PostingMeter({
@@ -77,8 +70,6 @@ export class Execution implements ExecutionState {
       weight: this.pacing.itemWeight,
       trace: options.trace,
     });
-    this.gathered = carried?.gathered;
-    this.sorted = carried?.sorted;
     this.reader = new ItemReader(compiled);
     this.neededCalls = compiled.callsFunctions ? new NeededCalls(this) : undefined;
     const isDistinct = block.isDistinct && !isGathering;
@@ -86,7 +77,6 @@ export class Execution implements ExecutionState {
       ? (carried?.distinct ?? new DistinctRows(this.memory, block.site))
       : undefined;
     this.rows = new ItemRows(this, this.pacing, start, distinct);
-    this.hasToReplay = isDistinct && carried === undefined;
   }
 
   /**
@@ -232,20 +222,8 @@ export class Execution implements ExecutionState {
       ...{ after, skip, take, partials },
       ...(order === undefined ? {} : { order }),
     });
-    if (this.#carriesOver || rest.candidates !== undefined)
-      keepCarryOver(this, token, { memory: this.memory, distinct: this.rows.distinct, ...rest });
+    this.carried.keep(token, { memory: this.memory, distinct: this.rows.distinct, ...rest });
     return token;
-  }
-
-  /** Whether the next page would have to read earlier items again without a carry-over. */
-  get #carriesOver(): boolean {
-    const { block, isGathering, order } = this.compiled;
-    return block.isDistinct || isGathering || isSortedInMemory(order);
-  }
-
-  /** The candidates that the previous page gathered, if they were carried over. */
-  takeCandidates(): CarryOver['candidates'] {
-    return (this.#carriesOver ? this.#carried : takeCarryOver(this))?.candidates;
   }
 
   finish(continuation: string | undefined): QueryPage {

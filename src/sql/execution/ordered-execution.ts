@@ -67,7 +67,8 @@ export async function executeOrdered(
   resume: SortPosition | undefined,
 ): Promise<QueryPage> {
   const { start, known } = await laterStart(execution, plan, continuation, resume);
-  const { source, epkRange, meter, page, hasToReplay, wanted } = execution;
+  const { source, epkRange, meter, page, wanted } = execution;
+  const { hasToReplay } = execution.carried;
   const scope = { source, access: plan.rest, epkRange, after: -1, meter };
   const read = { index: plan, wanted };
   const isRestricted = plan.rest.kind !== 'everything' || epkRange !== undefined;

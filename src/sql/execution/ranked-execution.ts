@@ -98,7 +98,7 @@ async function offerAll(
   from: number,
   loader: RankedLoader,
 ): Promise<number> {
-  let place = execution.hasToReplay ? 0 : from;
+  let place = execution.carried.hasToReplay ? 0 : from;
   while (place < numbers.length && !execution.page.isClosed) {
     const chunk = Array.from(numbers.subarray(place, place + execution.pacing.nextChunk(true)));
     for (const item of await loader.load(chunk)) {

@@ -42,11 +42,12 @@ export async function executeSorted(
   start: Continuation,
   resume: SortPosition | undefined,
 ): Promise<QueryPage> {
-  const { page, hasToReplay } = execution;
+  const { page } = execution;
+  const { hasToReplay } = execution.carried;
   /** The last items up to the current position, in order. */
   let known = await knownItems(execution, start);
   let last = placeOf(execution, start, known.at(-1));
-  let rest: SortedRest | undefined = execution.sorted;
+  let rest: SortedRest | undefined = execution.carried.state?.sorted;
   if (resume !== undefined && (last === undefined || !isConsumed(execution, resume, last)))
     [last, known, rest] = [placeOf(execution, start, resume), [resume], undefined];
   // Without a carry-over, DISTINCT must read the earlier pages' items again to learn which rows they gave.

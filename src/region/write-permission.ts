@@ -1,0 +1,73 @@
+import { demandWriteRole, hubOf, isSealed, takesWrites } from '../account/index.ts';
+import type { Origin } from '../causality/index.ts';
+import { rangeGone } from '../engine/index.ts';
+import { DatabaseError } from '../errors/index.ts';
+import type { PartitionReader } from '../partition/index.ts';
+import type { Levels } from '../replication/index.ts';
+import { boundReached, originOf } from './account-facts.ts';
+import type { RegionClock } from './region-clock.ts';
+import type { RegionOptions } from './region-options.ts';
+import type { RegionPeers } from './region-peers.ts';
+import type { RegionStorage } from './storage/region-storage.ts';
+import type { Takeover } from './takeover.ts';
+
+interface RegionParts {
+  readonly origin: Origin;
+  readonly storage: RegionStorage | undefined;
+  readonly takeover: Takeover;
+  readonly levels: Levels;
+  readonly peers: RegionPeers;
+  readonly clock: RegionClock;
+}
+
+/** Decides whether one shard of a region may write now: for clients, for its own jobs, and as the hub. */
+export class WritePermission {
+  /** False while a joining or recovering region catches up. */
+  isAdmitted: boolean;
+  /** True while a fault suspends the region. */
+  isPaused = false;
+  readonly #options: RegionOptions;
+  readonly #parts: RegionParts;
+
+  constructor(options: RegionOptions, parts: RegionParts) {
+    this.#options = options;
+    this.#parts = parts;
+    this.isAdmitted = options.awaitsAdmission !== true;
+  }
+
+  /**
+   * Runs in the step that decides a write, so a change of the account stops writes at once.
+   * @throws DatabaseError `StalenessBoundReached`, and as `demandWriteRole`.
+   */
+  demandWrite(partition: number, head: number): void {
+    demandWriteRole(this.#options.directory.state, this.#options.region);
+    if (isSealed(this.#options.directory.state, partition)) throw rangeGone();
+    this.#parts.storage?.admitWrite(partition);
+    this.#options.leases?.demandWrite();
+    if (!this.#parts.takeover.allowsWrites)
+      throw new DatabaseError('WriteForbidden', `The region '${this.#options.region}' is still taking over.`);
+    const backlog = this.#parts.levels.staleness.backlog(partition, head);
+    if (backlog !== undefined) throw boundReached(this.#options.directory.state, backlog);
+  }
+
+  /**
+   * Whether this region is the hub, and has every write of earlier hubs that any member has. Otherwise it
+   * might run a merge procedure again on a conflict that an earlier hub has resolved.
+   */
+  decidesConflicts(partition: PartitionReader): boolean {
+    // While the region opens, replication does not yet track which of its writes the peers lack.
+    if (this.#parts.peers.replication === undefined || this.#parts.clock.checking !== undefined) return false;
+    const { state } = this.#options.directory;
+    if (
+      hubOf(state).region !== this.#options.region ||
+      !this.isAdmitted ||
+      !takesWrites(state, this.#options.region)
+    )
+      return false;
+    if (originOf(state, this.#options.region) !== this.#parts.origin || !this.#parts.takeover.allowsWrites)
+      return false;
+    // In the first epoch there has been no other hub, and this one has had no other origin.
+    if (state.epoch === 1) return true;
+    return this.#parts.peers.stability.hasHeardAll(partition.number, partition.vector);
+  }
+}
