@@ -5,29 +5,60 @@
  *   for each vector: its slot, its fingerprint, the number of its levels,
  *                    and for each level the number of its links and their slots
  */
-import type { Steps } from '../../base/index.ts';
+import { assert, type Steps } from '../../base/index.ts';
 import type { VectorGraph } from './vector-graph.ts';
 import type { Slot, VectorSet } from './vector-set.ts';
 
 /** A graph that has lost more than one vector in this many, as after a split, has too few links left. */
 const LOST_SHARE = 5;
 const VECTORS_PER_STEP = 1_024;
+/** A piece fits into one block of the store, so that a search can read the links of one vector cheaply. */
+const SLOTS_PER_PIECE = 32;
+const PIECES_PER_STEP = VECTORS_PER_STEP / SLOTS_PER_PIECE;
 
-/** The graph in pieces, each with whole vectors. */
+/** What a search of a saved graph needs besides its pieces. */
+export interface GraphDirectory {
+  /** A vector of the top level. */
+  readonly entry: Slot;
+  /** By slot: the number of an item with that vector, or -1. */
+  readonly numbers: Float64Array;
+}
+
+/** The graph in pieces, each for the same number of slots. */
 export function* saveGraphSteps(graph: VectorGraph, set: VectorSet): Steps<Int32Array[]> {
   const pieces: Int32Array[] = [];
-  for (let first = 0; first < set.slots; first += VECTORS_PER_STEP) {
+  for (let first = 0; first < set.slots; first += SLOTS_PER_PIECE) {
     const numbers: number[] = [];
-    for (let slot = first; slot < first + VECTORS_PER_STEP; slot++) {
+    for (let slot = first; slot < first + SLOTS_PER_PIECE; slot++) {
       if (!graph.has(slot)) continue;
       const levels = graph.linksOf(slot);
       numbers.push(slot, set.fingerprint(slot), levels.length);
       for (const links of levels) numbers.push(links.length, ...links);
     }
-    if (numbers.length > 0) pieces.push(Int32Array.from(numbers));
-    yield;
+    if (pieces.push(Int32Array.from(numbers)) % PIECES_PER_STEP === 0) yield;
   }
   return pieces;
+}
+
+/** The first of the saved vectors that have the most levels. */
+export function savedEntry(pieces: readonly Int32Array[]): Slot {
+  let [entry, levels] = [-1, 0];
+  for (const piece of pieces)
+    for (let at = 0; at < piece.length; at = endOf(piece, at))
+      if ((piece[at + 2] as number) > levels) [entry, levels] = [piece[at] as Slot, piece[at + 2] as number];
+  return entry;
+}
+
+/** The links of a saved vector, from the lowest level up. */
+export function savedLinks(pieceAt: (place: number) => Int32Array, slot: Slot): Int32Array[] {
+  const piece = pieceAt(Math.floor(slot / SLOTS_PER_PIECE));
+  let at = 0;
+  while (at < piece.length && piece[at] !== slot) at = endOf(piece, at);
+  assert(at < piece.length, 'a directory names only saved vectors');
+  const [levels, end] = [[] as Int32Array[], endOf(piece, at)];
+  for (at += 3; at < end; at += 1 + (piece[at] as number))
+    levels.push(piece.subarray(at + 1, at + 1 + (piece[at] as number)));
+  return levels;
 }
 
 /** Fills an empty graph with those saved vectors that have a slot now. All slots are below `slotCount`. */
@@ -40,9 +71,10 @@ export function* restoreGraphSteps(
   const isTaken = new Uint8Array(slotCount);
   let takenCount = 0;
   /** By saved slot: the slot now, or -1. Pieces and their vectors are in the order of their slots. */
-  const moved = new Int32Array((pieces.at(-1)?.[0] ?? 0) + VECTORS_PER_STEP).fill(-1);
+  const lastStart = pieces.findLast(({ length }) => length > 0)?.[0] ?? 0;
+  const moved = new Int32Array(lastStart + VECTORS_PER_STEP).fill(-1);
   let count = 0;
-  for (const piece of pieces) {
+  for (const [place, piece] of pieces.entries()) {
     for (let at = 0; at < piece.length; at = endOf(piece, at), count++) {
       const slot = slotOf(piece[at + 1] as number);
       if (slot === undefined || isTaken[slot] === 1) continue;
@@ -50,16 +82,16 @@ export function* restoreGraphSteps(
       takenCount++;
       moved[piece[at] as number] = slot;
     }
-    yield;
+    if (place % PIECES_PER_STEP === 0) yield;
   }
   if ((count - takenCount) * LOST_SHARE > count) return;
   graph.reserve(slotCount - 1);
-  for (const piece of pieces) {
+  for (const [place, piece] of pieces.entries()) {
     for (let at = 0; at < piece.length; at = endOf(piece, at)) {
       const slot = moved[piece[at] as number] as Slot;
       if (slot >= 0) adopt(graph, slot, piece, at, moved);
     }
-    yield;
+    if (place % PIECES_PER_STEP === 0) yield;
   }
 }
 

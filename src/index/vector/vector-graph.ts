@@ -15,6 +15,11 @@ import type { PreparedQuery, Slot, VectorSet } from './vector-set.ts';
 /** The links of a vector on each upper level. The lowest level has twice as many. */
 const LINKS = 16;
 const LINKS_LOWEST = 2 * LINKS;
+/**
+ * A full list of links is pruned to this share of its limit. Pruning compares all pairs, so it would take
+ * most of a build's time if it freed only one place.
+ */
+const PRUNED_SHARE = 0.75;
 /** The beam width with which a new vector searches for its neighbours. */
 const BUILD_BEAM = 100;
 /** Memory of one vector's links, those on upper levels and marks included. */
@@ -308,7 +313,7 @@ export class VectorGraph {
       return;
     }
     const all = [...this.#links(from, level), to];
-    this.#setLinks(from, level, this.#choose(this.#sorted(from, all), max));
+    this.#setLinks(from, level, this.#choose(this.#sorted(from, all), PRUNED_SHARE * max));
   }
 
   #links(slot: Slot, level: number): Int32Array {

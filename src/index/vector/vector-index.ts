@@ -1,5 +1,5 @@
 import { StepCounter, type Steps } from '../../base/index.ts';
-import { restoreGraphSteps, saveGraphSteps } from './saved-graph.ts';
+import { type GraphDirectory, restoreGraphSteps, savedEntry, saveGraphSteps } from './saved-graph.ts';
 import { Shortlist } from './shortlist.ts';
 import { fingerprintIn, type VectorCodec } from './vector-codec.ts';
 import { GRAPH_BYTES_PER_VECTOR, VectorGraph } from './vector-graph.ts';
@@ -31,8 +31,8 @@ interface Nearest {
 
 /** The index must not be used for anything else until the last step. */
 export interface VectorSearch {
-  /** Lets the code of an item that the index lacks compete. Call it before `steps`. */
-  offer(number: number, code: Uint8Array): void;
+  /** Lets the code of an item that the index lacks compete, and returns its distance. Call before `steps`. */
+  offer(number: number, code: Uint8Array): number | undefined;
   steps(): Steps<Nearest>;
 }
 
@@ -55,7 +55,7 @@ const INDEX_BYTES_MIN = 262_144;
 /** A graph is saved when one vector in this many is new since the last time: during a build, and after it. */
 const UNSAVED_SHARES = { building: 4, built: 20 };
 /** A beam this many times as wide as the result must end with a vector that is certainly not in it. */
-const CLEAR_BEAM = 4;
+export const CLEAR_BEAM = 4;
 /** Unless a search `isCertain`, it proposes at most this many candidates besides those asked for. */
 const DOUBTFUL_MAX = 1_000;
 
@@ -81,6 +81,8 @@ export class VectorIndex {
   #isRepairing = false;
   /** Vectors that have entered the graph since it was saved or restored. */
   #unsaved = 0;
+  /** Items that have changed since the graph's directory was saved, whether or not their vectors have. */
+  changedCount = 0;
   /** The graph was last saved during its build, so it is saved again at the end. */
   #isSavedPartly = false;
 
@@ -199,16 +201,32 @@ export class VectorIndex {
   }
 
   get isSaveDue(): boolean {
-    const share = this.hasWork ? UNSAVED_SHARES.building : UNSAVED_SHARES.built;
     const count = this.#graph?.count ?? 0;
-    return count >= GRAPH_MIN && (this.#unsaved * share >= count || (this.#isSavedPartly && !this.hasWork));
+    if (count < GRAPH_MIN) return false;
+    if (this.hasWork) return this.#unsaved * UNSAVED_SHARES.building >= count;
+    return this.#isSavedPartly || Math.max(this.#unsaved, this.changedCount) * UNSAVED_SHARES.built >= count;
   }
 
   /** The graph, for `restoreSteps`. The index must not change until the last step. */
   *saveSteps(): Steps<Int32Array[]> {
     this.#unsaved = 0;
+    this.changedCount = 0;
     this.#isSavedPartly = this.hasWork;
     return this.#graph === undefined ? [] : yield* saveGraphSteps(this.#graph, this.#set);
+  }
+
+  /** The directory of the pieces that `saveSteps` has just given, and the items that it does not name. */
+  directoryOf(pieces: readonly Int32Array[]): GraphDirectory & { readonly changed: number[] } {
+    const numbers = this.#numbers.slice(0, this.#set.slots);
+    const changed = [...this.#odd];
+    for (const [slot, sharers] of this.#sharers) {
+      const [first = -1, ...others] = sharers;
+      numbers[slot] = first;
+      for (const other of others) changed.push(other);
+    }
+    for (const slot of this.#waiting) changed.push(numbers[slot] as number);
+    for (let slot = 0; slot < numbers.length; slot++) if (!this.#graph?.has(slot)) numbers[slot] = -1;
+    return { entry: savedEntry(pieces), numbers, changed };
   }
 
   /** Spares the vectors of a saved graph their insertion. Call it before the first `work`. */
@@ -237,6 +255,7 @@ export class VectorIndex {
         const slot = this.#set.borrow(code);
         const distance = this.#set.distanceTo(query, slot);
         list.offer(number, distance, this.#set.marginOf(slot, distance, isCertain));
+        return distance;
       },
       steps: () => this.#searchSteps({ ...options, query, list }, odd),
     };

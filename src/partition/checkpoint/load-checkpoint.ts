@@ -120,6 +120,7 @@ class Reindexer {
       case 'f':
       case 'r':
       case 'v':
+      case 'w':
       case 'x':
         return false;
       default:

@@ -22,6 +22,7 @@ import type { Lsn, PartitionNumber } from '../../log/index.ts';
  *   x <run> <place>        a block of postings
  *   v <index> <number>     the code of an item's vector: see stored-vectors.ts
  *   g <index> <place>      a piece of the saved graph of a vector index
+ *   w <index> <place>      a record of that graph's directory: see graph-directory.ts
  *   z …                    the last writes to each item: see change-index.ts
  *
  * Numbers and LSNs take 8 bytes, runs and places 4. All are big-endian, so that keys sort numerically.
@@ -43,6 +44,7 @@ export type KeyKind =
   | 'x'
   | 'v'
   | 'g'
+  | 'w'
   | 'z';
 
 /**
@@ -51,7 +53,7 @@ export type KeyKind =
  * lineages; 10, no duplicate postings, and a chain of marks; 11, record checksums.
  *
  * A store of an older format is rebuilt. Checkpoints outlive the store, so all kinds of record except `c`,
- * `e`, `f`, `r`, `v` and `x` must stay readable.
+ * `e`, `f`, `r`, `v`, `w` and `x` must stay readable.
  */
 export const STORE_FORMAT = 11;
 
@@ -184,6 +186,10 @@ export function codesEnd(partition: PartitionNumber, index: Uint8Array): Buffer 
 
 export function graphKey(partition: PartitionNumber, index: Uint8Array, place: number): Buffer {
   return vectorKey(partition, 'g', index, place);
+}
+
+export function directoryKey(partition: PartitionNumber, index: Uint8Array, place: number): Buffer {
+  return vectorKey(partition, 'w', index, place);
 }
 
 function vectorKey(partition: PartitionNumber, kind: KeyKind, index: Uint8Array, number: number): Buffer {

@@ -12,8 +12,9 @@ import type { DirtyItem } from '../cache/dirty-item.ts';
 import { encodePosition, encodeVector, type Position } from '../codec/record.ts';
 import { checkpointKey, heardKey, horizonKey, manifestKey, positionKey } from '../codec/store-key.ts';
 import { encodeHorizon, type Horizon } from '../gc/horizon.ts';
+import { listChanged } from '../indexing/graph-directory.ts';
 import type { IndexCompactor } from '../indexing/index-compactor.ts';
-import { convertSome, indexersByNumber, needsConversion } from '../indexing/index-conversion.ts';
+import { convertSome, indexerOf, indexersByNumber, needsConversion } from '../indexing/index-conversion.ts';
 import { encodeManifest, type IndexRules, type IndexRun } from '../indexing/index-runs.ts';
 import { type SavedGraph, writeGraph } from '../indexing/stored-vectors.ts';
 import type { DirtyKind, FlushablePartition } from '../partition-interfaces.ts';
@@ -337,15 +338,16 @@ export class Flusher {
     const { number } = partition;
     const { index } = partition.stored;
     const added: IndexRun[] = [];
+    listInDirectories({ partition, changes, indexer }, this.#options.store, batch);
     const rules = await this.#convert(partition, indexer, added, batch, turn);
-    const indexerOf = indexersByNumber(rules, indexer);
+    const indexerAt = indexersByNumber(rules, indexer);
     const expiry = partition.expiry.isIndexed ? partition.expiry.basis : undefined;
     const postings = this.#postings;
     const links = new LinkChanges();
     let [itemsBefore, postingsBefore] = [0, 0];
     for (let place = 0; place < changes.length; place++) {
       const change = changes[place] as DirtyItem;
-      const indexing = { indexerOf, expiry, postings, links };
+      const indexing = { indexerOf: indexerAt, expiry, postings, links };
       writeViews(number, { before: change.stored, after: change.view() }, indexing, batch);
       if (postings.size >= RUN_POSTINGS) {
         added.push(await this.#writeRun(partition, postings, batch, turn));
@@ -396,6 +398,19 @@ export class Flusher {
   ): Promise<IndexRun> {
     return writeRun({ number, id: index.takeId() }, postings, batch, turn);
   }
+}
+
+/** Only the vector indexes of the stored rules can have a saved graph. */
+function listInDirectories(
+  { partition, changes, indexer }: Pick<FlushBatch, 'partition' | 'changes' | 'indexer'>,
+  store: Store,
+  batch: StoreBatch,
+): void {
+  const numbersOf = () =>
+    changes.flatMap(({ number, stored }) => number ?? stored?.visible?.incarnation ?? []);
+  const { rules } = partition.stored.index.committed;
+  for (const rule of indexerOf(rules?.rules ?? indexer.rules, indexer).vectors)
+    listChanged({ partition: partition.number, rule, store }, numbersOf, batch);
 }
 
 /**

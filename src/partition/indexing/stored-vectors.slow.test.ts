@@ -45,7 +45,7 @@ async function world() {
   return { open, put, fill, search };
 }
 
-async function countOf({ store }: PartitionNode, kind: 'v' | 'g'): Promise<number> {
+async function countOf({ store }: PartitionNode, kind: 'v' | 'g' | 'w'): Promise<number> {
   const snapshot = store.snapshot();
   let count = 0;
   for await (const pairs of scanBatches(snapshot, {
@@ -82,6 +82,54 @@ test('after a restart, a search encodes no item and inserts no vector into the g
   expect([index.count, index.hasWork, index.comparisons < 550]).toEqual([1_099, false, true]);
 });
 
+/** A node whose graph of 2,000 vectors is saved. */
+async function withSavedGraph() {
+  const made = await world();
+  const first = await made.open('diskANN');
+  await made.fill(first, 1, 2_001);
+  await made.search(first, 1);
+  await expect.poll(() => first.host.drain().then(() => countOf(first, 'w')), { timeout: 20_000 }).toBe(2);
+  return { ...made, first };
+}
+
+test('after a restart, a search walks the stored graph, sees later writes, and then loads the index', async () => {
+  const { open, put, search, first } = await withSavedGraph();
+  await Promise.all([put(first, '1500', vectorOf(500.2)), put(first, '501', undefined)]);
+  await first.host.drain();
+  await put(first, 'twin', vectorOf(500));
+  await first.host.drain();
+  await first.close();
+  const set = spyOn(VectorIndex.prototype, 'set');
+
+  const closedEarly = await open('diskANN');
+  const source = await closedEarly.host.openSource(closedEarly.partition);
+  const cursor = source.scanNumbers({});
+  const members = new Set((await cursor.next(700)).slice(600));
+  await cursor.close().then(() => source.close());
+  expect(await search(closedEarly, 650.3, { members, isExact: true })).toBe(true);
+  await closedEarly.close();
+  expect(set.mock.calls.length).toBeLessThan(2_000);
+
+  const second = await open('diskANN');
+  await put(second, 'dirty', vectorOf(500.4));
+  set.mockClear();
+  expect(await search(second, 500.3, { beam: 20 })).toBe(true);
+  expect(set.mock.calls.length, 'codes loaded before the answer').toBeLessThan(500);
+  await expect.poll(() => set.mock.calls.length, { timeout: 20_000 }).toBe(2_001);
+  expect(await search(second, 500.3, { beam: 20 })).toBe(true);
+});
+
+test('a directory that many writes have outdated is deleted, and the next search saves a new one', async () => {
+  const { open, fill, search, first } = await withSavedGraph();
+  await fill(first, 1, 301);
+  await first.host.drain();
+  expect(await countOf(first, 'w')).toBe(0);
+  await first.close();
+  const second = await open('diskANN');
+  expect(await search(second, 20.3, { beam: 20 })).toBe(true);
+  await expect.poll(() => second.host.drain().then(() => countOf(second, 'w'))).toBe(2);
+});
+
 test('codes and graphs follow a change of the policy, and a search waits for no missing code', async () => {
   const { open, fill, search } = await world();
   const node = await open(undefined);
@@ -104,7 +152,7 @@ test('codes and graphs follow a change of the policy, and a search waits for no 
   expect([await countOf(node, 'v'), await search(node, 1_090.4)]).toEqual([1_100, true]);
   await expect.poll(() => node.host.drain().then(() => countOf(node, 'g'))).toBeGreaterThan(0);
   await follow(undefined);
-  expect([await countOf(node, 'v'), await countOf(node, 'g')]).toEqual([0, 0]);
+  for (const kind of ['v', 'g', 'w']) expect(await countOf(node, kind)).toBe(0);
   expect(node.host.memory().vectorBytes).toBe(0);
 });
 

@@ -2,12 +2,13 @@
  * The stored part of a partition's vector indexes. An item's code is written in the batch that writes the
  * item, so it is in every snapshot and checkpoint that has the item. A graph is saved only now and then.
  */
-import { asBuffer } from '../../base/index.ts';
+import { asBuffer, assert } from '../../base/index.ts';
 import type { VectorRule } from '../../index/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
 import { type Store, type StoreBatch, type StoreSnapshot, scanBatches } from '../../store/index.ts';
 import { codeKey, codesEnd, graphKey } from '../codec/store-key.ts';
+import { type ListedDirectory, writeDirectory } from './graph-directory.ts';
 
 type Writes = Pick<StoreBatch, 'set'>;
 type Reads = Pick<Store, 'get'>;
@@ -15,6 +16,7 @@ type Reads = Pick<Store, 'get'>;
 export interface SavedGraph {
   readonly rule: VectorRule;
   readonly pieces: readonly Int32Array[];
+  readonly directory?: ListedDirectory | undefined;
 }
 
 export function writeCodes(
@@ -57,25 +59,34 @@ export function rulesLacking(rules: readonly VectorRule[], others: readonly Vect
 /** Replaces the saved graph. One without pieces deletes it. */
 export function writeGraph(
   partition: PartitionNumber,
-  { rule: { id }, pieces }: SavedGraph,
+  { rule, pieces, directory }: SavedGraph,
   store: Reads,
   batch: Writes,
 ): void {
+  const { id } = rule;
+  writeDirectory({ partition, rule, store }, directory, batch);
   for (const [place, { buffer }] of pieces.entries())
     batch.set(graphKey(partition, id, place), new Uint8Array(buffer));
   for (let place = pieces.length; store.get(graphKey(partition, id, place)) !== undefined; place++)
     batch.set(graphKey(partition, id, place), undefined);
 }
 
+const pieceOf = (record: Uint8Array) => new Int32Array(new Uint8Array(record).buffer);
+
 export async function readGraph(
   partition: PartitionNumber,
   { id }: VectorRule,
-  store: Pick<Store, 'getMany'>,
+  snapshot: StoreSnapshot,
 ): Promise<Int32Array[]> {
+  const range = { from: graphKey(partition, id, 0), to: graphKey(partition, id, Number.MAX_SAFE_INTEGER) };
   const pieces: Int32Array[] = [];
-  for (;;) {
-    const [piece] = await store.getMany([graphKey(partition, id, pieces.length)]);
-    if (piece === undefined) return pieces;
-    pieces.push(new Int32Array(Uint8Array.from(piece).buffer));
-  }
+  for await (const pairs of scanBatches(snapshot, range))
+    for (const [, record] of pairs) pieces.push(pieceOf(record));
+  return pieces;
+}
+
+export function readPiece(partition: PartitionNumber, { id }: VectorRule, place: number, store: Reads) {
+  const record = store.get(graphKey(partition, id, place));
+  assert(record !== undefined, 'a directory is stored with its graph');
+  return pieceOf(record);
 }

@@ -3,6 +3,8 @@
  * codes and the saved graph from its own snapshot. Writes only record which item numbers changed, and the
  * next query applies those changes.
  *
+ * A large index takes seconds to load. Meanwhile searches walk its saved graph: see stored-search.ts.
+ *
  * A view may be behind or ahead of a query's snapshot. If it is behind, the query updates it. If it is ahead,
  * the items that changed in between become extra candidates. Candidates are always read, filtered and
  * measured in the query's own snapshot, so concurrent writes do not affect the result.
@@ -20,18 +22,10 @@ import type { Incarnation } from '../../merge/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import type { Nearest, NearestRequest } from '../../scan/index.ts';
 import type { ChangeHistory } from './change-history.ts';
+import { searchStore } from './stored-search.ts';
+import type { SavedGraph } from './stored-vectors.ts';
 import type { VectorMemory } from './vector-memory.ts';
-
-/** The codes in a query's snapshot, expired items included. */
-export interface VectorSource {
-  readonly lsn: Lsn;
-  /** The codes of the items that are unchanged since their flush, by rising number. */
-  storedCodes(after: Incarnation): AsyncIterable<readonly (readonly [Incarnation, Uint8Array])[]>;
-  /** The items that `storedCodes` lacks. Not all need have a vector. */
-  unstoredNumbers(): Incarnation[];
-  codesOf(numbers: readonly Incarnation[]): Promise<(Uint8Array | undefined)[]>;
-  savedGraph(): Promise<Int32Array[]>;
-}
+import { CHUNK, eachCode, type Turn, type VectorSource } from './vector-source.ts';
 
 export interface VectorViewOptions {
   readonly runtime: Pick<Runtime, 'random' | 'after' | 'soon' | 'monotonicMs'>;
@@ -39,13 +33,10 @@ export interface VectorViewOptions {
   readonly warn: (message: string) => void;
   readonly rule: VectorRule;
   readonly changes: ChangeHistory;
-  readonly save: (graph: readonly Int32Array[]) => void;
+  /** The graph reflects the items up to `lsn`. */
+  readonly save: (graph: SavedGraph, lsn: Lsn) => void;
 }
 
-type Turn = () => Promise<void>;
-
-/** Codes per lookup. A dirty item is parsed for its code, which can take a tenth of a millisecond. */
-const CHUNK = 16;
 /** A view that is short of memory leaves this share of its size free, so that it can follow writes. */
 const HEADROOM = 0.1;
 /** It is loaded again once it could grow by this share, or by `GROWTH_BYTES_MIN`. */
@@ -53,10 +44,15 @@ const GROWTH = 0.5;
 const GROWTH_BYTES_MIN = 1 << 20;
 /** The codes of an index lie in one WebAssembly memory, which doubles as it grows and ends at 4 GiB. */
 const BYTES_MAX = 1.9e9;
+/** A load in the background begins after this time, in which its query can score the candidates. */
+const LOAD_PAUSE_MS = 50;
+const CLOSED = Symbol('the view was closed');
 const WORK_PAUSE_MS = 1;
 /** Graph building runs for this long at a time, and for this share of its wait behind searches. */
 const WORK_MS_MIN = 2;
 const WORK_SHARE = 0.25;
+/** It runs this much longer if no search is waiting. */
+const WORK_MS_IDLE = 20;
 /** Vectors inserted at a time at most, in case the clock stands still. */
 const WORK_MAX = 256;
 
@@ -73,6 +69,9 @@ export class VectorView {
   #waiting = 0;
   #isWorking = false;
   #hasWarned = false;
+  #isClosed = false;
+  /** Compares the codes of searches in the store. */
+  #empty: VectorIndex | undefined;
 
   constructor(options: VectorViewOptions) {
     this.#options = options;
@@ -95,28 +94,73 @@ export class VectorView {
     this.#index = undefined;
   }
 
-  nearest(source: VectorSource, request: NearestRequest): Promise<Nearest | undefined> {
+  /** Frees the memory, and ends a load that no query waits for. */
+  close(): void {
+    this.#isClosed = true;
+    this.#options.memory.forget(this);
+  }
+
+  async nearest(source: VectorSource, request: NearestRequest): Promise<Nearest | undefined> {
+    const isLoaded = this.#index !== undefined && this.#position !== undefined;
+    const stored = isLoaded ? undefined : await this.#searchStore(source, request);
+    return stored ?? this.#queued(() => this.#nearest(source, request));
+  }
+
+  #queued<T>(task: () => Promise<T>): Promise<T> {
     this.#waiting++;
-    const answer = this.#turn
-      .then(() => this.#nearest(source, request))
-      .finally(() => {
-        this.#waiting--;
-      });
+    const answer = this.#turn.then(task).finally(() => {
+      this.#waiting--;
+    });
     this.#turn = answer.catch(() => undefined);
     return answer;
   }
 
-  async #nearest(source: VectorSource, request: NearestRequest): Promise<Nearest | undefined> {
-    const { memory, changes, rule, warn } = this.#options;
-    // One time slice for all steps: a slice that restarted with each would never run out.
-    const turn = this.#turns.begin();
+  /** Answers from the store if it can, and then loads the index in the background. */
+  async #searchStore(source: VectorSource, request: NearestRequest): Promise<Nearest | undefined> {
+    const empty = () => {
+      this.#empty ??= this.#newIndex();
+      return this.#empty;
+    };
+    const found = await searchStore(source, request, empty, this.#turns.begin()).catch((error: unknown) => {
+      // The load will meet the same lack of address space, and warn.
+      if (!(error instanceof RangeError)) throw error;
+    });
+    if (found === undefined) return undefined;
+    if (this.#waiting === 0) source.keepFor(this.#queued(() => this.#loadBehind(source)));
+    return found;
+  }
+
+  /** After a failure the view stays empty, and the next search meets the failure or loads it. */
+  async #loadBehind(source: VectorSource): Promise<void> {
+    const slice = this.#turns.begin();
+    const turn = () => (this.#isClosed ? Promise.reject(CLOSED) : slice());
+    await new Promise<void>((resolve) => this.#options.runtime.after(LOAD_PAUSE_MS, resolve));
+    const index = this.#isClosed ? undefined : await this.#loaded(source, turn);
+    if (index !== undefined) this.#workOn(index);
+  }
+
+  #newIndex(): VectorIndex {
+    return new VectorIndex(this.#options.rule.codec, () => this.#options.runtime.random());
+  }
+
+  /** Undefined if the system refuses memory. */
+  #loaded(source: VectorSource, turn: Turn): Promise<VectorIndex | undefined> {
+    const { memory, rule, warn } = this.#options;
     memory.noteUse(this);
-    const index = await this.#broughtTo(source, turn).catch((error: unknown) => {
+    return this.#broughtTo(source, turn).catch((error: unknown) => {
       memory.forget(this);
       // WebAssembly reserves more address space than `ulimit -v` may allow.
       if (!(error instanceof RangeError)) throw error;
       warn(`the system refused memory for the vector index of ${pathOf(rule)}, so a search reads all items`);
+      return undefined;
     });
+  }
+
+  async #nearest(source: VectorSource, request: NearestRequest): Promise<Nearest | undefined> {
+    const { changes } = this.#options;
+    // One time slice for all steps: a slice that restarted with each would never run out.
+    const turn = this.#turns.begin();
+    const index = await this.#loaded(source, turn);
     if (index === undefined) return undefined;
     const later = changes.between(source.lsn, this.#position ?? source.lsn);
     const search = later && index.search(request.vector, { ...request, count: request.count + later.size });
@@ -161,6 +205,7 @@ export class VectorView {
       await eachCode(source, held.slice(place, place + CHUNK), turn, (...code) => index.set(...code));
       if (!memory.makeRoom(0) || index.bytes > BYTES_MAX) return this.#load(source, turn);
     }
+    index.changedCount += changed.size;
     this.#position = Math.max(position, source.lsn);
     return index;
   }
@@ -171,9 +216,9 @@ export class VectorView {
   }
 
   async #load(source: VectorSource, turn: Turn): Promise<VectorIndex> {
-    const { runtime, rule, warn } = this.#options;
+    const { rule, warn } = this.#options;
     this.clear();
-    const index = new VectorIndex(rule.codec, () => runtime.random());
+    const index = this.#newIndex();
     [this.#index, this.#position, this.#upTo] = [index, undefined, Number.POSITIVE_INFINITY];
     const unstored = source.unstoredNumbers().sort((a, b) => b - a);
     /** Adds these stored codes, and the dirty items up to `last`, if they fit. */
@@ -203,14 +248,16 @@ export class VectorView {
       this.#hasWarned = true;
     }
     if (index.hasWork) await finishInTurns(index.restoreSteps(await source.savedGraph()), turn);
-    this.#position = source.lsn;
+    // A graph that has lost its directory is saved again.
+    index.changedCount = source.graphHead()?.changedCount ?? (fits ? index.count : 0);
+    [this.#position, this.#empty] = [source.lsn, undefined];
     return index;
   }
 
   /** Inserts the pending vectors into the graph in the background, a little at a time. */
   #workOn(index: VectorIndex): void {
     const { runtime } = this.#options;
-    if (this.#isWorking || !index.hasWork) return;
+    if (this.#isWorking || !(index.hasWork || index.isSaveDue)) return;
     this.#isWorking = true;
     runtime.after(WORK_PAUSE_MS, () => {
       const dueMs = runtime.monotonicMs();
@@ -226,33 +273,26 @@ export class VectorView {
 
   /** Works longer the longer searches have delayed it. Otherwise a busy view would never finish its graph. */
   async #work(index: VectorIndex, dueMs: number): Promise<void> {
-    const { runtime, save } = this.#options;
+    const { runtime } = this.#options;
     const turn = this.#turns.begin();
     const startMs = runtime.monotonicMs();
     const untilMs = startMs + Math.max(WORK_MS_MIN, WORK_SHARE * (startMs - dueMs));
     for (let count = 0; count < WORK_MAX && this.#index === index && index.hasWork; count++) {
       index.work(1);
       await turn();
-      if (runtime.monotonicMs() >= untilMs) break;
+      if (runtime.monotonicMs() >= untilMs + (this.isBusy ? 0 : WORK_MS_IDLE)) break;
     }
-    const graph = index.isSaveDue ? await finishInTurns(index.saveSteps(), turn) : undefined;
+    if (index.isSaveDue) await this.#save(index, turn);
     this.#isWorking = false;
-    if (this.#index === index && graph !== undefined) save(graph);
     if (this.#index !== undefined) this.#workOn(this.#index);
   }
-}
 
-async function eachCode(
-  source: VectorSource,
-  numbers: readonly Incarnation[],
-  turn: Turn,
-  take: (number: Incarnation, code: Uint8Array | undefined) => unknown,
-): Promise<void> {
-  for (let place = 0; place < numbers.length; place += CHUNK) {
-    const chunk = numbers.slice(place, place + CHUNK);
-    const codes = await source.codesOf(chunk);
-    for (const [at, number] of chunk.entries()) take(number, codes[at]);
-    await turn();
+  async #save(index: VectorIndex, turn: Turn): Promise<void> {
+    const { rule, save } = this.#options;
+    const pieces = await finishInTurns(index.saveSteps(), turn);
+    if (this.#index !== index || this.#position === undefined) return;
+    const directory = this.#upTo < Number.POSITIVE_INFINITY ? undefined : index.directoryOf(pieces);
+    save({ rule, pieces, directory }, this.#position);
   }
 }
 

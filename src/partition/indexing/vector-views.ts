@@ -5,7 +5,8 @@ import type { Incarnation } from '../../merge/index.ts';
 import type { Nearest, NearestRequest } from '../../scan/index.ts';
 import { ChangeHistory } from './change-history.ts';
 import { rulesLacking, type SavedGraph } from './stored-vectors.ts';
-import { type VectorSource, VectorView, type VectorViewOptions } from './vector-view.ts';
+import type { VectorSource } from './vector-source.ts';
+import { VectorView, type VectorViewOptions } from './vector-view.ts';
 
 export interface VectorViewsOptions extends Pick<VectorViewOptions, 'runtime' | 'memory' | 'warn'> {
   /** The partition's current LSN. All later changes must be passed to `note`. */
@@ -23,7 +24,7 @@ export class VectorViews {
   readonly #changes: ChangeHistory;
   /** Both by the text of the rule. */
   readonly #views = new Map<string, VectorView>();
-  readonly #graphs = new Map<string, SavedGraph>();
+  readonly #graphs = new Map<string, { readonly graph: SavedGraph; readonly lsn: Lsn }>();
 
   constructor(options: VectorViewsOptions) {
     this.#options = options;
@@ -38,8 +39,8 @@ export class VectorViews {
 
   /** Undefined if the system refuses memory, or too much has changed since the source was opened. */
   nearest(source: VectorSource, rule: VectorRule, request: NearestRequest): Promise<Nearest | undefined> {
-    const save = (pieces: readonly Int32Array[]): void => {
-      this.#graphs.set(rule.text, { rule, pieces });
+    const save = (graph: SavedGraph, lsn: Lsn): void => {
+      this.#graphs.set(rule.text, { graph, lsn });
       this.#options.onGraph();
     };
     const view =
@@ -56,9 +57,13 @@ export class VectorViews {
     });
   }
 
-  /** The graphs that are due to be stored. */
+  /** The graphs that are due to be stored. Their directories list all changes up to now. */
   takeGraphs(): SavedGraph[] {
-    const graphs = [...this.#graphs.values()];
+    const graphs = [...this.#graphs.values()].map(({ graph: { directory, ...graph }, lsn }) => {
+      const later = this.#changes.between(lsn, Number.POSITIVE_INFINITY);
+      if (directory === undefined || later === undefined) return graph;
+      return { ...graph, directory: { ...directory, changed: [...directory.changed, ...later] } };
+    });
     this.#graphs.clear();
     return graphs;
   }
@@ -67,7 +72,7 @@ export class VectorViews {
   keepOnly(rules: readonly VectorRule[]): void {
     for (const [text, view] of this.#views) {
       if (rulesLacking([view.rule], rules).length === 0) continue;
-      this.#options.memory.forget(view);
+      view.close();
       this.#views.delete(text);
       this.#graphs.delete(text);
     }

@@ -174,6 +174,8 @@ class PartitionSource implements QuerySource {
   #index: IndexReader | undefined;
   #vectors: VectorViews | undefined;
   #search: { readonly ticket: string | undefined; readonly answer: Promise<Nearest | undefined> } | undefined;
+  /** A vector index that is being loaded from this snapshot. */
+  #loading: Promise<unknown> | undefined;
   /** Dirty items that are visible, by number. */
   readonly #dirty = new Map<ItemNumber, UnstoredItem>();
   /** Dirty items that would be visible if they had not expired. */
@@ -403,6 +405,9 @@ class PartitionSource implements QuerySource {
     const codes = snapshotCodes(rule, {
       ...{ number: this.#number, lsn: this.lsn, snapshot: this.#snapshot, hidden: this.#hidden },
       unstored: [this.#dirty, this.#expired],
+      keepFor: (work) => {
+        this.#loading = Promise.allSettled([this.#loading, work]);
+      },
     });
     const { ticket } = request;
     if (ticket === undefined || this.#search?.ticket !== ticket)
@@ -428,7 +433,11 @@ class PartitionSource implements QuerySource {
   }
 
   close(): Promise<void> {
-    const close = () => this.#snapshot.close();
+    const close = async () => {
+      // The query does not wait for a load. A store that fails to close a snapshot reports that by itself.
+      if (this.#loading === undefined) await this.#snapshot.close();
+      else this.#loading.then(() => this.#snapshot.close()).catch(() => undefined);
+    };
     // A pending search still reads the snapshot.
     return this.#search?.answer.then(close, close) ?? close();
   }

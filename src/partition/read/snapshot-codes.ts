@@ -4,8 +4,9 @@ import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { ItemNumber } from '../../scan/index.ts';
 import { type StoreSnapshot, scanBatches } from '../../store/index.ts';
 import { codeKey, codesEnd, trailingNumber } from '../codec/store-key.ts';
-import { readGraph } from '../indexing/stored-vectors.ts';
-import type { VectorSource } from '../indexing/vector-view.ts';
+import { readDirectory, readHead } from '../indexing/graph-directory.ts';
+import { readGraph, readPiece } from '../indexing/stored-vectors.ts';
+import type { VectorSource } from '../indexing/vector-source.ts';
 import type { HiddenNumbers } from './source-cursors.ts';
 import type { UnstoredItem } from './unstored-item.ts';
 
@@ -16,15 +17,24 @@ interface SnapshotParts {
   readonly hidden: HiddenNumbers;
   /** The dirty items that are visible, and those that have expired. */
   readonly unstored: readonly ReadonlyMap<ItemNumber, UnstoredItem>[];
+  readonly keepFor: VectorSource['keepFor'];
 }
 
 export function snapshotCodes(rule: VectorRule, parts: SnapshotParts): VectorSource {
-  const { number: partition, lsn, snapshot, hidden, unstored } = parts;
+  const { number: partition, lsn, snapshot, hidden, unstored, keepFor } = parts;
+  const stored = { partition, rule, store: snapshot };
   const isCurrent = (number: ItemNumber): boolean => !hidden.has(number) || hidden.isExpired(number);
   return {
     lsn,
+    keepFor,
     unstoredNumbers: () => unstored.flatMap((items) => [...items.keys()]),
     savedGraph: () => readGraph(partition, rule, snapshot),
+    graphHead: () => readHead(stored),
+    async storedGraph(head) {
+      const { changed, ...directory } = await readDirectory(stored, head);
+      const pieceAt = (place: number) => readPiece(partition, rule, place, snapshot);
+      return { graph: { ...directory, pieceAt }, changed };
+    },
     async *storedCodes(after) {
       const range = { from: codeKey(partition, rule.id, after + 1), to: codesEnd(partition, rule.id) };
       for await (const pairs of scanBatches(snapshot, range))
@@ -36,10 +46,10 @@ export function snapshotCodes(rule: VectorRule, parts: SnapshotParts): VectorSou
       const items = numbers.map((number) => unstored.find((some) => some.has(number))?.get(number));
       const wanted = numbers.filter((number, place) => items[place] === undefined && isCurrent(number));
       const keys = wanted.map((number) => codeKey(partition, rule.id, number));
-      const stored = keys.length === 0 ? [] : await snapshot.getMany(keys);
+      const codes = keys.length === 0 ? [] : await snapshot.getMany(keys);
       return numbers.map((number, place) => {
         const item = items[place];
-        return item === undefined ? stored[wanted.indexOf(number)] : rule.codeOf(item.text);
+        return item === undefined ? codes[wanted.indexOf(number)] : rule.codeOf(item.text);
       });
     },
   };
