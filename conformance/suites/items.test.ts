@@ -269,6 +269,18 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
       expect(outcomes.filter((one) => one.status === 'fulfilled')).toHaveLength(1);
     });
 
+    test('an upsert ignores If-None-Match, which the clients do not even send in direct mode', async () => {
+      const { etag } = await container.items.create({ id: 'overwritten', pk: 'p' });
+      for (const condition of [etag, '*']) {
+        const accessCondition = { type: 'IfNoneMatch', condition };
+        const written = await container.items.upsert(
+          { id: 'overwritten', pk: 'p', condition },
+          { accessCondition },
+        );
+        expect([written.statusCode, written.resource.condition]).toEqual([200, condition]);
+      }
+    });
+
     test('If-None-Match spares the body of what is known', async () => {
       const created = await container.items.create({ id: 'none', pk: 'p' });
       const item = container.item('none', 'p');

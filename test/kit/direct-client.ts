@@ -94,10 +94,11 @@ export function responsesIn(bytes: Buffer) {
   return responses;
 }
 
-/** A greeted connection that sends one frame at a time. */
-export function connectDirect(endpoint: string, certificatePath: string) {
+/** A greeted connection that sends one frame at a time. Without a certificate, it accepts any. */
+export function connectDirect(endpoint: string, certificatePath: string | undefined) {
   const { hostname: host, port } = new URL(endpoint);
-  const socket = connect({ host, port: Number(port), ca: readFileSync(certificatePath) });
+  const trust = certificatePath ? { ca: readFileSync(certificatePath) } : { rejectUnauthorized: false };
+  const socket = connect({ host, port: Number(port), ...trust });
   let received = Buffer.alloc(0);
   let sent = 0;
   let check = () => undefined;

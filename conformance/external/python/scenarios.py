@@ -187,7 +187,10 @@ async def policies(client):
 
     # A write ignores If-None-Match.
     await call(container.upsert_item, {"id": "a", "pk": "a", "n": 1}, match_condition=MatchConditions.IfMissing)
-    check((await call(container.read_item, "a", "a"))["n"], 1)
+    read = await call(container.read_item, "a", "a")
+    check(read["n"], 1)
+    await call(container.upsert_item, {**read, "n": 2}, etag=read["_etag"], match_condition=MatchConditions.IfModified)
+    check((await call(container.read_item, "a", "a"))["n"], 2)
 
     for kind, is_autoscale in [("autopilot", True), ("manual-throughput", False)]:
         # The client has no option for this header, and its signature does not cover it.
