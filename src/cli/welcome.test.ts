@@ -9,10 +9,12 @@ test('with several regions, a line has the Cassandra port of each', () => {
   });
   const server = {
     endpoint: 'http://[::1]:8081/',
-    apis: {},
+    apis: { cassandra: { username: 'orrery' } },
     regions: [regionAt('A', 10360), regionAt('B', 10370)],
   };
-  expect(welcomeLines(server, {})).toContain('  CQL regions  A :10360, B :10370');
+  expect(welcomeLines(server, {})).toContain(
+    '  CQL regions  A :10360, B :10370; as data centers for user orrery+regions',
+  );
 });
 
 test('each language has one line that names the certificate', () => {

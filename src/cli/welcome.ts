@@ -20,11 +20,13 @@ function setUpByLanguage({ certificatePath, endpoint }: RunningServer, sql: stri
 }
 
 /** Each region's data center and Cassandra port, if there is a choice. */
-function cassandraRegions({ regions }: RunningServer): string | undefined {
+function cassandraRegions({ regions, apis: { cassandra } }: RunningServer): string | undefined {
   const ports = regions.flatMap(({ name, apis }) =>
     apis.cassandra ? [`${name} :${apis.cassandra.contactPoint.split(':').at(-1)}`] : [],
   );
-  return ports.length > 1 ? ports.join(', ') : undefined;
+  return ports.length > 1
+    ? `${ports.join(', ')}; as data centers for user ${cassandra?.username}+regions`
+    : undefined;
 }
 
 /** The block below the ready line: how to connect, and where things are. */

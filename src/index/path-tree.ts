@@ -19,7 +19,7 @@ import { type CellGrid, EARTH_GRID } from './spatial/cells.ts';
 import { analyzerFor, type TextAnalyzer } from './text/text-analyzer.ts';
 
 export interface Coverage {
-  /** For a full-text index: names its language and its stop words. */
+  /** Names how the terms are derived: a full-text index's language and stop words, or a token's key types. */
   readonly analysis?: string | undefined;
   /** Whether every item that has a value at the path has an entry for it. */
   readonly indexed: boolean;

@@ -49,7 +49,10 @@ export {
 } from './cells/cell-row.ts';
 export {
   derivedTokenColumns,
+  hasSpelledKeys,
+  isPresentPosition,
   type KeyColumn,
+  type KeyspaceTypes,
   TOKEN_INDEX_VERSION,
   type TokenSchema,
   tokenAdder,

@@ -35,10 +35,15 @@ export function startupFrame(options: Record<string, string> = {}): Buffer {
 /** The frame with the version byte of protocol 5. */
 export const inVersion5 = (data: Buffer) => Buffer.from(data).fill(5, 0, 1);
 
-export async function signIn(endpoint: ApiEndpoint, key = KEYS.primary, options?: Record<string, string>) {
+export async function signIn(
+  endpoint: ApiEndpoint,
+  key = KEYS.primary,
+  options?: Record<string, string>,
+  user = USER,
+) {
   const connection = endpoint.connect();
   await connection.request(startupFrame(options));
-  await connection.request(frame(0x0f, sized(4, `\0${USER}\0${key}`)));
+  await connection.request(frame(0x0f, sized(4, `\0${user}\0${key}`)));
   return connection;
 }
 

@@ -14,8 +14,11 @@ for (const file of ['test_driver.py', 'test_cqlengine.py']) {
 }
 await server.stop();
 
-const listing = await start({ regions: ['West US', 'North Europe'], cassandraPeers: true });
-const settings = { CASSANDRA_SETTINGS: JSON.stringify(listing.apis.cassandra) };
+const regional = await start({ regions: ['West US', 'North Europe'] });
+const settings = {
+  CASSANDRA_SETTINGS: JSON.stringify(regional.apis.cassandra),
+  MANAGEMENT: regional.management,
+};
 const code = await runPython(python, new URL('test_regions.py', import.meta.url), settings);
 process.exitCode ||= code;
-await listing.stop();
+await regional.stop();

@@ -14,10 +14,10 @@ from cassandra.policies import WhiteListRoundRobinPolicy
 from cassandra.query import BatchStatement, SimpleStatement
 
 
-def connect(keyspace=None, **options):
+def connect(keyspace=None, user_suffix="", **options):
     settings = json.loads(os.environ["CASSANDRA_SETTINGS"])
     host, port = settings["contactPoint"].rsplit(":", 1)
-    auth = PlainTextAuthProvider(settings["username"], settings["password"])
+    auth = PlainTextAuthProvider(settings["username"] + user_suffix, settings["password"])
     cluster = Cluster([host], port=int(port), auth_provider=auth, connect_timeout=30,
                       control_connection_timeout=30, **options)
     unittest.addModuleCleanup(cluster.shutdown)

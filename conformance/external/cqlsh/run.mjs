@@ -12,7 +12,7 @@ requireProgram('cqlsh', 'pip install cqlsh');
 const home = mkdtempSync(join(tmpdir(), 'orrery-cqlsh-'));
 process.on('exit', () => rmSync(home, { recursive: true }));
 const options = { cwd: home, env: { ...process.env, HOME: home }, encoding: 'utf8' };
-const server = await start({ regions: ['West US'] });
+const server = await start({ regions: ['West US', 'North Europe'], write: 'single' });
 after(() => server.stop());
 const { contactPoint, username, password } = server.apis.cassandra;
 
@@ -38,6 +38,11 @@ test('the output of DESCRIBE SCHEMA recreates the schema', () => {
     DESCRIBE SCHEMA;`);
   assert.match(schema, /CREATE KEYSPACE.*CREATE TYPE.*CREATE TABLE.*CREATE INDEX/s);
   assert.equal(cqlsh(`DROP KEYSPACE shop;\n${schema}\nDESCRIBE SCHEMA;`), schema);
+});
+
+test('every statement goes to the first region, which takes the writes', () => {
+  const printed = cqlsh('SELECT data_center FROM system.local;\n'.repeat(6));
+  assert.deepEqual(printed.match(/West US|North Europe/g), new Array(6).fill('West US'));
 });
 
 test('every form of DESCRIBE', () => {

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"math/big"
 	"net"
+	"net/http"
 	"os"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -30,11 +32,11 @@ func equal(t *testing.T, got, want interface{}) {
 }
 
 // clusterOf configures the driver for the server whose settings are in that environment variable.
-func clusterOf(t *testing.T, variable string) *gocql.ClusterConfig {
+func clusterOf(t *testing.T, variable, userSuffix string) *gocql.ClusterConfig {
 	var settings struct{ ContactPoint, Username, Password string }
 	check(t, json.Unmarshal([]byte(os.Getenv(variable)), &settings))
 	cluster := gocql.NewCluster(settings.ContactPoint)
-	cluster.Authenticator = gocql.PasswordAuthenticator{Username: settings.Username, Password: settings.Password}
+	cluster.Authenticator = gocql.PasswordAuthenticator{Username: settings.Username + userSuffix, Password: settings.Password}
 	// The defaults of 600 ms would make the tests depend on the machine's load.
 	cluster.Timeout, cluster.ConnectTimeout = 30*time.Second, 30*time.Second
 	return cluster
@@ -42,7 +44,7 @@ func clusterOf(t *testing.T, variable string) *gocql.ClusterConfig {
 
 // connect opens a session and runs the statements in it.
 func connect(t *testing.T, statements ...string) *gocql.Session {
-	session, err := clusterOf(t, "CASSANDRA_SETTINGS").CreateSession()
+	session, err := clusterOf(t, "CASSANDRA_SETTINGS", "").CreateSession()
 	check(t, err)
 	t.Cleanup(session.Close)
 	keyspace := "CREATE KEYSPACE IF NOT EXISTS ks WITH replication = {'class': 'SimpleStrategy'}"
@@ -52,23 +54,50 @@ func connect(t *testing.T, statements ...string) *gocql.Session {
 	return session
 }
 
-func TestLocalDataCenter(t *testing.T) {
-	cluster := clusterOf(t, "CASSANDRA_SETTINGS_WITH_PEERS")
+// manage asks the server with two regions for a fault of North Europe.
+func manage(t *testing.T, route string) {
+	body := strings.NewReader(`{"region": "North Europe"}`)
+	response, err := http.Post(os.Getenv("MANAGEMENT")+route, "application/json", body)
+	check(t, err)
+	check(t, response.Body.Close())
+	equal(t, response.StatusCode/100, 2)
+}
+
+// awaitRegion waits until that region serves six requests in a row. While a node changes, requests may fail.
+func awaitRegion(t *testing.T, session *gocql.Session, wanted string) {
+	t.Helper()
+	for inRow, deadline := 0, time.Now().Add(time.Minute); inRow < 6; inRow++ {
+		var region string
+		if err := session.Query("SELECT data_center FROM system.local").Scan(&region); region != wanted {
+			if time.Now().After(deadline) {
+				t.Fatalf("%s never served: %q, %v", wanted, region, err)
+			}
+			inRow = -1
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
+}
+
+func TestLocalDataCenterAndFailover(t *testing.T) {
+	cluster := clusterOf(t, "CASSANDRA_SETTINGS_WITH_REGIONS", "+regions")
 	cluster.PoolConfig.HostSelectionPolicy = gocql.DCAwareRoundRobinPolicy("North Europe")
+	cluster.ReconnectInterval = time.Second
 	session, err := cluster.CreateSession()
 	check(t, err)
 	defer session.Close()
-	serving := func() (region string) {
-		check(t, session.Query("SELECT data_center FROM system.local").Scan(&region))
-		return region
-	}
-	// The policy uses another region until the driver has connected to the local one.
-	for attempt := 0; attempt < 600 && serving() != "North Europe"; attempt++ {
-		time.Sleep(100 * time.Millisecond)
-	}
-	for range [6]int{} {
-		equal(t, serving(), "North Europe")
-	}
+	awaitRegion(t, session, "North Europe")
+	manage(t, "/faults/kill")
+	awaitRegion(t, session, "West US")
+	manage(t, "/faults/start")
+	awaitRegion(t, session, "North Europe")
+}
+
+func TestPlainUserNameFindsOneNode(t *testing.T) {
+	session, err := clusterOf(t, "CASSANDRA_SETTINGS_WITH_REGIONS", "").CreateSession()
+	check(t, err)
+	defer session.Close()
+	equal(t, session.Query("SELECT peer FROM system.peers_v2").Iter().NumRows(), 0)
+	awaitRegion(t, session, "West US")
 }
 
 // Dials the port on 127.0.0.1, whatever the address.
@@ -84,7 +113,7 @@ func (local localDialer) DialContext(ctx context.Context, network, address strin
 
 // Without a host policy gocql uses every listed node, so the server lists the regions only on request.
 func TestDefaultPolicyUsesEveryListedRegion(t *testing.T) {
-	cluster := clusterOf(t, "CASSANDRA_SETTINGS_WITH_PEERS")
+	cluster := clusterOf(t, "CASSANDRA_SETTINGS_WITH_REGIONS", "+regions")
 	// The policy tells nodes apart by their addresses, so each region gets its own, as in a cluster.
 	cluster.AddressTranslator = gocql.AddressTranslatorFunc(func(_ net.IP, port int) (net.IP, int) {
 		return net.IPv4(127, 1, byte(port>>8), byte(port)), port

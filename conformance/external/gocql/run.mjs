@@ -1,5 +1,6 @@
 // Runs gocql against a built server: `npm run test:external gocql`.
-import { spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { start } from '../../../dist/cli/library.js';
 import { notRun, requireProgram } from '../../harness/requirements.mjs';
@@ -9,15 +10,17 @@ requireProgram('go', 'apt-get install golang-go');
 if (!existsSync(`${GOPATH}/src/github.com/gocql/gocql`))
   notRun('gocql is missing: apt-get install golang-github-gocql-gocql-dev');
 const server = await start({ regions: ['West US'] });
-const listing = await start({ regions: ['West US', 'North Europe'], cassandraPeers: true });
+const regional = await start({ regions: ['West US', 'North Europe'] });
 const servers = {
   CASSANDRA_SETTINGS: JSON.stringify(server.apis.cassandra),
-  CASSANDRA_SETTINGS_WITH_PEERS: JSON.stringify(listing.apis.cassandra),
+  CASSANDRA_SETTINGS_WITH_REGIONS: JSON.stringify(regional.apis.cassandra),
+  MANAGEMENT: new URL(regional.management).origin,
 };
-const { status } = spawnSync('go', ['test', '-v', '-vet=off', '-count=1'], {
+const tests = spawn('go', ['test', '-v', '-vet=off', '-count=1'], {
   cwd: new URL('.', import.meta.url),
   stdio: 'inherit',
   env: { ...process.env, GOPATH, GO111MODULE: 'off', CGO_ENABLED: '0', ...servers },
 });
-await Promise.all([server.stop(), listing.stop()]);
+const [status] = await once(tests, 'exit');
+await Promise.all([server.stop(), regional.stop()]);
 process.exitCode = status ?? 1;

@@ -41,6 +41,8 @@ export interface Session {
   isClosed: boolean;
   /** The DRIVER_NAME option of the STARTUP message. */
   driverName?: string | undefined;
+  /** The user name ends in `+regions`: the client wants to be shown every region. */
+  asksForRegions?: boolean;
 }
 
 export interface QueryOptions {

@@ -11,6 +11,7 @@ import {
   effectivePartitionKey,
   type IndexingPolicy,
   type KeyColumn,
+  type KeyspaceTypes,
   MODEL_ID_BYTES_MAX,
   type PartitionKey,
   type ReadItem,
@@ -36,6 +37,7 @@ import { hasDefaultPolicy } from './merge-policy.ts';
 /** A container prepared for requests: caches what each request would otherwise derive from the definition. */
 export interface ContainerHandle {
   readonly record: ContainerRecord;
+  readonly database: DatabaseRecord;
   /** `dbs/d/colls/c` */
   readonly path: string;
   /** The container's `_self`, which is the prefix of its items' `_self`. */
@@ -124,10 +126,14 @@ export function prepareContainer(
   const priorityPath = priority === '' || priority === '/_ts' ? undefined : splitPath(priority);
   const tokenColumns =
     derivesTokens && traitsOf(definition.model).hasPartitionTokens && definition.model?.schema !== undefined
-      ? derivedTokenColumns(definition.model.schema as unknown as TokenSchema)
+      ? derivedTokenColumns(
+          definition.model.schema as unknown as TokenSchema,
+          database.model?.schema as unknown as KeyspaceTypes | undefined,
+        )
       : undefined;
   return {
     record,
+    database,
     path: `dbs/${database.id}/colls/${definition.id}`,
     selfLink: selfLink(record.rid),
     keyPaths,

@@ -77,9 +77,11 @@ export class Containers {
       this.#handles.clear();
     }
     const known = this.#handles.get(record.rid);
-    if (known?.record === record) return known;
     // Do not use `findDatabase`, which also matches names: another database may be named like this rid.
     const database = databases[record.databaseRid];
+    // The tokens of an older Cassandra table depend on the types of its keyspace.
+    const isStale = known?.addToken !== undefined && database !== undefined && database !== known.database;
+    if (known?.record === record && !isStale) return known;
     if (database === undefined) throw ownerNotFound();
     const handle = prepareContainer(database, record, {
       hasOneWriter: !multipleWriteRegions,

@@ -3,17 +3,20 @@
  * tokens.ts`.
  */
 import { compileIndexRules, type Indexer } from '../../index/index.ts';
-import { type KeyColumn, tokenAdder } from '../../resource/index.ts';
+import { type KeyColumn, TOKEN_PROPERTY, tokenAdder } from '../../resource/index.ts';
 
 const PREFIX = 'tokens ';
 
 /** Indexes each row as `inner` would if the row had its `_token`. */
 export function withDerivedTokens(inner: Indexer, columns: readonly KeyColumn[]): Indexer {
   const addToken = tokenAdder(columns);
+  // Tokens of other key types are of no use, so a conversion between two such indexers must not serve scans.
+  const analysis = JSON.stringify(columns);
   return {
     rules: PREFIX + JSON.stringify([columns, inner.rules]),
     termsOf: (text) => inner.termsOf(addToken(text)),
-    coverage: (segments) => inner.coverage(segments),
+    coverage: (segments) =>
+      segments[0] === TOKEN_PROPERTY ? { ...inner.coverage(segments), analysis } : inner.coverage(segments),
     vectors: inner.vectors,
     composites: inner.composites,
     sorted: inner.sorted,

@@ -79,14 +79,19 @@ export class RegionJobs {
     this.expiry.look();
   }
 
-  containersChanged({ containers }: AccountChange, previous: AccountState): void {
+  containersChanged({ containers, databases }: AccountChange, previous: AccountState): void {
     void this.#attempt(this.#formerNames.look(containers?.put ?? []));
     for (const record of containers?.put ?? []) void this.#attempt(this.#openContainer(record));
     const { state } = this.#options.directory;
-    // The indexer of an older Cassandra table depends on the cluster version.
-    if (clusterVersionOf(state) !== clusterVersionOf(previous))
+    // The indexer of an older Cassandra table depends on the cluster version and on its keyspace's types.
+    const isUpgrade = clusterVersionOf(state) !== clusterVersionOf(previous);
+    const altered = new Set(databases?.put?.map(({ rid }) => rid));
+    if (isUpgrade || altered.size > 0)
       for (const record of Object.values(state.containers))
-        if (traitsOf(record.definition.model).hasPartitionTokens)
+        if (
+          (isUpgrade || altered.has(record.databaseRid)) &&
+          traitsOf(record.definition.model).hasPartitionTokens
+        )
           void this.#attempt(this.#region.parts.open(record));
     for (const rid of containers?.removed ?? []) {
       const record = previous.containers[rid];

@@ -10,6 +10,8 @@ export interface KeyType {
   readonly parts: readonly KeyType[];
   /** The number of elements, if the type is a vector. */
   readonly dimension?: number;
+  /** Set for a tuple that stands for a user-defined type, which can gain fields. */
+  readonly canGrow?: true;
 }
 
 const hex = (digits: string): Buffer => Buffer.from(digits, 'hex');
@@ -74,16 +76,33 @@ const NATIVE = new Map<string, (value: Json) => Buffer>(
 /** A vector has no length prefixes for elements of these types. */
 const PACKED = ['bigint', 'boolean', 'double', 'float', 'int', 'timestamp', 'timeuuid', 'uuid'];
 
-/**
- * Whether all rows of a partition give the same bytes, now and later. A user-defined type can gain fields,
- * and inside a frozen value the decimals 1.0 and 1.00 name one partition.
- */
-export function hasFixedBytes({ name, parts }: KeyType, isNested = false): boolean {
-  if (parts.length > 0) return parts.every((part) => hasFixedBytes(part, true));
-  return NATIVE.has(name) && !(isNested && name === 'decimal');
+/** A user-defined type as a keyspace's schema stores it. */
+export interface UserType {
+  readonly name: string;
+  readonly fields: readonly { readonly type: KeyType }[];
 }
 
-/** The type must satisfy `hasFixedBytes`. */
+/**
+ * The type with each user-defined type replaced by the tuple of its fields. Undefined if it has a part that
+ * no key can have, or names a type that is missing or contains itself.
+ */
+export function resolveKeyType(type: KeyType, userTypes: readonly UserType[]): KeyType | undefined {
+  if (type.parts.length === 0 && NATIVE.has(type.name)) return type;
+  const user = type.parts.length === 0 ? userTypes.find(({ name }) => name === type.name) : undefined;
+  const others = userTypes.filter((one) => one !== user);
+  const parts = (user?.fields.map((field) => field.type) ?? type.parts).map((part) =>
+    resolveKeyType(part, others),
+  );
+  if (parts.length === 0 || !parts.every((part) => part !== undefined)) return undefined;
+  return user === undefined ? { ...type, parts } : { name: 'tuple', parts, canGrow: true };
+}
+
+/** Whether the type, or any type nested in it, passes the test. */
+export function containsKeyType(type: KeyType, test: (part: KeyType) => boolean): boolean {
+  return test(type) || type.parts.some((part) => containsKeyType(part, test));
+}
+
+/** The type must come from `resolveKeyType`. */
 export function keyBytes({ name, parts, dimension }: KeyType, value: Json): Buffer {
   const native = NATIVE.get(name);
   if (native !== undefined) return value === '' ? Buffer.alloc(0) : native(value);

@@ -1,4 +1,5 @@
 /** Cassandra's token of a partition key, and the position in its table's token index (decision 195). */
+import { isAscii } from 'node:buffer';
 import { murmur3x64Hash128 } from '../../base/index.ts';
 import { effectivePartitionKey } from '../effective-key.ts';
 import type { PartitionKeyDefinition } from '../types.ts';
@@ -19,9 +20,12 @@ export const hashOfRowKey = (partitionKey: string): string => effectivePartition
 /** The least position that has this token. */
 export const tokenDigits = (token: bigint): string => (token - TOKEN_MIN).toString(16).padStart(16, '0');
 
+/** The end of a position. */
+export const tieDigits = (partitionKey: string): string => hashOfRowKey(partitionKey).slice(-TIE_DIGITS);
+
 /** The value of `_token` in the rows with this `_pk`. */
 export function tokenPosition(token: bigint, partitionKey: string): string {
-  return tokenDigits(token) + hashOfRowKey(partitionKey).slice(-TIE_DIGITS);
+  return tokenDigits(token) + tieDigits(partitionKey);
 }
 
 /** The token that Murmur3Partitioner gives a partition key. `parts` are its serialized columns. */
@@ -45,6 +49,7 @@ function composite(parts: readonly Buffer[]): Buffer {
  */
 function withSignedTail(bytes: Buffer): Buffer {
   const tail = bytes.length - (bytes.length % BLOCK_BYTES);
+  if (isAscii(bytes)) return bytes;
   const padded = Buffer.concat([bytes], tail + BLOCK_BYTES);
   for (let at = tail; at < bytes.length; at++) {
     if ((bytes[at] as number) < 0x80) continue;

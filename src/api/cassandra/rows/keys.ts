@@ -71,6 +71,17 @@ export function rowIdOf({ clustering }: Table, values: readonly Json[]): string 
 /** An item, or only its key: `id`, `_pk`, `_token` and the key columns, which are its first properties. */
 export type ItemKey = JsonObject & { readonly id: string; readonly _pk: string; readonly _token?: string };
 
+/** Consecutive writes often go to one partition, as in a batch or a time series. */
+const lastPlaced = new WeakMap<Table, { key: string; position: string }>();
+
+function storedPosition(table: Table, partition: readonly Json[], key: string): string {
+  const last = lastPlaced.get(table);
+  if (last?.key === key) return last.position;
+  const position = tokenPosition(murmur3Token(table, partition), key);
+  lastPlaced.set(table, { key, position });
+  return position;
+}
+
 /** The key of a row or, without clustering values, of the static item. */
 export function itemKeyOf(table: Table, partition: readonly Json[], clustering?: readonly Json[]): ItemKey {
   const key: ItemKey = {
@@ -83,7 +94,7 @@ export function itemKeyOf(table: Table, partition: readonly Json[], clustering?:
         `bytes as stored, and the maximum is ${(MODEL_ID_BYTES_MAX - 1) >> 1}`,
     );
   if (table.stored.hasTokenIndex)
-    Object.assign(key, { [TOKEN_PROPERTY]: tokenPosition(murmur3Token(table, partition), key._pk) });
+    Object.assign(key, { [TOKEN_PROPERTY]: storedPosition(table, partition, key._pk) });
   for (const [index, value] of [...partition, ...(clustering ?? [])].entries())
     key[(table.primaryKey[index] as Column).property] = value;
   return key;

@@ -7,7 +7,15 @@
  * first 64 bits.
  */
 import type { Json } from '../../../base/index.ts';
-import { hashOfRowKey, TOKEN_MAX, TOKEN_MIN, tokenDigits, tokenOfParts } from '../../../resource/index.ts';
+import {
+  hashOfRowKey,
+  isPresentPosition,
+  TOKEN_MAX,
+  TOKEN_MIN,
+  tokenDigits,
+  tokenOfParts,
+} from '../../../resource/index.ts';
+import { refuse } from '../errors.ts';
 import type { Table } from '../schema/table.ts';
 import { serialize } from '../types/values.ts';
 
@@ -30,6 +38,17 @@ export const positionOf = ({ _pk, _token }: Placed): string => _token ?? hashOfR
 
 /** A bound between this partition's position and the next. All positions in a table have the same length. */
 export const positionAfter = (placed: Placed): string => `${positionOf(placed)}00`;
+
+/** Refuses the position of a paging state if the table's order is no longer the one that it came from. */
+export function checkPosition({ tokens, tokenColumns }: Table, { _pk, _token }: Placed): void {
+  // The state has a `_token` and the table none, or the reverse: the table was dropped and created again.
+  if (tokens === (_token === undefined ? 'stored' : 'own'))
+    refuse('The paging state belongs to another table');
+  if (tokenColumns !== undefined && _token !== undefined && !isPresentPosition(tokenColumns, _pk, _token))
+    refuse(
+      'A type of the partition key has changed, and with it the order of the table: start the query again',
+    );
+}
 
 export const wholeRing = ({ tokens }: Table): RingRange => ({ min: '', max: tokens === 'own' ? 'FF' : 'g' });
 

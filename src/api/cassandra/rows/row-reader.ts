@@ -26,7 +26,7 @@ import { compareText } from '../types/values.ts';
 import { readContextOf } from './consistency.ts';
 import { afterPrefix, type ItemKey, type Slice, STATIC_ID } from './keys.ts';
 import type { Access, ReadOptions, RowAddress, Verdict } from './read-options.ts';
-import { type Placed, positionAfter, positionOf, type RingRange, wholeRing } from './ring.ts';
+import { checkPosition, type Placed, positionAfter, positionOf, type RingRange, wholeRing } from './ring.ts';
 import { columnExtractor, type LoadedItem, liveItem, parsedRow, parseItem } from './row.ts';
 import { readSlices, SNAPSHOT_ROWS_MAX } from './slice-reader.ts';
 import { systemItems } from './system-rows.ts';
@@ -39,6 +39,8 @@ interface OpenPartition {
   readonly key: string;
   readonly staticItem: ItemKey | undefined;
   readonly statics: ItemKey | undefined;
+  /** If set, the read is of the items with this `_token`, and a scan meets the others elsewhere. */
+  readonly position: string | undefined;
   hasRows: boolean;
 }
 
@@ -107,9 +109,7 @@ class RowReader {
   async read(): Promise<boolean> {
     const { partitions } = this.#access;
     const { after } = this.#options;
-    // The state has a `_token` and the table none, or the reverse: the table was dropped and created again.
-    if (after !== undefined && this.#table.tokens === (after._token === undefined ? 'stored' : 'own'))
-      refuse('The paging state belongs to another table');
+    if (after !== undefined) checkPosition(this.#table, after);
     if (this.#table.keyspace.isSystem) {
       const items = await systemItems(this.#table, this.#request, this.#access);
       this.#offerUnordered(
@@ -119,7 +119,8 @@ class RowReader {
     } else if (partitions !== undefined) {
       const start = after === undefined ? 0 : partitions.indexOf(after._pk);
       if (start < 0) refuse('The paging state belongs to another query');
-      for (const key of partitions.slice(start)) if (!this.#isStopped) await this.#readPartition(key);
+      for (const key of partitions.slice(start))
+        if (!this.#isStopped) await this.#readPartition({ _pk: key });
     } else {
       const filter = this.#access.filter ?? (await this.#selectiveNarrowing());
       const isRead =
@@ -178,10 +179,12 @@ class RowReader {
     return false;
   }
 
-  #openPartition(key: string, staticItem: ItemKey | undefined): void {
+  #openPartition(key: string, staticItem: ItemKey | undefined, position?: string): void {
     this.#closePartition();
     const statics = liveItem(this.#table, staticItem, this.#request.nowSeconds);
-    this.#partition = { key, staticItem, statics, hasRows: key === this.#options.after?._pk };
+    const isElsewhere = position !== undefined && position !== staticItem?._token;
+    const hasRows = isElsewhere || key === this.#options.after?._pk;
+    this.#partition = { key, staticItem, statics, position, hasRows };
     if (!this.#isStopped) this.#verdict = 'next row';
   }
 
@@ -201,6 +204,7 @@ class RowReader {
     let live = this.#live(loaded, rangeDeletionOf(partition.staticItem, loaded.item.id));
     if (live === undefined) return true;
     partition.hasRows = true;
+    if (partition.position !== undefined && partition.position !== loaded.item._token) return true;
     if (live.kind === 'partial' && screen?.matches !== undefined) {
       if (!screen.matches({ kind: 'partial', item: live.item, statics })) return true;
       live = this.#decode(live.body, live.item);
@@ -263,10 +267,10 @@ class RowReader {
   }
 
   /** The slices of a partition that earlier pages have not covered, in ascending order. */
-  #slicesOf(key: string): readonly Slice[] {
+  #slicesOf(key: string, position: string | undefined): readonly Slice[] {
     const { after, isReversed } = this.#options;
     const { slices } = this.#access;
-    if (after?._pk !== key) return slices;
+    if (after?._pk !== key || (position !== undefined && position !== after._token)) return slices;
     const start = afterPrefix(after.id);
     const clip = (slice: Slice): Slice => {
       if (isReversed) return slice.to > after.id ? { from: slice.from, to: after.id } : slice;
@@ -275,10 +279,12 @@ class RowReader {
     return slices.map(clip).filter(({ from, to }) => from < to);
   }
 
-  async #readPartition(key: string): Promise<void> {
+  async #readPartition({ _pk: key, _token }: Placed): Promise<void> {
     const { isReversed, expected } = this.#options;
-    const slices = this.#slicesOf(key);
-    if (slices.every(({ isPoint }) => isPoint)) return this.#readPoints(key, slices);
+    const { hasSpelledKeys } = this.#table;
+    const position = hasSpelledKeys ? _token : undefined;
+    const slices = this.#slicesOf(key, position);
+    if (slices.every(({ isPoint }) => isPoint)) return this.#readPoints(key, slices, position);
     let sibling: Placed | undefined;
     const isWhole = await readSlices(this.#request, {
       table: this.#table,
@@ -287,13 +293,14 @@ class RowReader {
       slices,
       isReversed,
       count: Math.max(this.#sliceRowsMin, expected()),
-      open: (body) => this.#openPartition(key, body && parseItem(this.#placed(body))),
+      open: (body) => this.#openPartition(key, body && parseItem(this.#placed(body)), position),
       take: (bodies) => {
         const load = this.#loaderOf(bodies);
         return bodies.every((body) => {
           const loaded = load(body, sibling);
-          sibling = loaded.item;
-          return this.#offer(loaded) && this.#spend(loaded.item);
+          if (!hasSpelledKeys) sibling = loaded.item;
+          const isHere = position === undefined || position === loaded.item._token;
+          return this.#offer(loaded) && (!isHere || this.#spend(loaded.item));
         });
       },
     });
@@ -302,21 +309,21 @@ class RowReader {
     this.#verdict = 'stop';
   }
 
-  async #readPoints(key: string, points: readonly Slice[]): Promise<void> {
+  async #readPoints(key: string, points: readonly Slice[], position: string | undefined): Promise<void> {
     const partitionKey = [key];
     const keys = points.map(({ from }) => ({ partitionKey, id: from }));
     if (this.#options.isReversed) keys.reverse();
     if (this.#table.clustering.length > 0) keys.unshift({ partitionKey, id: STATIC_ID });
     const bodies = await lookUp(this.#request, this.#table, this.#context, keys);
     const items = bodies.map((body) => this.#decode(body));
-    this.#openPartition(key, items[0]?.item.id === STATIC_ID ? items[0].item : undefined);
+    this.#openPartition(key, items[0]?.item.id === STATIC_ID ? items[0].item : undefined, position);
     for (const item of items) this.#offer(item);
   }
 
   async #readAll(): Promise<void> {
     const { after, isUnordered } = this.#options;
     const { ring } = this.#access;
-    if (after !== undefined) await this.#readPartition(after._pk);
+    if (after !== undefined) await this.#readPartition(after);
     const range = { min: after === undefined ? ring.min : positionAfter(after), max: ring.max };
     if (this.#isStopped || range.min >= range.max) return;
     // The store's order is cheaper. But the scan of `#readFew` needs token order, for the index to continue
@@ -333,7 +340,9 @@ class RowReader {
    * their rows by key. It expects the next partitions to be like the last one.
    */
   async #readByToken(range: { min: string; max: string }): Promise<void> {
-    let areSmall = this.#options.expected() >= SORTED_ROWS_MAX;
+    // The index entries of one token need not be a whole partition.
+    const { hasSpelledKeys } = this.#table;
+    let areSmall = !hasSpelledKeys && this.#options.expected() >= SORTED_ROWS_MAX;
     let count = areSmall ? SORTED_ROWS_MAX + 1 : 1;
     while (!this.#isStopped) {
       const unread = await (areSmall ? this.#readSmallPartitions(range, count) : this.#list(range, count));
@@ -343,8 +352,11 @@ class RowReader {
       for (const partition of unread) {
         if (this.#isStopped) return;
         const { examined } = this.#request;
-        await this.#readPartition(partition._pk);
-        isSmall = this.#verdict === 'next row' && this.#request.examined - examined <= SORTED_ROWS_MAX;
+        await this.#readPartition(partition);
+        isSmall =
+          !hasSpelledKeys &&
+          this.#verdict === 'next row' &&
+          this.#request.examined - examined <= SORTED_ROWS_MAX;
         range.min = positionAfter(partition);
       }
       if (isSmall === areSmall) count = Math.min(areSmall ? BATCH_MAX : LISTED_MAX, 4 * count);
@@ -375,7 +387,7 @@ class RowReader {
         if (this.#isStopped) return false;
         const { _pk } = items[0].item;
         if (!isOfSameSnapshot(statics.get(_pk), items)) {
-          await this.#readPartition(_pk);
+          await this.#readPartition({ _pk });
           continue;
         }
         this.#openPartition(_pk, statics.get(_pk));
@@ -401,7 +413,7 @@ class RowReader {
 
   async #readWithoutIndex(range: RingRange): Promise<void> {
     const partitions = await firstPartitions(this.#request, this.#table, range);
-    for (const { _pk } of partitions) if (!this.#isStopped) await this.#readPartition(_pk);
+    for (const placed of partitions) if (!this.#isStopped) await this.#readPartition(placed);
     const last = partitions.at(-1);
     if (last !== undefined && !this.#isStopped)
       await this.#readWithoutIndex({ ...range, min: positionAfter(last) });

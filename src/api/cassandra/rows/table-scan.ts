@@ -11,6 +11,8 @@ import { readContextOf } from './consistency.ts';
 import type { ItemKey, Slice } from './keys.ts';
 import { type Placed, positionOf, type RingRange } from './ring.ts';
 
+const isSamePlace = (a: Placed, b: Placed | undefined) => a._pk === b?._pk && a._token === b._token;
+
 export const BATCH_MAX = 1000;
 const LISTED_PARTITIONS_MAX = 10_000;
 
@@ -71,16 +73,20 @@ export async function firstPartitions(
 ): Promise<Placed[]> {
   const fields = new FieldExtractor([['_pk'], [TOKEN_PROPERTY]]);
   const firstOf = (all: Placed[]) =>
-    all.sort((a, b) => compareText(positionOf(a), positionOf(b))).slice(0, LISTED_PARTITIONS_MAX);
+    all
+      .sort((a, b) => compareText(positionOf(a), positionOf(b)))
+      .filter((placed, at) => !isSamePlace(placed, all[at - 1]))
+      .slice(0, LISTED_PARTITIONS_MAX);
   let found: Placed[] = [];
-  let lastKey: string | undefined;
+  let last: Placed | undefined;
   await scanTable(request, { path, order: {}, ...readContextOf(request) }, (stored) => {
     const bodies = addToken ? stored.map(addToken) : stored;
     fields.expect(bodies);
     for (const body of bodies) {
       const placed = fields.read(body) as ItemKey;
-      if (placed._pk !== lastKey && positionOf(placed) >= min && positionOf(placed) < max) found.push(placed);
-      lastKey = placed._pk;
+      if (!isSamePlace(placed, last) && positionOf(placed) >= min && positionOf(placed) < max)
+        found.push(placed);
+      last = placed;
     }
     if (found.length > 2 * LISTED_PARTITIONS_MAX) found = firstOf(found);
     return true;

@@ -28,11 +28,16 @@ function localDataCenter({ session, node }: Request): string {
 /**
  * Whether the driver is shown all regions. Only the Java drivers always stay in one data center unless told
  * otherwise. By default gocql rotates among all nodes, and cqlsh among all nodes at its address, so they
- * would send writes to read-only regions. So the others need `--cassandra-peers`.
+ * would send writes to read-only regions. They send the same bytes as a driver with a local data center, so
+ * the others have to ask, by their user name or by `--cassandra-peers`.
  */
 function choosesDataCenter({ session, node }: Request): boolean {
   const { listsAllPeers = false, strict } = node.context;
-  return listsAllPeers || (!strict && /\bjava\b/i.test(session.driverName ?? ''));
+  return (
+    listsAllPeers ||
+    session.asksForRegions === true ||
+    (!strict && /\bjava\b/i.test(session.driverName ?? ''))
+  );
 }
 
 function nodeRecord({ node: { catalog, context } }: Request, region: string, address: string): JsonObject {

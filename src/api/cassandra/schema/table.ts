@@ -1,6 +1,12 @@
 /** Keyspaces and tables with their types resolved. */
 import type { ContainerPath } from '../../../engine/index.ts';
-import { derivedTokenColumns, GRACE_SECONDS, tokenAdder } from '../../../resource/index.ts';
+import {
+  derivedTokenColumns,
+  GRACE_SECONDS,
+  hasSpelledKeys,
+  type KeyColumn,
+  tokenAdder,
+} from '../../../resource/index.ts';
 import type { TypeSyntax } from '../cql/syntax.ts';
 import { typeText } from '../cql/term-text.ts';
 import { quoteName } from '../cql/tokens.ts';
@@ -120,12 +126,16 @@ export class Table {
   /** How long tombstones are kept: `gc_grace_seconds`, but at least `GRACE_SECONDS_MIN`. */
   readonly graceSeconds: number;
   /**
-   * Cassandra's tokens are `stored` in the rows of new tables, and `derived` from the keys of older ones. A
-   * table that can have neither has Orrery's `own`. See `rows/ring.ts`.
+   * Cassandra's tokens are `stored` in the rows of new tables, and `derived` from the keys of older ones.
+   * Before cluster version 2, a table has Orrery's `own`. See `rows/ring.ts`.
    */
   readonly tokens: 'stored' | 'derived' | 'own';
   /** Set if the tokens are derived. It gives a stored row its `_token`. */
   readonly addToken: ((body: Buffer) => Buffer) | undefined;
+  /** Set if the tokens are derived, from these columns. */
+  readonly tokenColumns: readonly KeyColumn[] | undefined;
+  /** Whether the rows of one partition can have different tokens; see `hasSpelledKeys`. */
+  readonly hasSpelledKeys: boolean;
 
   /** `derivesTokens`: the cluster version has reached `TOKEN_INDEX_VERSION`. */
   constructor(keyspace: Keyspace, name: string, stored: StoredTable, derivesTokens = false) {
@@ -151,7 +161,9 @@ export class Table {
     const { default_time_to_live: ttl = 0, gc_grace_seconds: grace = GRACE_SECONDS } = stored.options;
     this.defaultTtl = Number(ttl);
     this.graceSeconds = Math.max(GRACE_SECONDS_MIN, Number(grace));
-    const tokenColumns = derivesTokens ? derivedTokenColumns(stored) : undefined;
+    const tokenColumns = derivesTokens ? derivedTokenColumns(stored, keyspace.stored) : undefined;
+    this.tokenColumns = tokenColumns;
+    this.hasSpelledKeys = hasSpelledKeys(tokenColumns ?? []);
     this.addToken = tokenColumns && tokenAdder(tokenColumns);
     this.tokens = stored.hasTokenIndex ? 'stored' : tokenColumns ? 'derived' : 'own';
   }

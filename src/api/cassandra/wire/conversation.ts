@@ -53,6 +53,8 @@ export interface Message {
   readonly attempt: Attempt;
 }
 
+/** Every driver sends its user name on every connection, so this option needs no support from a driver. */
+const REGIONS_SUFFIX = '+regions';
 const BATCH_TYPES = ['logged', 'unlogged', 'counter'] as const;
 const EVENT_TYPES = ['TOPOLOGY_CHANGE', 'STATUS_CHANGE', 'SCHEMA_CHANGE'];
 
@@ -166,9 +168,11 @@ export class Conversation {
     const [, user = '', password = ''] = body.value()?.toString().split('\0') ?? [];
     const { engine, keys } = this.#node.context;
     const match = keys().find(({ key }) => sameSecret(password, key));
-    if (match === undefined || user !== engine.account.id)
+    const asksForRegions = user === engine.account.id + REGIONS_SUFFIX;
+    if (match === undefined || (user !== engine.account.id && !asksForRegions))
       throw new CqlError('credentials', `Provided username ${user} and/or password are incorrect`);
     this.#key = match.key;
+    this.#session.asksForRegions = asksForRegions;
     this.#session.isReadOnly = match.isReadOnly;
     return { opcode: OPCODES.authSuccess, write: (out) => out.int(-1) };
   }

@@ -47,11 +47,34 @@ const KEYS = Object.entries({
 });
 const names = KEYS.map((_, index) => `k${index}`);
 const SCAN = 'SELECT token(k), k, c FROM wide';
+const inserts = (key, cs) =>
+  `BEGIN BATCH ${cs.map((c) => `INSERT INTO priced (k, c) VALUES ([${key}], ${c});`).join(' ')} APPLY BATCH`;
+/** Before version 2, keys that differ only in their scale name one partition. */
+const SPELLINGS = [
+  inserts(
+    '1.0',
+    range(150).map((n) => 2 * n),
+  ),
+  inserts(
+    '1.00',
+    range(150).map((n) => 2 * n + 1),
+  ),
+  inserts('2.0', [1, 2]),
+  'UPDATE priced SET s = 1 WHERE k = [2.000]',
+  'UPDATE priced SET s = 1 WHERE k = [3.50]',
+];
 
 regions.directory.state.features = namesOfVersion(1);
 await run(CREATE_KEYSPACE);
-await run('CREATE TYPE point (x int)');
-await run('CREATE TABLE pointed (k frozen<point> PRIMARY KEY)');
+await run('CREATE TYPE point (x int, prices frozen<list<decimal>>)');
+await run('CREATE TABLE pointed (k frozen<point> PRIMARY KEY, v int)');
+for (const n of range(40)) await run(`INSERT INTO pointed (k, v) VALUES ({x: ${n}, prices: [1.50]}, ${n})`);
+await run('CREATE TABLE pointed_wide (k frozen<point>, c int, v int, PRIMARY KEY (k, c))');
+await run(
+  `UPDATE pointed_wide SET v = 1 WHERE k IN (${range(100).map((n) => `{x: ${n}}`)}) AND c IN (${range(5)})`,
+);
+await run('CREATE TABLE priced (k frozen<list<decimal>>, c int, s int STATIC, PRIMARY KEY (k, c))');
+for (const statement of SPELLINGS) await run(statement);
 await run('CREATE TABLE narrow (k int PRIMARY KEY, v int) WITH cosmosdb_provisioned_throughput = 30000');
 await run(`UPDATE narrow SET v = 1 WHERE k IN (${range(1000)})`);
 await run('CREATE TABLE wide (k int, c int, s int STATIC, v int, w int, PRIMARY KEY (k, c))');
@@ -68,6 +91,7 @@ for (const at of [0, 1])
 await regions.run(30_000);
 const before = { rows: await run(SCAN), page: await page(SCAN), items: await stored('narrow') };
 await regions.until(raiseClusterVersion(regions.directory));
+const spelledAtOnce = await run('SELECT token(k), k, c FROM priced');
 
 async function pageByToken(region) {
   const rows = await run('SELECT token(k), k FROM narrow LIMIT 400', region);
@@ -127,9 +151,53 @@ test('new and deleted rows reach the index', async () => {
   }
 });
 
-test('a type in the partition key of an older table can still gain a field', async () => {
-  await run('INSERT INTO pointed (k) VALUES ({x: 1})');
-  const tokens = await run('SELECT token(k) FROM pointed');
+/** The rows of `SELECT token(k), …`, in pages that each begin after the last token of the page before. */
+async function rowsByToken(select, limit) {
+  const rows = await run(`${select} LIMIT ${limit}`);
+  for (let more = rows; more.length > 0; rows.push(...more))
+    more = await run(`${select} WHERE token(k) > ${rows.at(-1)[0]} LIMIT ${limit}`);
+  return rows;
+}
+
+/** A tuple has the bytes of a user-defined value with the same fields, and a new table stores its tokens. */
+async function rowsOfTupleTable(name, types, values) {
+  await run(`CREATE TABLE ${name} (k tuple<${types}> PRIMARY KEY, v int)`);
+  for (const n of range(40)) await run(`INSERT INTO ${name} (k, v) VALUES ((${values(n)}), ${n})`);
+  return run(`SELECT token(k), v FROM ${name}`);
+}
+
+test("a key with a user-defined type has Cassandra's tokens, also after the type has gained a field", async () => {
+  const SELECT = 'SELECT token(k), v FROM pointed';
+  const narrower = await rowsOfTupleTable('pair', 'int, list<decimal>', (n) => `${n}, [1.50]`);
+  expect(await rowsByToken(SELECT, 15)).toEqual(narrower);
+  const wider = await rowsOfTupleTable('triple', 'int, list<decimal>, int', (n) => `${n}, [1.50], null`);
+  const { continuation } = await page('SELECT k FROM pointed_wide');
   await run('ALTER TYPE point ADD y int');
-  expect(await run('SELECT token(k) FROM pointed')).toEqual(tokens);
+  for (const waitMs of [0, 30_000]) {
+    await regions.run(waitMs);
+    expect(await rowsByToken(SELECT, 15)).toEqual(wider);
+  }
+  expect(await run(SELECT, 'B')).toEqual(wider);
+  const slice = await page('SELECT v FROM pointed_wide WHERE token(k) > 0 LIMIT 1');
+  expect(slice.charge, 'the index serves').toBeLessThan(
+    (await page('SELECT count(*) FROM pointed_wide')).charge / 2,
+  );
+  await expect(page('SELECT k FROM pointed_wide', continuation)).rejects.toThrow('start the query again');
+});
+
+test('each row of a key with nested decimals has the token of its own spelling, and a scan gives it once', async () => {
+  await run('CREATE TABLE spelled (k frozen<list<decimal>>, c int, s int STATIC, PRIMARY KEY (k, c))');
+  for (const statement of SPELLINGS) await run(statement.replaceAll('priced', 'spelled'));
+  // In the new table each spelling is a partition, so the static value of 2.000 is a row of its own there.
+  const [[apart]] = await run('SELECT token(k) FROM spelled WHERE k = [2.000]');
+  const expected = (await run('SELECT token(k), k, c FROM spelled')).filter(([token]) => token !== apart);
+  expect(expected).toHaveLength(303);
+  for (const rows of [spelledAtOnce, await run('SELECT token(k), k, c FROM priced')])
+    expect(rows).toEqual(expected);
+  expect(await rowsByToken('SELECT token(k), k, c FROM priced', 400)).toEqual(expected);
+  for (const [token] of [expected[0], expected.at(-1)])
+    expect(await run(`SELECT token(k), k, c FROM priced WHERE token(k) = ${token}`)).toEqual(
+      expected.filter(([other]) => other === token),
+    );
+  expect(await run('SELECT c FROM priced WHERE k = [1.0]')).toHaveLength(300);
 });

@@ -12,9 +12,9 @@ const { regions, endpoint } = await openApiDeployment('cassandra', { context });
 const run = (text) => regions.until(cqlRows(endpoint('A'), text));
 afterAll(() => regions.close());
 
-async function rowsFor(driver, region, port, statement) {
+async function rowsFor(driver, region, port, statement, user?) {
   const dialed = { connect: () => endpoint(region).connect(port) };
-  const connection = await regions.until(signIn(dialed, KEYS.primary, { DRIVER_NAME: driver }));
+  const connection = await regions.until(signIn(dialed, KEYS.primary, { DRIVER_NAME: driver }, user));
   const { text } = await regions.until(answerOf((frame) => connection.request(frame), statement));
   return text.split(' | ').slice(1);
 }
@@ -43,6 +43,15 @@ test.each(['DataStax Python Driver', 'github.com/gocql/gocql', 'JavaScript drive
     expect(await rowsFor(driver, 'B', PORTS.B, PEERS)).toEqual([]);
   },
 );
+
+test('a user name that ends in +regions finds each data center, at every port', async () => {
+  const { id } = endpoint('A').engine.account;
+  const peersAt = (region, port, user) => rowsFor('DataStax Python Driver', region, port, PEERS, user);
+  expect(await peersAt('A', GLOBAL_PORT, `${id}+regions`)).toEqual(['"B" 10370', '"C" 10380']);
+  expect(await peersAt('B', PORTS.B, `${id}+regions`)).toEqual(['"A" 10360', '"C" 10380']);
+  for (const user of ['other+regions', `${id}+region`])
+    expect(await peersAt('A', GLOBAL_PORT, user), 'refused').toEqual([]);
+});
 
 test('with --cassandra-peers every driver finds each data center', async () => {
   const listing = await openApiDeployment('cassandra', { context, settings: { cassandraPeers: true } });
