@@ -47,7 +47,7 @@ afterAll(async () => {
 async function keysBelow(bucket: string, prefix: string): Promise<string[]> {
   const store = await openObjectStore(runtime, seaweed.location(bucket, prefix));
   const keys = [];
-  for await (const { key } of store.list('')) if (key !== 'probe') keys.push(key);
+  for await (const { key } of store.list('')) if (!key.startsWith('probe')) keys.push(key);
   store.close();
   return keys.sort();
 }

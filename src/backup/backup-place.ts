@@ -21,6 +21,8 @@ export interface WritableBackup {
 const LOCK = 'lock';
 const RESTORES = 'restores/';
 const RENEW_MS = 60_000;
+/** A restore that fails begins again from nothing, so it outwaits a disturbance of the store. */
+const RESTORE_PATIENCE_MS = 5 * 60_000;
 /**
  * When a restore's marker object counts as abandoned. S3 rejects a client whose clock is off by 15 minutes,
  * so clock skew cannot expire the marker of a running restore.
@@ -35,7 +37,7 @@ export async function openForWriting(
   check: (existing: BlobStore) => Promise<unknown>,
 ): Promise<WritableBackup> {
   if (typeof place === 'string') return lockFolder(disk, place);
-  const store = await openObjectStore(runtime, place);
+  const store = await openObjectStore(runtime, place, { disk });
   try {
     const bucket = await BucketBlobs.write(runtime, store, check);
     return {
@@ -77,8 +79,12 @@ export async function whileReading<T>(
   read: (blobs: BlobStore) => Promise<T>,
 ): Promise<T> {
   if (typeof place !== 'string') {
-    const store = await openObjectStore(runtime, place);
-    return readBucket(runtime, store, read).finally(() => store.close());
+    const store = await openObjectStore(runtime, place, { disk, patienceMs: RESTORE_PATIENCE_MS });
+    const marks = await openObjectStore(runtime, place, { disk });
+    return readBucket(runtime, { store, marks }, read).finally(() => {
+      store.close();
+      marks.close();
+    });
   }
   if (!(await disk.list(place)).includes(CATALOG))
     throw new BackupError(`${place} holds no backup: the file ${CATALOG} is missing`);
@@ -89,7 +95,7 @@ export async function whileReading<T>(
 
 async function readBucket<T>(
   runtime: Runtime,
-  store: ObjectStore,
+  { store, marks }: Record<'store' | 'marks', ObjectStore>,
   read: (blobs: BlobStore) => Promise<T>,
 ): Promise<T> {
   // Fails first if there is no backup, so that no marker is written to such a prefix.
@@ -98,7 +104,7 @@ async function readBucket<T>(
   let cancel: Cancel | undefined;
   let marking: Promise<void> | undefined;
   const mark = () => {
-    marking = store.put(key, Buffer.alloc(0)).catch(() => undefined);
+    marking = marks.put(key, Buffer.alloc(0)).catch(() => undefined);
     cancel = runtime.after(RENEW_MS, mark);
   };
   mark();
@@ -108,7 +114,7 @@ async function readBucket<T>(
   } finally {
     cancel?.();
     await marking;
-    await store.remove(key).catch(() => undefined);
+    await marks.remove(key).catch(() => undefined);
   }
 }
 

@@ -42,16 +42,20 @@ test('a day of passes leaves few pieces, and copies each byte a few times', () =
   expect(uploadedBytes / sizeOf(pieces)).toBeLessThan(6);
 });
 
-test('a restore follows the merges of a running backup', async () => {
-  const { mock, write, read } = await open();
-  const writer = await write();
-  for (const text of 'abc') await pass(writer, text);
-  const reader = await read();
-  for (const text of 'defghij') await pass(writer, text);
-  expect(mock.keys('p/data/')).toHaveLength(3);
-  expect(await contentOf(reader)).toBe('abc');
-  expect(await contentOf(await read())).toBe('abcdefghij');
-});
+test.each([true, false])(
+  'a restore follows the merges of a running backup; may list: %s',
+  async (mayList) => {
+    const { mock, write, read } = await open();
+    const writer = await write();
+    mock.mayList = mayList;
+    for (const text of 'abc') await pass(writer, text);
+    const reader = await read();
+    for (const text of 'defghij') await pass(writer, text);
+    expect(mock.keys('p/data/')).toHaveLength(3);
+    expect(await contentOf(reader)).toBe('abc');
+    expect(await contentOf(await read())).toBe('abcdefghij');
+  },
+);
 
 test('a later run fences a silent one, and deletes what that has not committed', async () => {
   const { mock, write, read } = await open();

@@ -3,6 +3,7 @@ import { assert, SerialQueue } from '../base/index.ts';
 import {
   BlobDamagedError,
   type BlobStore,
+  DeniedRequestError,
   getRange,
   MissingObjectError,
   ObjectReader,
@@ -138,8 +139,10 @@ export class BucketBlobs implements BlobStore, BackupBucket {
     for (const [object, size] of this.#blobs.get(name) ?? []) {
       if (offset < start + size)
         return this.#reader.read(DATA + object, size, offset - start, length).catch(async (error) => {
-          if (!(error instanceof MissingObjectError)) throw error;
+          const isDenied = error instanceof DeniedRequestError;
+          if (!isDenied && !(error instanceof MissingObjectError)) throw error;
           if (await this.#followMerge(name, object)) return this.#readPiece(name, offset, length);
+          if (isDenied) throw error;
           throw new BlobDamagedError(`${name} is incomplete: ${error.message}`);
         });
       start += size;

@@ -1,11 +1,25 @@
-/** A prefix of a bucket in S3-compatible storage, with all that it takes to reach it. Never log one. */
-export interface ObjectLocation {
+/** A prefix of a bucket in object storage, with all that it takes to reach it. Never log one. */
+export type ObjectLocation = S3Location | BlobLocation;
+
+interface Place {
+  /** Azure calls it a container. */
   readonly bucket: string;
   /** Without a slash at either end; empty for the whole bucket. */
   readonly prefix: string;
-  /** The server's origin, such as `https://s3.eu-west-1.amazonaws.com`. */
+  /** Such as `https://s3.eu-west-1.amazonaws.com`. Azure's may have a path, without a slash at its end. */
   readonly endpoint: string;
-  readonly region: string;
+}
+
+export interface S3Keys {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
+  readonly sessionToken?: string;
 }
+
+export type S3Location = Place & { readonly region: string } & (
+    | S3Keys
+    | { readonly credentialsFile: string; readonly profile: string }
+  );
+
+export type BlobLocation = Place &
+  ({ readonly account: string; readonly accountKey: string } | { readonly sharedAccessSignature: string });

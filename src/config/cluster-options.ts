@@ -60,7 +60,7 @@ const ENCRYPTION_KEY_FILE = {
 
 const OBJECT_OPTIONS = {
   objects: {
-    ...text('s3://…', 'Bucket and prefix for checkpoints and old log; needs the four AWS_ variables.'),
+    ...text('URL', 's3://BUCKET/PREFIX or azblob://CONTAINER/PREFIX for checkpoints and old log.'),
     see: 'operating/object-storage.md',
   },
   packSeconds: {

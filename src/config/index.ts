@@ -23,7 +23,7 @@ export { environment, useUtc } from './environment.ts';
 export { type Environment, readFlags } from './flags.ts';
 export { helpFor } from './help.ts';
 export { endpointUrl, managementUrl } from './management-url.ts';
-export { isObjectUrl, readObjectLocation } from './object-location.ts';
+export { isObjectUrl, objectVariablesOf, readObjectLocation } from './object-location.ts';
 export { flagOf, type OptionTable, type Values } from './option.ts';
 export { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS, WELL_KNOWN_KEY } from './options.ts';
 export { type CertificateFiles, readOptions, type StartOptions } from './start-options.ts';

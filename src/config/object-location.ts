@@ -1,33 +1,90 @@
+import { resolve } from 'node:path';
 import type { ObjectLocation } from '../base/index.ts';
 import type { Environment } from './flags.ts';
 
-const S3_URL = /^s3:\/\/([a-z\d][a-z\d.-]{1,61}[a-z\d])((?:\/(?!\.\.?(?:\/|$))[\w.=-]+)*)\/?$/;
-const VARIABLES = ['AWS_ENDPOINT_URL', 'AWS_REGION', 'AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'] as const;
+const OBJECT_URL = /^(?:s3|azblob):\/\/([a-z\d][a-z\d.-]{1,61}[a-z\d])((?:\/(?!\.\.?(?:\/|$))[\w.=-]+)*)\/?$/;
+const CONNECTION = 'AZURE_STORAGE_CONNECTION_STRING';
+const FILE = 'AWS_SHARED_CREDENTIALS_FILE';
 
 /** Whether the value of a flag that also takes a folder is meant as a bucket. */
 export function isObjectUrl(text: string): boolean {
-  return /^s3:\/\//i.test(text);
+  return /^(s3|azblob):\/\//i.test(text);
 }
 
 /**
- * Combines a flag's `s3://` URL with the four `AWS_` variables, or lists every problem. There is no default
- * and no other source of credentials. No message echoes a value.
+ * Combines a flag's `s3://` or `azblob://` URL with its variables, or lists every problem. There is no
+ * default and no other source of credentials. No message echoes a value.
  */
 export function readObjectLocation(flag: string, url: string, env: Environment): ObjectLocation | string[] {
   const problems: string[] = [];
-  const [, bucket, path = ''] = S3_URL.exec(url) ?? [];
+  const isBlob = /^azblob:/i.test(url);
+  const [, bucket, path = ''] = OBJECT_URL.exec(url) ?? [];
+  const form = isBlob ? 'azblob://CONTAINER' : 's3://BUCKET';
   if (bucket === undefined)
-    problems.push(`${flag} must be s3://BUCKET/PREFIX, where PREFIX has letters, digits and . _ - = /`);
-  const values = VARIABLES.map((name) => env[name]?.trim() ?? '');
-  const [endpoint = '', region = '', accessKeyId = '', secretAccessKey = ''] = values;
-  const missing = VARIABLES.filter((_, at) => values[at] === '');
+    problems.push(`${flag} must be ${form}/PREFIX, where PREFIX has letters, digits and . _ - = /`);
+  const access = (isBlob ? readBlobAccess : readS3Access)(flag, env, problems);
+  if (bucket === undefined || problems.length > 0) return problems;
+  return { bucket, prefix: path.slice(1), ...access };
+}
+
+function readS3Access(flag: string, env: Environment, problems: string[]) {
+  const read = (name: string) => env[name]?.trim() ?? '';
+  const [url, region, accessKeyId] = [
+    read('AWS_ENDPOINT_URL'),
+    read('AWS_REGION'),
+    read('AWS_ACCESS_KEY_ID'),
+  ];
+  // As in Amazon's tools, keys in the environment come first.
+  const hasFile = accessKeyId === '' && read(FILE) !== '';
+  const keys = hasFile ? [] : ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'];
+  const missing = ['AWS_ENDPOINT_URL', 'AWS_REGION', ...keys].filter((name) => read(name) === '');
   if (missing.length > 0) problems.push(`${flag} s3://… needs ${missing.join(', ')} in the environment`);
-  const isOrigin = /^https?:\/\/[^/@?#\\]+\/?$/.test(endpoint) && URL.canParse(endpoint);
-  if (endpoint !== '' && !isOrigin)
+  const isOrigin = /^https?:\/\/[^/@?#\\]+\/?$/.test(url) && URL.canParse(url);
+  if (url !== '' && !isOrigin)
     problems.push('AWS_ENDPOINT_URL must be https://HOST[:PORT] or http://HOST[:PORT]');
   if (!/^[\w-]*$/.test(region)) problems.push('AWS_REGION must be a name like us-east-1');
-  if (!/^[!-~]*$/.test(accessKeyId)) problems.push('AWS_ACCESS_KEY_ID must be ASCII without spaces');
-  if (bucket === undefined || problems.length > 0) return problems;
-  const { origin } = new URL(endpoint);
-  return { bucket, prefix: path.slice(1), endpoint: origin, region, accessKeyId, secretAccessKey };
+  for (const name of ['AWS_ACCESS_KEY_ID', 'AWS_SESSION_TOKEN'])
+    if (!/^[!-~]*$/.test(read(name))) problems.push(`${name} must be ASCII without spaces`);
+  const server = { endpoint: isOrigin ? new URL(url).origin : '', region };
+  if (hasFile)
+    return { ...server, credentialsFile: resolve(read(FILE)), profile: read('AWS_PROFILE') || 'default' };
+  const [secretAccessKey, sessionToken] = [read('AWS_SECRET_ACCESS_KEY'), read('AWS_SESSION_TOKEN')];
+  return { ...server, accessKeyId, secretAccessKey, ...(sessionToken !== '' && { sessionToken }) };
+}
+
+function readBlobAccess(flag: string, env: Environment, problems: string[]) {
+  const parts = [...(env[CONNECTION] ?? '').matchAll(/(\w+)=([^;]*)/g)];
+  const read = (name: string) => parts.find(([, one]) => one?.toLowerCase() === name)?.[2]?.trim() ?? '';
+  const [account, accountKey] = [read('accountname'), read('accountkey')];
+  const sharedAccessSignature = read('sharedaccesssignature').replace(/^\?/, '');
+  const host = `${account}.blob.${read('endpointsuffix') || 'core.windows.net'}`;
+  const url = read('blobendpoint') || `${read('defaultendpointsprotocol') || 'https'}://${host}`;
+  const isUrl = /^https?:\/\/[^./@?#\\][^/@?#\\]*(\/\w+)?\/?$/.test(url) && URL.canParse(url);
+  const hasKey = /^\w+$/.test(account) && /^[A-Za-z\d+/]+=*$/.test(accountKey);
+  if (parts.length === 0) problems.push(`${flag} azblob://… needs ${CONNECTION} in the environment`);
+  else if (!hasKey && !/^[!"$-~]+$/.test(sharedAccessSignature))
+    problems.push(`${CONNECTION} needs AccountName and AccountKey, or SharedAccessSignature`);
+  else if (!isUrl) problems.push(`${CONNECTION} needs a BlobEndpoint like https://HOST[:PORT][/ACCOUNT]`);
+  const endpoint = isUrl ? new URL(url).href.replace(/\/$/, '') : '';
+  return hasKey ? { endpoint, account, accountKey } : { endpoint, sharedAccessSignature };
+}
+
+/** The variables from which `readObjectLocation` reads this location again, in any folder. */
+export function objectVariablesOf(location: ObjectLocation): Record<string, string> {
+  if (!('region' in location)) {
+    const access =
+      'account' in location
+        ? `AccountName=${location.account};AccountKey=${location.accountKey}`
+        : `SharedAccessSignature=${location.sharedAccessSignature}`;
+    return { [CONNECTION]: `BlobEndpoint=${location.endpoint};${access}` };
+  }
+  const server = { AWS_ENDPOINT_URL: location.endpoint, AWS_REGION: location.region };
+  if ('profile' in location)
+    return { ...server, [FILE]: location.credentialsFile, AWS_PROFILE: location.profile };
+  return {
+    ...server,
+    AWS_ACCESS_KEY_ID: location.accessKeyId,
+    AWS_SECRET_ACCESS_KEY: location.secretAccessKey,
+    AWS_SESSION_TOKEN: location.sessionToken ?? '',
+  };
 }

@@ -57,6 +57,7 @@ export { ObjectReader } from './objects/object-reader.ts';
 export { lacksStore, ObjectOutageError, type ObjectRows } from './objects/object-rows.ts';
 export { type ObjectLimits, ObjectStorage } from './objects/object-storage.ts';
 export {
+  DeniedRequestError,
   getRange,
   MissingObjectError,
   type ObjectStore,

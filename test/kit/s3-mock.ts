@@ -16,8 +16,8 @@ const refusal = (status: number, code: string, more = '') => ({
   body: `<Error><Code>${code}</Code>${more}</Error>`,
 });
 
-/** `refuse`: 503 without an effect. `drop`: an effect, but no response. `cut`: half of the response. */
-type Mishap = 'refuse' | 'drop' | 'cut' | undefined;
+/** `refuse`, `throttle`: 503, 429. `drop`: an effect, but no response. `cut`: half of the response. */
+type Mishap = 'refuse' | 'throttle' | 'drop' | 'cut' | undefined;
 
 /** One bucket of S3 on loopback, until the test ends. It verifies signatures with code of its own. */
 export class S3Mock {
@@ -27,6 +27,9 @@ export class S3Mock {
   mishap: (method: string, key: string) => Mishap = () => undefined;
   ignoresConditions = false;
   isReadOnly = false;
+  /** Without the right to list, a missing key gives 403. */
+  mayList = true;
+  sessionToken: string | undefined;
   endpoint = '';
 
   static async start(): Promise<S3Mock> {
@@ -38,7 +41,8 @@ export class S3Mock {
       const key = decodeURIComponent(url.pathname.split('/').slice(2).join('/'));
       mock.requests.push(`${request.method} ${key}`);
       const mishap = mock.mishap(request.method, key);
-      const answer = mishap === 'refuse' ? refusal(503, 'SlowDown') : mock.#answer(request, url, key, body);
+      const status = { refuse: 503, throttle: 429 }[mishap];
+      const answer = status ? refusal(status, 'SlowDown') : mock.#answer(request, url, key, body);
       const bytes = Buffer.from(answer.body ?? '');
       if (mishap === 'drop') return void response.destroy();
       response.writeHead(answer.status, { ...answer.headers, 'content-length': bytes.length });
@@ -72,6 +76,7 @@ export class S3Mock {
     const { method, headers } = request;
     if (!isSigned(request, url, body))
       return refusal(403, 'SignatureDoesNotMatch', `<Sent>${headers.authorization}</Sent>`);
+    if (headers['x-amz-security-token'] !== this.sessionToken) return refusal(400, 'ExpiredToken');
     if (url.pathname.split('/')[1] !== BUCKET) return refusal(404, 'NoSuchBucket');
     if (this.isReadOnly && method !== 'GET') return refusal(403, 'AccessDenied');
     if (key === '') return this.#list(url.searchParams);
@@ -89,13 +94,16 @@ export class S3Mock {
       return { status: 200, body: '<CopyObjectResult></CopyObjectResult>' };
     }
     if (method === 'PUT') {
+      // As a bucket with Object Lock does.
+      const md5 = createHash('md5').update(body).digest('base64');
+      if (headers['content-md5'] !== md5) return refusal(400, 'InvalidRequest');
       const isStale = headers['if-match'] && headers['if-match'] !== (known && etagOf(known));
       if (!this.ignoresConditions && (isStale || (headers['if-none-match'] && known)))
         return refusal(412, 'PreconditionFailed');
       this.objects.set(key, { bytes: body, modifiedMs: Date.now() });
       return { status: 200, headers: { etag: etagOf(body) } };
     }
-    if (known === undefined) return refusal(404, 'NoSuchKey');
+    if (known === undefined) return this.mayList ? refusal(404, 'NoSuchKey') : refusal(403, 'AccessDenied');
     if (headers.range === undefined) return { status: 200, headers: { etag: etagOf(known) }, body: known };
     const [start, last] = headers.range.match(/\d+/g).map(Number);
     if (start >= known.length) return refusal(416, 'InvalidRange');

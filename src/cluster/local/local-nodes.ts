@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { WELL_KNOWN_KEY } from '../../config/index.ts';
+import { objectVariablesOf, WELL_KNOWN_KEY } from '../../config/index.ts';
 import type { ApiPorts } from '../../deployment/index.ts';
 import { slug } from '../../region/index.ts';
 import type { Member } from '../membership/member.ts';
@@ -40,10 +40,7 @@ function objectVariables({ flags, env }: Workspace['options']): Record<string, s
   return {
     ORRERY_OBJECTS: `${values.objects}`,
     ORRERY_PACK_SECONDS: `${values.packSeconds}`,
-    AWS_ENDPOINT_URL: objects.endpoint,
-    AWS_REGION: objects.region,
-    AWS_ACCESS_KEY_ID: objects.accessKeyId,
-    AWS_SECRET_ACCESS_KEY: objects.secretAccessKey,
+    ...objectVariablesOf(objects),
     // For a store with a private authority.
     ...(env.NODE_EXTRA_CA_CERTS !== undefined && { NODE_EXTRA_CA_CERTS: env.NODE_EXTRA_CA_CERTS }),
   };

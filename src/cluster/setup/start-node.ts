@@ -145,10 +145,10 @@ async function readContext(flags: NodeFlags, writeLog: (line: string) => void): 
   const logger = createLogger({ ...flags.start, key: cluster.key }, writeLog);
   const owner = /:\d+$/.test(advertise) ? advertise : `${advertise}:${DEFAULT_PEER_PORT}`;
   const { host = hostOf(owner).replace(/^\[|\]$/g, '') } = flags.values;
-  const store = flags.objects && (await openObjectStore(runtime, flags.objects));
-  const limits = { packAfterMs: 1000 * flags.values.packSeconds };
-  const objects = store && new ObjectStorage({ runtime, logger, store, limits });
   const machine = { runtime, disk: createNodeDisk(), logger };
+  const store = flags.objects && (await openObjectStore(runtime, flags.objects, machine));
+  const limits = { packAfterMs: 1000 * flags.values.packSeconds };
+  const objects = store && new ObjectStorage({ runtime, logger, store, limits, node: owner });
   const encryption = await NodeKeys.open({
     ...machine,
     path: flags.values.encryptionKeyFile,

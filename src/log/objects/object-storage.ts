@@ -31,6 +31,8 @@ export interface ObjectStorageOptions {
   readonly logger: Logger;
   readonly store: ObjectStore;
   readonly limits?: Partial<ObjectLimits>;
+  /** Names the probe's object, since some stores allow only one write a second to a key. */
+  readonly node?: string;
 }
 
 export interface Outage {
@@ -47,7 +49,6 @@ type Access = 'read' | 'write';
 const UNSYNCED_BYTES = { total: 64 << 20, min: 1 << 20 };
 /** A blob that has not been written to for this long counts as abandoned. */
 export const IDLE_MS = 30_000;
-const PROBE = 'probe';
 const PROBE_MS = { well: MINUTE_MS, failing: 1_000 };
 /**
  * A problem that no probe confirms, such as a missing object, is reported for this long after it last
@@ -67,6 +68,7 @@ export class ObjectStorage {
   readonly store: ObjectStore;
   readonly reader: ObjectReader;
   readonly #logger: Logger;
+  readonly #probeKey: string;
   /** When each unfinished blob was last written to, oldest first. */
   readonly #writers = new Map<string, number>();
   readonly #failing = new Set<Access>();
@@ -76,12 +78,13 @@ export class ObjectStorage {
   #cancelProbe: Cancel | undefined;
   #isClosed = false;
 
-  constructor({ runtime, logger, store, limits }: ObjectStorageOptions) {
+  constructor({ runtime, logger, store, limits, node }: ObjectStorageOptions) {
     this.runtime = runtime;
     this.limits = { ...LIMITS, ...limits };
     this.store = store;
     this.reader = new ObjectReader(store);
     this.#logger = logger;
+    this.#probeKey = node === undefined ? 'probe' : `probe-${node.replace(/[^\w.-]/g, '_')}`;
     this.#probeAfter(0);
   }
 
@@ -167,8 +170,8 @@ export class ObjectStorage {
       );
     const { store } = this;
     await Promise.all([
-      attempt('write', store.put(PROBE, Buffer.alloc(1))),
-      attempt('read', store.get(PROBE)),
+      attempt('write', store.put(this.#probeKey, Buffer.alloc(1))),
+      attempt('read', store.get(this.#probeKey)),
     ]);
     if (this.#isClosed) return;
     if (this.#logged !== undefined && this.outage === undefined) {

@@ -1,4 +1,4 @@
-/** The contract with S3-compatible storage. */
+/** The contract with object storage. */
 import { assert } from '../../base/index.ts';
 
 export interface StoredObject {
@@ -23,9 +23,9 @@ export interface ListedObject {
  * rejects with an ObjectStoreError. A write that was rejected may have happened, or may happen later.
  */
 export interface ObjectStore {
-  /** As `s3://BUCKET/PREFIX`. */
+  /** As `s3://BUCKET/PREFIX` or `azblob://CONTAINER/PREFIX`. */
   readonly url: string;
-  /** The server's origin. */
+  /** The server's URL. */
   readonly endpoint: string;
   addressOf(key: string): ObjectAddress;
   /** Has the server copy one of its objects, which may be in another bucket. */
@@ -58,6 +58,9 @@ export class ObjectStoreError extends Error {
 
 /** The store has refused a request, and will refuse it again. */
 export class RefusedRequestError extends ObjectStoreError {}
+
+/** 403. To a reader that may not list the bucket, S3 says this also of a missing object. */
+export class DeniedRequestError extends RefusedRequestError {}
 
 /** The store has answered that an object is missing, or has given other bytes than were written. */
 export class MissingObjectError extends ObjectStoreError {}

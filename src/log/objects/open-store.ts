@@ -1,9 +1,14 @@
 import type { ObjectLocation } from '../../base/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { ObjectStore } from './object-store.ts';
+import type { S3Options } from './s3-store.ts';
 
-/** Loads the S3 client, which connects at its first use. */
-export async function openObjectStore(runtime: Runtime, location: ObjectLocation): Promise<ObjectStore> {
-  const { S3Store } = await import('./s3-store.ts');
-  return new S3Store(runtime, location);
+/** Loads the store's client, which connects at its first use. */
+export async function openObjectStore(
+  runtime: Runtime,
+  location: ObjectLocation,
+  options: S3Options = {},
+): Promise<ObjectStore> {
+  if ('region' in location) return new (await import('./s3-store.ts')).S3Store(runtime, location, options);
+  return new (await import('./azure-store.ts')).AzureStore(runtime, location, options);
 }

@@ -53,6 +53,8 @@ export class ByteClient {
           }),
         );
       });
+      // The agent has shortened the timeout of a pooled socket to the server's `Keep-Alive` hint.
+      request.on('socket', (socket) => socket.setTimeout(timeout));
       request.on('timeout', () => {
         reject(new SilenceError(`no answer for ${timeout / 1000} s`));
         request.destroy();
