@@ -24,7 +24,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   cli: ['cluster', 'server', 'backup', 'deployment', 'region', 'config', 'resource'],
   cluster: below('cluster'),
   server: below('server'),
-  backup: ['region', 'api', 'account', 'partition', 'log', 'causality', 'runtime'],
+  backup: ['region', 'api', 'account', 'partition', 'resource', 'log', 'causality', 'runtime'],
   deployment: below('deployment'),
   region: below('region'),
   config: ['account'],

@@ -6,6 +6,7 @@ import { formatBytes } from '../ui/format.ts';
 import { Badge, Card, Empty, Loaded, Table } from '../ui/parts.tsx';
 import { useLoad } from '../ui/state.ts';
 import type { PageProps } from '../ui/tabbed-page.tsx';
+import { Restores } from './restores.tsx';
 
 interface Storage {
   region: string;
@@ -37,17 +38,20 @@ export function Backups({ topology: { account } }: PageProps) {
   ];
   const runs = audit.data?.value
     .filter(({ path }) => path === paths[0] || path.endsWith(paths[1] ?? ''))
+    .filter(({ body }) => Object(body).kind !== 'restore')
     .slice(0, RUNS_SHOWN);
   const commands = [
     `orrery backup --management ${management} --to ./backups --continuous --keep 7d`,
+    `orrery restore DATABASE/CONTAINER --management ${management} --from ./backups`,
     'orrery restore --from ./backups --at TIME --data ./restored',
   ];
   return (
     <>
-      <Card title="Back up and restore">
+      <Restores />
+      <Card title="Commands">
         <p class="muted">
           A backup is a command that you run with a read-write key in ORRERY_KEY, and its folder stays with
-          you. A restore writes a new data directory, and never changes this account.
+          you. A restore brings back one database or container, or the whole account as a new data directory.
         </p>
         <pre>{commands.join('\n')}</pre>
       </Card>

@@ -16,6 +16,7 @@ const KINDS: Record<string, [label: string, tone: Tone]> = {
   split: ['Split', 'plain'],
   merge: ['Merge', 'plain'],
   setting: ['Setting', 'plain'],
+  drop: ['Drop', 'warn'],
   alert: ['Alert', 'bad'],
 };
 
@@ -47,7 +48,10 @@ export function Events() {
           return rows.length > 0 ? (
             <Table head={['Time', 'Kind', 'Event']} rows={rows} />
           ) : (
-            <Empty title="No events" text="Failovers, changes of regions, splits and alerts appear here." />
+            <Empty
+              title="No events"
+              text="Failovers, changes of regions, splits, drops and alerts appear here."
+            />
           );
         }}
       </Loaded>

@@ -1,5 +1,5 @@
 /** An operator's visit: faults, metrics, slow operations, administration, and an account with many regions. */
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { promisify } from 'node:util';
@@ -270,6 +270,35 @@ test('the backups page gives a command that works, and lists its run', async () 
   await page.reload();
   await page.getByRole('row', { name: 'primary key 127.0.0.1 Accepted' }).first().waitFor();
   await inspectWidths('backups');
+});
+
+test('the backups page lists a drop, and restores the container', async () => {
+  const cwd = mkdtempSync(`${tmpdir()}/orrery-console-`);
+  const client = new SqlClient(server.endpoint);
+  await client.makeContainer('lost', 'orders');
+  const link = '/dbs/lost/colls/orders';
+  await client.create(`${link}/docs`, 'a');
+  await visit('admin', { tab: 'backups' });
+  await see('none is running');
+  const program = new URL('../../dist/cli/launch.cjs', import.meta.url).pathname;
+  const argv = [program, 'backup', '--to', cwd, '--continuous', '--management', server.management];
+  const backup = spawn(process.execPath, argv, { stdio: 'ignore' });
+  onTestFinished(async () => {
+    client.close();
+    await new Promise((resolve) => backup.on('exit', resolve).kill());
+    rmSync(cwd, { recursive: true });
+  });
+  await page.getByText('none is running').waitFor({ state: 'detached' });
+  expect((await client.ask('DELETE', link)).status).toBe(204);
+  await click('Restore lost/orders');
+  await inspect(page, 'restore-dialog');
+  await fill({ Moment: 'yesterday' });
+  expect(await submit()).toContain('at must be a time with a zone');
+  await fill({ Moment: '', 'New name': 'found' });
+  expect(await submit()).toBeUndefined();
+  await see('Items: 1, in lost/found');
+  await inspectWidths('restores');
+  expect((await client.read('/dbs/lost/colls/found/docs', 'a')).status).toBe(200);
 });
 
 test('25 regions have names on a map that zooms, a matrix, and one card for equal versions', async () => {

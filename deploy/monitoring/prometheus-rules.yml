@@ -71,3 +71,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The region {{ $labels.region }} has not reached its object storage for five minutes."
+      - alert: OrreryBackupOverdue
+        expr: orrery_backup_age_seconds > orrery_backup_age_limit_seconds
+        labels: { severity: warning }
+        annotations:
+          summary: "The newest backup is older than its schedule allows."

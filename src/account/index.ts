@@ -34,6 +34,7 @@ export type { RangePosition } from './commands/fencing.ts';
 export { mustTakeOver } from './commands/fencing.ts';
 export { type NameReport, purgeTimeOf } from './commands/former-names.ts';
 export { dueReport, MERGED_PARTITIONS_MAX } from './commands/merges.ts';
+export { demandRestoreVersion, STAGING_DATABASE } from './commands/restores.ts';
 export {
   demandIndexVersion,
   INDEX_HEARTBEAT_MS,
@@ -48,6 +49,7 @@ export {
   STALENESS_MAX,
   STALENESS_MIN,
 } from './consistency-policy.ts';
+export { type ContainerDrop, dropsBy } from './container-drops.ts';
 export type { AccountChange } from './directory/account-change.ts';
 export type { Directory } from './directory/directory.ts';
 export {

@@ -1,6 +1,7 @@
 /** The prober's containers, one in each shard. They replicate like any other, and are hidden from users. */
 import { containerRid, databaseRid, normalizeContainer, RID_NUMBER_MAX } from '../resource/index.ts';
 import { type Decision, nameTaken, stamp, step } from './commands/decision.ts';
+import { STAGING_DATABASE } from './commands/restores.ts';
 import { DROPPED_DATABASE } from './dropped-containers.ts';
 import type { AccountState, ContainerRecord } from './state.ts';
 
@@ -14,12 +15,12 @@ export function isProbeContainer(container: ContainerRecord | undefined): boolea
   return container?.databaseRid === PROBE_DATABASE_RID;
 }
 
-/** Whether the database is the prober's, or that of the dropped containers. */
+/** Whether the database is the prober's, or that of the dropped or the staged containers. */
 export function isHiddenDatabase(rid: string | undefined): boolean {
-  return rid === PROBE_DATABASE_RID || rid === DROPPED_DATABASE.rid;
+  return rid === PROBE_DATABASE_RID || rid === DROPPED_DATABASE.rid || rid === STAGING_DATABASE.rid;
 }
 
-/** All containers except the prober's and the dropped ones. */
+/** All containers except those of the hidden databases. */
 export function userContainers({ containers }: AccountState): ContainerRecord[] {
   return Object.values(containers).filter(({ databaseRid }) => !isHiddenDatabase(databaseRid));
 }

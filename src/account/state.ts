@@ -190,6 +190,8 @@ export interface ContainerRecord {
   readonly formerNames?: readonly FormerName[];
   /** Set while the container is dropped, and kept for its change streams. See dropped-containers.ts. */
   readonly dropped?: { readonly database: string; readonly keptUntilMs: number };
+  /** Set while a restore fills the container: what it becomes then. See commands/restores.ts. */
+  readonly staged?: { readonly databaseRid: string; readonly definition: ContainerDefinition };
   /** For a global secondary index: what its builder has last reported. */
   readonly build?: IndexBuild;
 }

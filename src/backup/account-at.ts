@@ -6,6 +6,7 @@ import {
   type AccountState,
   applyCommand,
   type ContainerRecord,
+  dropsBy,
   servingRegions,
   stateAfter,
   withoutShards,
@@ -25,6 +26,19 @@ export function changeTime({ atMs, databases, containers, offers, scripts }: Acc
   return Math.floor(atMs ?? 1000 * Math.max(0, ...seconds));
 }
 
+/** The account at the beginning of the chain, and all its later changes. */
+export async function readHistory(
+  blobs: BlobStore,
+  chain: Chain,
+): Promise<{ start: AccountState; changes: AccountChange[] }> {
+  const parts: AccountHistory[] = [];
+  for await (const block of readBlocks(blobs, chain.account.name, chain.account.sizeBytes))
+    parts.push(JSON.parse(block.toString()));
+  const start = parts[0]?.start;
+  assert(start !== undefined, 'a chain begins with the whole account');
+  return { start: stateAfter(start, []), changes: parts.flatMap((part) => part.changes) };
+}
+
 /**
  * The account as it was at `atMs`, with new origins. Partitions and fences are the latest that the chain
  * knows, since a write from before a split or a failover may have reached the log after it. `deleted` has
@@ -40,14 +54,11 @@ export async function accountAt(
   /** The origins that were removed or wiped by then. */
   readonly retired: AccountState['retiredOrigins'];
   readonly deleted: ReadonlySet<string>;
+  /** The rids of the containers that were dropped in the millisecond after `atMs`. */
+  readonly ending: ReadonlySet<string>;
   readonly created: readonly ContainerRecord[];
 }> {
-  const parts: AccountHistory[] = [];
-  for await (const block of readBlocks(blobs, chain.account.name, chain.account.sizeBytes))
-    parts.push(JSON.parse(block.toString()));
-  const start = parts[0]?.start;
-  assert(start !== undefined, 'a chain begins with the whole account');
-  const changes = parts.flatMap((part) => part.changes);
+  const { start, changes } = await readHistory(blobs, chain);
   const cut = changes.findIndex((change) => changeTime(change) > atMs);
   const later = cut < 0 ? [] : changes.splice(cut);
   const sharded = stateAfter(start, changes);
@@ -71,7 +82,9 @@ export async function accountAt(
   );
   const created = [...records.values()].filter(({ rid }) => !(rid in containers));
   const restored = { ...then, containers, epoch, next, fencing, ...restoredOriginsOf(sharded) };
-  return { state: withNewOrigins(restored), retired: then.retiredOrigins, deleted, created };
+  const nextChanges = later.filter((change) => changeTime(change) === atMs + 1);
+  const ending = new Set(nextChanges.flatMap((change) => dropsBy(then, change)).map(({ rid }) => rid));
+  return { state: withNewOrigins(restored), retired: then.retiredOrigins, deleted, ending, created };
 }
 
 /** The chain's latest geo-fences and access rules: a restore must not lift a fence or undo a revocation. */

@@ -1,4 +1,4 @@
-/** Backups into a folder or a bucket, and restores into a new data directory. */
+/** Backups into a folder or a bucket, and restores from there, on this machine's disk and clock. */
 import {
   type AccountState,
   demandWithinFences,
@@ -7,33 +7,31 @@ import {
   type GeoFence,
   openEmbeddedDirectory,
 } from '../account/index.ts';
-import type { BackupRequest } from '../api/management/index.ts';
+import type { BackupRequest, RestorePiece } from '../api/management/index.ts';
+import type { RestoreResult } from '../api/protocol/index.ts';
 import { type BlobStore, createFileBlobStore, openFileLog, readKeyFile } from '../log/index.ts';
 import { checkpointFolder, DataDirectory, markCaughtUp } from '../region/index.ts';
 import { createNodeDisk, createNodeRuntime, type Disk, type Runtime, sleep } from '../runtime/index.ts';
 import { BackupError } from './backup-catalog.ts';
-import { type BackupPlace, openForWriting, whileReading } from './backup-place.ts';
+import { type BackupPlace, openForWriting, type WritableBackup, whileReading } from './backup-place.ts';
+import { type BackupProgress, throttled } from './backup-progress.ts';
 import { type BackupSummary, BackupWriter } from './backup-writer.ts';
 import { withTtlDisabled } from './disable-ttl.ts';
 import { decrypted, encryptedForWriting } from './encrypted-backup.ts';
+import { type BackupSource, type LiveRestore, readBackup, restoreIntoAccount } from './live/live-restore.ts';
+import { OrderedRestores } from './live/ordered-restores.ts';
+import { type BackedUpDrop, listDrops } from './live/selection.ts';
 import { planRestore, type RestorePlan, restoreRegion } from './restore.ts';
 
 const PASS_EVERY_MS = 1000;
-const PROGRESS_EVERY_MS = 1000;
 /** Attempts at the last pass: a concurrent trim or split can make a pass fail. */
 const ATTEMPTS_MAX = 3;
 /** A continuous backup is pruned this many times in each retention period (`keepMs`). */
 const PRUNES_PER_KEEP = 20;
 
-export interface BackupProgress {
-  readonly phase: string;
-  readonly doneBytes: number;
-  readonly totalBytes?: number;
-}
-
 export interface FolderBackup {
   /** Sends one request to the server, signed with the date `nowMs`. */
-  readonly ask: (request: BackupRequest, nowMs: number) => Promise<Buffer>;
+  readonly ask: (request: BackupRequest | RestorePiece, nowMs: number) => Promise<Buffer>;
   readonly to: BackupPlace;
   /** The path of `--encryption-key-file`, which is read again before each pass. */
   readonly keyFile?: string | undefined;
@@ -49,72 +47,115 @@ export interface FolderBackup {
   readonly onWarning?: (message: string) => void;
 }
 
-/** Passes on the first report of each phase, and then one a second. */
-function throttled(report: (progress: BackupProgress) => void): (progress: BackupProgress) => void {
-  const runtime = createNodeRuntime();
-  let last = { phase: '', ms: 0 };
-  return (progress) => {
-    if (progress.phase === last.phase && runtime.monotonicMs() - last.ms < PROGRESS_EVERY_MS) return;
-    last = { phase: progress.phase, ms: runtime.monotonicMs() };
-    report(progress);
-  };
-}
-
 /** @throws BackupError, and whatever fails the last pass repeatedly. */
 export async function backUpToFolder(options: FolderBackup): Promise<void> {
-  const { to, keyFile, keepMs, ask, goesOn, onProgress, onPass, onRetry, onWarning } = options;
+  const { to, keyFile, onWarning } = options;
   const [runtime, disk] = [createNodeRuntime(), createNodeDisk()];
   let keys = await readKeyFile({ runtime, disk }, keyFile);
   const encrypt = (stored: BlobStore) => encryptedForWriting(runtime, stored, keys);
   const backup = await openForWriting(runtime, disk, to, encrypt);
-  const report = throttled(onProgress);
+  const report = throttled(runtime, options.onProgress);
+  const ask: LiveRestore['ask'] = (request) => options.ask(request, runtime.nowMs());
+  const read: LiveRestore['read'] = (use) => readBackup({ runtime, disk, from: to, keyFile }, use);
+  const restores = new OrderedRestores({ runtime, disk, ask, read, onWarning });
   let writer: BackupWriter | undefined;
+  let retentionMs = 0;
   try {
     const run = runtime.uuid();
     const encrypted = await encrypt(backup.blobs);
-    const marks = { run, ...(encrypted && { isEncrypted: true }) };
+    const marks = { run, isContinuous: options.goesOn(), ...(encrypted && { isEncrypted: true }) };
     writer = await BackupWriter.open(
       {
         blobs: encrypted ?? backup.blobs,
         // Shard leaders would stage plain bytes: they lack the backup's data keys.
         bucket: encrypted ? undefined : backup.bucket,
         onWarning,
-        ask: (request) => ask({ ...request, ...marks }, runtime.nowMs()),
+        ask: (request) => options.ask({ ...request, ...marks }, runtime.nowMs()),
         onProgress: (doneBytes) => report({ phase: 'copying', doneBytes }),
+        onListing(listing) {
+          retentionMs = listing.retentionMs ?? 0;
+          restores.take(listing.restores ?? []);
+        },
       },
       run,
     );
-    let pruneAtMs = 0;
-    for (let failures = 0; ; await sleep(runtime, PASS_EVERY_MS)) {
-      const isLast = !goesOn();
+    const rotateKeys = async () => {
       keys = await readKeyFile({ runtime, disk }, keyFile).catch(({ message }: Error) => {
         onWarning?.(`${message}; keeping the former keys`);
         return keys;
       });
       encrypted?.rotate(keys);
-      try {
-        let summary = await writer.pass();
-        if (keepMs !== undefined && (isLast || runtime.monotonicMs() >= pruneAtMs)) {
-          pruneAtMs = runtime.monotonicMs() + keepMs / PRUNES_PER_KEEP;
-          // Uses the earlier of this machine's time and the server's, so that a fast clock cannot prune too
-          // much.
-          const horizonMs = Math.floor(Math.min(runtime.nowMs(), summary.untilMs)) - keepMs;
-          const prunedBytes = await writer.prune(horizonMs);
-          if (!(await backup.isBeingRestored())) await writer.sweep();
-          summary = { ...summary, fromMs: Math.max(summary.fromMs, horizonMs), prunedBytes };
-        }
-        onPass(summary, encrypted?.keyId);
-        if (isLast) return;
-      } catch (error) {
-        if (error instanceof BackupError) throw error;
-        if (!isLast) onRetry(error);
-        else if (++failures === ATTEMPTS_MAX) throw error;
-      }
-    }
+      return encrypted?.keyId;
+    };
+    await makePasses(options, { runtime, backup, writer, rotateKeys, retentionMs: () => retentionMs });
   } finally {
+    await restores.settled();
     await writer?.release();
     await backup.close();
   }
+}
+
+interface OpenBackup {
+  readonly runtime: Runtime;
+  readonly backup: WritableBackup;
+  readonly writer: BackupWriter;
+  /** Moves to the newest key of the file, and returns its id. */
+  readonly rotateKeys: () => Promise<string | undefined>;
+  /** See `BackupListing`. */
+  readonly retentionMs: () => number;
+}
+
+async function makePasses(
+  { keepMs: wantedMs, goesOn, onPass, onRetry, onWarning }: FolderBackup,
+  { runtime, backup, writer, rotateKeys, retentionMs }: OpenBackup,
+): Promise<void> {
+  let pruneAtMs = 0;
+  for (let failures = 0; ; await sleep(runtime, PASS_EVERY_MS)) {
+    const isLast = !goesOn();
+    const keyId = await rotateKeys();
+    try {
+      let summary = await writer.pass();
+      if (wantedMs !== undefined && (isLast || runtime.monotonicMs() >= pruneAtMs)) {
+        const keepMs = Math.max(wantedMs, retentionMs());
+        if (keepMs > wantedMs)
+          onWarning?.(
+            `the account's backupPolicy keeps ${keepMs / 3_600_000} hours, so --keep is raised to that`,
+          );
+        pruneAtMs = runtime.monotonicMs() + keepMs / PRUNES_PER_KEEP;
+        // The earlier of this machine's time and the server's, so that a fast clock cannot prune too much.
+        const horizonMs = Math.floor(Math.min(runtime.nowMs(), summary.untilMs)) - keepMs;
+        const prunedBytes = await writer.prune(horizonMs);
+        if (!(await backup.isBeingRestored())) await writer.sweep();
+        summary = { ...summary, fromMs: Math.max(summary.fromMs, horizonMs), prunedBytes };
+      }
+      onPass(summary, keyId);
+      if (isLast) return;
+    } catch (error) {
+      if (error instanceof BackupError) throw error;
+      if (!isLast) onRetry(error);
+      else if (++failures === ATTEMPTS_MAX) throw error;
+    }
+  }
+}
+
+/** The backup that a command reads. */
+type Reading = Pick<BackupSource, 'from' | 'keyFile'>;
+
+/** See `restoreIntoAccount`. */
+export function restoreIntoServer(
+  options: Reading & Pick<LiveRestore, 'order' | 'onProgress'> & Pick<FolderBackup, 'ask'>,
+): Promise<RestoreResult> {
+  const [runtime, disk] = [createNodeRuntime(), createNodeDisk()];
+  return restoreIntoAccount({
+    ...{ ...options, runtime, disk },
+    read: (use) => readBackup({ ...options, runtime, disk }, use),
+    ask: (request) => options.ask(request, runtime.nowMs()),
+  });
+}
+
+/** See `listDrops`. */
+export function listBackedUpDrops(options: Reading): Promise<BackedUpDrop[]> {
+  return readBackup({ ...options, runtime: createNodeRuntime(), disk: createNodeDisk() }, listDrops);
 }
 
 export interface FolderRestore {
@@ -151,7 +192,7 @@ async function restoreLocked(
   backup: BlobStore,
   { data, atMs, onProgress, allowedRegions, disableTtl }: FolderRestore,
 ): Promise<RestorePlan> {
-  const report = throttled(onProgress);
+  const report = throttled(runtime, onProgress);
   const during = (phase: string) => (doneBytes: number, totalBytes: number) =>
     report({ phase, doneBytes, totalBytes });
   await DataDirectory.demandVacant(disk, data);

@@ -22,6 +22,8 @@ export interface BackupServiceOptions {
   readonly deployment: Pick<Deployment, 'directory' | 'status' | 'backup'>;
   /** The log of the account directory. */
   readonly accountLog: Log;
+  /** Adds to a listing. */
+  readonly extras?: Pick<BackupListing, 'retentionMs' | 'restores'>;
 }
 
 /** How long a listing waits for the writes of the other regions. */
@@ -59,6 +61,7 @@ export async function serveBackup(options: BackupServiceOptions, request: Backup
   const statuses = await Promise.all(state.regions.map((region) => deployment.status(region.name)));
   const listing: BackupListing = {
     ...held,
+    ...options.extras,
     logs,
     bases,
     fingerprint,

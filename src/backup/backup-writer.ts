@@ -30,6 +30,7 @@ export interface BackupWriterOptions {
   readonly ask: (request: BackupRequest) => Promise<Buffer>;
   /** Called with the bytes that the pass has copied so far. */
   readonly onProgress: (copiedBytes: number) => void;
+  readonly onListing?: (listing: BackupListing) => void;
 }
 
 /** What a backup covers after a pass. */
@@ -54,6 +55,7 @@ export class BackupWriter {
   /** The logs of the last listing. */
   #serverLogs: BackupListing['logs'] = [];
   #origin: number;
+  #isSameAccount = false;
   #copiedBytes = 0;
   /** The latest time of the entries that the pass has copied. */
   #timeMax: HybridTime = 0;
@@ -140,7 +142,10 @@ export class BackupWriter {
   }
 
   #ask(query: BackupQuery): Promise<Buffer> {
-    return this.#options.ask({ ...query, id: this.#catalog.id, origin: this.#origin });
+    const { id, chains } = this.#catalog;
+    // Until a listing has shown that the server has this account, the backup must not vouch for it.
+    const covered = this.#isSameAccount && { coveredMs: chains.at(-1)?.untilMs ?? 0 };
+    return this.#options.ask({ ...query, ...covered, id, origin: this.#origin });
   }
 
   async #list(chain: Chain | undefined): Promise<BackupListing> {
@@ -152,8 +157,11 @@ export class BackupWriter {
     const listing = JSON.parse(answer.toString()) as BackupListing;
     this.#origin = listing.origin;
     this.#staged.note(listing);
-    if ((this.#catalog.fingerprint ?? listing.fingerprint) === listing.fingerprint) return listing;
-    throw new BackupError('the folder holds a backup of another account; choose another folder');
+    this.#isSameAccount = (this.#catalog.fingerprint ?? listing.fingerprint) === listing.fingerprint;
+    if (!this.#isSameAccount)
+      throw new BackupError('the folder holds a backup of another account; choose another folder');
+    this.#options.onListing?.(listing);
+    return listing;
   }
 
   async #beginChain({ origin, atMs, account, bases }: BackupListing): Promise<Chain> {

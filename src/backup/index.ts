@@ -12,6 +12,7 @@
  * - `backup-writer.ts` runs the passes, and `backup-service.ts` answers them on the server.
  * - `restore.ts` takes each partition's newest checkpoint before the requested time, and the later entries up
  *   to that time whose causal dependencies are included. The result is a new account.
+ * - `live` restores one database or container into a running account (decision 145).
  * - `prune.ts` drops what no restore within the retention period needs.
  * - `backup-place.ts` opens a folder or a bucket, and `bucket-blobs.ts` stores blobs as S3 objects.
  * - `encrypted-backup.ts` encrypts the blobs of either place.
@@ -20,10 +21,14 @@
  */
 
 export { signBackupRequest } from '../api/management/index.ts';
+export { parseRestoreTime } from '../api/protocol/index.ts';
 export { BackupError } from './backup-catalog.ts';
-export { type BackupProgress, backUpToFolder, restoreFromFolder } from './backup-folders.ts';
+export { backUpToFolder, listBackedUpDrops, restoreFromFolder, restoreIntoServer } from './backup-folders.ts';
 export type { BackupPlace } from './backup-place.ts';
+export type { BackupProgress } from './backup-progress.ts';
 export { serveBackup } from './backup-service.ts';
 export { type BackupSummary, BackupWriter } from './backup-writer.ts';
 export { BucketBlobs } from './bucket-blobs.ts';
+export { restoreIntoAccount } from './live/live-restore.ts';
+export { RestoreTarget } from './live/restore-target.ts';
 export { planRestore, restoreRegion } from './restore.ts';

@@ -10,6 +10,7 @@ import {
   type PartitionRecord,
   userContainers,
 } from '../account/index.ts';
+import type { ListedCheckpoint } from '../api/management/index.ts';
 import { type ClockSkew, hybridTime } from '../causality/index.ts';
 import { type BlobStore, type Log, type Lsn, verifyBlocks } from '../log/index.ts';
 import {
@@ -36,36 +37,47 @@ export interface RestorePlan extends EntrySource {
   readonly warnings: readonly string[];
 }
 
-type OnProgress = (doneBytes: number, totalBytes: number) => void;
+export type OnProgress = (doneBytes: number, totalBytes: number) => void;
 
 const iso = (ms: number) => new Date(ms).toISOString();
 const sizeOf = (blobs: readonly { readonly sizeBytes: number }[]) =>
   blobs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
 
+/** Picks the containers to restore from the account as it was at `momentMs`. */
+type Select = (state: AccountState, momentMs: number) => readonly ContainerRecord[];
+
 /**
- * Verifies a whole backup, and finds what it takes to restore it to `atMs`, or to its end. Damage to a blob
- * that is not needed for that is a warning. @throws BackupError, BlobDamagedError
+ * Verifies a whole backup, or what it has of the selected containers, and finds what it takes to restore that
+ * to `atMs`, or to its end. Damage to a blob that is not needed is a warning.
+ * @throws BackupError, BlobDamagedError
  */
 export async function planRestore(
   blobs: BlobStore,
   atMs: number | undefined,
   onProgress: OnProgress,
+  select?: Select,
 ): Promise<RestorePlan> {
   const { prunedMs = Number.NEGATIVE_INFINITY, chains, clockSkews = [] } = await readCatalog(blobs);
   const chain = chooseChain(chains, atMs, prunedMs);
-  const damages = await findDamage(blobs, chains, onProgress);
+  const damages = await findDamage(blobs, select ? [] : chains.flatMap(blobsOf), onProgress);
   const refusal = (reason: string) => new BackupError([reason, ...damages.values()].join('; '));
   if (damages.has(chain.account.name)) throw refusal('the account cannot be restored');
   const account = await accountAt(blobs, chain, atMs ?? Number.POSITIVE_INFINITY);
-  const before = atMs === undefined ? Number.POSITIVE_INFINITY : hybridTime(atMs + 1);
   const momentMs = atMs ?? chain.untilMs;
+  const newest = chains.findLast((one) => !damages.has(one.account.name)) ?? chain;
+  let state = withoutHidden({ ...account.state, ...(await latestPolicies(blobs, newest)) }, momentMs);
+  const selected = select?.(state, momentMs);
+  if (selected !== undefined) {
+    state = { ...state, containers: Object.fromEntries(selected.map((one) => [one.rid, one])) };
+    for (const damage of await findDamage(blobs, blobsOfSome(chain, selected), onProgress))
+      damages.set(...damage);
+  }
+  // Containers that end at this moment get all their writes, whatever the regions' clocks have dated them.
+  const isToEnd = atMs === undefined || selected?.every(({ rid }) => account.ending.has(rid)) === true;
+  const before = isToEnd ? Number.POSITIVE_INFINITY : hybridTime(atMs + 1);
   const warnings = [...damages.values()].map((damage) => `${damage}; this restore does not need it`);
   const partitions: PartitionPlan[] = [];
   const joint: PartitionPlan[] = [];
-  const newest = chains.findLast((one) => !damages.has(one.account.name)) ?? chain;
-  let state = { ...account.state, ...(await latestPolicies(blobs, newest)) };
-  if (Object.values(state.containers).some(({ dropped }) => dropped))
-    state = applyCommand(state, { kind: 'purgeDropped', isUrgent: true, timeMs: momentMs }).state;
   for (const container of Object.values(state.containers)) {
     const name = `${state.databases[container.databaseRid]?.id}/${container.definition.id}`;
     const copiedMs = account.deleted.has(container.rid) ? copiedUntilMs(chain, container) : momentMs;
@@ -89,19 +101,32 @@ export async function planRestore(
     warnings.push(
       `the backup may lack the last writes of ${chain.unreached.join(', ')}, which it could not reach`,
     );
-  if (atMs !== undefined) warnings.push(...skewWarnings(clockSkews, atMs));
+  if (!isToEnd) warnings.push(...skewWarnings(clockSkews, atMs));
   const containerCount = userContainers(state).length;
-  return {
-    blobs,
-    state,
-    containerCount,
-    atMs: momentMs,
-    before,
-    partitions,
-    joint,
-    retired: account.retired,
-    warnings,
-  };
+  const { retired } = account;
+  return { blobs, state, containerCount, atMs: momentMs, before, partitions, joint, retired, warnings };
+}
+
+/** Deletes the containers that were kept for change streams, or that a restore was filling. */
+function withoutHidden(account: AccountState, timeMs: number): AccountState {
+  const records = Object.values(account.containers);
+  const rids = records.filter(({ staged }) => staged).map(({ rid }) => rid);
+  const state =
+    rids.length === 0 ? account : applyCommand(account, { kind: 'discardRestored', rids, timeMs }).state;
+  if (!records.some(({ dropped }) => dropped)) return state;
+  return applyCommand(state, { kind: 'purgeDropped', isUrgent: true, timeMs }).state;
+}
+
+/** The checkpoints and entries that the chain has of these containers. */
+function blobsOfSome(
+  { checkpoints, logs }: Chain,
+  containers: readonly ContainerRecord[],
+): ListedCheckpoint[] {
+  const numbers = new Set(containers.flatMap(({ partitions }) => partitions.flatMap(lineagesOf).flat()));
+  return [
+    ...checkpoints.filter(({ name }) => numbers.has(Number.parseInt(name, 10))),
+    ...[...numbers].flatMap((number) => logs[number]?.files ?? []),
+  ];
 }
 
 /** A fast clock also moves the dates of other regions' writes, because their hybrid clocks follow it. */
@@ -133,10 +158,9 @@ function chooseChain(chains: readonly Chain[], atMs: number | undefined, prunedM
 /** What is wrong with each damaged or missing blob, by its name. */
 async function findDamage(
   blobs: BlobStore,
-  chains: readonly Chain[],
+  all: readonly ListedCheckpoint[],
   onProgress: OnProgress,
 ): Promise<Map<string, string>> {
-  const all = chains.flatMap(blobsOf);
   const totalBytes = sizeOf(all);
   const damages = new Map<string, string>();
   let doneBytes = 0;

@@ -4,7 +4,10 @@ import {
   type BackupProgress,
   type BackupSummary,
   backUpToFolder,
+  listBackedUpDrops,
+  parseRestoreTime,
   restoreFromFolder,
+  restoreIntoServer,
   signBackupRequest,
 } from '../backup/index.ts';
 import {
@@ -15,6 +18,7 @@ import {
   RESTORE_OPTIONS,
   readFlags,
   readObjectLocation,
+  type Values,
 } from '../config/index.ts';
 import { fetchManagement, ManagementError } from './management-client.ts';
 import { megabytes } from './storage-status.ts';
@@ -25,7 +29,6 @@ const REQUEST_TIMEOUT_MS = 60_000;
 const IDLE_REPORT_MS = 60_000;
 /** A server of an earlier release answers a dated signature with this message; see `askServer`. */
 const UNDATED_SERVER_REFUSAL = "A backup needs the account's key; pass it with --key.";
-const TIME = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
 
 const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
@@ -142,51 +145,92 @@ async function askServer(base: string, key: string, body: string, nowMs?: number
   const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   const { status, bytes } = await fetchManagement(base, '/backup', { method: 'POST', body, headers, signal });
   if (status === 200) return bytes;
-  const message = `the server answered ${status}: ${/"message":"(.*)"/.exec(bytes.toString())?.[1] ?? ''}`;
+  const message = `the server answered ${status}: ${messageIn(bytes)}`;
   if (nowMs !== undefined && message.endsWith(UNDATED_SERVER_REFUSAL)) return askServer(base, key, body);
   throw [401, 403, 404].includes(status) ? new BackupError(message) : new ManagementError(message, status);
 }
 
-/** Runs `orrery restore`. */
+function messageIn(body: Buffer): string {
+  try {
+    return String(JSON.parse(body.toString()).message ?? '');
+  } catch {
+    return '';
+  }
+}
+
+type RestoreValues = Values<typeof RESTORE_OPTIONS>;
+
+/** Runs `orrery restore`: into the running account if it is given a name, and else into a new directory. */
 export function restore(argv: readonly string[], terminal: Terminal): Promise<number> {
   const { values, positionals, problems } = readFlags(RESTORE_OPTIONS, argv, environment());
-  const { from = '', data = '', at, disableTtl } = values;
-  const found = [...problems, ...positionals.map(unexpected)];
-  if (from === '' || data === '') found.push('restore needs --from DIR and --data NEW');
-  const atMs = at === undefined ? undefined : parseTime(at);
+  const { from = '', data = '', at, list } = values;
+  const [name, ...rest] = positionals;
+  const found = [...problems, ...rest.map(unexpected), ...misusesOf(values, name)];
+  const atMs = at === undefined ? undefined : parseRestoreTime(at);
   if (Number.isNaN(atMs))
     found.push(`--at must be a time with a zone, like 2027-01-05T10:00:00Z, not '${at}'`);
-  const place = placeOf('--from', from, found);
+  const source = { from: placeOf('--from', from, found), keyFile: values.encryptionKeyFile };
   const reporter = new Reporter(terminal, values.json);
   return reporter.run(found, async () => {
-    const allowedRegions = values.allowedRegions?.split(',');
-    const plan = await restoreFromFolder({
-      from: place,
-      keyFile: values.encryptionKeyFile,
-      data,
-      atMs,
-      allowedRegions,
-      disableTtl,
-      onProgress: reporter.progress,
+    if (list) return printDrops(reporter, await listBackedUpDrops(source));
+    const common = { ...source, onProgress: reporter.progress };
+    const { disableTtl, as, key } = values;
+    if (name === undefined) {
+      const allowedRegions = values.allowedRegions?.split(',');
+      const plan = await restoreFromFolder({ ...common, data, atMs, allowedRegions, disableTtl });
+      const { containerCount: containers, warnings } = plan;
+      for (const warning of warnings) reporter.warn(warning);
+      return reporter.result(
+        { event: 'restored', data, at: iso(plan.atMs), containers, warnings },
+        `restored ${containers} container(s) as of ${iso(plan.atMs)}; next: orrery start --data ${data}`,
+      );
+    }
+    const [database = '', container] = name.split('/');
+    const { atMs: momentMs, ...result } = await restoreIntoServer({
+      ...common,
+      order: { database, container, atMs, as, disableTtl },
+      ask: (request, nowMs) => askServer(managementUrl(values), key, JSON.stringify(request), nowMs),
     });
-    for (const warning of plan.warnings) reporter.warn(warning);
-    const containers = plan.containerCount;
+    for (const warning of result.warnings) reporter.warn(warning);
     reporter.result(
-      { event: 'restored', data, at: iso(plan.atMs), containers, warnings: plan.warnings },
-      `restored ${containers} container(s) as of ${iso(plan.atMs)}; next: orrery start --data ${data}`,
+      { event: 'restored', at: iso(momentMs), ...result },
+      printable(
+        `restored ${result.containers.join(', ')} with ${result.itemCount} item(s) as of ${iso(momentMs)}`,
+      ),
     );
   });
+}
+
+/** The command has three forms, and no flag of one is ignored in another. */
+function misusesOf(values: RestoreValues, name: string | undefined): string[] {
+  const { from = '', data = '', list } = values;
+  const forms = [name !== undefined, data !== '', list].filter(Boolean).length;
+  if (from === '' || forms === 0)
+    return ['restore needs --from DIR and --data NEW, a DATABASE[/CONTAINER] or --list'];
+  if (forms > 1) return ['restore takes only one of DATABASE[/CONTAINER], --data and --list'];
+  if (name !== undefined && !/^[^/]+(\/[^/]+)?$/.test(name))
+    return [`'${name}' is not DATABASE or DATABASE/CONTAINER`];
+  return [
+    ...(values.as !== undefined && name === undefined ? ['--as needs a DATABASE[/CONTAINER]'] : []),
+    ...(list && (values.at !== undefined || values.disableTtl)
+      ? ['--list takes no --at or --disable-ttl']
+      : []),
+  ];
+}
+
+function printDrops(reporter: Reporter, drops: Awaited<ReturnType<typeof listBackedUpDrops>>): void {
+  const rows = drops.map(({ database, container, cause, atMs }) => ({
+    ...{ database, container, cause },
+    ...{ time: iso(atMs), restoreAt: iso(atMs - 1) },
+  }));
+  const lines = rows.map((row) =>
+    printable(`${row.database}/${row.container}  ${row.cause}  --at ${row.restoreAt}`),
+  );
+  reporter.result({ event: 'drops', drops: rows }, lines.join('\n') || 'the backup has no drop');
 }
 
 /** Milliseconds; NaN unless the text is a positive number with a unit. */
 function parseDuration(text: string): number {
   const [, count, unit = ''] = /^(\d{1,9}(?:\.\d+)?)([a-z])$/.exec(text) ?? [];
   return Math.ceil(Number(count) * Number(UNIT_MS[unit])) || Number.NaN;
-}
-
-/** NaN also for 30 February, which `Date.parse` would move into March. */
-function parseTime(text: string): number {
-  const day = TIME.exec(text)?.[1];
-  const ms = Date.parse(text);
-  return day !== undefined && !Number.isNaN(ms) && iso(Date.parse(day)).startsWith(day) ? ms : Number.NaN;
 }

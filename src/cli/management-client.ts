@@ -10,6 +10,11 @@ export class ManagementError extends Error {
     super(message);
     this.status = status;
   }
+
+  /** Whether the same request may succeed later. */
+  get isTransient(): boolean {
+    return this.status === undefined || [408, 429, 449, 502, 503, 504].includes(this.status);
+  }
 }
 
 /** A management listener, and the key to sign in with if it asks. */

@@ -35,6 +35,9 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
     const seeding = (await readSeeding(target))?.filter(({ isDone }) => !isDone) ?? [];
     const { body: groups } = await askManagement(target, 'GET', '/log-groups');
     const logGroups: LogGroupRow[] = Array.isArray(groups) ? groups : [];
+    const backup: BackupLine | undefined = Object(
+      (await askManagement(target, 'GET', '/backups')).body,
+    ).backup;
     if (values.json)
       terminal.out(
         JSON.stringify({
@@ -44,6 +47,7 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
           regions,
           containers,
           storage,
+          ...(backup && { backup }),
           ...(seeding.length > 0 && { seeding }),
           ...(logGroups.length > 0 && { logGroups }),
         }),
@@ -54,6 +58,7 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
       terminal.out(section('Regions', describeList(regions)));
       if (seeding.length > 0) terminal.out(section('Seeding', describeSeeding(seeding)));
       if (storage.length > 0) terminal.out(section('Storage', describeStorage(storage)));
+      if (backup) terminal.out(section('Backup', [describeBackup(backup)]));
       if (logGroups.length > 0) terminal.out(section('Log groups', describeLogGroups(logGroups)));
       terminal.out(section('Containers', describeContainers(containers)));
     }
@@ -67,6 +72,17 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
 
 function section(title: string, lines: readonly string[]): string {
   return [`\n${title}`, ...lines.map((line) => printable(line))].join('\n  ');
+}
+
+interface BackupLine {
+  readonly coveredUntil: string | null;
+  readonly ageSeconds: number;
+  readonly ageLimitSeconds: number;
+}
+
+function describeBackup({ coveredUntil, ageSeconds, ageLimitSeconds }: BackupLine): string {
+  const state = coveredUntil === null ? 'none yet' : `${Math.round(ageSeconds)} s old, up to ${coveredUntil}`;
+  return ageSeconds > ageLimitSeconds ? `${state}; overdue, since ${ageLimitSeconds} s are allowed` : state;
 }
 
 interface ContainerLine {

@@ -276,6 +276,7 @@ export class AccountNode {
     return {
       ...roles,
       backup: ({ shard, request }) => leased(shard)?.region?.storage?.backup(request),
+      load: (load) => leased(0)?.load(load),
       request: this.router.serveRequest,
       operate: this.#placement.serve,
       askApi: this.#apiNodes.serve,

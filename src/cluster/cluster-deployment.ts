@@ -3,6 +3,8 @@ import {
   type BackupRequest,
   type Deployment,
   type Growth,
+  type ItemLoad,
+  type LoadOutcome,
   type RegionMetrics,
   type RegionStatus,
   SeedingWatch,
@@ -56,6 +58,7 @@ export interface ClusterDeploymentOptions {
 }
 
 const POLL_MS = 50;
+const LOAD_TIMEOUT_MS = 30_000;
 const HANDOVER_POLL_MS = 1_000;
 
 /** The regions of a cluster, as the coordinator manages them during one term. */
@@ -258,6 +261,14 @@ export class ClusterDeployment implements Deployment {
           .catch(() => undefined)
       );
     });
+  }
+
+  /** The leader of the first shard routes the items. */
+  async load(region: string, load: ItemLoad): Promise<LoadOutcome | undefined> {
+    const leader = this.#leaderOf(region, 0);
+    return (
+      leader && this.#options.peers.call(leader.address, 'load', load, LOAD_TIMEOUT_MS).catch(() => undefined)
+    );
   }
 
   /** A damaged shard is reported by its node's log. */

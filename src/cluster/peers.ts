@@ -1,6 +1,13 @@
 /** Calls between nodes. */
 
-import type { BackupRequest, RegionMetrics, RegionStatus, ShardFill } from '../api/management/index.ts';
+import type {
+  BackupRequest,
+  ItemLoad,
+  LoadOutcome,
+  RegionMetrics,
+  RegionStatus,
+  ShardFill,
+} from '../api/management/index.ts';
 import type { ApiName, NodeOutcome } from '../api/protocol/index.ts';
 import type { ShardCall, ShardOutcome, UnservedCounts } from '../engine/index.ts';
 import type { SlowOperation } from '../monitor/index.ts';
@@ -41,6 +48,8 @@ export interface NodeCalls {
   takeUnserved(): UnservedCounts;
   slowOperations(): SlowOperation[];
   backup(call: { readonly shard: number; readonly request: BackupRequest }): Buffer | undefined;
+  /** To the leader of a region's first shard. Needs cluster version 2. */
+  load(load: ItemLoad): LoadOutcome | undefined;
   horizons(shard: number): readonly CollectedHorizon[];
   /** From a standby. A node of cluster version 1 refuses it. */
   holdLog(call: StandbyProgress & { readonly shard: number }): void;

@@ -5,7 +5,7 @@ const FOLDER = { type: 'text', placeholder: 'DIR', default: undefined, variable:
 
 /** What `orrery backup` takes. */
 export const BACKUP_OPTIONS = {
-  to: { ...FOLDER, help: 'Folder or s3://BUCKET/PREFIX: a new one, or an earlier backup of this account.' },
+  to: { ...FOLDER, help: 'Folder, s3://… or azblob://…: a new one, or an earlier backup of this account.' },
   continuous: {
     type: 'switch',
     default: false,
@@ -27,12 +27,23 @@ export const BACKUP_OPTIONS = {
 
 /** What `orrery restore` takes. */
 export const RESTORE_OPTIONS = {
-  from: { ...FOLDER, help: 'Folder or s3://BUCKET/PREFIX of the backup.' },
+  from: { ...FOLDER, help: 'Folder, s3://BUCKET/PREFIX or azblob://CONTAINER/PREFIX of the backup.' },
   data: { ...FOLDER, help: 'The data directory to create; it must be new or empty.' },
   at: {
     ...FOLDER,
     placeholder: 'TIME',
-    help: 'Moment to restore, like 2027-01-05T10:00:00Z; the end unless given.',
+    help: 'Moment to restore, like 2027-01-05T10:00:00Z; by default the last that has the data.',
+  },
+  as: {
+    ...FOLDER,
+    placeholder: 'NAME',
+    help: 'Restore the database or container under another name.',
+  },
+  list: {
+    type: 'switch',
+    default: false,
+    variable: false,
+    help: 'List the drops that the backup can undo, each with its --at.',
   },
   disableTtl: {
     type: 'switch',
@@ -42,8 +53,9 @@ export const RESTORE_OPTIONS = {
   },
   allowedRegions: {
     ...OPTIONS.allowedRegions,
-    help: 'A geo-fence in place of those that the backup violates.',
+    help: 'With --data: a geo-fence in place of those that the backup violates.',
   },
   encryptionKeyFile: { ...OPTIONS.encryptionKeyFile, help: 'Keys that open an encrypted backup.' },
-  json: OPTIONS.json,
+  ...CLIENT_OPTIONS,
+  key: OPTIONS.key,
 } as const satisfies OptionTable;

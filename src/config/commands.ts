@@ -162,9 +162,13 @@ export const COMMANDS: readonly Command[] = [
   },
   {
     name: 'restore',
-    summary: 'Create a data directory from any moment that a backup covers.',
-    usage: [['orrery restore --from DIR --data NEW [--at TIME] [flags]']],
-    example: 'orrery restore --from ./backups --at 2027-01-05T10:00:00Z --data ./restored',
+    summary: 'Restore a container, a database or a whole account from a backup.',
+    usage: [
+      ['orrery restore DATABASE[/CONTAINER] --from DIR [--at TIME] [--as NAME] [flags]'],
+      ['orrery restore --from DIR --data NEW [--at TIME] [flags]'],
+      ['orrery restore --from DIR --list'],
+    ],
+    example: 'orrery restore shop/orders --from ./backups --at 2027-01-05T10:00:00Z',
     options: RESTORE_OPTIONS,
   },
   {

@@ -6,6 +6,8 @@ import { type Directory, servingRegions } from '../account/index.ts';
 import {
   type BackupRequest,
   type Deployment,
+  type ItemLoad,
+  type LoadOutcome,
   type RegionMetrics,
   type RegionStatus,
   SeedingWatch,
@@ -249,6 +251,10 @@ export class LocalDeployment implements Deployment {
 
   async backup(region: string, request: BackupRequest): Promise<Buffer | undefined> {
     return this.#member(region).region?.storage?.backup(request);
+  }
+
+  async load(region: string, load: ItemLoad): Promise<LoadOutcome | undefined> {
+    return this.#member(region).load(load);
   }
 
   async status(region: string): Promise<RegionStatus | undefined> {

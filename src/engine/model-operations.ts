@@ -55,6 +55,8 @@ export interface PutChange extends Write {
   readonly isUnindexed?: boolean | undefined;
   /** The change feed's details call the write a patch, although it has no edits. */
   readonly isUpdate?: boolean | undefined;
+  /** `body` is a complete item from a backup, and keeps its `_ts`. Only for a staged container. */
+  readonly isRestored?: boolean | undefined;
 }
 
 interface DeleteChange extends Write {

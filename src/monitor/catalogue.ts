@@ -41,6 +41,8 @@ export const METRICS = {
   ReplicationLag: metric('gauge', 'MilliSeconds', PAIR, 'Least age of the oldest unreplicated write.'),
   RegionUp: metric('ratio', 'Percent', ['Region'], 'Health checks that the region answered.'),
   RegionFailover: metric('events', 'Count', [], 'Changes of the first region.'),
+  BackupAge: metric('gauge', 'MilliSeconds', [], 'Time since the end of the newest backup.'),
+  BackupDelay: metric('gauge', 'MilliSeconds', [], 'Time for which the next backup is overdue.'),
   DiscardedWrites: metric('events', 'Count', DISCARD, 'Acknowledged writes that lost to other writes.'),
   TotalRequests: metric('events', 'Count', REQUEST, 'Operations on items.'),
   TotalRequestUnits: metric('events', 'Count', REQUEST, 'Request units consumed.'),

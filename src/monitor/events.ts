@@ -14,7 +14,7 @@ import { namesOf } from './sampler.ts';
 export interface AccountEvent {
   /** Unix milliseconds. */
   readonly time: number;
-  readonly kind: 'failover' | 'region' | 'split' | 'merge' | 'setting' | 'alert';
+  readonly kind: 'failover' | 'region' | 'split' | 'merge' | 'setting' | 'alert' | 'drop';
   readonly message: string;
 }
 

@@ -11,6 +11,7 @@
  * - `history.ts` keeps them at three resolutions: 10 seconds for an hour, a minute for a day, and an hour for
  *   35 days.
  * - `alerts.ts` evaluates rules on that history, and calls webhooks at least once from a durable outbox.
+ * - `backups.ts` knows the age of the backup, and which containers were dropped.
  * - `sla-report.ts` computes the SLA figures from the same history.
  *
  * `slow-log.ts` stands apart: the APIs report their slow operations to it directly. It also passes every
@@ -20,6 +21,7 @@
  */
 
 export { type AlertRule, parseAlertRule, parseWebhook } from './alert-rule.ts';
+export type { BackupPolicy } from './backups.ts';
 export {
   AGGREGATIONS,
   type Aggregation,

@@ -3,6 +3,7 @@ import { type Logger, SerialQueue, type Settings } from '../base/index.ts';
 import type { UnservedCounts } from '../engine/index.ts';
 import { type Cancel, type PostWebhook, postWebhook, type Runtime } from '../runtime/index.ts';
 import { Alerts } from './alerts.ts';
+import { Backups } from './backups.ts';
 import { type AccountEvent, EVENTS_MAX, Events } from './events.ts';
 import type { Documents } from './files.ts';
 import { History, MINUTE_MS, SAMPLE_MS } from './history.ts';
@@ -36,6 +37,7 @@ export async function openMonitor(options: MonitorOptions): Promise<Monitor> {
 export class Monitor {
   readonly history: History;
   readonly alerts: Alerts;
+  readonly backups: Backups;
   readonly #options: MonitorOptions;
   readonly #files: Documents;
   readonly #events: Events;
@@ -60,6 +62,7 @@ export class Monitor {
     this.#events = new Events(options.runtime);
     const shared = { account: this.state.id, files: this.#files, history: this.history };
     this.alerts = new Alerts({ post: postWebhook, ...options, ...shared });
+    this.backups = new Backups(options.runtime, this.#files, this.alerts);
   }
 
   get state(): AccountState {
@@ -80,7 +83,9 @@ export class Monitor {
       const message = `The alert ${rule} ${state === 'firing' ? 'fired' : 'was resolved'}.`;
       return { time: Math.floor(time), kind: 'alert', message };
     });
-    return [...alerts, ...this.#events.list].sort((a, b) => b.time - a.time).slice(0, EVENTS_MAX);
+    return [...alerts, ...this.backups.events, ...this.#events.list]
+      .sort((a, b) => b.time - a.time)
+      .slice(0, EVENTS_MAX);
   }
 
   /** The last reading of each region, in failover order. */
@@ -97,8 +102,12 @@ export class Monitor {
     await this.history.load(this.#files);
     await this.alerts.load();
     await this.#events.load(this.#files);
+    await this.backups.load();
     const { directory } = this.#options.deployment;
-    this.#unsubscribe = directory.onChange((state, previous) => this.#events.noteChange(previous, state));
+    this.#unsubscribe = directory.onChange((state, previous, change) => {
+      this.#events.noteChange(previous, state);
+      this.backups.noteChange(previous, change);
+    });
     this.#schedule();
   }
 
@@ -120,6 +129,7 @@ export class Monitor {
       await this.#sample(false);
       await this.history.save(this.#files);
       await this.#events.save(this.#files);
+      await this.backups.save(true);
     });
     await this.alerts.close();
   }
@@ -139,7 +149,9 @@ export class Monitor {
     await this.#sample(true);
     await this.alerts.evaluate();
     await this.#events.save(this.#files);
-    if (this.#ticks++ % (MINUTE_MS / SAMPLE_MS) === 0) await this.history.save(this.#files);
+    const isDue = this.#ticks++ % (MINUTE_MS / SAMPLE_MS) === 0;
+    await this.backups.save(isDue);
+    if (isDue) await this.history.save(this.#files);
   }
 
   #inBackground(work: () => Promise<void>): Promise<void> {
@@ -180,8 +192,10 @@ export class Monitor {
         });
       }
     }
-    this.history.add(sampler.finish(this.#sampledState), overdueWrites(this.readings));
+    const samples = new Map([...sampler.finish(this.#sampledState), ...this.backups.samples]);
+    this.history.add(samples, overdueWrites(this.readings));
     this.#sampledState = this.state;
+    await this.backups.addDefaultRule();
   }
 
   /** The reading to subtract from this one; undefined to count from zero, as after a region's restart. */

@@ -90,6 +90,7 @@ export {
   openConflicts,
 } from './read/open-conflicts.ts';
 export type { SourceView } from './read/partition-source.ts';
+export { storedItemBytes, storedItems } from './read/stored-items.ts';
 export type { PartitionTable, ReplicatedPartition } from './replicated-partition.ts';
 export {
   latestParts,

@@ -7,7 +7,7 @@ export interface ReplicatedPartition {
   readonly number: PartitionNumber;
   /** The writes that are durable and applied in this region. Mutated in place; clone it to retain it. */
   readonly vector: VersionVector;
-  readonly prepared: Pick<PreparedParts, 'hasFinished' | 'isFenced' | 'isReplaced'>;
+  readonly prepared: Pick<PreparedParts, 'hasFinished' | 'isFenced' | 'isReplaced' | 'own'>;
   /** LSN of the last durable entry. */
   tail(): Lsn;
   /**

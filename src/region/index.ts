@@ -13,6 +13,7 @@
  * The folders hold the background work:
  * - `storage` writes checkpoints, trims the log, seeds other regions, serves backups and watches the disk.
  * - `jobs` splits and merges ranges, expires items and scrubs the log.
+ * - `restore` reads the items of a backup's containers, and writes them into a running account.
  * - `moves` copies partitions between shards, and balances the shards.
  *
  * `access` checks keys, tokens and IP rules. `admission.ts` holds a new or wiped region back until it has
@@ -40,6 +41,7 @@ export type { Region } from './region-interface.ts';
 export type { RegionMedia } from './region-media.ts';
 export { DIRTY_BYTES } from './region-memory.ts';
 export type { RegionAddresses, RegionOptions } from './region-options.ts';
+export { type ScratchItems, withScratchItems } from './restore/scratch-region.ts';
 export { AccountSpace } from './storage/account-space.ts';
 export { copyBlob, PIECE_BYTES } from './storage/copy-blob.ts';
 export {

@@ -3,7 +3,13 @@
  * its listener stays the same. It also reopens itself after a failure of its store.
  */
 
-import type { RegionMetrics, RegionStatus, ShardFill } from '../api/management/index.ts';
+import type {
+  ItemLoad,
+  LoadOutcome,
+  RegionMetrics,
+  RegionStatus,
+  ShardFill,
+} from '../api/management/index.ts';
 import { SerialQueue } from '../base/index.ts';
 import { UnservedRequests } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
@@ -15,6 +21,7 @@ import { wipeRegion } from './region-files.ts';
 import { RegionGate } from './region-gate.ts';
 import type { Region } from './region-interface.ts';
 import { RegionOpener } from './region-opener.ts';
+import { loadItems } from './restore/load-items.ts';
 import { FillTally } from './storage/fill-tally.ts';
 
 export class LocalRegion {
@@ -126,6 +133,12 @@ export class LocalRegion {
     if (this.#isDown) return undefined;
     this.region?.storage?.tally();
     return { ...this.#tally.read(), isAdmitted: this.#gate.isAdmitted };
+  }
+
+  /** Undefined unless the region serves. */
+  async load(load: ItemLoad): Promise<LoadOutcome | undefined> {
+    const open = this.#opener.current;
+    return open && this.isServing ? loadItems(open.engine, load) : undefined;
   }
 
   metrics(): RegionMetrics | undefined {

@@ -29,6 +29,8 @@ interface Open extends RegionDisk {
   readonly store: Store;
   readonly api: SqlApi;
   readonly apis: RegionApis;
+  /** Reaches all shards of the region. */
+  readonly engine: Region['engine'];
   readonly scrub: LogScrub;
   readonly stopTableScrub: () => void;
   /** The store has run out of space, and serves reads until there is room to reopen it. */
@@ -122,12 +124,12 @@ export class RegionOpener {
         throw failure;
       }
       void store.files?.damaged.then(fail);
-      const { api, apis } = this.#createApis(region, fail, isOver);
+      const { api, apis, engine } = this.#createApis(region, fail, isOver);
       const { runtime, disk, paths } = this.#options;
       const stopTableScrub = scrubTables({ disk, directory: paths.store }, runtime, fail);
       const scrub = new LogScrub({ runtime, log, onDamage: (damage) => this.#warnOfRot(damage) });
       this.#addresses = region.addresses;
-      open = { region, storage, log, store, api, apis, scrub, stopTableScrub };
+      open = { region, storage, log, store, api, apis, engine, scrub, stopTableScrub };
       if (failure !== undefined) void this.#awaitRoom(open);
       return open;
     } catch (error) {
@@ -177,7 +179,7 @@ export class RegionOpener {
     });
     apis.watchTtlIndexes();
     const provider = { engine, runStatement: apis.runProviderStatement.bind(apis, engine) };
-    return { apis, api: createSqlApi({ ...shared, runStatement: apis.runStatement, provider }) };
+    return { apis, engine, api: createSqlApi({ ...shared, runStatement: apis.runStatement, provider }) };
   }
 
   /** Handles a failure of the open region. Reopening recovers a failed store, but not a failed log. */

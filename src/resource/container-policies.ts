@@ -150,9 +150,13 @@ export function historyMinutes({
 }
 
 /** The property from which the time to live of items counts; undefined for their last write. */
-export function ttlPathOf({ others }: Pick<ContainerDefinition, 'others'>): string | undefined {
-  return typeof others.ttlPropertyPath === 'string' ? others.ttlPropertyPath : undefined;
+export function ttlPathOf({ others, restoredAtMs }: ContainerDefinition): string | undefined {
+  if (typeof others.ttlPropertyPath === 'string') return others.ttlPropertyPath;
+  return restoredAtMs === undefined ? undefined : RESTORED_TTL_PATH;
 }
+
+/** Stands for an item's last write, which for a restored item is the one in its `_ts`. No user's path. */
+export const RESTORED_TTL_PATH = '_ts';
 
 function checkChangeFeed(value: Json): void {
   const minutes = asObject(value, 'changeFeedPolicy').retentionDuration ?? 0;

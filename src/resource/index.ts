@@ -80,7 +80,7 @@ export {
   containerBody,
   normalizeContainer,
 } from './container-definition.ts';
-export { historyMinutes, ttlPathOf } from './container-policies.ts';
+export { historyMinutes, RESTORED_TTL_PATH, ttlPathOf } from './container-policies.ts';
 export {
   effectivePartitionKey,
   initialRangeCount,
@@ -118,10 +118,12 @@ export {
   SYSTEM_PROPERTIES,
   systemTailOf,
   TAIL_ETAG_OFFSET,
+  timestampWithin,
   type WantedMembers,
   wantedMembers,
   withoutSystemProperties,
   withSystemProperties,
+  withTimestampOf,
   withVersionOf,
 } from './item-text.ts';
 export { checkJson, NESTING_MAX } from './json-check.ts';

@@ -271,6 +271,20 @@ export function systemTailOf(complete: Buffer): number {
     : -1;
 }
 
+/** The `_ts` that ends a complete item; NaN in other texts. */
+export function timestampWithin(complete: Buffer): number {
+  let digits = complete.length - 1;
+  while (digits > 0 && isDigit(complete[digits - 1] as number)) digits--;
+  const isTail = digits >= TS_MEMBER.length && spells(complete, digits - TS_MEMBER.length, TS_MEMBER);
+  return isTail ? Number(complete.toString('latin1', digits, complete.length - 1)) : Number.NaN;
+}
+
+/** A complete item with the `_ts` of another. Both must come from `withSystemProperties`. */
+export function withTimestampOf(complete: Buffer, other: Buffer): Buffer {
+  const at = (item: Buffer) => item.lastIndexOf('"_ts":');
+  return Buffer.concat([complete.subarray(0, at(complete)), other.subarray(at(other))]);
+}
+
 const isDigit = (byte: number): boolean => byte >= 0x30 && byte <= 0x39;
 
 /** Longer than what `withSystemProperties` writes from the etag on. */

@@ -28,13 +28,15 @@ interface ModelTraits {
   readonly mayBeUnsharded?: true;
   /** The API derives the vector policy from indexes that users can drop and change. */
   readonly ownsVectors?: true;
+  /** Clients see the time in an item's etag as its timestamp, so a restore keeps the etag in its text. */
+  readonly showsEtagTime?: true;
   /** The containers that share a database's throughput are placed in one shard. */
   readonly staysWithDatabase?: true;
 }
 
 const NO_TRAITS: ModelTraits = {};
 const TRAITS: Readonly<Record<Model['api'], ModelTraits>> = {
-  table: { forwardsCatalogChanges: true },
+  table: { forwardsCatalogChanges: true, showsEtagTime: true },
   mongo: {
     hasChangeStreams: true,
     hasJointCommits: true,

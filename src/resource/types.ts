@@ -78,6 +78,8 @@ export interface ContainerDefinition {
   };
   /** The container's global secondary indexes. The account keeps this list. */
   readonly indexedBy?: readonly { readonly id: string; readonly rid: string }[];
+  /** The Unix millisecond as of which a restore has filled the container. Those items keep their `_ts`. */
+  readonly restoredAtMs?: number;
 }
 
 /** Request units per second, provisioned by hand or scaled between a tenth and all of `maxThroughput`. */

@@ -46,6 +46,7 @@ import { beginMerge, reportMerge } from './merges.ts';
 import { decidePolicy } from './policies.ts';
 import { decideRegions, markWiped, renewAllOrigins, renewOrigin } from './region-commands.ts';
 import { renameContainer } from './rename-container.ts';
+import { decideRestore, type RestoreCommand, staging, withStaged } from './restores.ts';
 import { reportIndexBuild, withoutIndex, withSource } from './secondary-indexes.ts';
 import { beginSplit, finishSplit, holdSplit, reportSplit } from './splits.ts';
 import { checkThroughputLimit } from './throughput-limit.ts';
@@ -151,6 +152,7 @@ function decideUpkeep(
     | Of<'addShards' | 'inShard' | 'changeBalancing' | 'completeSerialHandover' | 'truncateContainer'>
     | Of<'reportIndexBuild'>
     | FormerNameCommand
+    | RestoreCommand
     | MoveCommand
     | RegionCommand,
 ): Decision {
@@ -172,6 +174,9 @@ function decideUpkeep(
     case 'keepDropped':
     case 'purgeDropped':
       return decideFormerName(view, command);
+    case 'publishRestored':
+    case 'discardRestored':
+      return decideRestore(view, command);
     case 'beginMove':
     case 'reportMove':
     case 'extendMove':
@@ -302,11 +307,12 @@ function createContainer(view: AccountView, command: Of<'createContainer'>): Dec
     containers: { put },
     offers: { put: offers },
   };
-  return { change, result: put[0] };
+  const decision = { change, result: put[0] };
+  return command.isStaged ? staging(state, decision) : decision;
 }
 
 function checkShared(view: AccountView, database: string): void {
-  const sharing = view.containersOf(database).filter(({ rid }) => view.offerFor(rid) === undefined).length;
+  const sharing = withStaged(view, database).filter(({ rid }) => view.offerFor(rid) === undefined).length;
   if (sharing < SHARED_CONTAINERS_MAX) return;
   throw new DatabaseError(
     'BadRequest',
@@ -320,8 +326,12 @@ function replaceContainer(state: AccountState, command: Of<'replaceContainer'>):
   checkMatch(old, command.ifMatch);
   // Inherited here and not by the caller, whose copy of the model may be stale.
   const model = command.definition.model ?? old.definition.model;
-  const { indexedBy } = old.definition;
-  const given = { ...command.definition, ...(indexedBy && { indexedBy }) };
+  const { indexedBy, restoredAtMs } = old.definition;
+  const given = {
+    ...command.definition,
+    ...(indexedBy && { indexedBy }),
+    ...(restoredAtMs && { restoredAtMs }),
+  };
   const definition = model === undefined ? inheriting(state, given) : { ...given, model };
   checkReplacement(old.definition, definition);
   const result: ContainerRecord = { ...old, ...stamp(state, command), definition };

@@ -23,6 +23,7 @@ import type { TakeOverCommand } from './fencing.ts';
 import type { FormerNameCommand } from './former-names.ts';
 import type { MergeReport } from './merges.ts';
 import type { PolicyCommand } from './policies.ts';
+import type { RestoreCommand } from './restores.ts';
 import type { RoleCommand } from './role-commands.ts';
 import type { TrimCommand } from './trims.ts';
 
@@ -85,6 +86,8 @@ export type Command =
       readonly throughput?: Throughput | undefined;
       /** Set by the coordinator: shards that get no range, unless it must lie with other containers. */
       readonly avoidedShards?: readonly number[];
+      /** Hides the container until `publishRestored`. Needs cluster version 2. */
+      readonly isStaged?: boolean;
       readonly timeMs: number;
     }
   | {
@@ -211,6 +214,7 @@ export type Command =
   | MoveCommand
   | TrimCommand
   | FormerNameCommand
+  | RestoreCommand
   | AccessCommand
   | PolicyCommand
   | RegionCommand;
@@ -326,6 +330,8 @@ export interface CommandResults {
   readonly reportFormerNames: undefined;
   readonly keepDropped: undefined;
   readonly purgeDropped: undefined;
+  readonly publishRestored: undefined;
+  readonly discardRestored: undefined;
   readonly announceTrim: undefined;
   readonly retractTrim: undefined;
   readonly beginMove: MoveRecord;

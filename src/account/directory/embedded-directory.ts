@@ -119,8 +119,9 @@ class EmbeddedDirectory extends AccountView implements Directory {
     } catch (refusal) {
       return { refusal };
     }
-    const { change, result } = decision;
-    const entry = encodeChange({ ...change, atMs: this.#runtime.nowMs?.() });
+    const { result } = decision;
+    const change = { ...decision.change, atMs: this.#runtime.nowMs?.() };
+    const entry = encodeChange(change);
     // Refuse it here, because a failed append closes the directory. A body can grow severalfold when encoded
     // again.
     if (entry.length > ENTRY_BYTES_MAX)

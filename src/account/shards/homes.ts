@@ -15,9 +15,11 @@ export function hasJointCommits({ definition: { model } }: ContainerRecord): boo
 export function isUnshardedCollection({
   definition,
   dropped,
-}: Pick<ContainerRecord, 'definition' | 'dropped'>): boolean {
+  staged,
+}: Pick<ContainerRecord, 'definition' | 'dropped' | 'staged'>): boolean {
   return (
     !dropped &&
+    !staged &&
     traitsOf(definition.model).mayBeUnsharded === true &&
     definition.partitionKey.systemKey === true
   );

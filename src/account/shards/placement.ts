@@ -1,7 +1,9 @@
 import { traitsOf } from '../../resource/index.ts';
 import type { AccountView } from '../account-view.ts';
 import type { Command } from '../commands/command.ts';
+import { STAGING_DATABASE, withStaged } from '../commands/restores.ts';
 import { userContainers } from '../probe-container.ts';
+import type { ContainerRecord } from '../state.ts';
 import { homeShard, isUnshardedCollection } from './homes.ts';
 import { rangeCounts, shardsOf } from './shard-state.ts';
 import { staysWithKeyspace } from './shared-throughput.ts';
@@ -14,19 +16,17 @@ export function placeContainer(
   isShared: boolean,
 ): number[] {
   const { state } = view;
-  const others = view.containersOf(databaseRid);
+  const others = withStaged(view, databaseRid);
   const sibling = others.find(
     (one) => traitsOf(definition.model).staysWithDatabase && staysWithKeyspace(view, one),
   );
   if (isShared && sibling !== undefined) return Array(count).fill(shardsOf(sibling)[0]);
-  const home = homeShard(
-    state,
-    isUnshardedCollection({ definition }) ? others.filter(isUnshardedCollection) : [],
-  );
+  const isUnsharded = (one: ContainerRecord) => isUnshardedCollection({ definition: one.definition });
+  const home = homeShard(state, isUnshardedCollection({ definition }) ? others.filter(isUnsharded) : []);
   if (home !== undefined) return Array(count).fill(home);
   const width = isUnshardedCollection({ definition }) ? 1 : count;
   const avoided = new Set(avoidedShards);
-  const chosen = rangeCounts(state, userContainers(state))
+  const chosen = rangeCounts(state, [...userContainers(state), ...view.containersOf(STAGING_DATABASE.rid)])
     .flatMap((load, shard) => (avoided.has(shard) ? [] : { shard, load }))
     .sort((a, b) => a.load - b.load)
     .slice(0, width);

@@ -4,14 +4,14 @@ import { isJsonObject, type Json, sameSecret } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { HttpRequest, HttpResponse, Runtime } from '../../runtime/index.ts';
 import { type AccessControl, demandAdmitted, isDirectFromLoopback } from '../protocol/index.ts';
-import type { BackupRequest } from './storage-protocol.ts';
+import type { BackupRequest, RestorePiece } from './storage-protocol.ts';
 
 export interface BackupEndpoint {
   readonly runtime: Pick<Runtime, 'nowMs'>;
   readonly access: Pick<AccessControl, 'security' | 'admits'> & { keys(): AccountKeySet };
   /** Refuses a signature without a date on loopback too. */
   readonly requireSignIn?: boolean;
-  readonly serve: (request: BackupRequest) => Promise<Buffer>;
+  readonly serve: (request: BackupRequest | RestorePiece) => Promise<Buffer>;
 }
 
 /** The response header that names the kind of key which signed the request. */
@@ -83,7 +83,12 @@ function isWellFormed(body: Json | undefined): boolean {
   if (!isJsonObject(body) || typeof body.id !== 'string' || !/^\w{1,64}$/.test(body.id)) return false;
   const areCounts = (...values: (Json | undefined)[]) =>
     values.every((value) => Number.isSafeInteger(value) && Number(value) >= 0);
+  if (!areCounts(body.coveredMs ?? 0)) return false;
   switch (body.kind) {
+    case 'restore':
+      return (
+        [body.target, body.call, body.bytes].every((one) => typeof one === 'string') && areCounts(body.offset)
+      );
     case 'list':
       return isJsonObject(body.tails) && Number.isSafeInteger(body.revision);
     case 'entries':

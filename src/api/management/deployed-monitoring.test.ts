@@ -5,6 +5,7 @@ import { metricFamilies } from './metrics-text.ts';
 const monitor = {
   state: { regions: [] },
   history: { last: () => ({}), query: () => [] },
+  backups: {},
   alerts: { rules: [] },
 };
 const exported = metricFamilies([], [], { monitor, hasStandardNames: true }).flatMap(({ name, type }) =>

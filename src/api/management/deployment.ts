@@ -4,6 +4,7 @@ import type { ClockSkew, Origin } from '../../causality/index.ts';
 import type { OperationCounts, RegionUsage, UnservedCounts } from '../../engine/index.ts';
 import type { SlowOperation } from '../../monitor/index.ts';
 import type { LinkFault } from '../../replication/index.ts';
+import type { ItemLoad, LoadOutcome } from './restore-protocol.ts';
 import type { SeedingWatch } from './seeding-watch.ts';
 import type { BackupRequest, StorageStatus } from './storage-protocol.ts';
 
@@ -33,6 +34,8 @@ export interface Deployment {
   collect(region: string): Promise<void>;
   /** Passes a backup's request to a region. Undefined if the region is down. */
   backup?(region: string, request: BackupRequest): Promise<Buffer | undefined>;
+  /** Has a region write the items of a restore. Undefined if the region is down. */
+  load?(region: string, load: ItemLoad): Promise<LoadOutcome | undefined>;
   /** Whether the region's live processes have applied that revision of the account; cheaper than `status`. */
   hasRevision?(region: string, revision: number): Promise<boolean>;
   /** Undefined if the region is down or unresponsive. */

@@ -29,6 +29,14 @@ export {
 } from './management-api.ts';
 export { readMetrics } from './metrics-text.ts';
 export { awaitPropagation } from './propagation.ts';
+export type {
+  ItemLoad,
+  LoadOutcome,
+  RestoreCalls,
+  RestoredContainer,
+  RestoredDatabase,
+  RestoredItem,
+} from './restore-protocol.ts';
 export { SeedingWatch, type ShardFill } from './seeding-watch.ts';
 export type {
   BackupListing,
@@ -38,6 +46,7 @@ export type {
   LogDatabaseStatus,
   LogHolder,
   RegionListing,
+  RestorePiece,
   SeedingProgress,
   StagedBlocks,
   StorageStatus,

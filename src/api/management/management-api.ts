@@ -12,6 +12,7 @@ import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Monitor, oneOf } from '../../monitor/index.ts';
 import { type HttpHandler, type HttpRequest, type HttpResponse, sleep } from '../../runtime/index.ts';
+import type { RestoreOrders } from '../protocol/index.ts';
 import { accountBody, accountCommands, nameOfOrigin } from './account-body.ts';
 import { type BackupEndpoint, backupRoute } from './backup-route.ts';
 import {
@@ -45,6 +46,7 @@ import {
   shardRows,
   statuses,
 } from './region-routes.ts';
+import { backupsBody, orderRestore } from './restore-routes.ts';
 import { addShards } from './shard-routes.ts';
 import { checkFields } from './unknown-fields.ts';
 
@@ -53,6 +55,7 @@ export interface ManagementOptions extends RegionRouteOptions {
   readonly webConsole?: ConsoleBackend;
   readonly monitor?: Monitor;
   readonly backup?: BackupEndpoint;
+  readonly restores?: RestoreOrders;
   /** The port of the SQL API's global endpoint on the same host. */
   readonly globalPort?: number;
   /** The body of `GET /apis`: `endpoint`, `apis` and `regions` of the ready line, as they are now. */
@@ -104,6 +107,8 @@ export const ROUTES: readonly Route[] = [
   { method: 'GET', pattern: /^\/storage$/, isFault: false, run: storage },
   { method: 'GET', pattern: /^\/seeding$/, isFault: false, run: seeding },
   { method: 'POST', pattern: /^\/backup$/, isFault: false, run: backup },
+  { method: 'GET', pattern: /^\/backups$/, isFault: false, run: async (all) => json(200, backupsBody(all)) },
+  { method: 'POST', pattern: /^\/restores$/, isFault: false, run: restore },
   { method: 'GET', pattern: /^\/metrics$/, isFault: false, run: metrics },
   monitored('GET', /^\/slas$/, showSlas),
   monitored('GET', /^\/slow$/, listSlow),
@@ -232,6 +237,10 @@ async function showApis({ endpoints }: ManagementOptions): Promise<HttpResponse>
 
 async function backup(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
   return backupRoute(options.backup, request, bodyOf(request));
+}
+
+async function restore({ restores }: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
+  return json(202, orderRestore(restores, bodyOf(request)));
 }
 
 async function storage({ deployment }: ManagementOptions): Promise<HttpResponse> {

@@ -82,6 +82,7 @@ export function metricFamilies(
   addSeeding(page, seeding);
   addMemory(page, found);
   if (monitor !== undefined) addDiscards(page, found, monitor);
+  if (monitor !== undefined) addBackups(page, monitor);
   if (monitor !== undefined) addSlas(page, monitor);
   return page.families;
 }
@@ -98,6 +99,13 @@ function addDiscards(page: Page, found: readonly RegionMetrics[], { state }: Mon
             page.sample({ region, database, container, range: range.id, cause }, range[cause]);
     }
   });
+}
+
+function addBackups(page: Page, { backups: { status } }: Monitor): void {
+  page.family('orrery_backup_age_seconds', 'gauge', 'The time since the end of the newest backup.');
+  if (status !== undefined) page.sample({}, status.ageMs / 1000);
+  page.family('orrery_backup_age_limit_seconds', 'gauge', 'The age from which the backup is overdue.');
+  if (status !== undefined) page.sample({}, status.ageLimitMs / 1000);
 }
 
 function addSlas(page: Page, { history, alerts }: Monitor): void {

@@ -1,6 +1,7 @@
 /** The types of the storage status, and of the protocol between `orrery backup` and the server. */
 import type { AccountHistory } from '../../account/index.ts';
 import type { ClockSkew, HybridTime, Origin } from '../../causality/index.ts';
+import type { RestoreJob } from '../protocol/index.ts';
 
 export interface SeedingProgress {
   readonly copiedBytes: number;
@@ -80,11 +81,29 @@ export type BackupQuery =
   /** Ends the backup's hold on the log. */
   | { readonly kind: 'release' };
 
+/** A piece of an encoded `RestoreCalls` call, from `offset` on. The last piece gets the result as JSON. */
+export interface RestorePiece {
+  readonly kind: 'restore';
+  /** Names the restore: letters and digits. */
+  readonly id: string;
+  /** What is restored, for the audit log. */
+  readonly target: string;
+  readonly call: string;
+  readonly offset: number;
+  /** In base64. */
+  readonly bytes: string;
+  readonly isLast: boolean;
+}
+
 export type BackupRequest = BackupQuery & {
   /** Names the backup: letters and digits. */
   readonly id: string;
   /** Tells the runs of one backup apart in the audit log. */
   readonly run?: string;
+  /** The backup makes a pass every second, and runs the restores that a listing hands to it. */
+  readonly isContinuous?: boolean;
+  /** The Unix millisecond up to which the backup has committed. */
+  readonly coveredMs?: number;
   /** The backup encrypts what it gets. */
   readonly isEncrypted?: boolean;
   /** The region whose log is copied, since each region has its own order; 0 before the first listing. */
@@ -129,6 +148,9 @@ export interface BackupListing extends RegionListing {
   /** The clock skews that the running regions have recorded. */
   readonly clockSkews?: readonly ClockSkew[];
   readonly account: AccountHistory;
+  /** How far back the account's `backupPolicy` wants restores to reach, in milliseconds. */
+  readonly retentionMs?: number | undefined;
+  readonly restores?: readonly RestoreJob[];
   /** For the log of each moved partition: the logs that it was copied from, which have the same entries. */
   readonly copiedFrom?: Readonly<Record<number, readonly number[]>>;
 }

@@ -5,6 +5,6 @@ export {
   parseExtendedJson,
   toExtendedJson,
 } from './bson/index.ts';
-export { schemaWithoutTtl } from './catalog/disable-ttl.ts';
+export { schemaWithoutHistory, schemaWithoutTtl } from './catalog/restored-schema.ts';
 export { createMongoApi } from './mongo-api.ts';
 export { SpanForecast } from './session/span-forecast.ts';

@@ -32,6 +32,13 @@ export {
   StatementWriteError,
 } from './protocol.ts';
 export { PartialWriteError, RequestSteps } from './request-steps.ts';
+export {
+  parseRestoreTime,
+  type RestoreJob,
+  type RestoreOrder,
+  type RestoreOrders,
+  type RestoreResult,
+} from './restore-orders.ts';
 export { scanPages } from './scan-pages.ts';
 export { listShape, policyAdditions, withShortLists } from './slow-reports.ts';
 export { TABLE_LAYOUT } from './table-layout.ts';

@@ -1,8 +1,9 @@
 /** What the resource provider needs from the server that hosts the accounts. */
 import type { AccountKeySet, AccountState, Directory, KeyKind } from '../../account/index.ts';
-import type { Json, JsonObject, Logger } from '../../base/index.ts';
+import type { Json, JsonObject, Logger, Settings } from '../../base/index.ts';
 import type { Monitor } from '../../monitor/index.ts';
 import type { HttpHandler, Runtime } from '../../runtime/index.ts';
+import type { RestoreOrders } from '../protocol/index.ts';
 
 /** A running account. */
 export interface HostedAccount {
@@ -18,6 +19,7 @@ export interface HostedAccount {
   /** The account's management API, without sign-in. */
   readonly manage: HttpHandler;
   readonly monitor: Monitor;
+  readonly restores: RestoreOrders;
   /** The global endpoint of the NoSQL API. It adds the provider's credential to each request. */
   readonly sql: HttpHandler;
   /** Whether a failure has stopped the account's regions. It must still be closed. */
@@ -67,6 +69,7 @@ export interface TenantHost {
 export interface ProviderOptions {
   readonly runtime: Runtime;
   readonly logger: Logger;
+  readonly settings?: Settings | undefined;
   /** The origin of `--public-url`. */
   readonly publicUrl?: string | undefined;
   /** The account that the server was started with. */

@@ -1,5 +1,7 @@
 /** Point reads and queries. */
+
 import { assert } from '../../base/index.ts';
+import { etagWithin } from '../../resource/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
 import { decodeToken, encodeToken } from './continuation.ts';
 import { type EntityKey, entityEtag, idOf } from './entity.ts';
@@ -28,7 +30,10 @@ async function readEntity(
   assert(body !== undefined && etag !== undefined, 'an unconditional read has a body');
   meter.charge += charge;
   meter.examined = meter.returned = 1;
-  return writer.element(request.table, writer.stored(body, key), ['ETag', entityEtag(etag)]);
+  return writer.element(request.table, writer.stored(body, key), [
+    'ETag',
+    entityEtag(etagWithin(body) ?? etag),
+  ]);
 }
 
 async function queryEntities({ context, request, grant, writer, meter }: Exchange): Promise<HttpResponse> {

@@ -1,7 +1,8 @@
 /** Insert, replace, merge and delete, alone or as operations of a transaction. */
+
 import { type AccountState, clusterVersionOf } from '../../account/index.ts';
 import type { Change, Item, ModifyTarget } from '../../engine/index.ts';
-import { ownTtl, programOfMerge } from '../../resource/index.ts';
+import { etagWithin, ownTtl, programOfMerge } from '../../resource/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
 import { isEdmValue } from './edm.ts';
 import { Entity, type EntityKey, entityEtag, idOf, itemBody, type Properties, storedName } from './entity.ts';
@@ -64,7 +65,7 @@ export function decide(
   if (kind === 'insert' && current !== undefined) throw new TableError('EntityAlreadyExists');
   if (ifMatch !== undefined) {
     if (current === undefined) throw new TableError('ResourceNotFound');
-    if (ifMatch !== '*' && ifMatch !== entityEtag(current.etag))
+    if (ifMatch !== '*' && ifMatch !== entityEtag(etagWithin(current.body) ?? current.etag))
       throw new TableError('UpdateConditionNotSatisfied');
   }
   if (kind === 'delete') return { kind };

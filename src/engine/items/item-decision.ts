@@ -30,6 +30,7 @@ import {
   applyPatch,
   childSelfLink,
   documentRid,
+  etagWithin,
   formatEtag,
   type ItemLimits,
   inheritedRid,
@@ -41,7 +42,10 @@ import {
   programOfPatch,
   type ReadItem,
   readItem,
+  traitsOf,
   withSystemProperties,
+  withTimestampOf,
+  withVersionOf,
 } from '../../resource/index.ts';
 import { type ContainerHandle, priorityOf } from '../catalog/container-handle.ts';
 import type { IndexingChoice, ItemResult, Preconditions } from '../messages.ts';
@@ -196,6 +200,19 @@ export function putIntent(
   };
 }
 
+/** The write of an item from a backup: it keeps its time, and is indexed if it was. */
+export function restoredIntent(
+  { record }: ContainerHandle,
+  intent: PutIntent,
+  { body, isUnindexed }: { readonly body: Buffer; readonly isUnindexed: boolean | undefined },
+): PutIntent {
+  if (etagWithin(body) === undefined)
+    throw new DatabaseError('BadRequest', 'A restored item must end with its system properties.');
+  const keepTime = traitsOf(record.definition.model).showsEtagTime ? withVersionOf : withTimestampOf;
+  const render: PutIntent['render'] = (stamp) => keepTime(intent.render(stamp), body);
+  return { ...intent, render, isUnindexed: isUnindexed || undefined };
+}
+
 /** Only a policy without automatic indexing leaves a choice: in Azure, `Exclude` hides nothing otherwise. */
 function isLeftOut({ indexing: mode }: ContainerHandle, { indexing }: IndexingChoice): boolean {
   return mode === 'chosen' && indexing !== 'Include';
@@ -204,6 +221,8 @@ function isLeftOut({ indexing: mode }: ContainerHandle, { indexing }: IndexingCh
 /** @throws DatabaseError `PreconditionFailed` if `ifMatch` names another version. */
 function checkMatch(visible: StoredPut, { ifMatch }: Preconditions): void {
   if (ifMatch === undefined || ifMatch === '*' || ifMatch === etagOf(visible)) return;
+  // A restored Table entity shows the etag that it had.
+  if (ifMatch === etagWithin(visible.body)) return;
   throw new DatabaseError('PreconditionFailed', 'One of the specified pre-condition is not met.');
 }
 

@@ -25,7 +25,7 @@ import {
   traitsOf,
 } from '../../resource/index.ts';
 import { type ContainerHandle, refuseIndexWrite } from '../catalog/container-handle.ts';
-import { putIntent, readReplacement, writeCharge } from '../items/item-decision.ts';
+import { putIntent, readReplacement, restoredIntent, writeCharge } from '../items/item-decision.ts';
 import type { ItemResult } from '../messages.ts';
 import type { Change, Item, ItemTransaction, PartitionScope, PutChange } from '../model-operations.ts';
 import { LOOKUP_CHARGE, readCharge, roundCharge } from '../requests/charge.ts';
@@ -132,7 +132,7 @@ export class ModelTransaction implements ItemTransaction {
 
   #intentOf(
     id: string,
-    { body, edits, program, ttl, isUnindexed, isUpdate }: PutChange,
+    { body, edits, program, ttl, isUnindexed, isUpdate, isRestored }: PutChange,
     linkedRid: string | undefined,
   ): PutIntent {
     const item = readReplacement(
@@ -142,7 +142,8 @@ export class ModelTransaction implements ItemTransaction {
       this.#limits,
     );
     // In other data models `ttl` may be an ordinary field, so an invalid value is no error.
-    const intent = putIntent(this.#handle, item, {}, linkedRid, ownTtl);
+    const fresh = putIntent(this.#handle, item, {}, linkedRid, ownTtl);
+    const intent = isRestored ? restoredIntent(this.#handle, fresh, { body, isUnindexed }) : fresh;
     if (this.#handle.record.definition.model?.mergeRule === 'cells')
       return {
         kind: 'put',

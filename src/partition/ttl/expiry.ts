@@ -14,7 +14,7 @@ import { asBuffer } from '../../base/index.ts';
 import { unixMs } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
-import { splitPath, valueAt } from '../../resource/index.ts';
+import { RESTORED_TTL_PATH, splitPath, timestampWithin, valueAt } from '../../resource/index.ts';
 import type { StoreBatch, StoreSnapshot } from '../../store/index.ts';
 import { expiryBound, expiryKey, trailingNumber } from '../codec/store-key.ts';
 
@@ -31,6 +31,8 @@ export interface ExpiryBasis {
 
 /** When an item's time to live starts: at the Unix seconds at `ttlPath`, or else at its last write. */
 function startMs(put: StoredPut, ttlPath: string | undefined): number {
+  if (ttlPath === RESTORED_TTL_PATH)
+    return Math.min(unixMs(put.time), timestampWithin(asBuffer(put.body)) * 1000 + 999 || START_MS_MAX);
   const seconds = ttlPath && valueAt(JSON.parse(asBuffer(put.body).toString()), splitPath(ttlPath));
   if (typeof seconds !== 'number') return unixMs(put.time);
   return Math.min(START_MS_MAX, Math.max(0, Math.floor(seconds * 1000)));

@@ -2,6 +2,7 @@ import { Socket } from 'node:net';
 import {
   createSecureContext,
   createServer,
+  DEFAULT_MIN_VERSION,
   type SecureContextOptions,
   type Server,
   TLSSocket,
@@ -24,8 +25,10 @@ export type ServedCertificate = CertificateWithKey | ArchivedCertificate;
 export type ListenerTls = ServedCertificate & { readonly isRequired?: boolean | undefined };
 
 function identityOf(served: ServedCertificate): SecureContextOptions {
-  if (!('archive' in served)) return { key: served.key, cert: served.cert };
-  return { pfx: Buffer.from(served.archive, 'base64'), passphrase: served.passphrase };
+  // Accounts promise `minimalTlsVersion: Tls12`, so a flag of Node.js may raise the minimum but not lower it.
+  const minVersion = DEFAULT_MIN_VERSION === 'TLSv1.3' ? 'TLSv1.3' : 'TLSv1.2';
+  if (!('archive' in served)) return { key: served.key, cert: served.cert, minVersion };
+  return { pfx: Buffer.from(served.archive, 'base64'), passphrase: served.passphrase, minVersion };
 }
 
 /** @throws the platform's error for a wrong passphrase, or bytes that are no PKCS #12 archive with a key. */

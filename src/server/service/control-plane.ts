@@ -4,10 +4,11 @@ import {
   type ConsoleBackend,
   createManagementApi,
   type ManagementOptions,
+  type RestorePiece,
   readMetrics,
 } from '../../api/management/index.ts';
 import type { HostedAccount } from '../../api/provider/index.ts';
-import { serveBackup } from '../../backup/index.ts';
+import { RestoreTarget, serveBackup } from '../../backup/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Log } from '../../log/index.ts';
 import { activeTelemetry, type MonitorOptions, openMonitor } from '../../monitor/index.ts';
@@ -15,7 +16,7 @@ import { type AccountParts, consoleBackend, hostAccount } from './hosted-account
 import { openService, type Service, type ServiceOptions } from './service.ts';
 
 export interface ControlPlaneOptions
-  extends Omit<AccountParts, 'manage' | 'monitor' | 'settings'>,
+  extends Omit<AccountParts, 'manage' | 'monitor' | 'restores' | 'settings'>,
     Pick<MonitorOptions, 'documents' | 'logger' | 'settings'>,
     Pick<ManagementOptions, 'allowFaults' | 'globalPort' | 'endpoints'> {
   /** The log of the account directory. */
@@ -35,13 +36,18 @@ export interface ControlPlane {
 export async function openControlPlane(options: ControlPlaneOptions): Promise<ControlPlane> {
   const { runtime, deployment, accountLog, access, requireSignIn } = options;
   const monitor = await openMonitor(options);
-  const serve = async (request: BackupRequest) => {
+  const target = new RestoreTarget({ runtime, deployment });
+  const restores = target.jobs;
+  const serve = async (request: BackupRequest | RestorePiece) => {
+    if (request.kind === 'restore') return target.serve(request);
     if (options.settings?.encryptionKeyFile !== undefined && request.isEncrypted !== true)
       throw new DatabaseError(
         'Forbidden',
         'This server encrypts at rest: back up with --encryption-key-file.',
       );
-    return serveBackup({ runtime, deployment, accountLog }, request);
+    monitor.backups.noteBackup(request.coveredMs ?? 0, request.isContinuous === true);
+    const extras = { restores: restores.hear(request), retentionMs: monitor.backups.policy?.retentionMs };
+    return serveBackup({ runtime, deployment, accountLog, extras }, request);
   };
   const stopExport = activeTelemetry()?.addMetrics(monitor.state.id, () =>
     readMetrics({ deployment, monitor }, 'standard'),
@@ -49,15 +55,17 @@ export async function openControlPlane(options: ControlPlaneOptions): Promise<Co
   const manage = createManagementApi({
     ...options,
     monitor,
+    restores,
     backup: { runtime, access, requireSignIn, serve },
     webConsole: consoleBackend(options.sql, access),
   });
-  const hosted = hostAccount({ ...options, monitor, manage });
+  const hosted = hostAccount({ ...options, monitor, restores, manage });
   return {
     hosted,
     openService: (service) => openService({ ...options, ...service, defaultAccount: hosted }),
     close() {
       stopExport?.();
+      target.stop();
       return monitor.close();
     },
   };

@@ -11,7 +11,8 @@ import type { HttpHandler, Runtime } from '../../runtime/index.ts';
 import { apiConnections } from '../listeners/connection-strings.ts';
 import { readConsoleFile } from '../listeners/console-files.ts';
 
-export interface AccountParts extends Pick<HostedAccount, 'manage' | 'monitor' | 'hasFailed' | 'close'> {
+export interface AccountParts
+  extends Pick<HostedAccount, 'manage' | 'monitor' | 'restores' | 'hasFailed' | 'close'> {
   readonly runtime: Runtime;
   readonly deployment: Deployment;
   readonly access: AccountAccess;
@@ -41,6 +42,7 @@ export function hostAccount(parts: AccountParts): HostedAccount {
     changes,
     manage,
     monitor: parts.monitor,
+    restores: parts.restores,
     hasFailed: parts.hasFailed,
     close,
     keys: access.keys,

@@ -67,12 +67,14 @@ export class RequestAudit {
   }
 
   #backup(request: HttpRequest, caller: string): JsonObject | undefined {
-    const { kind, id, run } = JSON.parse(request.body.toString());
+    const { kind, id, run, target } = JSON.parse(request.body.toString());
     const name = JSON.stringify([pathOf(request), request.peer, caller, id, run]);
     const isKnown = this.#backups.has(name);
     if (kind === 'release') this.#backups.delete(name);
     else this.#backups.add(name);
-    return isKnown ? undefined : { caller, body: { kind, id } };
+    return isKnown
+      ? undefined
+      : { caller, body: { kind, id, ...(target && { target: target.slice?.(0, TEXT_LENGTH_MAX) }) } };
   }
 }
 

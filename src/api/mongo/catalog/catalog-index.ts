@@ -82,7 +82,7 @@ export class CatalogIndex {
 
   /** Undefined unless the record is that of a MongoDB container. */
   #collectionOf(account: AccountState, record: ContainerRecord | undefined): Collection | undefined {
-    if (record?.definition.model?.api !== 'mongo') return undefined;
+    if (record?.definition.model?.api !== 'mongo' || record.staged !== undefined) return undefined;
     const known = this.#tables.byRid.get(record.rid) ?? this.#tables.dropped.get(record.rid);
     if (known?.record === record) return known;
     const database = record.dropped?.database ?? account.databases[record.databaseRid]?.id;

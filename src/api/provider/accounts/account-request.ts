@@ -11,11 +11,12 @@ import {
   STALENESS_MIN,
 } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
+import type { BackupPolicy } from '../../../monitor/index.ts';
 import { isAddressRange } from '../../../runtime/index.ts';
 import { badRequest } from '../http/errors.ts';
 import { flag, integer, object, objects, required, tagMap, text } from '../http/fields.ts';
 import type { AccountRecord } from '../store.ts';
-import { historyMinutesOf, readIdentity, readSettings } from './recorded-settings.ts';
+import { backupPolicyOf, historyMinutesOf, readIdentity, readSettings } from './recorded-settings.ts';
 
 /** The account as the request wants it. What the request leaves out stays as it is. */
 export interface AccountRequest {
@@ -27,6 +28,8 @@ export interface AccountRequest {
   readonly totalThroughputLimit: number | undefined;
   /** See `AccountState.historyMinutes`. */
   readonly historyMinutes: number | undefined;
+  readonly backupPolicy: BackupPolicy | undefined;
+  readonly namesTlsVersion: boolean;
   readonly consistency: AccountState['consistency'];
   readonly security: Partial<Security>;
   readonly labels: Partial<
@@ -78,6 +81,9 @@ export function readAccountRequest(
     ?.filter((entry) => String(entry.isZoneRedundant).toLowerCase() === 'true')
     .map((entry) => regionNamed(required(text, entry, 'locationName'), current));
   const recorded = readSettings(properties, settings);
+  const tlsVersion = text(properties, 'minimalTlsVersion');
+  if (tlsVersion !== undefined && !/^Tls(11|12)?$/i.test(tlsVersion))
+    throw badRequest("'minimalTlsVersion' must be Tls, Tls11 or Tls12.");
   return {
     regions,
     multipleWriteRegions,
@@ -85,6 +91,8 @@ export function readAccountRequest(
     burstCapacity: flag(properties, 'enableBurstCapacity'),
     totalThroughputLimit: readThroughputLimit(properties),
     historyMinutes: historyMinutesOf(recorded),
+    backupPolicy: backupPolicyOf(recorded),
+    namesTlsVersion: tlsVersion !== undefined,
     consistency: checkConsistencyPolicy(consistency, { regionCount, multipleWriteRegions, isUnsafe }),
     security: readSecurity(properties),
     labels: {

@@ -98,7 +98,9 @@ function readCreation(call: Call) {
   demandAllowed(name, accounts.fencesOf(account), regions);
   for (const region of regions) options.demandRoom?.(region);
   if (text(object(body, 'properties'), 'createMode') === 'Restore')
-    throw badRequest('The server keeps no backups of its own; use orrery backup and orrery restore.');
+    throw badRequest(
+      'Restore databases and containers into an account, or a whole account with orrery restore --data.',
+    );
   const plan = { name, instanceId: options.runtime.uuid(), regions, multipleWriteRegions, consistency };
   return { account, plan, wanted };
 }
@@ -107,6 +109,7 @@ async function create(call: Call): Promise<HttpResponse> {
   const { accounts, operations } = call.provider;
   const { account, plan, wanted } = readCreation(call);
   const record = await accounts.reserve(account, plan);
+  warnOfPlainText(call, wanted);
   const work = () => accounts.create(record, (hosted) => updateAccount(hosted, wanted, operations));
   return ok(accountResource(call, record), 200, await operations.start(call, [record.name], work));
 }
@@ -120,11 +123,20 @@ async function update(call: Call): Promise<HttpResponse> {
   }
   const { record, hosted } = call.account();
   const wanted = readUpdate(call);
+  warnOfPlainText(call, wanted);
   const headers = await operations.start(call, [record.name], async () => {
     await updateAccount(hosted, wanted, operations);
     await accounts.amend(record, wanted.labels);
   });
   return ok(accountResource(call, record), 200, headers);
+}
+
+/** Listeners take no TLS below 1.2, but only `--require-tls` keeps clients from using none. */
+function warnOfPlainText({ provider: { options }, param }: Call, { namesTlsVersion }: AccountRequest): void {
+  if (!namesTlsVersion || options.settings?.requireTls) return;
+  options.logger.warn(
+    `account ${param('account')}: minimalTlsVersion allows plain connections without --require-tls`,
+  );
 }
 
 function readUpdate(call: Call): AccountRequest {

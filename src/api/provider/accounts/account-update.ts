@@ -21,6 +21,7 @@ export async function updateAccount(
       setting: 'burstCapacity',
       isOn: wanted.burstCapacity,
     });
+  if (wanted.backupPolicy !== undefined) await hosted.monitor.backups.setPolicy(wanted.backupPolicy);
   const { historyMinutes: minutes } = wanted;
   // During a rolling upgrade the setting is only recorded. The first update after the upgrade applies it.
   const keepsHistory = clusterVersionOf(directory.state) >= 2;

@@ -131,10 +131,10 @@ export class Operations {
     if (this.#isStopped) throw interrupted();
   }
 
-  /** Polls until `condition` holds. @throws ProviderError 503 if the server stops, or after an hour. */
-  async until(condition: () => boolean): Promise<void> {
+  /** Polls until `condition` holds. @throws ProviderError 503 if the server stops, or at the timeout. */
+  async until(condition: () => boolean, timeoutMs = CONDITION_TIMEOUT_MS): Promise<void> {
     const { runtime } = this.#options;
-    const deadlineMs = runtime.monotonicMs() + CONDITION_TIMEOUT_MS;
+    const deadlineMs = runtime.monotonicMs() + timeoutMs;
     while (!condition()) {
       if (this.#isStopped || runtime.monotonicMs() > deadlineMs) throw interrupted();
       await sleep(runtime, CONDITION_POLL_MS);

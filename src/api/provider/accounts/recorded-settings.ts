@@ -1,7 +1,8 @@
 /** The settings of an account that the provider stores and shows. Few of them have an effect. */
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
+import { type BackupPolicy, DAY_MS, HOUR_MS, MINUTE_MS } from '../../../monitor/index.ts';
 import { badRequest } from '../http/errors.ts';
-import { object, required, text } from '../http/fields.ts';
+import { integer, object, required, text } from '../http/fields.ts';
 import type { AccountRecord } from '../store.ts';
 
 const PERIODIC = {
@@ -68,9 +69,30 @@ export function readSettings(properties: JsonObject, old: JsonObject = {}): Json
 export function historyMinutesOf(settings: JsonObject): number | undefined {
   const isOn = settings.enableAllVersionsAndDeletesChangeFeed;
   if (isOn === undefined) return undefined;
+  return isOn === true ? continuousDays(settings) * 24 * 60 : 0;
+}
+
+/** What the settings ask of the account's backups; undefined if they have never named a policy. */
+export function backupPolicyOf(settings: JsonObject): BackupPolicy | undefined {
+  const policy = object(settings, 'backupPolicy');
+  const periodic = object(policy, 'periodicModeProperties');
+  if (policy === undefined) return undefined;
+  if (periodic === undefined) return { intervalMs: 0, retentionMs: continuousDays(settings) * DAY_MS };
+  const positive = (name: keyof typeof PERIODIC) => {
+    const value = integer(periodic, name) ?? Number(PERIODIC[name]);
+    if (value < 0) throw badRequest(`'${name}' must not be negative.`);
+    // Terraform sends 0 for a value that its user left out.
+    return value || Number(PERIODIC[name]);
+  };
+  return {
+    intervalMs: positive('backupIntervalInMinutes') * MINUTE_MS,
+    retentionMs: positive('backupRetentionIntervalInHours') * HOUR_MS,
+  };
+}
+
+function continuousDays(settings: JsonObject): number {
   const tier = text(object(object(settings, 'backupPolicy'), 'continuousModeProperties'), 'tier');
-  const days = Number(/\d+/.exec(tier ?? '')?.[0] ?? 0);
-  return isOn === true ? days * 24 * 60 : 0;
+  return Number(/\d+/.exec(tier ?? '')?.[0] ?? 0);
 }
 
 export function readIdentity(body: JsonObject): JsonObject | undefined {

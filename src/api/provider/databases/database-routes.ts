@@ -1,9 +1,9 @@
-/** The databases and containers of all five APIs. Changes are quick, so they complete before the response. */
+/** The databases and containers of all five APIs. All changes but a restore complete before the response. */
 import { isDeepStrictEqual } from 'node:util';
 import { type ContainerRecord, type DatabaseRecord, isHiddenDatabase } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
-import { badRequest, found } from '../http/errors.ts';
+import { badRequest, found, ProviderError } from '../http/errors.ts';
 import { empty, list, ok } from '../http/exchange.ts';
 import { object } from '../http/fields.ts';
 import { ACCOUNT } from '../http/paths.ts';
@@ -13,6 +13,7 @@ import { childResource, resourceOf, systemProperties } from './child-resource.ts
 import { GREMLIN, SQL, TABLE } from './document-families.ts';
 import type { Definition, Family, Target } from './family.ts';
 import { MONGO } from './mongo-family.ts';
+import { isRestored, readRestore, startRestore } from './restore-request.ts';
 import {
   findOffer,
   readThroughput,
@@ -87,6 +88,11 @@ class Catalog {
   async putDatabase(): Promise<HttpResponse> {
     const definition = this.#definition(this.#target.database);
     const existing = this.database;
+    const restore = readRestore(this.#call, definition.resource, { database: definition.database });
+    if (restore !== undefined)
+      return isRestored(this.#containers(), restore)
+        ? this.readDatabase()
+        : startRestore(this.#call, restore);
     if (existing === undefined) await this.#family.createDatabase(definition);
     else if (definition.throughput) await setThroughput(this.#call, existing.rid, definition.throughput);
     return this.readDatabase();
@@ -107,6 +113,14 @@ class Catalog {
   async putContainer(): Promise<HttpResponse> {
     const family = this.#family;
     const definition = this.#definition(this.#target.container);
+    const { database, container, resource } = definition;
+    const restore = readRestore(this.#call, resource, { database, container });
+    if (restore !== undefined) {
+      const present = this.container;
+      if (present === undefined) return startRestore(this.#call, restore);
+      if (isRestored([present], restore)) return this.readContainer();
+      throw new ProviderError(409, 'Conflict', `'${container}' exists, and a restore overwrites nothing.`);
+    }
     if (family.fixedDatabase !== undefined && this.database === undefined) {
       await family.createDatabase({ ...definition, throughput: undefined }).catch((error: unknown) => {
         // A concurrent request may have created it.

@@ -1,3 +1,4 @@
+/** The stored schemas of restored collections. */
 import type { ContainerRecord } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import { Collection, encodeSchema } from './collection.ts';
@@ -14,4 +15,13 @@ export function schemaWithoutTtl(record: ContainerRecord): JsonObject {
   );
   const options = new Map([...collection.options].filter(([name]) => name !== 'expireAfterSeconds'));
   return encodeSchema({ ...collection, options, indexes });
+}
+
+/** The stored schema for a new collection that has the same options and indexes. */
+export function schemaWithoutHistory(record: ContainerRecord): JsonObject {
+  const { options, indexes, shardKey } = new Collection(
+    { database: '', container: record.definition.id },
+    record,
+  );
+  return encodeSchema({ options, indexes, shardKey });
 }

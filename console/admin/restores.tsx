@@ -1,0 +1,155 @@
+/** The age of the backup, the containers that were dropped, and restores into this account. */
+import { manage } from '../api/http.ts';
+import { Time } from '../operations/time.tsx';
+import { ask } from '../ui/dialog.tsx';
+import { Badge, Button, Card, Empty, Loaded, Table, type Tone } from '../ui/parts.tsx';
+import { useLoad } from '../ui/state.ts';
+
+interface Drop {
+  database: string;
+  container: string;
+  cause: 'drop' | 'truncate' | 'database';
+  time: string;
+  restoreAt: string;
+}
+
+interface Job {
+  database: string;
+  container?: string;
+  requested: string;
+  state: keyof typeof STATES;
+  containers?: string[];
+  itemCount?: number;
+  warnings?: string[];
+  error?: string;
+}
+
+interface Backups {
+  backup?: { coveredUntil: string | null; ageSeconds: number; ageLimitSeconds: number };
+  takesRestores: boolean;
+  drops: Drop[];
+  restores: Job[];
+}
+
+const POLL_MS = 2000;
+const DROPS_SHOWN = 20;
+const CAUSES = { drop: 'Dropped', truncate: 'Truncated', database: 'Dropped with its database' };
+const STATES = {
+  waiting: ['Waiting', 'plain'],
+  running: ['Running', 'info'],
+  succeeded: ['Restored', 'good'],
+  failed: ['Failed', 'bad'],
+} satisfies Record<string, [label: string, tone: Tone]>;
+
+function askToRestore({ database = '', container = '', restoreAt = '' }: Partial<Drop>) {
+  ask({
+    title: 'Restore into this account',
+    text: 'A restore overwrites nothing. Its containers appear once they have all their items.',
+    action: 'Restore',
+    isSilent: true,
+    initial: { database, container, at: restoreAt, as: '', expiry: 'keep' },
+    fields: () => [
+      { name: 'database', label: 'Database' },
+      { name: 'container', label: 'Container', hint: 'Empty for the whole database', isOptional: true },
+      {
+        name: 'at',
+        label: 'Moment',
+        hint: 'Like 2027-01-05T10:00:00Z. Empty for the last moment that has the data',
+        isOptional: true,
+      },
+      { name: 'as', label: 'New name', hint: 'Needed if the name is in use', isOptional: true },
+      {
+        name: 'expiry',
+        label: 'Time to live',
+        options: [
+          ['keep', 'Keep'],
+          ['off', 'Switch off'],
+        ],
+      },
+    ],
+    run: ({ expiry, ...fields }) =>
+      manage('POST', 'restores', {
+        ...Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== '')),
+        disableTtl: expiry === 'off',
+      }),
+  });
+}
+
+function Age({ backup }: Pick<Backups, 'backup'>) {
+  if (!backup?.coveredUntil) return <Badge tone={backup ? 'bad' : 'plain'}>No backup yet</Badge>;
+  const isOverdue = backup.ageSeconds > backup.ageLimitSeconds;
+  return (
+    <>
+      <Badge tone={isOverdue ? 'bad' : 'good'}>{isOverdue ? 'Overdue' : 'Up to date'}</Badge>
+      <span>
+        The backup reaches up to <Time unixMs={Date.parse(backup.coveredUntil)} />.
+      </span>
+    </>
+  );
+}
+
+function jobRow({ database, container, requested, state, containers, itemCount, warnings = [], error }: Job) {
+  const outcome =
+    error ?? (containers && [`Items: ${itemCount}, in ${containers.join(', ')}`, ...warnings].join('; '));
+  return [
+    <Time unixMs={Date.parse(requested)} />,
+    <span class="wrapping">{container === undefined ? database : `${database}/${container}`}</span>,
+    <Badge tone={STATES[state][1]}>{STATES[state][0]}</Badge>,
+    <span class="wrapping wide">{outcome ?? '–'}</span>,
+  ];
+}
+
+function dropRow(drop: Drop, isEnabled: boolean) {
+  const name = `${drop.database}/${drop.container}`;
+  return [
+    <Time unixMs={Date.parse(drop.time)} />,
+    <span class="wrapping">{name}</span>,
+    CAUSES[drop.cause],
+    <code>{drop.restoreAt}</code>,
+    <Button label={`Restore ${name}`} disabled={!isEnabled} onClick={() => askToRestore(drop)}>
+      Restore
+    </Button>,
+  ];
+}
+
+export function Restores() {
+  const loading = useLoad(() => manage<Backups>('GET', 'backups'), [], POLL_MS);
+  const button = (
+    <Button kind="primary" disabled={!loading.data?.takesRestores} onClick={() => askToRestore({})}>
+      Restore…
+    </Button>
+  );
+  return (
+    <Card title="Restore into this account" actions={button}>
+      <Loaded from={loading}>
+        {({ backup, takesRestores, drops, restores }) => (
+          <>
+            <p class="row">
+              <Age backup={backup} />
+            </p>
+            {!takesRestores && (
+              <p class="muted">
+                A continuous backup carries out the restores of this page, and none is running. Start one, or
+                use orrery restore.
+              </p>
+            )}
+            {restores.length > 0 && (
+              <Table head={['Ordered', 'Restore of', 'State', 'Outcome']} rows={restores.map(jobRow)} />
+            )}
+            {drops.length > 0 ? (
+              <Table
+                head={['Time', 'Container', 'Cause', 'Last moment', 'Action']}
+                rows={drops.slice(0, DROPS_SHOWN).map((drop) => dropRow(drop, takesRestores))}
+              />
+            ) : (
+              <Empty
+                title="No container was dropped"
+                text="Drops appear here, each with the moment to restore."
+              />
+            )}
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}

@@ -1,0 +1,66 @@
+/** The types of a restore into a running account; see decision 145. */
+import type { JsonObject } from '../../base/index.ts';
+import type { ErrorCode } from '../../errors/index.ts';
+import type {
+  AccessDefinition,
+  ContainerDefinition,
+  Model,
+  ScriptDefinition,
+  Throughput,
+} from '../../resource/index.ts';
+import type { RestoreJob } from '../protocol/index.ts';
+
+export interface RestoredItem {
+  /** With its system properties. */
+  readonly body: Buffer;
+  readonly ttl?: number | undefined;
+  readonly isUnindexed?: boolean | undefined;
+}
+
+export interface ItemLoad {
+  /** Of a staged container. */
+  readonly rid: string;
+  readonly items: readonly RestoredItem[];
+}
+
+/** Plain data, because it passes between nodes. */
+export interface LoadOutcome {
+  /** For a load without items: how many the container has. */
+  readonly itemCount?: number;
+  readonly refusal?: { readonly code: ErrorCode; readonly message: string };
+}
+
+export interface RestoredContainer {
+  readonly definition: ContainerDefinition;
+  readonly throughput: Throughput | undefined;
+  readonly scripts: readonly ScriptDefinition[];
+}
+
+/** Under their new names. */
+export interface RestoredDatabase {
+  readonly id: string;
+  readonly model: Model | undefined;
+  readonly throughput: Throughput | undefined;
+  readonly encryptionKeys: readonly AccessDefinition[];
+  readonly containers: readonly RestoredContainer[];
+}
+
+/** What the process that reads a backup asks of the server. */
+export interface RestoreCalls {
+  /** Returns once the running backups cover the present moment, or after a few seconds. */
+  awaitBackups(): JsonObject;
+  /** Creates the database if it is missing, and the hidden containers. Returns their rids. */
+  stage(database: RestoredDatabase): string[];
+  load(load: ItemLoad): JsonObject;
+  /** Keeps the containers from being discarded as abandoned. */
+  renew(rids: readonly string[]): JsonObject;
+  /** Waits a few seconds for the other regions to get the items. Returns those that still lack some. */
+  awaitRegions(rids: readonly string[]): string[];
+  /** Checks the counts, publishes the containers, and creates their global secondary indexes. */
+  publish(restored: {
+    readonly itemCounts: Readonly<Record<string, number>>;
+    readonly indexes: readonly RestoredContainer[];
+  }): { readonly warnings: string[] };
+  discard(rids: readonly string[]): JsonObject;
+  report(outcome: Pick<RestoreJob, 'id' | 'result' | 'error'>): JsonObject;
+}

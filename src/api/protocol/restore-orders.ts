@@ -1,0 +1,51 @@
+/** How the management API and the resource provider order a restore into their account. */
+
+/** What an operator wants restored. */
+export interface RestoreOrder {
+  readonly database: string;
+  /** Undefined for all containers of the database. */
+  readonly container?: string | undefined;
+  /** Unix milliseconds. By default the end of the backup, or else the last moment before the drop. */
+  readonly atMs?: number | undefined;
+  /** The new name of the database; for a container, its new name or `DATABASE/CONTAINER`. */
+  readonly as?: string | undefined;
+  readonly disableTtl?: boolean | undefined;
+}
+
+export interface RestoreResult {
+  readonly atMs: number;
+  /** As `DATABASE/CONTAINER`. */
+  readonly containers: readonly string[];
+  readonly itemCount: number;
+  readonly warnings: readonly string[];
+}
+
+/** A restore that the console or the resource provider has ordered, and that a continuous backup runs. */
+export interface RestoreJob extends RestoreOrder {
+  readonly id: string;
+  readonly requestedMs: number;
+  readonly state: 'waiting' | 'running' | 'succeeded' | 'failed';
+  readonly result?: RestoreResult;
+  readonly error?: string;
+}
+
+/** Takes the orders of the console and the resource provider. */
+export interface RestoreOrders {
+  /** The latest jobs, newest first. */
+  list(): readonly RestoreJob[];
+  /** Whether a continuous backup is there to take an order. */
+  readonly isAvailable: boolean;
+  /** @throws DatabaseError `BadRequest` unless `isAvailable`. */
+  add(order: RestoreOrder): RestoreJob;
+}
+
+const TIME = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
+
+/** Unix milliseconds. NaN without a zone, and for 30 February, which `Date.parse` would move into March. */
+export function parseRestoreTime(text: string): number {
+  const day = TIME.exec(text)?.[1];
+  const ms = Date.parse(text);
+  return day !== undefined && !Number.isNaN(ms) && new Date(day).toISOString().startsWith(day)
+    ? ms
+    : Number.NaN;
+}

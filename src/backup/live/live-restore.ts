@@ -1,0 +1,165 @@
+/**
+ * Restores a database or a container into a running account. This process reads the backup, with its own
+ * credentials and keys, and sends the items. The server never learns where the backup is.
+ */
+import { tmpdir } from 'node:os';
+import type { ContainerRecord } from '../../account/index.ts';
+import type { RestoredItem, RestorePiece } from '../../api/management/index.ts';
+import type { RestoreOrder, RestoreResult } from '../../api/protocol/index.ts';
+import { type BlobStore, readKeyFile } from '../../log/index.ts';
+import { type ScratchItems, withScratchItems } from '../../region/index.ts';
+import { type Cancel, type Disk, type Runtime, sleep } from '../../runtime/index.ts';
+import { type BackupPlace, whileReading } from '../backup-place.ts';
+import { type BackupProgress, throttled } from '../backup-progress.ts';
+import { decrypted } from '../encrypted-backup.ts';
+import { type RestorePlan, restoreRegion } from '../restore.ts';
+import { restoredDefinitions } from './definitions.ts';
+import { type CallServer, callsThrough } from './restore-calls.ts';
+import { nameOf, planSelection } from './selection.ts';
+
+export interface BackupSource {
+  readonly runtime: Runtime;
+  readonly disk: Disk;
+  readonly from: BackupPlace;
+  /** The path of `--encryption-key-file`. */
+  readonly keyFile?: string | undefined;
+}
+
+export interface LiveRestore {
+  readonly runtime: Runtime;
+  readonly disk: Disk;
+  readonly order: RestoreOrder;
+  /** Opens the backup for `use`. */
+  readonly read: <T>(use: (blobs: BlobStore) => Promise<T>) => Promise<T>;
+  /** Sends one request to the server. An error with `isTransient` says that a repeat may succeed. */
+  readonly ask: (request: RestorePiece) => Promise<Buffer>;
+  readonly onProgress: (progress: BackupProgress) => void;
+}
+
+const BATCH = { items: 500, bytes: 768 << 10 };
+const RENEW_MS = 30_000;
+/** A call is repeated for this long, which outlasts a restart or a change of leader. */
+const PATIENCE_MS = 120_000;
+const RETRY_MS = { first: 50, max: 2_000 };
+/** After this long, the containers are published although a region lacks items. */
+const REGIONS_MS = 120_000;
+
+/** Opens a backup for `use`, decrypted if need be. @throws BackupError, EncryptionKeyError */
+export async function readBackup<T>(source: BackupSource, use: (blobs: BlobStore) => Promise<T>): Promise<T> {
+  const { runtime, disk, from, keyFile } = source;
+  const keys = await readKeyFile({ runtime, disk }, keyFile);
+  return whileReading(runtime, disk, from, async (stored) => use(await decrypted(runtime, stored, keys)));
+}
+
+/** Atomic: after a failure the account has no new container. @throws BackupError, and the errors of `ask` */
+export async function restoreIntoAccount(options: LiveRestore): Promise<RestoreResult> {
+  const { runtime, order, read } = options;
+  const once = callsThrough(runtime, options.ask, nameOf(order));
+  const call = patient(runtime, once);
+  const report = throttled(runtime, options.onProgress);
+  const during = (phase: string) => (doneBytes: number, totalBytes: number) =>
+    report({ phase, doneBytes, totalBytes });
+  // The last writes before a drop of a moment ago reach a continuous backup with its next pass.
+  await once('awaitBackups');
+  return read(async (blobs) => {
+    const { plan, indexes } = await planSelection(blobs, order, during('verifying'));
+    const { database, ...others } = await restoredDefinitions(plan, indexes, order);
+    const rids = await call('stage', database);
+    const stopRenewing = every(runtime, RENEW_MS, () => once('renew', rids));
+    try {
+      const itemCounts = await copyItems({ ...options, plan, rids, call, during });
+      const late = await awaitRegions(runtime, call, rids);
+      const { warnings } = await call('publish', { itemCounts, indexes: others.indexes });
+      return {
+        atMs: plan.atMs,
+        containers: database.containers.map(({ definition }) => `${database.id}/${definition.id}`),
+        itemCount: Object.values(itemCounts).reduce((sum, count) => sum + count, 0),
+        warnings: [...plan.warnings, ...others.warnings, ...warnings, ...late],
+      };
+    } catch (error) {
+      // If this fails too, the server discards the containers when they are no longer renewed.
+      await once('discard', rids).catch(() => undefined);
+      throw error;
+    } finally {
+      stopRenewing();
+    }
+  });
+}
+
+interface Copying extends Pick<LiveRestore, 'runtime' | 'disk'> {
+  readonly plan: RestorePlan;
+  /** Of the staged containers, in the order of the plan's account. */
+  readonly rids: readonly string[];
+  readonly call: CallServer;
+  readonly during: (phase: string) => (doneBytes: number, totalBytes: number) => void;
+}
+
+/** Returns how many items each staged container has got. */
+function copyItems({ runtime, disk, plan, rids, call, during }: Copying): Promise<Record<string, number>> {
+  const folder = `${tmpdir()}/orrery-restore-${runtime.uuid()}`;
+  const fill: Parameters<typeof withScratchItems>[0]['fill'] = (target) =>
+    restoreRegion(plan, target, during('reading'));
+  return withScratchItems({ runtime, disk, folder, state: plan.state, fill }, async (scratch) => {
+    const counts: Record<string, number> = {};
+    let doneBytes = 0;
+    for (const [index, container] of Object.values(plan.state.containers).entries()) {
+      const rid = rids[index] ?? '';
+      counts[rid] = 0;
+      for await (const { items, bytes } of batchesOf(scratch, container)) {
+        await call('load', { rid, items });
+        counts[rid] += items.length;
+        doneBytes += bytes;
+        during('restoring')(doneBytes, scratch.totalBytes);
+      }
+    }
+    return counts;
+  });
+}
+
+async function* batchesOf(scratch: ScratchItems, container: ContainerRecord) {
+  let batch = { items: [] as RestoredItem[], bytes: 0 };
+  for await (const item of scratch.of(container)) {
+    const isFull = batch.items.length === BATCH.items || batch.bytes + item.body.length > BATCH.bytes;
+    if (isFull && batch.items.length > 0) {
+      yield batch;
+      batch = { items: [], bytes: 0 };
+    }
+    batch.items.push(item);
+    batch.bytes += item.body.length;
+  }
+  if (batch.items.length > 0) yield batch;
+}
+
+/** Returns a warning if a region still lacks items. */
+async function awaitRegions(runtime: Runtime, call: CallServer, rids: readonly string[]): Promise<string[]> {
+  for (const endMs = runtime.monotonicMs() + REGIONS_MS; ; ) {
+    const late = await call('awaitRegions', rids);
+    if (late.length === 0) return [];
+    if (runtime.monotonicMs() >= endMs) return [`${late.join(', ')} will get the remaining items later`];
+  }
+}
+
+/** Repeats a call after a transient failure. Every call may take effect twice. */
+export function patient(runtime: Runtime, call: CallServer): CallServer {
+  return async (name, ...argument) => {
+    const endMs = runtime.monotonicMs() + PATIENCE_MS;
+    for (let delayMs = RETRY_MS.first; ; delayMs = Math.min(2 * delayMs, RETRY_MS.max)) {
+      try {
+        return await call(name, ...argument);
+      } catch (error) {
+        if (Object(error).isTransient !== true || runtime.monotonicMs() >= endMs) throw error;
+      }
+      await sleep(runtime, delayMs);
+    }
+  };
+}
+
+function every(runtime: Runtime, periodMs: number, work: () => Promise<unknown>): Cancel {
+  const again = (): Cancel =>
+    runtime.after(periodMs, () => {
+      cancel = again();
+      work().catch(() => undefined);
+    });
+  let cancel = again();
+  return () => cancel();
+}

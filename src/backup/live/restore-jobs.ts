@@ -1,0 +1,99 @@
+/**
+ * The restores that the console and the resource provider order. The server has no access to a backup, so it
+ * hands each to a continuous backup of the account, which has. Jobs end with the server's process or term.
+ */
+import type { BackupRequest } from '../../api/management/index.ts';
+import type { RestoreJob, RestoreOrder, RestoreOrders } from '../../api/protocol/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { type Runtime, sleep } from '../../runtime/index.ts';
+
+interface Run {
+  heardMs: number;
+  /** What its backup has committed, in Unix milliseconds. */
+  coveredMs: number;
+}
+
+const JOBS_MAX = 100;
+/** A continuous backup that is silent for this long gets no order, and for `LOST_MS` loses its jobs. */
+const SILENT_MS = 10_000;
+const LOST_MS = 120_000;
+const CATCH_UP_MS = 10_000;
+const POLL_MS = 50;
+
+const isOpen = ({ state }: RestoreJob) => state === 'waiting' || state === 'running';
+
+export class RestoreJobs implements RestoreOrders {
+  readonly #runtime: Runtime;
+  /** The continuous backups, by their `run`. */
+  readonly #runs = new Map<string, Run>();
+  /** Oldest first, each with the run that has or gets it. */
+  #jobs: { job: RestoreJob; readonly run: string }[] = [];
+
+  constructor(runtime: Runtime) {
+    this.#runtime = runtime;
+  }
+
+  get isAvailable(): boolean {
+    return this.#running().length > 0;
+  }
+
+  list(): RestoreJob[] {
+    for (const [run, { heardMs }] of this.#runs)
+      if (this.#runtime.monotonicMs() - heardMs > LOST_MS) this.#end(run);
+    return this.#jobs.map(({ job }) => job).reverse();
+  }
+
+  add(order: RestoreOrder): RestoreJob {
+    const [run] = this.#running().sort(([, a], [, b]) => b.coveredMs - a.coveredMs)[0] ?? [];
+    if (run === undefined)
+      throw new DatabaseError(
+        'BadRequest',
+        'No continuous backup is running. Start orrery backup --continuous, or use orrery restore.',
+      );
+    if (this.list().filter(isOpen).length >= JOBS_MAX)
+      throw new DatabaseError('TooManyRequests', `At most ${JOBS_MAX} restores can wait.`);
+    const requestedMs = Math.floor(this.#runtime.nowMs());
+    const job: RestoreJob = { ...order, id: this.#runtime.uuid(), requestedMs, state: 'waiting' };
+    const recent = this.#jobs.length - JOBS_MAX;
+    this.#jobs = [...this.#jobs.filter((one, at) => at > recent || isOpen(one.job)), { job, run }];
+    return job;
+  }
+
+  /** Notes a backup's request. For a listing, returns the jobs that the backup is to run. */
+  hear({ kind, run, isContinuous, coveredMs = 0 }: BackupRequest): RestoreJob[] {
+    if (run === undefined || isContinuous !== true) return [];
+    this.#runs.set(run, { heardMs: this.#runtime.monotonicMs(), coveredMs });
+    if (kind === 'release') this.#end(run);
+    if (kind !== 'list') return [];
+    const own = this.#jobs.filter((one) => one.run === run && isOpen(one.job));
+    for (const one of own) one.job = { ...one.job, state: 'running' };
+    return own.map(({ job }) => job);
+  }
+
+  finish({ id, result, error }: Pick<RestoreJob, 'id' | 'result' | 'error'>): void {
+    const found = this.#jobs.find(({ job }) => job.id === id);
+    if (found === undefined) return;
+    const { error: _, ...job } = found.job;
+    found.job = result
+      ? { ...job, state: 'succeeded', result }
+      : { ...job, state: 'failed', error: String(error) };
+  }
+
+  /** See `RestoreCalls.awaitBackups`. */
+  async awaitBackups(): Promise<void> {
+    const runtime = this.#runtime;
+    const [nowMs, endMs] = [runtime.nowMs(), runtime.monotonicMs() + CATCH_UP_MS];
+    while (this.#running().some(([, { coveredMs }]) => coveredMs < nowMs) && runtime.monotonicMs() < endMs)
+      await sleep(runtime, POLL_MS);
+  }
+
+  #running(): [string, Run][] {
+    return [...this.#runs].filter(([, { heardMs }]) => this.#runtime.monotonicMs() - heardMs < SILENT_MS);
+  }
+
+  #end(run: string): void {
+    this.#runs.delete(run);
+    for (const { job } of this.#jobs.filter((one) => one.run === run && isOpen(one.job)))
+      this.finish({ id: job.id, error: 'the continuous backup has ended' });
+  }
+}

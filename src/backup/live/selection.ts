@@ -1,0 +1,100 @@
+/** Finds a database or a container in a backup, and plans the restore of that part alone. */
+import {
+  type AccountState,
+  type ContainerDrop,
+  type ContainerRecord,
+  dropsBy,
+  stateAfter,
+  userContainers,
+} from '../../account/index.ts';
+import type { RestoreOrder } from '../../api/protocol/index.ts';
+import { TEMPORARY_COLLECTION } from '../../api/protocol/index.ts';
+import type { BlobStore } from '../../log/index.ts';
+import { changeTime, readHistory } from '../account-at.ts';
+import { BackupError, type Chain, readCatalog } from '../backup-catalog.ts';
+import { type OnProgress, planRestore, type RestorePlan } from '../restore.ts';
+
+export type BackedUpDrop = ContainerDrop & { readonly atMs: number };
+
+type Name = Pick<RestoreOrder, 'database' | 'container'>;
+
+export const nameOf = ({ database, container }: Name): string =>
+  container === undefined ? database : `${database}/${container}`;
+
+/** The drops that the backup can undo, oldest first. */
+export async function listDrops(blobs: BlobStore): Promise<BackedUpDrop[]> {
+  const drops = new Map<string, BackedUpDrop>();
+  for (const chain of (await readCatalog(blobs)).chains)
+    for (const drop of (await readChain(blobs, chain)).drops) drops.set(drop.rid, drop);
+  return [...drops.values()];
+}
+
+async function readChain(
+  blobs: BlobStore,
+  chain: Chain,
+): Promise<{ end: AccountState; drops: BackedUpDrop[] }> {
+  const { start, changes } = await readHistory(blobs, chain);
+  const drops: BackedUpDrop[] = [];
+  let end = start;
+  for (const change of changes) {
+    const atMs = changeTime(change);
+    if (atMs > chain.fromMs) drops.push(...dropsBy(end, change).map((drop) => ({ ...drop, atMs })));
+    end = stateAfter(end, [change]);
+  }
+  return { end, drops };
+}
+
+/** The named containers. A MongoDB collection that `$out` is still filling belongs to no user. */
+function containersNamed(state: AccountState, { database, container }: Name): ContainerRecord[] {
+  return userContainers(state).filter(
+    ({ databaseRid, definition: { id } }) =>
+      state.databases[databaseRid]?.id === database &&
+      (container === undefined ? !TEMPORARY_COLLECTION.test(id) : id === container),
+  );
+}
+
+/** The last moment of the backup at which the name had containers. */
+async function lastMomentOf(blobs: BlobStore, name: Name): Promise<number | undefined> {
+  const { chains } = await readCatalog(blobs);
+  for (const chain of chains.toReversed()) {
+    const { end, drops } = await readChain(blobs, chain);
+    if (containersNamed(end, name).length > 0) return chain === chains.at(-1) ? undefined : chain.untilMs;
+    const drop = drops.findLast(
+      ({ database, container }) => database === name.database && container === (name.container ?? container),
+    );
+    if (drop !== undefined) return drop.atMs - 1;
+  }
+  throw new BackupError(`the backup has no container ${name.container ? '' : 'in '}${nameOf(name)}`);
+}
+
+/**
+ * The plan's account has only the selected containers. The global secondary indexes among and of them come
+ * apart, because they are built again. It reads no data of other containers. @throws BackupError
+ */
+export async function planSelection(
+  blobs: BlobStore,
+  order: RestoreOrder,
+  onProgress: OnProgress,
+): Promise<{ plan: RestorePlan; indexes: ContainerRecord[] }> {
+  let indexes: ContainerRecord[] = [];
+  const select = (state: AccountState, momentMs: number) => {
+    const named = containersNamed(state, order);
+    const sources = named.filter(({ definition }) => definition.secondaryIndex === undefined);
+    if (named.length === 0) {
+      const moment = new Date(momentMs).toISOString();
+      throw new BackupError(
+        `${nameOf(order)} had no container at ${moment}; orrery restore --list shows the drops`,
+      );
+    }
+    if (sources.length === 0)
+      throw new BackupError(
+        `${nameOf(order)} is a global secondary index: restore its source, or create it again`,
+      );
+    const rids = sources.flatMap(({ definition }) => definition.indexedBy ?? []).map(({ rid }) => rid);
+    indexes = rids.flatMap((rid) => state.containers[rid] ?? []);
+    return sources;
+  };
+  const plan = await planRestore(blobs, order.atMs ?? (await lastMomentOf(blobs, order)), onProgress, select);
+  if (plan.containerCount === 0) throw new BackupError(plan.warnings.join('; '));
+  return { plan, indexes };
+}

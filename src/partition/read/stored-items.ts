@@ -1,0 +1,34 @@
+import type { PartitionNumber } from '../../log/index.ts';
+import type { Fence, StoredPut } from '../../merge/index.ts';
+import { type Store, scanBatches } from '../../store/index.ts';
+import { decodeDocument, decodePosition, START } from '../codec/record.ts';
+import { boundKey, kindEnd, positionKey, trailingNumber } from '../codec/store-key.ts';
+import { endedBy, KeyDeletions } from '../deletion/key-deletions.ts';
+
+/** The size of the items that the store has of a partition. */
+export function storedItemBytes(store: Store, partition: PartitionNumber): number {
+  const stored = store.get(positionKey(partition));
+  return stored === undefined ? 0 : decodePosition(stored).itemBytes;
+}
+
+/** The items of a closed partition in insertion order, with those that have expired or are not indexed. */
+export async function* storedItems(
+  store: Store,
+  partition: PartitionNumber,
+  fences: readonly Fence[],
+): AsyncGenerator<StoredPut> {
+  const stored = store.get(positionKey(partition));
+  const { inForce } = new KeyDeletions(stored === undefined ? START : decodePosition(stored), () => fences);
+  const snapshot = store.snapshot();
+  try {
+    const documents = { from: boundKey(partition, 'd'), to: kindEnd(partition, 'd') };
+    for await (const records of scanBatches(snapshot, documents)) {
+      for (const [storeKey, value] of records) {
+        const { key, put } = decodeDocument(value, trailingNumber(storeKey));
+        if (!endedBy(inForce, key, put.incarnation)) yield put;
+      }
+    }
+  } finally {
+    await snapshot.close();
+  }
+}
