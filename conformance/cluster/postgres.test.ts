@@ -1,7 +1,8 @@
 /** The log against one real PostgreSQL: its URLs, and what other sessions can do to it. */
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import type { Container } from '@azure/cosmos';
@@ -86,6 +87,35 @@ describe('a URL', () => {
     const engine = await open(urlOf(`sslmode=require&sslrootcert=${servers.path}/stranger.pem`));
     await expect(engine.peek()).rejects.toThrow('certificate');
   });
+});
+
+test("checkpoints are deleted under a publication, also in an earlier release's table", async () => {
+  await (await open()).peek();
+  const admin = await session();
+  await admin.query(
+    'ALTER TABLE orrery_blob REPLICA IDENTITY DEFAULT; CREATE PUBLICATION everything FOR ALL TABLES',
+  );
+  const { blobs } = await lead();
+  await blobs.write('a', 0, Buffer.from('x'));
+  await blobs.remove('a');
+  await admin.query('DROP PUBLICATION everything');
+});
+
+test.skipIf(spawnSync('pgbouncer', ['-V']).status !== 0)('PgBouncer works in session mode', async () => {
+  const port = await freePort();
+  writeFileSync(`${servers.path}/users.txt`, '"plain" ""\n');
+  const settings = [
+    ...['[databases]', `orrery = host=127.0.0.1 port=${postgres.port} user=orrery`, '[pgbouncer]'],
+    ...['listen_addr = 127.0.0.1', `listen_port = ${port}`, 'unix_socket_dir =', 'pool_mode = session'],
+    ...['auth_type = trust', 'auth_file = users.txt', 'server_tls_sslmode = require'],
+  ];
+  writeFileSync(`${servers.path}/pooler.ini`, settings.join('\n'));
+  servers.run('pgbouncer', [...(process.getuid() === 0 ? ['-u', 'nobody'] : []), 'pooler.ini']);
+  const engine = await open(`postgres://plain@127.0.0.1:${port}/orrery`);
+  await vi.waitFor(() => engine.peek(), { timeout: 10_000, interval: 200 });
+  const options = { runtime, engine, owner: 't', leaseMs: 60_000, silenceMs: 0 };
+  const log = await new LogCandidate(options).poll();
+  await log.append(2, log.tail(2), [Buffer.from('entry')]);
 });
 
 test('a checkpoint statement that fails, or loses its connection, fails no commit', async () => {

@@ -45,11 +45,16 @@ export class PostgresEngine implements LogEngine {
 
   async #create(): Promise<void> {
     const { stream, runtime } = this.#options;
-    const hasSchema = async () => (await this.#checked<{ found: boolean }>(sql.HAS_SCHEMA, []))?.found;
-    if (!(await hasSchema())) {
+    const readSchema = () =>
+      this.#checked<{ found: boolean; identified: boolean | null }>(sql.HAS_SCHEMA, []);
+    const schema = await readSchema();
+    // For the table of an earlier release. If it is busy, the next start tries again.
+    if (schema?.identified === false)
+      await this.#primary.query('bulk', sql.IDENTIFY_BLOBS).catch(() => undefined);
+    if (!schema?.found) {
       await this.#primary.query('commit', sql.CREATE_SCHEMA).catch(async (error: unknown) => {
         // Another node may have been faster.
-        if (!(await hasSchema())) throw error;
+        if (!(await readSchema())?.found) throw error;
       });
     }
     await this.#primary.query('commit', sql.CREATE_STREAM, [stream, runtime.uuid()]);

@@ -16,6 +16,7 @@ const LOCK_TIMEOUT_MS = 2_000;
 
 /** The keepalives end the session, and so the locks, of a node that vanished during a statement. */
 const SESSION_SETTINGS = [
+  `lock_timeout=${LOCK_TIMEOUT_MS}`,
   'client_min_messages=warning',
   'jit=off',
   'tcp_keepalives_idle=5',
@@ -38,6 +39,8 @@ export interface Statement {
 class Member {
   readonly #url: URL;
   readonly #pending = new Set<(error: LogEngineError) => void>();
+  /** The connections that have their settings. PgBouncer refuses those as startup parameters. */
+  readonly #configured = new WeakSet<pg.PoolClient>();
   #pools: Record<Lane, pg.Pool> | undefined;
   failure: LogEngineError | undefined;
 
@@ -76,8 +79,6 @@ class Member {
       ...LANES[lane],
       ...transport,
       connectionTimeoutMillis: lane === 'commit' ? CONNECT_TIMEOUT_MS : LANES.bulk.query_timeout,
-      lock_timeout: LOCK_TIMEOUT_MS,
-      options: SESSION_SETTINGS.map((setting) => `-c ${setting}`).join(' '),
       application_name: 'orrery',
     });
     pool.on('error', (error) => {
@@ -122,6 +123,10 @@ class Member {
     };
     client.on('notice', onNotice);
     try {
+      if (!this.#configured.has(client)) {
+        await client.query(SESSION_SETTINGS.map((setting) => `SET ${setting}`).join('; '));
+        this.#configured.add(client);
+      }
       const { rows } = await client.query(query);
       if (unreplicated !== undefined) throw unreplicated;
       client.off('notice', onNotice).release();

@@ -1,7 +1,13 @@
 /** The tables and statements of the log in PostgreSQL. `$1` is the stream. */
 import { SETTINGS } from './postgres-durability.ts';
 
-export const HAS_SCHEMA = { text: `SELECT to_regclass('orrery_stream') IS NOT NULL AS found, ${SETTINGS}` };
+export const HAS_SCHEMA = {
+  text: `SELECT to_regclass('orrery_stream') IS NOT NULL AS found, ${SETTINGS},
+    (SELECT relreplident = 'f' FROM pg_class WHERE oid = to_regclass('orrery_blob')) AS identified`,
+};
+
+/** The table has no key. Without this, a publication for logical replication would forbid deletes. */
+export const IDENTIFY_BLOBS = { text: 'ALTER TABLE orrery_blob REPLICA IDENTITY FULL' };
 
 /** One transaction. The unique key on `claim` makes a claim conflict with the lock that blob writes take. */
 export const CREATE_SCHEMA = {
@@ -20,6 +26,7 @@ export const CREATE_SCHEMA = {
     CREATE TABLE orrery_blob (
       stream int NOT NULL, name text NOT NULL, start bigint NOT NULL, stop bigint NOT NULL, data bytea);
     CREATE INDEX ON orrery_blob (stream, name, stop);
+    ${IDENTIFY_BLOBS.text};
     ALTER TABLE orrery_batch ALTER data SET STORAGE EXTERNAL;
     ALTER TABLE orrery_blob ALTER data SET STORAGE EXTERNAL`,
 };
