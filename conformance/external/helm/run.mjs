@@ -62,3 +62,24 @@ test('the service has the ports on which nodes serve further accounts', () => {
   assert.deepEqual(portsOf(2).sort(), expected.sort());
   assert.equal(portsOf(0), null);
 });
+
+test('the service has the port of a URL without one, and can keep the addresses of clients', () => {
+  assert.match(render(), /name: sql-public, port: 443, targetPort: 8081/);
+  assert.doesNotMatch(render('service: { sqlPort: 8081 }'), /sql-public|externalTrafficPolicy/);
+  assert.match(render('service: { externalTrafficPolicy: Local }'), /externalTrafficPolicy: Local\n/);
+});
+
+test('pods suit a restricted namespace, and can be placed', () => {
+  const rendered = render('{ imagePullSecrets: [{ name: hub }], tolerations: [{ key: db }] }');
+  for (const part of [
+    ...['seccompProfile: { type: RuntimeDefault }', 'readOnlyRootFilesystem: true', 'mountPath: /tmp'],
+    ...['imagePullSecrets: [{"name":"hub"}]', 'tolerations: [{"key":"db"}]', 'topology.kubernetes.io/zone'],
+  ])
+    assert.ok(rendered.includes(part), part);
+});
+
+test('each kind of object storage gets its own variables', () => {
+  const variables = (more) => render(`objects: { secretName: s, ${more} }`).match(/(?<=name: )A[WZ]\w+/g);
+  assert.deepEqual(variables('url: "azblob://box"'), ['AZURE_STORAGE_CONNECTION_STRING']);
+  assert.equal(variables('url: "s3://box", endpoint: e, region: r').length, 4);
+});

@@ -3,6 +3,11 @@ image:
   repository: orrery
   tag: ""
 
+# For example [{ name: registry }].
+imagePullSecrets: []
+tolerations: []
+nodeSelector: {}
+
 nodes: 2
 
 # An existing secret with the keys `region.json` (the credentials file) and `log` (the PostgreSQL URL).
@@ -12,13 +17,14 @@ secretName: orrery
 # Nodes of every region must be able to reach <pod>.<release>-peers.<namespace>.svc.<clusterDomain>:8071.
 clusterDomain: cluster.local
 
-# S3-compatible storage for checkpoints and old log; see docs/operating/object-storage.md.
+# Object storage for checkpoints and old log; see docs/operating/object-storage.md.
 objects:
-  # s3://BUCKET/PREFIX. Without it, everything stays in PostgreSQL.
+  # s3://BUCKET/PREFIX or azblob://CONTAINER/PREFIX. Without it, everything stays in PostgreSQL.
   url: ""
+  # For s3:// only.
   endpoint: ""
   region: ""
-  # An existing secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  # An existing secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AZURE_STORAGE_CONNECTION_STRING.
   secretName: ""
 
 # Refuse clients that do not use TLS. The probes need none.
@@ -33,6 +39,10 @@ drainSeconds: 10
 service:
   type: ClusterIP
   annotations: {}
+  # The port in the region's URL. The NoSQL API is also on 8081.
+  sqlPort: 443
+  # For a LoadBalancer or NodePort. With Local, IP rules see the clients' addresses.
+  externalTrafficPolicy: ""
   # The service has the six ports of this many accounts besides the default one: 9081 and 9091 to 9095,
   # and 100 more for each next account.
   furtherAccounts: 4

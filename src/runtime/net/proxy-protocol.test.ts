@@ -67,6 +67,10 @@ describe.each([
       expect(await clientSeen(header)).toBeUndefined();
   });
 
+  test("serves a probe without a header, but not under the balancer's address", async () => {
+    expect(await clientSeen(Buffer.from('GET /alive HTTP/1.1\r\nhost: a\r\n\r\n'))).toBe('::');
+  });
+
   test('ignores the header from an address that is not a listed proxy', async () => {
     expect(await clientSeen(TEXT, { proxies: ['10.0.0.0/8'] })).not.toBe('192.0.2.7');
   });

@@ -9,6 +9,10 @@ const BINARY_FIXED_BYTES = 16;
 const Command = { local: 0x20, proxy: 0x21 } as const;
 const Family = { ipv4: 1, ipv6: 2 } as const;
 const HEADER_TIMEOUT_MS = 5_000;
+/** A kubelet shares its machine's address with the balancer, and sends no header. */
+const PROBE_STARTS = ['alive', 'ready', 'warm'].map((name) => Buffer.from(`GET /${name} `));
+/** The client of such a connection. No IP rule admits it. */
+const NOBODY = '::';
 
 /** `client` is absent on a connection of the balancer's own, such as a health check. */
 type Header = { readonly bytes: number; readonly client?: string } | 'incomplete' | 'invalid';
@@ -27,8 +31,8 @@ export function inheritClient(secured: Socket, carrier: Socket | undefined): voi
 }
 
 /**
- * Takes the header off each connection from `proxies`, and drops one that has none. Connections from other
- * addresses pass unchanged, so no client can name an address of its choice.
+ * Takes the header off each connection from `proxies`, and drops one that has none and is no probe.
+ * Connections from other addresses pass unchanged, so no client can name an address of its choice.
  */
 export function behindProxies(
   proxies: readonly string[] | undefined,
@@ -60,6 +64,8 @@ export function behindProxies(
 function parseHeader(head: Buffer): Header {
   const beginsAs = (start: Buffer) => head.subarray(0, start.length).equals(start.subarray(0, head.length));
   if (beginsAs(TEXT_START)) return parseText(head);
+  const probe = PROBE_STARTS.find(beginsAs);
+  if (probe !== undefined) return head.length < probe.length ? 'incomplete' : { bytes: 0, client: NOBODY };
   return beginsAs(BINARY_START) ? parseBinary(head) : 'invalid';
 }
 

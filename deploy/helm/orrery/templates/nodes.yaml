@@ -19,13 +19,18 @@ spec:
       enableServiceLinks: false
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: {{ add 60 .Values.drainSeconds }}
-      securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000 }
+      securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000, seccompProfile: { type: RuntimeDefault } }
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+      tolerations: {{ toJson .Values.tolerations }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
       topologySpreadConstraints:
+        {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
         - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
+          topologyKey: {{ . }}
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: {{- include "orrery.labels" . | nindent 14 }}
+            matchLabels: {{- include "orrery.labels" $ | nindent 14 }}
+        {{- end }}
       containers:
         - name: node
           image: {{ include "orrery.image" . | quote }}
@@ -51,9 +56,13 @@ spec:
                 secretKeyRef: { name: {{ include "orrery.text" .Values.secretName }}, key: log }
             {{- if .Values.objects.url }}
             - { name: ORRERY_OBJECTS, value: {{ quote .Values.objects.url }} }
+            {{- $keys := list "AZURE_STORAGE_CONNECTION_STRING" }}
+            {{- if not (hasPrefix "azblob:" .Values.objects.url) }}
+            {{- $keys = list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
             - { name: AWS_ENDPOINT_URL, value: {{ required "objects.url needs objects.endpoint" .Values.objects.endpoint | quote }} }
             - { name: AWS_REGION, value: {{ required "objects.url needs objects.region" .Values.objects.region | quote }} }
-            {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
+            {{- end }}
+            {{- range $keys }}
             - name: {{ . }}
               valueFrom:
                 secretKeyRef: { name: {{ required "objects.url needs objects.secretName" $.Values.objects.secretName | quote }}, key: {{ . }} }
@@ -75,11 +84,14 @@ spec:
           resources: {{ toJson .Values.resources }}
           securityContext:
             allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /data }
+            - { name: tmp, mountPath: /tmp }
             - { name: credentials, mountPath: /etc/orrery, readOnly: true }
       volumes:
+        - { name: tmp, emptyDir: {} }
         - name: credentials
           secret: { secretName: {{ include "orrery.text" .Values.secretName }}, defaultMode: 0440 }
   volumeClaimTemplates:

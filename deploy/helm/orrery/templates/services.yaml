@@ -6,9 +6,15 @@ metadata:
   annotations: {{ toJson .Values.service.annotations }}
 spec:
   type: {{ .Values.service.type }}
+  {{- with .Values.service.externalTrafficPolicy }}
+  externalTrafficPolicy: {{ . }}
+  {{- end }}
   selector: {{- include "orrery.labels" . | nindent 4 }}
   ports:
     - { name: sql, port: 8081 }
+    {{- if ne (int .Values.service.sqlPort) 8081 }}
+    - { name: sql-public, port: {{ int .Values.service.sqlPort }}, targetPort: 8081 }
+    {{- end }}
     - { name: mongo, port: 10255 }
     - { name: cassandra, port: 10350 }
     - { name: cassandra-global, port: 10351 }
