@@ -21,7 +21,7 @@ const below = (module: string): string[] => ORDER.slice(ORDER.indexOf(module) + 
 
 /** Allowed module dependencies. All may use `errors` and `base`; those that wire others, all below them. */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
-  cli: ['cluster', 'server', 'backup', 'deployment', 'region', 'config', 'resource'],
+  cli: ['cluster', 'server', 'backup', 'deployment', 'region', 'config', 'resource', 'runtime'],
   cluster: below('cluster'),
   server: below('server'),
   backup: ['region', 'api', 'account', 'partition', 'resource', 'log', 'causality', 'runtime'],

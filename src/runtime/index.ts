@@ -27,6 +27,7 @@ export { folderBytes } from './disk/folder-size.ts';
 export { isDiskFull, retryWhenFull } from './disk/full-disk.ts';
 export { GradualDeletion } from './disk/gradual-deletion.ts';
 export { createHardLink, createNodeDisk } from './disk/node-disk.ts';
+export { renameFileBlocking } from './disk/rename.ts';
 export { type SpillExtent, type SpillFile, SpillFolder } from './disk/spill-folder.ts';
 export { readWholeFile, replaceFile } from './disk/whole-files.ts';
 export { ByteClient, type ByteRequest, type ByteResponse, SilenceError } from './http/byte-client.ts';

@@ -1,5 +1,6 @@
 /** The progress of a copy, kept in a file so that the next run can resume. */
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { renameFileBlocking } from '../../runtime/index.ts';
 import { CommandError, messageOf } from '../terminal.ts';
 
 /** A span of effective partition keys whose changes before `etag` the target has acknowledged. */
@@ -64,7 +65,7 @@ export class StateFile {
     const text = JSON.stringify({ format: FORMAT, containers: Object.fromEntries(this.containers) });
     try {
       writeFileSync(`${this.path}.partial`, `${text}\n`, { flush: true });
-      renameSync(`${this.path}.partial`, this.path);
+      renameFileBlocking(`${this.path}.partial`, this.path);
     } catch (error) {
       throw new CommandError(
         `cannot write ${this.path} (${Object(error).code}); give another file with --state`,

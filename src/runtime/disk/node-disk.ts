@@ -3,6 +3,7 @@ import { dirname, resolve } from 'node:path';
 import { assert } from '../../base/index.ts';
 import type { Disk, DiskFile } from './disk.ts';
 import { lockFile } from './file-lock.ts';
+import { renameFile } from './rename.ts';
 
 const FLAGS = { read: 'r', write: 'r+', create: 'wx+' } as const;
 const PERMISSIONS = { all: 0o644, owner: 0o600 } as const;
@@ -37,7 +38,7 @@ export function createNodeDisk(): Disk {
         if (path === resolve(first) || path === dirname(path)) break;
       }
     },
-    rename: (from, to) => fs.promises.rename(from, to),
+    rename: renameFile,
     remove: (path) => fs.promises.rm(path, { force: true }),
     removeTree: (directory) => fs.promises.rm(directory, { recursive: true, force: true, maxRetries: 3 }),
     syncDirectory,
