@@ -216,8 +216,13 @@ test('connections to the global endpoint leave a region that is taken offline', 
   }
 });
 
-test('a process that dies by itself is told of, and started again by hand', async () => {
-  const [victim] = server.children();
+test('a process that dies by itself is restarted, and by hand if it dies again at once', async () => {
+  const before = server.children();
+  process.kill(before[0], 'SIGKILL');
+  const successor = () => server.children().find((pid) => !before.includes(pid));
+  await soon(async () => successor() !== undefined && (await readiness()) === 200);
+  expect(server.stderr).toContain('signal SIGKILL); restarting it');
+  const victim = successor();
   process.kill(victim ?? 0, 'SIGKILL');
   await soon(async () => (await readiness()) === 503);
   await soon(async () => {

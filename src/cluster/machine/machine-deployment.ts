@@ -26,6 +26,8 @@ const FENCE_POLL_MS = 20;
 const EXIT_MS = 3_000;
 /** How long a removed region keeps running, to finish its requests and redirect its clients itself. */
 const FAREWELL_MS = 1_000;
+/** A region that crashes this soon after its restart would do so again. */
+const CRASH_LOOP_MS = 60_000;
 
 /** A cluster whose coordinator also starts and ends the nodes: `--isolation process` and `--workers`. */
 export class MachineDeployment extends ClusterDeployment implements SupervisedRegions {
@@ -43,6 +45,8 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
   readonly #damages = new Map<string, string>();
   /** Each region is started, killed and wiped by one caller at a time. */
   readonly #turns = new Map<string, SerialQueue>();
+  /** When each region was last restarted after a crash. */
+  readonly #restartedAtMs = new Map<string, number>();
   #isClosing = false;
 
   constructor(options: SupervisedRegionsOptions) {
@@ -237,10 +241,18 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     if (this.#supervisor.running.get(region) !== nodes) return;
     this.#drop(region);
     if (this.#isClosing) return;
-    this.#options.logger.error(
-      `region ${region}: its process ended (${how}); POST /faults/start starts it again`,
-    );
+    const { runtime, logger } = this.#options;
+    const sinceMs = runtime.monotonicMs() - (this.#restartedAtMs.get(region) ?? Number.NEGATIVE_INFINITY);
+    // A region that ends before it has served has found fault with its own disk.
+    const restarts = this.#serving.has(nodes) && sinceMs >= CRASH_LOOP_MS;
+    const next = restarts ? 'restarting it' : 'POST /faults/start starts it again';
+    logger.error(`region ${region}: its process ended (${how}); ${next}`);
     this.#inTurn(region, () => this.#bury(region, nodes)).catch(() => undefined);
+    if (!restarts) return;
+    this.#restartedAtMs.set(region, runtime.monotonicMs());
+    this.start(region).catch((error: Error) => {
+      if (!this.#isClosing) logger.error(`the restart of region ${region} failed: ${error.message}`);
+    });
   }
 
   /** The region no longer counts as running, so the end of its processes is not reported. */
