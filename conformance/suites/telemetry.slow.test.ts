@@ -68,7 +68,9 @@ test("all five APIs export spans, which continue the client's trace and hold no 
   const cql = new cassandra.Client({ contactPoints: [contactPoint], localDataCenter, credentials });
   await cql.execute("CREATE KEYSPACE k WITH replication = {'class':'SimpleStrategy','replication_factor':1}");
   await cql.execute('CREATE TABLE k.t (id text PRIMARY KEY)');
-  await cql.execute(`INSERT INTO k.t (id) VALUES ('${SECRET}')`);
+  await cql.execute(`INSERT INTO k.t (id) VALUES ('${SECRET}')`, [], {
+    customPayload: { traceparent: Buffer.from(traceparent) },
+  });
   await cql.shutdown();
   const graph = new gremlin.driver.Client(apis.gremlin, {
     authenticator: new gremlin.driver.auth.PlainTextSaslAuthenticator('/dbs/d/colls/c', key),
@@ -82,7 +84,7 @@ test("all five APIs export spans, which continue the client's trace and hold no 
   await eventually(() => expect(new Set(spans().map((span) => attribute(span, 'orrery.api'))).size).toBe(5));
   const continued = spans().filter(({ traceId }) => traceId === TRACE);
   expect(continued.map(({ name, parentSpanId }) => [name, parentSpanId])).toEqual(
-    ['create c', 'insert c', 'insert people'].map((name) => [name, PARENT]),
+    ['create c', 'insert c', 'insert people', 'insert t'].map((name) => [name, PARENT]),
   );
   expect(spans().find(({ name }) => name === 'read c').status.code).toBe(2);
   expect(attribute(resources()[0].resource, 'service.name')).toBe('shop-db');

@@ -78,6 +78,8 @@ export interface Request {
   examined: number;
   /** When the request arrived, by the monotonic clock. */
   readonly arrivedMs: number;
+  /** The client's `traceparent` and `tracestate`. */
+  trace?: Readonly<Record<string, string | undefined>> | undefined;
 }
 
 export const nowMsOf = ({ node }: Request): number => Math.floor(node.context.runtime.nowMs());

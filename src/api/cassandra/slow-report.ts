@@ -15,7 +15,7 @@ export function noteIfSlow(request: Request, plans: readonly Plan[], result: Res
   if (!slowLog?.wants(durationMs)) return;
   const { table, source, suggestedIndex } = plans[0] ?? {};
   if (table === undefined || source === undefined || table.keyspace.isSystem) return;
-  slowLog.report(durationMs, () => ({
+  const describe: Parameters<typeof slowLog.report>[1] = () => ({
     api: 'cassandra',
     database: table.path.database,
     container: table.path.container,
@@ -26,7 +26,8 @@ export function noteIfSlow(request: Request, plans: readonly Plan[], result: Res
     itemsReturned: result?.kind === 'rows' ? result.rows.length : 0,
     failed: result === undefined,
     suggestedIndexes: suggestedIndex === undefined ? [] : [suggestedIndex],
-  }));
+  });
+  slowLog.report(durationMs, describe, request.trace);
 }
 
 /** Shapes are cached, because under overload every run of a prepared statement is slow. */

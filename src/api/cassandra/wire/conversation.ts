@@ -51,6 +51,7 @@ export interface Message {
   readonly body: Reader;
   /** What an error response needs to know about the request. It is filled in as the body is decoded. */
   readonly attempt: Attempt;
+  readonly trace?: Request['trace'];
 }
 
 /** Every driver sends its user name on every connection, so this option needs no support from a driver. */
@@ -194,7 +195,7 @@ export class Conversation {
     return typeof source === 'string' ? this.#node.compile(source, keyspace) : this.#node.planOf(source);
   }
 
-  #execute({ opcode, version, body, attempt }: Message): Promise<Response> {
+  #execute({ opcode, version, body, attempt, trace }: Message): Promise<Response> {
     const isPrepared = opcode === OPCODES.execute;
     const source = readSource(body, isPrepared);
     const metadataId = isPrepared && version >= 5 ? body.raw(body.short()) : undefined;
@@ -209,6 +210,7 @@ export class Conversation {
       parameters,
       bindValues(plan.variables, parameters),
     );
+    if (trace !== undefined) request.trace = trace;
     // Only results with fixed columns can skip their metadata. Those of a conditional write depend on its
     // outcome.
     const known = metadataId &&
@@ -218,7 +220,7 @@ export class Conversation {
     );
   }
 
-  #batch({ version, body, attempt }: Message): Promise<Response> {
+  #batch({ version, body, attempt, trace }: Message): Promise<Response> {
     const type = BATCH_TYPES[body.byte()] ?? violation('Invalid BATCH message type');
     const entries = body.list(() => ({
       source: readSource(body, body.byte() === 1),
@@ -233,6 +235,7 @@ export class Conversation {
       return { plan, mutations, values: bindValues(variables, { values }) };
     });
     const request = this.#node.request({}, this.#session, parameters, []);
+    if (trace !== undefined) request.trace = trace;
     attempt.consistency = request.options.consistency;
     attempt.writeType = 'UNLOGGED_BATCH';
     const running = runBatch(

@@ -164,9 +164,9 @@ export class CqlConnection implements ConnectionHandler {
       const body = new Reader(this.#bodyOf(frame, flags, version));
       bytes = body.remaining;
       this.#inFlight.bytes += bytes;
-      if (flags & FLAGS.payload) body.list(() => [body.string(), body.value()]);
+      const trace = flags & FLAGS.payload ? readTrace(body) : undefined;
       if (opcode === OPCODES.register && this.#conversation.isAuthenticated) this.#noteRegister();
-      const response = await this.#conversation.respond({ opcode, version, body, attempt });
+      const response = await this.#conversation.respond({ opcode, version, body, attempt, trace });
       if (response.opcode === OPCODES.authSuccess) this.#connection.signIn?.();
       written = this.#send(stream, response);
       if (response.opcode === OPCODES.authenticate && version >= SEGMENTED_VERSION) this.#sendSegments();
@@ -226,4 +226,13 @@ function compressed(frame: Buffer): Buffer {
   frame.writeUInt8(frame.readUInt8(1) | FLAGS.compressed, 1);
   frame.writeUInt32BE(body.length, HEADER_BYTES - 4);
   return frame.subarray(0, HEADER_BYTES + body.copy(frame, HEADER_BYTES));
+}
+
+/** Reads the custom payload, of which only W3C's trace context counts. */
+function readTrace(body: Reader): Record<string, string | undefined> {
+  const payload = new Map(body.list(() => [body.string(), body.value()] as const));
+  return {
+    traceparent: payload.get('traceparent')?.toString(),
+    tracestate: payload.get('tracestate')?.toString(),
+  };
 }

@@ -168,6 +168,8 @@ test('each token is honoured, harmless or refused by name', () => {
   const line = open();
   line.send(READ, ...[...HARMLESS_TOKENS.keys(), 0x999].map((id) => withTokens(READ, { [id]: true })));
   expect(new Set(line.requests.map((request) => JSON.stringify(request))).size).toBe(1);
+  line.send(withTokens(READ, { 204: '00-a-b-01' }));
+  expect(line.requests.at(-1).headers.traceparent).toBe('00-a-b-01');
   for (const [id, name] of REFUSED_TOKENS) {
     const other = open();
     other.send(withTokens(READ, { [id]: true }), withTokens(READ, { [id]: false }));

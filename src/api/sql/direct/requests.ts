@@ -90,6 +90,8 @@ export const HONOURED_TOKENS: Readonly<Record<number, Rule>> = {
   178: text('x-ms-cosmos-changefeed-wire-format-version'),
   191: choice('x-ms-cosmos-priority-level', '', 'High', 'Low'),
   194: flag('x-ms-cosmos-populateindexmetrics-v2'),
+  204: text('traceparent'),
+  205: text('tracestate'),
   218: flag('x-ms-cosmos-populatequeryadvice'),
   239: flag('x-ms-cosmos-hub-region-processing-only'),
   254: choice(

@@ -17,7 +17,7 @@ export const HARMLESS_TOKENS = namesById(`
   b3:PopulateBYOKEncryptionProgress b5:IncludePhysicalPartitionThroughputInfo
   b8:PopulateOldestActiveSchemaId c4:SupportedSerializationFormats c8:OptimisticDirectExecute
   c9:PopulateMinGLSNForDocumentOperations ca:PopulateHighestTentativeWriteLLSN cb:PopulateCapacityType
-  cc:TraceParent cd:TraceState ce:GlobalDatabaseAccountName d5:PopulateCurrentPartitionThroughputInfo
+  ce:GlobalDatabaseAccountName d5:PopulateCurrentPartitionThroughputInfo
   d6:PopulateDocumentRecordCount d8:PopulateUserStrings db:ThroughputBucket
   dd:PopulateBinaryEncodingMigratorProgress e0:PopulateVectorIndexProgress e1:PopulateThroughputPoolInfo
   e3:PopulateVectorIndexAggregateProgress e7:WorkloadId e8:RegionalDatabaseAccountName
