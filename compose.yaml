@@ -6,6 +6,8 @@ services:
       ORRERY_TLS_NAMES: orrery,host.docker.internal
       # The regional ports are published below, so clients can choose their region.
       ORRERY_SINGLE_ENDPOINT: "false"
+      # For MongoDB drivers on this machine with replicaSet=globaldb.
+      ORRERY_MONGO_ADDRESS: localhost:10255
     # On loopback only, because the default key is public.
     ports:
       - "127.0.0.1:8081-8090:8081-8090" # SQL, its regions, console and management

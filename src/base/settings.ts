@@ -26,6 +26,8 @@ export interface Settings {
   readonly encryptionKeyFile?: string | undefined;
   /** Every Cassandra driver is told of all regions. */
   readonly cassandraPeers?: boolean | undefined;
+  /** The only address that MongoDB drivers are told of. */
+  readonly mongoAddress?: { readonly host: string; readonly port: number } | undefined;
   /** Origins of the web pages that may be clients; `*` allows every origin. */
   readonly cors: readonly string[];
   /** The issuer of bearer tokens; the development issuer unless given. */

@@ -280,6 +280,13 @@ export const OPTIONS = {
     see: 'start/clients.md#docker',
     help: 'Announce every region at the global endpoint, for clients that reach no other port.',
   },
+  mongoAddress: {
+    type: 'text',
+    placeholder: 'HOST:PORT',
+    default: undefined,
+    see: 'start/clients.md#docker',
+    help: 'The global MongoDB port as clients reach it. The replica set then has this one member.',
+  },
   httpFastPath: {
     type: 'switch',
     default: undefined,

@@ -165,6 +165,7 @@ function readSettings(values: Reading<typeof OPTIONS>['values'], problems: strin
     requireTls: values.requireTls,
     encryptionKeyFile: values.encryptionKeyFile,
     cassandraPeers: values.cassandraPeers,
+    mongoAddress: readMongoAddress(values.mongoAddress, problems),
     probeSeconds: values.probeSeconds,
     slowMs: values.slowMs,
     changeHistoryMinutes: values.changeHistory,
@@ -353,4 +354,11 @@ function checkEngines(log: string, directory: string, problems: string[]): void 
 function checkKey(key: string, problems: string[]): void {
   const isBase64 = Buffer.from(key, 'base64').toString('base64') === key;
   if (!isBase64) problems.push('--key must be base64, with its padding');
+}
+
+function readMongoAddress(text: string | undefined, problems: string[]): Settings['mongoAddress'] {
+  if (text === undefined) return undefined;
+  const [, host = '', port] = /^([\w.-]+|\[[\da-f:]+\]):([1-9]\d{0,4})$/.exec(text.toLowerCase()) ?? [];
+  if (!(Number(port) < 65_536)) problems.push('--mongo-address must be HOST:PORT, such as localhost:10255');
+  return { host, port: Number(port) };
 }

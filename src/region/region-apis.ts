@@ -232,8 +232,10 @@ export class RegionApis {
     const { engine, runtime, settings, onFault, apiAddressOf, slowLog, spillFolder, stageBytesMax } =
       this.#options;
     const strict = settings?.strict ?? false;
+    const sole = api === 'mongo' ? settings?.mongoAddress : undefined;
     const addresses: ApiContext['addresses'] = (client) =>
       servingRegions(engine.account).flatMap(({ name }) => {
+        if (sole !== undefined) return name === engine.region ? [{ name, ...sole }] : [];
         const { host = client.host, port } = apiAddressOf?.(api, name) ?? {};
         return port === undefined ? [] : [{ name, host, port }];
       });

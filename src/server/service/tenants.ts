@@ -83,6 +83,6 @@ function optionsOf(plan: TenantPlan, { options, access }: TenantHostOptions): St
     emulator: undefined,
     ...tenantPorts(plan, options),
     key: tenantKey(access, plan),
-    settings: { ...options.settings, issuer: access.issuer },
+    settings: { ...options.settings, mongoAddress: undefined, issuer: access.issuer },
   };
 }
