@@ -89,7 +89,8 @@ const init = command(
 
 const credentials = command({ table: CREDENTIALS_OPTIONS, takesFolder: true }, async (flags, terminal) => {
   const changes = flags.values.tlsNames === undefined ? {} : { tlsNames: flags.start.tls.names };
-  const files = await renewCredentials(`${flags.positionals[0]}`, flags.endpoints, changes);
+  const revokes = flags.values.revoke;
+  const files = await renewCredentials(`${flags.positionals[0]}`, flags.endpoints, { ...changes, revokes });
   listFiles(files, flags.values.json, terminal);
 });
 

@@ -4,6 +4,7 @@ import type { Log } from '../log/index.ts';
 import type { ManagementFlags } from './control/account-term.ts';
 import type { CoordinatorLinkOptions } from './coordinator-link.ts';
 import type { LogGroups } from './logs/log-groups.ts';
+import type { Member } from './membership/member.ts';
 import type { ShardOptions, SharedRegionOptions } from './shard.ts';
 
 export interface AccountNodeOptions
@@ -26,8 +27,8 @@ export interface AccountNodeOptions
   readonly management: ManagementFlags;
   /** Whether the account may gain shards while it runs. */
   readonly canGrow?: boolean;
-  /** Further fields of the node's record. */
-  readonly announces?: () => object;
+  /** For the node's record. */
+  readonly keyRecord?: () => Pick<Member, 'encryption'>;
   /** Called when a leader has changed. */
   readonly onRouteChange?: () => void;
 }

@@ -332,7 +332,7 @@ export class AccountNode {
       knowsMoves: true,
       ...(this.#options.management.allowFaults && { allowsFaults: true }),
       ...(logGroups !== undefined && logGroups.size > 0 && { logGroups: [...logGroups.keys()] }),
-      ...this.#options.announces?.(),
+      ...this.#options.keyRecord?.(),
       features: FEATURES,
       holdings: this.#balancer.holdings(),
     };

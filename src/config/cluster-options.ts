@@ -73,8 +73,7 @@ const OBJECT_OPTIONS = {
   },
 } as const satisfies OptionTable;
 
-/** What `orrery cluster credentials` takes. */
-export const CREDENTIALS_OPTIONS = {
+const CERTIFICATE_OPTIONS = {
   region: {
     ...text('"NAME=URL"', 'A region and its endpoint; repeat it, in failover order.'),
     isRepeatable: true,
@@ -86,9 +85,21 @@ export const CREDENTIALS_OPTIONS = {
   json: OPTIONS.json,
 } as const satisfies OptionTable;
 
+/** What `orrery cluster credentials` takes. */
+export const CREDENTIALS_OPTIONS = {
+  ...CERTIFICATE_OPTIONS,
+  revoke: {
+    type: 'switch',
+    default: false,
+    variable: false,
+    see: 'operating/cluster.md#options-and-later-changes',
+    help: 'Also revoke every certificate from before the last renewal.',
+  },
+} as const satisfies OptionTable;
+
 /** What `orrery cluster init` takes. */
 export const INIT_OPTIONS = {
-  ...CREDENTIALS_OPTIONS,
+  ...CERTIFICATE_OPTIONS,
   directory: text(
     'URL',
     'Where the account directory lives: etcd://…, etcds://…, postgres://… or node://HOST:PORT.',

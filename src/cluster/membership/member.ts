@@ -17,6 +17,13 @@ export interface Member {
   readonly allowsFaults?: true;
   /** The names of the node's `--log-group` flags. */
   readonly logGroups?: readonly string[];
+  /** The ids of the keys of `--encryption-key-file`. */
+  readonly encryption?: {
+    /** The keys in its file, the newest first. */
+    readonly keys: readonly string[];
+    /** The keys that the logs which it leads need; `none` for a plain log. */
+    readonly inUse: readonly string[];
+  };
   /** The cluster version of the node's release; read it through `clusterVersionOf`. */
   readonly features?: readonly string[];
   readonly leads: readonly { readonly origin: Origin; readonly shard: number; readonly term: number }[];

@@ -5,6 +5,7 @@
  *   admin.json        Credentials for the command line
  *   <region>.json     Credentials for the nodes of a region
  */
+import { X509Certificate } from 'node:crypto';
 import type { AccountState, RegionEndpoint } from '../../account/index.ts';
 import type { Durability } from '../../log/index.ts';
 import { slug } from '../../region/index.ts';
@@ -77,6 +78,7 @@ export async function writeCredentials(
   folder: string,
   cluster: ClusterDescription,
   existing?: CertificateWithKey,
+  revokedBeforeMs?: number,
 ): Promise<string[]> {
   if (cluster.endpoints.some(({ name }) => name.toLowerCase() === ADMIN))
     throw new ClusterError(`a region of a cluster cannot be named '${ADMIN}'`);
@@ -97,7 +99,7 @@ export async function writeCredentials(
       ...cluster,
       format: FORMAT,
       region,
-      tls: { ca: authority.cert, cert, key },
+      tls: { ca: authority.cert, cert, key, revokedBeforeMs },
     };
     files.set(credentialsPath(folder, region ?? ADMIN), `${JSON.stringify(credentials, undefined, 2)}\n`);
   };
@@ -114,14 +116,24 @@ export async function writeCredentials(
   return [...files.keys()];
 }
 
-/** Renews all certificates under the same authority, and adds or changes the given regions. */
+/**
+ * Renews all certificates under the same authority, and adds or changes the given regions. `revokes` revokes
+ * the certificates that are older than the folder's, so nodes that have the folder's stay connected.
+ */
 export async function renewCredentials(
   folder: string,
   changed: readonly RegionEndpoint[],
-  changes: Partial<ClusterDescription> = {},
+  { revokes, ...changes }: Partial<ClusterDescription> & { readonly revokes?: boolean } = {},
 ): Promise<string[]> {
   const admin = await readCredentials(credentialsPath(folder, ADMIN));
   const authority = { cert: admin.tls.ca, key: await readText(createNodeDisk(), `${folder}/ca.key`) };
   const byName = new Map([...admin.endpoints, ...changed].map((region) => [region.name, region]));
-  return writeCredentials(folder, { ...admin, ...changes, endpoints: [...byName.values()] }, authority);
+  const { cert, revokedBeforeMs } = admin.tls;
+  const revoked = revokes ? Date.parse(new X509Certificate(cert).validFrom) : revokedBeforeMs;
+  return writeCredentials(
+    folder,
+    { ...admin, ...changes, endpoints: [...byName.values()] },
+    authority,
+    revoked,
+  );
 }

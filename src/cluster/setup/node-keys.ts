@@ -16,15 +16,7 @@ import type { Member } from '../membership/member.ts';
 const REREAD_MS = 1_000;
 const PLAIN = 'none';
 
-/** The part of a node's record that tells of its keys, by their ids. */
-interface KeyRecord {
-  readonly encryption?: {
-    /** The keys in its file, the newest first. */
-    readonly keys: readonly string[];
-    /** The keys that the logs which it leads need; `none` for a plain log. */
-    readonly inUse: readonly string[];
-  };
-}
+type KeyRecord = Pick<Member, 'encryption'>;
 
 interface NodeKeysOptions {
   readonly runtime: Runtime;
@@ -100,7 +92,7 @@ export class NodeKeys implements StreamEncryption {
 
   /** The addresses of the other known nodes without the key. A node that is down counts until forgotten. */
   #lacking(id: string): string[] {
-    const [, ...others] = (this.#node?.members.all() ?? []) as readonly (Member & KeyRecord)[];
+    const [, ...others] = this.#node?.members.all() ?? [];
     return others.filter(({ encryption }) => !encryption?.keys.includes(id)).map(({ address }) => address);
   }
 

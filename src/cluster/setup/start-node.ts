@@ -208,7 +208,7 @@ async function nodeOptions(
     directoryHome: await directoryHome(context),
     ...logs.options,
     canGrow: true,
-    announces: context.encryption.record,
+    keyRecord: context.encryption.record,
     bindings: cluster.bindings,
     management: {
       requireSignIn:

@@ -10,6 +10,8 @@ export interface MutualTls {
   readonly ca: string;
   readonly cert: string;
   readonly key: string;
+  /** Certificates whose validity began before this time, in Unix milliseconds, are revoked. */
+  readonly revokedBeforeMs?: number | undefined;
 }
 
 /** The name in every node's certificate. Membership is proved by the authority, not by a host name. */
@@ -24,7 +26,7 @@ const KEEP_ALIVE_DELAY_MS = 10_000;
 export function createTlsNetwork(credentials: MutualTls): Network {
   const options = { ca: credentials.ca, minVersion: 'TLSv1.3', rejectUnauthorized: true } as const;
   const channelOf = (socket: TLSSocket) =>
-    new TlsChannel(socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_DELAY_MS));
+    new TlsChannel(socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_DELAY_MS), credentials);
   return {
     connect: (address) =>
       new Promise((resolve, reject) => {
@@ -58,16 +60,36 @@ export function createTlsNetwork(credentials: MutualTls): Network {
   };
 }
 
-/** Sends the frames of one event loop turn together: each write costs a TLS record and a system call. */
+/**
+ * Sends the frames of one event loop turn together: each write costs a TLS record and a system call. It
+ * checks for revocation at each frame, so that it also ends if it was open before.
+ */
 class TlsChannel extends TcpChannel {
   readonly #socket: TLSSocket;
+  readonly #credentials: MutualTls;
+  readonly #peerSinceMs: number;
 
-  constructor(socket: TLSSocket) {
+  constructor(socket: TLSSocket, credentials: MutualTls) {
     super(socket);
     this.#socket = socket;
+    this.#credentials = credentials;
+    this.#peerSinceMs = Date.parse(socket.getPeerCertificate().valid_from);
+  }
+
+  #endIfRevoked(): boolean {
+    if (this.#peerSinceMs >= (this.#credentials.revokedBeforeMs ?? 0)) return false;
+    this.#socket.destroy();
+    return true;
+  }
+
+  override onFrame(handler: (frame: Buffer) => void): void {
+    super.onFrame((frame) => {
+      if (!this.#endIfRevoked()) handler(frame);
+    });
   }
 
   override send(frame: Uint8Array): void {
+    if (this.#endIfRevoked()) return;
     if (this.#socket.writableCorked === 0) {
       this.#socket.cork();
       setImmediate(() => this.#socket.uncork());
