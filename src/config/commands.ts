@@ -163,11 +163,7 @@ export const COMMANDS: readonly Command[] = [
   {
     name: 'restore',
     summary: 'Restore a container, a database or a whole account from a backup.',
-    usage: [
-      ['orrery restore DATABASE[/CONTAINER] --from DIR [--at TIME] [--as NAME] [flags]'],
-      ['orrery restore --from DIR --data NEW [--at TIME] [flags]'],
-      ['orrery restore --from DIR --list'],
-    ],
+    usage: [['orrery restore (DATABASE[/CONTAINER] | --data NEW | --list) --from DIR [--at TIME] [flags]']],
     example: 'orrery restore shop/orders --from ./backups --at 2027-01-05T10:00:00Z',
     options: RESTORE_OPTIONS,
   },

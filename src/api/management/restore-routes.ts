@@ -21,7 +21,10 @@ export function orderRestore(restores: RestoreOrders | undefined, body: Json | u
   return jobBody(restores.add(readRestoreOrder(body))) as Json;
 }
 
-export function backupsBody(options: { readonly monitor?: Monitor; readonly restores?: RestoreOrders }): Json {
+export function backupsBody(options: {
+  readonly monitor?: Monitor;
+  readonly restores?: RestoreOrders;
+}): Json {
   const { monitor, restores } = options;
   if (monitor === undefined) throw noBackups();
   const { backups } = monitor;
