@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
+import { cpSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
@@ -182,15 +183,23 @@ describe('--workers 2', SLOW, () => {
       },
     );
     expect(await runCommand(['restore', `--from=${backup}`, `--data=${data}`])).toMatchObject({ code: 0 });
-    // The restored account has one shard, and gains a second.
-    const restored = await ServerProcess.start({ data, flags: ['--workers=2'] });
+    const copy = await makeDataFolder();
+    cpSync(data, copy, { recursive: true });
+    const shardsOf = async ({ management }) => (await (await fetch(`${management}/shards`)).json()).length;
+    const restored = await ServerProcess.start({ data });
+    expect(await shardsOf(restored)).toBe(await shardsOf(server));
     expect(
       await sorted(connect(sdk, restored).database(container.database.id).container(container.id)),
     ).toEqual(NUMBERS);
     expect(await restored.stop()).toMatchObject({ code: 0 });
     if (IS_CLUSTER) return;
     const fewer = await runCommand(['start', '--port=0', `--data=${data}`, '--workers=1']);
-    expect(fewer.stderr).toContain('holds an account with --workers 2');
+    expect(fewer.stderr).toContain('holds an account with --workers');
+    for (const flags of [['--workers=1'], []]) {
+      const single = await ServerProcess.start({ data: copy, flags });
+      expect(await shardsOf(single)).toBe(1);
+      await single.stop();
+    }
   });
 });
 

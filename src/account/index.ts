@@ -119,6 +119,7 @@ export {
   sealingMove,
 } from './shards/moves.ts';
 export { concernsShard } from './shards/shard-changes.ts';
+export { shardsToAdd } from './shards/shard-commands.ts';
 export { shardDirectory } from './shards/shard-directory.ts';
 export {
   isInShard,

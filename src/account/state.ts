@@ -360,6 +360,8 @@ export interface AccountState {
    * transactions that they had prepared (decision 197).
    */
   readonly restoredOrigins?: readonly Origin[];
+  /** A restore has one shard, until its first start or import adds as many as the backup had. Then 1. */
+  readonly restoredShards?: number;
   /** The next unused database, partition, offer, origin and script numbers. */
   readonly next: {
     readonly database: number;

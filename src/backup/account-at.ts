@@ -97,12 +97,14 @@ export async function latestPolicies(
 }
 
 /** An origin that was offline in a shard may have prepared writes that later ones have overtaken. */
-function restoredOriginsOf(state: AccountState): Pick<AccountState, 'restoredOrigins'> {
+function restoredOriginsOf(state: AccountState): Pick<AccountState, 'restoredOrigins' | 'restoredShards'> {
   const { shards } = state;
   const origins = servingRegions(state).map(({ origin }) => origin);
   const serves = (origin: number): boolean =>
     shards?.every(({ phases }) => phases[origin] === undefined) === true;
-  return shards === undefined ? {} : { restoredOrigins: origins.filter(serves) };
+  return shards === undefined
+    ? {}
+    : { restoredOrigins: origins.filter(serves), restoredShards: shards.length };
 }
 
 /** Keeps the serving regions, and retires every origin that may have writes in the backup. */

@@ -24,10 +24,10 @@ const ACCOUNT_OPTIONS = {
   shards: {
     type: 'integer',
     placeholder: 'N',
-    default: 1,
+    default: undefined,
     min: 1,
     max: 64,
-    help: "Shards over which each region's nodes share the partitions; orrery shards add gives more.",
+    help: "Shards over which each region's nodes share the partitions: 1, or those of --from.",
   },
   lease: {
     type: 'integer',
@@ -126,7 +126,6 @@ export const UP_OPTIONS = {
   ...ACCOUNT_OPTIONS,
   shards: {
     ...ACCOUNT_OPTIONS.shards,
-    default: undefined,
     help: 'Shards of a new cluster; as many as --nodes unless given.',
   },
 } as const satisfies OptionTable;

@@ -50,6 +50,7 @@ import { createTenantHost, tenantLogger } from './service/tenants.ts';
 import {
   applyAllowedRegions,
   applyAllVersionsFeed,
+  applyWorkers,
   checkNewRegions,
   checkSameAccount,
   ignoredFlags,
@@ -432,8 +433,7 @@ class Server {
     await applyAllowedRegions(directory, this.#options);
     await applyAllVersionsFeed(directory, this.#options);
     for (const line of ignoredFlags(directory.state, this.#options)) this.#around.terminal.logger.warn(line);
-    const { workers: count } = this.#options;
-    if (count > (directory.state.shards?.length ?? 1)) await directory.execute({ kind: 'addShards', count });
+    await applyWorkers(directory, this.#options);
     // Restored regions need new origins before any of them opens its log and numbers a write.
     if (this.#options.restored) await directory.execute({ kind: 'renewAllOrigins' });
     return directory;

@@ -9,6 +9,7 @@ import {
   type GeoFence,
   initialAccountState,
   servingRegions,
+  shardsToAdd,
 } from '../account/index.ts';
 import { flagOf, type StartOptions, WELL_KNOWN_KEY } from '../config/index.ts';
 import { DataDirectoryError } from '../region/index.ts';
@@ -116,6 +117,15 @@ export async function applyAllowedRegions(directory: Directory, options: StartOp
   );
   const geoFences = [...own, ...stored.filter(({ name }) => name !== FLAG_FENCE)];
   if (!isDeepStrictEqual(geoFences, stored)) await directory.execute({ kind: 'changeGeoFences', geoFences });
+}
+
+/** Adds the shards of `--workers`, or without it those that a restored account had. */
+export async function applyWorkers(directory: Directory, { workers, given }: StartOptions): Promise<void> {
+  const command = shardsToAdd(
+    directory.state,
+    workers > 1 || given.includes('workers') ? workers : undefined,
+  );
+  if (command !== undefined) await directory.execute(command);
 }
 
 /** The shorter of the two periods of Azure's continuous backup. */

@@ -53,6 +53,7 @@ export interface AccountChange {
       | 'moves'
       | 'balancing'
       | 'keepers'
+      | 'restoredShards'
       | 'failovers'
       | 'lastNameEndMs'
       | 'purged'

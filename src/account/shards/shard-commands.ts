@@ -26,13 +26,26 @@ export const SHARD_COMMANDS: Kinds = [
   'takeOver',
 ];
 
-/** Adds empty shards, up to `count`. */
+/** The command that a start or an import needs, if any. `wanted` is undefined unless a flag gives it. */
+export function shardsToAdd(
+  state: AccountState,
+  wanted: number | undefined,
+): Extract<Command, { kind: 'addShards' }> | undefined {
+  const { restoredShards = 1 } = state;
+  const count = wanted ?? restoredShards;
+  return count > shardNumbers(state).length || restoredShards > 1 ? { kind: 'addShards', count } : undefined;
+}
+
+/** Adds empty shards, up to `count`. A restored account may choose to stay with one. */
 export function addShards(
   state: AccountState,
   { count, isOnline, logGroups = [], keepers }: Extract<Command, { kind: 'addShards' }>,
 ): Decision<undefined> {
   if (isOnline && state.handover !== null) throw moving();
   const present = state.shards ?? [shardRecord(state, state.regions)];
+  const chosen = state.restoredShards !== undefined && { restoredShards: 1 };
+  if (count === present.length && (state.restoredShards ?? 1) > 1)
+    return { change: { ...step(state), fields: { ...chosen } }, result: undefined };
   if (count <= present.length || count > SHARDS_MAX)
     throw new DatabaseError(
       'BadRequest',
@@ -49,7 +62,10 @@ export function addShards(
     ...present,
     ...groups.map((logGroup) => (logGroup === DEFAULT_LOG_GROUP ? empty : { ...empty, logGroup })),
   ];
-  return { change: { ...step(state), fields: { shards, ...(keepers && { keepers }) } }, result: undefined };
+  return {
+    change: { ...step(state), fields: { shards, ...chosen, ...(keepers && { keepers }) } },
+    result: undefined,
+  };
 }
 
 /** Shrinks a decision to the shard records that it changes. */

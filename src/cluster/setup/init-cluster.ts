@@ -7,6 +7,7 @@ import {
   namesOfVersion,
   type RegionEndpoint,
   shardNumbers,
+  shardsToAdd,
 } from '../../account/index.ts';
 import type { Logger } from '../../base/index.ts';
 import { type StartOptions, WELL_KNOWN_KEY } from '../../config/index.ts';
@@ -31,7 +32,7 @@ export interface ClusterPlan {
   readonly lease: number;
   /** True unless given. */
   readonly requireSignIn?: boolean | undefined;
-  readonly shards?: number;
+  readonly shards?: number | undefined;
   readonly logDurability: Durability;
   /** A data directory to import, and one line `[REGION=]URL` for each log that receives it. */
   readonly from?: string | undefined;
@@ -82,14 +83,13 @@ export async function initCluster(plan: ClusterPlan, logger: Logger): Promise<st
  * An imported account keeps its shards, and may gain more. No node of an older release exists yet,
  * so the first clients need not wait until the coordinator has heard every node's version.
  */
-function forCluster(given: AccountState, count = 1): AccountState {
+function forCluster(given: AccountState, count: number | undefined): AccountState {
   const account = applyCommand(given, {
     kind: 'enableFeatures',
     features: namesOfVersion(CLUSTER_VERSION),
   }).state;
-  return count <= shardNumbers(account).length
-    ? account
-    : applyCommand(account, { kind: 'addShards', count }).state;
+  const command = shardsToAdd(account, count);
+  return command === undefined ? account : applyCommand(account, command).state;
 }
 
 async function publish(
