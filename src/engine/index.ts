@@ -85,7 +85,6 @@ export type {
 export type { FenceCopy } from './models/attempt-fences.ts';
 export { mapScanPage } from './models/column-page.ts';
 export { nearestRows } from './models/nearest-scan.ts';
-export { RESERVATION_MS } from './models/reservations.ts';
 export type { IndexTraits, SortedBranch, SortedRequest } from './models/sorted-request.ts';
 export { defineItems, isReadOperation, operationOf } from './operations.ts';
 export { ITEM_QUOTA, itemUsage } from './requests/item-quota.ts';

@@ -15,13 +15,11 @@ export interface JointScope extends PartitionScope {
   readonly shard?: number;
   /** For each logical partition, the statements whose retry records count in place of that of `retry`. */
   readonly statements?: readonly (readonly number[])[] | undefined;
-  /**
-   * The owner of reservations. A commit releases all of the owner's reservations in these logical partitions.
-   */
+  /** An open transaction whose locks do not block the writes. The commit releases them. */
   readonly reserver?: string;
   /**
-   * `make` commits nothing: it checks the writes, and reserves their keys and unique values against other
-   * writers. `use` commits the reserved writes, and is never rate limited. Both need `reserver`.
+   * Only nodes of cluster version 1 send it. `make` asks to check and lock the writes without a commit. The
+   * shard refuses with an overload, and such a node then commits to one shard at a time.
    */
   readonly reservation?: 'make' | 'use' | undefined;
 }
@@ -105,12 +103,15 @@ export interface UnstagedWrite extends LogicalPartition {
 
 export interface PrepareRequest extends Omit<CommitRequest, 'reads'>, LogicalPartition {
   readonly participants: readonly Participant[];
+  /** A logical partition of each further partition in this shard. Their budgets share the charge. */
+  readonly others: readonly LogicalPartition[];
   /** Writes to stage first. */
   readonly unstaged: readonly UnstagedWrite[];
 }
 
-export interface PrepareResult extends ResultHead {
-  readonly vote: Vote;
+export interface PrepareResult extends JointResult {
+  /** Undefined if the shard has prepared nothing, because it has the record of an `earlier` attempt. */
+  readonly vote: Vote | undefined;
   /** False at Strong, where a failover can fence the vote until other regions have it. */
   readonly isFinal: boolean;
 }
@@ -135,7 +136,8 @@ export interface TransactionOperations {
    * the `others`. All writes have one time, and are applied together in every region. Seeds and restores
    * keep them together in the containers of `hasJointCommits`.
    * In several shards (see `shardFor`) they commit in two phases, each shard with a time of its own. Only
-   * `path`, `partitionKey` and `others` of the scope count then, and the callback's writes never throw.
+   * the logical partitions, `retry` and `afterTime` of the scope count then. The callback's writes never
+   * throw: the call itself rejects with a violation of a unique key.
    * @throws DatabaseError `BadRequest` for several shards, unless the account `commitsAcrossShards`.
    */
   transactMany(scope: JointScope, body: (parts: readonly ItemTransaction[]) => void): Promise<JointResult>;

@@ -6,7 +6,7 @@
 import type { RetryKey } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { AttemptClaims } from './attempt-claims.ts';
-import { type ReservationCopy, Reservations } from './reservations.ts';
+import { Reservations } from './reservations.ts';
 
 const RETENTION_MS = 5 * 60_000;
 
@@ -15,7 +15,6 @@ export interface FenceCopy {
   readonly fences: readonly Omit<RetryKey, 'statement'>[];
   /** For how long the source has known every fence. */
   readonly completeForMs: number;
-  readonly reservations?: ReservationCopy;
 }
 
 export class AttemptFences {
@@ -62,11 +61,10 @@ export class AttemptFences {
     const fences = [...this.#fences].flatMap(([session, { sequence, setMs }]) =>
       nowMs - setMs > RETENTION_MS ? [] : { session, sequence },
     );
-    return { fences, completeForMs: nowMs - this.#completeMs, reservations: this.reservations.copy() };
+    return { fences, completeForMs: nowMs - this.#completeMs };
   }
 
-  adopt({ fences, completeForMs, reservations = [] }: FenceCopy): void {
-    this.reservations.adopt(reservations);
+  adopt({ fences, completeForMs }: FenceCopy): void {
     for (const fence of fences) this.set(fence);
     this.#completeMs = Math.max(this.#completeMs, this.#runtime.monotonicMs() - completeForMs);
   }

@@ -1,15 +1,13 @@
 /**
- * Write locks on keys and unique values. They keep the writes of an open transaction (decision 133) or of a
- * checked batch (decision 139) possible until its commit. Replicated writes ignore them, so a commit still
- * validates. Reservations live in a shard's memory: a takeover loses them, and a move copies those of
- * batches.
+ * Write locks on keys and unique values. They keep the writes of an open transaction (decision 133) possible
+ * until its commit. Replicated writes ignore them, and they live in a shard's memory, so a commit still
+ * validates.
  */
 import type { Transaction } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { overloaded } from '../requests/overload.ts';
 
-/** A batch's reservation that is neither used nor released expires after this time. */
-export const RESERVATION_MS = 20_000;
+const SWEEP_INTERVAL_MS = 20_000;
 /**
  * A transaction's locks expire this long after its last write or renewal, in case its session has crashed.
  */
@@ -28,7 +26,6 @@ export interface Claimant {
 
 interface Owner {
   readonly id: string;
-  readonly isTransaction: boolean;
   readonly sinceMs: number;
   untilMs: number;
   /** Whether a write that takes no locks had to wait for it. */
@@ -37,12 +34,6 @@ interface Owner {
   readonly taken: Map<string, Set<string>>;
   readonly waiters: Set<() => void>;
 }
-
-/** By logical partition, with `untilMs` counted from the time of the copy. */
-export type ReservationCopy = readonly (readonly [
-  string,
-  { readonly owner: string; readonly taken: readonly string[]; readonly untilMs: number },
-])[];
 
 const placeOf = ({ containerRid, transaction }: Claimant): string => `${containerRid} ${transaction.epk}`;
 
@@ -79,28 +70,11 @@ export class Reservations {
     throw overloaded('contention', RETRY_AFTER_MS);
   }
 
-  /**
-   * Replaces a batch's reservations in these logical partitions. It never waits for another owner, which
-   * could deadlock across shards.
-   * @throws DatabaseError, an overload, if another owner blocks the writes.
-   */
-  make(claimants: readonly Claimant[], owner: string): void {
-    if (this.blocks(claimants, owner)) throw overloaded('contention', RETRY_AFTER_MS);
-    this.end(claimants, owner);
-    for (const claimant of claimants)
-      this.#take(
-        { id: owner, isTransaction: false },
-        placeOf(claimant),
-        claimant.transaction.taken(),
-        RESERVATION_MS,
-      );
-  }
-
   /** Adds to a transaction's locks. Returns false, and never waits, if another owner blocks the writes. */
   lock(claimant: Claimant, transaction: string): boolean {
     const [place, names] = [placeOf(claimant), claimant.transaction.taken()];
     if (!this.isEmpty && this.#holderOf(place, names, transaction, this.#sweep()) !== undefined) return false;
-    this.#take({ id: transaction, isTransaction: true }, place, names, LOCK_LEASE_MS);
+    this.#take(transaction, place, names, LOCK_LEASE_MS);
     return true;
   }
 
@@ -123,7 +97,7 @@ export class Reservations {
 
   /** Locks for a prepared transaction, until `end`. It takes the keys from any other owner. */
   pin(claimant: Claimant, id: string): void {
-    this.#take({ id, isTransaction: true }, placeOf(claimant), claimant.transaction.taken(), Infinity);
+    this.#take(id, placeOf(claimant), claimant.transaction.taken(), Infinity);
   }
 
   renew(transaction: string): void {
@@ -131,35 +105,18 @@ export class Reservations {
     if (owner !== undefined) owner.untilMs = this.#runtime.monotonicMs() + LOCK_LEASE_MS;
   }
 
-  /** Releases what the owner holds in these logical partitions, or without any in all. */
-  end(claimants: readonly Claimant[] | undefined, id: string): void {
+  /** Releases all that the owner holds. */
+  end(id: string): void {
     const owner = this.#owners.get(id);
     if (owner === undefined) return;
     if (owner.hasDelayed) this.#giveTurn(owner);
-    for (const place of claimants?.map(placeOf) ?? owner.taken.keys()) {
+    for (const [place, names] of owner.taken) {
       const holders = this.#holders.get(place);
-      for (const name of owner.taken.get(place) ?? []) if (holders?.get(name) === owner) holders.delete(name);
+      for (const name of names) if (holders?.get(name) === owner) holders.delete(name);
       if (holders?.size === 0) this.#holders.delete(place);
-      owner.taken.delete(place);
     }
-    if (owner.taken.size === 0) this.#owners.delete(id);
+    this.#owners.delete(id);
     for (const wake of owner.waiters) wake();
-  }
-
-  copy(): ReservationCopy {
-    const nowMs = this.#runtime.monotonicMs();
-    return [...this.#owners.values()]
-      .filter(({ isTransaction, untilMs }) => !isTransaction && untilMs > nowMs)
-      .flatMap(({ id, taken, untilMs }) =>
-        [...taken].map(
-          ([place, names]) => [place, { owner: id, taken: [...names], untilMs: untilMs - nowMs }] as const,
-        ),
-      );
-  }
-
-  adopt(copy: ReservationCopy): void {
-    for (const [place, { owner, taken, untilMs }] of copy)
-      this.#take({ id: owner, isTransaction: false }, place, taken, untilMs);
   }
 
   #awaitRelease({ waiters }: Owner): Promise<void> {
@@ -215,15 +172,14 @@ export class Reservations {
   }
 
   #take(
-    given: Pick<Owner, 'id' | 'isTransaction'>,
+    id: string,
     place: string,
     names: readonly string[],
     forMs: number,
   ): void {
     if (names.length === 0) return;
-    const owner = this.#owners.get(given.id) ?? {
-      id: given.id,
-      isTransaction: given.isTransaction,
+    const owner = this.#owners.get(id) ?? {
+      id,
       sinceMs: this.#runtime.monotonicMs(),
       untilMs: 0,
       hasDelayed: false,
@@ -241,12 +197,12 @@ export class Reservations {
     this.#owners.set(owner.id, owner);
   }
 
-  /** Removes expired owners, at most once in `RESERVATION_MS`. Returns the current time. */
+  /** Removes expired owners, at most once in `SWEEP_INTERVAL_MS`. Returns the current time. */
   #sweep(): number {
     const nowMs = this.#runtime.monotonicMs();
-    if (nowMs - this.#sweptMs < RESERVATION_MS) return nowMs;
+    if (nowMs - this.#sweptMs < SWEEP_INTERVAL_MS) return nowMs;
     this.#sweptMs = nowMs;
-    for (const { id, untilMs } of this.#owners.values()) if (untilMs <= nowMs) this.end(undefined, id);
+    for (const { id, untilMs } of this.#owners.values()) if (untilMs <= nowMs) this.end(id);
     return nowMs;
   }
 }

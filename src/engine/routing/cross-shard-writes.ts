@@ -46,10 +46,14 @@ export async function transactAcrossShards(
 ): Promise<JointResult> {
   const { runtime, operationTimeoutMs } = options;
   const endMs = (scope.requestedAtMs ?? runtime.monotonicMs()) + operationTimeoutMs * RETRY_SHARE;
-  const places = [scope, ...scope.others].map(({ path, partitionKey }) => ({ path, partitionKey }));
+  const places = [scope, ...scope.others].map(({ path, partitionKey, intendedContainerRid }) => ({
+    path,
+    partitionKey,
+    ...(intendedContainerRid && { intendedContainerRid }),
+  }));
   for (;;) {
     try {
-      return await attempt(options, places, body);
+      return await attempt(options, scope, places, body);
     } catch (error) {
       if (!isContention(error)) throw error;
     }
@@ -65,6 +69,7 @@ function isContention(error: unknown): boolean {
 
 async function attempt(
   options: CrossShardOptions,
+  { retry, afterTime }: JointScope,
   places: readonly LogicalPartition[],
   body: Body,
 ): Promise<JointResult> {
@@ -92,7 +97,7 @@ async function attempt(
     if (run.thrown !== undefined) throw run.thrown.error;
     if (run.writes.length === 0) return result as JointResult;
     demandFit(run.writes.map(({ change }) => (change.kind === 'put' ? change.body : undefined)));
-    return await commitAcrossShards(engine, { transaction, writes: run.writes });
+    return await commitAcrossShards(engine, { transaction, retry, afterTime, writes: run.writes });
   } finally {
     // A shard that misses this call frees the transaction when its lifetime ends.
     for (const shard of entered) items.endTransaction({ ...shard, transaction }).catch(() => undefined);

@@ -17,8 +17,7 @@ export async function routeJoint(
   const all = [scope, ...scope.others];
   const shardOf = (one: LogicalPartition) => shardFor(router.containerOf(one.path), one);
   if (scope.shard === undefined && new Set(all.map(shardOf)).size > 1) {
-    const isPlain = scope.retry === undefined && scope.reserver === undefined;
-    if (isPlain && commitsAcrossShards(options.engine.account))
+    if (scope.reserver === undefined && commitsAcrossShards(options.engine.account))
       return transactAcrossShards(options, scope, body);
     throw new DatabaseError('BadRequest', 'The logical partitions of one transaction must be in one shard.');
   }

@@ -9,7 +9,7 @@ import type { Budget } from './budget.ts';
 /** The fields of a request that decide which budgets pay for it. */
 export interface ChargedRequest
   extends Pick<FeedScope, 'path' | 'priority' | 'rangeId' | 'epkRange'>,
-    Partial<Pick<JointScope, 'others' | 'reservation'>> {
+    Partial<Pick<JointScope, 'others'>> {
   readonly partitionKey?: PartitionKey | undefined;
   readonly body?: Buffer;
   readonly keys?: ReadManyRequest['keys'];

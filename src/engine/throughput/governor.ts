@@ -115,8 +115,7 @@ export class Governor {
     const ledger = container.operations.get(operation) ?? this.#addOperation(container, operation);
     const budgets = ownBudgets(request, record, container);
     const isLowPriority = request.priority === 'Low';
-    // Never refuse the commit of an admitted reservation: other shards are committing their parts.
-    const refusal = request.reservation === 'use' ? undefined : refusalBy(budgets, nowMs, isLowPriority);
+    const refusal = refusalBy(budgets, nowMs, isLowPriority);
     if (refusal !== undefined) {
       this.#rateLimited++;
       count(ledger, 429, 0);

@@ -71,7 +71,8 @@ export function decisionOf(votes: readonly Vote[]): CommitDecision {
 }
 
 /**
- * Commits an open transaction in all shards that it writes to, or in none.
+ * Commits an open transaction in all shards that it writes to, or in none. If a shard has the retry record of
+ * an earlier attempt, it commits nothing, and returns that shard's answer.
  * @throws DatabaseError `RequestTimeout` if the outcome is unknown. After any other, nothing was written.
  */
 export async function commitAcrossShards(
@@ -95,22 +96,27 @@ export async function commitAcrossShards(
   const answers = await Promise.allSettled(
     [...shares.values()].map(({ writes, places }) => {
       const unstaged = writes.filter((write) => 'change' in write);
-      const [first] = places.values();
+      const [first, ...others] = places.values();
       const request = { transaction, retry, afterTime, participants, writeCount: writes.length, unstaged };
-      return items.prepareTransaction({ ...(first as LogicalPartition), ...request });
+      return items.prepareTransaction({ ...(first as LogicalPartition), others, ...request });
     }),
   );
   const errors = answers.flatMap((answer): unknown[] =>
     answer.status === 'rejected' ? [answer.reason] : [],
   );
+  const prepared = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []));
+  const repeated = prepared.find(({ vote }) => vote === undefined);
+  if (repeated !== undefined) {
+    await Promise.allSettled(finish({ outcome: 'abort' }));
+    return repeated;
+  }
   if (errors.length > 0) {
     const refusal = errors.find((error) => error instanceof DatabaseError && error.code !== 'RequestTimeout');
     // The shards need not hear this: each asks the others after a second.
     await Promise.allSettled(finish({ outcome: refusal === undefined ? undefined : 'abort' }));
     throw refusal ?? errors[0];
   }
-  const prepared = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []));
-  const outcome = decisionOf(prepared.map(({ vote }) => vote));
+  const outcome = decisionOf(prepared.flatMap(({ vote }) => vote ?? []));
   try {
     if (prepared.some(({ isFinal }) => !isFinal)) await Promise.all(finish({ outcome, isTentative: true }));
     const results = await Promise.all(finish({ outcome }));

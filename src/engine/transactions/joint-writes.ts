@@ -10,15 +10,18 @@ import { ModelTransaction } from '../models/model-transaction.ts';
 import { type ModelWritesOptions, requireUnfenced } from '../models/model-writes.ts';
 import type { Claimant } from '../models/reservations.ts';
 import { LOOKUP_CHARGE, roundCharge } from '../requests/charge.ts';
+import { overloaded } from '../requests/overload.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { JointResult, JointScope, LogicalPartition } from '../transaction-operations.ts';
 import type { PreparedTransactions } from './prepared-transactions.ts';
+
+const RETRY_AFTER_MS = 2;
 
 type Opened = Awaited<ReturnType<ItemOperations['openForTransaction']>>;
 type Place = Opened & { readonly scope: LogicalPartition; readonly epk: string };
 
 export interface JointOptions extends ModelWritesOptions {
-  readonly prepared: Pick<PreparedTransactions, 'demandInOrder'>;
+  readonly prepared: Pick<PreparedTransactions, 'demandInOrder' | 'attemptOf'>;
 }
 
 /** A transaction whose body has run. `places` and `claimants` have one element for each logical partition. */
@@ -39,6 +42,7 @@ export function transactMany(
   const { retry, reserver, reservation } = scope;
   const { reservations } = attempts;
   return throughSplits(async () => {
+    if (reservation === 'make') throw overloaded('contention', RETRY_AFTER_MS);
     const places = await openAll(options, scope);
     const physical = [...new Map(places.toReversed().map((one) => [one.partition, one])).values()];
     const timesNow = () => physical.map(({ partition }) => partition.applied.time);
@@ -57,6 +61,9 @@ export function transactMany(
       await Promise.all(physical.map(({ partition }) => partition.settled(partition.applied.lsn)));
       return { ...resultOf(LOOKUP_CHARGE), ...earlier };
     }
+    // An earlier attempt is prepared, and may still commit.
+    if (retry !== undefined && options.prepared.attemptOf(retry) !== undefined)
+      throw overloaded('contention', RETRY_AFTER_MS);
     requireUnfenced(runtime, attempts, scope);
     physical[0]?.partition.writes.follow(scope.afterTime);
     const joint = new JointCommit();
@@ -72,16 +79,12 @@ export function transactMany(
       );
       body(parts);
       const claimants = parts.map(({ claimant }) => claimant);
-      if (reserver !== undefined && reservation === 'make') {
-        reservations.make(claimants, reserver);
-        return resultOf(0);
-      }
       if (reservations.blocks(claimants, reserver)) await reservations.refuse(claimants, reserver);
       if (physical.length > 1) options.prepared.demandInOrder(physical.map(({ partition }) => partition));
       const committing = end({ joint, places, claimants });
       const lastTimes = timesNow();
       await committing;
-      if (reserver !== undefined) reservations.end(claimants, reserver);
+      if (reserver !== undefined) reservations.end(reserver);
       return resultOf(roundCharge(parts.reduce((sum, { charge }) => sum + charge, 0)), lastTimes, joint.time);
     } catch (error) {
       // The wait below could replace this error by one that promises that nothing was written.

@@ -92,7 +92,7 @@ export class OpenTransactions {
 
   end(id: string): void {
     // A begin that has failed may have taken locks.
-    this.#reservations.end(undefined, id);
+    this.#reservations.end(id);
     const entry = this.#open.get(id);
     if (entry === undefined) return;
     this.#open.delete(id);

@@ -151,14 +151,20 @@ export class PreparedTransactions {
     });
   }
 
+  /** The transaction that would log a retry record of this command. */
+  attemptOf({ session, sequence }: RetryKey): PreparedTransaction | undefined {
+    for (const transaction of this.all)
+      for (const { prepared } of transaction.parts)
+        if (prepared.retry?.session === session && prepared.retry.sequence === sequence) return transaction;
+    return undefined;
+  }
+
   /**
    * Waits for the transaction that would log a retry record of this command, if there is one.
    * @throws DatabaseError `ServiceUnavailable` if its outcome stays unknown.
    */
-  async awaitRetry({ session, sequence }: RetryKey): Promise<void> {
-    const transaction = [...this.all].find(({ parts }) =>
-      parts.some(({ prepared: { retry } }) => retry?.session === session && retry.sequence === sequence),
-    );
+  async awaitRetry(retry: RetryKey): Promise<void> {
+    const transaction = this.attemptOf(retry);
     const finished = transaction && (await this.awaitEnd(transaction, RETRY_WAIT_MS).catch(() => undefined));
     if (transaction !== undefined && finished === undefined)
       throw new DatabaseError(
@@ -210,7 +216,7 @@ export class PreparedTransactions {
 
   #remove(transaction: PreparedTransaction, finished: Finished | undefined): void {
     this.#prepared.delete(transaction.record.id);
-    this.#options.reservations.end(undefined, ownerOf(transaction.record.id));
+    this.#options.reservations.end(ownerOf(transaction.record.id));
     for (const wake of transaction.waiters) wake(finished);
   }
 

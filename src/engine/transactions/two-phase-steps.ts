@@ -45,7 +45,7 @@ export async function prepareTransaction(
   for (const { change, ...target } of unstaged) await steps.stage({ ...target, transaction: id }, change);
   const { writes } = transactions.get(id);
   let vote: Vote | undefined;
-  const { parts: _parts, ...head } = await steps.commitBy(request, ({ joint, places, claimants }) => {
+  const result = await steps.commitBy(request, ({ joint, places, claimants }) => {
     const writesOf = (partition: PartitionWriter): Buffer => {
       const own = [...places.entries()].filter(([, place]) => place.partition === partition);
       const indexes = new Map(own.map(([index], at) => [index, at]));
@@ -69,8 +69,7 @@ export async function prepareTransaction(
     prepared.follow(id);
     return logged.durable;
   });
-  if (vote === undefined) throw new DatabaseError('RequestTimeout', 'The transaction has committed before.');
-  return { ...head, vote, isFinal: gate.kind !== 'strong' };
+  return { ...result, parts: vote === undefined ? result.parts : [], vote, isFinal: gate.kind !== 'strong' };
 }
 
 /** See `TransactionOperations.finishTransaction`. */

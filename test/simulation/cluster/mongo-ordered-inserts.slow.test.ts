@@ -1,7 +1,7 @@
 // An ordered insert into a sharded collection commits many documents at once, and keeps their order.
-import { afterEach, expect, test, vi } from 'vitest';
-import { NodeShards } from '../../../src/cluster/index.ts';
+import { describe, expect, test } from 'vitest';
 import { messageOf, replyOf } from '../../kit/mongo-client.ts';
+import { intercept, NEVER } from './cross-shard-story.ts';
 import { connectTo, transactionOf } from './mongo-story.ts';
 import { eventsOf, ONE_REGION, outcomeOf, play, WATCH } from './spanning-story.ts';
 
@@ -14,22 +14,19 @@ const insert = (ids, more = {}) => ({
   ...more,
 });
 const idsIn = async (find) => (await find('s', { sort: { _id: 1 } })).map(({ _id }) => _id);
+/** A retryable insert for which the server chooses each `_id`, so that no duplicate key stops a repeat. */
+const UNNAMED = {
+  insert: 's',
+  documents: range(0, 600).map((k) => ({ k })),
+  lsid: { id: 'batch' },
+  txnNumber: 1,
+};
+const keysIn = async (find) => (await find('s', { sort: { k: 1 } })).map(({ k }) => k);
 /** The count, and the first write error. */
 const brief = async (connection, command) => {
   const { n, code, writeErrors: [error] = [] } = replyOf(await connection.request(messageOf(command)));
   return { n, code: error?.code ?? code, index: error?.index };
 };
-
-afterEach(() => vi.restoreAllMocks());
-
-/** Lets `hook` run before each commit of reserved documents, or answer in its place. */
-function beforeCommits(hook) {
-  const { send } = NodeShards.prototype;
-  return vi.spyOn(NodeShards.prototype, 'send').mockImplementation(async function (region, call) {
-    const outcome = call.request.reservation === 'use' ? await hook(call) : undefined;
-    return outcome ?? send.call(this, region, call);
-  });
-}
 
 test.each([1, 3])(
   'with %i shards, 1,000 documents take a few syncs, and no event names a transaction',
@@ -41,8 +38,8 @@ test.each([1, 3])(
       const command = insert(range(0, 1_000), { lsid: { id: 'batch' }, txnNumber: 1 });
       const startMs = cluster.runtime.elapsedMs;
       expect(await run(command)).toMatchObject({ n: 1_000 });
-      // Two windows, each with one append to each of four ranges.
-      expect(batches().filter((one) => !known.has(one)).length).toBeLessThanOrEqual(12);
+      // Two windows, each with a prepare and a commit entry in each of four ranges.
+      expect(batches().filter((one) => !known.has(one)).length).toBeLessThanOrEqual(20);
       expect(cluster.runtime.elapsedMs - startMs).toBeLessThan(1_000);
       expect(await idsIn(find)).toEqual(range(0, 1_000));
       const events = await eventsOf(run, cursor, 1_000);
@@ -62,7 +59,7 @@ test.each([1, 3])('with %i shards, the batch stops at its first failing document
     ];
     let txnNumber = 0;
     for (const [code, failing] of failures)
-      for (const index of [0, 1, 17, 515]) {
+      for (const index of failing._id === 'other' ? [0, 1, 17, 515] : [0, 1, 17]) {
         await run({ delete: 's', deletes: [{ q: {}, limit: 0 }] });
         const command = insert(
           range(-1, index + 20),
@@ -87,7 +84,7 @@ test.each([
   ['nothing', async () => undefined],
   ['a move', ({ move }) => move(0).then(() => move(1))],
   ['a split', ({ manage }) => manage('/split', { range: '0' })],
-])('writers wait for a checked batch, with %s before its commit', (_, change) =>
+])('writers wait for a prepared batch, with %s before its commit', (_, change) =>
   play(THREE, async (story) => {
     const { cluster, run, find } = story;
     await run(UNIQUE);
@@ -103,7 +100,10 @@ test.each([
       await (await connectTo(cluster, 'A2')).run({ insert: 's', documents: [{ _id: 40, k: 0, u: 1 }] });
     };
     let racing: Promise<void> | undefined;
-    beforeCommits(() => (racing ??= race()));
+    intercept(({ name }, send) => {
+      if (name === 'parts') return Promise.resolve('unreached');
+      return name === 'finishTransaction' ? (racing ??= race()).then(send) : send();
+    });
     expect(await run(insert(range(0, 40), { lsid: { id: 'batch' }, txnNumber: 1 }))).toMatchObject({ n: 40 });
     expect((await Promise.all(racers)).map(({ code }) => code)).toEqual(Array(12).fill(11000));
     expect(await idsIn(find)).toEqual(range(0, 41));
@@ -148,25 +148,69 @@ test('a shard without throughput stops the batch at its first document', () =>
     expect(stored.map(({ _id }) => _id)).toEqual(range(100, 100 + n));
   }));
 
-test('a retry fills the gaps of a lost commit once, after a split, a move and the loss of its session', () =>
-  play(THREE, async ({ cluster, connection, run, find, shardOfKey, manage, move }) => {
-    const session = { lsid: { id: 'batch' }, txnNumber: 1 };
-    // The server chooses each `_id`.
-    const command = { insert: 's', documents: range(0, 600).map((k) => ({ k })), ...session };
-    const lost = shardOfKey(0);
-    const spy = beforeCommits(({ shard }) => (shard === lost ? 'unknown' : undefined));
-    await expect(run(command)).rejects.toMatchObject({ errorLabels: ['RetryableWriteError'] });
-    // Without a retry, the reply tells of the gaps.
-    const { n, code, index } = await brief(connection, { ...insert(range(0, 30)) });
-    expect([code, index, n]).toEqual([96, 0, (await find('s', { filter: { u: 0 } })).length]);
-    spy.mockRestore();
-    await run({ delete: 's', deletes: [{ q: { u: 0 }, limit: 0 }] });
+const STEPS = [
+  ['after one prepare', 'prepareTransaction', 0],
+  ['after both prepares', 'finishTransaction', 512],
+];
+
+describe.each(['A1', 'A2'])('a kill of %s, where A1 coordinates', (victim) => {
+  test.each(STEPS)('%s leaves a prefix, which a retry completes', (_, step, count) =>
+    play({ ...ONE_REGION, shards: 2 }, async ({ cluster, run }) => {
+      const cure = intercept(({ name, shard }, send) => (name === step && shard === 1 ? NEVER : send()));
+      void run(UNNAMED).catch(() => undefined);
+      await cluster.sleep(500);
+      cluster.crash(victim);
+      cure();
+      await cluster.until(() => [0, 1].every((shard) => cluster.leader('A', shard)));
+      await cluster.sleep(5_000);
+      const { run: again, find } = await connectTo(cluster, victim === 'A1' ? 'A2' : 'A1');
+      expect(await keysIn(find)).toEqual(range(0, count));
+      await cluster.until(async () => (await outcomeOf(again(UNNAMED))).n === 600);
+      expect(await keysIn(find)).toEqual(range(0, 600));
+    }),
+  );
+});
+
+test('a retry waits for a prepared window, and finds it after a split and a move', () =>
+  play(THREE, async ({ cluster, run, find, manage, move }) => {
+    const cure = intercept(({ name }, send) => {
+      if (name === 'parts') return Promise.resolve('unreached');
+      return name === 'finishTransaction' ? Promise.resolve('unknown') : send();
+    });
+    await expect(run(UNNAMED)).rejects.toMatchObject({ errorLabels: ['RetryableWriteError'] });
+    const retrying = run(UNNAMED);
+    await cluster.sleep(500);
+    cure();
+    expect(await retrying).toMatchObject({ n: 600 });
+    expect(await keysIn(find)).toEqual(range(0, 600));
     for (const id of '012') await manage('/split', { range: id });
     for (const place of [0, 3, 5]) await move(place);
-    for (let attempt = 0; attempt < 2; attempt++) {
-      await run({ killAllSessions: [], $db: 'admin' });
-      await cluster.sleep(100);
-      expect(await run(command)).toMatchObject({ n: 600 });
-      expect((await find('s', { sort: { k: 1 } })).map(({ k }) => k)).toEqual(range(0, 600));
-    }
+    await run({ killAllSessions: [], $db: 'admin' });
+    await cluster.sleep(100);
+    expect(await run(UNNAMED)).toMatchObject({ n: 600 });
+    expect(await keysIn(find)).toEqual(range(0, 600));
+  }));
+
+test('two write regions that insert one document at once both go on past it', () =>
+  play({ regions: ['A', 'B'], nodes: ['A1', 'B1'], shards: 2 }, async ({ cluster, run, find }) => {
+    const other = await connectTo(cluster, 'B1');
+    await cluster.sleep(2_000);
+    const heal = cluster.cut(['A1'], ['B1']);
+    const replies = await Promise.all([run(insert(range(0, 20))), other.run(insert(range(19, 40)))]);
+    expect(replies).toMatchObject([{ n: 20 }, { n: 21 }]);
+    heal();
+    await cluster.sleep(10_000);
+    for (const one of [find, other.find]) expect(await idsIn(one)).toEqual(range(0, 40));
+  }));
+
+test('a shard commits nothing for a node of cluster version 1 that asks only for locks', () =>
+  play(THREE, async ({ run, find }) => {
+    const cure = intercept((call, send) => {
+      if (call.name === 'transact' || call.name === 'replay') Object.assign(call.request, { reservation: 'make' });
+      return send();
+    });
+    const documents = [0, 1].map((_id) => ({ _id, k: 0 }));
+    await expect(run({ insert: 's', documents, maxTimeMS: 200 })).rejects.toMatchObject({ code: 50 });
+    cure();
+    expect(await idsIn(find)).toEqual([]);
   }));

@@ -262,7 +262,7 @@ export class Transaction {
       operation.charge += charge;
       for (const { scope, head } of parts) operation.recordWrite(scope, head);
     } catch (error) {
-      // A collection was dropped or renamed, or an insert has reserved one of the documents.
+      // A collection was dropped or renamed, or another writer has locked one of the documents.
       const isConflict =
         isEngineError(error, 'OwnerNotFound', 'IntendedContainerMismatch') || isOverload(error);
       throw isConflict ? writeConflict() : error;
@@ -288,7 +288,9 @@ export class Transaction {
     if (!commitsAcrossShards(engine.account)) throw writeConflict();
     const writes = this.#footprint.writes.map(({ collection, key }) => collection.target(key));
     try {
-      return await commitAcrossShards(engine, { ...first, transaction: this.#snapshot.id, writes });
+      const result = await commitAcrossShards(engine, { ...first, transaction: this.#snapshot.id, writes });
+      if (result.earlier === undefined) return result;
+      throw new MongoError('HostUnreachable', 'The transaction has committed before.');
     } catch (error) {
       // The shards find the outcome by themselves, and the driver asks for it by repeating the commit.
       if (isEngineError(error, 'RequestTimeout'))
