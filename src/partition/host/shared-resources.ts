@@ -101,6 +101,7 @@ export async function loadPartition(
     uniqueKeys,
     interpreters: options.interpreters ?? {},
     replaysUpdates,
+    pagesRetries: rules.pagesRetries,
     vectorViews: {
       runtime,
       memory: shared.vectorMemory,

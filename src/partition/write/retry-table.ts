@@ -4,6 +4,9 @@
  *
  * A session's first command in this region may be the retry of a write that a lost region holds. The table
  * keeps that command too, until it is stable, so that the write is recognized when it arrives.
+ *
+ * A flush writes a session's whole entry again. So a long command keeps its later statements in *pages*, which
+ * are entries under names of their own. The session's entry always has the first statement that arrives.
  */
 import { ByteReader, ByteWriter } from '../../base/index.ts';
 import { type Dot, type HybridTime, type Origin, unixMs } from '../../causality/index.ts';
@@ -20,6 +23,7 @@ const RETENTION_MS = 30 * 60_000;
 /** The same for writes that another region lacks. */
 const UNSTABLE_RETENTION_MS = 7 * 86_400_000;
 const SWEEP_INTERVAL_MS = 5 * 60_000;
+const PAGE_STATEMENTS = 512;
 
 /** A statement's first outcome, or `superseded` if its session has gone on to a later command. */
 export type EarlierOutcome = Pick<RetryRecord, 'writeCount' | 'result'> | 'superseded';
@@ -48,6 +52,8 @@ export interface RetryTableOptions {
   readonly fences: () => readonly Fence[];
   /** Whether every region is known to have the write. */
   readonly isStable: (dot: Dot) => boolean;
+  /** Whether it may write pages. A node of cluster version 1 does not look into them. */
+  readonly pagesRetries?: (() => boolean) | undefined;
 }
 
 /** The encoded sessions that one flush writes. */
@@ -59,20 +65,27 @@ export class RetryTable {
   readonly #fences: () => readonly Fence[];
   readonly #origin: Origin;
   readonly #isStable: (dot: Dot) => boolean;
+  readonly #mayPage: (() => boolean) | undefined;
   readonly #sessions = new Map<string, Session>();
   readonly #dirty = new Map<string, Session>();
   #sweptMs = -Infinity;
 
-  constructor({ store, number, origin, fences, isStable }: RetryTableOptions) {
+  constructor({ store, number, origin, fences, isStable, pagesRetries }: RetryTableOptions) {
     this.#store = store;
     this.#partition = number;
     this.#origin = origin;
     this.#isStable = isStable;
     this.#fences = fences;
+    this.#mayPage = pagesRetries;
   }
 
   /** Undefined if the statement has not been executed here. Its write may still be in flight. */
-  find({ session: id, sequence, statement }: RetryKey): EarlierOutcome | undefined {
+  find(key: RetryKey): EarlierOutcome | undefined {
+    const own = this.#findIn(key);
+    return own !== undefined || key.statement < PAGE_STATEMENTS ? own : this.#findIn(inPage(key));
+  }
+
+  #findIn({ session: id, sequence, statement }: RetryKey): EarlierOutcome | undefined {
     const session = this.#sessions.get(id) ?? this.#load(id);
     if (session === undefined || session.sequence < sequence) return undefined;
     if (session.sequence > sequence) return 'superseded';
@@ -96,7 +109,12 @@ export class RetryTable {
    * This region's write that repeated another region's statement: it is on the same item, later, and
    * concurrent with that region's write. So at most one of the two regions finds a repeat.
    */
-  repeatOf(key: RetryKey, { itemKey, operation: { dot, time, context } }: Change): Dot | undefined {
+  repeatOf(key: RetryKey, change: Change): Dot | undefined {
+    const own = this.#repeatIn(key, change);
+    return own !== undefined || key.statement < PAGE_STATEMENTS ? own : this.#repeatIn(inPage(key), change);
+  }
+
+  #repeatIn(key: RetryKey, { itemKey, operation: { dot, time, context } }: Change): Dot | undefined {
     const id = this.#idOf(key);
     const session = this.#sessions.get(id) ?? this.#load(id);
     const own = session?.sequence === key.sequence ? this.#executedIn(id, session)[key.statement] : undefined;
@@ -107,7 +125,15 @@ export class RetryTable {
   }
 
   /** Takes the record of an applied entry; `change` is any of that entry's changes. */
-  add(record: RetryRecord, { itemKey, operation: { dot, time } }: Change): void {
+  add(record: RetryRecord, change: Change): void {
+    const isLater = record.statement >= PAGE_STATEMENTS && this.#mayPage?.() === true;
+    const head = isLater ? (this.#sessions.get(record.session) ?? this.#load(record.session)) : undefined;
+    if (head?.sequence === record.sequence) this.#addTo(inPage(record), change, head);
+    else this.#addTo(record, change);
+  }
+
+  /** For a page, `head` is the session's own entry. */
+  #addTo(record: RetryRecord, { itemKey, operation: { dot, time } }: Change, head?: Session): void {
     const { sequence, statement, writeCount, result } = record;
     const id = this.#idOf(record);
     const known = this.#sessions.get(id) ?? this.#load(id);
@@ -116,7 +142,7 @@ export class RetryTable {
     if (session?.sequence !== sequence) {
       if (known !== undefined && known.run !== 'next') this.#keepIfUnstable(id, known);
       const run = dot.origin !== this.#origin ? undefined : known?.run === undefined ? 'first' : 'next';
-      session = { sequence, time, executed: [], run };
+      session = { sequence, time, executed: [], run: head === undefined ? run : head.run };
     }
     this.#executedIn(id, session)[statement] = { writeCount, result, dot, itemKey, time };
     session.time = Math.max(session.time, time);
@@ -204,6 +230,12 @@ export class RetryTable {
     const bytes = this.#store.get(textKey(this.#partition, 's', id));
     return bytes && decodeSession(new ByteReader(bytes));
   }
+}
+
+/** The key under which a statement is filed in its page. */
+function inPage<Key extends RetryKey>(key: Key): Key {
+  const [page, statement] = [Math.floor(key.statement / PAGE_STATEMENTS), key.statement % PAGE_STATEMENTS];
+  return { ...key, session: `${key.session}#${page}`, statement };
 }
 
 function keptId(session: string, sequence: number): string {

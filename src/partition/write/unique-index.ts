@@ -58,6 +58,8 @@ export class UniqueIndex {
   #known = new WeakMap<Uint8Array, readonly UniqueValue[]>();
   /** The values whose claimants have changed since the last `judge`. */
   #unjudged = new Set<UniqueValue>();
+  /** The values of the items that have changed since then. `judge` reads copies of their bodies. */
+  #noted = new Map<ItemKey, readonly UniqueValue[]>();
   #modelKeys: readonly ModelKey[];
   /**
    * By id, the model keys that are only proposed or prepared, with their values that have had several
@@ -105,6 +107,7 @@ export class UniqueIndex {
     this.#proposed = new Map(proposedIds.map((id) => [id, this.#proposed.get(id) ?? new Set()]));
     for (const value of this.#building?.contested ?? []) this.#proposed.get(keyIdOf(value))?.add(value);
     this.#known = new WeakMap();
+    this.#noted = new Map();
     this.#changes.set(
       MODEL_KEYS_RECORD,
       keys.flatMap(({ id, definition }) => (this.#proposed.has(id) ? [] : JSON.stringify(definition))),
@@ -204,7 +207,9 @@ export class UniqueIndex {
   note(key: ItemKey, before: StoredPut | undefined, after: StoredPut | undefined): void {
     this.build(key, before, after);
     const old = new Set(before && this.valuesOf(key, before.body));
-    const now = new Set(after && this.valuesOf(key, after.body));
+    const values = after === undefined ? NOBODY : this.valuesOf(key, after.body);
+    const now = new Set(values);
+    this.#noted.set(key, values);
     for (const value of old) {
       this.#unjudged.add(value);
       if (!now.has(value)) this.#release(value, key);
@@ -240,7 +245,7 @@ export class UniqueIndex {
     const include = (key: ItemKey) => {
       const put = claims.has(key) ? undefined : this.#candidateOf(key);
       if (put === undefined) return;
-      const all = this.valuesOf(key, put.body);
+      const all = this.#noted.get(key) ?? this.valuesOf(key, put.body);
       const values = this.#proposed.size === 0 ? all : all.filter((one) => !this.#proposed.has(keyIdOf(one)));
       claims.set(key, { key, put, values });
       for (const other of values) this.#unjudged.add(other);
@@ -249,6 +254,7 @@ export class UniqueIndex {
     // The set grows during the loop: an item that shares a value with a claimant may depend on it.
     for (const value of this.#unjudged) this.claimants(value).forEach(include);
     this.#unjudged = new Set();
+    this.#noted = new Map();
     const losing = losingClaims([...claims.values()]);
     return [...claims.keys()].map((key) => [key, losing.has(key)]);
   }

@@ -118,6 +118,7 @@ function checkParallelArrays(collection: Collection, document: Doc): void {
   for (const index of collection.indexes) {
     const { isUnique, isPrepared, fields, partialFilter } = index;
     if (!(isUnique || isPrepared) || fields.length === 1) continue;
+    if (fields.every((field) => !field.includes('.') && !Array.isArray(document.get(field)))) continue;
     const prefixes = fields.flatMap((field) =>
       field.split('.').map((_, at, parts) => parts.slice(0, at + 1)),
     );

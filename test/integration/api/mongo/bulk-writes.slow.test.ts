@@ -50,6 +50,21 @@ test('upserts share a search, which never hides the document of one of them', as
   expect(await find('c', { filter: { n: 2 } })).toHaveLength(2);
 });
 
+test('upserts that a unique index guards stop searching, and still find the documents that exist', async () => {
+  await run({ createIndexes: 'c', indexes: [{ key: { k: 1, v: -1 }, name: 'u', unique: true, sparse: true }] });
+  const updatesOf = (k) => Array.from({ length: 1_000 }, (_, v) => upsert({ k, v }, { $inc: { n: 1 } }));
+  await run({ insert: 'c', documents: [{ k: ['b', 'x'], v: 700, n: 1, old: true }] });
+  await run({ count: 'c', query: { k: 'x' } });
+  const scan = vi.spyOn(endpoint('A').engine.items, 'scan').mockClear();
+  expect((await bulk(updatesOf('a'))).upserted).toHaveLength(1_000);
+  expect(scan.mock.calls.length).toBeLessThanOrEqual(2);
+  expect(await bulk(updatesOf('b'))).toMatchObject({ n: 1_000, nModified: 1 });
+  // The validator would refuse a new document, but not the update of the existing one.
+  await run({ collMod: 'c', validator: { $or: [{ v: { $ne: 700 } }, { old: true }] } });
+  expect(await bulk(updatesOf('x'))).toMatchObject({ n: 1_000, nModified: 1 });
+  expect(await find('c', { filter: { n: { $gt: 1 } } })).toMatchObject([{ v: 700, n: 3 }]);
+});
+
 test('a retry of upserts inserts nothing, although their documents are gone', async () => {
   await index({ k: 1 });
   const updates = Array.from({ length: 20 }, (_, k) => upsert({ k }, { $inc: { n: 1 } }));
