@@ -144,9 +144,11 @@ export function parseCollation(spec: MaybeValue): Collation | undefined {
     caseFirst: caseFirst === 'off' ? 'false' : (caseFirst as 'upper' | 'lower' | undefined),
     ignorePunctuation: spec.has('alternate') ? ignorePunctuation : undefined,
   };
-  const given = JSON.stringify([language, options, strength === 5]);
+  // Japanese has a fourth level, which tells hiragana from katakana. `Intl` lacks it, and the fifth does that too.
+  const isIdentical = strength === 5 || (strength === 4 && /^ja\b/.test(locale.replace('_', '-')));
+  const given = JSON.stringify([language, options, isIdentical]);
   if (locales.size >= LOCALES_MAX && !locales.has(given)) locales.clear();
-  const known = locales.get(given) ?? withStrength(localeOf(language, options), strength);
+  const known = locales.get(given) ?? withStrength(localeOf(language, options), isIdentical ? 5 : strength);
   locales.set(given, known);
   return new Collation(known, spec);
 }

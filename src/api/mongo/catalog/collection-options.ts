@@ -31,6 +31,7 @@ function refuseAny(operation: Operation, options: readonly string[], reason: str
 function commonOptions(operation: Operation): Doc {
   const validator = operation.document('validator');
   compileFilter(validator ?? new Map(), operation.contextFor(undefined));
+  operation.nested('changeStreamPreAndPostImages')?.flag('enabled');
   return doc({
     validator,
     validationLevel: operation.choice('validationLevel', ['off', 'strict', 'moderate']),

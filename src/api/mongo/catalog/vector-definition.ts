@@ -8,7 +8,7 @@ import { type Doc, doc, MongoError, unsupported } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
 import { fieldPaths } from './field-paths.ts';
 
-export const VECTOR_OPTIONS = ['cosmosSearchOptions', 'definition'];
+export const VECTOR_OPTIONS = ['cosmosSearchOptions', 'definition', 'latestVersion'];
 
 export interface VectorField {
   /** A dotted path. */
@@ -50,7 +50,8 @@ export function vectorDefinitionOf(spec: Doc): VectorDefinition | undefined {
     return undefined;
   }
   const own = form === 'cosmosSearch' ? 'cosmosSearchOptions' : 'definition';
-  const other = [...spec.keys()].find((name) => !['v', 'key', 'name', 'background', own].includes(name));
+  const known = ['v', 'key', 'name', 'background', own, ...(form === 'vectorSearch' ? ['latestVersion'] : [])];
+  const other = [...spec.keys()].find((name) => !known.includes(name));
   if (other !== undefined) throw refusal(`A vector index cannot have the option ${other}`);
   if (form === 'vectorSearch') return atlasDefinitionOf(options.document(own) ?? options.missing(own));
   const [field = ''] = key.keys();
@@ -89,7 +90,7 @@ export function atlasDefinitionOf(given: Doc): VectorDefinition {
     else if (type === 'filter' && options.allow(['type', 'path'])) filters.push(checkedPath(field));
     else throw unsupported(`A search index's field of the type '${type}'`);
   }
-  if (vectors.length === 0) throw refusal("A vector search index needs a field of the type 'vector'");
+  if (vectors.length + filters.length === 0) throw refusal('A vector search index needs a field');
   if (new Set(vectors.map(({ field }) => field)).size < vectors.length)
     throw refusal('A vector search index has each vector path once');
   return { form: 'vectorSearch', vectors, filters };

@@ -76,6 +76,8 @@ export async function openChangeStream(
   const options =
     new Fields('aggregate', first).nested('$changeStream') ?? operation.missing('$changeStream');
   options.allow(OPTIONS);
+  if (options.value('resumeAfter') && options.value('startAfter'))
+    throw new MongoError(50865, "Do not specify both 'resumeAfter' and 'startAfter' in a $changeStream stage");
   if (STARTS.filter((start) => options.value(start)).length > 1)
     throw new MongoError(40674, 'Only one type of resume option is allowed, but multiple were found.');
   const stages = new StreamStages(operation, rest, options);

@@ -14,7 +14,7 @@ import { listSearchIndexes } from '../vectors/search-index-commands.ts';
 import { planOnView, viewOf } from '../views/view-reads.ts';
 import { storageStats } from './diagnostics.ts';
 import { explainCommand } from './explain.ts';
-import { currentOperations, latencyStats } from './operations.ts';
+import { currentOperations, latencyStats, queryExecStats, usagesOf } from './operations.ts';
 import { readCommand } from './reads.ts';
 
 async function aggregate(operation: Operation): Promise<Doc> {
@@ -60,31 +60,34 @@ async function resultsOf(operation: Operation, hasCollection: boolean, stages: D
 }
 
 async function reportOf(operation: Operation, stage: Doc): Promise<Doc[] | undefined> {
-  const { services, startedMs } = operation;
+  const { services } = operation;
   if (stage.has('$listLocalSessions')) throw unsupported('$listLocalSessions');
   if (stage.has('$currentOp')) return currentOperations(services);
   if (stage.has('$indexStats')) return indexStats(operation, services.catalog.require(operation.namespace));
   const searchIndexes = new Fields('aggregate', stage).nested('$listSearchIndexes');
   if (searchIndexes !== undefined) return listSearchIndexes(operation, searchIndexes);
   const options = new Fields('aggregate', stage).nested('$collStats');
-  if (options === undefined) return undefined;
-  options.refuse(['queryExecStats']).allow(['latencyStats', 'storageStats', 'count']);
-  const collection = services.catalog.require(operation.namespace);
-  const latency = options.nested('latencyStats');
-  const storage = options.nested('storageStats');
-  const stats = await storageStats(operation, collection, storage?.count('scale'));
-  const count = options.body.has('count') ? stats.count : undefined;
-  const localTime = new DateTime(Math.floor(startedMs));
-  return [
-    doc({
-      ns: nameOf(operation.namespace),
-      host: operation.client.host,
-      localTime,
-      latencyStats: latency && (await latencyStats(operation, collection.record.rid, latency)),
-      storageStats: storage && stats,
-      count,
-    }),
-  ];
+  return options && [await collectionStats(operation, options)];
+}
+
+async function collectionStats(operation: Operation, options: Fields): Promise<Doc> {
+  const { services, namespace } = operation;
+  const parts = ['latencyStats', 'storageStats', 'count', 'queryExecStats'];
+  const [latency, storage, count, scans] = parts.map((part) => options.allow(parts).nested(part));
+  // A view has only latencies.
+  const view = (storage ?? count ?? scans) ? undefined : services.catalog.findAny(namespace);
+  const collection = view ?? services.catalog.require(namespace);
+  const stats = (storage ?? count) && (await storageStats(operation, collection, storage?.count('scale')));
+  const usages = (latency ?? scans) ? (await usagesOf(services))(collection.record.rid) : [];
+  return doc({
+    ns: nameOf(namespace),
+    host: operation.client.host,
+    localTime: new DateTime(Math.floor(operation.startedMs)),
+    latencyStats: latency && latencyStats(usages, latency),
+    storageStats: storage && stats,
+    count: count && stats?.count,
+    queryExecStats: scans && queryExecStats(usages),
+  });
 }
 
 export const AGGREGATE_COMMANDS: Commands = {

@@ -1,6 +1,6 @@
 /** Creating, changing, listing and dropping collections and databases. */
 import { uniqueViolationOf } from '../../../engine/index.ts';
-import { type Doc, doc, expandCollation, firstName, keyOf, MongoError, show } from '../bson/index.ts';
+import { type Doc, doc, expandCollation, fail, firstName, keyOf, MongoError, show, unsupported } from '../bson/index.ts';
 import { type Collection, nameOf, viewDefinitionOf } from '../catalog/collection.ts';
 import {
   COLL_MOD_OPTIONS,
@@ -80,7 +80,10 @@ async function create(operation: Operation): Promise<Doc> {
 }
 
 async function collMod(operation: Operation): Promise<Doc> {
+  if (operation.flag('dryRun')) throw unsupported("The option 'dryRun' of collMod");
   const index = operation.nested('index');
+  if (index?.flag('unique', true) === false)
+    refuseIfStrict(operation, () => fail('BadValue', 'collMod cannot make an index non-unique'));
   let reply = doc({});
   const altering = operation.services.catalog.alter(operation.namespace, (current) => {
     const options = withViewChecked(operation, changedOptions(operation, current));
@@ -157,7 +160,7 @@ export const COLLECTION_COMMANDS: Commands = {
     fields: [...CREATE_OPTIONS, 'idIndex'],
     run: create,
   },
-  collMod: { access: 'write', fields: [...COLL_MOD_OPTIONS, 'index'], run: collMod },
+  collMod: { access: 'write', fields: [...COLL_MOD_OPTIONS, 'index', 'dryRun'], run: collMod },
   drop: { access: 'write', run: drop },
   dropDatabase: { access: 'write', run: dropDatabase },
   listCollections: {

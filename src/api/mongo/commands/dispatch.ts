@@ -72,6 +72,8 @@ const UNSUPPORTED = new Set([
   ...['applyOps', 'compact', 'createRole', 'createUser'],
   ...['dbHash', 'dropRole', 'dropUser', 'fsync', 'mapReduce', 'reIndex', 'shutdown'],
   ...['replSetReconfig', 'replSetStepDown', 'reshardCollection', 'setParameter', 'updateRole', 'updateUser'],
+  ...['compactStructuredEncryptionData', 'dropConnections', 'fsyncUnlock', 'getClusterParameter', 'lockInfo'],
+  ...['invalidateUserCache', 'logRotate', 'setDefaultRWConcern', 'setUserWriteBlockMode'],
 ]);
 
 const GENERIC_FIELDS = new Set([
@@ -235,6 +237,9 @@ function applyReadConcern(operation: Operation): void {
   if (concern === undefined) return;
   const { account, region } = operation.services.engine;
   // `provenance` only tells where the concern came from.
+  concern.string('provenance');
+  const at = concern.value('atClusterTime');
+  if (at !== undefined && !(at instanceof Timestamp)) concern.wrongType('atClusterTime', 'timestamp');
   const level = concern
     .allow(['level', 'afterClusterTime', 'atClusterTime', 'provenance'])
     .choice('level', READ_CONCERNS);

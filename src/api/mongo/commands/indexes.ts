@@ -110,12 +110,12 @@ async function createIndexes(operation: Operation): Promise<Doc> {
       await catalog.alter(namespace, ({ indexes }) => ({ indexes: indexes.filter((one) => !isNew(one)) }));
     throw error;
   }
-  const existing = before && added.filter((one) => isOnId(one) || findIndex(before.indexes, one.name)).length;
+  const existing = added.filter((one) => isOnId(one) || findIndex(before?.indexes ?? [], one.name)).length;
   const isIdle = existing === added.length;
   return doc({
     numIndexesBefore: before?.indexes.length ?? 1,
     numIndexesAfter: catalog.require(namespace).indexes.length,
-    createdCollectionAutomatically: isIdle ? undefined : before === undefined,
+    createdCollectionAutomatically: isIdle && before ? undefined : before === undefined,
     note: isIdle ? 'all indexes already exist' : existing ? 'index already exists' : undefined,
   });
 }
@@ -151,6 +151,7 @@ export function withChangedIndex(
     indexes,
     change.value('name') ?? change.value('keyPattern') ?? change.missing('name'),
   );
+  change.count('expireAfterSeconds');
   const settings = doc({
     expireAfterSeconds: change.value('expireAfterSeconds'),
     hidden: change.value('hidden'),

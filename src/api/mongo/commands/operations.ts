@@ -7,6 +7,8 @@ import {
   decodeDocument,
   doc,
   double,
+  isDoc,
+  isTruthy,
   MongoError,
   unsupported,
 } from '../bson/index.ts';
@@ -127,7 +129,7 @@ export function countsOf({
   };
 }
 
-async function serverStatus({ services, client, startedMs }: Operation): Promise<Doc> {
+async function serverStatus({ services, client, startedMs, body }: Operation): Promise<Doc> {
   const all = [countsOf(services), ...(await services.nodes.ask<Counts>({ kind: 'counts' }))];
   const sumOf = (part: keyof Counts): Numbers => {
     const sums: Record<string, number> = {};
@@ -136,7 +138,7 @@ async function serverStatus({ services, client, startedMs }: Operation): Promise
     return sums;
   };
   const upMs = Math.max(0, startedMs - services.startedMs);
-  return doc({
+  const status = doc({
     host: client.host,
     version: VERSION,
     process: 'orrery',
@@ -157,6 +159,7 @@ async function serverStatus({ services, client, startedMs }: Operation): Promise
     storageEngine: { name: 'orrery' },
     metrics: { cursor: { open: longs(sumOf('cursors')) } },
   });
+  return new Map([...status].filter(([name, section]) => !isDoc(section) || isTruthy(body.get(name) ?? true)));
 }
 
 /** `usages` has one entry for each node. */
@@ -186,15 +189,10 @@ function topOf(usages: readonly CollectionUsage[]): Doc {
 /**
  * The `latencyStats` of `$collStats`, in microseconds. Statements of transactions count as reads and writes.
  */
-export async function latencyStats({ services }: Operation, rid: string, options: Fields): Promise<Doc> {
+export function latencyStats(usages: readonly CollectionUsage[], options: Fields): Doc {
   if (options.allow(['histograms']).flag('histograms')) throw unsupported('latencyStats.histograms');
-  const { activity, nodes } = services;
-  const all = [activity.usages, ...(await nodes.ask<typeof activity.usages>({ kind: 'usages' }))];
   const sum = (...kinds: (keyof CollectionUsage)[]) => {
-    const { time, count } = totalOf(
-      all.flatMap((usages) => usages.get(rid) ?? []),
-      kinds,
-    );
+    const { time, count } = totalOf(usages, kinds);
     return longs({ latency: time, ops: count });
   };
   return doc({
@@ -205,13 +203,25 @@ export async function latencyStats({ services }: Operation, rid: string, options
   });
 }
 
+/** The `queryExecStats` of `$collStats`. A command counts as one scan, however many statements it has. */
+export function queryExecStats(usages: readonly CollectionUsage[]): Doc {
+  const [all, tailable] = [totalOf(usages, ['scan', 'tailableScan']), totalOf(usages, ['tailableScan'])];
+  return doc({ collectionScans: longs({ total: all.count, nonTailable: all.count - tailable.count }) });
+}
+
+/** Returns a function that gives a collection's usage on each node of the region. */
+export async function usagesOf({ activity, nodes }: Services): Promise<(rid: string) => CollectionUsage[]> {
+  const all = [activity.usages, ...(await nodes.ask<typeof activity.usages>({ kind: 'usages' }))];
+  return (rid) => all.flatMap((usages) => usages.get(rid) ?? []);
+}
+
 async function top(operation: Operation): Promise<Doc> {
   requireAdmin(operation);
-  const { catalog, activity, nodes } = operation.services;
-  const all = [activity.usages, ...(await nodes.ask<typeof activity.usages>({ kind: 'usages' }))];
+  const { services } = operation;
+  const usages = await usagesOf(services);
   const totals = doc({ note: 'all times in microseconds' });
-  for (const { path, record } of catalog.listAll())
-    totals.set(nameOf(path), topOf(all.flatMap((usages) => usages.get(record.rid) ?? [])));
+  for (const { path, record } of services.catalog.listAll())
+    totals.set(nameOf(path), topOf(usages(record.rid)));
   return doc({ totals });
 }
 

@@ -25,6 +25,9 @@ import { Query, wholeCollection } from '../query/query.ts';
 import { storageStats } from './diagnostics.ts';
 
 const MIB = 2 ** 20;
+const NOTHING = { size: 0n, numObjects: 0n, millis: 0n };
+/** The error of a query whose `min` does not precede its `max`. */
+const EMPTY_RANGE = 51175;
 
 const namespaceIn = (operation: Operation) =>
   parseNamespace(operation.string(operation.name) ?? operation.missing(operation.name));
@@ -88,12 +91,18 @@ async function splitVector(operation: Operation): Promise<Doc> {
 async function dataSize(operation: Operation): Promise<Doc> {
   const { catalog, runtime } = madePatient(operation).services;
   const collection = catalog.find(namespaceIn(operation));
-  if (collection === undefined) return doc({ size: 0n, numObjects: 0n, millis: 0n });
+  if (collection === undefined) return doc(NOTHING);
   const [min, max, pattern] = ['min', 'max', 'keyPattern'].map((name) => operation.document(name));
   const bound = min ?? max;
-  const query = bound?.size
-    ? rangeOf(operation, collection, [...(pattern ?? bound).keys()], 'OperationFailed')
-    : wholeCollection(operation, collection);
+  let query: Query;
+  try {
+    query = bound?.size
+      ? rangeOf(operation, collection, [...(pattern ?? bound).keys()], 'OperationFailed')
+      : wholeCollection(operation, collection);
+  } catch (error) {
+    if (error instanceof MongoError && error.code === EMPTY_RANGE) return doc(NOTHING);
+    throw error;
+  }
   const estimate = operation.flag('estimate');
   const average = estimate ? Number((await storageStats(operation, collection)).avgObjSize) : undefined;
   const [sizeMax, countMax] = [operation.count('maxSize'), operation.count('maxObjects')];

@@ -51,6 +51,7 @@ async function copyAsCapped(operation: Operation, to: Namespace, keepsSource: bo
 }
 
 function cloneCollectionAsCapped(operation: Operation): Promise<Doc> {
+  operation.string(operation.name);
   const name = operation.string('toCollection') ?? operation.missing('toCollection');
   return copyAsCapped(operation, namespaceOf(operation.database, name), true);
 }

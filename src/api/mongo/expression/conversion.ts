@@ -53,6 +53,14 @@ function numericOf(value: Value): Numeric | undefined {
   return isOutOfRange ? undefined : parsed;
 }
 
+/** MongoDB reads C's hexadecimal numbers, unless the text starts with exactly `0x`. */
+function hexDoubleOf(text: string): Numeric | undefined {
+  const [, sign, whole = '', fraction = '', exponent = '0'] =
+    /^(?!0x)([+-]?)0[xX]([\da-fA-F]*)(?:\.([\da-fA-F]*))?(?:[pP]([+-]?\d+))?$/.exec(text) ?? [];
+  const size = Number.parseInt(whole + fraction, 16) * 2 ** (Number(exponent) - 4 * fraction.length);
+  return Number.isFinite(size) ? double(sign === '-' ? -size : size) : undefined;
+}
+
 function longOf(value: Value): bigint | undefined {
   const number = typeof value === 'string' && !/^[+-]?\d+$/.test(value) ? undefined : numericOf(value);
   return number === undefined ? undefined : toInt64(number);
@@ -67,7 +75,7 @@ const CONVERSIONS: Partial<Record<TypeName, (value: Value) => MaybeValue>> = {
     return isInt32(number) && !(value instanceof DateTime) ? number : undefined;
   },
   double: (value) => {
-    const number = numericOf(value);
+    const number = (typeof value === 'string' ? hexDoubleOf(value) : undefined) ?? numericOf(value);
     const nearest = toNumber(number);
     const isOutOfRange =
       isDecimal(number) && number.coefficient !== 0n && (nearest === 0 || !Number.isFinite(nearest));
@@ -113,7 +121,13 @@ export function orOnError(onError: (() => MaybeValue) | undefined, convert: () =
   }
 }
 
-const converting = (type: TypeName): Operator => nullable(1, 1, ([value]) => convertTo(type, value as Value));
+function converting(type: TypeName): Operator {
+  const operator = nullable(1, 1, ([value]) => convertTo(type, value as Value));
+  return (spec, scope, name) =>
+    Array.isArray(spec) && spec.length !== 1
+      ? fail(50723, `${name} requires a single argument, got ${spec.length}`)
+      : operator(spec, scope, name);
+}
 
 export const TYPE_OPERATORS: Operators = {
   $convert: (spec, scope, name) => {
@@ -128,7 +142,7 @@ export const TYPE_OPERATORS: Operators = {
       const [target, value] = [to(root), input(root)];
       const type = isNullish(target)
         ? null
-        : (typeNamed(target) ?? fail('BadValue', `Unknown type name: ${show(target)}`));
+        : (typeNamed(target) ?? fail(typeof target === 'string' ? 'BadValue' : 'FailedToParse', `Unknown type name: ${show(target)}`));
       if (isNullish(value)) return onNull(root);
       return type && orOnError(onError && (() => onError(root)), () => convertTo(type, value));
     };

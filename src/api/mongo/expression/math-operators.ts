@@ -56,8 +56,8 @@ const isPositive = (value: Numeric): boolean => compareValues(value, 0) > 0;
 
 const ofNumber = (evaluate: (value: Numeric, name: string) => Value): Operator =>
   nullable(1, 1, ([value], name) => evaluate(needNumber(value, name, 28765), name));
-const ofNumbers = (code: number, evaluate: (a: Numeric, b: Numeric) => Value): Operator =>
-  nullable(2, 2, ([a, b], name) => evaluate(needNumber(a, name, code), needNumber(b, name, code)));
+const ofNumbers = (codes: readonly [number, number], evaluate: (a: Numeric, b: Numeric) => Value): Operator =>
+  nullable(2, 2, ([a, b], name) => evaluate(needNumber(a, name, codes[0]), needNumber(b, name, codes[1])));
 
 type RealFunction = `${'' | 'a'}${'sin' | 'cos' | 'tan'}${'' | 'h'}` | 'exp' | 'sqrt' | 'log' | 'log10';
 
@@ -181,9 +181,9 @@ export const MATH_OPERATORS: Operators = {
       1,
     ),
   ),
-  $divide: ofNumbers(14, (a, b) => (isTruthy(b) ? divide(a, b) : fail('BadValue', "can't $divide by zero"))),
+  $divide: ofNumbers([14, 14], (a, b) => (isTruthy(b) ? divide(a, b) : fail('BadValue', "can't $divide by zero"))),
   // MongoDB 7 treats a whole double as an integer when it is the divisor of an integer.
-  $mod: ofNumbers(16611, (a, b) =>
+  $mod: ofNumbers([16611, 16611], (a, b) =>
     isTruthy(b)
       ? remainder(a, isInteger(a) && b instanceof WholeDouble ? b.value : b)
       : fail(16610, "can't $mod by zero"),
@@ -197,12 +197,12 @@ export const MATH_OPERATORS: Operators = {
   $floor: toWhole('floor'),
   $round: toPlaces('even'),
   $trunc: toPlaces('trunc'),
-  $pow: ofNumbers(28762, power),
+  $pow: ofNumbers([28762, 28763], power),
   $exp: real('exp'),
   $sqrt: real('sqrt', within(0, Infinity), 28714),
   $ln: real('log', isPositive, 28766),
   $log10: real('log10', isPositive, 28761),
-  $log: ofNumbers(28756, (value, base) => {
+  $log: ofNumbers([28756, 28757], (value, base) => {
     if (!isPositive(value) && !isNotANumber(value)) fail(28758, "$log's argument must be a positive number");
     if ((!isPositive(base) && !isNotANumber(base)) || compareValues(base, 1) === 0)
       fail(28759, "$log's base must be a positive number not equal to 1");
@@ -222,7 +222,7 @@ export const MATH_OPERATORS: Operators = {
   $asinh: real('asinh'),
   $acosh: real('acosh', within(1, Infinity)),
   $atanh: real('atanh', within(-1, 1)),
-  $atan2: ofNumbers(51044, (y, x) =>
+  $atan2: ofNumbers([51044, 51045], (y, x) =>
     isDecimal(y) || isDecimal(x)
       ? fromPrecise(Precise.atan2(precise(y), precise(x)))
       : double(Math.atan2(toNumber(y), toNumber(x))),

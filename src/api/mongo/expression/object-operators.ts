@@ -22,13 +22,16 @@ import {
 } from './operator.ts';
 import { TEXT_SCORES } from './text-score.ts';
 
-function pairOf(element: Value, isList: boolean, name: string): [string, Value] {
+/** The `first` element decides whether all pairs are lists or documents. */
+function pairOf(element: Value, first: Value | undefined, name: string): [string, Value] {
+  const isList = Array.isArray(first);
+  if (!isList) needDoc(first, name, 40398);
   const pair = isList ? needArray(element, name, 40396) : needDoc(element, name, 40391);
   const [key, value, size] = isDoc(pair)
     ? [pair.get('k'), pair.get('v'), pair.size]
     : [pair[0], pair[1], pair.length];
-  if (size !== 2 || value === undefined)
-    fail(isList ? 40397 : 40392, `${name} requires pairs of a key and a value`);
+  if (size !== 2) fail(isList ? 40397 : 40392, `${name} requires pairs of a key and a value`);
+  if (key === undefined || value === undefined) fail(40393, `${name} requires the fields 'k' and 'v'`);
   return [checkedName(needString(key, name, isList ? 40395 : 40394)), value];
 }
 
@@ -46,7 +49,7 @@ function settingField(signature: string): Operator {
         needString(
           valueAtPath(field, ['$literal']) ?? valueAtPath(field, ['$const']) ?? field,
           name,
-          4161107,
+          isDoc(field) && !field.has('$literal') && !field.has('$const') ? 4161106 : 4161107,
         ),
       ),
     ];
@@ -71,7 +74,7 @@ export const OBJECT_OPERATORS: Operators = {
     1,
     ([array], name) =>
       new Map(
-        needArray(array, name, 40386).map((element, _, all) => pairOf(element, Array.isArray(all[0]), name)),
+        needArray(array, name, 40386).map((element, _, all) => pairOf(element, all[0], name)),
       ),
   ),
   $getField: (spec, scope, name) => {

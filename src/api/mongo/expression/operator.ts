@@ -19,6 +19,7 @@ import {
   wholeNumber,
 } from '../bson/index.ts';
 import { operandCost } from './operator-cost.ts';
+import { missingOptionCode, notObjectCode, unknownOptionCode } from './option-codes.ts';
 
 /** What one command gives to its filters and expressions. */
 export interface Context {
@@ -133,14 +134,14 @@ export function nullable(least: number, most: number, evaluate: Parameters<typeo
 /** Checks a document against a signature such as `input as? in`, where `?` marks an optional field. */
 export function optionsOf(spec: MaybeValue, name: string, signature: string): Named {
   if (!isDoc(spec))
-    fail('FailedToParse', `${name} expects an object as its argument, found: ${typeName(spec)}`);
+    fail(notObjectCode(name), `${name} expects an object as its argument, found: ${typeName(spec)}`);
   const fields = signature.match(/\S+/g) ?? [];
   for (const given of spec.keys()) {
     if (!fields.some((field) => field.replace('?', '') === given))
-      fail('FailedToParse', `${name} found an unknown argument: ${given}`);
+      fail(unknownOptionCode(name), `${name} found an unknown argument: ${given}`);
   }
   for (const field of fields)
-    if (!field.endsWith('?') && !spec.has(field)) fail('FailedToParse', `${name} requires '${field}'`);
+    if (!field.endsWith('?') && !spec.has(field)) fail(missingOptionCode(name, field), `${name} requires '${field}'`);
   return Object.fromEntries(spec);
 }
 

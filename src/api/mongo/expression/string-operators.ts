@@ -124,8 +124,10 @@ export const STRING_OPERATORS: Operators = {
   $substrBytes: substringOfBytes,
   $substrCP: listed(3, 3, ([text, from, count], name) => {
     const points = [...coerced(text)];
-    const start = needInteger(from, name, 34450, 0);
-    return points.slice(start, start + needInteger(count, name, 34452, 0)).join('');
+    const start = needInteger(needNumber(from, name, 34450), name, 34451);
+    const length = needInteger(needNumber(count, name, 34452), name, 34453);
+    needInteger(length, name, 34454, 0);
+    return points.slice(needInteger(start, name, 34455, 0), start + length).join('');
   }),
   $indexOfBytes: indexing(40091, (text, part, start, end) => {
     const bytes = Buffer.from(text).subarray(0, end);

@@ -1,6 +1,7 @@
 /** Compiles a MongoDB query filter to a predicate on documents. */
 import {
   type Doc,
+  doc,
   fail,
   firstName,
   isDoc,
@@ -26,6 +27,18 @@ import { compileSchema } from './json-schema.ts';
 import { alongPath, type Predicate, someElement, type Trace, type ValueTest } from './path-walk.ts';
 import { textTest } from './text-search.ts';
 import { implicitTest, isOperatorDoc, VALUE_TESTS } from './value-tests.ts';
+
+/** The operators on a field that are not in `VALUE_TESTS`. */
+const FIELD_OPERATORS = [
+  ...['$ne', '$nin', '$not', '$exists', '$regex', '$options', '$size', '$elemMatch', '$all'],
+  ...['$geoWithin', '$within', '$geoIntersects', '$near', '$nearSphere', '$geoNear'],
+];
+
+/** In `$all`, a document that starts with an unknown operator is a value. */
+function isCondition(member: Value): boolean {
+  const name = isDoc(member) ? firstName(member) : '';
+  return FIELD_OPERATORS.includes(name) || entryOf(VALUE_TESTS, name) !== undefined;
+}
 
 /** A compiled filter. */
 export interface Matcher {
@@ -214,13 +227,13 @@ class FilterCompiler {
       case '$all': {
         const members = needArray(operand, name, 2);
         if (
-          members.some(isOperatorDoc) &&
+          members.some(isCondition) &&
           !members.every((member) => isDoc(member) && firstName(member) === '$elemMatch')
         )
           fail('BadValue', '$all takes only values, or only $elemMatch conditions');
         return members.length === 0
           ? () => false
-          : allOf(members.map((member) => this.#field(parts, member)));
+          : allOf(members.map((member) => this.#field(parts, isDoc(member) && !isCondition(member) ? doc({ $eq: member }) : member)));
       }
       case '$geoWithin':
       case '$within':

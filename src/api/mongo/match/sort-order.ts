@@ -17,6 +17,7 @@ export interface SortOrder {
 }
 
 const SORT_KEYS_MAX = 32;
+const SORTED_METADATA: readonly unknown[] = ['textScore', 'searchScore', 'vectorSearchScore', 'randVal', 'geoNearDistance'];
 
 /**
  * One sort field's progress along its path in a document: the value reached, and the parts still to follow.
@@ -65,7 +66,8 @@ function firstKey(fields: Descent[], compare: SortOrder['compare']): Value[] {
 export function compileSort(spec: Doc, context: Context): SortOrder {
   if (spec.size > SORT_KEYS_MAX) fail(13103, `A sort can have at most ${SORT_KEYS_MAX} keys`);
   const signs = [...spec.values()].map((direction) => {
-    if (isDoc(direction) && direction.has('$meta')) return -1;
+    const meta = isDoc(direction) ? direction.get('$meta') : undefined;
+    if (meta !== undefined) return SORTED_METADATA.includes(meta) ? -1 : fail(31138, 'Illegal $meta sort');
     const sign = Math.trunc(toNumber(needNumber(direction, '$sort', 15974)));
     return Math.abs(sign) === 1
       ? sign

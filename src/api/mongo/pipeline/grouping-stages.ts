@@ -143,6 +143,7 @@ export const GROUPING_STAGES: StageBuilders = {
   $count: (spec, context, { name }) => {
     const field = needString(spec, name, 40156) || fail(40157, 'the count field must be a non-empty string');
     if (field.startsWith('$')) fail(40158, 'the count field cannot be a $-prefixed path');
+    if (field.includes('\0')) fail(40159, 'the count field cannot contain a null byte');
     if (field.includes('.')) fail(40160, "the count field cannot contain '.'");
     return blocking(context, async (input) => {
       let count = 0;

@@ -35,9 +35,10 @@ const FIRST_ONLY = new Set([
   '$planCacheStats',
   '$currentOp',
   '$listSearchIndexes',
+  '$listLocalSessions',
   ...Object.keys(SEARCH_STAGES),
 ]);
-const REFUSED = new Set(['$searchMeta', '$listSessions', '$listLocalSessions']);
+const REFUSED = new Set(['$searchMeta', '$listSessions']);
 const STAGES_MAX = 1000;
 const NESTING_MAX = 20;
 

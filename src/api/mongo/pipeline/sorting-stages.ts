@@ -17,6 +17,7 @@ import {
   fieldPath,
   needDoc,
   needInteger,
+  needNumber,
   needString,
   optionsOf,
 } from '../expression/index.ts';
@@ -104,7 +105,8 @@ export const SORTING_STAGES: StageBuilders = {
     return sorting(compileSort(keys, context), context, demandOf(following));
   },
   $sample: (spec, context, { name }) => {
-    const size = needInteger(optionsOf(spec, name, 'size').size, name, 28747, 0, Infinity);
+    const given = needNumber(optionsOf(spec, name, 'size').size, name, 28746);
+    const size = needInteger(given, name, 28747, 0, Infinity);
     return sorting(
       orderBy(() => context.random(), context),
       context,

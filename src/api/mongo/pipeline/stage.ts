@@ -183,8 +183,9 @@ export function matching(filter: MaybeValue, context: Context): Stage {
 /** Reads a collection's name, or `{ db, coll }`. */
 export function targetOf(spec: MaybeValue, name: string): Target {
   const { db, coll } = optionsOf(isDoc(spec) ? spec : doc({ coll: spec }), name, 'db? coll');
-  const collection = needString(coll, name, 9) || fail('InvalidNamespace', `${name} names no collection`);
-  return db === undefined ? { collection } : { database: needString(db, name, 9), collection };
+  const code = name === '$out' ? 14 : 9;
+  const collection = needString(coll, name, code) || fail('InvalidNamespace', `${name} names no collection`);
+  return db === undefined ? { collection } : { database: needString(db, name, code), collection };
 }
 
 /** Exactly the documents of a collection that match a filter. */

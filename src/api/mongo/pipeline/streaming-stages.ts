@@ -31,6 +31,8 @@ const unwind: StageBuilder = (spec, context, { name }) => {
     fail(28818, `path option to $unwind stage should be prefixed with a '$': ${text}`);
   const parts = fieldPath(text.slice(1));
   const isPreserving = needBoolean(preserveNullAndEmptyArrays, name, 28809);
+  if (typeof includeArrayIndex === 'string' && includeArrayIndex.startsWith('$'))
+    fail(28822, `includeArrayIndex of $unwind should not be prefixed with a '$': ${includeArrayIndex}`);
   const indexParts =
     includeArrayIndex === undefined ? undefined : fieldPath(needString(includeArrayIndex, name, 28810));
   const numbered = (root: Doc, index?: number): Doc =>

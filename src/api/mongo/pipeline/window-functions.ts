@@ -7,6 +7,7 @@ import {
   DateTime,
   type Doc,
   doc,
+  double,
   fail,
   isNullish,
   isNumeric,
@@ -176,6 +177,9 @@ function overPoints(
   };
 }
 
+const isFiniteNumber = (value: Numeric): boolean =>
+  compareValues(value, double(-Infinity)) > 0 && compareValues(value, double(Infinity)) < 0;
+
 const covariance =
   (lostDegrees: number): Builder =>
   (spec, setting) => {
@@ -185,7 +189,10 @@ const covariance =
       return isNumeric(x) && isNumeric(y) ? [x, y] : undefined;
     };
     return overPoints(setting, pointOf, (points) => {
-      if (points.length <= lostDegrees) return null;
+      // As in MongoDB, a point that is not finite spoils the result only beside two that are.
+      const finite = points.filter((point) => point.every(isFiniteNumber)).length;
+      if (finite <= lostDegrees) return null;
+      if (finite === 1 && points.length > 1) return double(0);
       const [meanX = 0, meanY = 0] = ([0, 1] as const).map((axis) =>
         divide(points.map((point) => point[axis]).reduce(add), points.length),
       );

@@ -95,7 +95,7 @@ export class Cursors {
   }
 
   async getMore(request: Operation): Promise<Doc> {
-    const id = BigInt(request.count('getMore') ?? 0);
+    const id = BigInt(request.count('getMore') ?? request.missing('getMore'));
     const cursor = this.#open.get(id)?.cursor;
     if (cursor === undefined) throw new MongoError('CursorNotFound', `cursor id ${id} not found`);
     const { operation, namespace } = cursor;

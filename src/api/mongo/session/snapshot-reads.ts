@@ -24,10 +24,7 @@ export class SnapshotReads {
     if (CURSOR_COMMANDS.includes(name)) return command.run(operation);
     if (!COMMANDS.includes(name))
       throw new MongoError('InvalidOptions', `Command ${name} does not support the read concern snapshot`);
-    const concern = operation.nested('readConcern');
-    const given = concern?.value('atClusterTime');
-    if (given !== undefined && !(given instanceof Timestamp))
-      concern?.wrongType('atClusterTime', 'timestamp');
+    const given = operation.document('readConcern')?.get('atClusterTime');
     const time = given instanceof Timestamp ? given : this.#begin(operation);
     await this.#snapshotAt(operation, time).enter(operation);
     const reply = await command.run(operation);

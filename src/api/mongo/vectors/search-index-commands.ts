@@ -1,6 +1,6 @@
 /** Atlas's commands for search indexes, of which only the type `vectorSearch` can be searched here. */
 import { createHash } from 'node:crypto';
-import { type Doc, doc, isIdentical, MongoError } from '../bson/index.ts';
+import { type Doc, doc, isIdentical, MongoError, toNumber } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { type Index, isSearchIndex, parseIndex, withIndex } from '../catalog/index-definition.ts';
 import { atlasDefinitionOf, isTextDefinition } from '../catalog/vector-definition.ts';
@@ -11,17 +11,21 @@ import { checkStoredSearchKeys } from '../write/search-indexes.ts';
 
 const typeOf = (definition: Doc): string => (isTextDefinition(definition) ? 'search' : 'vectorSearch');
 
-function searchIndexOf({ services }: Operation, name: string, options: Fields): Index {
+/** How often `updateSearchIndex` has changed it. */
+const versionOf = ({ spec }: Index): number => toNumber(spec.get('latestVersion') ?? 0);
+
+function searchIndexOf({ services }: Operation, name: string, options: Fields, latestVersion?: number): Index {
   const definition = options.document('definition') ?? options.missing('definition');
   const type = options.choice('type', ['search', 'vectorSearch']) ?? typeOf(definition);
   if (type !== typeOf(definition))
     throw new MongoError('BadValue', `The definition does not fit a search index of the type '${type}'`);
   if (type === 'search')
     services.warn?.(`the search index ${JSON.stringify(name)} has no effect: text $search is not supported`);
-  // An index needs a key, although one for text search has no indexed field.
-  const fields =
-    type === 'search' ? ['_id'] : atlasDefinitionOf(definition).vectors.map(({ field }) => field);
-  return parseIndex(doc({ key: new Map(fields.map((field) => [field, 'vectorSearch'])), name, definition }));
+  // An index needs a key, even if it indexes no vector.
+  const { vectors } = atlasDefinitionOf(definition);
+  const fields = vectors.length === 0 ? ['_id'] : vectors.map(({ field }) => field);
+  const key = new Map(fields.map((field) => [field, 'vectorSearch']));
+  return parseIndex(doc({ key, name, definition, latestVersion }));
 }
 
 function idOf({ record }: Collection, { name }: Index): string {
@@ -45,7 +49,8 @@ function named(collection: Collection, operation: Operation): Index {
 
 function withSearchIndex(indexes: readonly Index[], added: Index): readonly Index[] {
   const present = indexes.find(({ name }) => name === added.name);
-  if (present === undefined || isIdentical(present.spec, added.spec)) return withIndex(indexes, added);
+  if (present === undefined) return withIndex(indexes, added);
+  if (isIdentical(present.spec.get('definition') ?? null, added.spec.get('definition') ?? null)) return indexes;
   throw new MongoError('IndexAlreadyExists', `An index named "${added.name}" is already defined`);
 }
 
@@ -68,7 +73,8 @@ async function createSearchIndexes(operation: Operation): Promise<Doc> {
 async function updateSearchIndex(operation: Operation): Promise<Doc> {
   const { namespace, services } = operation;
   const collection = services.catalog.require(namespace);
-  const changed = searchIndexOf(operation, named(collection, operation).name, operation);
+  const present = named(collection, operation);
+  const changed = searchIndexOf(operation, present.name, operation, versionOf(present) + 1);
   await checkStoredSearchKeys(operation, collection, [changed]);
   await services.catalog.alter(namespace, (current) => ({
     indexes: current.indexes.with(current.indexes.indexOf(named(current, operation)), changed),
@@ -100,6 +106,7 @@ export async function listSearchIndexes(operation: Operation, options: Fields): 
       type: typeOf(definition),
       status: indexPercent < 100 ? 'BUILDING' : 'READY',
       queryable: !isTextDefinition(definition),
+      latestVersion: versionOf(index),
       latestDefinition: definition,
     });
   });

@@ -123,13 +123,44 @@ test('statistics count BSON and operations, and messages show numbers plainly', 
   await insert({ _id: 1, n: VALUES.decimal });
   await expect(insert({ n: VALUES.decimal })).rejects.toThrow('dup key: { n: 1 }');
   await find('c');
-  const [stats] = await aggregate('c', [{ $collStats: { latencyStats: {}, storageStats: {}, count: {} } }]);
+  const [stats] = await aggregate('c', [{ $collStats: { latencyStats: {}, storageStats: {}, count: {}, queryExecStats: {} } }]);
   expect(stats).toMatchObject({
     count: 1,
     storageStats: { size: 33, avgObjSize: 33 },
     latencyStats: { reads: { ops: 1 }, writes: { ops: 2 } },
+    queryExecStats: { collectionScans: { total: 1, nonTailable: 1 } },
   });
   expect((await run({ explain: { find: 'c' } })).command).toEqual({ find: 'c', $db: 'mongo' });
+});
+
+test('$all takes a document with an unknown operator as a value', async () => {
+  await index({ key: { a: 1 } });
+  await insert({ _id: 1, a: ['x', { $unknown: 1 }] }, { _id: 2, a: ['x'] });
+  const all = (...members) => find('c', { filter: { a: { $all: members } } });
+  expect(idsOf(await all({ $unknown: 1 }))).toEqual([1]);
+  expect(idsOf(await all('x', { $unknown: 2 }))).toEqual([]);
+  expect(await codeOf(all({ $gt: 1 }))).toBe(2);
+});
+
+test.each([
+  [{ $toDouble: '-0x1.8p1' }, -3],
+  [{ $convert: { input: '0x1', to: 'double', onError: 'no' } }, 'no'],
+  [{ $eq: ['あ', 'ア'] }, false],
+])('%j is %j, at Japanese strength 4', async (value, expected) => {
+  await insert({ _id: 1 });
+  const pipeline = [{ $project: { value } }];
+  const collation = { locale: 'ja', strength: 4 };
+  expect(await rows({ aggregate: 'c', pipeline, collation, cursor: {} })).toEqual([{ _id: 1, value: expected }]);
+});
+
+test.each([
+  [{ $sample: 1 }, 28745],
+  [{ $sample: { size: 1, other: 1 } }, 28748],
+  [{ $project: { a: { $reduce: { input: [], in: 1 } } } }, 40078],
+  [{ $project: { a: { $substrCP: ['a', 0.5, 1] } } }, 34451],
+])('%j fails with %i', async (stage, code) => {
+  await insert({ _id: 1 });
+  expect(await codeOf(aggregate('c', [stage]))).toBe(code);
 });
 
 test('a stream has the images of the writes that were made while they were enabled', async () => {

@@ -119,7 +119,7 @@ test('a search index is listed, changed and dropped apart from the other indexes
   expect(await ids('life', atlas())).toEqual(['parallel', 'near']);
   await regions.run(5_000);
   expect(await rows('life', { $listSearchIndexes: { name: 'default' } })).toMatchObject([
-    { id, status: 'READY', latestDefinition: definitionOf('cosine') },
+    { id, status: 'READY', latestVersion: 1, latestDefinition: definitionOf('cosine') },
   ]);
   await run({ delete: 'life', deletes: [{ q: { _id: 'parallel' }, limit: 1 }] });
   expect(await ids('life', atlas())).toEqual(['near']);
