@@ -1,6 +1,17 @@
 /** Tracks running commands and usage counters in a region, for `currentOp`, `serverStatus` and `top`. */
-import type { Operation, Services } from './operation.ts';
+import type { ApiContext } from '../protocol/index.ts';
+import type { Catalog } from './catalog/catalog.ts';
+import type { Fields } from './fields.ts';
 import { Profiler } from './profiler/profiler.ts';
+import { isCollectionScan, type ReadWork } from './query/read-work.ts';
+
+/** What is counted of a command. */
+interface Counted extends Fields {
+  readonly services: Pick<ApiContext, 'runtime'> & { readonly catalog: Catalog };
+  readonly database: string;
+  readonly arrivedMs: number;
+  readonly work: ReadWork;
+}
 
 interface Usage {
   /** Microseconds. */
@@ -10,7 +21,8 @@ interface Usage {
 
 /** MongoDB's kinds of operation. */
 export type OperationKind = 'insert' | 'query' | 'update' | 'delete' | 'getmore' | 'command';
-export type CollectionUsage = Partial<Record<OperationKind | 'readLock' | 'writeLock', Usage>>;
+type UsageKind = OperationKind | 'readLock' | 'writeLock' | 'scan' | 'tailableScan';
+export type CollectionUsage = Partial<Record<UsageKind, Usage>>;
 
 const KINDS = new Map<string, OperationKind>([
   ['insert', 'insert'],
@@ -26,17 +38,17 @@ const STATEMENTS: Partial<Record<OperationKind, string>> = {
 };
 const OPID_MAX = 2 ** 31 - 1;
 
-export function kindOf({ name }: Operation): OperationKind {
+export function kindOf({ name }: Fields): OperationKind {
   return KINDS.get(name) ?? 'command';
 }
 
 /** The collection that a command reads or writes, if it names one. */
-export function collectionOf({ name, body }: Operation): string | undefined {
+export function collectionOf({ name, body }: Fields): string | undefined {
   const collection = body.get(name === 'getMore' ? 'collection' : name);
   return typeof collection === 'string' && name !== 'customAction' ? collection : undefined;
 }
 
-export class Activity {
+export class Activity<Operation extends Counted> {
   /** The commands under way, by their ids. */
   readonly running = new Map<number, { readonly operation: Operation; readonly isWrite: boolean }>();
   readonly counters = { insert: 0, query: 0, update: 0, delete: 0, getmore: 0, command: 0 };
@@ -61,7 +73,7 @@ export class Activity {
     return this.#lastId;
   }
 
-  forgetDropped({ catalog }: Services): void {
+  forgetDropped({ catalog }: Counted['services']): void {
     for (const rid of this.usages.keys()) if (catalog.byRid(rid) === undefined) this.usages.delete(rid);
   }
 
@@ -69,14 +81,17 @@ export class Activity {
     const ended = this.running.get(id);
     if (ended === undefined) return;
     this.running.delete(id);
-    const { services, database, arrivedMs } = ended.operation;
+    const { services, database, arrivedMs, work, body } = ended.operation;
     const container = collectionOf(ended.operation);
     const rid = container && services.catalog.findAny({ database, container })?.record.rid;
     if (!rid) return;
     const time = (services.runtime.monotonicMs() - arrivedMs) * 1000;
     const usage = this.usages.get(rid) ?? {};
     this.usages.set(rid, usage);
-    for (const key of [kindOf(ended.operation), ended.isWrite ? 'writeLock' : 'readLock'] as const) {
+    const kinds: UsageKind[] = [kindOf(ended.operation), ended.isWrite ? 'writeLock' : 'readLock'];
+    if (work.queries.some((query) => query.collection?.record.rid === rid && isCollectionScan(query)))
+      kinds.push(body.get('tailable') === true ? 'tailableScan' : 'scan');
+    for (const key of kinds) {
       usage[key] ??= { time: 0, count: 0 };
       usage[key].time += time;
       usage[key].count++;

@@ -12,9 +12,12 @@ import { type NodeMessage, RegionNodes } from './nodes/region-nodes.ts';
 import { answerNode } from './nodes/relay.ts';
 import type { Services } from './operation.ts';
 import { ClusterClock } from './session/cluster-time.ts';
+import { settleAbandoned } from './session/commit-outcome.ts';
 import { Cursors } from './session/cursors.ts';
 import { Provisionals } from './session/provisionals.ts';
 import { Sessions } from './session/sessions.ts';
+import { AnsweringShards } from './session/snapshot-shards.ts';
+import { SpanForecast } from './session/span-forecast.ts';
 import { runStatement } from './statement.ts';
 import { Scram } from './wire/scram.ts';
 import { Topology } from './wire/topology.ts';
@@ -30,7 +33,12 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
   const newObjectId = objectIdGenerator(runtime);
   const processId = newObjectId();
   const index = new CatalogIndex(context.engine);
-  const provisionals = new Provisionals(() => services, index, processId.hex);
+  const provisionals: Provisionals = new Provisionals(
+    () => services,
+    index,
+    processId.hex,
+    (...all) => settleAbandoned(services, ...all),
+  );
   const clock = new ClusterClock(runtime);
   const catalog = new Catalog({
     ...context,
@@ -50,6 +58,8 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
     capped: new CappedTrimmer(),
     cursors: new Cursors(),
     sessions: new Sessions(),
+    shards: new AnsweringShards(),
+    spans: new SpanForecast(),
     scram: new Scram(context),
     topology: new Topology(context, processId, nodes),
     scheduler: new CooperativeScheduler(runtime),

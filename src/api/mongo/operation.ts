@@ -1,31 +1,44 @@
 /**
- * The state that a command runs with: the region's `Services`, the connection's `Client`, and its own
- * `Operation`.
+ * The state that a command runs with: the region's `Services`, and its own `Operation`. The services that
+ * themselves run operations are declared here as interfaces, and implemented in the folders above.
  */
 import { findRegion } from '../../account/index.ts';
 import type { HybridTime } from '../../causality/index.ts';
-import type { Items, PartitionScope, RequestContext, ResultHead, RetryKey } from '../../engine/index.ts';
+import type {
+  Change,
+  Items,
+  PartitionScope,
+  RequestContext,
+  ResultHead,
+  RetryKey,
+} from '../../engine/index.ts';
 import type { CooperativeScheduler } from '../../runtime/index.ts';
-import type { ApiContext, ApiKey } from '../protocol/index.ts';
+import type { ApiContext } from '../protocol/index.ts';
 import type { Activity } from './activity.ts';
-import { type Doc, MongoError, type ObjectId, parseCollation, Timestamp } from './bson/index.ts';
-import type { CappedTrimmer } from './capped/capped-trimmer.ts';
+import { type Doc, MongoError, type ObjectId, parseCollation, type Timestamp } from './bson/index.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import type { Collection, Namespace } from './catalog/collection.ts';
 import { namespaceOf } from './catalog/namespace.ts';
 import type { Temporaries } from './catalog/temporaries.ts';
+import type { Client } from './client.ts';
 import { type Context, evaluateLet } from './expression/index.ts';
 import { Fields } from './fields.ts';
 import { Interruption, interrupted } from './interruption.ts';
 import type { RegionNodes } from './nodes/region-nodes.ts';
-import type { Query } from './query/query.ts';
-import { type ClusterClock, catalogTime, timeOf, timestampOf } from './session/cluster-time.ts';
-import type { Cursors } from './session/cursors.ts';
+import { ReadWork } from './query/read-work.ts';
+import {
+  type ClusterClock,
+  catalogTime,
+  seenTimestampOf,
+  timeOf,
+  timestampOf,
+} from './session/cluster-time.ts';
+import type { CursorSource } from './session/cursor-source.ts';
 import type { Provisionals } from './session/provisionals.ts';
-import type { Sessions } from './session/sessions.ts';
-import type { Snapshot } from './session/snapshot.ts';
-import type { Transaction } from './session/transaction.ts';
-import type { Scram, ScramChallenge } from './wire/scram.ts';
+import type { AnsweringShards } from './session/snapshot-shards.ts';
+import type { SpanForecast } from './session/span-forecast.ts';
+import type { DocumentPlace } from './session/transaction-errors.ts';
+import type { Scram } from './wire/scram.ts';
 import type { Topology } from './wire/topology.ts';
 
 const TIMEOUT_MS_DEFAULT = 60_000;
@@ -34,15 +47,17 @@ const RETRYABLE_MS_MAX = 20 * 60_000;
 
 /** What all connections to one region share. In a cluster, each node has its own. */
 export interface Services extends Omit<ApiContext, 'nodes'> {
-  readonly activity: Activity;
-  readonly capped: CappedTrimmer;
+  readonly activity: Activity<Operation>;
+  readonly capped: Trimmer;
   readonly catalog: Catalog;
   readonly clock: ClusterClock;
-  readonly cursors: Cursors;
+  readonly cursors: CursorTable;
   readonly nodes: RegionNodes;
   readonly temporaries: Temporaries;
   readonly provisionals: Provisionals;
-  readonly sessions: Sessions;
+  readonly sessions: SessionTable;
+  readonly shards: AnsweringShards;
+  readonly spans: SpanForecast;
   readonly scram: Scram;
   readonly topology: Topology;
   readonly scheduler: CooperativeScheduler;
@@ -51,20 +66,41 @@ export interface Services extends Omit<ApiContext, 'nodes'> {
   readonly newObjectId: () => ObjectId;
 }
 
-/** The state of one connection. */
-export interface Client {
-  readonly id: number;
-  readonly host: string;
-  readonly peer: string;
-  appName?: string | undefined;
-  /** The key that the client authenticated with. */
-  key?: ApiKey | undefined;
-  /** Set if another node or API has already authenticated the client. */
-  readonly isVouchedFor?: true;
-  challenge?: ScramChallenge | undefined;
-  skipsEmptyExchange?: boolean;
-  isClosed?: boolean;
-  lastRequest?: { readonly name: string; readonly charge: number; readonly durationMs: number };
+/** See capped/capped-trimmer.ts. */
+export interface Trimmer {
+  trim(services: Services, collection: Collection): Promise<void>;
+  forgetDropped(services: Services): void;
+}
+
+/** See session/cursors.ts. */
+export interface CursorTable {
+  readonly size: number;
+  open(operation: Operation, collection: string, source: CursorSource): Promise<Doc>;
+  getMore(request: Operation): Promise<Doc>;
+  kill(id: bigint): boolean;
+  expire(nowMs: number): void;
+}
+
+/** See session/sessions.ts. */
+export interface SessionTable {
+  /** Runs the commands that have the read concern `snapshot`, outside transactions. */
+  readonly snapshots: { run(operation: Operation, command: Command): Promise<Doc> };
+  run(operation: Operation, command: Command): Promise<Doc>;
+  knows(id: string, txnNumber: number): boolean;
+  holds(id: string, txnNumber: number): boolean;
+  end(lsids?: readonly Doc[]): void;
+  expire(nowMs: number): void;
+}
+
+/** A statement's effect on a document: returns the change, and the document after it. */
+export type Modification = (current: Doc | undefined) => readonly [Change, Doc | undefined];
+
+/** What a statement may do with its transaction; see session/transaction.ts. */
+export interface OpenTransaction {
+  noteRead(place: DocumentPlace): void;
+  modify(operation: Operation, place: DocumentPlace, modification: Modification): Promise<void>;
+  commit(operation: Operation): Promise<void>;
+  abort(): void;
 }
 
 /** An entry of the command table. */
@@ -100,25 +136,16 @@ export class Operation extends Fields {
   readonly arrivedMs: number;
   /** Request units so far. */
   charge = 0;
-  /** The documents that were loaded so far. */
-  examined = 0;
-  /** The index entries that were read so far. */
-  examinedKeys = 0;
-  /** Whether the command runs only to be explained. */
-  isExplained = false;
-  /** The first query on each collection. */
-  readonly queries: Query[] = [];
+  readonly work = new ReadWork();
   /** For a `getMore`: the operation that opened the cursor. */
   continued: Operation | undefined;
   /** Whether the operation is a change stream or a tailable cursor, whose waiting is not slowness. */
   isAwaiting = false;
-  /** The size of the stored documents that matched so far. */
-  matchedBytes = 0;
   /** What the read concern asks of the engine. */
   readContext: RequestContext | undefined;
-  transaction: Transaction | undefined;
+  transaction: OpenTransaction | undefined;
   /** Set in a transaction or a snapshot session: the state that the command reads. */
-  snapshot: Snapshot | undefined;
+  snapshot: Pick<Items, 'scan' | 'readMany'> | undefined;
   /** For a retryable write: the results of its finished statements, by position. */
   completed: Map<number, unknown> | undefined;
   /** Set for a retryable write or a commit, whose writes then carry retry records. */
@@ -171,12 +198,6 @@ export class Operation extends Fields {
     return Math.max(0, this.#deadlineMs - this.services.runtime.monotonicMs());
   }
 
-  /** The latest cluster time that the client has seen. */
-  get seenTimestamp(): Timestamp | undefined {
-    const seen = this.document('$clusterTime')?.get('clusterTime');
-    return seen instanceof Timestamp ? seen : undefined;
-  }
-
   /** The origin of the region that serves the command. */
   get origin(): number {
     const { account, region } = this.services.engine;
@@ -192,7 +213,8 @@ export class Operation extends Fields {
 
   /** Makes a write to the collection follow all that this node and its client have seen. */
   stamped<Scope extends PartitionScope>(collection: Collection, scope: Scope): Scope {
-    const seen = this.seenTimestamp === undefined ? 0 : timeOf(this.seenTimestamp);
+    const timestamp = seenTimestampOf(this);
+    const seen = timestamp === undefined ? 0 : timeOf(timestamp);
     const afterTime = Math.max(this.timeAfter(collection), this.services.clock.isPlausible(seen) ? seen : 0);
     return { afterTime, ...scope };
   }

@@ -2,7 +2,8 @@ import type { Engine, Items } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { sleep } from '../../runtime/index.ts';
 import type { Doc } from './bson/index.ts';
-import { type Client, Operation, type Services } from './operation.ts';
+import type { Client } from './client.ts';
+import { Operation, type Services } from './operation.ts';
 
 const WAIT_MS_MIN = 10;
 

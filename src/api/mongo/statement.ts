@@ -18,11 +18,12 @@ import {
   toExtendedJson,
   toTypedText,
 } from './bson/index.ts';
+import type { Client } from './client.ts';
 import { execute, isCommandName } from './commands/dispatch.ts';
 import { noteIfSlow } from './commands/slow-report.ts';
 import { Fields } from './fields.ts';
 import { decoded, runCommand } from './nodes/relay.ts';
-import { type Client, Operation, type Services } from './operation.ts';
+import { Operation, type Services } from './operation.ts';
 
 export async function runStatement(services: Services, statement: Statement): Promise<StatementResult> {
   const show = statement.isTyped ? toTypedText : toExtendedJson;

@@ -171,12 +171,7 @@ export class Reservations {
     return undefined;
   }
 
-  #take(
-    id: string,
-    place: string,
-    names: readonly string[],
-    forMs: number,
-  ): void {
+  #take(id: string, place: string, names: readonly string[], forMs: number): void {
     if (names.length === 0) return;
     const owner = this.#owners.get(id) ?? {
       id,

@@ -9,7 +9,8 @@ const keyOf = (session, statement = 0) => ({ session, sequence: 1, statement });
 
 function open(isStable = () => true, pagesRetries = () => true) {
   const store = createMemoryStore();
-  const reopen = () => new RetryTable({ store, number: 2, origin: 1, fences: () => [], isStable, pagesRetries });
+  const reopen = () =>
+    new RetryTable({ store, number: 2, origin: 1, fences: () => [], isStable, pagesRetries });
   const table = reopen();
   const add = (key, time = 0) =>
     table.add({ ...key, ...outcome }, { itemKey: 'AB/id', operation: { dot: { origin: 1, n: 1 }, time } });
@@ -48,7 +49,8 @@ test.each([true, false])('a long command is found whole, with pages: %s', async 
   }
   // With pages, a flush writes little more than its own statements.
   expect(Math.max(...written) < 2 * written[0]).toBe(mayPage);
-  const found = (key) => [999, 1_000, 1_001, 10_999, 11_000].map((statement) => reopen().find({ ...key, statement }));
+  const found = (key) =>
+    [999, 1_000, 1_001, 10_999, 11_000].map((statement) => reopen().find({ ...key, statement }));
   expect(found(keyOf('s'))).toEqual([undefined, outcome, outcome, outcome, undefined]);
   expect(reopen().findAny(keyOf('s'))).toEqual(outcome);
   const next = { ...keyOf('s', 10_999), sequence: 2 };

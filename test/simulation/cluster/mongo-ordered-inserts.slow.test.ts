@@ -206,7 +206,8 @@ test('two write regions that insert one document at once both go on past it', ()
 test('a shard commits nothing for a node of cluster version 1 that asks only for locks', () =>
   play(THREE, async ({ run, find }) => {
     const cure = intercept((call, send) => {
-      if (call.name === 'transact' || call.name === 'replay') Object.assign(call.request, { reservation: 'make' });
+      if (call.name === 'transact' || call.name === 'replay')
+        Object.assign(call.request, { reservation: 'make' });
       return send();
     });
     const documents = [0, 1].map((_id) => ({ _id, k: 0 }));

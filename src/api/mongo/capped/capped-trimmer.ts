@@ -7,7 +7,7 @@ import { bsonSize, type Doc, doc } from '../bson/index.ts';
 import type { Cap, Collection } from '../catalog/collection.ts';
 import { ChangeReader } from '../change-stream/change-reader.ts';
 import { toMongoError } from '../error-reply.ts';
-import type { Operation, Services } from '../operation.ts';
+import type { Operation, Services, Trimmer } from '../operation.ts';
 import { patientOperation } from '../patient-operation.ts';
 import { type Query, wholeCollection } from '../query/query.ts';
 import { modifyDocument } from '../write/documents.ts';
@@ -69,7 +69,7 @@ interface TrimState {
   queued: Promise<void> | undefined;
 }
 
-export class CappedTrimmer {
+export class CappedTrimmer implements Trimmer {
   /** By container rid. */
   readonly #states = new Map<string, TrimState>();
 
@@ -148,9 +148,9 @@ async function trimOldest(
 }
 
 async function trimByEstimate(operation: Operation, collection: Collection, cap: Cap): Promise<boolean> {
-  operation.matchedBytes = 0;
+  operation.work.matchedBytes = 0;
   const oldest = await firstBatch(wholeCollection(operation, collection), Infinity);
-  const share = oldest.reduce((sum, one) => sum + bsonSize(one), 0) / (operation.matchedBytes || 1);
+  const share = oldest.reduce((sum, one) => sum + bsonSize(one), 0) / (operation.work.matchedBytes || 1);
   const { itemCount, itemBytes } = await operation.services.engine.resources.usage(collection.path);
   const contents = { count: itemCount, bytes: itemBytes * share };
   const deletedCount = await deleteWhileOver(operation, collection, {

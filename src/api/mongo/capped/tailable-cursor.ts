@@ -9,7 +9,8 @@ import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { compileProjection } from '../projection/index.ts';
 import { type Query, wholeCollection } from '../query/query.ts';
-import { type CursorSource, sourceOf } from '../session/cursors.ts';
+import type { CursorSource } from '../session/cursor-source.ts';
+import { sourceOf } from '../session/cursors.ts';
 
 const WAIT_MS_MAX = 30_000;
 

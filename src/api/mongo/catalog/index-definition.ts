@@ -95,7 +95,10 @@ export function parseIndex(given: Doc): Index {
   }
   const pattern = options.document('key') ?? options.missing('key');
   if (pattern.size === 0 || pattern.size > FIELDS_MAX)
-    throw new MongoError(pattern.size === 0 ? 'CannotCreateIndex' : 13103, `An index has 1 to ${FIELDS_MAX} fields`);
+    throw new MongoError(
+      pattern.size === 0 ? 'CannotCreateIndex' : 13103,
+      `An index has 1 to ${FIELDS_MAX} fields`,
+    );
   if (!isNumeric(options.value('expireAfterSeconds') ?? 0))
     throw cannotCreateIndex("The option 'expireAfterSeconds' must be numeric");
   const fieldsOf = (kind: string) =>

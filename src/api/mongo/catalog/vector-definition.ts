@@ -50,7 +50,14 @@ export function vectorDefinitionOf(spec: Doc): VectorDefinition | undefined {
     return undefined;
   }
   const own = form === 'cosmosSearch' ? 'cosmosSearchOptions' : 'definition';
-  const known = ['v', 'key', 'name', 'background', own, ...(form === 'vectorSearch' ? ['latestVersion'] : [])];
+  const known = [
+    'v',
+    'key',
+    'name',
+    'background',
+    own,
+    ...(form === 'vectorSearch' ? ['latestVersion'] : []),
+  ];
   const other = [...spec.keys()].find((name) => !known.includes(name));
   if (other !== undefined) throw refusal(`A vector index cannot have the option ${other}`);
   if (form === 'vectorSearch') return atlasDefinitionOf(options.document(own) ?? options.missing(own));

@@ -18,7 +18,7 @@ import { collectionNameOf } from '../catalog/namespace.ts';
 import { Fields } from '../fields.ts';
 import type { Operation } from '../operation.ts';
 import { catalogTimestamp, timeOf } from '../session/cluster-time.ts';
-import type { CursorSource } from '../session/cursors.ts';
+import type { CursorSource } from '../session/cursor-source.ts';
 import { changeEvent, definitionEvent, eventHead, type Shown, type Subject } from './change-event.ts';
 import { CollectionFeed, type PageTimes, type Pending, precedes } from './collection-feed.ts';
 import { type EventKey, eventKey, firstKeyAt, keyAfter, timestampOfKey } from './event-key.ts';
@@ -77,7 +77,10 @@ export async function openChangeStream(
     new Fields('aggregate', first).nested('$changeStream') ?? operation.missing('$changeStream');
   options.allow(OPTIONS);
   if (options.value('resumeAfter') && options.value('startAfter'))
-    throw new MongoError(50865, "Do not specify both 'resumeAfter' and 'startAfter' in a $changeStream stage");
+    throw new MongoError(
+      50865,
+      "Do not specify both 'resumeAfter' and 'startAfter' in a $changeStream stage",
+    );
   if (STARTS.filter((start) => options.value(start)).length > 1)
     throw new MongoError(40674, 'Only one type of resume option is allowed, but multiple were found.');
   const stages = new StreamStages(operation, rest, options);

@@ -342,7 +342,7 @@ export class CollectionFeed {
       if (digest === resumedDigest) this.#writes = [];
       else if (key >= start)
         this.#writes.push({ kind: 'write', row, digest, key, timeMs: unixMsOfKey(key), round: round + 1 });
-      operation.matchedBytes += one.bytes;
+      operation.work.matchedBytes += one.bytes;
     }
     this.#etag = batch.etag;
     this.#seen = batch.seen;

@@ -1,6 +1,16 @@
 /** Creating, changing, listing and dropping collections and databases. */
 import { uniqueViolationOf } from '../../../engine/index.ts';
-import { type Doc, doc, expandCollation, fail, firstName, keyOf, MongoError, show, unsupported } from '../bson/index.ts';
+import {
+  type Doc,
+  doc,
+  expandCollation,
+  fail,
+  firstName,
+  keyOf,
+  MongoError,
+  show,
+  unsupported,
+} from '../bson/index.ts';
 import { type Collection, nameOf, viewDefinitionOf } from '../catalog/collection.ts';
 import {
   COLL_MOD_OPTIONS,

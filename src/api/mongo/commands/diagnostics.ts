@@ -11,7 +11,7 @@ import {
 } from '../bson/index.ts';
 import { type Collection, nameOf } from '../catalog/collection.ts';
 import type { Command, Commands, Operation } from '../operation.ts';
-import { indexSizes, sampleOf } from '../query/index-usage.ts';
+import { indexSizes, sampleOf } from '../query/index-sizes.ts';
 import { wholeCollection } from '../query/query.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
 import { SCRAM_DIGESTS } from '../wire/scram.ts';

@@ -15,11 +15,12 @@ import {
   unsupported,
   type Value,
 } from '../bson/index.ts';
+import type { Client } from '../client.ts';
 import { errorReply, isEngineError } from '../error-reply.ts';
-import { type Client, type Command, Operation, type Services } from '../operation.ts';
+import { type Command, Operation, type Services } from '../operation.ts';
 import { PROFILE_COMMANDS, profileCommandOf } from '../profiler/profile-commands.ts';
 import { noteInProfile } from '../profiler/profile-entries.ts';
-import { regionOf, timestampFrom } from '../session/cluster-time.ts';
+import { regionOf, seenTimestampOf, timestampFrom } from '../session/cluster-time.ts';
 import { SEARCH_INDEX_COMMANDS } from '../vectors/search-index-commands.ts';
 import { onceReplicated, writeConcernOf } from '../write/write-concern.ts';
 import { AGGREGATE_COMMANDS } from './aggregate.ts';
@@ -127,7 +128,7 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
 
 /** The time of the command's last change event if it wrote, and otherwise the node's time. */
 function operationTimeOf(operation: Operation): Timestamp {
-  const { name, body, database, services, written, seenTimestamp, origin } = operation;
+  const { name, body, database, services, written, origin } = operation;
   let time = 0;
   for (const one of written.values()) time = Math.max(time, one.time ?? 0);
   if (time === 0) {
@@ -137,7 +138,7 @@ function operationTimeOf(operation: Operation): Timestamp {
   }
   // A node of version 1 takes the two low bits of the counter for a part of the origin.
   if (clusterVersionOf(services.engine.account) < 2) time = Math.ceil(time / 4) * 4;
-  return timestampFrom(seenTimestamp, time, origin);
+  return timestampFrom(seenTimestampOf(operation), time, origin);
 }
 
 /** Whether the command only reads and has time left, so that its driver may retry it or resume its stream. */

@@ -108,7 +108,7 @@ function projectionStage(transformBy: Doc | undefined, inputStage: Doc): Doc {
 
 /** Never writes. With the verbosity `queryPlanner`, it reads only the first batch. */
 export async function explainCommand(operation: Operation, verbosity: string): Promise<Doc> {
-  operation.isExplained = true;
+  operation.work.isExplained = true;
   const hasStats = verbosity !== 'queryPlanner';
   const { query, counts, remaining = [] } = readPartOf(operation, hasStats);
   let nReturned = 0;
@@ -124,8 +124,8 @@ export async function explainCommand(operation: Operation, verbosity: string): P
     executionSuccess: true,
     nReturned,
     executionTimeMillis: Math.round(operation.services.runtime.nowMs() - operation.startedMs),
-    totalKeysExamined: operation.examinedKeys,
-    totalDocsExamined: operation.examined,
+    totalKeysExamined: operation.work.examinedKeys,
+    totalDocsExamined: operation.work.examined,
     requestCharge: operation.charge,
     executionStages: winningPlan,
   };

@@ -159,7 +159,9 @@ async function serverStatus({ services, client, startedMs, body }: Operation): P
     storageEngine: { name: 'orrery' },
     metrics: { cursor: { open: longs(sumOf('cursors')) } },
   });
-  return new Map([...status].filter(([name, section]) => !isDoc(section) || isTruthy(body.get(name) ?? true)));
+  return new Map(
+    [...status].filter(([name, section]) => !isDoc(section) || isTruthy(body.get(name) ?? true)),
+  );
 }
 
 /** `usages` has one entry for each node. */

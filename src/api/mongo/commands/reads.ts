@@ -20,6 +20,7 @@ import { compileProjection } from '../projection/index.ts';
 import { projectedFields } from '../query/covered-fields.ts';
 import { ordered, sliced } from '../query/ordering.ts';
 import { type Query, queryOf } from '../query/query.ts';
+import type { QueryRecord } from '../query/read-work.ts';
 import { itemEncoder } from '../query/sent-items.ts';
 import { cursorReply, sourceOf } from '../session/cursors.ts';
 import { countInView, findInView, planOnView, viewOf } from '../views/view-reads.ts';
@@ -121,7 +122,7 @@ async function readAcrossRenames(operation: Operation, run: Command['run']): Pro
     try {
       return await run(operation);
     } catch (error) {
-      const isReplaced = ({ collection }: Query) =>
+      const isReplaced = ({ collection }: QueryRecord) =>
         collection !== undefined &&
         ![undefined, collection.record.rid].includes(
           operation.services.catalog.find(collection.path)?.record.rid,
@@ -129,7 +130,7 @@ async function readAcrossRenames(operation: Operation, run: Command['run']): Pro
       const isRepeatable = operation.transaction === undefined && operation.written.size === 0;
       const isGone = isEngineError(error, 'IntendedContainerMismatch', 'NameCacheStale', 'OwnerNotFound');
       if (isGone && isRepeatable) await whileParked(operation);
-      if (!isGone || !isRepeatable || !operation.queries.splice(0).some(isReplaced)) throw error;
+      if (!isGone || !isRepeatable || !operation.work.queries.splice(0).some(isReplaced)) throw error;
     }
   }
 }

@@ -6,7 +6,7 @@ import { covers } from '../catalog/index-definition.ts';
 import { isSorted } from '../catalog/sorted-definition.ts';
 import type { Operation } from '../operation.ts';
 import { conjunctsOf, lowerField } from '../query/lowering.ts';
-import type { Query } from '../query/query.ts';
+import type { QueryRecord } from '../query/read-work.ts';
 import { commandShape, shellName } from './command-shape.ts';
 
 /** The commands that read or write documents. */
@@ -23,8 +23,9 @@ export function noteIfSlow(operation: Operation, reply: Doc | undefined): void {
   const { slowLog, runtime } = operation.services;
   const durationMs = runtime.monotonicMs() - operation.arrivedMs;
   if (!slowLog?.wants(durationMs) || !REPORTED.has(operation.name)) return;
-  const { body, name, queries, examined, isAwaiting } = operation.continued ?? operation;
+  const { body, name, work, isAwaiting } = operation.continued ?? operation;
   if (isAwaiting) return;
+  const { queries, examined } = work;
   const container = body.get(name);
   const describe = (isSlow: boolean): OperationReport => ({
     api: 'mongo',
@@ -50,7 +51,7 @@ export function returnedCount(reply: Doc): number {
 }
 
 /** A shell command that indexes the query's unindexed fields, in this order: equalities, the sort, ranges. */
-function suggestedIndex({ collection, plan, options, stats }: Query): string | undefined {
+function suggestedIndex({ collection, plan, options, stats }: QueryRecord): string | undefined {
   if (collection === undefined || plan?.key !== undefined) return undefined;
   const conditions = indexableFields(options.filter, options.context.collation !== undefined);
   const fields = new Set([

@@ -142,7 +142,11 @@ export const TYPE_OPERATORS: Operators = {
       const [target, value] = [to(root), input(root)];
       const type = isNullish(target)
         ? null
-        : (typeNamed(target) ?? fail(typeof target === 'string' ? 'BadValue' : 'FailedToParse', `Unknown type name: ${show(target)}`));
+        : (typeNamed(target) ??
+          fail(
+            typeof target === 'string' ? 'BadValue' : 'FailedToParse',
+            `Unknown type name: ${show(target)}`,
+          ));
       if (isNullish(value)) return onNull(root);
       return type && orOnError(onError && (() => onError(root)), () => convertTo(type, value));
     };

@@ -181,7 +181,9 @@ export const MATH_OPERATORS: Operators = {
       1,
     ),
   ),
-  $divide: ofNumbers([14, 14], (a, b) => (isTruthy(b) ? divide(a, b) : fail('BadValue', "can't $divide by zero"))),
+  $divide: ofNumbers([14, 14], (a, b) =>
+    isTruthy(b) ? divide(a, b) : fail('BadValue', "can't $divide by zero"),
+  ),
   // MongoDB 7 treats a whole double as an integer when it is the divisor of an integer.
   $mod: ofNumbers([16611, 16611], (a, b) =>
     isTruthy(b)

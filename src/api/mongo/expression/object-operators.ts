@@ -73,9 +73,7 @@ export const OBJECT_OPERATORS: Operators = {
     1,
     1,
     ([array], name) =>
-      new Map(
-        needArray(array, name, 40386).map((element, _, all) => pairOf(element, all[0], name)),
-      ),
+      new Map(needArray(array, name, 40386).map((element, _, all) => pairOf(element, all[0], name))),
   ),
   $getField: (spec, scope, name) => {
     const isShort = !isDoc(spec) || firstName(spec).startsWith('$');

@@ -141,7 +141,8 @@ export function optionsOf(spec: MaybeValue, name: string, signature: string): Na
       fail(unknownOptionCode(name), `${name} found an unknown argument: ${given}`);
   }
   for (const field of fields)
-    if (!field.endsWith('?') && !spec.has(field)) fail(missingOptionCode(name, field), `${name} requires '${field}'`);
+    if (!field.endsWith('?') && !spec.has(field))
+      fail(missingOptionCode(name, field), `${name} requires '${field}'`);
   return Object.fromEntries(spec);
 }
 

@@ -36,7 +36,12 @@ const ROWS: readonly Row[] = [
   ['$sample', 28745, 28748, 28749],
   ['$unwind', 15981, 28811, 28812],
   ['$replaceRoot', 40229, 40415, 40414],
-  ['$graphLookup', 9, 40104, { from: 9, startWith: 40105, connectFromField: 40105, connectToField: 40105, as: 40105 }],
+  [
+    '$graphLookup',
+    9,
+    40104,
+    { from: 9, startWith: 40105, connectFromField: 40105, connectToField: 40105, as: 40105 },
+  ],
   ['$out', 16990, 40415, 40414],
   ['$merge', 14, 40415, 40414],
   ['$setWindowFields $fill $densify', 9, 40415, 40414],

@@ -233,7 +233,11 @@ class FilterCompiler {
           fail('BadValue', '$all takes only values, or only $elemMatch conditions');
         return members.length === 0
           ? () => false
-          : allOf(members.map((member) => this.#field(parts, isDoc(member) && !isCondition(member) ? doc({ $eq: member }) : member)));
+          : allOf(
+              members.map((member) =>
+                this.#field(parts, isDoc(member) && !isCondition(member) ? doc({ $eq: member }) : member),
+              ),
+            );
       }
       case '$geoWithin':
       case '$within':

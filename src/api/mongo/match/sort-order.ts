@@ -17,7 +17,13 @@ export interface SortOrder {
 }
 
 const SORT_KEYS_MAX = 32;
-const SORTED_METADATA: readonly unknown[] = ['textScore', 'searchScore', 'vectorSearchScore', 'randVal', 'geoNearDistance'];
+const SORTED_METADATA: readonly unknown[] = [
+  'textScore',
+  'searchScore',
+  'vectorSearchScore',
+  'randVal',
+  'geoNearDistance',
+];
 
 /**
  * One sort field's progress along its path in a document: the value reached, and the parts still to follow.

@@ -7,7 +7,7 @@ import type { AccountState } from '../../../account/index.ts';
 import { murmur3x86Hash32 } from '../../../base/index.ts';
 import { sleep } from '../../../runtime/index.ts';
 import type { ApiContext, NodeOutcome } from '../../protocol/index.ts';
-import type { Client } from '../operation.ts';
+import type { Client } from '../client.ts';
 import type { ProfileChange } from '../profiler/profiler.ts';
 
 export type NodeMessage =

@@ -13,10 +13,11 @@ import {
   toNumber,
   type Value,
 } from '../bson/index.ts';
+import type { Client } from '../client.ts';
 import { dispatch, isSignedIn, needsSignIn } from '../commands/dispatch.ts';
 import { countsOf, ownOperations } from '../commands/operations.ts';
 import { errorReply } from '../error-reply.ts';
-import type { Client, Services } from '../operation.ts';
+import type { Services } from '../operation.ts';
 import { forgetUses, usesOf } from '../query/index-usage.ts';
 import { readCommand } from '../wire/message.ts';
 import type { NodeMessage } from './region-nodes.ts';

@@ -124,7 +124,9 @@ const lookup: StageBuilder = (spec, context, { name, nested }) => {
   const options = optionsOf(spec, name, 'from? as localField? foreignField? let? pipeline?');
   const { localField, foreignField, pipeline = [] } = options;
   const into = pathOption(options.as, name).split('.');
-  const hasFields = options.pipeline === undefined || [localField, foreignField].some((field) => field !== undefined && field !== '');
+  const hasFields =
+    options.pipeline === undefined ||
+    [localField, foreignField].some((field) => field !== undefined && field !== '');
   const [local, foreign] = hasFields
     ? [pathOption(localField, 'localField'), pathOption(foreignField, 'foreignField')]
     : [];

@@ -96,7 +96,7 @@ async function entriesOf({ services, database }: Operation): Promise<Doc[]> {
 
 async function read(operation: Operation, stages: Doc[], isBackward = false): Promise<Batches> {
   const entries = await entriesOf(operation);
-  operation.matchedBytes += operation.services.activity.profiler.bytesMaxOf(operation.database) ?? 0;
+  operation.work.matchedBytes += operation.services.activity.profiler.bytesMaxOf(operation.database) ?? 0;
   const context = pipelineContext(operation, operation.contextFor(undefined));
   return runPipeline(stages, batchesOf(isBackward ? entries.reverse() : entries), context);
 }

@@ -5,7 +5,7 @@ import { listedCommand } from '../commands/operations.ts';
 import { returnedCount } from '../commands/slow-report.ts';
 import { compileFilter } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
-import type { Query } from '../query/query.ts';
+import type { QueryRecord } from '../query/read-work.ts';
 import { filterOf, type ProfileSettings } from './profiler.ts';
 
 /** `reply` may be an error. */
@@ -74,14 +74,14 @@ function failureOf(reply: Doc) {
 }
 
 function workOf(operation: Operation, reply: Doc) {
-  const { queries, examined } = operation.continued ?? operation;
+  const { queries, examined } = (operation.continued ?? operation).work;
   const [query] = queries;
   const kind = kindOf(operation);
   const count = Number(reply.get('n') ?? 0);
   const nUpserted = Number(reply.has('upserted'));
   return {
     // A cursor does not count its keys by batch.
-    keysExamined: operation.queries.length > 0 ? operation.examinedKeys : undefined,
+    keysExamined: operation.work.queries.length > 0 ? operation.work.examinedKeys : undefined,
     ...(query && { docsExamined: examined, planSummary: planSummary(query) }),
     hasSortStage: query?.stats.sortsInMemory || undefined,
     nreturned: reply.has('cursor') ? returnedCount(reply) : undefined,
@@ -92,7 +92,7 @@ function workOf(operation: Operation, reply: Doc) {
   };
 }
 
-function planSummary({ plan, stats }: Query): string {
+function planSummary({ plan, stats }: QueryRecord): string {
   if (plan === undefined) return 'EOF';
   if (plan.key !== undefined) return 'IDHACK';
   const indexes = stats.access?.views.map(({ index }) => index) ?? (stats.usesIndex ? plan.used : []);

@@ -9,11 +9,18 @@ import type { IndexTraits, ScanResult, SortedBranch, SortedRequest } from '../..
 import { TRAITS } from '../../../index/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
 import type { SortedView } from '../catalog/sorted-definition.ts';
+import type { Operation } from '../operation.ts';
 import { filterFields } from './covered-fields.ts';
 import type { IndexAccess } from './index-access.ts';
 import { candidatesOf, isNarrow, type Planning, type Ranked, ranked } from './index-choice.ts';
 import { noteUse } from './index-usage.ts';
-import type { Query } from './query.ts';
+import type { QueryRecord } from './read-work.ts';
+
+/** What a scan needs of its `Query`. */
+interface ScannedQuery extends QueryRecord {
+  readonly operation: Operation;
+  sortedPage(sorted: SortedRequest, itemCountMax: number, continuation?: string): Promise<ScanResult>;
+}
 
 /** What the caller will do with the documents. */
 export interface Wanted {
@@ -72,7 +79,7 @@ const knownTraits = new WeakMap<SortedView, IndexTraits>();
 const traitsOf = (view: SortedView): IndexTraits => knownTraits.get(view) ?? [];
 
 /** Undefined if no complete sorted index helps, or another kind of index helps more. */
-export async function openIndexScan(query: Query, wanted: Wanted): Promise<IndexScan | undefined> {
+export async function openIndexScan(query: ScannedQuery, wanted: Wanted): Promise<IndexScan | undefined> {
   const { plan } = query;
   if (plan === undefined || plan.key !== undefined || plan.isSearch) return undefined;
   const planning = { views: plan.sortedViews, sort: wanted.sort, traitsOf, ...plan.request };
@@ -93,7 +100,7 @@ type Choice = Pick<IndexScan, 'access' | 'fallback'>;
  * Picks the cheapest plan. Returns the engine's page instead if that page forces the planner to start again.
  */
 async function choose(
-  query: Query,
+  query: ScannedQuery,
   planning: Planning,
   { limit, sort, access: given, isDistinct }: Wanted,
 ): Promise<Choice | ScanResult | undefined> {
@@ -129,7 +136,7 @@ async function choose(
  * Fetches the traits again when cached ones ruled out every plan: the documents that caused them may be gone.
  * Returns the engine's page if the traits have changed.
  */
-async function refreshTraits(query: Query, planning: Planning): Promise<ScanResult | undefined> {
+async function refreshTraits(query: ScannedQuery, planning: Planning): Promise<ScanResult | undefined> {
   const marked = planning.views.filter((view) => traitsOf(view).some(Boolean));
   if (marked.length === 0) return undefined;
   const views = candidatesOf({ ...planning, views: marked, traitsOf: () => [] }).flatMap((one) => one.views);
@@ -148,7 +155,7 @@ function learn(views: readonly SortedView[], { sorted }: ScanResult): void {
 }
 
 async function probe(
-  query: Query,
+  query: ScannedQuery,
   views: readonly SortedView[],
   groups: NonNullable<SortedRequest['groups']>,
 ): Promise<ScanResult> {
@@ -161,7 +168,7 @@ async function probe(
  * Request options that spare the engine from loading documents, if this caller needs only a count or index
  * keys.
  */
-function shortcutsOf(query: Query, access: IndexAccess, wanted: Wanted): Partial<SortedRequest> {
+function shortcutsOf(query: ScannedQuery, access: IndexAccess, wanted: Wanted): Partial<SortedRequest> {
   const { views, isExact, branches, orderedFields } = access;
   const [view] = views;
   // A transaction has to learn which documents it has read.
@@ -181,7 +188,11 @@ function shortcutsOf(query: Query, access: IndexAccess, wanted: Wanted): Partial
 }
 
 /** Whether the plan's entries are the results, one for one and in their final order. */
-function isLiteral({ operation, plan, collection }: Query, access: IndexAccess, { sort }: Wanted): boolean {
+function isLiteral(
+  { operation, plan, collection }: ScannedQuery,
+  access: IndexAccess,
+  { sort }: Wanted,
+): boolean {
   const isFinal = access.orderedFields === (sort?.size ?? 0) && access.cutAt === undefined;
   // The entry of an expired document stays until the sweep.
   const expires = collection?.record.definition.defaultTtl !== undefined;
@@ -189,7 +200,7 @@ function isLiteral({ operation, plan, collection }: Query, access: IndexAccess, 
 }
 
 /** The number of leading parts whose value the engine may leave after its first document. */
-function groupPartsOf(query: Query, access: IndexAccess, wanted: Wanted): number | undefined {
+function groupPartsOf(query: ScannedQuery, access: IndexAccess, wanted: Wanted): number | undefined {
   const [view, other] = access.views;
   if (view === undefined || other !== undefined || !isLiteral(query, access, wanted)) return undefined;
   const part = view.index.fields.indexOf(wanted.firstOfEach ?? '');
@@ -199,7 +210,7 @@ function groupPartsOf(query: Query, access: IndexAccess, wanted: Wanted): number
 }
 
 async function open(
-  query: Query,
+  query: ScannedQuery,
   access: IndexAccess,
   wanted: Wanted,
   fallback: Ranked | undefined,
@@ -259,7 +270,7 @@ interface Paging {
 }
 
 function nextPage(
-  query: Query,
+  query: ScannedQuery,
   { request, sizes, skip }: Paging,
   read: number,
   from?: string,
@@ -272,7 +283,7 @@ function nextPage(
  * Reads the pages of a request. Each document appears once, even if an update moves it further along the
  * index.
  */
-async function* pagesOf(query: Query, paging: Paging, first?: ScanResult): AsyncIterable<IndexPage> {
+async function* pagesOf(query: ScannedQuery, paging: Paging, first?: ScanResult): AsyncIterable<IndexPage> {
   const { request } = paging;
   const seen = [new Set<number>()];
   let read = 0;
@@ -303,7 +314,7 @@ async function* pagesOf(query: Query, paging: Paging, first?: ScanResult): Async
 }
 
 /** All documents of an existing collection, the last inserted first. */
-export function pagesBackwards(query: Query, limit: number | undefined): AsyncIterable<IndexPage> {
+export function pagesBackwards(query: ScannedQuery, limit: number | undefined): AsyncIterable<IndexPage> {
   const branches: SortedBranch[] = [{ bounds: [], reverse: true }];
   query.stats.isBackward = true;
   return pagesOf(query, { request: { branches, assumed: {} }, sizes: pageSizes(limit, false), skip: 0 });

@@ -1,19 +1,9 @@
-/** What `$indexStats` and `collStats` report of each index. */
-import { compileIndexingPolicy } from '../../../index/index.ts';
-import { normalizeContainer, searchPolicies } from '../../../resource/index.ts';
+/** Counts the uses of each index, for `$indexStats`. */
 import { DateTime, type Doc, doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
-import { containerBodyOf } from '../catalog/container-definition.ts';
 import type { Index } from '../catalog/index-definition.ts';
-import { sortedViewsOf } from '../catalog/sorted-definition.ts';
 import type { Operation, Services } from '../operation.ts';
-import type { Query } from './query.ts';
 
-/** How many documents are sampled to estimate the size of an index. */
-const SAMPLE_SIZE = 128;
-const SAMPLE_BYTES = 4 << 20;
-/** The bytes of an index entry that hold its document's number. */
-const NUMBER_BYTES = 4;
 /**
  * The counters of dropped collections are removed whenever the number of collections reaches a multiple of
  * this.
@@ -26,11 +16,11 @@ const counted = new WeakMap<Operation, Set<Index>>();
 
 /** Counts an index once for each command. */
 export function noteUse(
-  { operation, collection }: Pick<Query, 'operation' | 'collection'>,
+  { operation, collection }: { readonly operation: Operation; readonly collection: Collection | undefined },
   index: Index,
 ): void {
   const noted = counted.get(operation) ?? new Set();
-  if (collection === undefined || noted.has(index) || operation.isExplained) return;
+  if (collection === undefined || noted.has(index) || operation.work.isExplained) return;
   counted.set(operation, noted.add(index));
   const { services } = operation;
   const all = counters.get(services.activity) ?? new Map<string, Map<string, number>>();
@@ -67,39 +57,4 @@ export async function indexStats({ services, client }: Operation, collection: Co
     const ops = BigInt(all.reduce((sum, uses) => sum + (uses.get(name) ?? 0), 0));
     return doc({ name, key, host: client.host, accesses: { ops, since }, spec });
   });
-}
-
-/** The stored text of the first documents. */
-export async function sampleOf(all: Query): Promise<Buffer[]> {
-  const sample: Buffer[] = [];
-  // A page ends at the edge of a shard.
-  for await (const { rows } of all.pages(SAMPLE_SIZE, {})) {
-    sample.push(...rows.slice(0, SAMPLE_SIZE - sample.length));
-    if (sample.length === SAMPLE_SIZE || sample.reduce((sum, row) => sum + row.length, 0) >= SAMPLE_BYTES)
-      break;
-  }
-  return sample;
-}
-
-/** The bytes of each index's entries before compression, extrapolated from the first documents. */
-export async function indexSizes(all: Query, count: number): Promise<Map<string, number>> {
-  const { collection } = all;
-  if (collection === undefined) return new Map();
-  const sample = await sampleOf(all);
-  const sizes = new Map<string, number>();
-  for (const index of collection.indexes) {
-    const view = sortedViewsOf(collection).get(index);
-    const body = containerBodyOf('sample', { ...collection, indexes: view ? [] : [index] });
-    const definition = normalizeContainer({ ...body, partitionKey: { paths: ['/id'] } });
-    const sorted = view ? [view.sorted.definition] : [];
-    const indexer = compileIndexingPolicy(definition.indexingPolicy, searchPolicies(definition), sorted);
-    let bytes = 0;
-    for (const text of sample) {
-      const terms = indexer.termsOf(text);
-      bytes += terms.length + NUMBER_BYTES * terms.count;
-    }
-    sizes.set(index.name, Math.round((bytes * count) / (sample.length || 1)));
-    await all.operation.pause();
-  }
-  return sizes;
 }

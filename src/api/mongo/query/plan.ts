@@ -15,11 +15,11 @@ import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import { type FieldPaths, fieldPaths } from '../catalog/field-paths.ts';
 import { covers, findIndex, ID_INDEX, type Index } from '../catalog/index-definition.ts';
 import { type SortedView, sortedViewsOf } from '../catalog/sorted-definition.ts';
+import type { Context } from '../expression/index.ts';
 import { conjunctionOf, withImplied } from './conditions.ts';
-import { rangeOfLimits } from './hinted-range.ts';
+import { type KeyLimits, rangeOfLimits } from './hinted-range.ts';
 import type { AccessRequest } from './index-access.ts';
 import { allOf, anyOf, conjunctsOf, lowerField, type Operator, scalarOf } from './lowering.ts';
-import type { QueryOptions } from './query.ts';
 import { type Circle, circleOf, lowerCircle, lowerText, RADIUS_METERS_MAX } from './search-lowering.ts';
 
 export class Plan {
@@ -203,4 +203,14 @@ function usableIndexes({ indexes }: Collection, hint: MaybeValue): readonly Inde
   const index = findIndex(visible, hint);
   if (index !== undefined) return [index];
   throw new MongoError('BadValue', 'hint provided does not correspond to an existing index');
+}
+
+export interface QueryOptions extends KeyLimits {
+  readonly filter: Doc;
+  readonly context: Context;
+  readonly hint?: MaybeValue;
+  /** The top-level fields that the filter and the caller need; all by default. */
+  readonly fields?: ReadonlySet<string> | undefined;
+  /** The caller passes the results to a cursor unread, and each carries its item; see sent-items.ts. */
+  readonly isOnlySent?: boolean | undefined;
 }

@@ -7,19 +7,18 @@
 import type { JsonObject } from '../../../base/index.ts';
 import { mapScanPage, type ScanRequest, type ScanResult, type SortedRequest } from '../../../engine/index.ts';
 import { scanPages } from '../../protocol/index.ts';
-import { type Doc, fromItem, fromProperties, type MaybeValue, MongoError } from '../bson/index.ts';
+import { type Doc, fromItem, fromProperties, MongoError } from '../bson/index.ts';
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import type { Index } from '../catalog/index-definition.ts';
-import type { Context } from '../expression/index.ts';
 import type { Fields } from '../fields.ts';
 import { compileFilter, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import { columnsFor, filterFields } from './covered-fields.ts';
-import { firstEntryOf, type KeyLimits } from './hinted-range.ts';
-import type { IndexAccess } from './index-access.ts';
+import { firstEntryOf } from './hinted-range.ts';
 import { type IndexPage, type IndexScan, openIndexScan, type Wanted } from './index-scan.ts';
 import { noteUse } from './index-usage.ts';
-import { Plan } from './plan.ts';
+import { Plan, type QueryOptions } from './plan.ts';
+import { QueryStats } from './read-work.ts';
 import { RowDecoder, RowMatcher, type TopFields, topFieldsOf } from './row-matcher.ts';
 import { sentOptions, withItem } from './sent-items.ts';
 
@@ -33,16 +32,6 @@ const COLUMN_VALUE_BYTES = 32;
 
 type ScanOptions = Pick<ScanRequest, 'filter' | 'order' | 'countOnly' | 'columns' | 'nearest'>;
 
-export interface QueryOptions extends KeyLimits {
-  readonly filter: Doc;
-  readonly context: Context;
-  readonly hint?: MaybeValue;
-  /** The top-level fields that the filter and the caller need; all by default. */
-  readonly fields?: ReadonlySet<string> | undefined;
-  /** The caller passes the results to a cursor unread, and each carries its item; see sent-items.ts. */
-  readonly isOnlySent?: boolean | undefined;
-}
-
 /** Reads the documents that match a filter. A missing collection has none. */
 export class Query {
   readonly operation: Operation;
@@ -50,21 +39,7 @@ export class Query {
   readonly options: QueryOptions;
   readonly matcher: Matcher;
   readonly plan: Plan | undefined;
-  /** What the engine did, for `explain` and the report of a slow command. */
-  readonly stats = {
-    examined: 0,
-    examinedKeys: 0,
-    /** Set if sorted indexes found the documents. */
-    access: undefined as IndexAccess | undefined,
-    isCovered: false,
-    isBackward: false,
-    /** Whether the inverted index found the documents. */
-    usesIndex: false,
-    /** The name of the index of a vector search. */
-    vectorIndex: undefined as string | undefined,
-    sortsInMemory: false,
-    sortField: undefined as string | undefined,
-  };
+  readonly stats = new QueryStats();
 
   constructor(operation: Operation, collection: Collection | undefined, options: QueryOptions) {
     const { filter, context } = options;
@@ -81,7 +56,7 @@ export class Query {
         }
       : matcher;
     if (collection && this.plan?.key) noteUse(this, collection.indexes[0] as Index);
-    const { queries } = operation;
+    const { queries } = operation.work;
     if (!queries.some((one) => one.collection?.record.rid === collection?.record.rid)) queries.push(this);
   }
 
@@ -155,7 +130,7 @@ export class Query {
   async *#proven(pages: AsyncIterable<IndexPage>): AsyncIterable<Doc[]> {
     const isDecoded = !this.options.isOnlySent;
     const encode = (row: Buffer) => {
-      this.operation.matchedBytes += row.length;
+      this.operation.work.matchedBytes += row.length;
       return withItem(new Map(), row);
     };
     for await (const page of pages) {
@@ -202,9 +177,9 @@ export class Query {
         yield* this.#match(this.#slices(page), fields);
         continue;
       }
-      for (const row of page.rows) operation.matchedBytes += row.length;
+      for (const row of page.rows) operation.work.matchedBytes += row.length;
       for (const batch of mapScanPage(page, convert)) {
-        operation.matchedBytes += batch.length * columns.paths.length * COLUMN_VALUE_BYTES;
+        operation.work.matchedBytes += batch.length * columns.paths.length * COLUMN_VALUE_BYTES;
         yield batch;
         await operation.pause();
       }
@@ -259,7 +234,7 @@ export class Query {
       ...operation.readContext,
     });
     operation.charge += page.charge;
-    operation.examined += page.examinedCount;
+    operation.work.examined += page.examinedCount;
     if (continuation !== undefined) operation.noteStep();
     this.stats.examined += page.examinedCount;
     // A backward scan reads the list of all documents, which is no index to a client.
@@ -301,7 +276,7 @@ export class Query {
     const { rows, charge } = await operation.reads.readMany(request);
     operation.transaction?.noteRead({ collection, key: plan.key });
     operation.charge += charge;
-    operation.examined += rows.length;
+    operation.work.examined += rows.length;
     this.stats.examined += rows.length;
     this.#noteKeys(rows.length);
     return rows;
@@ -320,7 +295,7 @@ export class Query {
 
   #noteKeys(count: number): void {
     this.stats.examinedKeys += count;
-    this.operation.examinedKeys += count;
+    this.operation.work.examinedKeys += count;
   }
 
   #note({ examinedCount, examinedKeys, indexPaths, table }: ScanResult): void {
@@ -364,7 +339,7 @@ export class Query {
     const kept: T[] = [];
     matcher.match(rows, (document, row) => {
       if (collection) operation.transaction?.noteRead({ collection, key: collection.keyOf(document) });
-      operation.matchedBytes += row.length;
+      operation.work.matchedBytes += row.length;
       kept.push(keep(this.options.isOnlySent ? withItem(document, row) : document, row));
     });
     return kept;

@@ -7,6 +7,7 @@ import { type AccountState, servingRegions } from '../../../account/index.ts';
 import { type HybridTime, hybridTime, SPREAD_MS_MAX, unixMs } from '../../../causality/index.ts';
 import type { Runtime } from '../../../runtime/index.ts';
 import { Timestamp } from '../bson/index.ts';
+import type { Fields } from '../fields.ts';
 
 const ORIGINS = 2 ** 9;
 const STEPS_PER_MS = 2 ** 21;
@@ -21,6 +22,12 @@ export function timestampOf(time: HybridTime, origin: number): Timestamp {
 export function timeOf({ t, i }: Timestamp): HybridTime {
   const steps = Math.min(i, 1000 * STEPS_PER_MS - 1);
   return hybridTime(t * 1000) + Math.floor(steps / ORIGINS);
+}
+
+/** The latest cluster time that the command's client has seen. */
+export function seenTimestampOf(command: Fields): Timestamp | undefined {
+  const seen = command.document('$clusterTime')?.get('clusterTime');
+  return seen instanceof Timestamp ? seen : undefined;
 }
 
 /** The serving region that issued the timestamp. */

@@ -4,10 +4,10 @@
  * transaction again, so that error must never follow a successful commit.
  */
 import type { Engine } from '../../../engine/index.ts';
-import { MongoError } from '../bson/index.ts';
+import { doc, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { isEngineError } from '../error-reply.ts';
-import type { Operation } from '../operation.ts';
+import { Operation, type Services } from '../operation.ts';
 import { earlierAttempt, RetryableStatement } from '../write/retry.ts';
 import { endEarlierAttempts } from './earlier-attempts.ts';
 
@@ -58,6 +58,19 @@ export async function settleCommit(operation: Operation, sinceMs: number): Promi
   if (silent.every((region) => region === undefined))
     throw new MongoError('HostUnreachable', 'A shard that may hold the commit does not answer');
   throw unknownOutcome();
+}
+
+/** `settleCommit` for a transaction whose client is not asking. */
+export function settleAbandoned(
+  services: Services,
+  retry: Operation['retry'],
+  database: string,
+  sinceMs: number,
+): Promise<boolean> {
+  const command = doc({ commitTransaction: 1, $db: database });
+  const operation = new Operation(services, { id: 0, host: '', peer: '' }, command);
+  operation.retry = retry;
+  return settleCommit(operation, sinceMs);
 }
 
 /**

@@ -13,7 +13,7 @@ test.each([
   const runtime = { nowMs: () => 0, monotonicMs: () => 0, random: () => ++draws / 2 ** 20 };
   const services = { runtime, nodes: new RegionNodes({ runtime }) };
   const operation = new Operation(services, {}, doc({ find: 'c', batchSize: 0, $db: 'd' }));
-  operation.matchedBytes = matchedBytes;
+  operation.work.matchedBytes = matchedBytes;
   const cursors = new Cursors();
   const open = async () => (await cursors.open(operation, 'c', sourceOf([]))).get('cursor').get('id');
   const first = await open();

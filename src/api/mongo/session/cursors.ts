@@ -1,10 +1,11 @@
 /** Server-side cursors: batching, idle timeout and memory limits. */
 import { type Doc, encodeDocument, MongoError, RawDocument, type Value } from '../bson/index.ts';
 import { nameOf } from '../catalog/namespace.ts';
-import type { Operation } from '../operation.ts';
+import type { CursorTable, Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
 import type { ResultEncoder } from '../query/sent-items.ts';
 import { BSON_BYTES_MAX, COMMAND_BYTES_MAX } from '../wire/message.ts';
+import type { CursorSource } from './cursor-source.ts';
 
 const FIRST_BATCH_DEFAULT = 101;
 const AWAIT_MS_DEFAULT = 1000;
@@ -19,20 +20,6 @@ const CURSOR_BYTES_MAX = 100 << 20;
 const REGION_BYTES_MAX = 512 << 20;
 /** A batch ends with the document that reaches this size. */
 const BATCH_BYTES = 4 << 20;
-
-/** Where a cursor gets its documents. */
-export interface CursorSource {
-  /** Undefined at the end. Only a tailing source uses `waitMs`. */
-  next(waitMs: number): Promise<Doc[] | undefined>;
-  /** The default is `encodeDocument`. */
-  readonly encode?: ResultEncoder | undefined;
-  /** Whether the source waits for later writes, so that an empty batch is not its end. */
-  readonly isTailing?: boolean;
-  /** For a change stream: the position after all that `next` has returned. */
-  resumeToken?(): Value;
-  /** Deletes the temporary files of a source that has not ended. */
-  close?(): Promise<unknown>;
-}
 
 interface Cursor {
   readonly operation: Operation;
@@ -64,7 +51,7 @@ export function cursorReply(
   return new Map<string, Value>().set('cursor', cursor);
 }
 
-export class Cursors {
+export class Cursors implements CursorTable {
   /** `bytes` estimates a cursor's memory by what it has read for one batch. */
   readonly #open = new Map<bigint, { cursor: Cursor; bytes: number }>();
   #bytes = 0;
@@ -86,7 +73,7 @@ export class Cursors {
       if (cursor.pending !== undefined && !operation.flag('singleBatch')) {
         do id = operation.services.nodes.newCursorId();
         while (this.#open.has(id));
-        this.#keep(id, cursor, operation.matchedBytes);
+        this.#keep(id, cursor, operation.work.matchedBytes);
       }
       return cursorReply('firstBatch', batch, id, namespace, token);
     } finally {
@@ -107,13 +94,13 @@ export class Cursors {
     operation.restartTimeout();
     request.continued = operation;
     operation.charge = 0;
-    operation.examined = 0;
-    operation.matchedBytes = 0;
+    operation.work.examined = 0;
+    operation.work.matchedBytes = 0;
     try {
       const waitMs = request.count('maxTimeMS') ?? AWAIT_MS_DEFAULT;
       const taking = takeBatch(cursor, request.count('batchSize') || Infinity, waitMs);
       const { batch, token } = await (operation.isAwaiting ? request.interruption.race(taking) : taking);
-      const bytes = Math.max(this.#open.get(id)?.bytes ?? 0, operation.matchedBytes);
+      const bytes = Math.max(this.#open.get(id)?.bytes ?? 0, operation.work.matchedBytes);
       const wasOpen = this.#forget(id);
       if (wasOpen && cursor.pending !== undefined) this.#keep(id, cursor, bytes);
       return cursorReply('nextBatch', batch, cursor.pending === undefined ? 0n : id, namespace, token);

@@ -7,25 +7,36 @@
 import { takesWrites } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { sleep } from '../../../runtime/index.ts';
-import { doc, MongoError } from '../bson/index.ts';
-import { succeeds } from '../catalog/catalog.ts';
+import type { ApiContext } from '../../protocol/index.ts';
+import { MongoError } from '../bson/index.ts';
+import { type Catalog, succeeds } from '../catalog/catalog.ts';
 import type { CatalogIndex } from '../catalog/catalog-index.ts';
 import type { Collection, Creation } from '../catalog/collection.ts';
-import { Operation, type Services } from '../operation.ts';
-import { settleCommit } from './commit-outcome.ts';
-import { LIFETIME_MS } from './transaction.ts';
 import { writeConflict } from './transaction-errors.ts';
 
+export const TRANSACTION_LIFETIME_MS = 60_000;
 const POLL_MS = 20;
 /** After this time, another process may settle a commit, even if it is still running. */
 const COMMIT_MS_MAX = 10_000;
 /** An older commit may have lost its retry record. */
 const RECORD_AGE_MS_MAX = 25 * 60_000;
 
+interface ProvisionalServices extends Pick<ApiContext, 'engine' | 'runtime'> {
+  readonly catalog: Catalog;
+}
+
+/** See `settleCommit`. */
+type Settle = (
+  commit: Pick<Creation, 'session' | 'sequence'>,
+  database: string,
+  sinceMs: number,
+) => Promise<boolean>;
+
 export class Provisionals {
-  readonly #services: () => Services;
+  readonly #services: () => ProvisionalServices;
   readonly #committed: CatalogIndex['committed'];
   readonly #process: string;
+  readonly #settleCommit: Settle;
   /** The `Creation.owner` of each transaction that is running in this process. */
   readonly running = new Set<string>();
   /**
@@ -33,10 +44,16 @@ export class Provisionals {
    */
   readonly #seenMs = new Map<string, number>();
 
-  constructor(services: () => Services, { committed }: CatalogIndex, process: string) {
+  constructor(
+    services: () => ProvisionalServices,
+    { committed }: CatalogIndex,
+    process: string,
+    settleCommit: Settle,
+  ) {
     this.#services = services;
     this.#committed = committed;
     this.#process = process;
+    this.#settleCommit = settleCommit;
   }
 
   ownerOf(transaction: string): string {
@@ -125,7 +142,7 @@ export class Provisionals {
     const nowMs = this.#services().runtime.monotonicMs();
     const seenMs = this.#seenMs.get(keyOf(collection)) ?? nowMs;
     this.#seenMs.set(keyOf(collection), seenMs);
-    return nowMs - seenMs > COMMIT_MS_MAX + (stage === 'open' ? LIFETIME_MS : 0);
+    return nowMs - seenMs > COMMIT_MS_MAX + (stage === 'open' ? TRANSACTION_LIFETIME_MS : 0);
   }
 
   #ownedBy(owner: string): Collection[] {
@@ -147,11 +164,8 @@ export class Provisionals {
     const { session, sequence, stage } = creation as Creation;
     const sinceMs = record.ts * 1000;
     if (stage === 'committed' || services.runtime.nowMs() - sinceMs > RECORD_AGE_MS_MAX) return true;
-    const command = doc({ commitTransaction: 1, $db: path.database });
-    const operation = new Operation(services, { id: 0, host: '', peer: '' }, command);
-    operation.retry = { session, sequence };
     try {
-      return await settleCommit(operation, sinceMs);
+      return await this.#settleCommit({ session, sequence }, path.database, sinceMs);
     } catch (error) {
       // The outcome cannot be known. Keep the collection: an extra empty one is better than lost writes.
       if (error instanceof MongoError && error.codeName !== 'HostUnreachable') return true;

@@ -6,12 +6,10 @@
 import { type Doc, keyOf, MongoError } from '../bson/index.ts';
 import { nameOf } from '../catalog/namespace.ts';
 import { isEngineError } from '../error-reply.ts';
-import type { Command, Operation } from '../operation.ts';
+import type { Command, Operation, SessionTable } from '../operation.ts';
 import { isCommitted, settleCommit } from './commit-outcome.ts';
 import { MovedSessions } from './moved-sessions.ts';
 import { SnapshotReads } from './snapshot-reads.ts';
-import { AnsweringShards } from './snapshot-shards.ts';
-import { SpanForecast } from './span-forecast.ts';
 import { Transaction } from './transaction.ts';
 import { noSuchTransaction, writeConflict } from './transaction-errors.ts';
 
@@ -35,10 +33,8 @@ interface Session {
   knownMs: number | undefined;
 }
 
-export class Sessions {
+export class Sessions implements SessionTable {
   readonly snapshots = new SnapshotReads();
-  readonly shards = new AnsweringShards();
-  readonly spans = new SpanForecast();
   readonly #sessions = new Map<string, Session>();
   readonly #moved = new MovedSessions();
   readonly #transactionMemory = { bytes: 0 };

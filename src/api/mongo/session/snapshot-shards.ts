@@ -9,10 +9,12 @@
  */
 import { type AccountState, clusterVersionOf } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
+import type { ApiContext } from '../../protocol/index.ts';
+import type { Catalog } from '../catalog/catalog.ts';
 import type { Namespace } from '../catalog/collection.ts';
-import type { Services } from '../operation.ts';
 import { type Anchor, anchorsOf } from './placement.ts';
 import { RequiredParts } from './required-parts.ts';
+import type { SpanForecast } from './span-forecast.ts';
 
 /**
  * Opening a snapshot in more shards than this would burden the transactions that stay in one. So each shard
@@ -36,6 +38,12 @@ export interface ShardsOptions {
   readonly isExact: boolean;
 }
 
+interface ShardServices extends Pick<ApiContext, 'engine' | 'runtime' | 'onFault'> {
+  readonly catalog: Catalog;
+  readonly shards: AnsweringShards;
+  readonly spans: SpanForecast;
+}
+
 interface Opened {
   readonly path: Namespace;
   readonly begun: Promise<unknown>;
@@ -47,7 +55,7 @@ export class AnsweringShards {
   readonly #silent = new Map<number, boolean>();
   #known: { readonly containers: AccountState['containers']; readonly all: Map<number, Anchor> } | undefined;
 
-  list({ engine, catalog }: Services): Map<number, Anchor> {
+  list({ engine, catalog }: ShardServices): Map<number, Anchor> {
     const { containers } = engine.account;
     if (this.#known?.containers !== containers) {
       const all = new Map(catalog.list().flatMap((one) => [...anchorsOf(one)]));
@@ -73,7 +81,7 @@ export class AnsweringShards {
 }
 
 export class SnapshotShards {
-  readonly #services: Services;
+  readonly #services: ShardServices;
   readonly #options: ShardsOptions;
   readonly #opened = new Map<number, Opened>();
   readonly #together = new Set<number>();
@@ -81,7 +89,7 @@ export class SnapshotShards {
   readonly #parts = new RequiredParts();
   #opening: Promise<void> | undefined;
 
-  constructor(services: Services, options: ShardsOptions) {
+  constructor(services: ShardServices, options: ShardsOptions) {
     this.#services = services;
     this.#options = options;
   }
@@ -118,7 +126,7 @@ export class SnapshotShards {
       [...needed].map(([shard, anchor]) => (this.#opened.get(shard) ?? this.#open(shard, anchor)).begun),
     );
     for (const shard of needed.keys()) this.#entered.add(shard);
-    if (this.#entered.size > 1) this.#services.sessions.spans.noteSpan(this.#services.runtime.monotonicMs());
+    if (this.#entered.size > 1) this.#services.spans.noteSpan(this.#services.runtime.monotonicMs());
   }
 
   renew(): void {
@@ -139,16 +147,16 @@ export class SnapshotShards {
    * Opens the snapshot in all responsive shards at one moment. Undefined if that is not needed or too costly.
    */
   #openTogether(needed: ReadonlyMap<number, Anchor>): Promise<void> | undefined {
-    const { engine, sessions, runtime } = this.#services;
+    const { engine, shards: answering, spans, runtime } = this.#services;
     if (engine.account.shards === undefined) return undefined;
-    const shards = new Map([...sessions.shards.list(this.#services), ...needed]);
-    const isLikely = sessions.spans.next(runtime.monotonicMs());
+    const shards = new Map([...answering.list(this.#services), ...needed]);
+    const isLikely = spans.next(runtime.monotonicMs());
     const isWanted = shards.size > 1 && (this.#options.isExact || isLikely || shards.size <= TOGETHER_MAX);
     return isWanted ? this.#openHolding(shards) : undefined;
   }
 
   async #openHolding(shards: ReadonlyMap<number, Anchor>): Promise<void> {
-    const { runtime, sessions } = this.#services;
+    const { runtime, shards: answering } = this.#services;
     const endMs = runtime.monotonicMs() + REPLY_WAIT_MS;
     const awaited = new Set(shards.keys());
     await new Promise<void>((resolve) => {
@@ -166,7 +174,7 @@ export class SnapshotShards {
           () => noteReply(shard, false),
         );
     });
-    for (const shard of awaited) sessions.shards.noteSilent(shard);
+    for (const shard of awaited) answering.noteSilent(shard);
     // Ignore late replies: such a shard may have opened its snapshot after another shard's hold was released.
     awaited.clear();
     await this.#align(endMs);

@@ -2,9 +2,9 @@
 import { isGathering, rangeIdOf } from '../../../account/index.ts';
 import { commitsAcrossShards, type Engine, haveOneWriteRegion } from '../../../engine/index.ts';
 import { samePartitionKey } from '../../../resource/index.ts';
+import type { ApiContext } from '../../protocol/index.ts';
 import { MongoError } from '../bson/index.ts';
 import { type Collection, type DocumentKey, nameOf } from '../catalog/collection.ts';
-import type { Operation } from '../operation.ts';
 import { partitionOfKey, shardOfKey } from './placement.ts';
 
 export interface DocumentPlace {
@@ -32,7 +32,11 @@ export function skewedReads(): MongoError {
 }
 
 /** Refuses a write that cannot be committed together with the first. */
-export function requireOneCommit({ services }: Operation, first: DocumentPlace, next: DocumentPlace): void {
+export function requireOneCommit(
+  services: Pick<ApiContext, 'engine' | 'strict'>,
+  first: DocumentPlace,
+  next: DocumentPlace,
+): void {
   if (services.strict && !isSamePartition(first, next))
     throw new MongoError(
       'OperationNotSupportedInTransaction',

@@ -5,7 +5,6 @@
 
 import { clusterVersionOf } from '../../../account/index.ts';
 import {
-  type Change,
   commitAcrossShards,
   commitsAcrossShards,
   isOverload,
@@ -13,16 +12,17 @@ import {
   type PartitionScope,
 } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { type Doc, doc, fromItemText, MongoError } from '../bson/index.ts';
+import { doc, fromItemText, MongoError } from '../bson/index.ts';
 import type { Collection, Creation } from '../catalog/collection.ts';
 import { isEngineError } from '../error-reply.ts';
-import type { Operation } from '../operation.ts';
+import type { Modification, OpenTransaction, Operation } from '../operation.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { encodeResult, RetryableStatement } from '../write/retry.ts';
 import { settleCommit } from './commit-outcome.ts';
 import { Creations } from './creations.ts';
 import { Footprint, fingerprintOf, nameOf, type ShardReads, type Write } from './footprint.ts';
+import { TRANSACTION_LIFETIME_MS } from './provisionals.ts';
 import { Snapshot } from './snapshot.ts';
 import {
   type DocumentPlace,
@@ -35,17 +35,13 @@ import {
 } from './transaction-errors.ts';
 import { Turns } from './turns.ts';
 
-export const LIFETIME_MS = 60_000;
 const BYTES_MAX = 128 << 20;
 /** A node of version 1 closes a channel at a frame of 64 MiB. */
 const VERSION_1_BYTES_MAX = 32 << 20;
 const REGION_BYTES_MAX = 256 << 20;
 const ONLY_SHARD: ReadonlySet<number> = new Set([0]);
 
-/** A statement's effect on a document: returns the change, and the document after it. */
-type Modification = (current: Doc | undefined) => readonly [Change, Doc | undefined];
-
-export class Transaction {
+export class Transaction implements OpenTransaction {
   readonly creations: Creations;
   readonly #startedMs: number;
   /** Shared by all transactions of the region. */
@@ -83,7 +79,7 @@ export class Transaction {
     this.creations = new Creations(services, id, commit);
     this.#snapshot = new Snapshot(this.creations.services, {
       id,
-      lifetimeMs: LIFETIME_MS,
+      lifetimeMs: TRANSACTION_LIFETIME_MS,
       isExact: operation.nested('readConcern')?.value('level') === 'snapshot',
       lost: snapshotLost,
     });
@@ -118,7 +114,7 @@ export class Transaction {
       return;
     }
     this.#firstWrite ??= place;
-    requireOneCommit(operation, this.#firstWrite, place);
+    requireOneCommit(operation.services, this.#firstWrite, place);
     // Cap the size: a document's JSON can be several times its BSON, and a transaction must be able to hold
     // any document.
     this.reserve(change.kind === 'put' ? Math.min(change.body.length, BSON_BYTES_MAX) : key.id.length);
@@ -188,7 +184,7 @@ export class Transaction {
 
   /** Aborts the transaction after its lifetime, or else renews its locks. Call it every two seconds. */
   expire(nowMs: number): void {
-    if (nowMs - this.#startedMs > LIFETIME_MS) this.abort();
+    if (nowMs - this.#startedMs > TRANSACTION_LIFETIME_MS) this.abort();
     else if (this.hasWritten()) this.#snapshot.renew();
   }
 

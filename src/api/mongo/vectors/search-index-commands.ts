@@ -14,7 +14,12 @@ const typeOf = (definition: Doc): string => (isTextDefinition(definition) ? 'sea
 /** How often `updateSearchIndex` has changed it. */
 const versionOf = ({ spec }: Index): number => toNumber(spec.get('latestVersion') ?? 0);
 
-function searchIndexOf({ services }: Operation, name: string, options: Fields, latestVersion?: number): Index {
+function searchIndexOf(
+  { services }: Operation,
+  name: string,
+  options: Fields,
+  latestVersion?: number,
+): Index {
   const definition = options.document('definition') ?? options.missing('definition');
   const type = options.choice('type', ['search', 'vectorSearch']) ?? typeOf(definition);
   if (type !== typeOf(definition))
@@ -50,7 +55,8 @@ function named(collection: Collection, operation: Operation): Index {
 function withSearchIndex(indexes: readonly Index[], added: Index): readonly Index[] {
   const present = indexes.find(({ name }) => name === added.name);
   if (present === undefined) return withIndex(indexes, added);
-  if (isIdentical(present.spec.get('definition') ?? null, added.spec.get('definition') ?? null)) return indexes;
+  if (isIdentical(present.spec.get('definition') ?? null, added.spec.get('definition') ?? null))
+    return indexes;
   throw new MongoError('IndexAlreadyExists', `An index named "${added.name}" is already defined`);
 }
 

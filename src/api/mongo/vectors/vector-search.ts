@@ -100,7 +100,7 @@ async function* nearestDocuments(
       // The document may have changed since the search.
       if (!matcher.test(document)) return [];
       operation.transaction?.noteRead({ collection, key: keys[place] as DocumentKey });
-      operation.matchedBytes += row.length;
+      operation.work.matchedBytes += row.length;
       const { score } = best[first + place] as NearestRow;
       TEXT_SCORES.set(document, isNormalized ? normalized(score, nearest) : score);
       return [document];

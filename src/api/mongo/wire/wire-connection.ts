@@ -1,9 +1,10 @@
 import { type Connection, type ConnectionHandler, isLoopback, sleep } from '../../../runtime/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
+import type { Client } from '../client.ts';
 import { dispatch, isSecondary } from '../commands/dispatch.ts';
 import { errorReply } from '../error-reply.ts';
 import { type Reply, runCommand } from '../nodes/relay.ts';
-import type { Client, Services } from '../operation.ts';
+import type { Services } from '../operation.ts';
 import {
   type Frame,
   HANDSHAKE_BYTES_MAX,

@@ -1,10 +1,9 @@
 /** The edits that a write carries, by which regions merge concurrent updates and upserts. */
-import { INITIAL_VALUE, type PathEdit } from '../../../resource/index.ts';
+import { INITIAL_VALUE, type PathEdit, type UpdateProgram } from '../../../resource/index.ts';
 import type { Doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Query } from '../query/query.ts';
 import type { Updater } from '../update/index.ts';
-import type { NewVersion } from './documents.ts';
 
 /**
  * The edits in their stored form. `makesParents` lets a merge create missing parent documents, as operators
@@ -25,7 +24,7 @@ export function upsertOperators(
   { indexes }: Collection,
   updater: Updater,
   inserted: Doc,
-): Pick<NewVersion, 'edits' | 'program'> | undefined {
+): { readonly edits: PathEdit[]; readonly program: UpdateProgram } | undefined {
   const { account } = operation.services.engine;
   if (account.regions.length === 1 || !updater.creationOf) return undefined;
   const { initial, edits, program, isIdGenerated, searchedFields } = updater.creationOf(

@@ -101,7 +101,11 @@ export class OrderedInsert {
       if (error.position === this.#start && shards.size === 1) throw error.error;
       this.#suspects = { from: error.position, to: error.position + 1 };
     } else if (isEngineError(error, 'PartitionKeyRangeGone')) await sleep(services.runtime, RETRY_MS);
-    else if (shards.size > 1 && error instanceof DatabaseError && !isCommandError(toMongoError(error, services)))
+    else if (
+      shards.size > 1 &&
+      error instanceof DatabaseError &&
+      !isCommandError(toMongoError(error, services))
+    )
       this.#suspects = { from: this.#start, to: (entries.at(-1) as Entry).position + 1 };
     else throw error;
   }

@@ -51,7 +51,10 @@ test('upserts share a search, which never hides the document of one of them', as
 });
 
 test('upserts that a unique index guards stop searching, and still find the documents that exist', async () => {
-  await run({ createIndexes: 'c', indexes: [{ key: { k: 1, v: -1 }, name: 'u', unique: true, sparse: true }] });
+  await run({
+    createIndexes: 'c',
+    indexes: [{ key: { k: 1, v: -1 }, name: 'u', unique: true, sparse: true }],
+  });
   const updatesOf = (k) => Array.from({ length: 1_000 }, (_, v) => upsert({ k, v }, { $inc: { n: 1 } }));
   await run({ insert: 'c', documents: [{ k: ['b', 'x'], v: 700, n: 1, old: true }] });
   await run({ count: 'c', query: { k: 'x' } });

@@ -123,7 +123,9 @@ test('statistics count BSON and operations, and messages show numbers plainly', 
   await insert({ _id: 1, n: VALUES.decimal });
   await expect(insert({ n: VALUES.decimal })).rejects.toThrow('dup key: { n: 1 }');
   await find('c');
-  const [stats] = await aggregate('c', [{ $collStats: { latencyStats: {}, storageStats: {}, count: {}, queryExecStats: {} } }]);
+  const [stats] = await aggregate('c', [
+    { $collStats: { latencyStats: {}, storageStats: {}, count: {}, queryExecStats: {} } },
+  ]);
   expect(stats).toMatchObject({
     count: 1,
     storageStats: { size: 33, avgObjSize: 33 },
@@ -150,7 +152,9 @@ test.each([
   await insert({ _id: 1 });
   const pipeline = [{ $project: { value } }];
   const collation = { locale: 'ja', strength: 4 };
-  expect(await rows({ aggregate: 'c', pipeline, collation, cursor: {} })).toEqual([{ _id: 1, value: expected }]);
+  expect(await rows({ aggregate: 'c', pipeline, collation, cursor: {} })).toEqual([
+    { _id: 1, value: expected },
+  ]);
 });
 
 test.each([

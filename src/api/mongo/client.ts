@@ -1,0 +1,18 @@
+import type { ApiKey } from '../protocol/index.ts';
+import type { ScramChallenge } from './wire/scram.ts';
+
+/** The state of one connection. */
+export interface Client {
+  readonly id: number;
+  readonly host: string;
+  readonly peer: string;
+  appName?: string | undefined;
+  /** The key that the client authenticated with. */
+  key?: ApiKey | undefined;
+  /** Set if another node or API has already authenticated the client. */
+  readonly isVouchedFor?: true;
+  challenge?: ScramChallenge | undefined;
+  skipsEmptyExchange?: boolean;
+  isClosed?: boolean;
+  lastRequest?: { readonly name: string; readonly charge: number; readonly durationMs: number };
+}
