@@ -279,8 +279,11 @@ function valuesUnder(
   if (policy.length + model.length === 0) return NOBODY;
   const exactItem = () => parseWithLongs(asBuffer(body).toString()) as JsonObject;
   const epk = epkOf(key);
-  const ofPolicy = policy.length === 0 ? [] : uniqueTexts(policy, parseBody(body), exactItem);
-  return [...ofPolicy, ...model.flatMap((each) => each.textsOf(body))].map((text) => `${epk}/${text}`);
+  const values: UniqueValue[] = [];
+  if (policy.length > 0)
+    for (const text of uniqueTexts(policy, parseBody(body), exactItem)) values.push(`${epk}/${text}`);
+  for (const each of model) for (const text of each.textsOf(body)) values.push(`${epk}/${text}`);
+  return values;
 }
 
 function keyIdOf(value: UniqueValue): string {

@@ -75,11 +75,11 @@ async function collectionStats(operation: Operation, options: Fields): Promise<D
   const { services, namespace } = operation;
   const parts = ['latencyStats', 'storageStats', 'count', 'queryExecStats'];
   const [latency, storage, count, scans] = parts.map((part) => options.allow(parts).nested(part));
-  // A view has only latencies.
-  const view = (storage ?? count ?? scans) ? undefined : services.catalog.findAny(namespace);
-  const collection = view ?? services.catalog.require(namespace);
-  const stats = (storage ?? count) && (await storageStats(operation, collection, storage?.count('scale')));
-  const usages = (latency ?? scans) ? (await usagesOf(services))(collection.record.rid) : [];
+  // A view, or a name without a collection, has only latencies.
+  const { catalog } = services;
+  const collection = (storage ?? count ?? scans) ? catalog.require(namespace) : catalog.findAny(namespace);
+  const stats = collection && (storage ?? count) && (await storageStats(operation, collection, storage?.count('scale')));
+  const usages = collection && (latency ?? scans) ? (await usagesOf(services))(collection.record.rid) : [];
   return doc({
     ns: nameOf(namespace),
     host: operation.client.host,

@@ -121,6 +121,11 @@ function getParameter({ body }: Operation): Doc {
   return new Map(found);
 }
 
+function getLog(operation: Operation): Doc {
+  if (operation.string('getLog') === undefined) operation.wrongType('getLog', 'string');
+  return doc({ totalLinesWritten: 0, log: [] });
+}
+
 const BUILD_INFO: Command = {
   access: 'open',
   run: () =>
@@ -165,7 +170,7 @@ export const DIAGNOSTIC_COMMANDS: Commands = {
     run: ({ client }) => doc({ system: { hostname: client.host }, os: {}, extra: {} }),
   },
   getCmdLineOpts: { access: 'read', run: () => doc({ argv: [], parsed: {} }) },
-  getLog: { access: 'read', run: () => doc({ totalLinesWritten: 0, log: [] }) },
+  getLog: { access: 'read', run: getLog },
   usersInfo: { access: 'read', fields: 'any', run: () => doc({ users: [] }) },
   rolesInfo: { access: 'read', fields: 'any', run: () => doc({ roles: [] }) },
 };

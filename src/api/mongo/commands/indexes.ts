@@ -147,10 +147,10 @@ export function withChangedIndex(
   change: Fields,
 ): { indexes: Index[]; reply: Doc } {
   change.allow(['name', 'keyPattern', 'expireAfterSeconds', 'hidden', 'unique', 'prepareUnique']);
-  const index = secondaryIndex(
-    indexes,
-    change.value('name') ?? change.value('keyPattern') ?? change.missing('name'),
-  );
+  const named = change.value('name') ?? change.value('keyPattern') ?? change.missing('name');
+  if (change.body.has('hidden') && findIndex(indexes, named)?.name === ID_INDEX.name)
+    throw new MongoError('BadValue', "can't hide the _id index");
+  const index = secondaryIndex(indexes, named);
   change.count('expireAfterSeconds');
   const settings = doc({
     expireAfterSeconds: change.value('expireAfterSeconds'),

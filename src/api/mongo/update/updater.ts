@@ -75,15 +75,17 @@ interface UpdateOptions {
 
 /** The values that a filter fixes by equality. */
 function equalitiesOf(filter: Doc): { parts: string[]; value: Value }[] {
-  return [...filter].flatMap(([path, condition]) => {
+  const equalities: { parts: string[]; value: Value }[] = [];
+  for (const [path, condition] of filter) {
     if (Array.isArray(condition) && (path === '$and' || (path === '$or' && condition.length === 1)))
-      return condition.filter(isDoc).flatMap(equalitiesOf);
+      for (const one of condition.filter(isDoc).flatMap(equalitiesOf)) equalities.push(one);
     if (path === '$expr')
       fail('QueryFeatureNotAllowed', '$expr is not allowed in the query predicate for an upsert');
-    if (path.startsWith('$') || condition instanceof Regex) return [];
+    if (path.startsWith('$') || condition instanceof Regex) continue;
     const values = isOperatorDoc(condition) ? [...(condition as Doc)].flatMap(fixedValues) : [condition];
-    return values.map((value) => ({ parts: splitPath(path), value }));
-  });
+    for (const value of values) equalities.push({ parts: splitPath(path), value });
+  }
+  return equalities;
 }
 
 function fixedValues([operator, operand]: [string, Value]): Value[] {

@@ -13,6 +13,16 @@ interface Expiry {
 }
 
 /**
+ * A search indexes every write that is not flushed yet, which is costly during a bulk load. So after a search
+ * that found nothing, the collection rests this many times as long as the search took.
+ */
+const REST_FACTOR = 50;
+const REST_MS_MAX = 30_000;
+
+/** The monotonic time at which a collection's rest ends. */
+const restEnds = new WeakMap<Collection, number>();
+
+/**
  * Deletes the documents whose date has passed, and the excess that concurrent inserts in several regions
  * leave in a capped collection. The engine itself expires by `_ts`.
  */
@@ -24,19 +34,28 @@ export async function deleteExpired(services: Services): Promise<void> {
   for (const collection of catalog.list()) {
     if (!isSweeper(services, collection)) continue;
     if (collection.cap !== undefined) await services.capped.trim(services, collection);
-    for (const { field, seconds, partialFilter } of expiriesOf(collection)) {
-      const cutoff = new DateTime(Math.floor(runtime.nowMs() - seconds * 1000));
-      const filter = { $and: [new Map([[field, doc({ $lte: cutoff })]]), partialFilter ?? {}] };
-      const command = doc({ delete: collection.name, filter, $db: collection.path.database });
-      try {
-        const operation = new Operation(services, { id: 0, host: '', peer: '' }, command);
-        await writeMatches(queryOf(operation, 'filter'), 'expire', { isMulti: true });
-      } catch (error) {
-        // `toMongoError` reports unexpected errors. After an expected one, such as a failover, the next call
-        // resumes.
-        toMongoError(error, services);
-      }
-    }
+    const [expiries, startMs] = [expiriesOf(collection), runtime.monotonicMs()];
+    if (expiries.length === 0 || startMs < (restEnds.get(collection) ?? startMs)) continue;
+    let isIdle = true;
+    for (const expiry of expiries) if (await expire(services, collection, expiry)) isIdle = false;
+    const restMs = Math.min(REST_FACTOR * (runtime.monotonicMs() - startMs), REST_MS_MAX);
+    if (isIdle) restEnds.set(collection, startMs + restMs);
+  }
+}
+
+/** Deletes the documents that have expired by one rule. True if there were some, or the search failed. */
+async function expire(services: Services, { name, path }: Collection, expiry: Expiry): Promise<boolean> {
+  const cutoff = new DateTime(Math.floor(services.runtime.nowMs() - expiry.seconds * 1000));
+  const filter = { $and: [new Map([[expiry.field, doc({ $lte: cutoff })]]), expiry.partialFilter ?? {}] };
+  const command = doc({ delete: name, filter, $db: path.database });
+  try {
+    const operation = new Operation(services, { id: 0, host: '', peer: '' }, command);
+    return (await writeMatches(queryOf(operation, 'filter'), 'expire', { isMulti: true })).matched > 0;
+  } catch (error) {
+    // `toMongoError` reports unexpected errors. After an expected one, such as a failover, the next call
+    // resumes.
+    toMongoError(error, services);
+    return true;
   }
 }
 

@@ -1,4 +1,5 @@
 from django.db import models
+from django_mongodb_backend.indexes import SearchIndex
 
 
 class Maker(models.Model):
@@ -15,6 +16,7 @@ class Product(models.Model):
     stock = models.IntegerField(default=7)
 
     class Meta:
+        indexes = [SearchIndex(fields=["title"], name="by_words")]
         constraints = [
             models.UniqueConstraint(fields=["maker", "title"], condition=models.Q(stock__gt=0), name="one_in_stock")
         ]

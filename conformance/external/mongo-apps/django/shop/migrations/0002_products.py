@@ -1,4 +1,5 @@
 from django.db import migrations, models
+from django_mongodb_backend.indexes import SearchIndex
 
 
 class Migration(migrations.Migration):
@@ -12,6 +13,7 @@ class Migration(migrations.Migration):
         migrations.AddField("Product", "weight", models.FloatField(unique=True, null=True)),
         migrations.AddField("Product", "digest", models.BinaryField(unique=True, null=True)),
         migrations.AddField("Product", "stock", models.IntegerField(default=7)),
+        migrations.AddIndex("Product", SearchIndex(fields=["title"], name="by_words")),
         migrations.AddConstraint(
             "Product",
             models.UniqueConstraint(fields=["maker", "title"], condition=models.Q(stock__gt=0), name="one_in_stock"),
