@@ -5,8 +5,8 @@
  * A session's first command in this region may be the retry of a write that a lost region holds. The table
  * keeps that command too, until it is stable, so that the write is recognized when it arrives.
  *
- * A flush writes a session's whole entry again. So a long command keeps its later statements in *pages*, which
- * are entries under names of their own. The session's entry always has the first statement that arrives.
+ * A flush writes a session's whole entry again. So a long command keeps its later statements in *pages*,
+ * which are entries under names of their own. The session's entry has the first statement that arrives.
  */
 import { ByteReader, ByteWriter } from '../../base/index.ts';
 import { type Dot, type HybridTime, type Origin, unixMs } from '../../causality/index.ts';

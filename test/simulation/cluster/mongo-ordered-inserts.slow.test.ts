@@ -102,7 +102,9 @@ test.each([
     let racing: Promise<void> | undefined;
     intercept(({ name }, send) => {
       if (name === 'parts') return Promise.resolve('unreached');
-      return name === 'finishTransaction' ? (racing ??= race()).then(send) : send();
+      if (name !== 'finishTransaction') return send();
+      racing ??= race();
+      return racing.then(send);
     });
     expect(await run(insert(range(0, 40), { lsid: { id: 'batch' }, txnNumber: 1 }))).toMatchObject({ n: 40 });
     expect((await Promise.all(racers)).map(({ code }) => code)).toEqual(Array(12).fill(11000));

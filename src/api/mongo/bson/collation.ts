@@ -144,7 +144,7 @@ export function parseCollation(spec: MaybeValue): Collation | undefined {
     caseFirst: caseFirst === 'off' ? 'false' : (caseFirst as 'upper' | 'lower' | undefined),
     ignorePunctuation: spec.has('alternate') ? ignorePunctuation : undefined,
   };
-  // Japanese has a fourth level, which tells hiragana from katakana. `Intl` lacks it, and the fifth does that too.
+  // In Japanese the fourth level tells hiragana from katakana. `Intl` lacks it, so the fifth stands in.
   const isIdentical = strength === 5 || (strength === 4 && /^ja\b/.test(locale.replace('_', '-')));
   const given = JSON.stringify([language, options, isIdentical]);
   if (locales.size >= LOCALES_MAX && !locales.has(given)) locales.clear();

@@ -78,7 +78,8 @@ async function collectionStats(operation: Operation, options: Fields): Promise<D
   // A view, or a name without a collection, has only latencies.
   const { catalog } = services;
   const collection = (storage ?? count ?? scans) ? catalog.require(namespace) : catalog.findAny(namespace);
-  const stats = collection && (storage ?? count) && (await storageStats(operation, collection, storage?.count('scale')));
+  const stats =
+    collection && (storage ?? count) && (await storageStats(operation, collection, storage?.count('scale')));
   const usages = collection && (latency ?? scans) ? (await usagesOf(services))(collection.record.rid) : [];
   return doc({
     ns: nameOf(namespace),

@@ -102,7 +102,8 @@ async function currentOp(operation: Operation): Promise<Doc> {
 
 function killOp(operation: Operation): Doc {
   requireAdmin(operation);
-  if (Math.abs(toNumber(operation.value('op'))) > 2 ** 31) throw new MongoError(26823, 'op must fit in 32 bits');
+  if (Math.abs(toNumber(operation.value('op'))) > 2 ** 31)
+    throw new MongoError(26823, 'op must fit in 32 bits');
   const opid = operation.count('op');
   if (opid === undefined) throw new MongoError('NoSuchKey', 'Missing expected field "op"');
   const target = operation.services.activity.running.get(opid)?.operation;
