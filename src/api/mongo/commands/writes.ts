@@ -6,6 +6,7 @@ import type { Command, Commands, Operation } from '../operation.ts';
 import { compileProjection } from '../projection/index.ts';
 import { type Query, queryOf } from '../query/query.ts';
 import { compileUpdate, type Updater } from '../update/index.ts';
+import { loadUpserts } from '../write/bulk-load.ts';
 import { InsertQueue, independenceOf } from '../write/independence.ts';
 import { insert } from '../write/insert.ts';
 import { JointSearch } from '../write/joint-search.ts';
@@ -51,6 +52,8 @@ async function update(operation: Operation): Promise<Doc> {
     'updates',
   );
   for (const body of batch.statements) checkStatement('update.updates', body, UPDATE_FIELDS, 'u');
+  for (const [position, upsertedId] of (await loadUpserts(operation, batch.statements)).entries())
+    batch.results.set(position, { matched: 0, modified: 0, upsertedId });
   const inserts = batch.isOrdered ? undefined : new InsertQueue();
   const search = batch.isOrdered ? undefined : new JointSearch();
   const independence = (body: Doc) => independenceOf(operation, body);

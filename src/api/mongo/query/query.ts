@@ -260,6 +260,7 @@ export class Query {
       payer: operation,
       nextSize,
     })) {
+      operation.work.examined += page.examinedCount;
       if (page.continuation !== undefined) operation.noteStep();
       yield page;
       if (page.continuation !== undefined) await operation.pause();

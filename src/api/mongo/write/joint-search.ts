@@ -1,10 +1,9 @@
 /**
  * Lets the concurrent upserts of a batch share one search. A bulk load finds no document for any of them, and
- * a search for each would cost half as much as its insert. Once a search has found nothing, upserts that a
- * unique index guards do not search at all.
+ * a search for each would cost half as much as its insert.
  */
 import { DatabaseError } from '../../../errors/index.ts';
-import { type Doc, doc, isNullish, keyOf, MongoError, type Value } from '../bson/index.ts';
+import { type Doc, doc, keyOf, MongoError, type Value } from '../bson/index.ts';
 import { Query } from '../query/query.ts';
 import { isEquality } from './independence.ts';
 
@@ -19,17 +18,6 @@ interface Group {
 export class JointSearch {
   /** The queries of the current turn of the event loop, by their fields. */
   readonly #groups = new Map<string, Group>();
-  /** Whether the last search found nothing, and no insert has failed since. */
-  #isLoading = false;
-
-  /** Whether inserting a match of the query will probably succeed, and must fail if a match exists. */
-  mayInsertAtOnce(query: Query): boolean {
-    return this.#isLoading && mayJoin(query) && isGuarded(query);
-  }
-
-  noteFailedInsert(): void {
-    this.#isLoading = false;
-  }
 
   /** True if no document matches the query. False if one may. */
   async findsNothing(query: Query): Promise<boolean> {
@@ -42,10 +30,9 @@ export class JointSearch {
 
   #open(fields: string): Group {
     const queries: Query[] = [];
-    const isEmpty = Promise.resolve().then(async () => {
+    const isEmpty = Promise.resolve().then(() => {
       this.#groups.delete(fields);
-      this.#isLoading = queries.length >= QUERIES_MIN && (await matchNothing(queries));
-      return this.#isLoading;
+      return queries.length >= QUERIES_MIN && matchNothing(queries);
     });
     const group = { queries, isEmpty };
     this.#groups.set(fields, group);
@@ -57,15 +44,6 @@ export class JointSearch {
 function mayJoin({ collection, options: { filter, hint, context } }: Query): boolean {
   if (collection === undefined || collection.shardKey !== undefined) return false;
   return hint === undefined && context.collation === undefined && !filter.has('_id') && isEquality(filter);
-}
-
-/** Whether all matches of an equality filter have one entry of a unique index in common. */
-function isGuarded({ collection, options: { filter } }: Query): boolean {
-  // A sparse index may lack a match of null. Dotted paths may match in different elements of an array.
-  const isFixed = (field: string) => !field.includes('.') && !isNullish(filter.get(field));
-  return (collection?.indexes ?? []).some(
-    ({ isUnique, partialFilter, fields }) => isUnique && partialFilter === undefined && fields.every(isFixed),
-  );
 }
 
 /** Searches for every combination of the queries' values, which includes all of their matches. */

@@ -119,29 +119,9 @@ async function writeFirst(
   }
 }
 
-/** Undefined if the upsert has written nothing, and has to search first. */
-async function insertAtOnce(query: Query, updater: Updater, selection: Selection): Promise<Doc | undefined> {
-  const { operation, collection, options, matcher } = query;
-  await selection.turn?.take();
-  try {
-    const after = withId(operation, updater.upsert(options.filter, operation.services.newObjectId));
-    if (collection === undefined || !matcher.test(after)) return undefined;
-    const operators = upsertOperators(query, collection, updater, after);
-    await insertDocument(operation, collection, after, selection.retry, operators);
-    return after;
-  } catch (error) {
-    if (!(error instanceof MongoError)) throw error;
-    selection.search?.noteFailedInsert();
-    return undefined;
-  }
-}
-
 /** Inserts if nothing matches. An upsert that loses the race for a unique key updates the winner. */
 export async function upsert(query: Query, updater: Updater, selection: Selection): Promise<WriteOutcome> {
-  const { search } = selection;
-  const inserted = search?.mayInsertAtOnce(query) && (await insertAtOnce(query, updater, selection));
-  if (inserted) return { matched: 0, modified: 0, after: inserted };
-  const isAbsent = search !== undefined && (await search.findsNothing(query));
+  const isAbsent = selection.search !== undefined && (await selection.search.findsNothing(query));
   const outcome = isAbsent ? { matched: 0, modified: 0 } : await writeMatches(query, updater, selection);
   if (outcome.matched > 0) return outcome;
   await selection.turn?.take();
@@ -157,7 +137,7 @@ export async function upsert(query: Query, updater: Updater, selection: Selectio
   }
   const collection = await catalog.ensure(operation.namespace);
   try {
-    const operators = upsertOperators(query, collection, updater, after);
+    const operators = upsertOperators(operation, options.filter, collection, updater, after);
     await insertDocument(operation, collection, after, selection.retry, operators);
     return { ...outcome, after };
   } catch (error) {

@@ -2,7 +2,7 @@
 import { INITIAL_VALUE, type PathEdit, type UpdateProgram } from '../../../resource/index.ts';
 import type { Doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
-import type { Query } from '../query/query.ts';
+import type { Operation } from '../operation.ts';
 import type { Updater } from '../update/index.ts';
 
 /**
@@ -20,7 +20,8 @@ export function storedEdits(edits: readonly PathEdit[]): readonly PathEdit[] {
  * region can insert the same document.
  */
 export function upsertOperators(
-  { operation, options }: Query,
+  operation: Operation,
+  filter: Doc,
   { indexes }: Collection,
   updater: Updater,
   inserted: Doc,
@@ -28,7 +29,7 @@ export function upsertOperators(
   const { account } = operation.services.engine;
   if (account.regions.length === 1 || !updater.creationOf) return undefined;
   const { initial, edits, program, isIdGenerated, searchedFields } = updater.creationOf(
-    options.filter,
+    filter,
     inserted,
   );
   const index = indexes.find(

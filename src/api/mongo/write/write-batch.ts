@@ -62,7 +62,7 @@ export class WriteBatch<Result> {
   ): Promise<void> {
     const attempt = async (position: number, statement: Doc) => {
       try {
-        if (!this.results.has(position)) this.results.set(position, await execute(statement, position));
+        this.results.set(position, await execute(statement, position));
       } catch (error) {
         this.fail(position, error);
       }
@@ -71,6 +71,7 @@ export class WriteBatch<Result> {
     const keys = new Set<string>();
     let kind: string | undefined;
     for (const [position, statement] of this.statements.entries()) {
+      if (this.results.has(position)) continue;
       const own = this.isOrdered ? undefined : independenceOf(statement);
       const joins = own?.kind === kind && !(own?.key !== undefined && keys.has(own.key));
       if (running.length >= (joins ? WRITES_AT_ONCE : 1)) {
