@@ -145,7 +145,6 @@ interface SourceFile {
 interface Import {
   /** From the root of the repository; undefined for packages and node: modules. */
   readonly target: string | undefined;
-  readonly isTypeOnly: boolean;
 }
 
 function listFiles(folder: string, ending: RegExp): string[] {
@@ -168,13 +167,11 @@ function readSource(path: string): SourceFile {
 function readImports(path: string, code: string): Import[] {
   const found: Import[] = [];
   const statements =
-    /^(?:import|export)\s+(type\s)?([^;'"]*?\bfrom\s+)?'([^']+)'|\bimport\(\s*'([^']+)'\s*\)|new URL\(\s*'(\.[^']+)'/gm;
-  for (const [, type, names, target, dynamic, url] of code.matchAll(statements)) {
+    /^(?:import|export)\s+(?:type\s)?(?:[^;'"]*?\bfrom\s+)?'([^']+)'|\bimport\(\s*'([^']+)'\s*\)|new URL\(\s*'(\.[^']+)'/gm;
+  for (const [, target, dynamic, url] of code.matchAll(statements)) {
     const name = target ?? dynamic ?? url ?? '';
     const resolved = name.startsWith('.') ? join(dirname(path), name).replace(/\.js$/, '.ts') : undefined;
-    // `import { type A, type B }` is erased as well.
-    const isErased = names !== undefined && /^\{(\s*type\s[^,}]+,?)+\s*\}\s*from\s*$/.test(names.trim());
-    found.push({ target: resolved, isTypeOnly: type !== undefined || isErased });
+    found.push({ target: resolved });
   }
   return found;
 }
@@ -267,16 +264,14 @@ describe('module dependencies', () => {
   });
 
   test('files form no cycle', () => {
-    // The MongoDB API's `Operation` names the services whose methods take it.
-    const maySkip = (path: string, isTypeOnly: boolean) => isTypeOnly && path.startsWith('src/api/mongo/');
     const circles: string[] = [];
     const state = new Map<string, 'open' | 'done'>();
     const visit = (path: string, trail: readonly string[]): void => {
       if (state.get(path) === 'open') circles.push([...trail.slice(trail.indexOf(path)), path].join(' -> '));
       if (state.has(path)) return;
       state.set(path, 'open');
-      for (const { target, isTypeOnly } of byPath.get(path)?.imports ?? []) {
-        if (target !== undefined && !maySkip(path, isTypeOnly)) visit(target, [...trail, path]);
+      for (const { target } of byPath.get(path)?.imports ?? []) {
+        if (target !== undefined) visit(target, [...trail, path]);
       }
       state.set(path, 'done');
     };

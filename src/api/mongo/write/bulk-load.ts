@@ -1,8 +1,8 @@
 /**
  * Loads the leading upserts of an `update` as inserts, a block in each commit. A unique index stands in for
- * the search: if a statement has a match, its insert fails, and the block writes nothing. The caller then runs
- * that block and the rest statement by statement. Only updates that set constants qualify, because a region
- * can undo a repeated increment (decision 132) only in a commit of one statement.
+ * the search: if a statement has a match, its insert fails, and the block writes nothing. The caller then
+ * runs that block and the rest one by one. Only updates that set constants qualify, because a region can
+ * undo a repeated increment (decision 132) only in a commit of one statement.
  */
 import { clusterVersionOf } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
@@ -24,7 +24,7 @@ const BLOCK_BYTES = 1 << 20;
 /** In a block's retry record: the `_id` of each statement's document. */
 const LOADED = 'loaded';
 
-/** Returns the `_id`s of the documents that the leading statements have inserted, also in an earlier attempt. */
+/** Returns the `_id`s that the leading statements have inserted, now or in an earlier attempt. */
 export async function loadUpserts(operation: Operation, statements: readonly Doc[]): Promise<Value[]> {
   const { catalog, engine } = operation.services;
   const ids: Value[] = [];

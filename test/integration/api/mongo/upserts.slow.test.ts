@@ -51,6 +51,18 @@ test('increments of concurrent inserting upserts all count, also after a restart
   expect(await healed()).toEqual([{ ...DAY, n: 1101 }]);
 });
 
+test('regions that load the same documents in blocks keep one of each, with the fields of both', async () => {
+  const { c, healed } = await collection({ key: { k: 1 }, unique: true });
+  const keys = Array.from({ length: 30 }, (_, k) => k);
+  cutAll();
+  for (const [name, from] of Object.entries({ A: 0, B: 10 })) {
+    const updates = keys.slice(from, from + 20).map((k) => ({ q: { k }, u: { $set: { [name]: 1 } }, upsert: true }));
+    expect((await run(name, { update: c, updates })).upserted).toHaveLength(20);
+  }
+  const merged = (await healed()).map(({ k, A, B }) => [k, A, B]).sort(([a], [b]) => a - b);
+  expect(merged).toEqual(keys.map((k) => [k, k < 20 ? 1 : undefined, k >= 10 ? 1 : undefined]));
+});
+
 test('only the first upsert inserts: $setOnInsert and the filter count once', async () => {
   const { upsert, healed } = await collection();
   cutAll();
