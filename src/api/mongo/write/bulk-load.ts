@@ -123,7 +123,9 @@ function insertionsOf(operation: Operation, collection: Collection, block: reado
     // A sparse index may lack a match of null. A document has no field with the name of a dotted path.
     const isFixed = (field: string): boolean => {
       const [wanted, given] = [filter.get(field), document.get(field)];
-      return !isNullish(wanted) && given !== undefined && (given === wanted || keyOf(given) === keyOf(wanted));
+      return (
+        !isNullish(wanted) && given !== undefined && (given === wanted || keyOf(given) === keyOf(wanted))
+      );
     };
     if (bytes > BLOCK_BYTES || !(isFixed('_id') || guards.some(({ fields }) => fields.every(isFixed)))) break;
     const operators = upsertOperators(operation, filter, collection, updater, document);

@@ -28,10 +28,7 @@ export function upsertOperators(
 ): { readonly edits: PathEdit[]; readonly program: UpdateProgram } | undefined {
   const { account } = operation.services.engine;
   if (account.regions.length === 1 || !updater.creationOf) return undefined;
-  const { initial, edits, program, isIdGenerated, searchedFields } = updater.creationOf(
-    filter,
-    inserted,
-  );
+  const { initial, edits, program, isIdGenerated, searchedFields } = updater.creationOf(filter, inserted);
   const index = indexes.find(
     ({ isUnique, fields }) => isUnique && fields.every((field) => searchedFields?.includes(field)),
   );

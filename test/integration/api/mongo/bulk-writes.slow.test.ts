@@ -52,38 +52,50 @@ test('upserts share a search, which never hides the document of one of them', as
 
 const sets = (k, n) => Array.from({ length: 600 }, (_, v) => upsert({ k, v }, { $set: { n } }));
 
-test.each([true, false])('guarded upserts load in blocks until one has a match (ordered: %s)', async (ordered) => {
-  await index({ k: 1, v: -1 }, { unique: true, sparse: true });
-  await run({ insert: 'c', documents: [{ k: ['b', 'x'], v: 590, old: true }] });
-  const { items } = endpoint('A').engine;
-  const spies = ['scan', 'modify', 'transact'].map((name) => vi.spyOn(items, name).mockClear());
-  const load = (updates) => run({ update: 'c', updates, ordered });
-  const { upserted } = await load(sets('a', 1));
-  expect(spies.map(({ mock }) => mock.calls.length)).toEqual([0, 0, 3]);
-  const stored = await find('c', { filter: { k: 'a' }, sort: { v: 1 } });
-  expect(upserted).toEqual(stored.map(({ _id, v }) => ({ index: v, _id })));
-  expect(await load(sets('b', 2))).toMatchObject({ n: 600, nModified: 1 });
-  // The validator would refuse a new document, but not the update of the existing one.
-  await run({ collMod: 'c', validator: { $or: [{ v: { $ne: 590 } }, { old: true }] } });
-  expect(await load(sets('x', 3))).toMatchObject({ n: 600, nModified: 1 });
-  expect(await find('c', { filter: { old: true } })).toMatchObject([{ v: 590, n: 3 }]);
-  const twice = [...sets('y', 4).slice(0, 20), ...sets('y', 5).slice(0, 20)];
-  expect(await load(twice)).toMatchObject({ n: 40, nModified: 20 });
-});
+test.each([true, false])(
+  'guarded upserts load in blocks until one has a match (ordered: %s)',
+  async (ordered) => {
+    await index({ k: 1, v: -1 }, { unique: true, sparse: true });
+    await run({ insert: 'c', documents: [{ k: ['b', 'x'], v: 590, old: true }] });
+    const { items } = endpoint('A').engine;
+    const spies = ['scan', 'modify', 'transact'].map((name) => vi.spyOn(items, name).mockClear());
+    const load = (updates) => run({ update: 'c', updates, ordered });
+    const { upserted } = await load(sets('a', 1));
+    expect(spies.map(({ mock }) => mock.calls.length)).toEqual([0, 0, 3]);
+    const stored = await find('c', { filter: { k: 'a' }, sort: { v: 1 } });
+    expect(upserted).toEqual(stored.map(({ _id, v }) => ({ index: v, _id })));
+    expect(await load(sets('b', 2))).toMatchObject({ n: 600, nModified: 1 });
+    // The validator would refuse a new document, but not the update of the existing one.
+    await run({ collMod: 'c', validator: { $or: [{ v: { $ne: 590 } }, { old: true }] } });
+    expect(await load(sets('x', 3))).toMatchObject({ n: 600, nModified: 1 });
+    expect(await find('c', { filter: { old: true } })).toMatchObject([{ v: 590, n: 3 }]);
+    const twice = [...sets('y', 4).slice(0, 20), ...sets('y', 5).slice(0, 20)];
+    expect(await load(twice)).toMatchObject({ n: 40, nModified: 20 });
+  },
+);
 
-test.each([0, 300])('a retry of a load with a match at %i inserts nothing, even without its index', async (v) => {
-  await index({ k: 1, v: 1 }, { unique: true });
-  await run({ insert: 'c', documents: [{ k: 'a', v, n: 1 }] });
-  const command = { update: 'c', updates: sets('a', 1), ordered: false, lsid: { id: `load ${v}` }, txnNumber: 1 };
-  const { upserted } = await run(command);
-  await run({ delete: 'c', deletes: [{ q: { v: { $ne: v } }, limit: 0 }] });
-  for (const next of [{ dropIndexes: 'c', index: '*' }, { ping: 1 }]) {
-    await run({ killAllSessions: [], $db: 'admin' });
-    expect(await run(command)).toMatchObject({ n: 600, upserted });
-    expect(await find('c')).toHaveLength(1);
-    await run(next);
-  }
-});
+test.each([0, 300])(
+  'a retry of a load with a match at %i inserts nothing, even without its index',
+  async (v) => {
+    await index({ k: 1, v: 1 }, { unique: true });
+    await run({ insert: 'c', documents: [{ k: 'a', v, n: 1 }] });
+    const command = {
+      update: 'c',
+      updates: sets('a', 1),
+      ordered: false,
+      lsid: { id: `load ${v}` },
+      txnNumber: 1,
+    };
+    const { upserted } = await run(command);
+    await run({ delete: 'c', deletes: [{ q: { v: { $ne: v } }, limit: 0 }] });
+    for (const next of [{ dropIndexes: 'c', index: '*' }, { ping: 1 }]) {
+      await run({ killAllSessions: [], $db: 'admin' });
+      expect(await run(command)).toMatchObject({ n: 600, upserted });
+      expect(await find('c')).toHaveLength(1);
+      await run(next);
+    }
+  },
+);
 
 test('a retry of upserts inserts nothing, although their documents are gone', async () => {
   await index({ k: 1 });

@@ -56,7 +56,9 @@ test('regions that load the same documents in blocks keep one of each, with the 
   const keys = Array.from({ length: 30 }, (_, k) => k);
   cutAll();
   for (const [name, from] of Object.entries({ A: 0, B: 10 })) {
-    const updates = keys.slice(from, from + 20).map((k) => ({ q: { k }, u: { $set: { [name]: 1 } }, upsert: true }));
+    const updates = keys
+      .slice(from, from + 20)
+      .map((k) => ({ q: { k }, u: { $set: { [name]: 1 } }, upsert: true }));
     expect((await run(name, { update: c, updates })).upserted).toHaveLength(20);
   }
   const merged = (await healed()).map(({ k, A, B }) => [k, A, B]).sort(([a], [b]) => a - b);
