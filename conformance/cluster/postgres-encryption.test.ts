@@ -5,12 +5,14 @@ import { once } from 'node:events';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
+import { CosmosClient } from '@azure/cosmos';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { loggerOf } from '../../src/base/index.ts';
 import { remoteHome } from '../../src/cluster/index.ts';
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
 import { loadLogEngine, ObjectEngine, ObjectStorage, readKeyFile } from '../../src/log/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../src/runtime/index.ts';
+import { SUBSCRIPTION } from '../harness/provider.ts';
 import { ENTRY } from './real-cluster.ts';
 import { clientAt } from './sdk-load.ts';
 import { freePort, SingleServers } from './single-servers.ts';
@@ -94,17 +96,23 @@ test('packs, large entries and checkpoints in object storage are unreadable, and
   await next.log.close();
 });
 
+const GROUP = `subscriptions/${SUBSCRIPTION}/resourceGroups/orrery`;
+const TENANT = `${GROUP}/providers/Microsoft.DocumentDB/databaseAccounts/shop`;
+
 async function startCluster() {
   const etcd = `127.0.0.1:${await freePort()}`;
   const urls = [`--listen-client-urls=http://${etcd}`, `--advertise-client-urls=http://${etcd}`];
   servers.run('etcd', ['--data-dir=etcd', '--listen-peer-urls=http://127.0.0.1:0', ...urls]);
   await eventually(async () => expect((await fetch(`http://${etcd}/health`)).ok).toBe(true));
-  const plan = [`--directory=etcd://${etcd}`, '--region=A=http://127.0.0.1', `--key=${WELL_KNOWN_KEY}`];
+  const plan = [`--directory=etcd://${etcd}`, '--region=West US=http://127.0.0.1', `--key=${WELL_KNOWN_KEY}`];
   await promisify(execFile)(process.execPath, [ENTRY, 'cluster', 'init', `${servers.path}/prod`, ...plan]);
   const ports = { a: await freePort(), b: await freePort(), c: await freePort() };
+  // A tenant's port follows from that of the node.
+  const port = await freePort();
   const run = (name: string, ...keys: string[]) => {
     const child = spawn(process.execPath, [
-      ...[ENTRY, 'node', '--json', '--port=0', '--apis=sql', `--cluster=${servers.path}/prod/A.json`],
+      ...[ENTRY, 'node', '--json', '--apis=sql', `--cluster=${servers.path}/prod/West-US.json`],
+      `--port=${name === 'a' ? port : 0}`,
       ...[`--data=${servers.path}/${name}-${randomUUID()}`, `--advertise=127.0.0.1:${ports[name]}`],
       ...[`--log=${url}`, '--log-durability=managed', '--checkpoint-bytes=50000', '--no-rate-limit'],
       ...(keys.length > 0 ? [`--encryption-key-file=${keyFile(name, ...keys)}`] : []),
@@ -124,11 +132,11 @@ async function startCluster() {
     const { kvs } = await (await fetch(`http://${etcd}/v3/kv/range`, { method: 'POST', body })).json();
     return kvs.map(({ value }) => atob(JSON.parse(atob(value)).inline ?? '')).join();
   };
-  return { run, directory };
+  return { run, directory, port };
 }
 
 test('a cluster turns encryption on node by node, rotates while it runs, and refuses other keys', async () => {
-  const { run, directory } = await startCluster();
+  const { run, directory, port } = await startCluster();
   const databaseAt = async (node) => clientAt((await node.ready).endpoint).database('d');
   const put = async (node, name: string) => {
     const { container } = await (await databaseAt(node)).containers.createIfNotExists({
@@ -166,6 +174,20 @@ test('a cluster turns encryption on node by node, rotates while it runs, and ref
   keyFile('b', NEW, OLD);
   await eventually(async () => expect(await keysInUse(a)).toEqual([expect.not.stringContaining(oldId)]));
   await put(a, 'second-secret');
+  const tenantUrl = `${(await a.ready).management}${TENANT}`;
+  const properties = { databaseAccountOfferType: 'Standard', locations: [{ locationName: 'West US' }] };
+  const manage = (method: string, path: string, body?: object) =>
+    fetch(`${tenantUrl}${path}?api-version=2025-10-15`, { method, body: JSON.stringify(body) });
+  const endpoint = `http://127.0.0.1:${port + 1000}`;
+  expect((await manage('PUT', '', { location: 'West US', properties })).ok).toBe(true);
+  await eventually(async () => {
+    const { primaryMasterKey: key } = await (await manage('POST', '/listKeys')).json();
+    const client = new CosmosClient({ endpoint, key, connectionPolicy: { enableEndpointDiscovery: false } });
+    onTestFinished(() => client.dispose());
+    const { database } = await client.databases.createIfNotExists({ id: 'tenant-secret' });
+    const { container } = await database.containers.createIfNotExists({ id: 'c', partitionKey: '/id' });
+    await container.items.upsert({ id: 'tenant-secret' });
+  });
   const sealed = "SELECT FROM orrery_blob WHERE name ~ '^\\d.*checkpoint.sealed$'";
   await eventually(async () => expect((await admin.query(sealed)).rowCount).toBeGreaterThan(0));
   expect(await isReadable('-secret')).toEqual([false, false]);

@@ -4,7 +4,7 @@ import { CosmosDBManagementClient } from '@azure/arm-cosmosdb';
 import { CosmosClient } from '@azure/cosmos';
 import type { ServerProcess } from './server-process.ts';
 
-const SUBSCRIPTION = '00000000-0000-0000-0000-000000000000';
+export const SUBSCRIPTION = '00000000-0000-0000-0000-000000000000';
 
 const credentialOf = (token: string) => ({
   getToken: async () => ({ token, expiresOnTimestamp: Date.now() + 3_600_000 }),
