@@ -109,7 +109,7 @@ export class Governor {
   /** Undefined if the container does not exist. @throws DatabaseError `TooManyRequests` */
   admit(operation: string, request: ChargedRequest, nowMs: number): Ticket | undefined {
     const record = this.#options.directory.findContainer(request.path.database, request.path.container);
-    if (record === undefined || record.dropped !== undefined) return undefined;
+    if (record === undefined || (record.dropped ?? record.staged) !== undefined) return undefined;
     if (isProbeContainer(record)) throw ownerNotFound();
     const container = this.#ledgerOf(record, nowMs);
     const ledger = container.operations.get(operation) ?? this.#addOperation(container, operation);
@@ -164,7 +164,7 @@ export class Governor {
 
   #budgetsOf(request: ChargedRequest, nowMs: number): readonly Budget[] {
     const record = this.#options.directory.findContainer(request.path.database, request.path.container);
-    if (record === undefined || record.dropped !== undefined) return [];
+    if (record === undefined || (record.dropped ?? record.staged) !== undefined) return [];
     return ownBudgets(request, record, this.#ledgerOf(record, nowMs));
   }
 

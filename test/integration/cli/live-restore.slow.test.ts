@@ -21,6 +21,8 @@ test("a restore reads and sends bytes by its container's size, not by the accoun
   }
   const path = folder();
   expect(await run(backup, '--to', path, '--management', server.management)).toMatchObject({ code: 0 });
+  // The containers' 400 RU/s do not bind a restore.
+  await server.ask('PATCH /account', { body: JSON.stringify({ rateLimit: true }) });
 
   async function costOf(database: string) {
     const cost = { read: 0, sent: 0 };
