@@ -73,11 +73,12 @@ export function stolenSeconds() {
   return Number(readFileSync('/proc/stat', 'latin1').split(/ +/, 9)[8]) / TICKS_PER_SECOND;
 }
 
-/** Megabytes: the peak of resident memory, and what of it now is private (not shared, not files). */
+/** Megabytes: resident memory, its peak, and what of it now is private (not shared, not files). */
 export function memory(pid) {
-  const sum = { peakMb: 0, privateMb: 0 };
+  const sum = { residentMb: 0, peakMb: 0, privateMb: 0 };
   for (const one of processTree(pid)) {
     const status = readFileSync(`/proc/${one}/status`, 'utf8');
+    sum.residentMb += Number(/^VmRSS:\s+(\d+)/m.exec(status)?.[1] ?? 0) / 1024;
     sum.peakMb += Number(/^VmHWM:\s+(\d+)/m.exec(status)?.[1] ?? 0) / 1024;
     sum.privateMb += Number(/^RssAnon:\s+(\d+)/m.exec(status)?.[1] ?? 0) / 1024;
   }

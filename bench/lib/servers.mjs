@@ -126,6 +126,7 @@ async function timeStart(startOn, data) {
   return Object.assign(new Server(child, port, seconds, data), {
     apis: event?.apis,
     management: event?.management,
+    regions: event?.regions,
   });
 }
 

@@ -8,7 +8,7 @@ import { readyLine, startProcess } from './program.mjs';
 import { requireProgram } from './requirements.mjs';
 
 /** Returns `send(method, target, body, headers)`, which signs with SharedKeyLite. */
-function tableClient(endpoint, key) {
+export function tableClient(endpoint, key) {
   return async (method, target, body = '', extra = {}) => {
     const url = new URL(endpoint + target);
     const date = new Date().toUTCString();

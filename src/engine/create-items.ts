@@ -71,6 +71,7 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
     sessionDeadlineMs: options.sessionDeadlineMs,
     backpressureTimeoutMs: options.backpressureTimeoutMs,
     backpressure: () => options.readyToWrite?.() ?? host.backpressure(),
+    pacer: options.pacer,
   });
   const context = { runtime, region, directory, host, containers, items, attempts, operationTimeoutMs };
   const scripts = new ScriptOperations({ ...context, runner, seal, openSource });

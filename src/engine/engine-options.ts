@@ -7,6 +7,7 @@ import type { ScriptRunner } from '../script/index.ts';
 import type { Peer } from './conflicts/conflict-barrier.ts';
 import type { Forwarder } from './consistency/forwarding.ts';
 import type { LevelGate } from './consistency/level-gate.ts';
+import type { ItemOperationsOptions } from './items/item-operations.ts';
 import type { OtherShards } from './items-interface.ts';
 import type { SharedBudgets } from './throughput/shared-budgets.ts';
 import type { VoteLinks } from './transactions/votes.ts';
@@ -42,6 +43,8 @@ export interface EngineOptions {
   readonly sessionDeadlineMs: number;
   /** How long a write waits while the store lags too far behind, in milliseconds. */
   readonly backpressureTimeoutMs: number;
+  /** Slows writers while another region cannot keep up with them. */
+  readonly pacer?: ItemOperationsOptions['pacer'];
   /** Resolves when fenced writes have been rolled back; undefined when none has to be. */
   readonly rolledBack?: (() => Promise<void> | undefined) | undefined;
   /**

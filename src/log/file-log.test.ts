@@ -5,6 +5,7 @@ import { createNodeRuntime, type Disk, sleep } from '../runtime/index.ts';
 import { type FileLog, openFileLog } from './file-log.ts';
 import { GROUP_HEADER_BYTES } from './frame.ts';
 import { LogDamagedError, LogLockedError, LogVersionError } from './log.ts';
+import { SegmentFiles } from './segment-files.ts';
 import { DATA_START, encodeSegmentHeader, segmentPath } from './segment-header.ts';
 
 // Simulated syncs take real milliseconds here, and the machine may be busy.
@@ -710,3 +711,24 @@ test('entries read from the tail cache stay intact while much more is written', 
   expect(given).toEqual(await log.read(1, 1, 1 << 20));
   await log.close();
 });
+
+test.each([1_000, 12_000])(
+  'scattered entries of %i bytes are read from the disk in a few rounds',
+  async (bytes) => {
+    const log = await openOn(newDisk({ latency: { readMs: [2, 2] } }), { segmentBytes: 8 << 20 });
+    const entries = Array.from({ length: 40 }, (_, n) => Buffer.alloc(bytes + n, n));
+    for (const [lsn, entry] of entries.entries())
+      await Promise.all([log.append(1, lsn, [entry]), log.append(2, lsn, [Buffer.alloc(50_000)])]);
+    const { read } = SegmentFiles.prototype;
+    let [running, rounds] = [0, 0];
+    const spy = vi.spyOn(SegmentFiles.prototype, 'read').mockImplementation(function (...all) {
+      if (running++ === 0) rounds++;
+      return read.apply(this, all).finally(() => running--);
+    });
+    const found = await log.read(1, 1, 1 << 20).finally(() => spy.mockRestore());
+    expect(found.length).toBe(entries.length);
+    expect(Buffer.concat(found).equals(Buffer.concat(entries))).toBe(true);
+    expect(rounds).toBeLessThan(5);
+    await log.close();
+  },
+);

@@ -23,6 +23,8 @@ const READ_BYTES_MIN = 16 << 10;
 const READ_BYTES_MAX = 1 << 20;
 /** Reading through this many bytes of other partitions costs less than a second read. */
 const GAP_BYTES_MAX = 32 << 10;
+/** The most chunks that one `read` asks the disk for at once. */
+const CHUNKS_AHEAD_MAX = 64;
 const POINTS_CACHE_BYTES = 8 << 20;
 
 /** A segment as readers see it, whether sealed or active. */
@@ -173,14 +175,38 @@ export class StreamReader {
   /** Reads entries from one segment, up to `last` or the batch's byte limit. */
   async #readFrom(place: ReadableSegment, harvest: ReadBatch, last: Lsn): Promise<void> {
     const cursor = new Cursor(place.points, lastPointAt(place.points, harvest.next));
+    /** The chunks that were requested in advance, by their start. */
+    const ahead = new Map<number, { readonly length: number; readonly chunk: Promise<Chunk> }>();
     let needed = 0;
     for (;;) {
-      const length = Math.max(needed, chunkLength(place, cursor.point, harvest.bytesMax - harvest.bytes));
+      const budget = harvest.bytesMax - harvest.bytes;
+      const early = ahead.get(cursor.offset);
+      ahead.delete(cursor.offset);
+      const length =
+        early?.length ??
+        Math.max(needed, runAt(place, cursor.point, budget).length + slackOf(harvest, needed));
       // There must be no `await` between getting a cached chunk and its last use.
-      const chunk =
-        this.#cachedChunk(place, cursor.offset) ?? (await this.#readChunk(place, cursor.offset, length));
+      let chunk = this.#cachedChunk(place, cursor.offset);
+      if (chunk === undefined) {
+        const reading = early?.chunk ?? this.#readChunk(place, cursor.offset, length);
+        // Each read takes a turn of the event loop, in which every client can append an entry. A reader of
+        // scattered entries would never catch up with them, if it read one chunk at a time.
+        if (needed > 0 && ahead.size === 0 && early === undefined) {
+          const entryBytes = Math.max(needed, harvest.entries.at(-1)?.length ?? 0);
+          for (const run of runsAfter(place, cursor.point, { budget, entryBytes, last })) {
+            const next = this.#readChunk(place, run.start, run.length);
+            next.catch(() => undefined);
+            ahead.set(run.start, { length: run.length, chunk: next });
+          }
+        }
+        chunk = await reading;
+      }
       needed = takeEntries(place, cursor, chunk, harvest, last);
       if (needed === DONE) return;
+      for (const start of ahead.keys()) {
+        if (start >= cursor.offset) break;
+        ahead.delete(start);
+      }
       const isWhole = chunk.isCached || chunk.buffer.length < length;
       // A frame that the chunk cuts off is read again from its start. If it is still incomplete although
       // enough bytes were requested, its length is corrupt.
@@ -200,21 +226,53 @@ export class StreamReader {
   }
 }
 
+/** How far the last entry of a chunk may reach beyond it, judging by the entries so far. */
+function slackOf({ entries, bytesMax, bytes }: ReadBatch, needed: number): number {
+  const entryBytes = Math.max(needed, entries.at(-1)?.length ?? 0);
+  return entryBytes > POINT_DISTANCE && bytes + entryBytes < bytesMax ? entryBytes : 0;
+}
+
 function isHungry(harvest: ReadBatch): boolean {
   return harvest.entries.length === 0 || harvest.bytes < harvest.bytesMax;
 }
 
-/** How much to read from a point: up to the budget, but not across long runs of other partitions' entries. */
-function chunkLength({ points }: ReadableSegment, first: number, budget: number): number {
+/** Neighbouring points that one read covers. `next` is the first point after them. */
+interface Run {
+  readonly start: number;
+  readonly length: number;
+  readonly next: number;
+}
+
+/** The runs after the one at point `first`, as far as entries of about `entryBytes` fit into the budget. */
+function runsAfter(
+  place: ReadableSegment,
+  first: number,
+  { budget, entryBytes, last }: { readonly budget: number; readonly entryBytes: number; readonly last: Lsn },
+): Run[] {
+  const runs: Run[] = [];
+  const end = lastPointAt(place.points, last) + 1;
+  const bytesUpTo = (point: number): number => (point - first) * Math.max(entryBytes, POINT_DISTANCE);
+  let { next } = runAt(place, first, budget);
+  while (next < end && bytesUpTo(next) < budget && runs.length < CHUNKS_AHEAD_MAX) {
+    const run = runAt(place, next, budget - bytesUpTo(next));
+    runs.push({ ...run, length: run.length + entryBytes });
+    next = run.next;
+  }
+  return runs;
+}
+
+/** What to read from a point: up to the budget, but not across long runs of other partitions' entries. */
+function runAt({ points }: ReadableSegment, first: number, budget: number): Run {
   const limit = Math.min(Math.max(budget, READ_BYTES_MIN), READ_BYTES_MAX);
   const start = points.offset(first);
   let end = start + POINT_DISTANCE;
-  for (let index = first + 1; index < points.count && end - start < limit; index++) {
+  let index = first + 1;
+  for (; index < points.count && end - start < limit; index++) {
     if (points.offset(index) - end > GAP_BYTES_MAX) break;
     end = points.offset(index) + POINT_DISTANCE;
   }
   // The last entry begins before `end` and usually goes a little further.
-  return end - start + POINT_DISTANCE;
+  return { start, length: end - start + POINT_DISTANCE, next: index };
 }
 
 /** A position among a segment's frames, which uses one partition's points to skip the others' entries. */

@@ -12,7 +12,7 @@ import {
   serveForwarding,
 } from '../engine/index.ts';
 import type { PartitionHost } from '../partition/index.ts';
-import { type Levels, type Replication, startReplication } from '../replication/index.ts';
+import { type Levels, type Replication, startReplication, type WritePacer } from '../replication/index.ts';
 import type { NetworkListener } from '../runtime/index.ts';
 import { membersOf, neighboursOf } from './account-facts.ts';
 import { PartArrivals } from './part-arrivals.ts';
@@ -28,6 +28,7 @@ interface RegionParts {
   readonly origin: Origin;
   readonly host: PartitionHost;
   readonly levels: Levels;
+  readonly pacer: WritePacer;
   readonly clock: RegionClock;
   readonly storage: RegionStorage | undefined;
 }
@@ -82,7 +83,7 @@ export class RegionPeers {
 
   #startReplication(): Promise<Replication> {
     const { runtime, network, directory, region, listenAddresses, addressesOf, onFailed } = this.#options;
-    const { origin, host, levels, clock, storage } = this.#region;
+    const { origin, host, levels, pacer, clock, storage } = this.#region;
     return startReplication({
       runtime,
       network,
@@ -97,6 +98,7 @@ export class RegionPeers {
       retired: () => directory.state.retiredOrigins,
       table: host,
       levels,
+      pacer,
       clocks: clock.peers,
       onReport: (partition, peer, vector) =>
         this.stability.observe(partition, peer, directory.state.epoch, vector.clone()),

@@ -7,7 +7,7 @@ import { type AccountChange, type AccountState, shownRole } from '../account/ind
 import type { Dot, Origin } from '../causality/index.ts';
 import { createEngine, type Engine, type EngineParts } from '../engine/index.ts';
 import { PartitionHost, type PartitionReader, type PartitionTable } from '../partition/index.ts';
-import { Levels } from '../replication/index.ts';
+import { Levels, WritePacer } from '../replication/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import { endsItemsOf, levelDemand, originOf, peersOf } from './account-facts.ts';
 import { dropForgotten } from './forgotten-partitions.ts';
@@ -30,6 +30,8 @@ const SESSION_TIMEOUT_MS = 1000;
 const SESSION_DEADLINE_SHARE = 0.98;
 /** Backpressure gives up before the timeout, which would leave the write's outcome unknown. */
 const BACKPRESSURE_SHARE = 0.8;
+/** The longest that a lagging region delays a write. It fits beside the wait for backpressure. */
+const PACING_SHARE = 0.1;
 const OPERATION_TIMEOUT_MS = 5000;
 
 /** Resolves when its partitions are open and replication has begun, not when it has caught up. */
@@ -51,6 +53,7 @@ class RegionNode implements Region {
   readonly #peers: RegionPeers;
   readonly #jobs: RegionJobs;
   readonly #levels: Levels;
+  readonly #pacer: WritePacer;
   readonly #takeover: Takeover;
   readonly #clock: RegionClock;
   readonly runtime: Runtime;
@@ -76,7 +79,10 @@ class RegionNode implements Region {
     });
     const { origin } = this;
     const [host, levels, clock] = [this.#host, this.#levels, this.#clock];
-    this.#peers = new RegionPeers(options, { origin, host, levels, clock, storage });
+    const timeoutMs = Math.min(OPERATION_TIMEOUT_MS, options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS);
+    const pacer = new WritePacer(runtime, timeoutMs * PACING_SHARE);
+    this.#pacer = pacer;
+    this.#peers = new RegionPeers(options, { origin, host, levels, pacer, clock, storage });
     const [takeover, peers] = [this.#takeover, this.#peers];
     this.#permission = new WritePermission(options, { origin, storage, takeover, levels, peers, clock });
     this.#parts = createEngine({
@@ -88,6 +94,7 @@ class RegionNode implements Region {
       host: this.#host,
       forwarder: this.#peers.forwarder,
       gate: this.#levels,
+      pacer,
       operationTimeoutMs: options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS,
       decidesConflicts: (partition) => this.#permission.decidesConflicts(partition),
       peersOf: ({ number }) => peersOf(directory.state, this.origin, this.#peers.replication, number),
@@ -249,6 +256,7 @@ class RegionNode implements Region {
       lease: this.#levels.leases.areNeeded ? this.#levels.leases.status() : undefined,
       quorum: isStrong ? { epoch: quorum.epoch, size: quorum.origins.length } : undefined,
       clockCorrectionMs: this.#clock.peers.correctionMs,
+      pacedWrites: this.#pacer.delayed,
       clockRefusals: this.#clock.hybrid.refused,
       storage: this.storage?.status(),
       ...this.#host.memory(),

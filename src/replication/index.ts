@@ -9,8 +9,8 @@
  * source only for that source's own writes, and asks all sources for those of a region that it cannot reach.
  *
  * Pullers also report what they hold durably. Those reports tell the write region when a Strong write is
- * committed, and how far a region lags at BoundedStaleness. At both levels a region reads locally only under
- * a lease, which it requests in its periodic heartbeat (the `ask` message, or *question*).
+ * committed, and how far a region lags, which paces the writers. At Strong and BoundedStaleness a region
+ * reads locally only under a lease, which it requests in its heartbeat (the `ask` message, or *question*).
  *
  * - `pull` has both ends of a session, and the buffers that put entries into causal order.
  * - `consistency` has the commit point, the quorum set, the staleness bound and the read leases.
@@ -32,3 +32,4 @@ export {
   type ListedLinkFault,
 } from './transport/links.ts';
 export { TransferClient, TransferError } from './transport/transfer.ts';
+export { WritePacer } from './write-pacer.ts';

@@ -43,8 +43,22 @@ export class PeerProgress {
       this.#giveUpDisk(problem);
       return;
     }
-    const onSeen = (ms: number, count: number) => this.visibility.note(origin, ms, count, relayedAgeMs);
+    const seen = { count: 0, ms: 0 };
+    const onSeen = (ms: number, count: number) => {
+      this.visibility.note(origin, ms, count, relayedAgeMs);
+      seen.count += count;
+      seen.ms = ms;
+    };
     if (!levels.reported(partition, origin, vector, onSeen)) return;
+    if (seen.count > 0) {
+      const linksMs = Math.max(this.visibility.roundTripMs(origin) ?? 0, 2 * (relayedAgeMs ?? 0));
+      const backlog = (table.get(partition)?.vector.get(self.origin) ?? 0) - vector.get(self.origin);
+      this.#options.pacer?.confirmed(partition, origin, {
+        count: seen.count,
+        lagMs: seen.ms - linksMs,
+        backlog,
+      });
+    }
     const step = {
       vector,
       atMs: this.#options.runtime.monotonicMs() - (relayedAgeMs ?? this.visibility.wayMs(origin)),

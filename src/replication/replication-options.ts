@@ -6,6 +6,7 @@ import type { Levels } from './consistency/levels.ts';
 import type { FeedOptions } from './pull/feed.ts';
 import type { JointDeliveryOptions } from './pull/joint-delivery.ts';
 import type { Member, PullLinkOptions } from './pull/pull-link.ts';
+import type { WritePacer } from './write-pacer.ts';
 
 export interface ReplicationOptions extends Pick<JointDeliveryOptions, 'partitionsOf'> {
   /** Absent where the account has one shard. */
@@ -44,6 +45,8 @@ export interface ReplicationOptions extends Pick<JointDeliveryOptions, 'partitio
   readonly clocks?: PeerClocks;
   /** This region's part in the account's consistency level. It receives the other regions' positions. */
   readonly levels: Levels;
+  /** Learns how far the other regions lag behind this region's writes. */
+  readonly pacer?: Pick<WritePacer, 'confirmed' | 'dropped'>;
   /** Called when a member is known to have durably applied `vector`. Clone the vector to retain it. */
   readonly onReport?: (partition: PartitionNumber, origin: Origin, vector: VersionVector) => void;
   /**

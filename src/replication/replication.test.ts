@@ -468,3 +468,18 @@ async function storm(deployment: Deployment, rounds: number): Promise<void> {
   }
   for (const name of down) await deployment.restart(name);
 }
+
+test('a region keeps up with two writers whose large entries depend on each other in many partitions', async () => {
+  const deployment = await Deployment.start({ names: ABC, partitions: 5, latencyMs: 2, diskMs: 60 });
+  await deployment.run(1_000);
+  for (let round = 0; round < 60; round++) {
+    for (let number = 1; number <= 5; number++) {
+      deployment.write('A', number, 12_000);
+      deployment.write('B', 6 - number, 12_000);
+    }
+    await deployment.run(round === 10 ? 0 : 40);
+    if (round === 10) deployment.replication('C').pause();
+    if (round === 50) deployment.replication('C').resume();
+  }
+  expect(await deployment.until(() => deployment.isEqual())).toBeLessThan(1_500);
+});

@@ -74,6 +74,12 @@ export class Replication {
       onStarved: (number) => {
         for (const link of this.#sources.links.values()) link.askBeyondWindow(number);
       },
+      onAbsent: (number, origin) => {
+        const links = [...this.#sources.links.values()];
+        const blocked = links.filter((link) => link.wants.includes(origin) && link.isBlocked);
+        for (const link of blocked) link.askBeyondWindow(number);
+        return blocked.length > 0;
+      },
       onInterrupted: () => {
         this.#intake.reset();
         this.restart('a partition of a transaction was split or dropped');
@@ -142,6 +148,7 @@ export class Replication {
     for (const feed of this.#feeds.all) feed.session.markDropped(number);
     this.#intake.drop(number);
     this.#options.levels.dropped(number);
+    this.#options.pacer?.dropped(number);
   }
 
   #receiveFailed(error: unknown): void {

@@ -176,6 +176,8 @@ export interface RegionMetrics {
   readonly clockCorrectionMs: number;
   /** The number of remote timestamps not adopted because they exceeded the drift limit. */
   readonly clockRefusals: number;
+  /** The number of writes that waited for a lagging region. Older nodes omit it. */
+  readonly pacedWrites?: number;
   /** Bytes of items in the read cache; `dirtyBytes` counts those awaiting a flush. */
   readonly cachedBytes: number;
   readonly dirtyBytes: number;

@@ -44,11 +44,12 @@ export class MetricsSum {
 /** Gauges, and the lists of containers, ranges and peers, are those of the last reading. */
 function withOffset({ last, offset }: ShardHistory): RegionMetrics {
   if (offset === undefined) return last;
-  const { operations, usage, peers, clockRefusals } = addMetrics(last, offset);
+  const { operations, usage, peers, clockRefusals, pacedWrites = 0 } = addMetrics(last, offset);
   return {
     ...last,
     operations,
     clockRefusals,
+    pacedWrites,
     peers: last.peers.map((peer, place) => ({ ...peer, visibility: peers[place]?.visibility })),
     usage: {
       ...usage,

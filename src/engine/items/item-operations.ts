@@ -85,6 +85,10 @@ export interface ItemOperationsOptions extends SessionWaitOptions {
   readonly operationTimeoutMs: number;
   /** Resolves when the store has room for more writes; undefined when it has. */
   readonly backpressure: () => Promise<void> | undefined;
+  /** `admit` resolves when the partition may take a write; undefined when it may now. */
+  readonly pacer?:
+    | { isPacing(partition: number): boolean; admit(partition: number): Promise<void> | undefined }
+    | undefined;
 }
 
 type DecideIn = (
@@ -384,13 +388,13 @@ export class ItemOperations {
     isModelWrite = false,
   ): ItemLocation | Promise<ItemLocation> {
     if (!isModelWrite) refusePlainWrite(handle);
-    const { directory, region, containers, backpressure } = this.#options;
+    const { directory, region, containers, backpressure, pacer } = this.#options;
     demandWriteRole(directory.state, region);
     const partition = containers.partition(handle, record);
     // In a single-write account the write region has everything by definition.
     const demand = directory.state.multipleWriteRegions ? sessionDemand(record, context) : undefined;
     const isAtHand = !(partition instanceof Promise) && demand === undefined && backpressure() === undefined;
-    if (isAtHand) return { handle, record, partition, key };
+    if (isAtHand && pacer?.isPacing(record.number) !== true) return { handle, record, partition, key };
     return this.#waitForWrite({ handle, record, key }, partition, demand, context);
   }
 
@@ -424,7 +428,7 @@ export class ItemOperations {
     demand: VersionVector | undefined,
     context: RequestContext,
   ): Promise<ItemLocation> {
-    const { runtime, backpressure, backpressureTimeoutMs } = this.#options;
+    const { runtime, backpressure, backpressureTimeoutMs, pacer } = this.#options;
     let place = { handle: where.handle, record: where.record, key: where.key, partition: await opening };
     if (demand !== undefined) {
       const request = this.#dated(context);
@@ -436,6 +440,8 @@ export class ItemOperations {
       });
       if (!isReached) throw this.sessionNotAvailable(place);
     }
+    const paced = pacer?.admit(place.record.number);
+    if (paced !== undefined) await paced;
     const waiting = backpressure();
     if (waiting !== undefined) await withinTimeout(runtime, waiting, backpressureTimeoutMs);
     return place;

@@ -41,6 +41,8 @@ export class CausalBuffer<Owner> {
   readonly #waiting = new Map<Origin, Map<number, Waiting<Owner>>>();
   #waitingCount = 0;
   #waitingBytes = 0;
+  /** The part of `#waitingBytes` in each owner's window. */
+  readonly #blocked = new Map<Owner, number>();
   #ready: Uint8Array[] = [];
   #shares = new Map<Owner, number>();
 
@@ -55,6 +57,22 @@ export class CausalBuffer<Owner> {
 
   get waitingBytes(): number {
     return this.#waitingBytes;
+  }
+
+  waitingBytesOf(owner: Owner): number {
+    return this.#blocked.get(owner) ?? 0;
+  }
+
+  /** The next writes of other origins on which waiting entries depend, and which have not arrived. */
+  absent(): Dot[] {
+    const absent: Dot[] = [];
+    for (const origin of this.#waiting.keys()) {
+      for (const [other, n] of this.#next(origin)?.head.context.entries() ?? []) {
+        const next = this.#frontier.get(other) + 1;
+        if (n >= next && this.#next(other) === undefined) absent.push({ origin: other, n: next });
+      }
+    }
+    return absent;
   }
 
   /** Whether the next entry of some origin is missing, or depends on one that has not arrived. */
@@ -139,6 +157,7 @@ export class CausalBuffer<Owner> {
       }
     }
     this.#waiting.clear();
+    this.#blocked.clear();
     this.#waitingCount = 0;
     this.#waitingBytes = 0;
     this.#ready = [];
@@ -148,6 +167,7 @@ export class CausalBuffer<Owner> {
 
   /** Drops the entries that only this session sent. Call it when the session ends. */
   disown(owner: Owner): void {
+    this.#blocked.delete(owner);
     for (const [origin, queue] of this.#waiting) {
       for (const [n, entry] of queue) {
         const at = entry.owners.indexOf(owner);
@@ -198,6 +218,7 @@ export class CausalBuffer<Owner> {
     if (known !== undefined) {
       if (known.owners.includes(owner)) return false;
       known.owners.push(owner);
+      this.#block(owner, bytes.length);
       return true;
     }
     // A view would keep all of its frame in memory for as long as this one entry waits.
@@ -205,7 +226,12 @@ export class CausalBuffer<Owner> {
     queue.set(n, { bytes: kept, head, owners: [owner], sinceMs: nowMs });
     this.#waitingCount++;
     this.#waitingBytes += bytes.length;
+    this.#block(owner, bytes.length);
     return true;
+  }
+
+  #block(owner: Owner, bytes: number): void {
+    this.#blocked.set(owner, this.waitingBytesOf(owner) + bytes);
   }
 
   /**
@@ -255,6 +281,7 @@ export class CausalBuffer<Owner> {
     if (queue?.size === 0) this.#waiting.delete(origin);
     this.#waitingCount--;
     this.#waitingBytes -= entry.bytes.length;
+    for (const owner of entry.owners) this.#block(owner, -entry.bytes.length);
   }
 }
 

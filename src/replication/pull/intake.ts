@@ -8,7 +8,10 @@ import { type EntryOwner, type LaneOptions, PartitionLane } from './partition-la
 
 export type { EntryOwner } from './partition-lane.ts';
 
-export interface IntakeOptions extends LaneOptions, JointDeliveryOptions {}
+export interface IntakeOptions extends LaneOptions, JointDeliveryOptions {
+  /** Entries wait for the origin's next one. Returns whether a source was asked to exceed its window. */
+  readonly onAbsent?: (partition: PartitionNumber, origin: Origin) => boolean;
+}
 
 /**
  * Delivers the entries of all sessions to the partitions. Each partition receives one batch at a time, in
@@ -18,6 +21,8 @@ export interface IntakeOptions extends LaneOptions, JointDeliveryOptions {}
 export class Intake {
   readonly #options: IntakeOptions;
   readonly #lanes = new Map<PartitionNumber, PartitionLane>();
+  /** Includes every lane with waiting entries. */
+  readonly #blocked = new Set<PartitionLane>();
   readonly #joint: JointDelivery;
   #isClosed = false;
 
@@ -37,6 +42,13 @@ export class Intake {
   /** Bytes being received. */
   get receivingBytes(): number {
     return this.#sum((lane) => lane.receivingBytes);
+  }
+
+  /** The bytes of the session's entries that wait for others. */
+  waitingBytesOf(owner: EntryOwner): number {
+    let bytes = 0;
+    for (const lane of this.#blocked) bytes += lane.buffer.waitingBytesOf(owner);
+    return bytes;
   }
 
   #sum(of: (lane: PartitionLane) => number): number {
@@ -64,6 +76,21 @@ export class Intake {
     if (lane !== undefined) lane.isAskedFor = false;
     this.#joint.advance();
     lane?.kick();
+    if (lane !== undefined && lane.buffer.waitingCount > 0) this.#blocked.add(lane);
+  }
+
+  /**
+   * Sources take the partitions in turns, so two of them can each fill their window with entries that wait
+   * for the other's. This asks for what those entries need. Call it after each frame of entries.
+   */
+  askForAbsent(): void {
+    for (const lane of this.#blocked) {
+      if (lane.buffer.waitingCount === 0) this.#blocked.delete(lane);
+      for (const { origin, n } of lane.buffer.absent()) {
+        if (lane.asked.get(origin) !== n && this.#options.onAbsent?.(lane.partition.number, origin) === true)
+          lane.asked.set(origin, n);
+      }
+    }
   }
 
   /**
@@ -71,7 +98,9 @@ export class Intake {
    */
   tick(): void {
     for (const lane of this.#lanes.values()) lane.isAskedFor = false;
+    for (const lane of this.#blocked) lane.asked.clear();
     this.#joint.advance();
+    this.askForAbsent();
   }
 
   /** See `JointDelivery.arrivalOf`. */
@@ -145,7 +174,10 @@ export class Intake {
     if (partition === undefined) return undefined;
     let lane = this.#lanes.get(number);
     if (lane === undefined) {
-      lane = new PartitionLane(partition, this.#options, () => this.#joint.advance());
+      lane = new PartitionLane(partition, this.#options, () => {
+        this.#joint.advance();
+        this.askForAbsent();
+      });
       this.#lanes.set(number, lane);
     }
     return lane;

@@ -1,4 +1,4 @@
-import type { Dot } from '../../causality/index.ts';
+import type { Dot, Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { ReplicatedPartition, RequiredPart } from '../../partition/index.ts';
@@ -32,6 +32,8 @@ export class PartitionLane {
   isJoined = false;
   /** The sources were asked to exceed their windows for this lane, and nothing has come since. */
   isAskedFor = false;
+  /** By origin, the absent write for which its sources were last asked to exceed their windows. */
+  readonly asked = new Map<Origin, number>();
   receivingBytes = 0;
   settled: Promise<void> = Promise.resolve();
 

@@ -3,6 +3,7 @@ import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';
 import type { PartitionTable } from '../../partition/index.ts';
 import type { Cancel, Channel, Network, Runtime } from '../../runtime/index.ts';
 import { ProtocolError } from '../transport/frame-sequence.ts';
+import { WINDOW_BYTES_MIN } from '../transport/send-window.ts';
 import type { PositionRow, RelayedRow, SubscribedRow } from '../transport/wire.ts';
 import type { EntryOwner, Intake } from './intake.ts';
 import { ASK_TICKS, type PullEvent, PullSession, type Question } from './pull-session.ts';
@@ -101,6 +102,13 @@ export class PullLink {
 
   get unreleasedBytes(): number {
     return this.#attempt?.session?.unreleasedBytes ?? 0;
+  }
+
+  /** Whether most of the session's window is taken by entries that wait for others. */
+  get isBlocked(): boolean {
+    const attempt = this.#attempt;
+    if (attempt === undefined || attempt.unreleasedBytes < WINDOW_BYTES_MIN) return false;
+    return 2 * this.#options.intake.waitingBytesOf(attempt) > attempt.unreleasedBytes;
   }
 
   /** Whether all received entries are durable here, and the source has been told so. */
@@ -300,6 +308,7 @@ class Attempt implements EntryOwner {
     for (const event of events) {
       if (event.kind !== 'entries') continue;
       for (const section of event.sections) this.#options.intake.offer(section, this);
+      this.#options.intake.askForAbsent();
     }
   }
 

@@ -17,7 +17,9 @@ import { chunks, type Question, SILENCE_TICKS, type Told, WELCOME_TICKS } from '
 import { RelayedSteps, type Step } from './relayed-steps.ts';
 
 const READ_BYTES_MIN = 16 * 1024;
-const READ_BYTES_MAX = 256 * 1024;
+const READ_BYTES_MAX = 1024 * 1024;
+/** What a starved partition may get beyond the window. */
+const STARVED_BYTES = 256 * 1024;
 /** Ticks between two `rows` messages. They serve garbage collection and lag figures, which are not urgent. */
 const ROWS_TICKS = 4;
 
@@ -308,7 +310,7 @@ export class SourceSession {
       const partition = this.#options.table.get(number);
       const fromLsn = this.#subscriptions.get(number)?.nextLsn;
       if (partition !== undefined && fromLsn !== undefined && fromLsn <= partition.tail()) {
-        const bytes = this.#starved.has(number) ? READ_BYTES_MAX : Math.max(READ_BYTES_MIN, room);
+        const bytes = this.#starved.has(number) ? STARVED_BYTES : Math.max(READ_BYTES_MIN, room);
         return { partition, fromLsn, bytesMax: Math.min(READ_BYTES_MAX, bytes) };
       }
       this.#dirty.delete(number);

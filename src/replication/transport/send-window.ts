@@ -1,7 +1,7 @@
 import { ProtocolError } from './frame-sequence.ts';
 
 const LIMIT_BYTES_INITIAL = 16 * 1024;
-const LIMIT_BYTES_MIN = 2 * 1024;
+export const WINDOW_BYTES_MIN = 2 * 1024;
 export const WINDOW_BYTES_MAX = 4 * 1024 * 1024;
 const FRAME_BYTES_MAX = 256 * 1024;
 
@@ -11,7 +11,8 @@ const FRAME_BYTES_MAX = 256 * 1024;
  *
  * The limit adapts to the puller's pace, so that little is queued for a slow link or region, and new messages
  * still get through quickly. It grows by the bytes that are released promptly, and halves when a release
- * takes a second longer than twice the fastest one.
+ * takes a second longer than twice the fastest one. A slow link releases frames one by one. A busy puller
+ * releases them together, and catches up only with larger batches, so it may take longer and still be prompt.
  */
 export class SendWindow {
   #limit = LIMIT_BYTES_INITIAL;
@@ -51,6 +52,7 @@ export class SendWindow {
     if (total > this.#sent) throw new ProtocolError('more was released than was sent');
     if (total <= this.#released) return;
     const bytes = total - this.#released;
+    const isTogether = 2 * bytes >= this.unreleasedBytes;
     this.#released = total;
     let done = 0;
     let delayMs: number | undefined;
@@ -61,7 +63,7 @@ export class SendWindow {
     }
     if (delayMs === undefined) return;
     this.#marks.splice(0, done);
-    this.#adapt(delayMs, bytes);
+    this.#adapt(delayMs, bytes, isTogether);
   }
 
   /** Makes room beyond the bytes in flight, for entries that the puller needs before it can release those. */
@@ -70,12 +72,12 @@ export class SendWindow {
     this.#limit = Math.max(this.#limit, Math.min(wanted, 2 * WINDOW_BYTES_MAX));
   }
 
-  #adapt(delayMs: number, bytes: number): void {
+  #adapt(delayMs: number, bytes: number, isTogether: boolean): void {
     this.#delayMsMin = Math.min(this.#delayMsMin, delayMs);
-    if (delayMs <= 2 * this.#delayMsMin + 100) {
+    if (delayMs <= 2 * this.#delayMsMin + (isTogether ? 750 : 100)) {
       this.#limit = Math.max(this.#limit, Math.min(WINDOW_BYTES_MAX, this.#limit + bytes));
     } else if (delayMs > 2 * this.#delayMsMin + 1_000 && this.#released > this.#halvedAt) {
-      this.#limit = Math.max(LIMIT_BYTES_MIN, this.#limit >> 1);
+      this.#limit = Math.max(WINDOW_BYTES_MIN, this.#limit >> 1);
       this.#halvedAt = this.#sent;
     }
   }
