@@ -66,7 +66,8 @@ test('a new region is seeded with whole commits while they go on', () =>
       for (; !isOver; commits++)
         await items.transactMany({ ...first, others }, (parts) => parts.forEach(write));
     })();
-    const isTrimmed = (region) => [0, 1].every((shard) => partsIn(region, shard)[0]?.history.log.head() > 1);
+    const isTrimmed = (region) =>
+      [0, 1].every((shard) => partsIn(region, shard).some(({ history }) => history.log.head() > 1));
     await cluster.until(() => isTrimmed('A'));
     for (const name of ['B1', 'B2']) {
       cluster.nodes.push(name);
@@ -183,7 +184,7 @@ test('below Strong, a part that a forced failover loses is reported, and follows
     await cluster.sleep(10_000);
     expect(await balances('B1')).toEqual([90, 100]);
     expect(cluster.lines.join('\n')).toContain('without a part that a forced failover has lost');
-    expect(partsIn('B', 0)[0].unsettled.discards.failover).toBe(1);
+    expect(partsIn('B', 0)[0].items.unsettled.discards.failover).toBe(1);
     heal();
     await order(cluster, 'online', { region: 'A', shard: 1 });
     await cluster.until(async () => (await balances('B1'))[1] === 110);
