@@ -43,6 +43,8 @@ bootstrap:
         # if the primary has written less than this since. Every member needs the disk space.
         wal_keep_size: 16GB
         wal_retrieve_retry_interval: 500ms
+        # With orrery.zone below, this lets Orrery warn of a synchronous standby in the primary's zone.
+        # orrery.member_zones: first=zone-a,second=zone-b,third=zone-c
         # Trimming deletes rows, and vacuum makes their space reusable.
         autovacuum_naptime: 15s
         autovacuum_vacuum_cost_limit: 2000
@@ -76,6 +78,7 @@ postgresql:
       sslmode: verify-full
       sslrootcert: /etc/orrery/engines-ca.pem
   parameters:
+    # orrery.zone: zone-a
     ssl: "on"
     ssl_cert_file: /etc/orrery/host.pem
     ssl_key_file: /etc/orrery/host.key

@@ -11,6 +11,7 @@ const LONG = [
   'cluster/mongo-spanning.test.ts',
   'cluster/moves.test.ts',
   'cluster/objects.test.ts',
+  'cluster/promotion.test.ts',
   'cluster/registrar.test.ts',
   DOCUMENTED,
 ];

@@ -44,6 +44,7 @@ const PANES: Pane[] = [
       ['Reads', 'readP99Ms', 'latencyMs'],
       ['Writes', 'writeP99Ms', 'latencyMs'],
     ],
+    notes: ({ queryP99Ms }) => (queryP99Ms ? [`A page of a query: ${formatNumber(queryP99Ms, 'ms', 1)}.`] : []),
   },
   {
     title: 'Throughput',

@@ -105,7 +105,7 @@ export {
   type Security,
   securityOf,
 } from './security/security.ts';
-export { balancingMove, gatheringMove } from './shards/balance.ts';
+export { balancingMove, gatheringMove, type RangeMove } from './shards/balance.ts';
 export { hasJointCommits, isGathering } from './shards/homes.ts';
 export { chooseLogGroups, DEFAULT_LOG_GROUP, logGroupsOf } from './shards/log-groups.ts';
 export {
@@ -133,6 +133,7 @@ export {
   withoutShards,
 } from './shards/shard-state.ts';
 export { sharingShards, sizingOffer } from './shards/shared-throughput.ts';
+export { type Weight, Weights } from './shards/weights.ts';
 export type {
   AccessRecord,
   AccountState,

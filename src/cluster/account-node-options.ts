@@ -15,6 +15,8 @@ export interface AccountNodeOptions
   readonly shared: Omit<SharedRegionOptions, 'endpoints' | 'regionsInProcess'>;
   /** The `host:port` at which other nodes reach this one. */
   readonly address: string;
+  /** The node's fault domain. */
+  readonly zone?: string | undefined;
   /** Set for a tenant: the prefix of its streams' names. A tenant's failure does not end the process. */
   readonly streamPrefix?: string;
   /** The regions' endpoints in the node's credentials file. */

@@ -112,7 +112,7 @@ export class AccountNode {
       onChange: () => this.#faultsChanged(),
     });
     this.#faults = faults;
-    this.#balancer = new ShardBalancer({ runtime, region, address, members, shards: this.shards });
+    this.#balancer = new ShardBalancer({ runtime, logger, region, address, members, shards: this.shards });
     const isTenant = options.streamPrefix !== undefined;
     this.seat = {
       ...common,
@@ -292,7 +292,10 @@ export class AccountNode {
       status: (shard) => leased(shard)?.status(),
       metrics: (shard) => this.shards.get(shard)?.metrics(),
       fill: (shard) => leased(shard)?.fill(),
-      takeUnserved: () => this.unserved.take(),
+      takeUnserved: (withLatencies) => ({
+        ...this.unserved.take(),
+        ...(withLatencies && { latencies: this.#slowLog.latencies.take() }),
+      }),
       slowOperations: () => this.#slowLog.list(),
       horizons: (shard) => {
         const region = leased(shard)?.region;
@@ -329,6 +332,7 @@ export class AccountNode {
       endpoint,
       apiPorts,
       leads,
+      ...(this.#options.zone !== undefined && { zone: this.#options.zone }),
       knowsMoves: true,
       ...(this.#options.management.allowFaults && { allowsFaults: true }),
       ...(logGroups !== undefined && logGroups.size > 0 && { logGroups: [...logGroups.keys()] }),

@@ -21,9 +21,8 @@ import {
   waitAtMost,
   withOrderedRanges,
 } from '../deployment/index.ts';
-import type { UnservedCounts } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import type { SlowOperation } from '../monitor/index.ts';
+import type { ListenerCounts, SlowOperation } from '../monitor/index.ts';
 import { type AdmissionOptions, awaitAdmission } from '../region/index.ts';
 import { type Runtime, sleep } from '../runtime/index.ts';
 import { problemReporter, reasonOf } from './cluster-error.ts';
@@ -236,8 +235,8 @@ export class ClusterDeployment implements Deployment {
     return total && withOrderedRanges(total, this.directory.state);
   }
 
-  takeUnserved(region: string): Promise<UnservedCounts[]> {
-    return this.#gather(region, (address) => this.#options.peers.call(address, 'takeUnserved', undefined));
+  takeUnserved(region: string): Promise<ListenerCounts[]> {
+    return this.#gather(region, (address) => this.#options.peers.call(address, 'takeUnserved', true));
   }
 
   slowOperations(region: string): Promise<readonly SlowOperation[]> {

@@ -9,8 +9,8 @@ import type {
   ShardFill,
 } from '../api/management/index.ts';
 import type { ApiName, NodeOutcome } from '../api/protocol/index.ts';
-import type { ShardCall, ShardOutcome, UnservedCounts } from '../engine/index.ts';
-import type { SlowOperation } from '../monitor/index.ts';
+import type { ShardCall, ShardOutcome } from '../engine/index.ts';
+import type { ListenerCounts, SlowOperation } from '../monitor/index.ts';
 import type { StandbyProgress } from '../region/index.ts';
 import {
   answerCalls,
@@ -44,8 +44,8 @@ export interface NodeCalls {
   status(shard: number): RegionStatus | undefined;
   metrics(shard: number): RegionMetrics | undefined;
   fill(shard: number): ShardFill | undefined;
-  /** The node's unserved requests since the previous call. */
-  takeUnserved(): UnservedCounts;
+  /** The node's unserved requests since the previous call. An older coordinator asks for no latencies. */
+  takeUnserved(withLatencies: true | undefined): ListenerCounts;
   slowOperations(): SlowOperation[];
   backup(call: { readonly shard: number; readonly request: BackupRequest }): Buffer | undefined;
   /** To the leader of a region's first shard. Needs cluster version 2. */

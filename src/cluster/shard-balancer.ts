@@ -1,4 +1,5 @@
 import { type AccountState, DEFAULT_LOG_GROUP } from '../account/index.ts';
+import type { Logger } from '../base/index.ts';
 import { type Placement, placementId, placeShards } from '../deployment/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import { exclusionOf, GroupReach } from './logs/group-reach.ts';
@@ -9,6 +10,7 @@ import type { ShardPolicy } from './shard-policy.ts';
 
 export interface ShardBalancerOptions {
   readonly runtime: Runtime;
+  readonly logger?: Pick<Logger, 'warn'>;
   readonly region: string;
   readonly address: string;
   readonly members: Members;
@@ -55,6 +57,8 @@ export class ShardBalancer implements ShardPolicy {
   readonly #available = new Map<string, Holdings>();
   #isPaused = false;
   #calmAtMs = 0;
+  /** The last warning about zones. */
+  #zoneWarning: string | undefined;
 
   constructor(options: ShardBalancerOptions) {
     this.#options = options;
@@ -99,9 +103,11 @@ export class ShardBalancer implements ShardPolicy {
     this.#hasSeveralGroups = groups.some((group) => group !== DEFAULT_LOG_GROUP);
     this.#isPaused = false;
     if (count < 2) return;
-    const nodes = this.#placedNodes();
+    const placed = this.#placedNodes();
+    const nodes = placed.map((node) => node.address);
+    this.#checkZones(placed);
     const exclusions = this.#reach.update(nodes, this.#available, groups, runtime.monotonicMs());
-    const placement = renewed(this.#placement, nodes, groups, exclusions, keepers);
+    const placement = renewed(this.#placement, nodes, groups, exclusions, keepers, zonesOf(placed));
     if (placement !== this.#placement)
       this.#planned = placement.holders.flatMap((held, shard) => (held.includes(address) ? shard : []));
     this.#placement = placement;
@@ -174,7 +180,7 @@ export class ShardBalancer implements ShardPolicy {
   }
 
   /** The nodes to place shards on: those that were recently available, or recently discovered. */
-  #placedNodes(): string[] {
+  #placedNodes(): Member[] {
     const { runtime, members, region } = this.#options;
     const nowMs = runtime.monotonicMs();
     // During an outage of the log no node is available, so the outage must not cost any its place.
@@ -188,9 +194,19 @@ export class ShardBalancer implements ShardPolicy {
       if (isAvailable || !this.#availableAtMs.has(address) || (isOutage && isPlaced(address)))
         this.#availableAtMs.set(address, nowMs);
     }
-    return nodes
-      .map(({ address }) => address)
-      .filter((one) => one === this.#options.address || isPlaced(one));
+    return nodes.filter(({ address }) => address === this.#options.address || isPlaced(address));
+  }
+
+  #checkZones(nodes: readonly Member[]): void {
+    const zones = new Set(nodes.map(({ zone }) => zone));
+    const [sole] = zones;
+    let warning: string | undefined;
+    if (zones.size > 1 && zones.has(undefined)) warning = 'some nodes of this region have no --zone';
+    else if (zones.size === 1 && sole !== undefined && nodes.length > 1)
+      warning = `all nodes of this region are in the zone ${sole}`;
+    if (warning !== undefined && warning !== this.#zoneWarning)
+      this.#options.logger?.warn(`${warning}, so a shard's standby may share the zone of its leader`);
+    this.#zoneWarning = warning;
   }
 
   /**
@@ -248,6 +264,18 @@ export class ShardBalancer implements ShardPolicy {
   }
 }
 
+/**
+ * The zone of each node, if all name one and there are several. A node of an older release names none, so
+ * all nodes agree during an upgrade.
+ */
+function zonesOf(nodes: readonly Member[]): Map<string, string> | undefined {
+  const zones = new Map(nodes.flatMap(({ address, zone }) => (zone === undefined ? [] : [[address, zone]])));
+  return zones.size === nodes.length && new Set(zones.values()).size > 1 ? zones : undefined;
+}
+
+const zoneNames = (zones: ReadonlyMap<string, string> | undefined): string[] =>
+  [...(zones ?? [])].map(([address, zone]) => `${address} in ${zone}`);
+
 /** The placement of these groups' shards over these nodes. Returns `last` itself if nothing has changed. */
 function renewed(
   last: Placement,
@@ -255,11 +283,15 @@ function renewed(
   groups: readonly string[],
   exclusions: ReadonlySet<string> = new Set(),
   keepers?: AccountState['keepers'],
+  zones?: ReadonlyMap<string, string>,
 ): Placement {
-  const id = placementId([...nodes, ...exclusions]);
+  const id = placementId([...nodes, ...exclusions, ...zoneNames(zones)]);
   if (last.id === id && last.holders.length === groups.length) return last;
   const mayHold = (node: string, shard: number) => !exclusions.has(exclusionOf(node, groups[shard]));
-  return { ...placeShards(nodes, groups.length, exclusions.size > 0 ? mayHold : undefined, keepers), id };
+  return {
+    ...placeShards(nodes, groups.length, exclusions.size > 0 ? mayHold : undefined, keepers, zones),
+    id,
+  };
 }
 
 function leads(node: Member, shard: number): boolean {
@@ -270,7 +302,8 @@ function leads(node: Member, shard: number): boolean {
 export function isSettled(nodes: readonly Member[]): boolean {
   if (new Set(nodes.flatMap(({ holdings }) => holdings?.shardCount ?? [])).size > 1) return false;
   return nodes.every(({ region, holdings }) => {
-    const peers = nodes.filter((node) => node.region === region).map(({ address }) => address);
-    return holdings?.isSettled === true && holdings.placement === placementId(peers);
+    const peers = nodes.filter((node) => node.region === region);
+    const id = placementId([...peers.map(({ address }) => address), ...zoneNames(zonesOf(peers))]);
+    return holdings?.isSettled === true && holdings.placement === id;
   });
 }

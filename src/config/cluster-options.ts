@@ -134,6 +134,10 @@ export const UP_OPTIONS = {
 export const NODE_OPTIONS = {
   cluster: text('FILE', "The region's credentials file, from orrery cluster init."),
   advertise: text('HOST[:PORT]', 'Where other nodes reach this one; the port is 8071 unless given.'),
+  zone: {
+    ...text('NAME', "The node's fault domain. Each shard gets its standby in another zone."),
+    see: 'operating/cluster.md#zones',
+  },
   log: text('postgres://…|file', "The region's log, with all its hosts. A file log allows one node."),
   logGroup: {
     ...text('NAME=URL', 'A further PostgreSQL group of the region, for shards that are added; repeat it.'),

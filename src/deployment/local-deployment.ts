@@ -12,9 +12,8 @@ import {
   type RegionStatus,
   SeedingWatch,
 } from '../api/management/index.ts';
-import type { UnservedCounts } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import type { SlowOperation } from '../monitor/index.ts';
+import type { ListenerCounts, SlowOperation } from '../monitor/index.ts';
 import {
   type AdmissionOptions,
   awaitAdmission,
@@ -273,8 +272,9 @@ export class LocalDeployment implements Deployment {
     return this.#member(region).slowLog.list();
   }
 
-  async takeUnserved(region: string): Promise<UnservedCounts[]> {
-    return [this.#member(region).unserved.take()];
+  async takeUnserved(region: string): Promise<ListenerCounts[]> {
+    const { unserved, slowLog } = this.#member(region);
+    return [{ ...unserved.take(), latencies: slowLog.latencies.take() }];
   }
 
   async close(): Promise<void> {

@@ -1,6 +1,6 @@
 /** The composition root of the engine: builds one region's `Engine` and starts its background jobs. */
 
-import type { ContainerRecord, ListedRange, PartitionRecord } from '../account/index.ts';
+import { type ContainerRecord, isInShard, type ListedRange, type PartitionRecord } from '../account/index.ts';
 import type { Partition } from '../partition/index.ts';
 import { DISCARD_CAUSES, type DiscardCause } from '../partition/index.ts';
 import { AccessResources } from './catalog/access-resources.ts';
@@ -31,6 +31,7 @@ import { Meter } from './requests/meter.ts';
 import { OperationRunner } from './requests/operation-runner.ts';
 import { TokenSeal } from './requests/token-seal.ts';
 import { Governor } from './throughput/governor.ts';
+import { type PartitionLoad, PartitionLoads } from './throughput/partition-loads.ts';
 import type { RegionUsage } from './throughput/usage.ts';
 import { CommitRecovery } from './transactions/commit-recovery.ts';
 import { OpenTransactions } from './transactions/open-transactions.ts';
@@ -47,6 +48,8 @@ export interface EngineParts {
    */
   readonly meter: Meter;
   usage(): RegionUsage;
+  /** The loads of this shard's partitions since the previous call. */
+  takeLoads(): PartitionLoad[];
   /** Runs a round of the consistency prober if one is due. */
   probe(): Promise<void>;
   /** Looks for conflicts to resolve now. The conflict hub also does that by itself after each write. */
@@ -85,7 +88,7 @@ export function createEngine(options: EngineOptions): EngineParts {
   const shared = createSharedParts(options, partitions);
   const { containers, seal, snapshots } = shared;
   const { items, scripts, guard } = createItems(options, shared, options.forwarder);
-  const { runner, deadlines, meter, governor, prober } = createMetering(options, shared, items);
+  const { runner, deadlines, meter, governor, prober, loads } = createMetering(options, shared, items);
   const { hub, retention } = createConflictJobs(options, shared);
   const keyProposals = new KeyProposals({ ...options, containers, partitions });
   const stopSharing = options.sharedBudgets?.start();
@@ -99,6 +102,7 @@ export function createEngine(options: EngineOptions): EngineParts {
     keyProposals,
     access: new AccessResources({ runtime, region, directory, seal }),
     conflicts: timedConflicts(runner, createConflictFeed({ directory, containers, items: scripts.items })),
+    pay: async (request, units) => governor.payPart(request, units),
     scripts: {
       ...createScriptResources({ runtime, region, directory, containers }),
       execute: (execution) =>
@@ -117,6 +121,7 @@ export function createEngine(options: EngineOptions): EngineParts {
         : commitForwarded({ runtime, directory, holds: shared.holds }, localItems, request),
     meter,
     usage: () => ({ ...governor.snapshot(), probes: prober.snapshot() }),
+    takeLoads: () => loads.take(runtime.monotonicMs(), ownPartitions(options)),
     probe: () => prober.tick(),
     decideConflicts: () => hub.lookAgain(),
     isDeciding: () => !hub.isIdle,
@@ -148,6 +153,7 @@ export function createEngine(options: EngineOptions): EngineParts {
     async drop(record) {
       hub.forget(record);
       governor.forget(record);
+      loads.forget(record.rid);
       containers.forget(record);
       await partitions.dropAll(record);
     },
@@ -195,6 +201,19 @@ interface Metering {
   readonly meter: Meter;
   readonly governor: Governor;
   readonly prober: Prober;
+  readonly loads: PartitionLoads;
+}
+
+function ownPartitions({ directory: { state }, host }: EngineOptions) {
+  return Object.values(state.containers).flatMap((record) =>
+    record.partitions
+      .filter((partition) => isInShard(state, record, partition))
+      .map(({ id, number }) => ({
+        containerRid: record.rid,
+        partitionId: id,
+        bytes: host.get(number)?.applied.itemBytes ?? 0,
+      })),
+  );
 }
 
 /** Deadlines, counting and rate limiting for clients. The prober's operations get only deadlines. */
@@ -202,8 +221,11 @@ function createMetering(options: EngineOptions, { news }: SharedParts, items: It
   const { settings, runtime, region, origin, directory, host, gate, sharedBudgets } = options;
   const deadlines = new Deadlines(runtime, options.operationTimeoutMs);
   const ranges = new MergedRanges({ directory, host, gate });
+  const loads = new PartitionLoads(runtime.monotonicMs());
+  // Only an account that may have several shards is balanced.
+  const counted = options.otherShards && loads;
   const runnerFor = (meter: Meter, governor?: Governor): OperationRunner =>
-    new OperationRunner({ runtime, directory, deadlines, news, ranges, meter, governor });
+    new OperationRunner({ runtime, directory, deadlines, news, ranges, meter, governor, loads: counted });
   const sizeOf = ({ partitions }: ListedRange) => {
     const size: Record<'bytes' | 'items', number> & Partial<Record<DiscardCause, number>> = {
       bytes: 0,
@@ -229,7 +251,7 @@ function createMetering(options: EngineOptions, { news }: SharedParts, items: It
     intervalMs: (settings?.probeSeconds ?? 0) * 1000,
     timeoutMs: options.operationTimeoutMs,
   });
-  return { runner: runnerFor(meter, governor), deadlines, meter, governor, prober };
+  return { runner: runnerFor(meter, governor), deadlines, meter, governor, prober, loads };
 }
 
 function createConflictJobs(

@@ -120,4 +120,6 @@ export interface Engine {
   readonly scripts: Scripts;
   readonly access: AccessResources;
   readonly conflicts: Conflicts;
+  /** Takes request units from a container's budgets, for work outside the engine. Needs cluster version 2. */
+  readonly pay: (request: { readonly path: ContainerPath }, units: number) => Promise<void>;
 }

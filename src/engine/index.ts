@@ -96,6 +96,7 @@ export { createRoutedEngine } from './routing/routed-engine.ts';
 export type { ShardCall, ShardOutcome, ShardTransport } from './routing/shard-calls.ts';
 export { shardFor } from './routing/shard-router.ts';
 export { ShardServer } from './routing/shard-server.ts';
+export type { PartitionLoad } from './throughput/partition-loads.ts';
 export type { ShareReading, ShareRequest } from './throughput/share-protocol.ts';
 export { SharedBudgets } from './throughput/shared-budgets.ts';
 export type { ContainerConsumption, RegionUsage } from './throughput/usage.ts';

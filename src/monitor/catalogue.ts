@@ -34,6 +34,7 @@ function metric(
 export const METRICS = {
   ServiceAvailability: metric('ratio', 'Percent', KIND, 'Requests that neither failed nor timed out.'),
   LatencyP99: metric('latency', 'MilliSeconds', KIND, 'P99 latency of point operations up to 1 KB.'),
+  QueryLatencyP99: metric('latency', 'MilliSeconds', ['Region'], 'P99 latency of a page of a query.'),
   ThroughputCompliance: metric('ratio', 'Percent', ['Region'], 'Requests not throttled within their budget.'),
   ConsistencyCompliance: metric('ratio', 'Percent', ['Region'], 'Probe reads that met their guarantees.'),
   SkippedProbes: metric('events', 'Count', ['Region'], 'Probe reads that the prober could not make.'),

@@ -43,6 +43,7 @@ export {
   type TimeSpan,
 } from './history.ts';
 export { type Monitor, type MonitorOptions, openMonitor } from './monitor.ts';
+export type { LatencyKind, ListenerCounts } from './request-latencies.ts';
 export { namesOf } from './sampler.ts';
 export { containerUsages, slaReport } from './sla-report.ts';
 export {

@@ -7,6 +7,7 @@ import { Backups } from './backups.ts';
 import { type AccountEvent, EVENTS_MAX, Events } from './events.ts';
 import type { Documents } from './files.ts';
 import { History, MINUTE_MS, SAMPLE_MS } from './history.ts';
+import type { ListenerCounts } from './request-latencies.ts';
 import { overdueWrites, type RegionReading, Sampler } from './sampler.ts';
 import { slowThresholdMs } from './slow-log.ts';
 
@@ -22,7 +23,7 @@ export interface MonitorOptions {
     readonly directory: Pick<Directory, 'state' | 'onChange'>;
     /** Undefined if the region is down. */
     metrics(region: string): Promise<RegionReading | undefined>;
-    takeUnserved(region: string): Promise<readonly UnservedCounts[]>;
+    takeUnserved(region: string): Promise<readonly ListenerCounts[]>;
   };
 }
 
@@ -177,12 +178,9 @@ export class Monitor {
           readings.some(({ region }) => region === name),
         );
     }
-    for (const reading of readings) {
-      sampler.addRegion(reading, this.#baselineOf(reading));
-      this.#readings.set(reading.region, reading);
-    }
     for (const [region, , unserved] of answers) {
-      for (const counts of unserved) {
+      for (const { latencies, ...counts } of unserved) {
+        if (latencies !== undefined) sampler.addLatencies(region, latencies);
         sampler.addUnserved(region, counts);
         const { read, write, connection } = this.unservedIn(region);
         this.#unserved.set(region, {
@@ -191,6 +189,10 @@ export class Monitor {
           connection: connection + counts.connection,
         });
       }
+    }
+    for (const reading of readings) {
+      sampler.addRegion(reading, this.#baselineOf(reading));
+      this.#readings.set(reading.region, reading);
     }
     const samples = new Map([...sampler.finish(this.#sampledState), ...this.backups.samples]);
     this.history.add(samples, overdueWrites(this.readings));

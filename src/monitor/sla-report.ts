@@ -35,6 +35,7 @@ const FIGURES: Readonly<Record<string, { metric: MetricName; only?: Dimensions; 
   consistency: { metric: 'ConsistencyCompliance' },
   readP99Ms: { metric: 'LatencyP99', only: READS },
   writeP99Ms: { metric: 'LatencyP99', only: WRITES },
+  queryP99Ms: { metric: 'QueryLatencyP99' },
 };
 
 const CURVE_MS = [0, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000];

@@ -1,5 +1,6 @@
 import type { Settings } from '../base/index.ts';
 import type { Runtime } from '../runtime/index.ts';
+import { RequestLatencies } from './request-latencies.ts';
 import { activeTelemetry } from './telemetry/active-telemetry.ts';
 import type { RequestFacts, TraceCarrier } from './telemetry/telemetry.ts';
 
@@ -27,14 +28,16 @@ export function slowThresholdMs(settings: Settings | undefined): number {
   return settings?.slowMs ?? SLOW_MS_DEFAULT;
 }
 
-/** The latest slow operations of the APIs that one process serves for a region. */
+/** The latencies and the latest slow operations of the APIs that one process serves for a region. */
 export class SlowLog {
   readonly #runtime: Pick<Runtime, 'nowMs'>;
   readonly thresholdMs: number;
+  readonly latencies: RequestLatencies;
   readonly #operations: SlowOperation[] = [];
   readonly #trace = activeTelemetry()?.trace;
 
-  constructor(runtime: Pick<Runtime, 'nowMs'>, settings: Settings | undefined) {
+  constructor(runtime: Pick<Runtime, 'nowMs' | 'busyMs'>, settings: Settings | undefined) {
+    this.latencies = new RequestLatencies(runtime);
     this.#runtime = runtime;
     this.thresholdMs = slowThresholdMs(settings);
   }

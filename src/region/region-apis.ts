@@ -1,6 +1,6 @@
 /** The MongoDB, Cassandra, Gremlin and Table APIs of one open region, each created at its first use. */
 
-import { servingRegions } from '../account/index.ts';
+import { isRateLimited, servingRegions } from '../account/index.ts';
 import {
   type AccessControl,
   type Api,
@@ -243,6 +243,7 @@ export class RegionApis {
       engine,
       runtime,
       strict,
+      isRateLimited: () => isRateLimited(engine.account, settings),
       access: this.#options.access,
       trustsLoopback: settings?.mongoNoAuth === true && this.#options.isKeyPublic,
       origins: settings?.cors,

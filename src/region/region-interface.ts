@@ -2,7 +2,7 @@
 
 import type { RegionMetrics, RegionStatus } from '../api/management/index.ts';
 import type { Origin } from '../causality/index.ts';
-import type { Engine } from '../engine/index.ts';
+import type { Engine, PartitionLoad } from '../engine/index.ts';
 import type { PartitionTable } from '../partition/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import type { PartsQuestion } from './part-arrivals.ts';
@@ -26,6 +26,8 @@ export interface Region {
   readonly addresses: RegionAddresses;
   status(): NodeStatus;
   metrics(): NodeMetrics;
+  /** For the balancer: the loads of the partitions since the previous call. */
+  takeLoads(): PartitionLoad[];
   /** Garbage-collects the merge state that, by current knowledge, no region can still need. */
   collect(): Promise<void>;
   /** Answers another shard of the account; see `ShardLinks`. */

@@ -5,7 +5,7 @@
 
 import { type AccountChange, type AccountState, shownRole } from '../account/index.ts';
 import type { Dot, Origin } from '../causality/index.ts';
-import { createEngine, type Engine, type EngineParts } from '../engine/index.ts';
+import { createEngine, type Engine, type EngineParts, type PartitionLoad } from '../engine/index.ts';
 import { PartitionHost, type PartitionReader, type PartitionTable } from '../partition/index.ts';
 import { Levels, WritePacer } from '../replication/index.ts';
 import type { Runtime } from '../runtime/index.ts';
@@ -261,6 +261,10 @@ class RegionNode implements Region {
       storage: this.storage?.status(),
       ...this.#host.memory(),
     };
+  }
+
+  takeLoads(): PartitionLoad[] {
+    return this.#parts.takeLoads();
   }
 
   answerParts(question: PartsQuestion): Promise<unknown> | undefined {

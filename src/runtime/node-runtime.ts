@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { loopBusyMs } from './clock/loop-watch.ts';
 import type { Cancel, Runtime } from './runtime.ts';
 
 /** setTimeout treats any longer delay as 1 ms. */
@@ -31,6 +32,7 @@ export function createNodeRuntime(): Runtime {
     random: () => Math.random(),
     uuid: () => randomUUID(),
     after,
+    busyMs: loopBusyMs,
     soon: (task) => {
       setImmediate(task);
     },

@@ -18,6 +18,8 @@ export interface Runtime {
   after(delayMs: number, task: () => void): Cancel;
   /** Runs `task` once, after the events already queued, so that their work can be batched. */
   soon(task: () => void): void;
+  /** An estimate of how long other work has kept the process from reading the input that it handles now. */
+  busyMs?(): number;
 }
 
 /** Resolves no sooner than `delayMs` from now. */

@@ -26,10 +26,11 @@ export function createInProcessRunner(runtime: SandboxRuntime, options: InProces
     async run(run, host) {
       const sandbox = idle.pop() ?? (await standStill(Sandbox.create(runtime, run.limits.memoryBytes)));
       const stepper = {
-        step: (...step: Parameters<Sandbox['step']>) => ({
-          report: sandbox.step(...step),
-          interruptsLeft: sandbox.interruptsLeft,
-        }),
+        step: (...step: Parameters<Sandbox['step']>) => {
+          const startMs = runtime.monotonicMs();
+          const report = sandbox.step(...step);
+          return { report, interruptsLeft: sandbox.interruptsLeft, ms: runtime.monotonicMs() - startMs };
+        },
       };
       const outcome = await runToEnd(stepper, run, host, () => runtime.monotonicMs());
       if (isReusing && outcome.kind === 'done') idle.push(sandbox);

@@ -91,6 +91,8 @@ export interface ScriptRun {
   readonly endMs?: number;
   /** Records how long the run waits for a thread. */
   readonly waits?: ThreadWaits;
+  /** Receives the request units of the run's computation, however the run ends. */
+  readonly onWork?: ((units: number) => void) | undefined;
 }
 
 export type ScriptOutcome =

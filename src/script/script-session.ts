@@ -14,6 +14,8 @@ import {
 export interface StepResult {
   readonly report: SandboxReport;
   readonly interruptsLeft: number;
+  /** The step's time in the sandbox. Absent if the sandbox did not report. */
+  readonly ms?: number;
 }
 
 /** A fresh sandbox, on this thread or another. */
@@ -23,6 +25,11 @@ export interface Stepper {
 
 /** The most characters of `console.log` output that are kept, because they are returned in a header. */
 const LOG_CHARACTERS_MAX = 4096;
+
+/** Request units, about one for each millisecond: those of a new sandbox, and of each interrupt. */
+const CHARGE = { run: 2, interrupt: 0.5 };
+/** A built-in function can run for long without an interrupt, so beyond this time a step pays by its time. */
+const UNTIMED_MS = 50;
 
 export const LATE = failed('time', 'The script did not end within its time.');
 
@@ -56,10 +63,13 @@ async function takeSteps(
   // The guest also counts requests, but the script can tamper with that. User-defined functions may make
   // none.
   let requestsLeft = run.kind === 'function' ? 0 : limits.requests;
+  run.onWork?.(CHARGE.run);
   for (;;) {
     const timeMs = endMs - monotonicMs();
     if (timeMs <= 0) return LATE;
-    const { report, interruptsLeft } = await stepper.step(end, text, { timeMs, interrupts });
+    const { report, interruptsLeft } = await chargedStep(run, monotonicMs, interrupts, () =>
+      stepper.step(end, text, { timeMs, interrupts }),
+    );
     if (report.kind !== 'report') return failed(report.kind, report.message);
     const { asked } = report.report;
     if (!Array.isArray(asked)) return outcomeOf(report.report);
@@ -74,7 +84,27 @@ async function takeSteps(
   }
 }
 
-function beginText({ endMs, waits, ...run }: ScriptRun, timeMs: number): string {
+/** Counted work repeats exactly. Time includes waits for a core, so only half of it is charged. */
+async function chargedStep(
+  { onWork }: ScriptRun,
+  monotonicMs: () => number,
+  interrupts: number,
+  step: () => ReturnType<Stepper['step']>,
+): Promise<StepResult> {
+  const startMs = monotonicMs();
+  let result: StepResult | undefined;
+  try {
+    result = await step();
+    return result;
+  } finally {
+    const ms = result?.ms ?? monotonicMs() - startMs;
+    // The step of a lost thread has no count.
+    const counted = result?.ms === undefined ? undefined : interrupts - result.interruptsLeft;
+    onWork?.(counted === undefined ? ms : Math.max(counted * CHARGE.interrupt, (ms - UNTIMED_MS) / 2));
+  }
+}
+
+function beginText({ endMs, waits, onWork, ...run }: ScriptRun, timeMs: number): string {
   const { limits, isLogging, arguments: values, argumentsText = JSON.stringify(values), ...input } = run;
   const text = JSON.stringify({
     ...input,

@@ -33,8 +33,10 @@ async function take({ end, text, limits, memoryBytes }: StepRequest): Promise<vo
   }
   if (end === 'begin') current = await fresh(memoryBytes);
   if (current === undefined) return;
+  const startMs = runtime.monotonicMs();
   const report = current.step(end, text, limits);
-  post({ report, interruptsLeft: current.interruptsLeft } satisfies StepResult);
+  const ms = runtime.monotonicMs() - startMs;
+  post({ report, interruptsLeft: current.interruptsLeft, ms } satisfies StepResult);
   const isOver = report.kind !== 'report' || report.report.asked === undefined;
   if (!isOver) return;
   current = undefined;

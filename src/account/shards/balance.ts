@@ -7,6 +7,8 @@ import { isBusy, isPinnedRange, type MoveCommand, moveObstacle, movesOf } from '
 import { rangeCounts, shardNumbers, shardOf, shardsOf } from './shard-state.ts';
 import { staysWithKeyspace } from './shared-throughput.ts';
 
+export type RangeMove = Pick<Extract<MoveCommand, { kind: 'beginMove' }>, 'containerRid' | 'rangeId' | 'to'>;
+
 /**
  * The move that best evens out the shards' ranges: first those of each container, then their totals.
  * Every proposal reduces one of these imbalances and never raises the first, so balancing ends.
@@ -15,6 +17,7 @@ import { staysWithKeyspace } from './shared-throughput.ts';
 export function balancingMove(
   account: Pick<AccountView, 'state' | 'offerFor'>,
   isServed: (shard: number) => boolean = () => true,
+  mayMove: (move: RangeMove) => boolean = () => true,
 ): MoveCommand | undefined {
   const { state } = account;
   const free = new Set(shardNumbers(state).filter((shard) => !isBusy(state, shard) && isServed(shard)));
@@ -50,7 +53,7 @@ export function balancingMove(
   });
   // Among equals the highest range goes first, which tends to leave neighbours together.
   candidates.sort((a, b) => a.ownGap - b.ownGap || a.totalGap - b.totalGap);
-  const best = candidates.findLast((candidate) => moveObstacle(state, candidate) === undefined);
+  const best = candidates.findLast((one) => mayMove(one) && moveObstacle(state, one) === undefined);
   return best && { kind: 'beginMove', containerRid: best.containerRid, rangeId: best.rangeId, to: best.to };
 }
 
@@ -85,7 +88,8 @@ function movesTo(
   });
 }
 
-function isFreeToMove(group: readonly ContainerRecord[]): boolean {
+/** Whether a database's unsharded collections are together, and none is pinned. */
+export function isFreeToMove(group: readonly ContainerRecord[]): boolean {
   const isFree = (container: ContainerRecord) =>
     !rangesOf(container).some((range) => isPinnedRange(container, range));
   return new Set(group.flatMap(shardsOf)).size === 1 && group.every(isFree);

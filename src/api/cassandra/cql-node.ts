@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { WeightedCache } from '../../base/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
-import { type ApiContext, RequestSteps } from '../protocol/index.ts';
+import { Admission, type ApiContext, RequestSteps } from '../protocol/index.ts';
 import { parseCql } from './cql/parse.ts';
 import { CqlError, refuse } from './errors.ts';
 import { compilePlan, type Plan } from './plan/plan.ts';
@@ -126,10 +126,11 @@ export class CqlNode implements Node {
       options,
       values,
       nowSeconds: options.nowSeconds ?? Math.floor(this.context.runtime.nowMs() / 1000),
-      steps: new RequestSteps(this.context.runtime),
+      steps: new RequestSteps(this.context.runtime, Admission.of(this.context)),
       charge: 0,
       examined: 0,
       arrivedMs: this.context.runtime.monotonicMs(),
+      queuedMs: this.context.slowLog?.latencies.queuedMs() ?? 0,
     };
   }
 }

@@ -78,6 +78,8 @@ export interface Request {
   examined: number;
   /** When the request arrived, by the monotonic clock. */
   readonly arrivedMs: number;
+  /** How long it had waited in its socket by then. */
+  readonly queuedMs: number;
   /** The client's `traceparent` and `tracestate`. */
   trace?: Readonly<Record<string, string | undefined>> | undefined;
 }

@@ -8,13 +8,17 @@ const TOKENS_MAX = 2000;
 /** The shape of a longer statement is not computed: tokenizing it again would hold up other clients. */
 const SHAPED_LENGTH_MAX = 256 * 1024;
 
-/** Logs a statement or batch on a user's table if it was slow. `result` is undefined if it failed. */
+/** Times a request on a user's table, and logs it if slow. `result` is undefined if it failed. */
 export function noteIfSlow(request: Request, plans: readonly Plan[], result: Result | undefined): void {
   const { slowLog, runtime } = request.node.context;
   const durationMs = runtime.monotonicMs() - request.arrivedMs;
-  if (!slowLog?.wants(durationMs)) return;
   const { table, source, suggestedIndex } = plans[0] ?? {};
   if (table === undefined || source === undefined || table.keyspace.isSystem) return;
+  const kind = source.kind !== 'select' ? 'write' : request.examined <= 1 ? 'read' : 'query';
+  // A statement without a charge, such as one that changes the schema, has touched no row.
+  if (result !== undefined && request.charge > 0)
+    slowLog?.latencies.note(kind, request.queuedMs + durationMs, request.charge);
+  if (!slowLog?.wants(durationMs)) return;
   const describe: Parameters<typeof slowLog.report>[1] = () => ({
     api: 'cassandra',
     database: table.path.database,

@@ -79,10 +79,10 @@ export function createGremlinApi(context: ApiContext): ConnectionApi {
       try {
         const result = await runStatement(execution, statement);
         execution.returned = result.rows.length;
-        execution.noteIfSlow(false);
+        execution.finish(false);
         return result;
       } catch (error) {
-        execution.noteIfSlow(true);
+        execution.finish(true);
         const isForbidden = error instanceof DatabaseError && error.code === 'Forbidden';
         if (isForbidden && statement.isReadOnly && execution.writes)
           throw Object.assign(new StatementWriteError('A read-only request cannot change the graph.'), {

@@ -1,8 +1,8 @@
 import type { Directory, RegionRole, ShownRole } from '../../account/index.ts';
 import type { HistogramSnapshot } from '../../base/index.ts';
 import type { ClockSkew, Origin } from '../../causality/index.ts';
-import type { OperationCounts, RegionUsage, UnservedCounts } from '../../engine/index.ts';
-import type { SlowOperation } from '../../monitor/index.ts';
+import type { OperationCounts, RegionUsage } from '../../engine/index.ts';
+import type { ListenerCounts, SlowOperation } from '../../monitor/index.ts';
 import type { LinkFault } from '../../replication/index.ts';
 import type { ItemLoad, LoadOutcome } from './restore-protocol.ts';
 import type { SeedingWatch } from './seeding-watch.ts';
@@ -42,8 +42,8 @@ export interface Deployment {
   status(region: string): Promise<RegionStatus | undefined>;
   /** Undefined if the region is down or unresponsive. */
   metrics(region: string): Promise<RegionMetrics | undefined>;
-  /** The region's unserved requests since the previous call, from each process that answers. */
-  takeUnserved(region: string): Promise<UnservedCounts[]>;
+  /** The region's unserved requests and latencies since the previous call, from each process that answers. */
+  takeUnserved(region: string): Promise<ListenerCounts[]>;
   /** The slow operations that the region's processes list; nothing from one that does not answer. */
   slowOperations(region: string): Promise<readonly SlowOperation[]>;
   /** Describes the disk corruption that keeps a region down, if any. */

@@ -27,6 +27,7 @@ const SLA_WINDOW_MS = 300_000;
 const SLA_FAMILIES: readonly (readonly [string, MetricName])[] = [
   ['orrery_sla_availability_ratio', 'ServiceAvailability'],
   ['orrery_sla_latency_p99_seconds', 'LatencyP99'],
+  ['orrery_sla_query_latency_p99_seconds', 'QueryLatencyP99'],
   ['orrery_sla_throughput_ratio', 'ThroughputCompliance'],
   ['orrery_sla_consistency_ratio', 'ConsistencyCompliance'],
   ['orrery_replication_p99_seconds', 'ReplicationLatency'],

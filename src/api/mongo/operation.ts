@@ -47,6 +47,8 @@ const RETRYABLE_MS_MAX = 20 * 60_000;
 
 /** What all connections to one region share. In a cluster, each node has its own. */
 export interface Services extends Omit<ApiContext, 'nodes'> {
+  /** Set where `engine` belongs to one command: the region's own. */
+  readonly plainEngine?: ApiContext['engine'];
   readonly activity: Activity<Operation>;
   readonly capped: Trimmer;
   readonly catalog: Catalog;
@@ -127,13 +129,15 @@ export interface WritePosition {
 
 /** One run of a command: its fields, timeout and charge. A cursor keeps the operation that opened it. */
 export class Operation extends Fields {
-  /** Replaced only by `madePatient` and by a transaction. */
+  /** Replaced only in patient-operation.ts, and by a transaction. */
   services: Services;
   readonly client: Client;
   readonly database: string;
   readonly startedMs: number;
   /** `startedMs` on the monotonic clock. */
   readonly arrivedMs: number;
+  /** How long the command had waited in its socket by then. */
+  readonly queuedMs: number;
   /** Request units so far. */
   charge = 0;
   readonly work = new ReadWork();
@@ -166,6 +170,7 @@ export class Operation extends Fields {
     this.database = this.string('$db') ?? this.missing('$db');
     this.startedMs = services.runtime.nowMs();
     this.arrivedMs = services.runtime.monotonicMs();
+    this.queuedMs = services.slowLog?.latencies.queuedMs() ?? 0;
     this.restartTimeout(this.arrivedMs);
   }
 
@@ -263,6 +268,7 @@ export class Operation extends Fields {
   contextFor(collection: Collection | undefined, statement: Fields = this): Context {
     const context: Context = {
       nowMs: this.startedMs,
+      tally: this.work,
       random: () => this.services.runtime.random(),
       clusterTime: timestampOf(this.services.clock.now, 0),
       newTimestamp: this.newTimestamp,

@@ -1,6 +1,7 @@
-import type { Engine, Items } from '../../engine/index.ts';
+import type { Engine, Items, RequestContext } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { sleep } from '../../runtime/index.ts';
+import { Admission } from '../protocol/index.ts';
 import type { Doc } from './bson/index.ts';
 import type { Client } from './client.ts';
 import { Operation, type Services } from './operation.ts';
@@ -18,7 +19,7 @@ export function patientOperation(services: Services, client: Client, body: Doc):
 /** Makes an existing operation wait and retry from now on when it is throttled. */
 export function madePatient(operation: Operation): Operation {
   const { services } = operation;
-  const { engine, runtime } = services;
+  const { runtime, plainEngine: engine = services.engine } = services;
   const patiently = async <T>(call: () => Promise<T>): Promise<T> => {
     for (;;) {
       try {
@@ -32,21 +33,51 @@ export function madePatient(operation: Operation): Operation {
       }
     }
   };
-  const items: Items = {
-    ...engine.items,
-    scan: (request) => patiently(() => engine.items.scan(request)),
-    readMany: (request) => patiently(() => engine.items.readMany(request)),
-    changes: (request) => patiently(() => engine.items.changes(request)),
-    transact: (scope, body) => patiently(() => engine.items.transact(scope, body)),
-    modify: (target, change) => patiently(() => engine.items.modify(target, change)),
+  operation.services = { ...services, engine: engineThrough(engine, runtime, patiently) };
+  return operation;
+}
+
+/**
+ * Under rate limiting, lets a command that has begun wait for its budgets. The commands of a transaction or
+ * a snapshot session are left out: they leave nothing half done, and their services outlive them.
+ */
+export function admitAsWhole(operation: Operation): void {
+  const { services, body } = operation;
+  const admission = Admission.of(services, () => {
+    // A retryable write must end while its shard keeps the fences of its attempts.
+    if (operation.retry === undefined) operation.noteProgress();
+    return operation.pause();
+  });
+  if (admission === undefined || body.has('autocommit')) return;
+  const concern = body.get('readConcern');
+  if (concern instanceof Map && concern.get('level') === 'snapshot') return;
+  const engine = engineThrough(services.engine, services.runtime, (call) => admission.run(call));
+  operation.services = { ...services, engine, plainEngine: services.engine };
+}
+
+/** The engine with each charged operation of this API passed through `run`, which may repeat it. */
+function engineThrough(
+  engine: Engine,
+  runtime: Services['runtime'],
+  run: <T>(call: () => Promise<T>) => Promise<T>,
+): Engine {
+  const { items } = engine;
+  /** Each attempt has its own deadline. */
+  const redated = <R extends RequestContext>(request: R): R =>
+    request.requestedAtMs === undefined ? request : { ...request, requestedAtMs: runtime.monotonicMs() };
+  const passed: Items = {
+    ...items,
+    scan: (request) => run(() => items.scan(request)),
+    readMany: (request) => run(() => items.readMany(redated(request))),
+    changes: (request) => run(() => items.changes(request)),
+    transact: (scope, body) => run(() => items.transact(scope, body)),
+    modify: (target, change) => run(() => items.modify(target, change)),
   };
-  const patient: Engine = {
+  return {
     ...engine,
-    items,
+    items: passed,
     get account() {
       return engine.account;
     },
   };
-  operation.services = { ...services, engine: patient };
-  return operation;
 }

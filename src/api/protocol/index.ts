@@ -1,6 +1,7 @@
 /** The contract between the server and the APIs. Every API may import it. */
 
 export { type AccessControl, type Caller, firewallMessage, type Right } from './access.ts';
+export { Admission, isRateLimit, payComputation } from './admission.ts';
 export { withCors } from './cors.ts';
 export { CQL_SETUP_MS } from './cql-setup.ts';
 export {

@@ -47,6 +47,8 @@ export interface ApiContext {
   readonly trustsLoopback?: boolean | undefined;
   /** The origins of `--cors`. */
   readonly origins?: readonly string[] | undefined;
+  /** Whether the account's budgets are enforced now. */
+  readonly isRateLimited?: (() => boolean) | undefined;
   /** Whether to refuse what the hosted service refuses. */
   readonly strict: boolean;
   /** This API in each serving region, by failover priority, as the given connection's client reaches it. */

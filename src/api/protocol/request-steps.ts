@@ -8,11 +8,12 @@
 import { isOverload } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
+import type { Admission } from './admission.ts';
 
 /** The errors after which a client is advised, or known, to send its request again. */
 const RETRIED_STATUSES = [410, 429, 449, 500, 503];
 const RETRIED_CODES = ['WriteForbidden', 'RegionGone', 'ReadSessionNotAvailable'];
-/** How long a request that has already written may be throttled without completing a step. */
+/** How long a request that has already written waits for a busy region without completing a step. */
 const WAIT_MS_MAX = 10_000;
 const WAIT_MS_MIN = 10;
 /** How long after its start a request repeats a write that found its items locked. */
@@ -41,6 +42,7 @@ function isRetried(error: unknown): error is DatabaseError {
 /** The engine operations of one request, which may run concurrently. */
 export class RequestSteps {
   readonly #runtime: Runtime;
+  readonly #admission: Admission | undefined;
   readonly #writing = new Set<Promise<unknown>>();
   #hasEffect = false;
   /** Once the request is refused as a whole, it begins no further write. */
@@ -48,7 +50,8 @@ export class RequestSteps {
   #progressMs = 0;
   readonly #startedMs: number;
 
-  constructor(runtime: Runtime) {
+  constructor(runtime: Runtime, admission?: Admission) {
+    this.#admission = admission;
     this.#runtime = runtime;
     this.#startedMs = runtime.monotonicMs();
   }
@@ -58,6 +61,11 @@ export class RequestSteps {
     return this.#hasEffect;
   }
 
+  /** Runs a read that precedes all writes. Once the request has begun, it waits for its budget. */
+  admit<T>(step: () => Promise<T>): Promise<T> {
+    return this.#admission?.run(step) ?? step();
+  }
+
   /**
    * Runs a write, and waits for the locks on its items. Once the request has had an effect, this waits out
    * throttling, and never rejects with an error that clients retry.
@@ -65,7 +73,7 @@ export class RequestSteps {
   async write<T>(step: () => Promise<T>, isEffect: (result: T) => boolean = () => true): Promise<T> {
     for (;;) {
       if (this.#refusal !== undefined) throw this.#refusal;
-      const writing = this.#track(step(), isEffect);
+      const writing = this.#track(this.admit(step), isEffect);
       this.#writing.add(writing);
       let failure: unknown;
       try {
@@ -84,7 +92,7 @@ export class RequestSteps {
   async read<T>(step: () => Promise<T>): Promise<T> {
     for (;;) {
       try {
-        const result = await step();
+        const result = await this.admit(step);
         this.#progressMs = this.#runtime.monotonicMs();
         return result;
       } catch (error) {

@@ -81,6 +81,7 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
     let begun: Exchange | undefined;
     try {
       const startedMs = runtime.monotonicMs();
+      const queuedMs = service.slowLog?.latencies.queuedMs();
       if (isKeyPublic) refuseReboundPage(request);
       const token = access && screen(request, access);
       const route = routeOf(request.target);
@@ -93,6 +94,7 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
         route,
         activityId,
         startedMs,
+        queuedMs,
         isReadOnly: grant !== 'all',
         tokenKey: route.type === 'permissions' ? authentication.signerOf(request) : undefined,
       };

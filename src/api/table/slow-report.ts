@@ -17,11 +17,14 @@ const ENTITY_OPERATIONS: Readonly<Record<string, string>> = {
   DELETE: 'delete',
 };
 
-/** Adds the request to the slow operations if it is one, and traces it. */
+/** Counts the request's latency, lists it if it is slow, and traces it. */
 export function noteIfSlow(context: ApiContext, request: Reported, meter: Meter, failed: boolean): void {
   const { slowLog, runtime } = context;
   const durationMs = runtime.monotonicMs() - meter.arrivedMs;
-  if (!slowLog?.wants(durationMs) || !['entity', 'entities', 'batch'].includes(request.resource)) return;
+  if (slowLog === undefined || !['entity', 'entities', 'batch'].includes(request.resource)) return;
+  const kind = request.method !== 'GET' ? 'write' : request.resource === 'entity' ? 'read' : 'query';
+  if (!failed) slowLog.latencies.note(kind, (meter.queuedMs ?? 0) + durationMs, meter.charge);
+  if (!slowLog.wants(durationMs)) return;
   const describe = (isSlow: boolean) => ({ ...reportOf(context, request, meter, isSlow), failed });
   slowLog.report(durationMs, describe, request.http?.headers);
 }

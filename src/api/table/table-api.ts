@@ -26,7 +26,8 @@ export function createTableApi(context: ApiContext): HttpApi {
 
 async function handle(context: ApiContext, http: HttpRequest): Promise<HttpResponse> {
   const requestId = context.runtime.uuid();
-  const meter: Meter = { arrivedMs: context.runtime.monotonicMs(), charge: 0 };
+  const queuedMs = context.slowLog?.latencies.queuedMs();
+  const meter: Meter = { arrivedMs: context.runtime.monotonicMs(), queuedMs, charge: 0 };
   let exchange: Exchange | undefined;
   let response: HttpResponse;
   try {

@@ -1,8 +1,9 @@
 import { servingRegions } from '../../account/index.ts';
 import { SerialQueue } from '../../base/index.ts';
 import { latencyOf, type RegionHosts, SERVER_TIMEOUT_MS, waitAtMost } from '../../deployment/index.ts';
-import type { UnservedCounts, UnservedRequests } from '../../engine/index.ts';
+import type { UnservedRequests } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import type { ListenerCounts } from '../../monitor/index.ts';
 import {
   type AdmissionOptions,
   awaitAdmission,
@@ -130,7 +131,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     return this.#fallbacks.unservedOf(region ?? this.regions[0] ?? '');
   }
 
-  override async takeUnserved(region: string): Promise<UnservedCounts[]> {
+  override async takeUnserved(region: string): Promise<ListenerCounts[]> {
     const ofNodes = await super.takeUnserved(region);
     return [this.#fallbacks.unservedOf(region).take(), ...ofNodes];
   }

@@ -6,6 +6,8 @@ export interface Member {
   /** `host:port` for other nodes. Identifies the node. */
   readonly address: string;
   readonly region: string;
+  /** The node's fault domain, from `--zone`. */
+  readonly zone?: string;
   /** The URL of the region's SQL API. */
   readonly endpoint: string;
   readonly apiPorts: ApiPorts;

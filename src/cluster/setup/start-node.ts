@@ -199,6 +199,7 @@ async function nodeOptions(
       operationTimeoutMs: start.operationTimeoutMs,
     },
     clusterId: cluster.clusterId,
+    zone: values.zone || undefined,
     endpoints: cluster.endpoints,
     address,
     listenAddress: `${host}:${portOf(address)}`,

@@ -67,3 +67,20 @@ test('new shards displace no leader, and the loads stay even', () => {
     expect(Math.max(...loads) - Math.min(...loads)).toBeLessThanOrEqual(1);
   }
 });
+
+test.each(['ab', 'aab', 'aaab', 'aabb', 'abc', 'aabbcc', 'aaaaabc'])(
+  'in the zones %s, each standby is in another zone than its leader',
+  (letters) => {
+    const nodes = nodesOf(letters.length);
+    const zones = new Map(nodes.map((node, index) => [node, letters[index]]));
+    for (let count = 2; count <= 64; count++) {
+      const { holders } = placeShards(nodes, count, undefined, {}, zones);
+      expect(holders.map((held) => new Set(held.map((node) => zones.get(node))).size)).toEqual(
+        Array(count).fill(2),
+      );
+      expect(holders.map(([leader]) => leader)).toEqual(
+        placeShards(nodes, count).holders.map(([leader]) => leader),
+      );
+    }
+  },
+);

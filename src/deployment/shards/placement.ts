@@ -20,13 +20,15 @@ export function placementId(nodes: readonly string[]): number {
 /**
  * Any two nodes differ by at most one in the shards that they lead, and in the shards that they hold. With
  * `mayHold`, a node gets more where that gives a shard its holders. A node of `keepers` has the first choice
- * of its shards, so new shards displace no leader.
+ * of its shards, so new shards displace no leader. With `zones`, by node, a standby lies in another zone than
+ * its leader wherever there is one, even if a small zone's nodes then hold more.
  */
 export function placeShards(
   addresses: readonly string[],
   count: number,
   mayHold?: (node: string, shard: number) => boolean,
   keepers: Readonly<Record<string, readonly number[]>> = {},
+  zones?: ReadonlyMap<string, string>,
 ): Placement {
   const nodes = addresses.toSorted();
   const holders = Array.from({ length: count }, (): string[] => []);
@@ -35,6 +37,7 @@ export function placeShards(
   const kept = nodes.flatMap(
     (node, index) => keepers[node]?.map((shard) => shard * nodes.length + index) ?? [],
   );
+  let apart = zones;
   /** Gives each shard `copies` holders, as far as no node exceeds its share of `total`. */
   const fill = (copies: number, total: number, pairs: Iterable<number> = ranked) => {
     const share = Math.floor(total / nodes.length);
@@ -47,6 +50,7 @@ export function placeShards(
       if (held.length >= copies || load > share || (load === share && extras <= 0)) continue;
       const node = nodes[index] ?? '';
       if (held.includes(node) || mayHold?.(node, shard) === false) continue;
+      if (apart !== undefined && held.some((other) => apart?.get(other) === apart?.get(node))) continue;
       held.push(node);
       loads[index] = load + 1;
       if (load === share) extras--;
@@ -54,7 +58,18 @@ export function placeShards(
   };
   fill(1, count, kept);
   for (const copies of [1, 2]) fill(copies, copies * count);
-  if (mayHold === undefined) tradeStandbys(holders);
+  if (zones !== undefined) {
+    const isShort = () => holders.some(({ length }) => length < 2);
+    for (
+      let share = Math.ceil((2 * count) / nodes.length);
+      share <= count && isShort();
+      share += 1 + (share >> 3)
+    )
+      fill(2, share * nodes.length);
+    fill(2, count * nodes.length);
+    apart = undefined;
+  }
+  if (mayHold === undefined && zones === undefined) tradeStandbys(holders);
   else fill(2, count * nodes.length);
   return { id: placementId(nodes), holders };
 }

@@ -3,6 +3,7 @@ import {
   type ContainerUsage,
   createRoutedEngine,
   growingEngine,
+  type PartitionLoad,
   type ShardCall,
   type ShardOutcome,
   ShardServer,
@@ -51,7 +52,18 @@ export class ShardRegion {
       const shares = (_path: unknown, request: ShareRequest) => sharedBudgets.serve(request);
       const parts = (_path: unknown, question: PartsQuestion) =>
         this.local.region === region && options.holdsLease() ? region.answerParts(question) : undefined;
-      this.#server = new ShardServer({ copy, shares, parts, runtime, directory, engine, isServing, onFault });
+      const loads = () => region.takeLoads();
+      this.#server = new ShardServer({
+        copy,
+        shares,
+        loads,
+        parts,
+        runtime,
+        directory,
+        engine,
+        isServing,
+        onFault,
+      });
       const routed = createRoutedEngine({ ...options, runtime });
       return directory.state.shard === undefined ? growingEngine(engine, routed) : routed;
     };
@@ -120,7 +132,7 @@ function resultOf(outcome: ShardOutcome): unknown {
 }
 
 function moveLinks(options: ShardRegionOptions): MoveLinks {
-  const { directory: account, transport, region, isServed } = options;
+  const { directory: account, transport, region, isServed, settings } = options;
   const ask = async (shard: number, name: ShardCall['name'], containerRid: string, ...rest: unknown[]) => {
     const { containers, revision } = account.state;
     const path = { database: containers[containerRid]?.databaseRid ?? '', container: containerRid };
@@ -137,6 +149,12 @@ function moveLinks(options: ShardRegionOptions): MoveLinks {
   return {
     account,
     isServed,
+    settings,
+    async askLoads(other, shard) {
+      const request = { path: { database: '', container: '' } };
+      const call = { shard, name: 'loads', request, rest: [], elapsedMs: 0, revision: 0 } as const;
+      return resultOf(await transport.send(other, call)) as PartitionLoad[] | undefined;
+    },
     askSource: ({ containerRid, from }, source, request) =>
       ask(from, 'copy', containerRid, source, request) as Promise<CopyResponse | undefined>,
     async askBytes(container, { id, partitions }) {

@@ -171,8 +171,9 @@ export class Feeds {
       const next = part.page.continuation;
       const left = steps.slice(place + 1);
       if (next !== undefined) left.unshift({ ...step, inner: next });
+      const charge = Math.max(page.charge, Math.floor(pace.compute(0)));
       const heads = parts.map(({ record, partition }) =>
-        headOf(directory.state, handle, record, partition, page.charge),
+        headOf(directory.state, handle, record, partition, charge),
       );
       page.tokens.push(...heads.map(({ sessionToken }) => sessionToken));
       const times = { startMs: pace.startMs(), compiledMs, endMs: runtime.monotonicMs() };

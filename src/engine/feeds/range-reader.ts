@@ -23,7 +23,7 @@ import { headOf } from '../consistency/request-gate.ts';
 import type { OtherShards } from '../items-interface.ts';
 import type { QueryRequest } from '../messages.ts';
 import { RemoteSource } from '../remote/remote-source.ts';
-import { LOOKUP_CHARGE } from '../requests/charge.ts';
+import { LOOKUP_CHARGE, roundCharge } from '../requests/charge.ts';
 import type { Pace } from '../requests/pace.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { ResumableWork, SUSPENDED } from '../requests/resumable-work.ts';
@@ -147,6 +147,7 @@ export class RangeReader {
         looksAhead: true,
         // A long scan yields to other requests.
         pause: pace.turn,
+        onWork: pace.compute,
         isOverdue: pace.isOverdue,
         isLate: pace.isLate,
         carryOvers: this.#carryOvers,
@@ -169,7 +170,8 @@ export class RangeReader {
       const [first] = parts;
       if (first === undefined) throw error;
       const { record, partition } = first;
-      throw ResultError.withHead(error, headOf(directory.state, handle, record, partition, LOOKUP_CHARGE));
+      const charge = Math.max(LOOKUP_CHARGE, roundCharge(pace.compute(0)));
+      throw ResultError.withHead(error, headOf(directory.state, handle, record, partition, charge));
     } finally {
       stopRenewing?.();
       await source.close();
@@ -193,7 +195,7 @@ export class RangeReader {
     const { runtime } = this.#options;
     return async (calls) => {
       const startMs = runtime.monotonicMs();
-      const values = await timedFunctionCaller(this.#options, record, pace.startMs())(calls);
+      const values = await timedFunctionCaller(this.#options, record, pace.startMs(), pace.compute)(calls);
       waited.ms += runtime.monotonicMs() - startMs;
       return values;
     };

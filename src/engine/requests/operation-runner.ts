@@ -1,4 +1,5 @@
 import type { Directory } from '../../account/index.ts';
+import type { PartitionKey } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { RangeBarrier } from '../catalog/range-barrier.ts';
 import { atItsLevel } from '../consistency/request-gate.ts';
@@ -7,11 +8,20 @@ import type { ItemResult, ItemTarget, RequestContext, ResultHead } from '../mess
 import { isReadOperation } from '../operations.ts';
 import { isRedirect } from '../routing/redirect.ts';
 import type { ChargedRequest } from '../throughput/container-budgets.ts';
-import { type ChargedResult, type Governor, refund, settle, type Ticket } from '../throughput/governor.ts';
+import {
+  type ChargedResult,
+  type Governor,
+  payLate,
+  refund,
+  settle,
+  type Ticket,
+} from '../throughput/governor.ts';
+import type { PartitionLoads } from '../throughput/partition-loads.ts';
 import { isRepeated } from './callback-errors.ts';
 import { type Deadlines, readTooLate, tooLate, tooLateToBegin } from './deadlines.ts';
 import type { MergedRanges } from './merged-ranges.ts';
 import type { Meter, OperationMeter } from './meter.ts';
+import { ResultError } from './result-error.ts';
 
 export interface OperationRunnerOptions {
   readonly runtime: Pick<Runtime, 'monotonicMs' | 'after'>;
@@ -20,6 +30,7 @@ export interface OperationRunnerOptions {
   readonly meter: Meter;
   /** Absent: operations are not charged to any budget. */
   readonly governor?: Governor | undefined;
+  readonly loads?: PartitionLoads | undefined;
   readonly news: Pick<RangeBarrier, 'awaited'>;
   readonly ranges: Pick<MergedRanges, 'inward' | 'outward' | 'outwardFailure'>;
 }
@@ -32,6 +43,7 @@ interface Running {
   readonly meter: OperationMeter;
   readonly startMs: number;
   readonly isRead: boolean;
+  readonly key?: PartitionKey | undefined;
   ticket: Ticket | undefined;
 }
 
@@ -57,7 +69,13 @@ export class OperationRunner {
     const { runtime, directory, ranges, governor } = this.#options;
     const target = ranges.inward(asked);
     const startMs = target.requestedAtMs ?? runtime.monotonicMs();
-    const running: Running = { meter: this.#reads, startMs, isRead: true, ticket: undefined };
+    const running: Running = {
+      meter: this.#reads,
+      startMs,
+      isRead: true,
+      key: asked.partitionKey,
+      ticket: undefined,
+    };
     let answer: ItemResult | Promise<ItemResult>;
     try {
       if (this.#isOver(target)) throw tooLateToBegin(this.#options.deadlines.lengthMs);
@@ -117,7 +135,13 @@ export class OperationRunner {
     // Only `served` loses its token: MergedRanges needs the request's token for the result's at every level.
     const served = isRead ? atItsLevel(directory.state, request) : request;
     const startMs = request.requestedAtMs ?? runtime.monotonicMs();
-    const running: Running = { meter: meter.of(operation), startMs, isRead, ticket: undefined };
+    const running: Running = {
+      meter: meter.of(operation),
+      startMs,
+      isRead,
+      key: asked.partitionKey,
+      ticket: undefined,
+    };
     try {
       if (this.#isOver(request)) throw tooLateToBegin(deadlines.lengthMs);
       running.ticket = governor?.admit(operation, asked, runtime.monotonicMs());
@@ -145,10 +169,12 @@ export class OperationRunner {
     return runtime.monotonicMs() - requestedAtMs >= deadlines.lengthMs;
   }
 
-  #succeeded({ meter, startMs, ticket }: Running, result: ChargedResult): void {
+  #succeeded({ meter, startMs, key, ticket }: Running, result: ChargedResult): void {
     const nowMs = this.#options.runtime.monotonicMs();
     meter.succeeded(nowMs - startMs, result.charge);
-    if (ticket !== undefined) settle(ticket, result, nowMs, nowMs - startMs);
+    if (ticket === undefined) return;
+    settle(ticket, result, nowMs, nowMs - startMs);
+    if (hasHead(result)) this.#options.loads?.add(result, key);
   }
 
   #failed({ meter, startMs, ticket }: Running, error: unknown): void {
@@ -182,6 +208,9 @@ export class OperationRunner {
         },
         (error: unknown) => {
           if (deadline.end()) fail(error);
+          // The caller has its timeout already, but the work until then is not free.
+          else if (running.ticket !== undefined && error instanceof ResultError)
+            payLate(running.ticket, error.head.charge, this.#options.runtime.monotonicMs());
         },
       );
     });

@@ -18,6 +18,8 @@ export interface Pace {
   readonly isLate: () => boolean;
   /** After a wait for replication, shares count from now: otherwise a late page would come back empty. */
   readonly resume: () => void;
+  /** Adds request units of computation, and returns their total for this page. */
+  readonly compute: (units: number) => number;
 }
 
 /** Starts a page's time budget now. */
@@ -28,6 +30,7 @@ export function beginPace(
   const startMs = runtime.monotonicMs();
   const endMs = startMs + operationTimeoutMs;
   let fromMs = startMs;
+  let computed = 0;
   const hasUsed = (share: number) => runtime.monotonicMs() > fromMs + share * (endMs - fromMs);
   return {
     startMs: () => startMs,
@@ -35,6 +38,10 @@ export function beginPace(
     turn: () => (hasUsed(1) ? Promise.reject(readTooLate(operationTimeoutMs)) : turn()),
     isOverdue: () => hasUsed(PAGE_TIME_SHARE),
     isLate: () => hasUsed(GATHERING_TIME_SHARE),
+    compute: (units) => {
+      computed += units;
+      return computed;
+    },
     resume: () => {
       fromMs = runtime.monotonicMs();
     },

@@ -63,6 +63,7 @@ export class ResumableWork<T> {
       isOverdue: () => this.#pace.isOverdue(),
       isLate,
       resume: () => this.#pace.resume(),
+      compute: (units) => this.#pace.compute(units),
     };
   }
 

@@ -42,6 +42,7 @@ export function growingEngine(own: Engine, routed: Engine): Engine {
     resources: either('resources'),
     scripts: either('scripts'),
     conflicts: either('conflicts'),
+    pay: (request, units) => (isWhole() ? own : routed).pay(request, units),
   };
 }
 

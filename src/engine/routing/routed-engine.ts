@@ -58,6 +58,7 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
         return router.call('execute', execution);
       },
     },
+    pay: (request, units) => router.call('pay', request, units),
     conflicts: {
       list: (path, withDetails) => listConflicts(router, path, withDetails),
       read: (path, id, key) =>

@@ -22,7 +22,7 @@ export interface Addressed extends RequestContext {
 }
 
 /** Arguments and results are plain data, except for callbacks, which stay within a process. */
-export function shardOperations({ items, scripts, resources, conflicts, keyProposals }: Engine) {
+export function shardOperations({ items, scripts, resources, conflicts, keyProposals, pay }: Engine) {
   assert(keyProposals !== undefined, 'a shard serves calls with its own engine');
   const transact: Items['transact'] = (scope, body) =>
     'others' in scope
@@ -31,6 +31,7 @@ export function shardOperations({ items, scripts, resources, conflicts, keyPropo
   return {
     ...items,
     transact,
+    pay,
     async readMany(request: ReadManyRequest) {
       const result = await items.readMany(request);
       demandFit(result.rows);
@@ -79,9 +80,9 @@ export interface ShardCall {
   readonly shard: number;
   /**
    * Only shards call `copy`, by which a move's target reads from its source, `shares`, which divides
-   * budgets, and `parts`, which asks about the parts of a commit across shards.
+   * budgets, `loads`, for the balancer, and `parts`, which asks about the parts of a commit across shards.
    */
-  readonly name: OperationName | 'copy' | 'shares' | 'parts';
+  readonly name: OperationName | 'copy' | 'shares' | 'loads' | 'parts';
   readonly request: Addressed;
   readonly rest: readonly unknown[];
   /** How much of its timeout the request has used: monotonic clocks differ between processes. */

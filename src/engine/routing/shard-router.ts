@@ -59,6 +59,7 @@ const METADATA: readonly OperationName[] = [
   'proposeKeys',
   'renewKeys',
   'withdrawKeys',
+  'pay',
 ];
 const CALLBACK_FAILED = new DatabaseError('BadRequest', 'The callback of a routed transaction threw.');
 

@@ -15,6 +15,7 @@ export interface ShardServerOptions {
   /** These answer the calls of the same names. */
   readonly copy: (request: ShardCall['request'], ...rest: never[]) => unknown;
   readonly shares: ShardServerOptions['copy'];
+  readonly loads: ShardServerOptions['copy'];
   /** Is called also while the shard serves no clients, because replication and recovery depend on it. */
   readonly parts: ShardServerOptions['copy'];
   /** Whether the engine is open and admitted, and no other process can be leading the shard. */
@@ -30,7 +31,7 @@ const SEALED_POLL_MS = 10;
 /** Answers the calls that are routed to one shard. */
 export class ShardServer {
   readonly #options: ShardServerOptions;
-  readonly #operations: ShardOperations & Pick<ShardServerOptions, 'copy' | 'shares' | 'parts'>;
+  readonly #operations: ShardOperations & Pick<ShardServerOptions, 'copy' | 'shares' | 'loads' | 'parts'>;
   /** A shard that cannot reach the directory waits only once for each revision. */
   #awaitedRevision = 0;
   #running = 0;
@@ -38,8 +39,8 @@ export class ShardServer {
 
   constructor(options: ShardServerOptions) {
     this.#options = options;
-    const { engine, copy, shares, parts } = options;
-    this.#operations = { ...shardOperations(engine), copy, shares, parts };
+    const { engine, copy, shares, loads, parts } = options;
+    this.#operations = { ...shardOperations(engine), copy, shares, loads, parts };
   }
 
   /** Never rejects. */

@@ -13,7 +13,7 @@ export interface FunctionCallerOptions {
 }
 
 /** The deadline of the calling query, and its count of the time spent waiting for threads. */
-type Terms = Pick<ScriptRun, 'endMs' | 'waits'>;
+type Terms = Pick<ScriptRun, 'endMs' | 'waits' | 'onWork'>;
 
 type Value = FunctionCall['operands'][number];
 
@@ -45,6 +45,7 @@ export function timedFunctionCaller(
   options: FunctionCallerOptions & { readonly runtime: Runtime; readonly operationTimeoutMs: number },
   container: ContainerRecord,
   startMs: number,
+  onWork?: ScriptRun['onWork'],
 ): FunctionCaller {
   const { runtime, operationTimeoutMs } = options;
   const endMs = startMs + scriptsEndAfterMs(operationTimeoutMs);
@@ -52,7 +53,7 @@ export function timedFunctionCaller(
     const leftMs = endMs - runtime.monotonicMs();
     const waits = new ThreadWaits(runtime);
     try {
-      return await functionCaller(options, container, { endMs, waits })(calls);
+      return await functionCaller(options, container, { endMs, waits, onWork })(calls);
     } catch (error) {
       throw fairlyBlamed(error, { hadMs: leftMs - waits.ms, operationTimeoutMs });
     }

@@ -241,6 +241,7 @@ export class ScriptOperations {
         geospatialType: handle.geospatialType,
         limits: SCRIPT_LIMITS,
         waits: transaction.waits,
+        onWork: transaction.compute,
       },
       (requests, endMs) => transaction.answer(requests, endMs),
     );

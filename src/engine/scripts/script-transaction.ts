@@ -110,6 +110,7 @@ export class ScriptTransaction {
   #writtenBytes = 0;
   #readBytes = 0;
   #charge = 0;
+  #computed = 0;
   #isRolledBack = false;
   /** The error that left a write half done. It aborts the script. */
   #failure: unknown;
@@ -123,8 +124,13 @@ export class ScriptTransaction {
 
   /** Request units so far. */
   get charge(): number {
-    return this.#charge;
+    return Math.max(this.#charge, Math.floor(this.#computed));
   }
+
+  /** Adds request units of computation. They count where they exceed those of the items. */
+  readonly compute = (units: number): void => {
+    this.#computed += units;
+  };
 
   /** The item as the transaction sees it now. */
   get(key: ItemKey): StoredPut | undefined {
@@ -357,7 +363,7 @@ export class ScriptTransaction {
       overlay: this.#transaction.overlay(),
       withUnindexed: request.op === 'list',
     });
-    const terms = { endMs, waits: this.waits };
+    const terms = { endMs, waits: this.waits, onWork: this.compute };
     try {
       const page = await executePage(compiled, {
         parameters: spec.parameters,
@@ -370,6 +376,7 @@ export class ScriptTransaction {
         itemCountMax: pageSizeOf(pageSize),
         bytesMax: PAGE_BYTES_MAX,
         pause: this.#pauses(endMs),
+        onWork: this.compute,
         epkRange,
         ...(place === NO_PLACE ? {} : { continuation: place.toString('base64url') }),
       });

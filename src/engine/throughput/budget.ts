@@ -2,6 +2,8 @@ const WINDOW_MS = 1000;
 /** Burst capacity, as published: five minutes of unused throughput, spent at up to 3,000 RU/s. */
 const BURST_SECONDS = 300;
 const BURST_RATE_MAX = 3000;
+/** Debt beyond this is forgiven: the SDKs retry a throttled request for 30 s, and must outlast it. */
+const DEBT_SECONDS_MAX = 20;
 /** `peak` looks this far back, which covers the interval between two samples of the monitor. */
 const PEAK_SECONDS = 11;
 
@@ -89,6 +91,8 @@ export class Budget {
   spend(nowMs: number, units: number, isLowPriority: boolean): void {
     this.#advance(nowMs);
     this.#used += units;
+    if (this.#isEnforced)
+      this.#debt = Math.min(this.#debt, this.#limit + DEBT_SECONDS_MAX * this.rate - this.#used);
     if (!isLowPriority) this.#usedByHigh += units;
     if (this.#share < 1 && this.#isEnforced && this.#used > this.#limit / 2) this.onScarce?.();
   }

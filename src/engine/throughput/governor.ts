@@ -254,6 +254,12 @@ export function settle(ticket: Ticket, result: ChargedResult, nowMs: number, ela
   if (charge <= POINT_CHARGE_MAX && (body?.length ?? 0) <= POINT_BYTES_MAX) ledger.latencyMs?.add(elapsedMs);
 }
 
+/** Pays for an operation that has ended after its timeout was settled. */
+export function payLate(ticket: Ticket, charge: number, nowMs: number): void {
+  spend(ticket, nowMs, charge);
+  count(ticket.ledger, 408, charge, 0);
+}
+
 /** Returns the estimate of an operation that another attempt will count and pay for. */
 export function refund(ticket: Ticket, nowMs: number): void {
   spend(ticket, nowMs, -ticket.estimate);
@@ -292,12 +298,12 @@ function spend(
   for (const budget of budgets) budget.spend(nowMs, units / budgets.length, isLowPriority);
 }
 
-function count({ operation, byStatus }: OperationLedger, status: number, charge: number): void {
+function count({ operation, byStatus }: OperationLedger, status: number, charge: number, requests = 1): void {
   const counts = byStatus.get(status);
   if (counts === undefined) {
-    byStatus.set(status, { operation, status, count: 1, charge });
+    byStatus.set(status, { operation, status, count: requests, charge });
     return;
   }
-  counts.count++;
+  counts.count += requests;
   counts.charge += charge;
 }

@@ -1,5 +1,5 @@
 /** What an operator should know about a PostgreSQL or etcd that still takes writes. */
-import type { Durability } from './postgres-durability.ts';
+import { type Durability, synchronousStandbys } from './postgres-durability.ts';
 
 export interface EngineHealth {
   /** PostgreSQL's standbys that receive the primary's WAL as it is written. */
@@ -10,7 +10,13 @@ export interface EngineHealth {
   readonly warnings: readonly string[];
 }
 
-export type PostgresFigures = Required<Omit<EngineHealth, 'warnings'>>;
+export interface PostgresFigures extends Required<Omit<EngineHealth, 'warnings'>> {
+  /** The settings `orrery.zone` and `orrery.member_zones` of the primary, if the operator has made them. */
+  readonly zone?: string | null;
+  readonly memberZones?: string | null;
+  /** `synchronous_standby_names`. */
+  readonly standbys?: string;
+}
 
 /** An old snapshot slows each commit, which must step over the dead versions of its stream's row. */
 const SNAPSHOT_AGE_MAX = 10_000;
@@ -34,8 +40,24 @@ export function postgresHealth(
       `a snapshot in PostgreSQL is over ${SNAPSHOT_AGE_MAX} transactions old, and slows each commit; ` +
         'end the session with the oldest backend_xmin in pg_stat_activity, and run pg_dump on a standby',
     );
+  warnings.push(...zoneWarnings(figures));
   // A provider may replicate below PostgreSQL, where no standby shows.
-  return durability === 'majority' ? { ...figures, warnings } : { snapshotAge, warnings };
+  return durability === 'majority' ? { streamingStandbys, snapshotAge, warnings } : { snapshotAge, warnings };
+}
+
+/** Warns if the standbys that a commit waits for can all be in the primary's zone. */
+function zoneWarnings({ zone, memberZones, standbys = '' }: PostgresFigures): string[] {
+  if (!zone && !memberZones) return [];
+  if (!zone || !memberZones)
+    return ['PostgreSQL has only one of orrery.zone and orrery.member_zones; set both'];
+  const pairs = memberZones.split(',').map((pair) => pair.split('=').map((word) => word.trim()));
+  const { count, names } = synchronousStandbys(standbys);
+  const near = names.filter((name) => pairs.some(([member, own]) => member === name && own === zone));
+  if (near.length < count) return [];
+  return [
+    `PostgreSQL's synchronous standby ${near.join(', ')} is in the primary's zone ${zone}, ` +
+      'so losing that zone can lose acknowledged writes; move the member, or tag it nosync and nofailover',
+  ];
 }
 
 /** The coordinator's heartbeats make this many revisions in 21 hours. */

@@ -13,6 +13,13 @@ export const SETTINGS = `current_setting('fsync') AS fsync, current_setting('syn
 
 const MEMBERS_MIN = 3;
 
+/** Parses `synchronous_standby_names`: a commit waits for `count` of the standbys with these names. */
+export function synchronousStandbys(setting: string): { count: number; names: string[] } {
+  const [, count = '1', list = setting] = /^\s*(?:any|first)?\s*(\d+)\s*\((.*)\)\s*$/is.exec(setting) ?? [];
+  const names = list.match(/(?:"[^"]*")+|[^\s,]+/g) ?? [];
+  return { count: Number(count), names: names.map((name) => name.replaceAll('"', '')) };
+}
+
 /** Why a commit under these settings is not on the disks of a majority; undefined if it is. */
 export function durabilityProblem(
   settings: DurabilitySettings,
@@ -23,9 +30,8 @@ export function durabilityProblem(
   if (fsync !== 'on') return 'fsync is off';
   if (commit !== 'on' && commit !== 'remote_apply') return `synchronous_commit is ${commit}, not on`;
   if (durability === 'managed') return undefined;
-  const [, count = '1', list = standbys] = /^\s*(?:any|first)?\s*(\d+)\s*\((.*)\)\s*$/is.exec(standbys) ?? [];
-  const names = list.match(/(?:"[^"]*")+|[^\s,]+/g) ?? [];
-  const copies = names.length === 0 ? 1 : 1 + Number(count);
+  const { count, names } = synchronousStandbys(standbys);
+  const copies = names.length === 0 ? 1 : 1 + count;
   const members = Math.max(MEMBERS_MIN, hostCount, 1 + names.length);
   if (2 * copies > members) return undefined;
   return `synchronous_standby_names is '${standbys}', which commits on ${copies} of ${members} members`;

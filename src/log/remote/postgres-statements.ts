@@ -137,5 +137,8 @@ export const HEALTH = {
       SELECT max(age(backend_xmin)) FROM pg_stat_activity
       WHERE coalesce(datname, current_database()) = current_database()
         AND pid NOT IN (SELECT pid FROM pg_stat_progress_vacuum)
-    ), (SELECT max(age(xmin)) FROM pg_replication_slots)) AS "snapshotAge"`,
+    ), (SELECT max(age(xmin)) FROM pg_replication_slots)) AS "snapshotAge",
+    current_setting('orrery.zone', true) AS zone,
+    current_setting('orrery.member_zones', true) AS "memberZones",
+    current_setting('synchronous_standby_names') AS standbys`,
 };

@@ -3,24 +3,45 @@ import {
   balancingMove,
   type Directory,
   gatheringMove,
+  isRateLimited,
   type MoveCommand,
   type MoveRecord,
   movesOf,
+  type RangeMove,
 } from '../../account/index.ts';
+import type { Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
+import { type AskLoads, LoadSamples } from './load-samples.ts';
 
 /** The containers must have been unchanged for this long. Aborted moves double the time. */
 const QUIET_MS = 10_000;
 const QUIET_MS_MAX = 3_600_000;
 /** Every step of a move is a change of the account, which all shards log. */
 const MOVES_MAX = 16;
+/** A range that has moved for its load or size stays for this long, however the weights change. */
+const STAY_MS = 600_000;
+const WEIGH_MS = 5_000;
 
-/** Begins the moves that keep each database's collections together and even out the shards. */
+export interface BalancerLinks {
+  /** The whole account, not a shard's view. */
+  readonly account: Directory;
+  readonly settings?: Settings | undefined;
+  readonly askLoads: AskLoads;
+  /** Whether every region has a leader for the shard, as far as this process knows. */
+  readonly isServed?: ((shard: number) => boolean) | undefined;
+}
+
+/** Keeps each database's collections together, and evens out the shards by moves and splits. */
 export class Balancer {
   readonly #runtime: Pick<Runtime, 'monotonicMs'>;
   readonly #account: Directory;
-  readonly #isServed: ((shard: number) => boolean) | undefined;
+  readonly #isServed: (shard: number) => boolean;
+  readonly #settings: Settings | undefined;
+  readonly #samples: LoadSamples;
+  /** By container and range. */
+  readonly #staysUntilMs = new Map<string, number>();
+  #weighedMs = 0;
   #containers: AccountState['containers'] | undefined;
   #moveCount = 0;
   #quietSinceMs = 0;
@@ -28,15 +49,15 @@ export class Balancer {
   #gathersFromMs = 0;
   #begun: MoveRecord[] = [];
 
-  /** `account`: the whole account, not a shard's view. */
   constructor(
     runtime: Pick<Runtime, 'monotonicMs'>,
-    account: Directory,
-    isServed?: (shard: number) => boolean,
+    { account, settings, askLoads, isServed }: BalancerLinks,
   ) {
     this.#runtime = runtime;
     this.#account = account;
-    this.#isServed = isServed;
+    this.#settings = settings;
+    this.#isServed = isServed ?? (() => true);
+    this.#samples = new LoadSamples(runtime, account, askLoads);
   }
 
   /** Call about once a second. */
@@ -50,11 +71,42 @@ export class Balancer {
     this.#containers = containers;
     this.#moveCount = moveCount;
     this.#judgeEndedMoves(nowMs);
+    this.#samples.tick();
     // Transactions wait while a database's collections are in different shards, so gather them without delay.
     if (nowMs >= this.#gathersFromMs && (await this.#begin(() => gatheringMove(this.#account)))) return;
+    if (balancing && nowMs >= this.#gathersFromMs && (await this.#weigh(nowMs))) return;
     if (nowMs - this.#quietSinceMs < this.#quietMs) return;
     this.#quietSinceMs = nowMs;
-    await this.#begin(() => balancingMove(this.#account, this.#isServed));
+    const weights = this.#samples.weights();
+    const mayMove = (move: RangeMove) => this.#mayLeave(move) && !weights.upsets(move);
+    await this.#begin(() => balancingMove(this.#account, this.#isServed, mayMove));
+  }
+
+  /** Begins the moves, or else the split, that load and size call for. False if there is none. */
+  async #weigh(nowMs: number): Promise<boolean> {
+    if (!this.#samples.isComplete || nowMs - this.#weighedMs < WEIGH_MS) return false;
+    this.#weighedMs = nowMs;
+    for (const [name, untilMs] of this.#staysUntilMs) if (untilMs <= nowMs) this.#staysUntilMs.delete(name);
+    const weights = this.#samples.weights();
+    const propose = () => {
+      const move = weights.move(this.#isServed, (one) => this.#mayLeave(one));
+      if (move?.kind === 'beginMove') this.#staysUntilMs.set(nameOf(move), nowMs + STAY_MS);
+      return move;
+    };
+    if (await this.#begin(propose)) return true;
+    // Under a rate limit, throughput decides the number of ranges: a split would halve a hot key's budget.
+    if (isRateLimited(this.#account.state, this.#settings)) return false;
+    const range = weights.overloaded(this.#isServed);
+    if (range === undefined) return false;
+    this.#samples.discount();
+    await this.#account.execute({ kind: 'beginSplit', ...range }).catch((error: unknown) => {
+      if (!(error instanceof DatabaseError)) throw error;
+    });
+    return true;
+  }
+
+  #mayLeave(move: RangeMove): boolean {
+    return (this.#staysUntilMs.get(nameOf(move)) ?? 0) <= this.#runtime.monotonicMs();
   }
 
   #judgeEndedMoves(nowMs: number): void {
@@ -85,4 +137,8 @@ export class Balancer {
     }
     return room > 0;
   }
+}
+
+function nameOf({ containerRid, rangeId }: RangeMove): string {
+  return `${containerRid} ${rangeId}`;
 }

@@ -1,7 +1,6 @@
 import {
   type AccountState,
   type ContainerRecord,
-  type Directory,
   type ListedRange,
   type MoveRecord,
   moveOf,
@@ -10,17 +9,13 @@ import {
 import { numbersOf } from '../../engine/index.ts';
 import { RETIRED_VIEWS_MS } from '../../partition/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
-import { Balancer } from './balancer.ts';
+import { Balancer, type BalancerLinks } from './balancer.ts';
 import { type MoveContext, MoveRun } from './move-run.ts';
 
 /** What a shard needs from the account and from other shards, for moves. */
-export interface MoveLinks extends Pick<MoveContext, 'askSource'> {
-  /** The whole account. */
-  readonly account: Directory;
+export interface MoveLinks extends Pick<MoveContext, 'askSource'>, BalancerLinks {
   /** The bytes of a range's items in this region; undefined if its shard does not answer. */
   readonly askBytes: (container: ContainerRecord, range: ListedRange) => Promise<number | undefined>;
-  /** Whether every region has a leader for the shard, as far as this process knows. */
-  readonly isServed?: ((shard: number) => boolean) | undefined;
 }
 
 const BALANCE_MS = 1_000;
@@ -33,7 +28,7 @@ export class ShardMoves {
 
   /** `cleared` resolves when the shard has deleted what earlier processes left of other partitions. */
   constructor(context: MoveContext & MoveLinks, cleared: Promise<void>) {
-    const { runtime, account, directory } = context;
+    const { runtime, directory } = context;
     this.#context = context;
     this.#cleared = cleared;
     this.#join(directory.state);
@@ -45,7 +40,7 @@ export class ShardMoves {
         this.#join(state);
       }),
     );
-    if ((directory.state.shard ?? 0) === 0) this.#balance(new Balancer(runtime, account, context.isServed));
+    if ((directory.state.shard ?? 0) === 0) this.#balance(new Balancer(runtime, context));
   }
 
   get attempts(): MoveContext['attempts'] {

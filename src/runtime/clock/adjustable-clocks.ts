@@ -26,6 +26,7 @@ export function createAdjustableClocks(base: Runtime): AdjustableClocks {
       uuid: () => base.uuid(),
       after: (delayMs, task) => base.after(delayMs / rate, task),
       soon: (task) => base.soon(task),
+      busyMs: () => base.busyMs?.() ?? 0,
     },
     adjust(error) {
       since = { baseMs: base.monotonicMs(), shownMs: monotonicMs() };

@@ -29,19 +29,27 @@ async function work(turns: CooperativeScheduler, pieces: number, onPiece: () => 
 }
 
 /** Pieces done in each event. */
-async function pieces(process: ReturnType<typeof standing>, count: number, msOfPiece: number) {
+async function pieces(process: ReturnType<typeof standing>, count: number, msOfPiece: number, otherMs = 0) {
   const perEvent = [0];
   const all = work(new CooperativeScheduler(process), count, () => {
     perEvent.push((perEvent.pop() as number) + 1);
     process.ms += msOfPiece;
   });
-  while (await process.event(() => perEvent.push(0)));
+  const between = () => {
+    perEvent.push(0);
+    process.ms += otherMs;
+  };
+  while (await process.event(between));
   await all;
   return perEvent;
 }
 
 test('a long job yields when its time slice is over', async () => {
-  expect(await pieces(standing(), 9, 1)).toEqual([2, 2, 2, 2, 1]);
+  expect(await pieces(standing(), 9, 1, 5)).toEqual([2, 2, 2, 2, 1]);
+});
+
+test('beside light work, the later slices are short', async () => {
+  expect(await pieces(standing(), 13, 0.25)).toEqual([8, 2, 2, 1]);
 });
 
 test('a long job yields after a fixed number of steps if the clock stands still', async () => {

@@ -2,6 +2,8 @@ import type { Runtime } from '../runtime.ts';
 
 /** The length of a time slice: how long a task runs before it yields to the event loop. */
 const TURN_MS = 2;
+/** Later slices are as long as the other work between them, down to this, so light work hardly waits. */
+const TURN_MS_MIN = 0.3;
 /** A task also yields after this many checks, whatever the clock says. */
 const ASKED_MAX = 16;
 
@@ -16,6 +18,8 @@ export class CooperativeScheduler {
   readonly #runtime: Pick<Runtime, 'soon' | 'monotonicMs'>;
   /** The tasks that have yielded, in the order in which they resume. */
   readonly #waiting: (() => void)[] = [];
+  /** When a task last yielded. */
+  #yieldedMs = 0;
 
   constructor(runtime: Pick<Runtime, 'soon' | 'monotonicMs'>) {
     this.#runtime = runtime;
@@ -28,11 +32,15 @@ export class CooperativeScheduler {
     const runtime = this.#runtime;
     let startMs = runtime.monotonicMs();
     let asked = 0;
+    let sliceMs = TURN_MS;
     return () => {
-      if (++asked < ASKED_MAX && runtime.monotonicMs() - startMs < TURN_MS) return AT_ONCE;
+      const nowMs = runtime.monotonicMs();
+      if (++asked < ASKED_MAX && nowMs - startMs < sliceMs) return AT_ONCE;
+      this.#yieldedMs = nowMs;
       return new Promise((resolve) => {
         this.#wait(() => {
           startMs = runtime.monotonicMs();
+          sliceMs = Math.min(TURN_MS, Math.max(TURN_MS_MIN, startMs - this.#yieldedMs));
           asked = 0;
           resolve();
         });

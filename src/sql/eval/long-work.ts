@@ -104,6 +104,10 @@ interface Pending {
 export class LongWork {
   /** The work done since the caller last reset it, in the unit of `EFFORT_AT_ONCE`. */
   effort = 0;
+  /** The array elements that joins and subqueries have visited. */
+  visited = 0;
+  /** The effort before the last reset. */
+  #effortBefore = 0;
   /** The subquery rows visited for the current row. */
   #rows = 0;
   /** The value of `#rows` before the current evaluation, which a replay restores. */
@@ -120,6 +124,18 @@ export class LongWork {
   #hasNews = false;
   #journal: Journal | undefined;
   #pending: Pending | undefined;
+
+  get totalEffort(): number {
+    return this.#effortBefore + this.effort;
+  }
+
+  /** Returns `effort`, and resets it. */
+  takeEffort(): number {
+    const { effort } = this;
+    this.#effortBefore += effort;
+    this.effort = 0;
+    return effort;
+  }
 
   /** Starts a new row: resets the count of subquery rows, and releases the previous row's memory. */
   beginRow(): void {
@@ -180,7 +196,8 @@ export class LongWork {
   valueOf(site: number, effort: number, atOnce: () => Value, start: () => Steps<Value>): Value {
     if (!this.#mayPostpone) return atOnce();
     if (!this.#isReplay || this.#journal === undefined) {
-      this.effort += effort;
+      // A call that is deferred because of its estimate counts by its steps instead.
+      this.effort += Math.min(effort, EFFORT_AT_ONCE + 1);
       // A first attempt does not number its calls, so it only aborts. The replay starts the journal.
       if (this.effort > EFFORT_AT_ONCE) throw this.#postponed(undefined);
       return atOnce();
@@ -258,7 +275,7 @@ export class LongWork {
     this.#journal = undefined;
     this.#isReplay = false;
     this.#isLooking = true;
-    this.effort = 0;
+    this.takeEffort();
     try {
       evaluate();
     } catch (error) {
@@ -288,7 +305,7 @@ export class LongWork {
     try {
       for (;;) {
         this.#rows = this.#rowsBefore;
-        this.effort = 0;
+        this.takeEffort();
         const { result, made } = this.#within(journal, evaluate);
         if (result !== LATER) return result as T;
         const before = this.#rows;

@@ -77,6 +77,7 @@ export class RowCursor {
       frame.slots[level.slot] = values[place];
       steps += level.effort / EFFORT_OF_STEP;
       work.effort += level.effort;
+      work.visited++;
       const isRow = level.filter === undefined || level.filter(frame);
       if (isRow && depth < last) this.#open(frame, depth + 1);
       // Advance only now: if the filter or the next source is deferred, the replay needs this value again.

@@ -39,6 +39,8 @@ export interface ExecuteOptions extends PageLimits {
    * if the request has been abandoned.
    */
   readonly pause?: () => Promise<void>;
+  /** Receives the request units of computation as it goes on. The page's `charge` leaves them out. */
+  readonly onWork?: (units: number) => void;
   /** Runs user-defined functions; without it they are refused. */
   readonly callFunctions?: FunctionCaller;
   /** The cache in which a page may leave state for the next one. */
@@ -81,4 +83,6 @@ export interface QueryPage {
 export interface PartialGroups extends Pick<QueryPage, 'retrievedCount' | 'retrievedBytes' | 'indexHits'> {
   readonly groups: readonly PartialGroup[];
   readonly postings: number;
+  /** Request units of computation. Older nodes omit them. */
+  readonly computed?: number;
 }

@@ -101,7 +101,10 @@ export async function executePartial(
     const planned = trusted(await finishInTurns(accessSteps(compiled, indexer, frame), meter.turn), options);
     const groups = (await groupItems(execution, withComposites(planned, indexer)))?.partials(bytesMax);
     const { retrievedCount, retrievedBytes, indexHits } = execution.finish(undefined);
-    return groups && { groups, retrievedCount, retrievedBytes, indexHits, postings: meter.postings };
+    const { computed } = execution.pacing;
+    return (
+      groups && { groups, retrievedCount, retrievedBytes, indexHits, postings: meter.postings, computed }
+    );
   } finally {
     memory.end();
   }

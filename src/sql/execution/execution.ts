@@ -23,6 +23,8 @@ const CHARGE_BASE = 2.3;
 const CHARGE_PER_ITEM = 0.02;
 const CHARGE_PER_KB = 0.02;
 const CHARGE_PER_POSTING = 0.0005;
+/** A step of deferred work takes a fraction of a millisecond. */
+const CHARGE_PER_STEP = 0.25;
 
 /** A full page searches this many chunks for one more row, and then assumes that there is one. */
 const CHUNKS_AHEAD_MAX = 4;
@@ -123,9 +125,11 @@ export class Execution implements ExecutionState {
   /** Runs steps to their end. Between them it yields, or makes the queued user-defined function calls. */
   inTurns<T>(steps: Steps<T>): Promise<T> {
     const { functions } = this.frame;
-    return finishInTurns(steps, () =>
-      functions.isAsked ? functions.makeCalls() : (this.options.pause?.() ?? DONE),
-    );
+    return finishInTurns(steps, () => {
+      if (functions.isAsked) return functions.makeCalls();
+      this.pacing.noteComputed(CHARGE_PER_STEP);
+      return this.options.pause?.() ?? DONE;
+    });
   }
 
   /** Settles the deferred step if there is one; otherwise offers to yield. */
@@ -228,6 +232,7 @@ export class Execution implements ExecutionState {
 
   finish(continuation: string | undefined): QueryPage {
     const kilobytes = this.pacing.retrievedBytes / 1024;
+    this.pacing.reportWork();
     return {
       rows: this.page.rows,
       bytes: this.page.bytes,

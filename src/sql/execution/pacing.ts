@@ -24,7 +24,9 @@ const LOADED_WEIGHT = 0.25;
 const UNREAD_WEIGHT = 0.25;
 /** The work between two pauses in joined rows, and in the array elements visited to find them. */
 const ROWS_PER_PAUSE = 128;
-const STEPS_PER_PAUSE = 1_024;
+const STEPS_PER_PAUSE = 128;
+/** The request units of visiting an array element, beside the effort of its filter. */
+const CHARGE_PER_ELEMENT = 0.001;
 
 /** A shared resolved promise for the frequent case in which there is nothing to wait for. */
 export const DONE = Promise.resolve();
@@ -36,6 +38,8 @@ export class Pacing {
   retrievedBytes = 0;
   readonly #execution: ExecutionState;
   #sincePause = 0;
+  #computedElsewhere = 0;
+  #reported = 0;
   #chunk: number;
 
   constructor(execution: ExecutionState, start: Continuation) {
@@ -82,7 +86,26 @@ export class Pacing {
     this.#sincePause += count;
     if (this.#sincePause < ITEMS_PER_PAUSE) return DONE;
     this.#sincePause = 0;
+    this.reportWork();
     return this.#execution.options.pause?.() ?? DONE;
+  }
+
+  /** The request units of the computation so far: about one for each millisecond. */
+  get computed(): number {
+    const { totalEffort, visited } = this.#execution.frame.work;
+    return totalEffort / EFFORT_AT_ONCE + visited * CHARGE_PER_ELEMENT + this.#computedElsewhere;
+  }
+
+  /** Counts request units of computation that is not effort: deferred steps, and other executions. */
+  noteComputed(units: number): void {
+    this.#computedElsewhere += units;
+    this.reportWork();
+  }
+
+  reportWork(): void {
+    const { computed } = this;
+    if (computed > this.#reported) this.#execution.options.onWork?.(computed - this.#reported);
+    this.#reported = computed;
   }
 
   /** Counts the work of evaluating `count` items that were built from indexes, not loaded. */
@@ -93,10 +116,7 @@ export class Pacing {
   /** Whether enough work has been done that the caller should `pause`. */
   get isPauseDue(): boolean {
     const { work } = this.#execution.frame;
-    if (work.effort > 0) {
-      this.#sincePause += (work.effort / EFFORT_AT_ONCE) * ITEMS_PER_PAUSE;
-      work.effort = 0;
-    }
+    if (work.effort > 0) this.#sincePause += (work.takeEffort() / EFFORT_AT_ONCE) * ITEMS_PER_PAUSE;
     return this.#sincePause >= ITEMS_PER_PAUSE;
   }
 

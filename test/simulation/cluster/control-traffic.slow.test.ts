@@ -37,7 +37,8 @@ async function measure(count: number) {
     const { coordinator } = cluster;
     const registrars = ['A', 'B'].flatMap((region) => cluster.registrars(region));
     expect(registrars).toHaveLength(2);
-    const ordinary = nodes.filter((name) => name !== coordinator && !registrars.includes(name));
+    const balancer = cluster.leader('A', 0);
+    const ordinary = nodes.filter((name) => ![coordinator, balancer, ...registrars].includes(name));
     const idle = await countTraffic(cluster, WINDOW_MS);
     const victim = ordinary.pop();
     const restart = await countTraffic(cluster, WINDOW_MS, async () => {
@@ -52,6 +53,7 @@ async function measure(count: number) {
       restarted: [victim],
       registrar: registrars.filter((name) => name !== coordinator),
       coordinator: [coordinator],
+      balancer: [balancer],
     };
     for (const [role, names] of Object.entries(roles))
       peaks[role] = { idle: peakOf(idle, names), restart: peakOf(restart, names) };
@@ -72,8 +74,10 @@ test('the control traffic of a node is the same among 8 nodes and among 128', as
   // The restarted node loads the list of nodes and the account, so only its bytes grow.
   expect.soft(many.restarted.restart.messages).toBeLessThanOrEqual(1.3 * few.restarted.restart.messages);
   expect.soft(many.pollers).toBeLessThanOrEqual(6);
-  // A registrar makes a call a second to each node of its region, and the coordinator gets one from each.
   const growth = (role) => many[role].idle.messages - many.ordinary.idle.messages;
+  // The balancer asks two shards a second.
+  expect.soft(growth('balancer')).toBeLessThan(12);
+  // A registrar makes a call a second to each node of its region, and the coordinator gets one from each.
   expect.soft(growth('registrar')).toBeLessThan(2.2 * 64);
   expect.soft(growth('coordinator')).toBeLessThan(2.2 * 64 + 2.5 * 128);
 });

@@ -130,7 +130,7 @@ test('of batches that race for the same documents, each inserts a prefix and non
     }
   }));
 
-test('a shard without throughput stops the batch at its first document', () =>
+test('a batch that has begun waits for a shard without throughput', () =>
   play(THREE, async ({ cluster, connection, run, find, shardOfKey }) => {
     await cluster.running
       .get('A1')
@@ -140,14 +140,13 @@ test('a shard without throughput stops the batch at its first document', () =>
     const text = 'x'.repeat(900_000);
     for (let code: unknown; code === undefined; )
       ({ code } = await outcomeOf(run({ insert: 's', documents: range(0, 8).map(() => ({ k, text })) })));
-    const { n, code, index } = await brief(connection, insert(range(100, 200)));
-    expect([code, index, shardOfKey(100 + n)]).toEqual([16500, n, shardOfKey(k)]);
+    expect(await brief(connection, insert(range(100, 200)))).toEqual({ n: 100 });
     await cluster.running
       .get('A1')
       .node.directory.execute({ kind: 'changeRateLimiting', setting: 'rateLimit', isOn: false });
     await cluster.sleep(1_000);
     const stored = await find('s', { filter: { u: 0 }, sort: { _id: 1 } });
-    expect(stored.map(({ _id }) => _id)).toEqual(range(100, 100 + n));
+    expect(stored.map(({ _id }) => _id)).toEqual(range(100, 200));
   }));
 
 const STEPS = [

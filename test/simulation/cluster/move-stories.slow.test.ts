@@ -604,7 +604,7 @@ test('a write that reaches a sealed source stops its node', () =>
     await writeAll(cluster, 1);
     const { account: directory, local } = cluster.running.get(cluster.leader('A')).node.shards.get(0).term;
     const source = local.region.partitions.get(container(cluster).partitions[0].number);
-    const [key] = source.dirty.keysWhere(() => true);
+    const [key] = source.items.dirty.keysWhere(() => true);
     const stop = directory.onChange((state) => {
       const [move] = movesOf(state);
       if (move?.step !== 'draining') return;

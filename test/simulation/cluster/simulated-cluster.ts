@@ -49,6 +49,8 @@ export class SimulatedCluster {
   readonly settings = { strict: false, cors: [], checkpointBytes: 8_000 };
   readonly management = { requireSignIn: false, allowFaults: false };
   readonly fatal: unknown[] = [];
+  /** The `--zone` of each node that has one. */
+  readonly zones: Record<string, string> = {};
   /** The time over which `play` starts the nodes. */
   startMs = 1_500;
   /** Plants a bug in the home of a shard's log. */
@@ -233,6 +235,7 @@ export class SimulatedCluster {
         operationTimeoutMs: 5_000,
       },
       clusterId: 'simulated',
+      zone: this.zones[name],
       address,
       listenAddress: address,
       endpoints: [{ name: this.#nameOf(name[0]), endpoint: `http://${name[0]}/` }],

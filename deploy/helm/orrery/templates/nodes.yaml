@@ -51,6 +51,10 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
+            # Empty unless the pod has this label.
+            - name: ORRERY_ZONE
+              valueFrom:
+                fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" }
             - name: ORRERY_LOG
               valueFrom:
                 secretKeyRef: { name: {{ include "orrery.text" .Values.secretName }}, key: log }

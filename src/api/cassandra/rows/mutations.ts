@@ -111,11 +111,13 @@ function apply(writer: PartitionWriter, group: Group<Mutation>, time: CellTime):
 async function rehearse(request: Request, groups: readonly Group<Mutation>[], time: CellTime): Promise<void> {
   const doubtful = groups.filter((group) => group.some((mutation) => mutation.mayBeRefused?.()));
   await forEachPartition(doubtful, async (group) => {
-    const { charge } = await request.node.context.engine.items.transact(scopeOf(group), (transaction) => {
+    const body = (transaction: ItemTransaction) => {
       const writer = new PartitionWriter(group[0].table, transaction, request);
       apply(writer, group, time);
       writer.check();
-    });
+    };
+    const { items } = request.node.context.engine;
+    const { charge } = await request.steps.admit(() => items.transact(scopeOf(group), body));
     request.charge += charge;
   });
 }

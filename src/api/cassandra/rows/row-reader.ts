@@ -146,7 +146,8 @@ class RowReader {
   /** Counts the matching items, as far as the engine gets in one page. */
   async #count(scope: Pick<ScanRequest, 'filter'>): Promise<ScanResult> {
     const scan = { path: this.#table.path, ...scope, countOnly: true, ...this.#context };
-    const page = await this.#request.node.context.engine.items.scan(scan);
+    const { steps, node } = this.#request;
+    const page = await steps.admit(() => node.context.engine.items.scan(scan));
     this.#request.charge += page.charge;
     return page;
   }

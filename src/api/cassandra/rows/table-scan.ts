@@ -36,7 +36,8 @@ export async function scanTable(
 export async function scanPage(request: Request, scan: ScanRequest): Promise<ScanResult> {
   const { steps, node } = request;
   const { items } = node.context.engine;
-  const page = await (steps.hasEffect ? steps.read(() => items.scan(scan)) : items.scan(scan));
+  const read = () => items.scan(scan);
+  const page = await (steps.hasEffect ? steps.read(read) : steps.admit(read));
   request.charge += page.charge;
   request.examined += page.examinedCount;
   return page;
@@ -50,9 +51,9 @@ export async function lookUp(
   keys: readonly { readonly partitionKey: readonly string[]; readonly id: string }[],
 ): Promise<readonly Buffer[]> {
   const { engine, runtime } = request.node.context;
-  // If the request already has this field, the engine's copy of it keeps V8's hidden class, which is faster.
-  const requestedAtMs = runtime.monotonicMs();
-  const { rows, charge } = await engine.items.readMany({ path, keys, requestedAtMs, ...context });
+  // With `requestedAtMs`, the engine's copy of the request keeps V8's hidden class, which is faster.
+  const read = () => engine.items.readMany({ path, keys, requestedAtMs: runtime.monotonicMs(), ...context });
+  const { rows, charge } = await request.steps.admit(read);
   request.charge += charge;
   request.examined += rows.length;
   return rows;

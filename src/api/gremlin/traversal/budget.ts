@@ -23,6 +23,8 @@ export class Budget {
   readonly #pool: MemoryPool;
   readonly #startMs: number;
   #work = 0;
+  #slices = 0;
+  #isTimeoutRequested = false;
   #bytes = 0;
   #requestBytes = 0;
   #isClosed = false;
@@ -40,7 +42,20 @@ export class Budget {
   /** Applies the client's timeout, if it gives one. */
   requestTimeout(requested: unknown): void {
     const ms = plainValue(requested);
-    if (typeof ms === 'number' && ms > 0) this.timeoutMs = Math.min(ms, LIMITS.requestedTimeoutMs);
+    if (typeof ms !== 'number' || ms <= 0) return;
+    this.timeoutMs = Math.min(ms, LIMITS.requestedTimeoutMs);
+    this.#isTimeoutRequested = true;
+  }
+
+  /** Time spent waiting for throughput counts only against a timeout that the client gave. */
+  noteWait(ms: number): undefined {
+    if (!this.#isTimeoutRequested) this.timeoutMs += ms;
+    return this.#checkDeadline();
+  }
+
+  /** The request units of the work so far: one for each time slice. */
+  get computed(): number {
+    return this.#slices;
   }
 
   addWork(work: number): void {
@@ -53,6 +68,7 @@ export class Budget {
   spend(work: number): Promise<void> | undefined {
     this.#work += work;
     if (this.#work < WORK_PER_SLICE) return this.#checkDeadline();
+    this.#slices += Math.floor(this.#work / WORK_PER_SLICE);
     this.#work = 0;
     return new Promise<void>((resolve) => this.#runtime.soon(resolve)).then(() => this.#checkDeadline());
   }

@@ -2,7 +2,13 @@
 
 import { clusterVersionOf } from '../../../account/index.ts';
 import type { ContainerPath } from '../../../engine/index.ts';
-import { type ApiContext, policyAdditions, RequestSteps } from '../../protocol/index.ts';
+import {
+  Admission,
+  type ApiContext,
+  payComputation,
+  policyAdditions,
+  RequestSteps,
+} from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { Graph } from '../graph/graph.ts';
 import { GraphWriter } from '../graph/graph-writer.ts';
@@ -78,13 +84,18 @@ export class Execution {
   readonly #locks: Locks;
   readonly #hops: HopCache;
   readonly #steps: RequestSteps;
+  readonly #queuedMs: number;
   /** The request units of earlier attempts. */
   #earlierCharge = 0;
 
   constructor(context: ApiContext, { pool, scans, locks, hops }: Shared) {
     this.#hops = hops;
     this.#locks = locks;
-    this.#steps = new RequestSteps(context.runtime);
+    this.#steps = new RequestSteps(
+      context.runtime,
+      Admission.of(context, (ms) => this.budget.noteWait(ms)),
+    );
+    this.#queuedMs = context.slowLog?.latencies.queuedMs() ?? 0;
     this.#scans = scans;
     this.budget = new Budget(context.runtime, pool);
     this.#context = context;
@@ -92,6 +103,10 @@ export class Execution {
 
   /** Request units so far. */
   get charge(): number {
+    return Math.max(this.#itemsCharge, this.budget.computed);
+  }
+
+  get #itemsCharge(): number {
     return this.#graphs.reduce((sum, { charge }) => sum + charge, this.#earlierCharge);
   }
 
@@ -113,29 +128,35 @@ export class Execution {
           throw error;
         // A retry after a duplicate id helps only an upsert. A request is no upsert if it has read nothing,
         // or if it has met a duplicate twice in a row.
-        if (error.code === 'Conflict' && (this.charge === 0 || previous?.code === 'Conflict')) throw error;
+        if (error.code === 'Conflict' && (this.#itemsCharge === 0 || previous?.code === 'Conflict'))
+          throw error;
         previous = error;
         this.budget.releaseAll();
-        this.#earlierCharge = this.charge;
+        this.#earlierCharge = this.#itemsCharge;
         this.#graphs.length = 0;
         this.#writers.length = 0;
       }
     }
   }
 
-  /** Adds the finished request to the slow operations if it is one. */
-  noteIfSlow(failed: boolean): void {
+  /** Pays for the finished request's computation, and reports its latency. */
+  finish(failed: boolean): void {
     const { slowLog, engine } = this.#context;
     const durationMs = this.budget.elapsedMs;
     const path = this.#graphs[0]?.path;
-    if (path === undefined || this.#statements.length === 0 || !slowLog?.wants(durationMs)) return;
+    if (path === undefined || this.#statements.length === 0) return;
+    const { charge } = this;
+    payComputation(this.#context, path, charge - this.#itemsCharge);
+    if (!failed)
+      slowLog?.latencies.note(this.writes ? 'write' : 'query', this.#queuedMs + durationMs, charge);
+    if (!slowLog?.wants(durationMs)) return;
     const terms = this.#graphs.flatMap(({ filters }) => filters);
     slowLog.report(durationMs, (isSlow) => ({
       api: 'gremlin',
       ...path,
       operation: 'traversal',
       shape: this.#statements.map((statement) => traversalShape(statement)).join('; '),
-      charge: this.charge,
+      charge,
       itemsRead: this.#graphs.reduce((sum, { examined }) => sum + examined, 0),
       itemsReturned: this.returned,
       failed,

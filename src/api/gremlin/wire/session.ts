@@ -214,10 +214,10 @@ export class Session implements ConnectionHandler {
         this.#authorize(credentials),
       );
       await reply.stream(results, execution);
-      execution.noteIfSlow(false);
+      execution.finish(false);
     } catch (error) {
       reply.fail(error);
-      execution.noteIfSlow(true);
+      execution.finish(true);
       const isRefused = error instanceof DatabaseError && error.code === 'WriteForbidden';
       this.#hasSteppedDown ||= isRefused && this.#hasSeenWriteRegion && !this.#isWriteRegion;
     } finally {

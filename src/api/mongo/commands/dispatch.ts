@@ -1,6 +1,7 @@
 /** The command table, and the checks and reply fields that all commands share. */
 
 import { clusterVersionOf, isWriteRegion } from '../../../account/index.ts';
+import { payComputation } from '../../protocol/index.ts';
 import {
   Binary,
   type Doc,
@@ -18,6 +19,7 @@ import {
 import type { Client } from '../client.ts';
 import { errorReply, isEngineError } from '../error-reply.ts';
 import { type Command, Operation, type Services } from '../operation.ts';
+import { admitAsWhole } from '../patient-operation.ts';
 import { PROFILE_COMMANDS, profileCommandOf } from '../profiler/profile-commands.ts';
 import { noteInProfile } from '../profiler/profile-entries.ts';
 import { regionOf, seenTimestampOf, timestampFrom } from '../session/cluster-time.ts';
@@ -103,6 +105,7 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
     if (access === 'open') services.activity.counters.command++;
     else opid = services.activity.begin(operation, access === 'write');
     const reply = await execute(operation);
+    chargeComputation(operation);
     const spreading = access === 'open' ? undefined : services.nodes.spreadCatalog();
     if (spreading !== undefined) await spreading;
     noteIfSlow(operation, reply);
@@ -115,7 +118,10 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
     const clusterTime = new Map<string, Value>().set('clusterTime', time).set('signature', SIGNATURE);
     return reply.set('$clusterTime', clusterTime).set('operationTime', time);
   } catch (error) {
-    if (running !== undefined) noteIfSlow(running, undefined);
+    if (running !== undefined) {
+      chargeComputation(running);
+      noteIfSlow(running, undefined);
+    }
     const isLateRead = running !== undefined && isEngineError(error, 'RequestTimeout') && mayRepeat(running);
     const failure = isLateRead ? new MongoError('HostUnreachable', 'A shard did not answer in time') : error;
     const reply = errorReply(failure, services, body);
@@ -124,6 +130,17 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
   } finally {
     services.activity.end(opid);
   }
+}
+
+/** Raises the command's charge to that of its computation, where the documents that it read cost less. */
+function chargeComputation(operation: Operation): void {
+  const { work } = operation.continued ?? operation;
+  const due = Math.floor(work.computed - operation.charge);
+  work.computed = 0;
+  if (due <= 0) return;
+  operation.charge += due;
+  const path = work.queries[0]?.collection?.path;
+  if (path !== undefined) payComputation(operation.services, path, due);
 }
 
 /** The time of the command's last change event if it wrote, and otherwise the node's time. */
@@ -170,6 +187,7 @@ export function execute(operation: Operation): Doc | Promise<Doc> {
 }
 
 function executeNow(operation: Operation): Doc | Promise<Doc> {
+  if (operation.services.plainEngine === undefined) admitAsWhole(operation);
   const { name, body, services } = operation;
   const action = name === 'customAction' ? operation.string(name) : undefined;
   const listed = action === undefined ? COMMANDS.get(name) : ACTIONS.get(action);

@@ -9,22 +9,29 @@ import { conjunctsOf, lowerField } from '../query/lowering.ts';
 import type { QueryRecord } from '../query/read-work.ts';
 import { commandShape, shellName } from './command-shape.ts';
 
+const QUERIES = new Set(['find', 'aggregate', 'count', 'distinct', 'getMore']);
 /** The commands that read or write documents. */
 const REPORTED = new Set([
-  ...['find', 'aggregate', 'count', 'distinct', 'getMore', 'insert', 'update', 'delete', 'findAndModify'],
+  ...QUERIES,
+  ...['insert', 'update', 'delete', 'findAndModify'],
   ...['findandmodify', 'commitTransaction'],
 ]);
 const INDEX_FIELDS_MAX = 8;
 /** The protocol has no field for a trace's context, so clients put it into the command's comment. */
 const TRACEPARENT = /\b00-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}\b/;
 
-/** Adds the command to the slow-operation log if it was slow. `reply` is undefined if the command failed. */
+/** Counts the command's latency, and logs it if it was slow. `reply` is undefined if the command failed. */
 export function noteIfSlow(operation: Operation, reply: Doc | undefined): void {
   const { slowLog, runtime } = operation.services;
   const durationMs = runtime.monotonicMs() - operation.arrivedMs;
-  if (!slowLog?.wants(durationMs) || !REPORTED.has(operation.name)) return;
+  if (slowLog === undefined || !REPORTED.has(operation.name)) return;
   const { body, name, work, isAwaiting } = operation.continued ?? operation;
   if (isAwaiting) return;
+  const isByKey = operation.name === 'find' && work.queries[0]?.plan?.key !== undefined;
+  const kind = isByKey ? 'read' : QUERIES.has(operation.name) ? 'query' : 'write';
+  if (reply !== undefined && !reply.has('writeErrors'))
+    slowLog.latencies.note(kind, operation.queuedMs + durationMs, operation.charge);
+  if (!slowLog.wants(durationMs)) return;
   const { queries, examined } = work;
   const container = body.get(name);
   const describe = (isSlow: boolean): OperationReport => ({

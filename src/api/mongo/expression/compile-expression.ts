@@ -52,6 +52,8 @@ const REFUSED = new Set(['$function', '$accumulator', '$toHashedIndexKey']);
  */
 const WORK_MAX = 512 * 1024 * 1024;
 const STEP_WORK = 112;
+/** The work that costs one request unit: about a millisecond. */
+const WORK_PER_UNIT = 2 * 1024 * 1024;
 
 /** Compiles an aggregation expression. Field paths start at `current` if it is given. */
 export function compileExpression(spec: MaybeValue, context: Context, current?: Cell): Expression {
@@ -128,6 +130,7 @@ class Compiler implements Scope {
 
   spend(work: number): void {
     this.#budget.work += work;
+    if (this.context.tally !== undefined) this.context.tally.computed += work / WORK_PER_UNIT;
     if (this.#budget.work > WORK_MAX)
       fail('ExceededMemoryLimit', 'An expression does too much work for one document');
   }

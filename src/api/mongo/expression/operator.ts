@@ -25,6 +25,8 @@ import { missingOptionCode, notObjectCode, unknownOptionCode } from './option-co
 export interface Context {
   readonly nowMs: number;
   random(): number;
+  /** Counts the request units of the expressions' work. */
+  readonly tally?: { computed: number };
   readonly clusterTime?: Timestamp | undefined;
   /** Returns another timestamp each time. */
   readonly newTimestamp?: (() => Timestamp) | undefined;

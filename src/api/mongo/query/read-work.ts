@@ -28,6 +28,8 @@ export interface QueryRecord {
 }
 
 export class ReadWork {
+  /** The request units of what stages and expressions have computed since the last reply. */
+  computed = 0;
   /** The documents that were loaded so far. */
   examined = 0;
   /** The index entries that were read so far. */

@@ -3,12 +3,18 @@ import type { Context } from '../expression/index.ts';
 import type { Operation } from '../operation.ts';
 import type { PipelineContext } from '../pipeline/index.ts';
 
+/** Stages pause after each batch of documents, which takes a fraction of a millisecond. */
+const CHARGE_PER_PAUSE = 0.125;
+
 /** The context of stages that touch no collection, such as the sort of a query. */
 export function stageContext(operation: Operation, context: Context): PipelineContext {
   const { spillFolder, stageBytesMax } = operation.services;
   return {
     ...context,
-    pause: () => operation.pause(),
+    pause() {
+      operation.work.computed += CHARGE_PER_PAUSE;
+      return operation.pause();
+    },
     noteProgress: () => operation.noteProgress(),
     spillFolder,
     stageBytesMax,

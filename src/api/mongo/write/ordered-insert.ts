@@ -13,6 +13,7 @@ import {
 } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { sleep } from '../../../runtime/index.ts';
+import { isRateLimit } from '../../protocol/index.ts';
 import type { Doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { isCommandError, isEngineError, toMongoError } from '../error-reply.ts';
@@ -101,6 +102,9 @@ export class OrderedInsert {
       if (error.position === this.#start && shards.size === 1) throw error.error;
       this.#suspects = { from: error.position, to: error.position + 1 };
     } else if (isEngineError(error, 'PartitionKeyRangeGone')) await sleep(services.runtime, RETRY_MS);
+    // A window of several shards shrinks instead: each attempt would use up some shard's budget.
+    else if (isRateLimit(error) && shards.size === 1 && this.#batch.results.size > 0)
+      await sleep(services.runtime, Math.max(RETRY_MS, error.retryAfterMs ?? 0));
     else if (
       shards.size > 1 &&
       error instanceof DatabaseError &&

@@ -35,6 +35,8 @@ export interface Exchange {
   readonly activityId: string;
   /** When the request arrived, on the monotonic clock. */
   readonly startedMs: number;
+  /** How long it had waited in its socket by then. */
+  readonly queuedMs?: number | undefined;
   /** Handlers set these for the report of a slow operation. */
   query?: QuerySpec | undefined;
   itemsRead?: number | undefined;

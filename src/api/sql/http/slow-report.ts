@@ -1,5 +1,5 @@
 /** Reports a slow request on items. */
-import { namesOf, type OperationReport } from '../../../monitor/index.ts';
+import { type LatencyKind, namesOf, type OperationReport } from '../../../monitor/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { queryShape } from '../../../sql/index.ts';
 import { policyAdditions, withShortLists } from '../../protocol/index.ts';
@@ -17,12 +17,27 @@ const ITEM_OPERATIONS: Readonly<Record<string, string>> = {
   DELETE: 'delete',
 };
 
-/** Adds the request to the slow operations if it is one, and traces it. Returns the response. */
+const LATENCY_KINDS: Readonly<Record<string, LatencyKind>> = {
+  ...{ read: 'read', query: 'query', list: 'query' },
+  ...{ create: 'write', upsert: 'write', replace: 'write', patch: 'write', delete: 'write' },
+};
+const CHARGE_HEADER = 'x-ms-request-charge';
+
+function numberIn({ headers }: HttpResponse, name: string): number {
+  const place = headers.indexOf(name);
+  return place < 0 ? 0 : Number(headers[place + 1]);
+}
+
+/** Counts the request's latency, lists it if it is slow, and traces it. Returns the response. */
 export function noteIfSlow(exchange: Exchange, response: HttpResponse): HttpResponse {
   const { slowLog, runtime } = exchange.service;
   const durationMs = runtime.monotonicMs() - exchange.startedMs;
-  if (!slowLog?.wants(durationMs)) return response;
+  if (slowLog === undefined) return response;
   const operation = operationOf(exchange);
+  const kind = response.status < 400 ? LATENCY_KINDS[operation ?? ''] : undefined;
+  if (kind !== undefined)
+    slowLog.latencies.note(kind, (exchange.queuedMs ?? 0) + durationMs, numberIn(response, CHARGE_HEADER));
+  if (!slowLog.wants(durationMs)) return response;
   const { headers, method } = exchange.request;
   if (operation === undefined) {
     const describe = () => reportOf(exchange, `${method} ${exchange.route.kind}`, response, false);
@@ -52,10 +67,6 @@ function reportOf(
   const { service, route, request, query, itemsRead } = exchange;
   const { account, resources } = service.engine;
   const [database, container] = namesOf(account, route.container) ?? [route.database, route.container];
-  const numberIn = (name: string): number => {
-    const place = response.headers.indexOf(name);
-    return place < 0 ? 0 : Number(response.headers[place + 1]);
-  };
   const found = operation === 'read' ? Number(response.status === 200) : undefined;
   const target = route.kind === 'script' ? `sprocs/${route.id}` : route.kind === 'item' ? 'docs/?' : 'docs';
   const isAdvised = isSlow && query !== undefined && request.body.length <= ADVISED_BYTES_MAX;
@@ -65,9 +76,9 @@ function reportOf(
     container,
     operation,
     shape: query ? withShortLists(queryShape(query.query)) : `${request.method} ${target}`,
-    charge: numberIn('x-ms-request-charge'),
+    charge: numberIn(response, CHARGE_HEADER),
     itemsRead: found ?? itemsRead ?? null,
-    itemsReturned: found ?? numberIn('x-ms-item-count'),
+    itemsReturned: found ?? numberIn(response, 'x-ms-item-count'),
     failed: response.status >= 400,
     suggestedIndexes: isAdvised ? policyAdditions(resources.missingIndexes(containerPath(route), query)) : [],
   };

@@ -1,0 +1,88 @@
+/** Rate limiting for a request of several engine operations: it is refused as a whole, or not at all. */
+import { clusterVersionOf } from '../../account/index.ts';
+import { type ContainerPath, isOverload } from '../../engine/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { type Runtime, sleep } from '../../runtime/index.ts';
+import type { ApiContext } from './protocol.ts';
+
+const WAIT_MS_MIN = 10;
+
+/** Called after each wait. It throws to end the request. */
+type AfterWait = (waitedMs: number) => Promise<void> | undefined;
+
+/** Whether a budget has refused the operation. */
+export function isRateLimit(error: unknown): error is DatabaseError {
+  return error instanceof DatabaseError && error.code === 'TooManyRequests' && !isOverload(error);
+}
+
+/** Once a budget has admitted one of a request's operations, the others wait for their budgets. */
+export class Admission {
+  readonly #runtime: Runtime;
+  readonly #afterWait: AfterWait | undefined;
+  /** The operations that a budget may have admitted, while none is known to be. */
+  readonly #undecided = new Set<Promise<unknown>>();
+  #hasBegun = false;
+  #refusal: DatabaseError | undefined;
+
+  constructor(runtime: Runtime, afterWait?: AfterWait) {
+    this.#runtime = runtime;
+    this.#afterWait = afterWait;
+  }
+
+  /** Undefined if the account has no rate limit. */
+  static of(
+    { runtime, isRateLimited }: Pick<ApiContext, 'runtime' | 'isRateLimited'>,
+    afterWait?: AfterWait,
+  ) {
+    return isRateLimited?.() === true ? new Admission(runtime, afterWait) : undefined;
+  }
+
+  /** Runs one operation. Rejects with the rate limit's error only if the request has run none. */
+  async run<T>(operation: () => Promise<T>): Promise<T> {
+    for (;;) {
+      if (this.#refusal !== undefined) throw this.#refusal;
+      const running = operation();
+      if (!this.#hasBegun) this.#watch(running);
+      try {
+        return await running;
+      } catch (error) {
+        if (!isRateLimit(error)) throw error;
+        await this.#outwait(error);
+      }
+    }
+  }
+
+  #watch(running: Promise<unknown>): void {
+    const decide = (isAdmitted: boolean): void => {
+      this.#hasBegun ||= isAdmitted;
+      this.#undecided.delete(decided);
+    };
+    const decided = running.then(
+      () => decide(true),
+      (error: unknown) => decide(!isRateLimit(error)),
+    );
+    this.#undecided.add(decided);
+  }
+
+  async #outwait(error: DatabaseError): Promise<void> {
+    while (!this.#hasBegun && this.#undecided.size > 0) await Promise.all([...this.#undecided]);
+    if (!this.#hasBegun) {
+      this.#refusal ??= error;
+      return;
+    }
+    const waitMs = Math.max(WAIT_MS_MIN, error.retryAfterMs ?? 0);
+    await sleep(this.#runtime, waitMs);
+    await this.#afterWait?.(waitMs);
+  }
+}
+
+/** Charges a container's budgets for what an API has computed from its items. */
+export function payComputation(
+  { engine }: Pick<ApiContext, 'engine'>,
+  path: ContainerPath,
+  units: number,
+): void {
+  if (units <= 0 || clusterVersionOf(engine.account) < 2) return;
+  // The container may be gone, or its shard down. The request has its answer all the same.
+  engine.pay({ path }, units).catch(() => undefined);
+}
