@@ -13,6 +13,7 @@ import type { Index } from '../catalog/index-definition.ts';
 import type { Fields } from '../fields.ts';
 import { compileFilter, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
+import { scannerOf } from './bulk-searches.ts';
 import { columnsFor, filterFields } from './covered-fields.ts';
 import { firstEntryOf } from './hinted-range.ts';
 import { type IndexPage, type IndexScan, openIndexScan, type Wanted } from './index-scan.ts';
@@ -223,7 +224,7 @@ export class Query {
   async sortedPage(sorted: SortedRequest, itemCountMax: number, continuation?: string): Promise<ScanResult> {
     const { operation, plan } = this;
     const { path, record } = this.collection as Collection;
-    const page = await operation.reads.scan({
+    const page = await scannerOf(operation).scan({
       path,
       intendedContainerRid: record.rid,
       itemCountMax,
@@ -256,7 +257,7 @@ export class Query {
       ...scan,
     };
     const nextSize = (size = firstItems): number => (size > 0 ? Math.min(size * 4, PAGE_ITEMS_MAX) : size);
-    for await (const page of scanPages(operation.reads, request, {
+    for await (const page of scanPages(scannerOf(operation), request, {
       payer: operation,
       nextSize,
     })) {

@@ -32,3 +32,18 @@ test('maxTimeMS ends the wait, and the write has no effect', async () => {
   await regions.run(20_000);
   expect(await find('c')).toEqual([]);
 });
+
+test('a bulk of updates repeats a search that has timed out', async () => {
+  await run({ insert: 'c', documents: [1, 2].map((k) => ({ _id: k, k })) });
+  const { runtime } = regions.region('A');
+  const startMs = runtime.monotonicMs();
+  const { openSource } = PartitionHost.prototype;
+  const spy = vi.spyOn(PartitionHost.prototype, 'openSource').mockImplementationOnce(async function (...all) {
+    await new Promise<void>((resolve) => runtime.after(7_000, resolve));
+    return openSource.apply(this, all);
+  });
+  const updates = [1, 2].map((k) => ({ q: { k }, u: { $inc: { n: 1 } } }));
+  expect(await run({ update: 'c', updates })).toMatchObject({ nModified: 2 });
+  spy.mockRestore();
+  expect(runtime.monotonicMs() - startMs).toBeGreaterThanOrEqual(5_000);
+});
