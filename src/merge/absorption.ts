@@ -1,4 +1,13 @@
-/** Combines two items that concurrent upserts created for one unique value, each with a generated id. */
+/**
+ * Combines two items that concurrent upserts created for one unique value, each with a generated id.
+ *
+ * For example, two regions each run "find the user with this email or insert one, and add 1 to `visits`".
+ * Both insert. The unique key then shows only one item, the *winner*, and hides the *loser*. The winner
+ * *absorbs* the loser: a patch (`Correction`) adds the loser's increments, so that `visits` is 2.
+ *
+ * An upsert's *initial value* is the item that it starts from when it finds none. An *annotation* is a
+ * companion property that records a value's type where JSON cannot.
+ */
 import { assert, cloneJson, doubleOf, stringifyJson } from '../base/index.ts';
 import {
   ANNOTATION,

@@ -11,6 +11,10 @@
  *
  * A lineage of upserts spans incarnations. A delete removes its own parts from a divisible lineage, and
  * breaks up an indivisible one whose patches had not seen the delete.
+ *
+ * A *sibling* is a put that no later write has seen, and a *base* the write at which the patching began. A
+ * lineage of upserts is *divisible* if it keeps the edits of each incarnation apart, as a *part*
+ * (lineage-parts.ts). register.ts defines the state and the other terms.
  */
 
 import { assert } from '../base/index.ts';
@@ -34,16 +38,16 @@ export function applyWrite(state: ItemState, operation: Write): ItemState {
     priority === undefined || Number.isFinite(Number(priority)) || priority === CELLS_PRIORITY,
     'a priority is a finite number',
   );
-  const grave = state.tombstones.find((mark) => mark.incarnation === incarnation);
+  const tombstone = state.tombstones.find((mark) => mark.incarnation === incarnation);
   assert(
-    !grave?.deletes.some((dot) => context.covers(dot)),
+    !tombstone?.deletes.some((dot) => context.covers(dot)),
     'a put does not follow a delete of its incarnation',
   );
   // A put to a deleted incarnation still supersedes the puts that it has seen. Otherwise those would survive
   // only in the regions that received the delete first.
-  if (!isPatch(operation)) return applyWhole(state, operation, grave !== undefined);
+  if (!isPatch(operation)) return applyWhole(state, operation, tombstone !== undefined);
   const rest = withdraw(state, seenBy(operation), operation.dot);
-  if (grave !== undefined)
+  if (tombstone !== undefined)
     return initialValuesSeenBy(stored(operation), rest.pending).length > 0 ? withHead(rest, operation) : rest;
   return applyPatch(
     state,
@@ -158,7 +162,7 @@ function applyDelete(state: ItemState, deletion: Delete): ItemState {
   const isEnded = (one: { readonly incarnation: Incarnation }) => incarnations.includes(one.incarnation);
   const isSeen = seenBy(deletion);
   let { tombstones } = state;
-  for (const incarnation of incarnations) tombstones = withDeath(tombstones, incarnation, dot);
+  for (const incarnation of incarnations) tombstones = withTombstone(tombstones, incarnation, dot);
   const isFirst = tombstones.length > state.tombstones.length;
   const divided = withoutDeletedParts(isFirst ? brokenUp(state, isBrokenByDeletes) : state, deletion);
   const goes = (put: StoredPut) => isEnded(put) && initialValuesSeenBy(put, divided.pending).length === 0;
@@ -176,7 +180,7 @@ function applyDelete(state: ItemState, deletion: Delete): ItemState {
   });
 }
 
-function withDeath(tombstones: readonly Tombstone[], incarnation: Incarnation, dot: Dot): Tombstone[] {
+function withTombstone(tombstones: readonly Tombstone[], incarnation: Incarnation, dot: Dot): Tombstone[] {
   const deletes = tombstones.find((mark) => mark.incarnation === incarnation)?.deletes ?? [];
   assert(!deletes.some((known) => sameDot(known, dot)), 'a delete is applied once');
   const mark = { incarnation, deletes: [...deletes, dot].sort(compareDots) };

@@ -1,3 +1,9 @@
+/**
+ * Drops the merge state of an item that no future write can need. A *sibling* is a put that no later write
+ * has seen; the best one wins, and its *rivals* lose. A *lineage* is the patches that began at one write and
+ * merge with each other, and its *heads* are its latest patches. A head that was superseded is kept as
+ * *withdrawn*, because a region that does not know that may still patch it. See register.ts for the state.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { doubleOf } from '../base/index.ts';
 import { type Dot, sameDot } from '../causality/index.ts';
@@ -142,6 +148,7 @@ function withoutDoneEdits(state: ItemState, isStable: IsStable): ItemState {
     const own = pending.filter((edit) => sameDot(edit.base, base));
     if (heads.length === 0) return own.filter(({ kind }) => kind === 'deleted');
     const shown = heads.map(({ dot, patch }) => ({ dot, context: patch?.context }));
+    // An edit is done once every future write has seen it, and the body of every head includes it.
     const isDone = (dot: Dot) => isStable(dot) && shown.every((one) => isSeenBy(dot, one));
     // While a deleted part or an unfinished initial value remains, a body may have to be rebuilt from an
     // initial value.

@@ -1,4 +1,8 @@
-/** Patches that a region derives from merged writes, without a client. */
+/**
+ * Patches that a region writes by itself, without a client, to repair the result of a merge: for example, to
+ * take back an increment that two regions both executed for one retried command. A *correction* is logged and
+ * replicated like any other write. This file only computes its text and edits.
+ */
 import { asBuffer, doubleOf, type JsonObject, stringifyJson } from '../base/index.ts';
 import { sameDot } from '../causality/index.ts';
 import {

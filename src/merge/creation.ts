@@ -1,8 +1,15 @@
 /**
- * Inserting upserts are patches of an absent item, so that concurrent ones merge (decision 052).
+ * Two regions may upsert the same absent item at once, as in "add 1 to /n, starting from {n: 0}". As two
+ * creates, one would lose. So an upsert that inserts is logged as a patch of its *initial value*, and the two
+ * merge to {n: 2} (decision 052).
  *
- * Their lineage has a *creation base*: a dot of origin 0, which no write has. Regions choose the same one
- * without coordination. The earliest upsert's initial value stands in for the body of the base.
+ * Patches merge only if they have the same *base*, normally the dot of the write that they patch; they are
+ * then a *lineage*. An absent item has no such write, so upserts use a *creation base*: a dot of origin 0,
+ * which no write has. Regions choose the same one without coordination. The earliest upsert's initial value
+ * stands in for the body of the base.
+ *
+ * Each upsert begins an incarnation of its own. A *divisible* lineage keeps the edits of each incarnation as
+ * a separate *part*, so that a delete can remove one and leave the others.
  */
 import { asBuffer, type JsonObject } from '../base/index.ts';
 import { type Dot, sameDot } from '../causality/index.ts';

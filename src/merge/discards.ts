@@ -1,4 +1,10 @@
-/** Finds the acknowledged writes that lose when an operation arrives, so that a region can count them. */
+/**
+ * Finds the acknowledged writes that lose when an operation arrives, so that a region can count them.
+ *
+ * A write loses when a concurrent delete ends its item, or when a concurrent version with other content wins.
+ * The counts are only metrics, and change no item. Rows that merge by cell (`CELLS_PRIORITY`) are not
+ * counted.
+ */
 import { sameDot } from '../causality/index.ts';
 import { CELLS_PRIORITY } from '../resource/index.ts';
 import { type ItemState, isDeleted, isRival, parseItem, registerOf } from './item-state.ts';

@@ -1,4 +1,12 @@
-/** The forms in which an item keeps the edits of patches until they are stable. See pending-edit.ts. */
+/**
+ * The forms in which an item keeps the edits of patches, so that it can merge them with concurrent patches
+ * that may still arrive. See pending-edit.ts for the rules.
+ *
+ * Patches merge if they began at the same write, their `base`; they are then a *lineage*. An edit that sets
+ * or removes a path is kept as it is (`placed`). Increments of one number are summed in a `Counter`. An
+ * upsert that found no item also leaves the *initial value* that it started from. Concurrent upserts each
+ * create an incarnation of the item, and a lineage may keep the edits of each apart, as a `part`.
+ */
 
 import type { Json, JsonObject } from '../base/index.ts';
 import type { Dot, VersionVector } from '../causality/index.ts';
@@ -12,6 +20,7 @@ export interface Counter {
   readonly terms: readonly number[];
   /** Each origin's last increment, unless that is done (see `withoutDone`). */
   readonly increments: readonly Dot[];
+  /** Missing objects along the path are created. */
   readonly makesParents?: true;
   /** Set while the lineage is in parts. `terms` then holds the increments of this part alone. */
   readonly part?: Incarnation;

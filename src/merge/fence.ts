@@ -1,4 +1,8 @@
-/** Writes that a failover at Strong has cancelled: they are kept as conflicts and change no item. */
+/**
+ * When the write region of a Strong account is lost, its successor records how many of that region's writes
+ * it has. The later ones were never acknowledged, and must not appear if they arrive after all. A *fence*
+ * names them. A fenced write stays in the log and is listed as a conflict, but changes no item.
+ */
 import { compareDots, type Dot, type Origin, sameDot } from '../causality/index.ts';
 import type { EpkRange } from '../resource/index.ts';
 import { type ItemState, registerOf } from './item-state.ts';

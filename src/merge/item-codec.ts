@@ -39,6 +39,9 @@ import type { ContestedLineage, StoredPatch, StoredPut, Tombstone, WithdrawnHead
  *   path, value, counters (each after its part, if flagged); or dot, time, initial value, [rid, self]; or
  *   dot, deletes
  * - counter: [an empty path, if it makes its parents], path, terms, increments
+ *
+ * An item is *settled* here (`FLAG_SETTLED`) if it has one sibling, no tombstone and no pending edit.
+ * register.ts explains each field of the state.
  */
 const FLAG_SETTLED = 1;
 const FLAG_BODY_ELSEWHERE = 2;

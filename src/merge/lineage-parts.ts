@@ -5,6 +5,12 @@
  * No edit removes an edit of another part, and the counters of a part hold only what that part added.
  * `joinParts` applies both effects across parts. A head stays for as long as it has seen the initial value of
  * a live part, even if its own incarnation is deleted: it may have replaced all heads of that part.
+ *
+ * For example, regions A and B each upsert the absent item with "add 1 to /n", and A deletes it before it
+ * hears of B. A's part goes, and all regions end with B's item, in which /n has grown by 1.
+ *
+ * A *lineage* is the patches that merge with each other, and its *heads* are the latest of them. An
+ * *incarnation* is one life of the item, here begun by one upsert from its *initial value*.
  */
 import type { Json } from '../base/index.ts';
 import { compareDots, type Dot, sameDot } from '../causality/index.ts';

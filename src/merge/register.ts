@@ -1,3 +1,18 @@
+/**
+ * The types of an item's merge state. The terms:
+ *
+ * - A *dot* (origin, counter) names one write. A write has *seen* or *observed* another if its origin had
+ *   applied that one before. Two writes of which neither has seen the other are *concurrent*.
+ * - A *put* writes the item: a *full write* gives only the new body, and a *patch* also lists its edits by
+ *   path.
+ * - An *incarnation* is one life of the item, from a create to a delete.
+ * - A patch's *base* is the write at which the patching began. All patches with one base are a *lineage*, and
+ *   merge with each other. Its *heads* are the patches that no other patch of it has seen.
+ * - A write is *stable* once every write that can still arrive has seen it.
+ *
+ * For example, after a create W, region A patches /x and region B concurrently patches /y. Both patches have
+ * the base W and are heads of its lineage, so the item shows both edits.
+ */
 import type { Dot, VersionVector } from '../causality/index.ts';
 import type { PendingEdit } from './edit-kinds.ts';
 import type { Incarnation, Loser, Put } from './operation.ts';

@@ -1,4 +1,11 @@
-/** Keeps a new or wiped region from serving clients until it has caught up with the other regions. */
+/**
+ * Keeps a new or wiped region from serving clients until it has caught up with the other regions.
+ *
+ * Such a region starts empty, under a new *origin* (replica id). If it served at once, it would return stale
+ * data, and its writes would not follow those whose merge state its peers have already dropped. So it asks
+ * its peers for their positions, waits until replication has brought it that far, and leaves a *mark* on its
+ * disk so that a restart need not wait again.
+ */
 
 import {
   type AccountState,
@@ -54,7 +61,7 @@ export async function awaitAdmission(
 ): Promise<void> {
   const { runtime, directory, marks, latest } = options;
   const isJoining = () => findRegion(directory.state, region)?.phase === 'joining';
-  if (!isJoining() && !(await isIgnorant(options, region))) return;
+  if (!isJoining() && !(await hasYetToCatchUp(options, region))) return;
   const { origin } = findRegion(directory.state, region) ?? {};
   const { revision } = directory.state;
   await catchUp({
@@ -85,22 +92,23 @@ async function hearOthers(
       .filter(({ name }) => name !== region)
       .map(async (record) => ({
         record,
-        isElder: !(await isIgnorant(options, record.name)),
+        isCaughtUp: !(await hasYetToCatchUp(options, record.name)),
         status: await options.ask(record.name),
       })),
   );
   const isUninformed = others.some(
     ({ record, status }) => record.phase === undefined && (status?.revision ?? -1) < revision,
   );
-  if (isUninformed && takesNewShare(state, region) && (await isIgnorant(options, region))) return undefined;
+  if (isUninformed && takesNewShare(state, region) && (await hasYetToCatchUp(options, region)))
+    return undefined;
   const hasWitness = others.some(
-    ({ record, isElder, status }) => isElder && isKnowing(state, record) && status !== undefined,
+    ({ record, isCaughtUp, status }) => isCaughtUp && isWitness(state, record) && status !== undefined,
   );
   const counted = others.filter(({ record }) => !hasWitness || record.phase !== 'offline');
   const silent = counted.filter(({ status }) => status === undefined);
-  const mustWait = vouchesAlone(state, region)
+  const mustWait = isOnlyLeaseGiver(state, region)
     ? silent.some(({ record }) => !hasWitness || record.phase === undefined)
-    : silent.some(({ isElder }) => !hasWitness && isElder);
+    : silent.some(({ isCaughtUp }) => !hasWitness && isCaughtUp);
   return mustWait ? undefined : counted.flatMap(({ status }) => status ?? []);
 }
 
@@ -109,7 +117,10 @@ async function hearOthers(
  * serving region: no lease stops it from serving stale data, and a write of its former origin that arrived
  * later would be concurrent with its new writes.
  */
-function vouchesAlone({ consistency, multipleWriteRegions, regions }: AccountState, region: string): boolean {
+function isOnlyLeaseGiver(
+  { consistency, multipleWriteRegions, regions }: AccountState,
+  region: string,
+): boolean {
   const needsLeases = consistency.level === 'Strong' || consistency.level === 'BoundedStaleness';
   return needsLeases && !multipleWriteRegions && regions[0]?.name === region;
 }
@@ -124,12 +135,12 @@ function takesNewShare(state: AccountState, region: string): boolean {
 }
 
 /** Whether the region is a witness: catching up with it alone is enough. */
-function isKnowing(state: AccountState, region: RegionRecord): boolean {
+function isWitness(state: AccountState, region: RegionRecord): boolean {
   return region.phase === undefined && hasAllAnswered(state, region);
 }
 
 /** Whether the region has a new origin, and has not yet caught up with its peers under it. */
-async function isIgnorant({ marks, directory }: AdmissionOptions, region: string): Promise<boolean> {
+async function hasYetToCatchUp({ marks, directory }: AdmissionOptions, region: string): Promise<boolean> {
   if (!needsCatchingUp(directory.state, region)) return false;
   return findRegion(directory.state, region)?.origin !== (await marks.get(region));
 }

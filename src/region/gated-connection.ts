@@ -1,3 +1,9 @@
+/**
+ * A client's TCP or WebSocket connection to a region that may be paused, stopping, or still loading the API's
+ * code. For each piece of input the *gate* is asked: the input passes to the API, waits, or closes the
+ * connection. An API's handler may *linger* in place of that close: it then keeps the connection and still
+ * gets its input. A *retired* handler runs no more requests.
+ */
 import type { AcceptConnection, Connection, ConnectionHandler } from '../runtime/index.ts';
 
 export interface Gate {

@@ -1,3 +1,7 @@
+/**
+ * A region's *exposure* to a peer is what it would lack if that peer were lost now: the peer's writes that it
+ * knew of and did not have, and the time since it last had them all. Metrics report it.
+ */
 import type { Exposure } from '../api/management/index.ts';
 import type { Replication } from '../replication/index.ts';
 import type { Runtime } from '../runtime/index.ts';

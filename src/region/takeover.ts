@@ -1,3 +1,8 @@
+/**
+ * After a forced failover at Strong, the lost write region may have writes that were never acknowledged. The
+ * new write region records which of them it has, before it writes. The rest are *fenced*: cancelled in every
+ * region, also if they arrive later. Each such failover raises the account's fence *generation*.
+ */
 import { type Directory, isInShard, mustTakeOver, type RangePosition } from '../account/index.ts';
 import { type Origin, VersionVector } from '../causality/index.ts';
 import { servingPartition } from '../engine/index.ts';

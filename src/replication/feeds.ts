@@ -1,3 +1,8 @@
+/**
+ * The serving side of replication. Each region that pulls log entries from this one (a *puller*) opens a
+ * channel, and gets a `Feed` that streams them. This class listens for those channels, and connects each feed
+ * to the rest of replication: the puller's position reports and heartbeats go to `PeerProgress`.
+ */
 import type { Channel, Network, NetworkListener } from '../runtime/index.ts';
 import type { PeerProgress } from './peer-progress.ts';
 import { Feed } from './pull/feed.ts';

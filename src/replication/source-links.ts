@@ -1,4 +1,11 @@
-/** The links over which this region pulls, and the decision which origins it asks of each source. */
+/**
+ * The pulling side of replication: one `PullLink` to each region that this one pulls from (a *source*).
+ *
+ * Normally those are the neighbours in the account's topology, and each is asked only for its own writes. Two
+ * things change that. `Reach` notices that a region is unreachable or that its writes are overdue, and all
+ * sources are then asked for them. `Repair` notices that a neighbour is cut off, and links are then opened to
+ * all members. What the sources send besides entries goes to `PeerProgress` and the commit tracker.
+ */
 import type { Origin } from '../causality/index.ts';
 import type { Network } from '../runtime/index.ts';
 import type { PeerProgress } from './peer-progress.ts';
@@ -90,6 +97,7 @@ export class SourceLinks {
     for (const link of this.links.values()) link.updateWants();
   }
 
+  /** The contents of the next heartbeat to `source`. */
   #question(source: Origin): Question {
     const roundTripMs = this.#progress.visibility.roundTripMs(source) ?? -1;
     return { askedAtMs: this.#options.runtime.monotonicMs(), roundTripMs, helpHops: this.#repair.hops };

@@ -1,6 +1,12 @@
 /**
  * Reads the change feed. A reader polls with the etag of its last page, and may send it to any region.
  * Decision 110 lists the guarantees.
+ *
+ * The etag holds a *position* for each range: the set of writes that the reader has consumed
+ * (change-position.ts). A page decodes the etag, reads the ranges' logs in turn from those positions until it
+ * is full, and encodes the new positions. Mode `latest` returns each changed item's current version, and mode
+ * `all` every version and delete. A region that lacks writes which the reader has seen waits for them or asks
+ * another region, so that it never shows an older version.
  */
 import { type Directory, isInShard, type PartitionRecord, rangeById } from '../../account/index.ts';
 import { assert, murmur3x86Hash32 } from '../../base/index.ts';
@@ -460,6 +466,7 @@ function isLogPrefix(seen: VersionVector, all: VersionVector): boolean {
   return seen.equals(all) || [...all.entries()].some(([, n]) => n === all.total());
 }
 
+/** Tells which of the partition's writes were lost with a region, and which every region has. */
 function fateIn(gate: LevelGate, { number }: PartitionReader): WriteSurvival {
   return {
     left: (writes) => gate.leftOf(number, writes),

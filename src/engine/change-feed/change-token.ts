@@ -1,6 +1,9 @@
 /**
  * The long form of a change feed etag: the reader's positions, signed. A position names writes rather than
  * LSNs of one region's log, so it is valid in every region, and in the children of a range that was split.
+ *
+ * For each range it stores a `ChangePosition`. Most of that is version vectors that differ little from the
+ * reader's `seen`, so they are encoded as differences from it.
  */
 
 import { deflateRawSync, inflateRawSync } from 'node:zlib';

@@ -1,4 +1,12 @@
-/** Chooses the form of a change feed ETag for a client, and reads every form. */
+/**
+ * Chooses the form of a change feed ETag for a client, and reads every form. A reader's position is a set of
+ * writes in each range, and there are three ways to spell it:
+ *
+ * - An LSN, such as `"5"`, where that names the same writes in every region (lsn-etag.ts).
+ * - A signed number, such as `"+005"`, for clients that parse the ETag as an integer, where an LSN would not
+ *   do (numeric-positions.ts).
+ * - A sealed token with the whole position, for every other case (change-token.ts).
+ */
 import { type AccountState, clusterVersionOf, type PartitionRecord } from '../../account/index.ts';
 import { unixMs } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -59,6 +67,7 @@ export class EtagForms {
     return encode(seal, { container: handle.record.rid, mode: request.mode }, token);
   }
 
+  /** The ETag as an LSN or a number; undefined if only the sealed token can express the position. */
   #short(handle: ContainerHandle, request: ChangeRequest, steps: readonly Reached[], end: PageEnd) {
     const { mode } = request;
     const account = this.#options.directory.state;
@@ -95,6 +104,7 @@ export class EtagForms {
     return { places: await this.#atLsn(feed, request, lsn), madeMs: await this.#age(feed, lsn) };
   }
 
+  /** The positions for an ETag that is a plain LSN. */
   async #atLsn(feed: NumericFeed, request: ChangeRequest, lsn: number): Promise<ChangePosition[]> {
     const { containers, directory, origin } = this.#options;
     const { handle, records, mode } = feed;

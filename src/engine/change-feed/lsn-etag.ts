@@ -2,6 +2,10 @@
  * The short form of a change feed ETag: an LSN, which Spark parses and also constructs. `"5"` stands for the
  * first five writes of the account's successive write regions (see `writesUpTo`), so it means the same in
  * every region. Any other position takes the long form of change-token.ts.
+ *
+ * A position's `seen` is the writes that the reader has consumed, and `demand` those that a region needs to
+ * serve it. Its `footings` are the writes, not yet in every region, because of which its pages may have
+ * skipped older versions. An LSN cannot record those, so it is issued only where that is safe.
  */
 import {
   type AccountState,

@@ -1,16 +1,43 @@
 /**
- * The spelling of an ETag for a client that parses it as a 64-bit integer (decision 112). The client ignores
- * the sign `+` and leading zeros but sends them back, so the count of zeros carries what an LSN cannot say.
+ * The spelling of a change feed ETag for the Java client and Spark (decision 112).
+ *
+ * They parse an ETag as a 64-bit integer: they subtract two to estimate a reader's lag, and compare one with
+ * a session token's LSN to end a read. So the value must be a count of consumed writes. But each region's log
+ * has the writes in another order, so a count alone does not say where to resume in another region. The
+ * client ignores a `+` and leading zeros, and sends them back. The number of zeros carries the rest:
+ *
+ *   sign, zeros, value
+ *   zeros = 32 * source + 2 * step + (0 if caught up, else 1)
+ *   value = tag * 2^36 + count
+ *
+ * `step` encodes `secured`: see `securedAt`. For example, `"+00000100"` has five zeros, so source 0 and step
+ * 2. Its reader has consumed the first 100 entries in the log of origin 1, and has not caught up. At least 96
+ * of those writes are in every region.
  */
 
 export interface NumericEtag {
-  /** The number of writes that the reader has consumed; for a `Backlog`, of some of them. */
+  /**
+   * The number of writes that the reader has consumed. A reader of all versions that lags in a merged range
+   * counts only those that are older than every unread one: see `Backlog`.
+   */
   readonly count: number;
-  /** The value is `tag * COUNT_LIMIT + count`. From ±`TAG_MIN` on, it names a remembered position. */
+  /**
+   * 0 or 1 if the position is the first `count` entries of one log; 1 lifts the value above the session
+   * token's LSN of a merged range, so that the client stops. Any other position is *remembered* in the
+   * issuing region's memory, under the absolute value of the tag, which is at least `TAG_MIN`. A negative tag
+   * keeps the client reading.
+   */
   readonly tag: number;
-  /** The origin whose log is counted, minus one. For a remembered position, its partitions minus one. */
+  /**
+   * Its meaning depends on `tag`. For the first entries of a log: that log's origin, minus one. A remembered
+   * position is found by its tag and needs no origin, so there it is the number of partitions that `count`
+   * adds up, minus one.
+   */
   readonly source: number;
-  /** How many of the consumed writes every region has. The encoding rounds this down. */
+  /**
+   * How many of the consumed writes every region has, from which another region resumes. The encoding rounds
+   * this down.
+   */
   readonly secured: number;
   /** Whether the last page reached the end of the log. */
   readonly isCaughtUp: boolean;
@@ -56,7 +83,11 @@ export function isSum({ tag, source }: NumericEtag): boolean {
   return Math.abs(tag) >= TAG_MIN && source > 0;
 }
 
-/** Rounds to multiples, so that encoding the result again for the next page does not lower it each time. */
+/**
+ * The `secured` that a step stands for: `count` at step 0, then one to two units of 4^(step - 1) below it,
+ * and 0 at the last step. It rounds to multiples, so that encoding the result again for the next page does
+ * not lower it each time.
+ */
 function securedAt(count: number, step: number): number {
   if (step === 0) return count;
   const unit = 4 ** (step - 1);

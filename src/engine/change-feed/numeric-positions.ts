@@ -1,6 +1,16 @@
 /**
- * Change feed positions as 64-bit numbers, for the Java client and Spark (decision 112). A number is exact in
- * the region that issued it. Another region resumes from the writes that the reader has had for certain.
+ * Change feed positions as 64-bit numbers, for the Java client and Spark (decision 112). A position is really
+ * a set of writes, and regions log the writes in different orders, so the number is their *count*.
+ * numeric-etag.ts spells it, with a few more fields.
+ *
+ * - In the region that issued it, the number is exact. It means the first `count` entries of that region's
+ *   log; or, for any other set, it has a *tag* under which the region remembers the position.
+ * - Another region, or one that has forgotten the tag, knows only how many of the reader's writes every
+ *   region has (`secured`). It resumes from the writes that the reader has had for certain, so the reader may
+ *   get repeats, and misses nothing.
+ *
+ * A range that was merged has several partitions, and its count is then a *sum*. A position's `footings` are
+ * its pages that depended on writes which not every region has; see change-position.ts.
  */
 import {
   type AccountState,
@@ -133,6 +143,7 @@ export class NumericPositions {
     return places;
   }
 
+  /** The exact position; undefined unless this region issued the ETag and can still tell what it meant. */
   async #exactly(
     feed: NumericFeed,
     partitions: readonly OpenPartition[],

@@ -1,4 +1,10 @@
-/** The change feed of any number of ranges, with one request for each shard; see `ChangeRequest.isWide`. */
+/**
+ * The change feed of any number of ranges, with one request for each shard; see `ChangeRequest.isWide`.
+ *
+ * The etag holds the reader's position in every range. A page splits those positions by shard, asks several
+ * shards at once until it is full, and joins their new positions into the next etag. Shards that it did not
+ * reach come first on the next page, so a busy one cannot starve the others.
+ */
 import { type Directory, type PartitionRecord, shardOf } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import { sleep } from '../../runtime/index.ts';

@@ -48,10 +48,12 @@ export interface ConflictHubOptions extends MergeOptions {
 
 /** The state of an open conflict, kept from one pass over its partition to the next. */
 interface Case {
-  readonly hearing: ConflictBarrier;
-  /** See MergeChains. */
+  readonly barrier: ConflictBarrier;
+  /** Its place in a chain of conflicts of which each was caused by the run before; see MergeChains. */
   depth: number;
+  /** Runs that a concurrent write invalidated. */
   runsVoid: number;
+  /** Runs that crashed their sandbox or timed out. */
   runsCutShort: number;
   /** The monotonic time before which the conflict is not tried again. */
   dueAtMs: number;
@@ -188,12 +190,12 @@ export class ConflictHub {
    * conflict, all of the item's conflicts wait: more runs would only cause more conflicts.
    */
   #readyOf(cases: readonly OpenCase[]): OpenCase[] {
-    const unheard = new Set(cases.filter((conflict) => !this.#isHeard(conflict)));
+    const atBarrier = new Set(cases.filter((conflict) => !this.#isPastBarrier(conflict)));
     const waiting = new Set<ItemKey>();
-    for (const { key, kept } of unheard) if (kept.depth > 1) waiting.add(key);
+    for (const { key, kept } of atBarrier) if (kept.depth > 1) waiting.add(key);
     const nowMs = this.#options.runtime.monotonicMs();
     return cases.filter((conflict) => {
-      if (unheard.has(conflict)) waiting.add(conflict.key);
+      if (atBarrier.has(conflict)) waiting.add(conflict.key);
       return !waiting.has(conflict.key) && conflict.kept.dueAtMs <= nowMs;
     });
   }
@@ -221,7 +223,7 @@ export class ConflictHub {
     return conflicts.map((conflict) => {
       const name = `${nameOf(conflict.partition, conflict.loser.dot)} ${conflict.key}`;
       const kept = before?.get(name) ?? {
-        hearing: new ConflictBarrier(),
+        barrier: new ConflictBarrier(),
         depth: this.#chains.depthOf(conflict, writers.get(conflict.key)),
         runsVoid: 0,
         runsCutShort: 0,
@@ -256,7 +258,7 @@ export class ConflictHub {
     kept.depth = this.#chains.depthNow(conflict, kept.depth);
     for (let attempt = 0; ; attempt++) {
       if (!this.#isOpen(conflict)) return true;
-      if (!this.#isHeard(conflict)) return false;
+      if (!this.#isPastBarrier(conflict)) return false;
       if (procedure === undefined || isHopeless(kept)) return this.#refer(conflict);
       if (attempt === ATTEMPTS.atOnce) break;
       const outcome = await runMergeProcedure(this.#options, conflict, procedure, () =>
@@ -280,7 +282,7 @@ export class ConflictHub {
   async #refer(conflict: OpenCase): Promise<boolean> {
     const { partition, key, loser } = conflict;
     if (!this.#isOpen(conflict)) return true;
-    if (!this.#isHeard(conflict)) return false;
+    if (!this.#isPastBarrier(conflict)) return false;
     const transaction = partition.writes.begin(epkOf(key));
     transaction.refer(key, [loser.dot]);
     await transaction.commit();
@@ -293,14 +295,14 @@ export class ConflictHub {
     return conflictsIn(partition, key).some((loser) => sameDot(loser.dot, dot) && loser.isReferred !== true);
   }
 
-  #isHeard(conflict: OpenCase): boolean {
+  #isPastBarrier(conflict: OpenCase): boolean {
     const { partition, kept, peers } = conflict;
     const knowledge = {
       applied: partition.applied.vector,
       peers,
       nowMs: this.#options.runtime.monotonicMs(),
     };
-    return kept.hearing.isOver(contendersOf(partition, conflict), knowledge);
+    return kept.barrier.isOver(contendersOf(partition, conflict), knowledge);
   }
 }
 

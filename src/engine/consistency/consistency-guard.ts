@@ -1,6 +1,13 @@
 /**
  * Enforces the account's consistency level: which region may serve a read, how long a response waits for
  * other regions, and what that costs.
+ *
+ * - At Strong and BoundedStaleness, a region reads its own data only under a *read lease* from the write
+ *   regions. Without one, it forwards the read.
+ * - At Strong, a response waits until the writes that it reflects are *committed*: durable in every region of
+ *   the quorum set.
+ * - A forced failover cancels (*fences*) the lost region's uncommitted writes. A read that overlaps one runs
+ *   again, and a write fails with an unknown outcome.
  */
 
 import {

@@ -2,6 +2,11 @@
  * A read region passes a forwardable transaction on to the write region, and a write region passes a serial
  * one on to the serial region. The callback runs here, optimistically, and the other region commits what it
  * decided if its reads still hold.
+ *
+ * The *serial region* is the one that orders Cassandra's lightweight transactions. Each *attempt* sends the
+ * versions that the callback read, and its writes. The committing region's *verdict* either commits them, or
+ * returns the current items (`corrections`) for the next attempt. A sender that keeps losing to nearer
+ * writers gets a short *hold* on the logical partition; see partition-holds.ts.
  */
 import {
   type AccountState,

@@ -1,4 +1,9 @@
-/** Makes the operations with `isSerial` linearizable, by running all of them in the serial region. */
+/**
+ * Makes the operations with `isSerial`, such as Cassandra's lightweight transactions, linearizable. Where
+ * several regions take writes, two could each find a condition true and both write. So all such operations
+ * run in one region of the account, the *serial region*. When that role moves, the new region refuses them
+ * until it has its predecessor's writes, and the operation is repeated meanwhile.
+ */
 import { type Directory, serialPredecessors, serialRegionOf, takesWrites } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';

@@ -2,6 +2,14 @@
  * The coordinator of a commit across shards (decision 197). It has no log of its own: the transaction is
  * committed once every shard has logged its prepare entries, and the shards finish it if the coordinator
  * fails.
+ *
+ * 1. Each shard checks and logs its writes, and answers with a *vote*, which proposes a number in the global
+ *    order of commits.
+ * 2. The highest proposal is the decision, and each shard applies its writes in that order. If a shard
+ *    refuses, all abort.
+ *
+ * At Strong, a failover could still cancel a vote that other regions do not hold yet. So a *tentative* round
+ * comes between the two: it tells the shards the order, and waits until the votes are committed.
  */
 import {
   type AccountState,

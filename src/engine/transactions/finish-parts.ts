@@ -1,4 +1,8 @@
-/** The step that commits or aborts a shard's prepared parts of one transaction. */
+/**
+ * The second phase of a commit across shards, in one shard. In the first phase, each partition logged the
+ * writes that it promised to make, its *prepared part*, without applying them. This step logs the outcome in
+ * all those partitions at once; for a commit, it runs the stored writes again, and logs them with it.
+ */
 import type { HybridTime } from '../../causality/index.ts';
 import { type CommitDecision, itemKey, JointCommit, type PartitionWriter } from '../../partition/index.ts';
 import { pointRange } from '../../resource/index.ts';

@@ -1,3 +1,12 @@
+/**
+ * Runs a transaction over several logical partitions of one shard. It first opens the partitions, and then
+ * runs the caller's body and commits in one synchronous step, so the body needs no locks. Each physical
+ * partition gets one log entry, and all share a group commit (`JointCommit`).
+ *
+ * A retried command that has already run returns its logged outcome instead. A commit is refused if another
+ * transaction has *reserved* one of its item keys or unique values; a `Claimant` lists those of one logical
+ * partition.
+ */
 import type { HybridTime } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { JointCommit, type PartitionWriter } from '../../partition/index.ts';

@@ -1,6 +1,11 @@
 /**
  * One open transaction: a snapshot of its shard, and the writes that are staged until its commit (decision
  * 133).
+ *
+ * This is snapshot isolation. Reads see the snapshot, overlaid with the transaction's own writes. To *stage*
+ * a write is to check it, lock its key and unique values, and keep it in memory. The commit runs the staged
+ * writes again on the current state. A write to an item that has changed since the snapshot fails as a write
+ * conflict.
  */
 
 import { DatabaseError, uniqueViolationOf } from '../../errors/index.ts';

@@ -1,3 +1,9 @@
+/**
+ * An *open* transaction spans several requests, as MongoDB's do. Between them, the shard keeps its snapshot,
+ * its staged writes and their locks in memory, until it ends or its lifetime runs out. One that reads several
+ * shards is first *opening*: the shards hold back replies and align their snapshots (held-replies.ts,
+ * opening-snapshot.ts).
+ */
 import type { Directory } from '../../account/index.ts';
 import type { ItemKey, PartitionHost, PartitionReader, RequiredPart } from '../../partition/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
@@ -15,7 +21,10 @@ interface OpenTransactionsOptions {
 
 interface Entry {
   readonly transaction: OpenTransaction;
-  /** A later generation of fences may cancel writes that the snapshot shows. */
+  /**
+   * The account's fencing generation at the start. A later failover may cancel writes that the snapshot
+   * shows.
+   */
   readonly generation: number;
   readonly cancelExpiry: Cancel;
 }

@@ -1,4 +1,8 @@
-/** The writes of a prepared part, as its prepare entry stores them. */
+/**
+ * In the first phase of a commit across shards, each partition logs the writes that it promises to make,
+ * without applying them. This is their encoding in that *prepare entry*. It has all that the shard needs,
+ * also after a restart, to lock the items and to make the writes when the transaction commits.
+ */
 import { ByteReader, ByteWriter } from '../../base/index.ts';
 import type { RetryKey } from '../../partition/index.ts';
 import {

@@ -1,4 +1,14 @@
-/** The operations that begin, fill and end an open transaction; see `TransactionOperations`. */
+/**
+ * One shard's operations on a transaction that spans several requests; see `TransactionOperations`.
+ *
+ * `begin` takes a snapshot, `stage` checks a write and keeps it in memory, and `commit` verifies that what
+ * was read and written is unchanged, and logs the writes. With several shards, two-phase-steps.ts takes the
+ * place of `commit`.
+ *
+ * A snapshot must not show half of an earlier transaction. A *part* is what one of those wrote in one
+ * partition. `begin` returns the parts that this shard's commits *require* elsewhere, and `alignTransaction`
+ * moves a snapshot forward until it has the parts that other shards require of it.
+ */
 import { demandWriteRole, type PartitionRecord } from '../../account/index.ts';
 import { epkOf, itemKey, type PartitionHost, type PartitionReader } from '../../partition/index.ts';
 import type { PartitionKey } from '../../resource/index.ts';

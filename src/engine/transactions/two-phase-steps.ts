@@ -1,4 +1,11 @@
-/** The operations by which a coordinator prepares and finishes a transaction in one shard. */
+/**
+ * One shard's side of a two-phase commit across shards; cross-shard-commit.ts is the coordinator's.
+ *
+ * To *prepare* is to check the staged writes as a commit would, log them without applying them, and answer
+ * with a *vote*, which proposes a number in the global order of commits. To *finish* is to learn the outcome:
+ * a decision with the final order, an abort, or none, in which case the shard asks the others. A *tentative*
+ * decision fixes only the order.
+ */
 import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionWriter, Vote } from '../../partition/index.ts';

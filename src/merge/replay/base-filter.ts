@@ -1,4 +1,12 @@
-/** Decides which instructions of a step apply on top of a full write that was concurrent with it. */
+/**
+ * An update and a full write (a replace) of one item may be concurrent. Replay then runs the update, a
+ * *step*, on top of the full write, the *base*. An instruction is dropped if the full write changed its path,
+ * and applies otherwise. For example, if the replace changed only /name, a concurrent "set /name, add 1 to
+ * /n" still adds 1.
+ *
+ * A *run* is repeats of one update that share a step, with their amounts summed. A full write's `Overwrite`
+ * record lists the paths that it changed, and how much of each run its body already includes.
+ */
 import type { JsonObject } from '../../base/index.ts';
 import { sameDot } from '../../causality/index.ts';
 import { addAmounts, type Instruction, isSamePath, negateAmount, valueAt } from '../../resource/index.ts';
@@ -8,6 +16,7 @@ import type { StoredPut } from '../register.ts';
 import { firstDotOf, overlaps, type Step } from './history.ts';
 import { hashOfValue } from './value-changes.ts';
 
+/** Whether the base has changed a path, as first decided from a step's hash. */
 interface Verdict {
   readonly path: readonly string[];
   readonly isChanged: boolean;

@@ -1,4 +1,11 @@
-/** Updates that a region derives from an item's history, without a client. */
+/**
+ * Updates that a region writes by itself, without a client, for items that merge by replay: they keep their
+ * recent updates as *steps*, each a program of instructions (history.ts). There are two cases:
+ *
+ * - Two regions upserted an item for the same unique value, and only one item can be visible. The other's
+ *   steps are run on it (`absorbSteps`).
+ * - Two regions executed the same retried command. One of them undoes its own (`withoutRepeat`).
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { type Dot, sameDot } from '../../causality/index.ts';
 import {

@@ -1,7 +1,10 @@
 /**
- * An instruction that follows an array element may not find it in its turn. Values alone do not tell an
- * element that was changed in place from another one that has taken its index. The steps do: the second can
- * have happened only if an earlier step that this one had not seen may have moved or removed elements.
+ * An update may address an array element that its origin found by a filter, as MongoDB's `$` does. When
+ * regions replay the update (a *step*) after concurrent ones, no element may match any more. Either the
+ * element was changed in place, and the update should use its old index; or another has taken that index, and
+ * the update must not touch it. Values alone do not tell these apart. The steps do: the second can have
+ * happened only if an earlier step that this one had not seen may have moved or removed elements. This step
+ * is then *displaced*.
  */
 import type { Dot, Origin } from '../../causality/index.ts';
 import type { Instruction } from '../../resource/index.ts';

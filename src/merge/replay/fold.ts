@@ -1,4 +1,12 @@
-/** Garbage collection of a history. It changes no visible version, now or after any future operation. */
+/**
+ * Garbage collection of a history. It changes no visible version, now or after any future operation.
+ *
+ * An item's history is a *base* (its winning full write, kept in a *register* with any rivals) and *steps*:
+ * the updates that are replayed on the base in the order of their *turns*. Once a step is *stable*, every
+ * write that can still arrive has seen it, so nothing can be ordered before it. To *fold* is to replace the
+ * base by the result of the oldest such steps, and drop them. A *run*, which is repeats of one update in one
+ * step, must also have been closed by a stable write. See history.ts.
+ */
 import type { Interpreters } from '../../resource/index.ts';
 import { collect } from '../collection.ts';
 import { dotsOf, EMPTY_ITEM, type ItemState } from '../item-state.ts';
@@ -53,6 +61,7 @@ function isFinal({ dot, run }: Step, isStable: IsStable): boolean {
   return isStable(dot) && (run === undefined || (run.closedBy !== undefined && isStable(run.closedBy)));
 }
 
+/** Whether only a further write, and no further stability, can change what is kept of the step. */
 function waitsForWrite({ dot, run }: Step, isStable: IsStable): boolean {
   return isStable(dot) && (run?.closedBy === undefined || isStable(run.closedBy));
 }

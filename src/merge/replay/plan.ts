@@ -1,6 +1,16 @@
 /**
- * What the origin of a write records in it for replay. These choices may depend on what this region knows to
- * be stable, because all regions read them from the write.
+ * What the origin of a write records in it, so that all regions can replay it alike (see history.ts). An item
+ * keeps each recent update as a *step*.
+ *
+ * - An update gets a *turn*, its place in the order of replay, and hashes of the values that it found, which
+ *   later show whether a concurrent full write changed them. It also gets a *role*. Once an item has many
+ *   steps, repeats of one update share a step, a *run*. A *checkpoint* closes the runs, so that they can be
+ *   dropped.
+ * - A full write over an item with steps gets an `Overwrite`: the paths that it changed, and how much of each
+ *   run it includes.
+ *
+ * These choices may depend on what this region knows to be *stable* (seen by every region), because all
+ * regions read them from the write.
  */
 import { type Dot, type HybridTime, sameDot } from '../../causality/index.ts';
 import { type Instruction, isSamePath, type UpdateProgram } from '../../resource/index.ts';

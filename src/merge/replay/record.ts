@@ -1,4 +1,12 @@
-/** Adds one operation to an item's history. Only `derive` replays anything. */
+/**
+ * Adds one operation to an item's history (see history.ts), without running any update.
+ *
+ * An update by operators becomes a *step*, inserted in the order of replay, or is added to a *run*: a step
+ * that stands for repeats of one update. Full writes and deletes go to the *register*, which picks the
+ * version on which the steps are replayed, and they drop the steps that they make obsolete. If the operation
+ * was concurrent with something in the history, the state is left *stale*, and `derive` must replay it before
+ * it is read.
+ */
 import { assert } from '../../base/index.ts';
 import { type Dot, sameDot } from '../../causality/index.ts';
 import { addAmounts } from '../../resource/index.ts';
@@ -100,6 +108,7 @@ function overtaken(step: Step, write: Stamped): Step {
     : { ...step, checkpoint: undefined };
 }
 
+/** After this write the run must not go on. It is closed if the write had seen its beginning. */
 function closed(step: Step, { dot, context }: Stamped): Step {
   const { run } = step;
   if (run === undefined || run.closedBy !== undefined) return step;
@@ -168,6 +177,7 @@ function stepOf(put: UpdatePut, history: UpdateHistory): Step {
   };
 }
 
+/** The run with one more repeat: amounts add up, and other instructions take the latest operands. */
 function continued(step: Step | undefined, put: UpdatePut): Step {
   assert(step?.run !== undefined, 'a run is kept until no update can continue it');
   const { program, turn } = put.update;
@@ -187,6 +197,7 @@ function continued(step: Step | undefined, put: UpdatePut): Step {
   };
 }
 
+/** Marks the run as broken if the new step does not commute with it. */
 function brokenBy(step: Step, { program }: Step): Step {
   const { run } = step;
   if (run === undefined || run.isBroken) return step;

@@ -8,7 +8,11 @@ import {
 } from '../../resource/index.ts';
 import { valueInBody } from '../body-value.ts';
 
-/** An item during replay. It is parsed again only when the language changes. */
+/**
+ * An item on which updates are run again, one after another. Each API has its own update *language*, whose
+ * interpreter keeps the item parsed in a `Workspace`. The item is parsed again only when the language
+ * changes.
+ */
 export class ReplayedItem {
   readonly links: { readonly rid: string; readonly self: string };
   readonly #body: Uint8Array;

@@ -241,6 +241,7 @@ export class DirtyItems {
     return dirty;
   }
 
+  /** Frees a version that is no longer the newest, or unpacks it if a query's snapshot may still read it. */
   #leave(dirty: DirtyItem): void {
     if (dirty.listsBefore < this.#lists || dirty.isFound) dirty.hold();
     else dirty.release();

@@ -1,3 +1,11 @@
+/**
+ * The cache of stored items. Nearly every item is *settled*: its whole state is one visible write, which the
+ * store keeps as a *document* under the item's number. A point read therefore goes from key to number
+ * (`numbers`) and from number to document (`documents`), both outside the JavaScript heap. Only hot items and
+ * those with further merge state are kept as objects (`decoded`).
+ *
+ * Queries read snapshots, so each cached document records how many flushes had begun when it was read.
+ */
 import { fmix32, hashText, WeightedCache } from '../../base/index.ts';
 import {
   bytesOfSteps,

@@ -1,3 +1,8 @@
+/**
+ * A *key list* caches the sorted item keys of one logical partition, so that a repeated scan in key order
+ * needs no cursor of the store (key-list.ts). A scan *fills* the list with the keys that it read from its
+ * snapshot. Writes that happen during the scan are collected, and applied to the list afterwards.
+ */
 import { hashText, type WeightedCache } from '../../base/index.ts';
 import type { EffectivePartitionKey } from '../../resource/index.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';

@@ -58,6 +58,10 @@ export interface PartitionItemsOptions
 /**
  * Holds and changes the newest state of one partition's items. A lookup tries the dirty items, then the
  * cache, then the store.
+ *
+ * An item is *dirty* while its newest state is only in memory. The merge module computes each new state; this
+ * class stores it, keeps the partition's counts, and decides which items a unique key hides (*suppresses*). A
+ * *notice* is a log entry without effect, which makes the all-versions change feed report such an item.
  */
 export class PartitionItems {
   readonly #options: PartitionItemsOptions;

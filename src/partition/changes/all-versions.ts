@@ -5,6 +5,11 @@
  * A write that was concurrent with others may already have lost when it arrived here. A reader that takes an
  * item's last change as its current state would then be wrong, so the feed follows such a write with an
  * *echo*: the item's visible version, reported again.
+ *
+ * Each page scans the log, collects what to report (`Told`), and then looks back in the log for three things:
+ * each item's previous version; deletes that the reader already has and that a late write must not seem to
+ * undo (`Doubt`); and updates that overwrote a concurrent write, which must be reported whole
+ * (crossed-updates.ts). The log's *base* is the checkpoint up to which it is trimmed.
  */
 
 import { type Dot, type HybridTime, sameDot, tickOf, type VersionVector } from '../../causality/index.ts';
@@ -165,7 +170,7 @@ class AllVersions implements ChangeScan {
         const told = toldOf(operation, isNew);
         this.#noteIfLate(itemKey, operation);
         const edits = this.#request.withPrevious && told.isPatch && editsIn(operation);
-        this.#tell({ ...told, ...edits, key: itemKey, lsn, dot, tick, replaced: replaced?.[place], doubt });
+        this.#report({ ...told, ...edits, key: itemKey, lsn, dot, tick, replaced: replaced?.[place], doubt });
       }
       if (operation.kind === 'settle' && item?.visible === undefined) {
         // The item has lost a unique value, or its last version was settled as a conflict.
@@ -173,13 +178,13 @@ class AllVersions implements ChangeScan {
         const end = { kind: 'delete', time: operation.time, body: undefined, isExpired: false } as const;
         const previous = shown && { lsn: undefined, body: shown.body };
         if (last !== undefined)
-          this.#tell({ ...end, key: itemKey, lsn, dot, tick, replaced: last, previous });
+          this.#report({ ...end, key: itemKey, lsn, dot, tick, replaced: last, previous });
         continue;
       }
       if (shown === undefined || isAhead(shown, this.#request.seen) || isMadeBy(shown, operation)) continue;
       // Other writes determine the visible version, so it is echoed.
       const { time, body } = shown;
-      this.#tell({
+      this.#report({
         kind: 'replace',
         time,
         body,
@@ -192,14 +197,14 @@ class AllVersions implements ChangeScan {
         isEcho: true,
       });
     }
-    if (entry.joint !== undefined && this.#request.withPrevious) this.#retell(entry, lsn, start);
+    if (entry.joint !== undefined && this.#request.withPrevious) this.#reportSteps(entry, lsn, start);
     return changes.length;
   }
 
   /**
    * Replaces a joint commit's reported changes, from `start` on, by its steps, each tagged with the commit.
    */
-  #retell(entry: Entry, lsn: Lsn, start: number): void {
+  #reportSteps(entry: Entry, lsn: Lsn, start: number): void {
     const { range, since } = this.#request;
     const { dot, time } = (entry.changes[0] as Change).operation;
     const told = this.told.splice(start);
@@ -237,7 +242,7 @@ class AllVersions implements ChangeScan {
       this.late.push({ key, dot, context, told: seen.clone() });
   }
 
-  #tell(told: Told): void {
+  #report(told: Told): void {
     this.told.push(told);
     this.bytes += told.body?.length ?? 0;
   }

@@ -1,6 +1,10 @@
 /**
  * MongoDB's change streams report an update as its difference from the version before. That is wrong for a
  * reader who last received a concurrent version, so the first write after a conflict is reported whole.
+ *
+ * For example, a reader receives region A's replace and then B's, but A's wins. The next update is a
+ * difference from A's version, and the reader would apply it to B's. The item is *contested* from the
+ * conflict until a write that has seen all versions.
  */
 import { sameDot } from '../../causality/index.ts';
 import { type ItemOperation, type ItemState, registerOf } from '../../merge/index.ts';

@@ -1,3 +1,7 @@
+/**
+ * The all-versions change feed must tell a create from a replace, and find an item's previous version. So in
+ * a container that keeps every version, each log entry names the write that each of its changes replaced.
+ */
 import type { Dot } from '../../causality/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';

@@ -1,6 +1,8 @@
 /**
- * A seed replaces a partition's log. The region keeps writing while it copies the seed, so the log may have
- * entries that the seed lacks. They are saved in a `carry` blob first, and appended again after the seed.
+ * A *seed* is a checkpoint copied from another region, whose log no longer has the entries that this region
+ * lacks. It replaces the partition's log. The region keeps writing while it copies the seed, so the log may
+ * have entries that the seed lacks. They are saved in a `carry` blob first, and appended again after the
+ * seed.
  */
 import { assert, ByteReader, ByteWriter } from '../../base/index.ts';
 import {

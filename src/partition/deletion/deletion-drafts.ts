@@ -1,4 +1,8 @@
-/** The deletes of single items by which a deletion of a logical partition is carried out. */
+/**
+ * Deleting a whole logical partition takes one log entry, which hides its items at once. Each item is then
+ * deleted by an ordinary write, in the background or when a new item needs its place. This file makes those
+ * deletes, as *drafts*: the form in which a transaction passes its writes to the log.
+ */
 import { DatabaseError } from '../../errors/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';

@@ -2,6 +2,10 @@
  * Writes dirty items to the store in batches, behind the log. The writes are already acknowledged, so no
  * client waits for a flush. The aims are to write few batches, never to store a position that the log does
  * not hold durably, and to work in the time that requests leave idle.
+ *
+ * One batch covers all partitions. It takes each one's *dirty* items (those newer in memory than in the
+ * store) and its log position, waits until that position is durable, and commits items, index postings and
+ * position atomically. Writers wait (*backpressure*) while too many bytes are dirty.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -93,7 +97,7 @@ export class Flusher {
   /** How many items were created since the last batch was taken. */
   #createdItems = 0;
   #waitingBytes = 0;
-  #feedingBytes = 0;
+  #flushingBytes = 0;
   #cancelTimer: (() => void) | undefined;
   #running: Promise<void> | undefined;
   /** Whether a caller is waiting for the running batch to end. */
@@ -110,7 +114,7 @@ export class Flusher {
 
   /** Bytes that only the log and memory hold. */
   get dirtyBytes(): number {
-    return this.#waitingBytes + this.#feedingBytes;
+    return this.#waitingBytes + this.#flushingBytes;
   }
 
   /** Records that an item of `partition` has changed, and schedules a flush. */
@@ -254,14 +258,14 @@ export class Flusher {
     if (this.#isStopped || this.#running !== undefined) return;
     if (this.#waiting.size === 0 && this.#converting.size === 0) return;
     this.#isAwaited = false;
-    this.#running = this.#feed(this.#options.spareTime.begin(() => this.#claim()))
+    this.#running = this.#runBatch(this.#options.spareTime.begin(() => this.#claim()))
       .catch((error: unknown) => {
         this.#isStopped = true;
         this.#options.onFailed(error);
       })
       .finally(() => {
         this.#running = undefined;
-        this.#feedingBytes = 0;
+        this.#flushingBytes = 0;
         this.#costlyScans = 0;
         this.#releaseBackpressure();
         this.#schedule();
@@ -282,15 +286,15 @@ export class Flusher {
     for (const wake of waiters) wake();
   }
 
-  async #feed(turn: Turn): Promise<void> {
+  async #runBatch(turn: Turn): Promise<void> {
     // Yield first: `#start` may run in the middle of a write, when position and items do not match.
     await turn();
     if (this.#isStopped) return;
     const feeds: FlushBatch[] = [];
     for (const partition of this.#converting) this.#backlogOf(partition);
-    for (const partition of this.#waiting.keys()) feeds.push(takeFeed(partition));
+    for (const partition of this.#waiting.keys()) feeds.push(takeBatch(partition));
     this.#waiting = new Map();
-    this.#feedingBytes = this.#waitingBytes;
+    this.#flushingBytes = this.#waitingBytes;
     this.#waitingItems = 0;
     this.#createdItems = 0;
     this.#takenMs = this.#options.runtime.monotonicMs();
@@ -301,7 +305,7 @@ export class Flusher {
       const { partition, position } = feed;
       // A position must be durable in the log before the store may claim it.
       if (!(await isSettled(partition, position))) continue;
-      await this.#writeFeed(feed, batch, turn);
+      await this.#writePartition(feed, batch, turn);
       done.push(feed);
     }
     if (this.#isStopped) {
@@ -316,7 +320,7 @@ export class Flusher {
       else this.#converting.delete(partition);
     }
     // Until the partition is notified, the items stay dirty and shadow the store, so this loop may yield.
-    let told = 0;
+    let notified = 0;
     for (const { partition, position, changes, claims, retries, horizon } of done) {
       partition.stored.advance(position);
       if (horizon !== undefined) partition.stored.horizon.flushed(horizon);
@@ -325,12 +329,12 @@ export class Flusher {
       for (const item of changes) {
         partition.stored.due.flushed(item);
         partition.items.flushed(item);
-        if (++told % PIECE_ITEMS === 0) await turn();
+        if (++notified % PIECE_ITEMS === 0) await turn();
       }
     }
   }
 
-  async #writeFeed(
+  async #writePartition(
     { partition, position, changes, indexer, claims, retries, horizon, graphs }: FlushBatch,
     batch: StoreBatch,
     turn: Turn,
@@ -426,7 +430,7 @@ async function isSettled(partition: FlushablePartition, position: Position): Pro
 }
 
 /** Captures everything of one partition that the store lacks at this moment. */
-function takeFeed(partition: FlushablePartition): FlushBatch {
+function takeBatch(partition: FlushablePartition): FlushBatch {
   const changes = partition.items.dirty.feed();
   const position = partition.applied.copy();
   const claims = partition.items.unique?.takeChanges();

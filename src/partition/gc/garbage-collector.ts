@@ -1,3 +1,13 @@
+/**
+ * The background job that removes what a partition no longer needs. A write is *stable* once every write that
+ * can still arrive has seen it. Each round does two kinds of work:
+ *
+ * - It drops losing versions, tombstones and other merge state whose writes are stable. Every region does
+ *   that for itself, and logs nothing.
+ * - It removes items that are hidden for good: they have expired, their logical partition was deleted, or
+ *   they are *suppressed* because another item has won their unique value. That takes a log entry, so only
+ *   one region does it for each item (`isOurs`).
+ */
 import { assert } from '../../base/index.ts';
 import type { Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -85,7 +95,7 @@ export class GarbageCollector {
       } else if (partition.items.unique !== undefined)
         await this.#duplicates.absorbAll(partition, stable, isOurs);
       if (partition.isEnded || !partition.stored.horizon.isWithin(stable)) continue;
-      if (partition.items.unsettled.beginRound(stable)) await this.#forget(partition, horizon);
+      if (partition.items.unsettled.beginRound(stable)) await this.#dropMergeState(partition, horizon);
     }
   }
 
@@ -106,7 +116,7 @@ export class GarbageCollector {
   }
 
   /** Visits every unsettled item: first the dirty ones, then those that the store lists. */
-  async #forget(partition: FlushablePartition, horizon: Horizon): Promise<void> {
+  async #dropMergeState(partition: FlushablePartition, horizon: Horizon): Promise<void> {
     const { store, turn } = this.#options;
     const { vector } = horizon;
     assert(
@@ -117,17 +127,17 @@ export class GarbageCollector {
     const unstored = partition.items.dirty.keysWhere(
       (dirty) => !dirty.isPacked && isCollectible(dirty.peek().state),
     );
-    await this.#forgetThese(partition, unstored, horizon);
+    await this.#dropMergeStateOf(partition, unstored, horizon);
     for await (const found of storedLeftovers(store, partition.number)) {
       const ready = found.filter(([, leftovers]) => isReady(leftovers)).map(([key]) => key);
-      await this.#forgetThese(partition, ready, horizon);
+      await this.#dropMergeStateOf(partition, ready, horizon);
       if (partition.isEnded) return;
       await turn();
     }
     partition.items.unsettled.endRound(vector);
   }
 
-  async #forgetThese(
+  async #dropMergeStateOf(
     partition: FlushablePartition,
     keys: readonly ItemKey[],
     horizon: Horizon,
@@ -156,15 +166,15 @@ export class GarbageCollector {
     await this.#expireStored(partition, `${stable}, ours: ${ours}`, isDueNow);
   }
 
-  /** See `DueItems.take` for `footing`. */
+  /** `conditions` encodes what decides whether an expired item may be removed; see `DueItems.take`. */
   async #expireStored(
     partition: FlushablePartition,
-    footing: string,
+    conditions: string,
     isDueNow: (key: ItemKey) => boolean,
   ): Promise<void> {
     await partition.stored.due.reach();
     for (let piece = 0; piece < PIECES_MAX; piece++) {
-      const numbers = partition.stored.due.take(footing, EXPIRIES_MAX);
+      const numbers = partition.stored.due.take(conditions, EXPIRIES_MAX);
       const isOver = await this.#expireThese(partition, numbers, isDueNow);
       if (isOver || numbers.length < EXPIRIES_MAX) return;
     }

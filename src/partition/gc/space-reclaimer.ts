@@ -60,6 +60,7 @@ export class SpaceReclaimer {
     }
   }
 
+  /** Compacts the *gaps*: the key ranges between open partitions, where dropped ones have left dead data. */
   async #reclaimGaps(files: StoreFiles, bytesMin: number): Promise<void> {
     const { host, space } = this.#options;
     const clearedBytes = files.clearedBytes();
@@ -97,6 +98,7 @@ export class SpaceReclaimer {
     }
   }
 
+  /** Compacts the partitions whose items have shrunk enough since their last compaction. */
   async #reclaimItems(files: StoreFiles, worthwhile: typeof WORTHWHILE): Promise<void> {
     const { host, space, onShrunk } = this.#options;
     const due: [FlushablePartition, Size][] = [];

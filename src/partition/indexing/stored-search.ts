@@ -1,6 +1,11 @@
 /**
- * A search that needs no index in memory. It walks the saved graph in the store, and compares the items that
- * have changed since. A view answers with it until it has loaded its codes.
+ * A nearest-neighbour search that needs no vector index in memory. The index answers with it until it has
+ * loaded.
+ *
+ * The store has each item's vector in encoded form (its *code*), and a saved *graph* that links each vector
+ * to near ones. The search walks that graph, keeping the best candidates so far (the *beam*), and reads only
+ * the codes that it meets. It then compares the items that have changed since the graph was saved. If a
+ * filter has already chosen the candidates (`members`), it compares just those.
  */
 import { finishInTurns } from '../../base/index.ts';
 import { CLEAR_BEAM, type VectorIndex, walkStoredGraph } from '../../index/index.ts';

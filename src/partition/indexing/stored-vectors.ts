@@ -1,6 +1,8 @@
 /**
- * The stored part of a partition's vector indexes. An item's code is written in the batch that writes the
- * item, so it is in every snapshot and checkpoint that has the item. A graph is saved only now and then.
+ * The stored part of a partition's vector indexes, each of which a *rule* defines. An item's *code* is its
+ * vector in the index's encoding. It is written in the batch that writes the item, so it is in every snapshot
+ * and checkpoint that has the item. The *graph*, which links each vector to near ones for searches, is saved
+ * only now and then, in pieces.
  */
 import { asBuffer, assert } from '../../base/index.ts';
 import type { VectorRule } from '../../index/index.ts';

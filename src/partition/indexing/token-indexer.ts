@@ -1,6 +1,7 @@
 /**
- * An indexer for the rows of a Cassandra table that store no `_token`; see `resource/cells/derived-
- * tokens.ts`.
+ * Cassandra orders partitions by a *token*, a hash of the partition key, and scans need an index on it. Rows
+ * of some tables store no `_token` property, so this indexer computes it from the key columns before it
+ * indexes a row. See resource/cells/derived-tokens.ts.
  */
 import { compileIndexRules, type Indexer } from '../../index/index.ts';
 import { type KeyColumn, TOKEN_PROPERTY, tokenAdder } from '../../resource/index.ts';

@@ -14,6 +14,9 @@
  *
  * Expired items stay in a view until a log entry removes them. A query that began earlier still sees them,
  * and they reappear without any write if a clock goes back or the time to live is raised.
+ *
+ * An item's *code* is its vector in the index's encoding, and the *graph* links each vector to near ones. A
+ * `turn` yields to the event loop.
  */
 import { finishInTurns } from '../../base/index.ts';
 import { VectorIndex, type VectorRule, type VectorSearch } from '../../index/index.ts';

@@ -1,4 +1,8 @@
-/** The codes of one vector index, as a query's snapshot has them. Expired items count too. */
+/**
+ * Gives a vector index its view of a query's snapshot. An item's *code* is its vector in the index's
+ * encoding. It is read from the store, unless the item is dirty (newer in memory): then the stored version is
+ * `hidden`, and the code is computed from the item's text. Expired items count too.
+ */
 import type { VectorRule } from '../../index/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { ItemNumber } from '../../scan/index.ts';

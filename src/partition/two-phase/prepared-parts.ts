@@ -1,4 +1,11 @@
-/** A partition's prepared parts: which of them this region must finish, and the items that they block. */
+/**
+ * A partition's prepared parts: which of them this region must finish, and the items that they block.
+ *
+ * In a commit across shards, each partition first logs its writes without applying them: its *prepared part*.
+ * It *finishes* the part by logging the commit or the abort. In between, no other write may change those
+ * items. The entries replicate to all regions, but only one region finishes a part. A write is *fenced* if a
+ * forced failover has cancelled it.
+ */
 import type { Dot, Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Fence, isFenced } from '../../merge/index.ts';

@@ -1,6 +1,10 @@
 /**
  * Regions that upsert one unique value concurrently each insert an item under a generated id, and the unique
  * key suppresses all but one. The visible item absorbs each suppressed one, once no region can write to that.
+ *
+ * *Suppressed* means hidden. To *absorb* is to patch the visible item with the hidden one's increments and
+ * with the fields that only it has set, and to remove the hidden one in the same log entry. That waits until
+ * the writes are *stable*: applied in every region.
  */
 import type { Dot, Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';

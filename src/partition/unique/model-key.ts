@@ -1,4 +1,11 @@
-/** The values that an item has under a model's unique key. */
+/**
+ * Computes the values that an item has under a *model key*: a unique index of an API such as MongoDB.
+ *
+ * A key has one or more paths, and an item has a *tuple* of values for them. An array gives one tuple for
+ * each element: under a key on /tags, `{tags: ['a', 'b']}` has two. Each tuple becomes a text, and no two
+ * visible items may share a text. An *annotation* is a companion property that records a value's type or
+ * exact digits where JSON cannot.
+ */
 import { createHash } from 'node:crypto';
 import { asBuffer, isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import {

@@ -1,3 +1,9 @@
+/**
+ * Two regions may concurrently give one unique value to different items. All regions then show the same one,
+ * and hide the other, which is *suppressed*. Both still *claim* the value. If a client deleted the visible
+ * item, the hidden one would surprisingly appear. This file finds the hidden items that a write must
+ * therefore remove, and those that garbage collection may.
+ */
 import { assert } from '../../base/index.ts';
 import { type Dot, sameDot } from '../../causality/index.ts';
 import { dotsOf, registerOf, type StoredPut } from '../../merge/index.ts';

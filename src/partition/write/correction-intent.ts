@@ -3,7 +3,10 @@ import type { Correction, StoredPut } from '../../merge/index.ts';
 import { formatEtag, withSystemProperties } from '../../resource/index.ts';
 import type { PutIntent, Stamp } from './intent.ts';
 
-/** The patch that applies a correction to the visible version of an item. */
+/**
+ * The write that logs a *correction*: a patch that the region has derived by itself to repair the result of a
+ * merge. It keeps the visible version's time to live and conflict settings.
+ */
 export function correctionIntent(visible: StoredPut, correction: Correction): PutIntent {
   const { rid, self, edits, program, cancels, isCompaction } = correction;
   const text = Buffer.from(correction.text);

@@ -2,6 +2,10 @@
  * A transaction over logical partitions of one shard (decision 133). It is begun, filled and committed in one
  * synchronous step. Each physical partition gets one entry. All entries share a timestamp and a group commit.
  * For a transaction across shards (decision 197), one instance prepares the writes, and another applies them.
+ *
+ * Each partition's entry is a *part*, and lists all parts, so that other regions can apply them together.
+ * *Steps* are the transaction's individual writes, which are logged for change streams if it wrote an item
+ * twice. A *notice* is a change without effect, for an entry that has nothing else to change.
  */
 import { assert } from '../../base/index.ts';
 import type { HybridTime } from '../../causality/index.ts';
@@ -23,6 +27,7 @@ const STEP_BYTES_MAX = 16 << 20;
 const PREPARED_SHARE = 15 / 16;
 const NO_BODY = new Uint8Array();
 
+/** The transaction's work in one physical partition. */
 interface Share {
   readonly at: CommitPoint;
   readonly range: EpkRange;

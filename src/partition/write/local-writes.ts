@@ -1,4 +1,11 @@
-/** The writes that originate in this region: each is admitted, decided and stamped, and then sequenced. */
+/**
+ * The writes that originate in this region: each is admitted, decided and stamped, and then sequenced.
+ *
+ * To *admit* is to check that the region may write now. The caller's function then *decides* on a put or a
+ * delete, given the current item. The *stamp* is the write's id (dot), the writes that it has seen, and its
+ * time. The `Sequencer` applies it in memory and appends it to the log. All of that is one synchronous step,
+ * so no lock is needed. A transaction passes *drafts* instead: its net effect on each item.
+ */
 import type { HybridTime, Origin } from '../../causality/index.ts';
 import { ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import type { Incarnation, ItemOperation, StoredPut } from '../../merge/index.ts';
@@ -189,8 +196,8 @@ export class LocalWrites implements TransactionHost {
     const [head, host] = [this.#head(stamp), this.#host];
     return logicalPartitions.flatMap((written) => {
       const drafts = withHiddenDeleted(written, host);
-      const casualties = this.unique === undefined ? [] : cascadedDeletesOf(drafts, this.unique, host);
-      return [...expiryChanges(head, casualties, host), ...draftedChanges(head, drafts, host)];
+      const cascaded = this.unique === undefined ? [] : cascadedDeletesOf(drafts, this.unique, host);
+      return [...expiryChanges(head, cascaded, host), ...draftedChanges(head, drafts, host)];
     });
   }
 

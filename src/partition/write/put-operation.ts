@@ -1,4 +1,15 @@
-/** Turns this region's decisions about items into the operations that it logs. */
+/**
+ * Turns this region's decisions about items into the operations that it logs.
+ *
+ * The main choice is how other regions are to merge a put with concurrent writes. It is logged as one of:
+ * - an *update*, with its operators, if the container merges by *replay*: regions run concurrent updates
+ *   again in a shared order, and the item keeps them meanwhile in a *history*;
+ * - a *patch*, with its edits by path, if the container does not;
+ * - a full write, which wins or loses as a whole. Over an item with a history, it records what it changed.
+ *
+ * A write also carries the unresolved *losers* that it supersedes, so that they stay in the conflicts feed.
+ * `covered` is the item's state before the write.
+ */
 import { assert } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
 import {
@@ -67,6 +78,7 @@ function putOperation(
   const { priority, ttl } = fields;
   const { incarnation, body } = content;
   const { dot, context, time } = head;
+  // After a conflict, change streams must report the whole item instead of a difference.
   const isWhole = covered !== undefined && needsWholeReport(covered.state);
   const hasHistory = covered?.state.history !== undefined;
   const isReplayed = isReplayedUpdate({ fields, covered, update }, replay);

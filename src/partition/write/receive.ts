@@ -1,4 +1,12 @@
-/** Applies the entries of other regions. */
+/**
+ * Applies the entries of other regions. Replication delivers them in causal order, but may repeat some. This
+ * file waits until the partition can take them, skips the repeats, and has the rest applied and logged like
+ * local writes.
+ *
+ * Two rare kinds of entry make this region write too, in the same step: one that would lose the item's
+ * visible version (rewrites.ts), and one for a command that this region has executed again as a retry
+ * (repeated-writes.ts).
+ */
 import type { Lsn } from '../../log/index.ts';
 import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
 import type { PartitionOptions } from '../partition-options.ts';

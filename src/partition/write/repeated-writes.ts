@@ -1,6 +1,10 @@
 /**
  * A region executes a retry as a first attempt if the region that holds the write is lost. When that write
  * arrives, the merge applies both, so the region of the later attempt undoes one of them (decision 132).
+ *
+ * For example, a client sends "add 1" to region A, which logs it and is cut off before it answers. The client
+ * retries in B, which knows nothing of it, and adds 1 too. When A's write arrives, B recognizes the command
+ * by its retry record, and logs "subtract 1".
  */
 import type { Dot } from '../../causality/index.ts';
 import { type ItemState, type Put, withoutIncrementsOf, withoutRepeat } from '../../merge/index.ts';

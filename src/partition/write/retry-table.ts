@@ -7,6 +7,10 @@
  *
  * A flush writes a session's whole entry again. So a long command keeps its later statements in *pages*,
  * which are entries under names of their own. The session's entry has the first statement that arrives.
+ *
+ * A *retry record* lets a client safely send a write again, as MongoDB's drivers do. It names the client's
+ * session, the command's sequence number and the statement within it, and holds the result. A retry that
+ * finds its record gets that result, and writes nothing.
  */
 import { ByteReader, ByteWriter } from '../../base/index.ts';
 import { type Dot, type HybridTime, type Origin, unixMs } from '../../causality/index.ts';

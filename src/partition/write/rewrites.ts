@@ -1,4 +1,13 @@
-/** A region writes an item again, unchanged, to bound its history or to keep a merge from losing it. */
+/**
+ * A region sometimes writes an item again, unchanged.
+ *
+ * An item keeps recent updates as *steps* in a *history* until every region has them. While a region is away,
+ * a full history is bounded by a *compaction*: a full write that lets all regions drop those steps.
+ *
+ * Another region's entry can also discard this region's version by accident: a compaction that competes with
+ * a write here, or a deleted conflict (a *settle*) that names the last version left. The region then writes
+ * its version again, so that it survives.
+ */
 import { DatabaseError } from '../../errors/index.ts';
 import {
   type Correction,

@@ -5,6 +5,15 @@
  * A transaction reads its own writes, and takes no locks. Its commit is refused if an item that it read has
  * changed or expired since, and the caller can then run it again. A transaction that is begun, filled and
  * committed in one synchronous step never meets such a conflict.
+ *
+ * The engine passes each write as an *intent*: a delete, or a put that renders the item's new text. The
+ * writes to one item are joined into one `ItemDraft`. A put is a full write, or a *patch*: a partial write
+ * that other regions merge with concurrent ones. A patch can have two descriptions, of which the log keeps at
+ * most one: `edits`, the paths that it set, removed or incremented; and an `update`, whose `program` lists
+ * the operators that regions can run again. For that, an item keeps its recent updates as *steps*.
+ *
+ * An item is *suppressed* while it is hidden because another has won one of its unique values. *Prepared*
+ * writes are those that a shard has promised to make, in the first phase of a commit across shards.
  */
 
 import { assert } from '../../base/index.ts';
@@ -68,9 +77,7 @@ export interface TransactionHost {
   readonly expiry: Pick<ExpiryRule, 'asOfNow'>;
   readonly deletions: Pick<KeyDeletions, 'hides'>;
   commitPoint(): CommitPoint;
-  /**
-   * Reserves a new item's number. It stays the same until the commit: a script may store the rid elsewhere.
-   */
+  /** Reserves a new item's number. The commit keeps it, because a script may store the rid elsewhere. */
   takeNumber(): Incarnation;
   settled(lsn: Lsn): Promise<void> | undefined;
   readonly watches: Pick<KeyWatches, 'begin'>;
@@ -95,6 +102,7 @@ export interface TransactionOverlay {
   }[];
 }
 
+/** An item that the transaction has read or written. Most fields become those of its `ItemDraft`. */
 interface Touched {
   readonly before: HeldItem | undefined;
   /** The visible version when the transaction first read the item. */
@@ -396,9 +404,7 @@ export class Transaction {
     return lsn === this.#commitPoint.lsn && defaultTtl === this.#commitPoint.defaultTtl;
   }
 
-  /**
-   * Renders all writes again for the new commit point. False if another item has taken one of their values.
-   */
+  /** Renders all writes again for the new commit point. False if another item took one of their values. */
   #renderAgain(): boolean {
     for (const [key, touched] of this.#touched) {
       if (touched.intent === undefined) continue;
@@ -454,9 +460,7 @@ function joinedEdits(first: readonly PathEdit[] = [], more: readonly PathEdit[] 
   return edits;
 }
 
-/**
- * An item's updates in one transaction are one update. With a full write among them, they are part of that.
- */
+/** Joins an item's updates into one. Undefined if the transaction also writes it whole or deletes it. */
 function joinedUpdate(
   { intent, update, endsOld }: Touched,
   next: UpdateIntent | undefined,

@@ -6,6 +6,10 @@
  * change affects, without a scan. Like items, claims stay in memory until they are flushed. They are stored
  * under the rounded value, so items whose long integers round to one double share a record, and their bodies
  * tell them apart.
+ *
+ * A container's unique keys come from its policy, and are fixed; or they are *model keys*, such as MongoDB's
+ * unique indexes, which can be added and dropped. An item that has lost a value is *suppressed*: kept, but
+ * hidden. To *judge* is to decide that again for the items that a change may affect.
  */
 
 import { asBuffer, ByteReader, ByteWriter, type JsonObject, parseWithLongs } from '../../base/index.ts';

@@ -1,4 +1,11 @@
-/** A region's part in renames and drops of MongoDB collections; see account/dropped-containers.ts. */
+/**
+ * A region's part in renames and drops of MongoDB collections; see account/dropped-containers.ts.
+ *
+ * A change stream must deliver every write under the old name before the rename or drop event, but regions
+ * learn of the change at different times. So each region reports to the account directory the last writes
+ * that it had under that *former name*. A dropped collection is kept for its change streams for a while; this
+ * job also *purges* it when that time is over, or when the disk is full.
+ */
 import {
   type ContainerRecord,
   clusterVersionOf,

@@ -1,3 +1,8 @@
+/**
+ * Merging two neighbouring ranges moves no data: clients just see their partitions as one range. But some
+ * clients then fold two session tokens into one, so every region must first have all writes that such a token
+ * can name. The regions establish that in rounds of reports to the account directory.
+ */
 import {
   type ContainerRecord,
   type Directory,

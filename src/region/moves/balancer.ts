@@ -1,3 +1,12 @@
+/**
+ * Decides which ranges move between shards; move-run.ts carries the moves out. In order of precedence, it:
+ *
+ * 1. *gathers* the collections of a database that lie in different shards;
+ * 2. *weighs* the shards by sampled load and size, and moves or splits a range to relieve one;
+ * 3. evens out the shards' numbers of ranges, once the account has been quiet for a while.
+ *
+ * After aborted moves it waits twice as long before it tries again.
+ */
 import {
   type AccountState,
   balancingMove,
@@ -109,6 +118,7 @@ export class Balancer {
     return (this.#staysUntilMs.get(nameOf(move)) ?? 0) <= this.#runtime.monotonicMs();
   }
 
+  /** Doubles the pause if the moves that have just ended were all aborted, and resets it otherwise. */
   #judgeEndedMoves(nowMs: number): void {
     const { state } = this.#account;
     const running = new Set(movesOf(state).map(({ copy }) => copy.number));

@@ -1,6 +1,11 @@
 /**
  * Keeps one global secondary index (decision 198). Change feeds only name the items to look at, and a *pass*
  * looks at all of them: at first, and whenever a feed may have missed something.
+ *
+ * The index is a container with one *row* for each item of its *source* container, under another partition
+ * key. To *reconcile* an item is to read it and make its row agree. The builder's state (`IndexBuild`) holds
+ * its positions in both containers' change feeds, and a *basis*: a text that changes with any event that
+ * makes those positions untrustworthy.
  */
 import { createHash } from 'node:crypto';
 import { type AccountState, type ContainerRecord, type IndexBuild, sourceOf } from '../../account/index.ts';

@@ -1,4 +1,8 @@
-/** A shard's leader uploads the large parts of a backup itself; see `BackupQuery`. */
+/**
+ * To *stage* a piece of a backup is to upload it from the shard's leader straight to object storage, so that
+ * the large parts do not pass through the process that runs the backup. That process is told where the object
+ * is. See `BackupQuery`.
+ */
 import type { BackupQuery, StagedBlocks } from '../../api/management/index.ts';
 import { ByteWriter } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';

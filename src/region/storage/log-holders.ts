@@ -1,3 +1,7 @@
+/**
+ * A *holder* is whatever keeps a log from being trimmed: a region or standby that lacks its entries, a
+ * backup, a retention period, a failover, a split or a move. The trimmer notes the holders anew in each pass.
+ */
 import type { LogHolder } from '../../api/management/index.ts';
 import type { StorageContext } from './storage-options.ts';
 

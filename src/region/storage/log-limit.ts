@@ -1,3 +1,8 @@
+/**
+ * A log is kept for regions and backups that lack its entries, but only up to `--log-keep`; beyond that, the
+ * trimmer goes ahead without them. It needs the account directory's consent to trim past a region. A log that
+ * gets none is *stuck*, and at twice the limit its range refuses writes, so that the disk does not fill.
+ */
 import { DatabaseError } from '../../errors/index.ts';
 import { LogDamagedError, type Lsn, type PartitionNumber } from '../../log/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';

@@ -1,3 +1,14 @@
+/**
+ * The background work that keeps a shard's disk use bounded. About once a second, a *pass*:
+ *
+ * 1. copies *seeds*: checkpoints of other regions, for partitions whose missing entries those have trimmed;
+ * 2. trims each log, up to a checkpoint before which nothing needs its entries (`Trimmer`);
+ * 3. writes new checkpoints if the log has grown enough (`Checkpointer`);
+ * 4. compacts the log.
+ *
+ * `TrimPacer` slows writers that outrun the passes. This class also serves checkpoints and entries to other
+ * regions, to backups, and to the shard to which a partition is moving.
+ */
 import type { BackupRequest, StorageStatus } from '../../api/management/index.ts';
 import { AssertionError, assert } from '../../base/index.ts';
 import type { EngineParts } from '../../engine/index.ts';

@@ -1,3 +1,12 @@
+/**
+ * A region that is new, or was away for long, may lack entries that this region has trimmed from its log. It
+ * then gets a *seed*: a checkpoint that replaces its own log of the partition. This is the serving side, and
+ * seeder.ts the receiving one.
+ *
+ * The checkpoint must include the writes that the receiver already has. The receiver's log will begin there,
+ * so a seed acts like a trim: if a third region lacks writes of it, the receiver may have to *announce* it in
+ * the account directory first (trim-announcer.ts). A log's *base* is the checkpoint at which it begins.
+ */
 import { type Origin, VersionVector } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { Checkpoint, FlushablePartition } from '../../partition/index.ts';

@@ -1,3 +1,9 @@
+/**
+ * A region that is new, or was away for long, may lack entries that its peers have trimmed from their logs.
+ * It then downloads a *seed*: a peer's checkpoint of the partition. When the region reopens, the seed
+ * replaces the partition's log, which must still be shorter than the seed's LSN. So local writes stop just
+ * below that *ceiling*. An interrupted download is resumed. seed-source.ts is the serving side.
+ */
 import type { SeedingProgress } from '../../api/management/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';

@@ -1,3 +1,10 @@
+/**
+ * Deletes the start of each log, up to a checkpoint, which is then the log's *base*. It also deletes the
+ * checkpoints that are no longer needed, and the logs of ancestors once no split child reads them.
+ *
+ * Anything that still needs the entries *holds* the log. To trim past a region that lacks entries, this
+ * region must first *announce* that in the account directory; see trim-announcer.ts.
+ */
 import { type ContainerRecord, moveOf } from '../../account/index.ts';
 import type { LogHolder } from '../../api/management/index.ts';
 import { VersionVector } from '../../causality/index.ts';

@@ -1,6 +1,10 @@
 /**
  * Global commits at Strong. The write region commits a write once the quorum set, and every region that may
  * still hold a read lease, has it durably. The other regions learn the commit positions from it.
+ *
+ * Writes are named by version vectors, so the commit point is the entry-wise minimum of this region's vector
+ * and those that the awaited regions have reported. `Quorum` says which regions are awaited, and
+ * `CommitPositions` wakes the requests that wait for a commit.
  */
 import { type Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -75,6 +79,7 @@ export class CommitTracker {
     this.durable(number);
   }
 
+  /** Call it when the partition's log has new durable entries, which then await their commit. */
   durable(number: PartitionNumber): void {
     const positions = this.#commits.get(number);
     const partition = positions && this.#context.table.get(number);
@@ -145,6 +150,7 @@ export class CommitTracker {
     const proposal = this.#quorum.propose(this.#context.nowMs(), this.#view);
     if (proposal === undefined) return;
     this.#changeQuorum(this.#quorum.epoch, proposal).catch((error: unknown) => {
+      // Only a clear refusal proves that the set is unchanged.
       const isOpen = !(error instanceof DatabaseError) || error.code === 'RequestTimeout';
       this.#quorum.withdraw({ isOpen });
     });

@@ -5,7 +5,9 @@ import type { Reports } from '../pull/reports.ts';
 /** The account's consistency level and membership, as replication needs them. */
 export interface LevelDemand {
   readonly kind: 'none' | 'bounded' | 'strong';
+  /** At BoundedStaleness: the most writes of a partition that a region may lack, called K. */
   readonly operationsMax: number;
+  /** At BoundedStaleness: the greatest age of a write that a region may lack, called T. */
   readonly lagMsMax: number;
   /** Origins of the regions that currently take part. */
   readonly members: readonly Origin[];
@@ -21,9 +23,11 @@ export interface LevelDemand {
   readonly writers: readonly Origin[];
   /** With several write regions: all that share the bound K, including those that are joining or offline. */
   readonly sharers?: readonly Origin[];
+  /** At Strong: the regions that must hold a write before it is acknowledged, and that set's version. */
   readonly quorum: { readonly epoch: number; readonly origins: readonly Origin[] };
   /**
-   * Whether the write region has yet to fence its predecessor. The fence might cancel a write committed now.
+   * Whether the write region has yet to record which writes of its lost predecessor are cancelled (*fenced*).
+   * That might cancel a write committed now.
    */
   readonly isFenceDue?: boolean;
 }

@@ -15,6 +15,9 @@ interface Mark {
 /**
  * When this region's own writes of one partition became durable. It gives the ages of the writes that
  * another region lacks: never too low, and at most 4 % and a millisecond too high. Pure.
+ *
+ * A time for each write would take unbounded memory while a region is away. So consecutive writes share a
+ * *mark* with the time of the first, and old marks are merged into ever coarser ones.
  */
 export class OwnWrites {
   #marks: Mark[] = [];

@@ -1,3 +1,12 @@
+/**
+ * At Strong and BoundedStaleness, a region may answer reads from its own data only while it holds a *read
+ * lease* from every other write region. The lease is that write region's promise to wait for the holder:
+ * before each commit at Strong, and at the staleness bound otherwise. Leases are requested and granted in the
+ * heartbeats of replication.
+ *
+ * The *terms* of a lease are the level, the bounds on lagging writes (K) and time, and the write regions that
+ * share K. When the terms get stricter, the holder drops its leases and waits for new ones.
+ */
 import type { Origin } from '../../causality/index.ts';
 import { type Lease, LeaseHolder } from './lease-holder.ts';
 import { boundedLeaseMs, STRONG_LEASE_MS } from './lease-terms.ts';
@@ -19,6 +28,7 @@ export class ReadLeases {
   readonly #context: LevelContext;
   readonly #grantors: Grantors;
   readonly #holder = new LeaseHolder();
+  /** Until then, reads wait for a lease instead of failing; see `isDue`. */
   #dueUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: LevelContext, grantors: Grantors) {

@@ -72,8 +72,8 @@ export class ReplicationLag {
    */
   acknowledged(partition: PartitionNumber, origin: Origin, writer = this.#options.self): number {
     const { table, reports } = this.#options;
-    const restedOn = table.get(partition)?.knownOf(origin)?.get(writer) ?? 0;
-    return Math.max(restedOn, reports.knownCount(partition, origin, writer));
+    const atHorizon = table.get(partition)?.knownOf(origin)?.get(writer) ?? 0;
+    return Math.max(atHorizon, reports.knownCount(partition, origin, writer));
   }
 
   /**
@@ -148,12 +148,14 @@ export class ReplicationLag {
     return longest;
   }
 
+  /** Like `acknowledged`, but falls back on reports from before the restart. Not for leases. */
   #heard(partition: PartitionNumber, origin: Origin, writer: Origin): number {
     return (
       this.acknowledged(partition, origin, writer) || this.#options.heardBefore(partition, origin, writer)
     );
   }
 
+  /** How many writes `origin` lacks of the origins that no longer write. */
   #inheritedLacking(partition: PartitionNumber, origin: Origin, has: (writer: Origin) => number): number {
     const { table, writers } = this.#options;
     let lacking = 0;

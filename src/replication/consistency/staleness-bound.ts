@@ -1,3 +1,12 @@
+/**
+ * BoundedStaleness promises that a reader lags by at most K writes in a partition (`operationsMax`) and by at
+ * most T (`lagMsMax`). The writer enforces that: it refuses a write that would put any region further behind,
+ * and grants a region a read lease only for as long as the region is sure to stay within T.
+ *
+ * Several write regions (the *sharers*) cannot see each other's newest writes, so they divide K. With K = 10
+ * and three write regions, each of them may lack 5 writes of each of the other two. If a share rounds down to
+ * 0, every write waits until the reader has it (`isSynchronous`).
+ */
 import type { Origin } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { CommitWait } from './commit-positions.ts';
@@ -5,10 +14,6 @@ import { boundedLeaseMs } from './lease-terms.ts';
 import type { LevelContext, LevelDemand } from './level-context.ts';
 import type { Backlog, ReplicationLag } from './replication-lag.ts';
 
-/**
- * At BoundedStaleness, keeps every region within T seconds of this region's writes, and within this region's
- * share of K operations in each partition.
- */
 export class StalenessBound {
   readonly #context: LevelContext;
   readonly #lag: ReplicationLag;

@@ -42,7 +42,7 @@ export class Visibility {
     delay.add(sample);
     this.#answeredAtMs.set(origin, this.#nowMs());
     this.measured(origin, sample.roundTripMs);
-    this.#settle(origin);
+    this.#addDeferred(origin);
   }
 
   /** Records the latest round trip to `origin`. */
@@ -70,15 +70,15 @@ export class Visibility {
     const deferred = this.#deferred.get(origin) ?? [];
     deferred.push({ ms, count, atMs: this.#nowMs() });
     this.#deferred.set(origin, deferred);
-    this.#settleIfLate(origin);
+    this.#addDeferredIfLate(origin);
   }
 
-  #settleIfLate(origin: Origin): void {
+  #addDeferredIfLate(origin: Origin): void {
     const oldest = this.#deferred.get(origin)?.[0];
-    if (oldest !== undefined && this.#nowMs() - oldest.atMs > DEFERRAL_MS_MAX) this.#settle(origin);
+    if (oldest !== undefined && this.#nowMs() - oldest.atMs > DEFERRAL_MS_MAX) this.#addDeferred(origin);
   }
 
-  #settle(origin: Origin): void {
+  #addDeferred(origin: Origin): void {
     for (const { ms, count } of this.#deferred.get(origin) ?? [])
       this.#add(origin, ms - this.wayMs(origin), count);
     this.#deferred.delete(origin);
@@ -86,7 +86,7 @@ export class Visibility {
 
   /** Whether every report has reached the histograms. */
   get isSettled(): boolean {
-    for (const origin of this.#deferred.keys()) this.#settleIfLate(origin);
+    for (const origin of this.#deferred.keys()) this.#addDeferredIfLate(origin);
     return this.#deferred.size === 0;
   }
 
@@ -109,8 +109,8 @@ export class Visibility {
     each: (tell: (ms: number, count: number) => void) => void,
   ): HistogramSnapshot {
     const histogram = new Histogram(BOUNDS_MS, { isFine: true });
-    const wordMs = this.wayMs(origin) + relayMs;
-    const add = (ms: number, count: number): void => histogram.add(Math.max(0, ms - wordMs), count);
+    const reportDelayMs = this.wayMs(origin) + relayMs;
+    const add = (ms: number, count: number): void => histogram.add(Math.max(0, ms - reportDelayMs), count);
     each(add);
     for (const { ms, count } of this.#deferred.get(origin) ?? []) add(ms, count);
     return histogram.snapshot();
@@ -121,7 +121,7 @@ export class Visibility {
   }
 
   snapshot(origin: Origin): HistogramSnapshot | undefined {
-    this.#settleIfLate(origin);
+    this.#addDeferredIfLate(origin);
     return this.#histograms.get(origin)?.snapshot();
   }
 }

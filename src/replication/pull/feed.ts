@@ -1,3 +1,10 @@
+/**
+ * Streams this region's log to one other region (the *puller*). `SourceSession` decides what to send and does
+ * no I/O; this file gives it the channel's frames, reads the log for it, and sends what it produces. Under
+ * load, it waits a few milliseconds between frames so that entries share one.
+ *
+ * A puller may also open a channel to copy a checkpoint. That is a *transfer*, and has no session.
+ */
 import type { Origin } from '../../causality/index.ts';
 import { LogDamagedError, ObjectOutageError, type PartitionNumber } from '../../log/index.ts';
 import type { Channel, Runtime } from '../../runtime/index.ts';
@@ -33,12 +40,11 @@ export interface FeedOptions extends SourceSessionOptions {
   readonly onFailure: (error: unknown) => void;
 }
 
-/** The I/O shell around one SourceSession: its channel, and the loop that reads the log for it. */
 export class Feed {
   readonly #options: FeedOptions;
   readonly #session: SourceSession;
   #isPumping = false;
-  #isTelling = false;
+  #isCommitMessageDue = false;
   #isGathering = false;
   #isClosed = false;
   #isTransfer = false;
@@ -98,10 +104,10 @@ export class Feed {
   /** Schedules a message with the new commit point, batched with the other commits of this moment. */
   markCommitted(number: PartitionNumber): void {
     this.#session.noteCommitted(number);
-    if (this.#isTelling) return;
-    this.#isTelling = true;
+    if (this.#isCommitMessageDue) return;
+    this.#isCommitMessageDue = true;
     this.#options.runtime.soon(() => {
-      this.#isTelling = false;
+      this.#isCommitMessageDue = false;
       if (!this.#isClosed && this.#session.peer !== undefined)
         this.#guard(() => this.#session.sendCommitted());
     });

@@ -1,3 +1,11 @@
+/**
+ * A *lane* carries replicated entries into one partition. Its `CausalBuffer` holds each entry until the
+ * writes that it depends on have arrived; the lane then hands the ready ones to the partition as a batch.
+ * When the batch is durable, the sessions that sent it may send that many bytes more (their *window*).
+ *
+ * A *part* is one partition's entry of a transaction over several. It is *held* in the buffer until
+ * `JointDelivery` releases all parts together.
+ */
 import type { Dot, Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
@@ -35,6 +43,7 @@ export class PartitionLane {
   /** By origin, the absent write for which its sources were last asked to exceed their windows. */
   readonly asked = new Map<Origin, number>();
   receivingBytes = 0;
+  /** Resolves when the latest batch has ended. */
   settled: Promise<void> = Promise.resolve();
 
   constructor(partition: ReplicatedPartition, options: LaneOptions, onReceived: () => void) {
@@ -70,10 +79,12 @@ export class PartitionLane {
     this.buffer.releasePart(dot.origin);
   }
 
+  /** Tells the buffer of the writes that reached the partition by another way, such as local ones. */
   catchUp(): void {
     this.buffer.advance(this.partition.vector);
   }
 
+  /** Begins the next batch, if entries are ready and the lane is free. */
   kick(): void {
     if (this.isReceiving || this.isClosed || this.isJoined) return;
     const batch = this.buffer.take();

@@ -70,6 +70,11 @@ interface Subscription {
  *
  * Pure, except that it inspects the partitions: it reads no clock, opens no socket, awaits nothing. The shell
  * performs the reads that `nextRead` asks for, one at a time, and sends what `takeFrames` returns.
+ *
+ * The *source* is the region that sends log entries, and the *puller* the one that asks for them. The
+ * *window* limits the bytes that the puller has not yet made durable. A *row* is one region's version vector
+ * in one partition: the session also sends this region's rows, and relays those of the regions whose writes
+ * it relays.
  */
 export class SourceSession {
   /** The partitions that `nextRead` passes over, because their logs cannot be read at present. */
@@ -82,9 +87,12 @@ export class SourceSession {
   readonly #dirty = new Set<PartitionNumber>();
   /** Partitions whose next read may exceed the window: the puller cannot release anything without them. */
   readonly #starved = new Set<PartitionNumber>();
+  /** The partitions whose rows have changed since they were last sent. */
   readonly #staleRows = new Set<PartitionNumber>();
   readonly #steps = new RelayedSteps();
+  /** The partitions whose commit point has advanced since it was last sent. */
   readonly #staleCommits = new Set<PartitionNumber>();
+  /** The origins whose writes the puller requests from this region. */
   #wants: ReadonlySet<Origin> = new Set();
   #peer: { readonly region: string; readonly origin: Origin } | undefined;
   #sections: { partition: PartitionNumber; entries: Uint8Array[] }[] = [];

@@ -25,22 +25,30 @@ export class ResponseWriter {
   /** The strings in the buffer, and their offsets: the status line, then alternating names and values. */
   readonly #texts: string[] = [];
   readonly #starts: number[] = [];
-  /** How many of those strings the last head had. Its body has overwritten the others. */
-  #standing = 0;
-  #place = 0;
-  #at = 0;
+  /**
+   * How many of those strings are still in the buffer: those of the last head. Its body has overwritten the
+   * others.
+   */
+  #intactCount = 0;
+  /** While a head is being written: the index in `#texts` of its next string. */
+  #textIndex = 0;
+  /** While a head is being written: the offset in the buffer of its next byte. */
+  #offset = 0;
+  /** The Unix second for which `#date` holds the value of the `date` header. */
   #second = 0;
   #date = '';
   readonly #statusLines = new Map<number, string>();
 
   /**
-   * Returns the head followed by `attached`, as a view that the next response overwrites unless `leave` is
-   * called. `isLast` means that the connection closes after this response.
+   * Returns the head (status line and headers), as a view that the next response overwrites unless `leave` is
+   * called. A caller passes a small body as `inlineBody`, which is copied behind the head so that one write
+   * sends both; it sends a large body itself. `bodyBytes` is the body's length in either case. `isLast` means
+   * that the connection closes after this response.
    */
-  write(answer: HttpResponse, bodyBytes: number, isLast: boolean, attached?: Uint8Array): Buffer {
+  write(answer: HttpResponse, bodyBytes: number, isLast: boolean, inlineBody?: Uint8Array): Buffer {
     const { status, headers } = answer;
-    this.#place = 0;
-    this.#at = 0;
+    this.#textIndex = 0;
+    this.#offset = 0;
     this.#put(this.#statusLine(status), CRLF);
     this.#header('date', this.#now());
     this.#header('connection', isLast ? 'close' : 'keep-alive');
@@ -48,19 +56,19 @@ export class ResponseWriter {
     if (!isBodiless(status)) this.#header('content-length', `${bodyBytes}`);
     for (let i = 0; i + 1 < headers.length; i += 2)
       this.#header(headers[i] as string, headers[i + 1] as string);
-    this.#standing = this.#place;
+    this.#intactCount = this.#textIndex;
     this.#put('', CRLF);
-    if (attached === undefined) return this.#bytes.subarray(0, this.#at);
-    const end = this.#at + attached.length;
+    if (inlineBody === undefined) return this.#bytes.subarray(0, this.#offset);
+    const end = this.#offset + inlineBody.length;
     this.#reserve(end);
-    this.#bytes.set(attached, this.#at);
+    this.#bytes.set(inlineBody, this.#offset);
     return this.#bytes.subarray(0, end);
   }
 
   /** Switches to a new buffer, because the last response is still in use. */
   leave(): void {
     this.#bytes = Buffer.allocUnsafeSlow(this.#bytes.length);
-    this.#standing = 0;
+    this.#intactCount = 0;
   }
 
   #header(name: string, value: string): void {
@@ -68,14 +76,15 @@ export class ResponseWriter {
     this.#put(value, CRLF);
   }
 
+  /** Appends a string and its two-byte ending, unless the last head left the same string at this offset. */
   #put(text: string, ending: ': ' | typeof CRLF): void {
-    const place = this.#place++;
-    let at = this.#at;
-    this.#at += text.length + 2;
-    if (place < this.#standing && this.#starts[place] === at && this.#texts[place] === text) return;
-    this.#texts[place] = text;
-    this.#starts[place] = at;
-    this.#reserve(this.#at);
+    const index = this.#textIndex++;
+    let at = this.#offset;
+    this.#offset += text.length + 2;
+    if (index < this.#intactCount && this.#starts[index] === at && this.#texts[index] === text) return;
+    this.#texts[index] = text;
+    this.#starts[index] = at;
+    this.#reserve(this.#offset);
     const bytes = this.#bytes;
     for (let i = 0; i < text.length; i++) {
       const code = text.charCodeAt(i);

@@ -1,3 +1,18 @@
+/**
+ * The string functions of the query language; `STRING_FUNCTIONS` at the end lists them.
+ *
+ * A query must not block the event loop, and one call on a string of megabytes could. So most functions have
+ * two forms with the same result: a plain one that runs at once, and a generator (`steps`) that yields
+ * between pieces of the work. `effort` estimates a call's cost, in units of about one character visited, or
+ * 50 ns. The evaluator runs the plain form if that is small, and otherwise the generator.
+ *
+ * - `pure` and `prepared` define a plain form, and `withLong` adds the generator and the estimate.
+ * - `stepwise` defines only the generator, which a cheap call runs to its end.
+ * - `withEffort` adds only the estimate to a call that cannot be divided, so that the query yields between
+ *   such calls.
+ *
+ * `detached` copies a small substring, which would otherwise keep its whole source in memory.
+ */
 import { detached, detachedParts, type Steps } from '../../base/index.ts';
 import { lastPlaceSteps, placeSteps, searchEffort } from '../../regex/index.ts';
 import type { Value } from '../../scan/index.ts';
@@ -66,7 +81,7 @@ function ofText(name: string, about: string, evaluate: (text: string) => Value):
   return pure(`${name}(text)`, about, (text) => (typeof text === 'string' ? evaluate(text) : undefined));
 }
 
-/** A substring test, with its cost estimate. */
+/** A substring test: its plain form, its form that yields if it needs one, and its cost estimate. */
 interface Search {
   readonly atOnce: (text: string, part: string) => boolean;
   readonly steps?: (text: string, part: string) => Steps<boolean>;

@@ -1,6 +1,15 @@
 /**
  * Turns conditions on array elements into index conditions: `EXISTS` over an array, and conditions on the
  * rows of a JOIN.
+ *
+ * The index files all elements of an array under one path, such as `/tags/[]/k`. It tells that an item has
+ * some element with a value, but not which element. So for
+ *
+ *   EXISTS(SELECT VALUE t FROM t IN c.tags WHERE t.k = 'a' AND t.v = 1)
+ *
+ * it also finds an item whose tags are `[{k: 'a', v: 2}, {k: 'b', v: 1}]`. Such a condition is *inexact*, and
+ * is returned as `opaque`: the index narrows the candidates, and the query tests each of them against the
+ * original expression. An *exact* condition needs no such test.
  */
 import type { Steps } from '../../base/index.ts';
 import { ARRAY_ELEMENT, type PathSegment } from '../../index/index.ts';
@@ -39,6 +48,7 @@ export function namesWithin(sources: readonly Source[], outer: PathNames): PathN
   return names;
 }
 
+/** Turns an expression into an index condition. `Steps` is a generator, so that planning can yield. */
 type Finder = (expression: Expression, names: PathNames) => Steps<Condition>;
 
 /**
@@ -62,8 +72,8 @@ export function* existsSteps(
     where === undefined
       ? { kind: 'type', path: indexedPath(elements), type: 'defined', isNegated: false }
       : yield* find(where, names);
-  const isWhole = from.length === 1 && alwaysGives(query, name) && elementDemands(condition, elements) === 1;
-  return isWhole ? condition : { kind: 'opaque', narrowed: condition };
+  const isExact = from.length === 1 && alwaysGives(query, name) && elementDemands(condition, elements) === 1;
+  return isExact ? condition : { kind: 'opaque', narrowed: condition };
 }
 
 /** Whether the query's selection is defined for every row. */

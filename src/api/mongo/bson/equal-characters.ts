@@ -1,6 +1,21 @@
 /**
  * Derives from ICU which Unicode characters a collation treats as equal to other characters or sequences. A
  * unique index needs this for every character, so that strings that compare equal get the same key.
+ *
+ * JavaScript can compare strings by a collation, but cannot get their sort keys. So the equalities are found
+ * by comparing:
+ *
+ * 1. Each character beyond ASCII is tested. It may equal the empty string (`ignored`), or the separate
+ *    characters of its Unicode decomposition; `decomposed` lists those that need the compatibility form,
+ *    NFKD. If it equals its decomposition only while the parts are adjacent, the collation has a
+ *    *contraction*.
+ * 2. The remaining characters are sorted together with ASCII. Neighbours that compare equal form a *class*,
+ *    and each is mapped to the first of its class (`runs`).
+ * 3. For the first of each class, binary searches look for an equal sequence of other characters: several
+ *    letters, or a letter and a combining mark (`spellings`).
+ *
+ * `base` compares without accents and case; characters that it finds equal are *variants* of one letter.
+ * `turn` yields to the event loop.
  */
 import type { CollationTable, EqualCharacters } from '../../../resource/index.ts';
 import { rangesOf, runsOf } from './unlisted-characters.ts';
@@ -47,10 +62,11 @@ export async function deriveEquals(
       const plain = [character.normalize('NFKD'), character.normalize('NFD')].find(
         (form) => form !== character && compare(form, character) === 0,
       );
-      const isSum = plain !== undefined && compare([...plain].join(JOINER), character) === 0;
-      if (plain !== undefined && !isSum && !contractions.has(plain)) contractions.set(plain, character);
+      const equalsItsParts = plain !== undefined && compare([...plain].join(JOINER), character) === 0;
+      if (plain !== undefined && !equalsItsParts && !contractions.has(plain))
+        contractions.set(plain, character);
       if (compare(character, '') === 0) ignored.push(character);
-      else if (!isSum) others.push(character);
+      else if (!equalsItsParts) others.push(character);
       else if (plain !== character.normalize('NFD')) decomposed.push(character);
     }
   }

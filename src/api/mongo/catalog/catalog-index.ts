@@ -1,5 +1,15 @@
 /**
- * Looks up the account's MongoDB containers by rid and by name. The tables follow the account's changes.
+ * Finds the account's MongoDB collections by rid (the container's permanent id) and by name. The tables are
+ * derived from the account's state, and are brought up to date at the first lookup after it has changed.
+ *
+ * Some containers are in a special state:
+ * - *staged*: a restore is still filling it. It is in no table.
+ * - *dropped*: it is kept only so that change streams can read it to its end.
+ * - *provisional*: a transaction has created it, and is not yet recorded as committed. Other clients must not
+ *   see it (session/provisionals.ts).
+ * - *parked*: it has a temporary name while a copy takes its place (parking.ts).
+ *
+ * Provisional and parked collections are in the tables by rid and by name, and also in lists of their own.
  */
 import { type AccountState, type ContainerRecord, editedRids } from '../../../account/index.ts';
 import type { Engine } from '../../../engine/index.ts';
