@@ -1,4 +1,14 @@
-/** Wires the item operations of one region, up to and including its consistency level. */
+/**
+ * Wires the item operations of one region, up to and including its consistency level.
+ *
+ * The core operations (`coreReads`, `coreWrites` and transactions) work on this shard's partitions. Each
+ * layer wraps all of them, from the inside out:
+ * 1. `withConsistency` makes an operation wait as the account's consistency level demands.
+ * 2. If there may be several shards, replies are held back while a transaction opens its snapshots in them.
+ * 3. `withSerialCheck` guards the operations that ask to be linearizable (`isSerial`).
+ * 4. With a `forwarder`, such operations, and the forwardable writes of a read region, go to the region that
+ *    serves them.
+ */
 
 import type { Containers } from './catalog/containers.ts';
 import type { RangeBarrier } from './catalog/range-barrier.ts';

@@ -1,3 +1,7 @@
+/**
+ * What `createEngine` needs from the region that it runs in: storage, the account's metadata, links to other
+ * regions and shards, and timeouts. A *shard* is a group of partitions with its own log and store.
+ */
 import type { Directory } from '../account/index.ts';
 import type { Settings } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
@@ -24,10 +28,14 @@ export interface EngineOptions {
   readonly directory: Directory;
   readonly host: PartitionHost;
   readonly forwarder: Forwarder;
-  /** All three are absent where the account can have only one shard. */
+  /**
+   * Links to the region's other shards: for commits across shards, for reads, and for dividing a database's
+   * throughput. All three are absent where the account can have only one shard.
+   */
   readonly shardLinks?: VoteLinks | undefined;
   readonly otherShards?: OtherShards | undefined;
   readonly sharedBudgets?: SharedBudgets | undefined;
+  /** Tells the engine when the account's consistency level lets a read or write proceed. */
   readonly gate: LevelGate;
   /** Runs stored procedures, triggers and user-defined functions. */
   readonly runner: ScriptRunner;
@@ -45,7 +53,10 @@ export interface EngineOptions {
   readonly backpressureTimeoutMs: number;
   /** Slows writers while another region cannot keep up with them. */
   readonly pacer?: ItemOperationsOptions['pacer'];
-  /** Resolves when fenced writes have been rolled back; undefined when none has to be. */
+  /**
+   * A failover at Strong cancels the lost write region's uncommitted writes. Resolves when this region has
+   * rolled them back; undefined when none has to be.
+   */
   readonly rolledBack?: (() => Promise<void> | undefined) | undefined;
   /**
    * Whether the partition lacks its part of a cross-partition transaction that another partition has applied.

@@ -1,4 +1,12 @@
-/** The item operations on which the Table, MongoDB, Cassandra and Gremlin APIs are built. */
+/**
+ * The item operations on which the Table, MongoDB, Cassandra and Gremlin APIs are built. These APIs, the
+ * *models*, store their rows as JSON items, and need two things that the NoSQL API lacks: an atomic
+ * read-modify-write with a callback (`modify`, `transact`), and reads by a filter in place of SQL (`scan`).
+ *
+ * A client may send a write again when it has lost the reply. A `RetryKey` names the client's session,
+ * command and statement, and the partition stores the write's result under it. Two *attempts* of one command
+ * can overlap. A *fence* then stops the command in a region, and a *claim* lets only one attempt write.
+ */
 import type { Json } from '../base/index.ts';
 import type { HybridTime } from '../causality/index.ts';
 import type { EarlierOutcome, RetryKey } from '../partition/index.ts';

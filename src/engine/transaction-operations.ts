@@ -1,5 +1,13 @@
 /**
- * Transactions over several logical partitions: of one shard (decision 133), or of several (decision 197).
+ * Transactions over several logical partitions: of one shard (decision 133), or of several (decision 197). A
+ * *shard* is a group of partitions with its own log, so only writes within one shard can commit in one step.
+ *
+ * There are two forms. `transactMany` runs a callback and commits its writes. An *open transaction* lasts for
+ * many requests: it begins with a snapshot, *stages* writes in the shard's memory, and commits them at the
+ * end.
+ *
+ * Across shards, the commit has two phases. Each shard first *prepares*: it logs its *parts*, one for each
+ * partition, without applying them, and returns a *vote*. `finishTransaction` then applies or discards them.
  */
 import type { CommitDecision, Participant, RequiredPart, RetryKey, Vote } from '../partition/index.ts';
 import type { EpkRange, PartitionKey } from '../resource/index.ts';

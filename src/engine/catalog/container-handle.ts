@@ -58,16 +58,17 @@ export interface ContainerHandle {
   readonly keepsConflicts: true | undefined;
   /** Set if a write that loses to a concurrent delete is a conflict too. */
   readonly contestsDeletes: true | undefined;
-  /** Whether updates come with a program, which the partition logs if the account calls for replay. */
+  /**
+   * Whether a write also passes on its update operators (its *program*), so that regions can merge concurrent
+   * updates by running them again. The partition logs the program only if `replaysUpdates` holds.
+   */
   readonly mayReplay: boolean;
   /** The stored procedure that resolves conflicts, as the policy names it; undefined if there is none. */
   readonly mergeProcedure: string | undefined;
   readonly indexer: Indexer;
   /** Set for a Cassandra table whose rows are indexed with a `_token` that they do not store. */
   readonly addToken: ((text: Buffer) => Buffer) | undefined;
-  /**
-   * `chosen` indexes only the items whose write says `Include`; `automatic` all but those that say `Exclude`.
-   */
+  /** `chosen` indexes only the items whose write says `Include`; `automatic` indexes all. */
   readonly indexing: 'chosen' | 'automatic' | 'none';
   /** Whether the spatial functions treat coordinates as points on the globe or in a plane. */
   readonly geospatialType: 'Geography' | 'Geometry';

@@ -15,7 +15,10 @@ import { type ContainerHandle, prepareContainer } from './container-handle.ts';
 import { ownerNotFound, type PartitionPolicies, type RegionPartitions } from './region-partitions.ts';
 
 type PartitionAccess = Pick<RegionPartitions, 'get' | 'requireOpen'>;
-/** See `awaitWholeParts`. */
+/**
+ * Resolves when the partition has its part of each cross-partition transaction that another partition has
+ * applied, so that no request sees half of one. Undefined if it has them now.
+ */
 type AwaitWhole = (partition: number) => Promise<void> | undefined;
 
 /** Resolves the paths in requests to prepared containers and their open partitions. */

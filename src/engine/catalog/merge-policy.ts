@@ -9,7 +9,10 @@ export function hasDefaultPolicy({ conflictResolutionPolicy: policy }: Container
   return policy.mode !== 'Custom' && policy.loserRetentionSeconds === undefined && ranksByTime;
 }
 
-/** Whether regions merge the container's concurrent updates by replay (decision 054), and not by path. */
+/**
+ * Whether regions merge concurrent updates of an item by running their operators again in one agreed order
+ * (decision 054). Otherwise they merge the resulting edits, path by path.
+ */
 export function replaysUpdates(account: AccountState, definition: ContainerDefinition): boolean {
   const hasRivals = account.multipleWriteRegions && account.regions.length > 1;
   return (

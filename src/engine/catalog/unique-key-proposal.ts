@@ -1,4 +1,14 @@
-/** A new unique key is checked against the items, and enforced, before the account state stores it. */
+/**
+ * Adds a unique key to a container that already has items and is taking writes.
+ *
+ * A check of the items alone would miss a duplicate that is written before the account state stores the key.
+ * So the key is first *proposed*: each partition checks its items, and from then on refuses duplicates. The
+ * caller then stores the key, and withdraws the proposal. With several write regions, `KeyAgreement` makes
+ * the proposal in all of them.
+ *
+ * `withUniqueKeys` does this within one shard. `KeyProposals` holds proposals for a caller in another
+ * process, and lets them expire unless that caller renews them.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { ContainerRecord, Directory, PartitionRecord, Positions } from '../../account/index.ts';
 import { isInShard } from '../../account/index.ts';

@@ -1,5 +1,12 @@
 /**
  * Works out which partitions and keys a list or query covers, even if its range was split or merged since.
+ *
+ * Items are placed by their *effective partition key* (EPK), a hash of the partition key as hex text. Clients
+ * see the key space as *ranges* with ids; a range is one partition, or several after a merge. A request can
+ * limit itself in three ways, which all apply: by a partition key, by a range id, and by EPK bounds.
+ *
+ * Clients normally send a query to each range and merge the results by a plan from the server. A query that
+ * they cannot merge is *planned as one*: its plan names only the first range, and the server reads them all.
  */
 
 import { familyOf, formerRangesOf, type PartitionRecord, rangeById, rangeIdOf } from '../../account/index.ts';

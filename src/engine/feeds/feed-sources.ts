@@ -1,4 +1,11 @@
-/** Opens the snapshots that a page reads, in this shard and in others, and combines them into one source. */
+/**
+ * Opens the snapshots that a page of a query or scan reads, and combines them into one `QuerySource`.
+ *
+ * A partition of this shard is opened directly, and one of another shard through a `RemoteSource`. Queries
+ * address items by *item number*, which is unique only within a *family*: the partitions that were split from
+ * one original partition. So each family is joined into one source, and `SourcesApart` shifts each family's
+ * numbers into a band of their own.
+ */
 
 import { type AccountState, isInShard, type PartitionRecord } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';

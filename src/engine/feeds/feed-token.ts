@@ -1,6 +1,13 @@
 /**
- * The continuation token of lists and queries. It names key ranges rather than partitions, so it survives
- * splits and merges. It is also valid in other regions, because item numbers are the same everywhere.
+ * The continuation token of lists and queries, and the steps that remain after it.
+ *
+ * A token lists *segments*: ranges of effective partition keys (hashes, as hex text) that are still unread,
+ * each with the query's position in it. It names no partitions, so it survives splits and merges. It is also
+ * valid in other regions, because positions use item numbers, which are the same everywhere. The next request
+ * maps the segments onto the partitions as they are then, which gives its *steps*.
+ *
+ * A token is signed together with its container, query text and partition key, so no other request accepts
+ * it.
  */
 import { ByteReader, ByteWriter } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';

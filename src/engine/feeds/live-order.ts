@@ -1,6 +1,11 @@
 /**
- * The index of a Cassandra column in the order of its live values. The stored index lists a cell until its
- * row is written again, so a row whose cell has expired must move from that value to `undefined`.
+ * Reads the index of a Cassandra column in the order of its live values, for `ORDER BY`.
+ *
+ * The stored index has a *posting* (value, item number) for a cell until its row is written again, even after
+ * the cell's TTL has ended. Such a row must sort as `undefined`, before all values. So the scan has two
+ * parts:
+ * - `defined`: the stored postings with a value, without the rows whose cell has expired;
+ * - `missing`: the stored postings of `undefined`, merged by item number with exactly those rows.
  */
 import { compareBytes } from '../../base/index.ts';
 import { definedRange, typeRange } from '../../index/index.ts';

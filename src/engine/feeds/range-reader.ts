@@ -1,4 +1,12 @@
-/** Runs a query on one step of a feed, over several requests if it takes that long. Decision 185. */
+/**
+ * Runs a query on one *step* of a page: a key range, and the partitions that hold it. The reader opens their
+ * snapshots, executes the query, and closes them.
+ *
+ * A scan that runs out of time ends its page with a position. A sort or an aggregate may have no position
+ * until it has read everything. If the request allows it (`maySuspend`), such work is suspended in memory
+ * with its snapshots, and the client gets an empty page. Its next request resumes the work, which it finds by
+ * a name in the continuation token (decision 185).
+ */
 import { createHash } from 'node:crypto';
 import type { Directory, PartitionRecord } from '../../account/index.ts';
 import { stringifyWithLongs } from '../../base/index.ts';

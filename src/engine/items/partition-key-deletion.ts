@@ -36,9 +36,12 @@ const ROOM_RETRY_MS = 20;
 const RESERVE_SHARE = 0.3;
 
 /**
- * Deletes every item of one logical partition that this region has, after waiting for the session token. One
- * log entry hides all items of a large one (decision 055). A small one is deleted item by item while there is
- * time. At cluster version 1 every one is, and a repeated request deletes what the deadline has left.
+ * Deletes every item with one partition key that this region has, after waiting for the session token.
+ *
+ * A few items are deleted one by one. If there are many, or time runs short, one log entry hides them all,
+ * and a background job removes them (decision 055). At cluster version 1 older nodes may be present, which
+ * cannot read that entry. All items are then deleted one by one, and a repeated request deletes what the
+ * deadline has left.
  */
 export function deletePartitionKey(options: DeletionOptions, scope: KeyDeletion): Promise<KeyDeletionResult> {
   const { runtime, operationTimeoutMs } = options;

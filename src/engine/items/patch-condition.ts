@@ -1,3 +1,11 @@
+/**
+ * Evaluates the condition of a patch: a SQL filter that the item must satisfy, such as
+ * `FROM c WHERE c.n > 0`.
+ *
+ * A write is decided in one synchronous step, so that no other write intervenes. But a slow condition must
+ * not block the event loop. It therefore aborts the step with `ConditionPostponed`. `YieldingWrites.decide`
+ * catches that, finishes the evaluation with yields, and repeats the step.
+ */
 import { finishInTurns, type JsonObject, type Steps } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';

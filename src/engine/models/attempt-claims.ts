@@ -1,6 +1,11 @@
 /**
- * Two attempts of one command can run at once, on two nodes, and choose items in different partitions. Each
- * first claims the command in all shards, and only the highest claim writes (decision 132).
+ * Lets only one attempt of a retried command write (decision 132).
+ *
+ * A client that has lost a reply sends its command again, with the same session and `sequence` number. The
+ * first attempt may still be running on another node. If the command is "update any one match", the two could
+ * choose items in different partitions, and neither would see the other's record of the write. So each
+ * attempt first *claims* the command in all shards with a number of its own. A shard accepts writes only with
+ * the highest claim that it has seen.
  */
 import type { RetryKey } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';

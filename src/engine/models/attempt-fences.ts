@@ -1,6 +1,12 @@
 /**
- * Stops late attempts of a command whose retry has gone elsewhere (decision 132). A fence lives in memory
- * only, so a shard also refuses a commit that was prepared before the oldest fence that it would know.
+ * Stops a late attempt of a command whose retry has gone to another region (decision 132).
+ *
+ * A client that has lost a reply sends its command again, with the same session and `sequence` number. If the
+ * first attempt is still on its way, both could write. So the retry sets a *fence* where the first attempt
+ * went: that shard then refuses the session's commands up to this sequence number.
+ *
+ * Fences live in memory for five minutes, and a restart loses them. A transaction may commit long after its
+ * last use of the shard, so its commit also asks `isCompleteSince` whether a fence could have been lost.
  */
 
 import type { RetryKey } from '../../partition/index.ts';
@@ -13,7 +19,7 @@ const RETENTION_MS = 5 * 60_000;
 /** One shard's fences, as the target of a move gets them. */
 export interface FenceCopy {
   readonly fences: readonly Omit<RetryKey, 'statement'>[];
-  /** For how long the source has known every fence. */
+  /** The source has lost no fence by a restart during this time before the copy. */
   readonly completeForMs: number;
 }
 
@@ -21,6 +27,7 @@ export class AttemptFences {
   readonly claims: AttemptClaims;
   readonly reservations: Reservations;
   readonly #runtime: Pick<Runtime, 'monotonicMs'>;
+  /** The monotonic time since which no fence was lost by a restart or a move. */
   #completeMs: number;
   /** By session, oldest first. */
   readonly #fences = new Map<string, { readonly sequence: number; readonly setMs: number }>();

@@ -1,4 +1,8 @@
-/** Names for the visible state of partitions; see `ReadManyResult.version`. */
+/**
+ * Gives the visible state of partitions a *version*: a string that changes whenever their items may have. A
+ * caller that gets the same version twice knows that all its reads in between saw one state, without holding
+ * a snapshot. A partition's version is built from its LSN, the position of the last entry in its log.
+ */
 import type { PartitionReader } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 

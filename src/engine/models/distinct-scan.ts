@@ -1,4 +1,8 @@
-/** A scan in the order of an index that loads one item for each value; see `ScanRequest.isDistinct`. */
+/**
+ * Finds the distinct values of a path without loading every item. It walks the path's index, whose *postings*
+ * (value, item number) are sorted by value, and loads one item for each value. It returns no continuation:
+ * the caller scans again from above the last value.
+ */
 import { assert } from '../../base/index.ts';
 import type { CandidateScope, ItemNumber, Posting } from '../../scan/index.ts';
 import type { OrderIndex } from './order-index.ts';

@@ -1,3 +1,7 @@
+/**
+ * The regular expressions in a scan's filter. The API that sent the filter tests the returned items again, so
+ * the filter may let too many through, but never too few.
+ */
 import { DatabaseError } from '../../errors/index.ts';
 import { type CompiledPattern, compilePattern } from '../../regex/index.ts';
 import type { RegexCompiler } from '../../scan/index.ts';

@@ -1,4 +1,9 @@
-/** Scans in key order, one partition after the other. The continuation is the last key. */
+/**
+ * Scans items in the order of their keys, one partition after the other. An item's key is its effective
+ * partition key (a hash), a slash and its id. The store is sorted by that key, so no index is needed, and the
+ * continuation is the last key. Within one logical partition the scan seeks to the requested ids. Across
+ * several it reads all keys and filters them.
+ */
 import { asBuffer, assert } from '../../base/index.ts';
 import {
   type ItemKey,

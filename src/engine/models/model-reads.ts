@@ -1,4 +1,13 @@
-/** `scan` and `readMany`: finds the partitions, honours the session token, and builds the result. */
+/**
+ * The reads of the Table, MongoDB, Cassandra and Gremlin APIs: `readMany` gets items by key, `scan` gets a
+ * page of them by a filter and an order, and `readRetry` gets the stored result of a write that is being
+ * retried.
+ *
+ * Each read finds its partitions, and waits until they have the writes that the session token names. If they
+ * do not arrive, another region serves it. `scan` then chooses a method by the request: key order, a model's
+ * sorted indexes, a vector search, the order of a range or composite index, or no order. Its continuation is
+ * that method's position, signed.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Directory, PartitionRecord } from '../../account/index.ts';

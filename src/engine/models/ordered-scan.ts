@@ -1,4 +1,12 @@
-/** Scans in the order of an index. Ties are broken by item number. */
+/**
+ * One page of a scan in the order of an index. Ties are broken by item number.
+ *
+ * The index's *postings* (value, item number) give the order, but the filter may need other indexes. In that
+ * case the scan first *gathers* the numbers of the filter's candidates, and then has two methods. It can walk
+ * the ordering index and skip what is not a candidate, which is fast if candidates are common. Or it can load
+ * all candidates and sort them, which is fast if they are few. `walkBudget` says how many postings the walk
+ * may pass before the scan switches to sorting.
+ */
 import { FieldExtractor, type Json, prefixEnd } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {

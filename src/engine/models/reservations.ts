@@ -1,7 +1,12 @@
 /**
- * Write locks on keys and unique values. They keep the writes of an open transaction (decision 133) possible
- * until its commit. Replicated writes ignore them, and they live in a shard's memory, so a commit still
- * validates.
+ * Write locks on item keys and unique values, for transactions that stay open over several requests (decision
+ * 133). They keep other writers from invalidating a transaction's writes before its commit.
+ *
+ * A transaction is the *owner* of its locks. They expire unless it renews them, or has *pinned* them for a
+ * two-phase commit. A *plain* write, outside such a transaction, takes no locks: if it meets one, it waits
+ * briefly and is refused with an error that its caller retries.
+ *
+ * Writes from other regions ignore the locks, and a restart loses them, so a commit still validates.
  */
 import type { Transaction } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';

@@ -1,4 +1,12 @@
-/** What a scan over the sorted indexes of a container's model takes and returns. */
+/**
+ * What a scan over *sorted indexes* takes and returns. These are MongoDB's indexes: each entry has one sort
+ * key for each indexed path (*part*), in MongoDB's order of values.
+ *
+ * The API plans the query, and sends the plan as *branches*, each a walk through some ranges of one index.
+ * Which plans are correct depends on the data: an array, for example, gives one item several entries. The
+ * index records such facts as *traits*, bits for each part. The request states the traits that its plan
+ * assumed. If the index has more, the scan is refused and returns them, so that the API can plan again.
+ */
 import type { KeyIntervals } from '../../index/index.ts';
 import type { Filter, FilterValue, KeyInterval } from '../../resource/index.ts';
 

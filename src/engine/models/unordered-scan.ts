@@ -1,4 +1,11 @@
-/** Scans in item number order, which is the same in every region and survives splits. */
+/**
+ * One page of a scan that asks for no order. It uses the cheapest answer that fits the request: columns from
+ * the indexes, a count from an index, or else the items that the indexes give as candidates, each tested
+ * against the filter.
+ *
+ * Items come in the order of their *item numbers*, which they get when they are created. The numbers are the
+ * same in every region and survive splits, so the last one serves as the continuation.
+ */
 import {
   type CandidateScope,
   type Candidates,

@@ -1,3 +1,10 @@
+/**
+ * Lets a query read a partition of another shard as if it were local. That shard holds a snapshot for the
+ * length of one page, and each method here is one or more calls to it.
+ *
+ * To save round trips, a cursor is opened by its first `next`, and its closing is reported with the next
+ * call. The last call, `close`, tells the shard how many request units of the page to charge to its budget.
+ */
 import { coverageOfRules } from '../../partition/index.ts';
 import type {
   IndexScan,
@@ -25,7 +32,6 @@ import type {
   SnapshotResult,
 } from './snapshot-protocol.ts';
 
-/** A snapshot of a partition in another shard. */
 export class RemoteSource implements QuerySource {
   readonly indexer: QuerySource['indexer'];
   readonly state: string;

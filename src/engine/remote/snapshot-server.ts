@@ -1,3 +1,10 @@
+/**
+ * Serves this shard's partitions to a query that runs in another shard. The caller is a `RemoteSource`.
+ *
+ * An open request waits for the session token, takes a snapshot of one partition, and returns its address.
+ * Read requests then advance cursors, count, load items or compute partial groups in that snapshot. If
+ * another region had to serve the open request, the reads are forwarded to it.
+ */
 import type { Directory } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type PartitionHost, rulesOfCoverage } from '../../partition/index.ts';

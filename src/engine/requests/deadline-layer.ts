@@ -1,3 +1,10 @@
+/**
+ * The outermost layer of a shard's item operations. It passes each through the `OperationRunner`, which
+ * checks its budget of request units, enforces its deadline and counts it for the metrics.
+ *
+ * One client request must be counted once. So the steps of a transaction or of a retry bypass the runner, and
+ * a read on behalf of another shard only pays this shard's budgets.
+ */
 import type { Conflicts } from '../conflicts/conflict-feed.ts';
 import type { Items, OtherShards } from '../items-interface.ts';
 import { defineItems, OPERATIONS, operationOf } from '../operations.ts';

@@ -1,3 +1,13 @@
+/**
+ * Translates session tokens between the ranges that clients see and the partitions that the engine has.
+ *
+ * A session token says, for each range, which writes a client has seen: as a version vector, the highest
+ * counter of each region (*origin*). Merging two ranges moves no data. Their partitions remain, each with its
+ * own counters, and are only listed as one range (decision 091). So one vector cannot describe a merged
+ * range, and its token carries one for each partition: a *lane*.
+ *
+ * `inward` turns a request's lanes into tokens of partitions. `outward` turns the result's tokens into lanes.
+ */
 import {
   type ContainerRecord,
   type Directory,
@@ -32,7 +42,9 @@ export interface MergedRangesOptions {
 /** The inputs and the cache for translating one result's session token. */
 interface TokenTranslation {
   readonly container: ContainerRecord;
+  /** The tokens of the result. */
   readonly answered: Tokens;
+  /** The tokens of the request. */
   readonly known: Tokens;
   /** The position that the new token gives each partition, by partition id. */
   readonly positions: Map<string, VersionVector>;
@@ -41,11 +53,6 @@ interface TokenTranslation {
 /** The tokens of a header by range id, so that each of many partitions need not search all of them. */
 type Tokens = ReadonlyMap<string, string>;
 
-/**
- * Translates session tokens between ranges and partitions. The engine works with partitions, but clients see
- * ranges, and a merged range consists of several partitions (decision 091). `inward` translates a request,
- * and `outward` its result.
- */
 export class MergedRanges {
   readonly #options: MergedRangesOptions;
 

@@ -1,3 +1,8 @@
+/**
+ * The time budget of one page of a read. Long work calls `turn` often, which lets other requests run and
+ * fails at the operation's timeout. Two earlier marks let it end well before that: at `isLate` it gives up
+ * index lookups that are only an optimization, and at `isOverdue` it returns the rows that it has.
+ */
 import type { Runtime } from '../../runtime/index.ts';
 import { readTooLate } from './deadlines.ts';
 

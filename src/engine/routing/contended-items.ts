@@ -1,3 +1,11 @@
+/**
+ * Keeps optimistic transactions on one hot item from failing each other again and again.
+ *
+ * Such a transaction runs its callback in this process on assumed item states, and the shard commits it only
+ * if they were right. If another writer changes an item between two attempts, the item is *contended*. The
+ * transaction then waits in a queue of this process, and assumes the state that its predecessor has left, so
+ * its next attempt usually commits.
+ */
 import type { ResultHead } from '../messages.ts';
 import type { PartitionScope } from '../model-operations.ts';
 import type { JointScope, LogicalPartition } from '../transaction-operations.ts';
@@ -16,10 +24,7 @@ function nameOf(scope: PartitionScope | JointScope, id: string): string {
   return name(scope.others[Number.parseInt(id, 10) - 1] ?? scope, id.slice(id.indexOf(' ') + 1));
 }
 
-/**
- * Queues the optimistic transactions on contended items. If they ran concurrently, all but one would fail in
- * every round. A transaction joins the queues of all its items in one step, so there is no deadlock.
- */
+/** A transaction joins the queues of all its items in one step, so there is no deadlock. */
 export class ContendedItems {
   /**
    * For each contended item, resolves when its last queued transaction ends, with the item's new state if

@@ -1,5 +1,9 @@
 /**
- * Routes a `transactMany` to its shard as one `transact`, in which each id is prefixed with its part's index.
+ * Routes a `transactMany`, a transaction over several logical partitions (its *parts*).
+ *
+ * If the parts lie in several shards, it commits in two phases. If they lie in one, it travels as an ordinary
+ * `transact`, so that it can use the router's way of running a callback against another process. Each id is
+ * then prefixed with its part's index: item `a` of the second part is `1 a`. The shard takes the prefix off.
  */
 import { DatabaseError } from '../../errors/index.ts';
 import type { ItemTransaction } from '../model-operations.ts';

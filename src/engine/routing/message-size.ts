@@ -1,3 +1,7 @@
+/**
+ * Limits on what one call to a shard in another process may carry. The channel between two processes serves
+ * many calls, so a message that would break it is refused before it is sent.
+ */
 import { DatabaseError } from '../../errors/index.ts';
 import { ITEM_BYTES_MAX, LARGE_ITEM_LIMITS } from '../../resource/index.ts';
 

@@ -1,3 +1,14 @@
+/**
+ * Sends each operation to the process that leads its shard (a group of partitions with its own log).
+ *
+ * The shard follows from the request's key or range, and from this process's copy of the account's metadata.
+ * That copy may be old, so a shard may answer with a redirect. A call that had no effect, as during a
+ * failover, is repeated for most of the request's timeout. A write whose outcome is unknown is never
+ * repeated.
+ *
+ * A transaction's callback cannot be sent to another process. It runs here on assumed item states, which the
+ * shard checks before it commits: see `OptimisticTransaction`.
+ */
 import {
   type ContainerRecord,
   type Directory,
@@ -53,6 +64,7 @@ const RETRY_SHARE = 0.8;
 const RETRY_MS = 50;
 /** The router waits this much longer than the timeout, so that a live shard reports the timeout itself. */
 const GRACE_MS = 1_000;
+/** The operations that `unserved` does not count, because they are not requests for items. */
 const METADATA: readonly OperationName[] = [
   'usage',
   'replaceContainer',
@@ -63,7 +75,6 @@ const METADATA: readonly OperationName[] = [
 ];
 const CALLBACK_FAILED = new DatabaseError('BadRequest', 'The callback of a routed transaction threw.');
 
-/** Sends each operation to the leader of its shard, and follows that shard when it moves. */
 export class ShardRouter {
   readonly #options: ShardRouterOptions;
   readonly #deadlines: Deadlines;

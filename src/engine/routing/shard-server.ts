@@ -1,3 +1,13 @@
+/**
+ * The receiving end of the calls that a router sends to one shard (a group of partitions with its own log).
+ *
+ * A call names the revision of the account's metadata by which it was routed, and the shard briefly waits for
+ * that revision. Besides a result or an error, there are two outcomes. `unreached` means that the call had no
+ * effect, so the router sends it again. `unknown` means that it may have had one.
+ *
+ * While a partition moves to another shard, it is *sealed* for a moment: it takes no requests. A call that
+ * this refuses becomes `unreached`, so the client notices only a delay.
+ */
 import { type AccountState, type Directory, isGone, movesOf, sealingMove } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';

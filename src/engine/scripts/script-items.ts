@@ -1,4 +1,8 @@
-/** Converts the items that scripts write, and restores the digits that the sandbox's doubles have lost. */
+/**
+ * Converts the items that scripts write. A script holds numbers as doubles, so an item that it reads and
+ * writes back would lose digits: 9007199254740993 would become 9007199254740992. Where a script has left a
+ * number as it was, `withDigits` puts the original digits back.
+ */
 import {
   asBuffer,
   convertNumbers,

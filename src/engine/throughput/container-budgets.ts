@@ -1,3 +1,8 @@
+/**
+ * Chooses the budgets that pay for a request. A container's throughput is divided among its partition key
+ * ranges, and each range has a *budget* of request units per second. A request is charged to the ranges that
+ * its keys, range id or key bounds address.
+ */
 import { type ContainerRecord, type ListedRange, rangesOf } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { effectivePartitionKey, type PartitionKey } from '../../resource/index.ts';

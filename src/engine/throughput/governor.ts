@@ -1,4 +1,14 @@
-/** Resource governance of one region: admits operations against their budgets, and counts what they use. */
+/**
+ * Rate limits one shard's operations by provisioned throughput, and counts what they use.
+ *
+ * Work is measured in request units (RU). Each partition key range has a `Budget` of RU per second;
+ * containers that share their database's throughput share one. An operation's charge is known only when it
+ * ends, so it pays in two steps. `admit` refuses it with 429 if a budget is used up, and otherwise takes an
+ * estimate: the recent average of that operation in that container. `settle` then pays or refunds the
+ * difference.
+ *
+ * A *ledger* holds those averages and the counts by status, which `snapshot` reports to the monitor.
+ */
 
 import {
   type AccountState,
@@ -86,6 +96,7 @@ const POINT_BYTES_MAX = 1280;
 const POINT_CHARGE_MAX = 11;
 /** One expensive operation must not make the following cheap ones reserve a whole budget. */
 const ESTIMATE_MAX = 100;
+/** The weight of the latest charge in the moving average. */
 const SMOOTHING = 0.25;
 const REFUSAL = 'Request rate is large';
 

@@ -1,3 +1,7 @@
+/**
+ * Measures each partition's request units per second and its size. The balancer uses them to decide which
+ * partitions to split, or to move to another shard.
+ */
 import type { PartitionKey } from '../../resource/index.ts';
 import type { ResultHead } from '../messages.ts';
 
@@ -7,7 +11,10 @@ export interface PartitionLoad {
   readonly partitionId: string;
   /** Request units per second since the previous reading. */
   readonly rate: number;
-  /** The part of `rate` that went to another key value than the operation before it did. */
+  /**
+   * The part of `rate` from operations whose partition key differs from that of the operation before. It is
+   * near 0 if one key takes all the load, which no split can divide.
+   */
   readonly spreadRate: number;
   readonly bytes: number;
 }

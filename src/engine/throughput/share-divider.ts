@@ -1,3 +1,10 @@
+/**
+ * Divides a database's throughput among the shards that hold its containers. Each such shard enforces a
+ * *share*, a fraction of the rate, and reports its *need*, the fraction that it recently called for.
+ *
+ * The shares must not add up to more than 1. So a round raises shares only after every shard that was to give
+ * some up has confirmed that, and it sets aside the share of a shard that does not answer.
+ */
 import { sharingShards } from '../../account/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import {
@@ -12,6 +19,7 @@ import {
 const FLOOR = 0.1;
 /** A shard gets this much more than it has needed, if the others leave room. */
 const HEADROOM = 1.1;
+/** A shard that has not answered in this time counts as silent. */
 const ANSWER_MS = 400;
 
 interface Order {

@@ -1,4 +1,11 @@
-/** How the shards of a region divide a database's throughput among themselves. Decision 181. */
+/**
+ * The messages by which the shards of a region divide a database's throughput (decision 181).
+ *
+ * Containers that share one rate may lie in several shards, and no request should wait for another process.
+ * So each of these shards, a *holder*, enforces a fraction of the rate by itself: its *share*. The holder
+ * with the lowest number is the *divider*. Once a second it reads every holder's share and need, and grants
+ * new shares.
+ */
 import type { Directory } from '../../account/index.ts';
 
 /** One shard's part in one database's budget. Shares and needs are fractions of the database's rate. */

@@ -1,3 +1,10 @@
+/**
+ * This shard's side of a throughput that a database's containers share across several shards.
+ *
+ * Each shard enforces a fraction of the rate, its *share*, in a local `Budget`. The shard with the lowest
+ * number, the *divider*, reads all shards' needs each second and grants new shares. A shard that is running
+ * short asks for an early round (`hurry`). One that hears nothing for long returns to an equal share.
+ */
 import { sharingShards } from '../../account/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 import { Budget } from './budget.ts';
@@ -18,8 +25,10 @@ interface Holding {
   readonly budget: Budget;
   /** The shards that share the budget; the first divides it. */
   shards: readonly number[];
+  /** Rises with each reading. A grant must quote it, so that a delayed grant is ignored. */
   ticket: number;
   grantedAtMs: number;
+  /** The fraction of the rate that this shard needed when it last told the divider. */
   toldNeed: number;
 }
 

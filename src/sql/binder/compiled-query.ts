@@ -1,4 +1,11 @@
-/** Compiles and caches a whole query: its blocks, its index condition and its order. */
+/**
+ * Compiles and caches a whole query. The result depends on no container: `execution` combines it with
+ * parameter values and indexes for each page.
+ *
+ * `compileSteps` is the outline. It compiles each SELECT (a *block*) to closures, analyzes WHERE into a
+ * `Condition` that indexes could answer, compiles ORDER BY, and notes which item properties the query reads.
+ * It is a generator, so that compiling a very long text can yield to other requests.
+ */
 
 import { finish, finishInTurns, type Steps } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';

@@ -1,6 +1,12 @@
 /**
- * ORDER BY needs paths of the item, which a subquery in FROM hides. Entity Framework writes such queries,
- * so a subquery that only filters, joins and projects is merged into the ordered query around it.
+ * ORDER BY needs paths of the item, which a subquery in FROM hides. Entity Framework writes such queries, so
+ * a subquery that only filters, joins and projects is merged into the ordered query around it:
+ *
+ *   SELECT s.id FROM (SELECT * FROM c WHERE c.n > 1) s ORDER BY s.n
+ *   SELECT s.id FROM c s WHERE s.n > 1 ORDER BY s.n
+ *
+ * If the subquery's row is not just one of its aliases, its projection becomes a JOIN without FROM, and is
+ * also inlined into ORDER BY.
  */
 import { outputNames } from '../eval/projection.ts';
 import type { Expression, Query, Selection, Source } from '../syntax/syntax.ts';

@@ -1,4 +1,10 @@
-/** Partition pruning: derives from WHERE the partition key ranges that can hold a query's rows. */
+/**
+ * Partition pruning: derives from WHERE the ranges of hashed partition keys that can hold a query's rows.
+ *
+ * Each condition gives a list of partition keys, which may fix only some components. OR joins the lists, AND
+ * combines them pairwise, and any condition that is not understood allows all keys. For a container
+ * partitioned by `/k`, `c.k IN ('a', 'b') AND c.n > 1` gives two points: the hashes of `a` and `b`.
+ */
 
 import { type JsonObject, rounded, StepCounter, type Steps, sortSteps } from '../../base/index.ts';
 import {

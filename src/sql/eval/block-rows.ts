@@ -1,4 +1,13 @@
-/** Runs a subquery for one outer row: synchronously if it is short, and otherwise in steps. */
+/**
+ * Runs a subquery (a *block*) for one row of the outer query.
+ *
+ * Expressions are closures that cannot yield to the event loop, but a subquery over a large array may be
+ * long. So there are two ways to run it. `read` is synchronous, and gives up with `LATER` when its time slice
+ * is used. The caller then starts again with `steps`, a generator that can yield between any two rows.
+ *
+ * Both iterate the subquery's sources with a `RowCursor`, and then group, project and deduplicate the rows.
+ * `PENDING_CALL` is thrown when a row needs the result of a user-defined function that has not run yet.
+ */
 
 import type { Steps } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';

@@ -1,3 +1,8 @@
+/**
+ * One SELECT with its clauses, compiled to closures. A row passes through the fields in order: `predicate`
+ * tests what depends on no source, `levels` are the nested loops of FROM and JOIN, `grouping` aggregates, and
+ * `projection` computes the output.
+ */
 import type { TouchedPaths } from '../binder/touched-paths.ts';
 import type { Predicate } from './evaluate.ts';
 import type { Grouping } from './grouping.ts';

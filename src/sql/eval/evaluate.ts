@@ -1,4 +1,14 @@
-/** Compiles expressions to closures, which compute a value from the current `Frame`. */
+/**
+ * Compiles expressions to closures. A closure computes a value from a `Frame`, whose numbered *slots* hold
+ * the current item, the other aliases, group keys and aggregates. The `Binder` assigns the slots.
+ *
+ * Undefined is the language's "no value". An operand of the wrong type gives undefined, and AND, OR and NOT
+ * use three-valued logic.
+ *
+ * No query may block the event loop. A very large expression is therefore compiled bottom-up in generators
+ * (`…Steps`). At run time, an expensive operation goes through `frame.work` with the id of its call *site*,
+ * which may defer it: see `long-work.ts`.
+ */
 
 import {
   assert,

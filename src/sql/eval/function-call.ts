@@ -1,4 +1,13 @@
-/** Compiles function calls to closures. */
+/**
+ * Compiles function calls to closures.
+ *
+ * A closure cannot yield to the event loop, so a function that can be slow on large operands has a *long
+ * form*: an estimate of its `effort`, and a generator (`steps`) for the same result. Such a call goes through
+ * `frame.work.valueOf`, which runs it at once if it is cheap. Otherwise that aborts the row, runs the steps
+ * with yields, and evaluates the row again with the result stored under the call's `site`.
+ *
+ * A function that is not `immutable` also gets the query's environment, such as the time.
+ */
 import { assert, finish, type Json, rounded, stringifyWithLongs } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
 import type { Binder, Evaluator, Frame } from '../binder/binder.ts';

@@ -1,7 +1,18 @@
 /**
- * Executes blocking queries, which must read all items before their first row: aggregates, GROUP BY, and
- * queries over a grouped or DISTINCT subquery. Unless the previous page left its rows (`carry-over.ts`), each
- * page reads all items again and returns the groups after the last one returned. Memory is bounded.
+ * Executes blocking (*gathering*) queries, which must read all items before their first row: aggregates,
+ * GROUP BY, and queries over a grouped or DISTINCT subquery.
+ *
+ * The groups come from the first of these methods that applies:
+ * 1. Other shards compute partial groups, which are merged here.
+ * 2. Indexes alone answer the aggregates, as for a COUNT.
+ * 3. The needed properties are read from their indexes as *columns*, and no item is parsed.
+ * 4. All candidate items are loaded.
+ *
+ * Each nested SELECT has a `Collector`, which passes its rows to the next outer one. An expensive expression
+ * aborts its evaluation and is run again later, so the collectors record where to resume.
+ *
+ * Unless the previous page left its rows (`carry-over.ts`), each page reads all items again and returns the
+ * groups after the last one returned. Memory is bounded.
  */
 
 import { assert } from '../../base/index.ts';

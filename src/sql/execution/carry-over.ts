@@ -1,3 +1,11 @@
+/**
+ * Keeps in memory what one page of a query has computed for the next: a *carry-over*.
+ *
+ * A continuation token is small, so it cannot hold the rows that DISTINCT has seen, all groups, or a sorted
+ * list. Without them each page must read the earlier items again, which makes a long result quadratic. A
+ * carry-over is only a cache: if it is evicted, or the next request reaches another server, the page
+ * recomputes it.
+ */
 import { createHash } from 'node:crypto';
 import { stringifyWithLongs } from '../../base/index.ts';
 import type { EpkRange } from '../../resource/index.ts';

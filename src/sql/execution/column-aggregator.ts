@@ -1,7 +1,11 @@
 /**
- * Aggregates columns without building items. The general evaluator handles the first row with each distinct
- * value; its filter result, group and operands are then reused. Rows keep their order, so sums round as in a
- * scan.
+ * Aggregates a table of *columns*, the values of some properties as read from their indexes, without building
+ * an item for each row.
+ *
+ * Many rows have the same values. The general evaluator handles the first such row, and `learn` memoizes its
+ * filter result, its group and the operands of its aggregates. `addKnown` adds later rows from those memos.
+ * An *opaque* row, whose exact values the indexes lack, always needs the evaluator. Rows keep their order, so
+ * sums round as in a scan of the items.
  */
 import { type Column, RowMemo, type Value } from '../../scan/index.ts';
 import type { AggregateCall } from '../binder/binder.ts';

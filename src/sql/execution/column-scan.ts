@@ -1,4 +1,11 @@
-/** Reads the properties that a query needs from their indexes, instead of from the items. */
+/**
+ * Index-only scans: reads the properties that a query needs from their indexes, instead of from the items.
+ *
+ * The result is a table with a row for each candidate item, in the order of item numbers, and a *column* for
+ * each property. From a row, a small stand-in item is built for the query's expressions. An index does not
+ * hold the exact value of an array, an object or a long string. Such a row is *opaque*, and its item is
+ * loaded.
+ */
 import type { JsonObject } from '../../base/index.ts';
 import {
   type Access,

@@ -1,4 +1,11 @@
-/** One pass of a multi-property ORDER BY over a composite index: see `sorted-execution.ts`. */
+/**
+ * One pass of a multi-property ORDER BY: reads the next few items in order from a composite index.
+ * `sorted-execution.ts` repeats passes until the page is full.
+ *
+ * An index entry is an item's encoded sort values and its number. An entry is *lossy* if a value was
+ * truncated or rounded. The index then *tells* the order only up to a prefix of the entry (`toldLength`), so
+ * all entries with that prefix are loaded and sorted by their true values, and a pass never ends among them.
+ */
 
 import { prefixEnd } from '../../base/index.ts';
 import { compositeValue, toldLength } from '../../index/index.ts';

@@ -1,5 +1,15 @@
 /**
- * The entry point of execution: plans one page and picks its strategy. Unordered queries run in this file.
+ * The entry point of execution: plans one page of a query, and picks its strategy.
+ *
+ * Planning gives an `Access`, the index scans that find the *candidate* items by their item numbers.
+ * Candidates are *exact* if all satisfy WHERE, and *confined* if all lie in the request's key range;
+ * otherwise each loaded item is tested. `fillFrom` then passes queries that aggregate, rank or sort to their
+ * own files.
+ *
+ * Unordered queries run here. They load candidates in chunks by ascending number, so the continuation is the
+ * last number consumed. A DISTINCT query must also know the rows of earlier pages: from a cache (the
+ * *carry-over*), or else by *replaying* their items. If it finds few new rows, it reads indexes in place of
+ * items.
  */
 
 import { finishInTurns } from '../../base/index.ts';

@@ -1,4 +1,14 @@
-/** What every strategy needs to fill a page: loading, testing and projecting items, and yielding in time. */
+/**
+ * What every strategy needs to fill a page of a query: loading, testing and projecting items, and yielding to
+ * the event loop in time.
+ *
+ * A strategy decides which items come in which order. It calls `load` for a chunk of item numbers and `offer`
+ * for each item, and ends with `continuationAt` and `finish`. With each item it says what the indexes have
+ * proved: `isExact` that it satisfies WHERE, and `isConfined` that it lies in the request's key range.
+ *
+ * Expressions cannot yield. An expensive one aborts (`LATER`), its work is done in steps (*settled*), and the
+ * evaluation runs again.
+ */
 
 import { finishInTurns, type JsonObject, type Steps } from '../../base/index.ts';
 import type { EpkRange } from '../../resource/index.ts';

@@ -1,3 +1,8 @@
+/**
+ * Computes an aggregate without loading items. A property's index lists *postings* (value, item number) by
+ * value, so COUNT is the size of a range, and MIN and MAX are its ends. This works only if the query's filter
+ * (`access`) is absent, or is a range of that same property.
+ */
 import {
   allRange,
   decodeIndexValue,

@@ -1,4 +1,8 @@
-/** Counts items from indexes alone. */
+/**
+ * Counts the items that match a filter from indexes alone. The filter is an `Access`, a tree of index scans,
+ * and must be *exact*: every item that it finds matches. A single range is counted by its *postings* (index
+ * entries), mostly without decoding them. Otherwise the matching item numbers are collected and counted.
+ */
 import { type CandidateScope, gatherCandidates } from '../../scan/index.ts';
 import type { Execution } from './execution.ts';
 

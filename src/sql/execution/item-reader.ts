@@ -1,3 +1,10 @@
+/**
+ * Turns an item's JSON text into the object that a query's expressions read, and decodes as little as it can.
+ *
+ * The compiler lists the properties that WHERE reads (`tested`) and those that the whole query reads
+ * (`touched`). Only those are extracted, unless the query needs the whole item. Decoding a large item counts
+ * as *effort*, the measure of work between two yields, and may be deferred so that it can run in steps.
+ */
 import {
   assert,
   FieldExtractor,

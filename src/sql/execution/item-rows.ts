@@ -1,6 +1,12 @@
 /**
- * Turns the current item into rows of the page. An item with joins has many rows, so this can pause between
- * them, and a page can end among them.
+ * Turns the current item into rows of the page: projects each row, drops duplicates for DISTINCT, and offers
+ * it to the page.
+ *
+ * An item with joins has many rows, so this can pause between them, and a page can end among them. The
+ * continuation then records how many were returned (`partials`), and the next page skips those.
+ *
+ * A step whose expression is too expensive to run at once is *deferred*. The outcome is then `busy`: the
+ * caller runs `settleDeferred`, which does the work with yields and repeats the step, and then calls `goOn`.
  */
 import { assert } from '../../base/index.ts';
 import type { ItemNumber } from '../../scan/index.ts';
@@ -12,6 +18,10 @@ import type { Continuation } from './continuation.ts';
 import type { ExecutionState } from './execution-state.ts';
 import type { Pacing } from './pacing.ts';
 
+/**
+ * What became of an item: it gave rows (`kept`) or none (`dropped`), its rows did not all fit the page
+ * (`refused`), or it is not finished yet (`busy`).
+ */
 export type Outcome = 'kept' | 'dropped' | 'refused' | 'busy';
 /** An outcome, or progress within an item: its cursor has begun, or one of its rows was taken. */
 type Step = Outcome | 'begun' | 'taken';

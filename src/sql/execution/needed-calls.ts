@@ -1,3 +1,11 @@
+/**
+ * Runs the user-defined functions of many rows in one call of the sandbox, because starting it is slow.
+ *
+ * Expressions are synchronous, and the sandbox is not. A call without a cached result is queued, and throws
+ * `PENDING_CALL`. So before rows are produced, a dry run evaluates them only to queue their calls. The calls
+ * are made, and the dry run is repeated for the rows that lacked a result: `udf.f(udf.g(c.a))` takes two
+ * rounds.
+ */
 import type { SourceItem } from '../../scan/index.ts';
 import type { Frame } from '../binder/binder.ts';
 import { LATER } from '../eval/long-work.ts';
@@ -27,11 +35,6 @@ interface Host extends Pick<ExecutionState, 'compiled' | 'frame'> {
   pause(): Promise<void>;
 }
 
-/**
- * Batches the calls of user-defined functions. It evaluates many rows in a dry run to collect their calls,
- * makes the calls, and repeats that for the rows that lacked a result. One call may need the result of
- * another, so there can be several rounds.
- */
 export class NeededCalls {
   readonly #execution: Host;
   readonly #cursor: RowCursor;

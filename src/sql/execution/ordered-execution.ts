@@ -1,4 +1,16 @@
-/** ORDER BY one property: walks its index in order or, if few items match, loads and sorts those. */
+/**
+ * One page of ORDER BY one property. There are two methods:
+ * - *Walk* the property's index in order, load each entry's item, and test the rest of WHERE. This is fast if
+ *   most items match.
+ * - *Sort*: load the candidates that other indexes give for WHERE (the *members*), and sort them. This is
+ *   fast if they are few, and is the only way while the property's index is being built.
+ *
+ * With few members, the walk gets a budget of entries, after which sorting takes over. Without members, a
+ * walk that finds few rows asks the other indexes for them, and from then on loads only members.
+ *
+ * The continuation is the last entry's value and item number. If that value is *lossy* (truncated or
+ * rounded), the token also names the last few items (`known`), whose true values recover the position.
+ */
 
 import { encodePlace } from '../../index/index.ts';
 import {
@@ -44,9 +56,11 @@ const SAMPLE_SIZE = 256;
 const NEXT_SAMPLE = 4;
 /** Numbers listed at once. */
 const LIST_CHUNK = 1_024;
+/** See `SAMPLE_SIZE`. */
 const SAMPLE_KEPT_SHARE = 16;
 /** The entries read at once when only those of `members` are loaded. */
 const PASSED_CHUNK = 128;
+/** With `members`, this many of the last rows that OFFSET skips are loaded like any others. */
 const SKIPPED_LOADED_MAX = 8;
 
 /** What is known about the entries that come next. */

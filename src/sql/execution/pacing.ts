@@ -1,4 +1,11 @@
-/** Counts the work of one page, to decide how many items to load at once and when to yield. */
+/**
+ * Counts the work of one page of a query, to decide how many items to load at once and when to yield to other
+ * requests.
+ *
+ * It reads no clock. It converts all work into one unit, the cost of evaluating a *typical item*, and offers
+ * to yield after `ITEMS_PER_PAUSE` of those. Expressions report their work as *effort*, of which
+ * `EFFORT_AT_ONCE` is about a millisecond. That also gives the request units of the page's computation.
+ */
 import { parameterSize } from '../binder/parameters.ts';
 import { EFFORT_AT_ONCE } from '../eval/long-work.ts';
 import type { Continuation } from './continuation.ts';

@@ -1,7 +1,12 @@
 /**
- * Executes ORDER BY a score. The first page scores every row that could be among those wanted, or gets the
- * nearest from a vector index. Later pages continue in the cached ranking, and compute it again if it was
- * evicted. Vector scores are always computed from the items; for text scores see `text-scores.ts`.
+ * Executes ORDER BY a score: a vector distance or a full-text score. No index has that order, so the first
+ * page ranks the best items in memory:
+ * - For vectors, a vector index proposes the nearest items. The search is widened if filters leave too few.
+ * - For text, only the items with one of the words can score above 0, and the full-text index lists those.
+ * - Without a usable index, every candidate is scored.
+ *
+ * Later pages continue in the cached ranking, and compute it again if it was evicted. Vector scores are
+ * always computed from the items; for text scores see `text-scores.ts`.
  */
 import { WeightedCache } from '../../base/index.ts';
 import { readVector } from '../../index/index.ts';
@@ -65,9 +70,8 @@ export async function executeRanked(
   const loader = new RankedLoader(execution);
   const numbers = remembered(execution, name) ?? (await rank(execution, access, ranking, count, loader));
   const end = await offerAll(execution, numbers, consumed, loader);
-  // Elsewhere a page that filled up has a token even when nothing is left. Here we know, and some clients
-  // would
-  // ask for ever when the last page of a range is empty.
+  // Here we know whether rows remain, so we avoid an empty last page. Some clients would ask for ever after
+  // one.
   if (!page.isFull || end >= numbers.length) return execution.finish(undefined);
   rankings.set(nameText(name), { text: execution.compiled.text, numbers }, numbers.length + 50);
   const order = { value: name, rank: end };

@@ -1,4 +1,10 @@
-/** Turns a client's resume filter into a position in the order, from which an execution seeks. */
+/**
+ * Turns a client's *resume filter* into a position in the order of ORDER BY.
+ *
+ * A client that merges the sorted rows of several ranges resumes by sending each range the sort values of its
+ * last row, and perhaps that item's rid. Rows with equal values are ordered by item number, which a rid
+ * contains. Without a rid, the position lies before or after all such ties.
+ */
 import { DatabaseError } from '../../errors/index.ts';
 import { parseRid } from '../../resource/index.ts';
 import { bandSize, type ItemNumber, type SortPosition } from '../../scan/index.ts';

@@ -1,3 +1,8 @@
+/**
+ * Measures a query's operators (filter, join, sort and so on) for its explanation. The executor has no
+ * operator objects, only compiled closures. So this file wraps each closure, and each method of `Execution`
+ * that handles items, to charge its time and rows to the operator that it stands for.
+ */
 import type { JsonObject, Steps } from '../../base/index.ts';
 import type { SourceItem } from '../../scan/index.ts';
 import type { Evaluator, Frame } from '../binder/binder.ts';

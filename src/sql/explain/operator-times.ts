@@ -1,3 +1,11 @@
+/**
+ * Adds up the time and the rows of each operator, for a query's explanation.
+ *
+ * An expression may be evaluated more than once for one row. It is aborted when it *defers* expensive work,
+ * and is *replayed* after that work is done in steps. A query with user-defined functions also has a dry run
+ * that only collects their calls. Rows must count once all the same, and deferred work is charged to the
+ * operator that deferred it.
+ */
 import type { Steps } from '../../base/index.ts';
 
 /** The operators that turn items into rows, ordered from the page down to the items. */

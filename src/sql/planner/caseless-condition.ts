@@ -1,4 +1,8 @@
-/** Recognizes conditions that imply a case-insensitive equality or prefix match on a property. */
+/**
+ * Recognizes conditions that imply a case-insensitive equality or prefix match on a property, such as
+ * `LOWER(c.name) = 'ann'`. The index is case-sensitive, but a scan can still skip to each spelling of the
+ * text (`ANN`, `ANn`, …). That gives only candidates: the query still tests its own condition.
+ */
 import { anchoredText } from '../../index/index.ts';
 import type { IndexedPath } from '../../scan/index.ts';
 import type { Binder, Evaluator } from '../binder/binder.ts';

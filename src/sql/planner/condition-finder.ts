@@ -1,4 +1,14 @@
-/** Analyzes a WHERE expression into a `Condition`: the parts of it that an index could answer. */
+/**
+ * Analyzes a WHERE expression into a `Condition`: the parts of it that an index could answer.
+ *
+ * It matches patterns in which a property of the item meets a *literal*: here, any expression that is the
+ * same for all rows, such as a parameter. `c.n > @low` becomes `compare`, and `STARTSWITH(c.s, 'a')` becomes
+ * `prefix`. Any other test of a single property, such as `c.n % 2 = 0`, becomes `values`, which is tried on
+ * each distinct value in the index.
+ *
+ * The rest is `opaque`: the item must be read. An opaque condition may carry a weaker one, `narrowed`, that
+ * an index can answer. Which indexes exist is not known here; `plan.ts` binds the result to them.
+ */
 
 import { finish, type Steps } from '../../base/index.ts';
 import { ARRAY_ELEMENT, GEOMETRY_CELLS, type PathSegment, TEXT_WORDS } from '../../index/index.ts';

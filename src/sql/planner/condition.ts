@@ -31,7 +31,7 @@ export type Condition = (
   /** Rows must satisfy `narrowed`, if it is present, and must still be tested against the expression. */
   | { readonly kind: 'opaque'; readonly narrowed?: Condition }
 ) & {
-  /** Set on a leaf condition whose expression has no parameters. */
+  /** Set on a leaf condition that follows from the query's text alone: its expression has no parameters. */
   readonly isOfText?: true;
 };
 

@@ -1,4 +1,16 @@
-/** Plans one execution: binds a `Condition` to parameters and indexes, and picks an index for ORDER BY. */
+/**
+ * Plans one execution: binds a `Condition` to parameter values and to the container's indexes, and picks an
+ * index for ORDER BY.
+ *
+ * The `Condition` is WHERE as the compiler has analyzed it. The result is an `Access`: a tree of index scans,
+ * unions and intersections that finds the candidate items. It is *exact* if every candidate matches, so that
+ * WHERE need not be evaluated. A term without an index becomes `UNKNOWN`, which allows all items and is not
+ * exact. So if only `a` is indexed, `c.a = 1 AND c.b = 2` becomes an inexact scan of `a`.
+ *
+ * Functions named `…Steps` are generators, so that planning a very long condition can yield to other
+ * requests. `LATER` means that evaluating an operand was too expensive to do at once, and must be done in
+ * such steps.
+ */
 
 import {
   assert,
