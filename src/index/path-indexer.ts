@@ -1,7 +1,12 @@
 /**
- * Computes an item's terms in one pass over its JSON bytes, while it descends the tree of paths. Values are
- * parsed only for indexes that derive their own terms from them. A container's items mostly have the same
- * members in the same order, so each name is first compared with the one at that position last time.
+ * Computes an item's *terms*, the keys under which the index lists it: for each indexed value, the 8-byte id
+ * of its path and the encoded value. `{"a": [1]}` gives one term for the array at `/a`, and one for 1 at
+ * `/a/[]`.
+ *
+ * This runs for every write, so it makes one pass over the item's JSON bytes, while it descends a tree that
+ * has a node for each known path. Values are parsed only for indexes that derive their own terms from them. A
+ * container's items mostly have the same members in the same order, so each name is first compared with the
+ * one at that position last time.
  */
 import {
   behindSpace,

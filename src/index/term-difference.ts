@@ -1,3 +1,7 @@
+/**
+ * Finds the index terms (path id and encoded value) that a write removes and adds, so that replacing an item
+ * changes only those entries of the index.
+ */
 import type { TermList } from './term-list.ts';
 
 /** Up to this many pairs of terms are compared directly, which costs less than making strings of them. */

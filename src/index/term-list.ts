@@ -1,3 +1,7 @@
+/**
+ * The index terms of an item: byte strings, each a path id and an encoded value. Every write makes dozens, so
+ * they share one buffer instead of being objects of their own.
+ */
 import { compareTerms, isSameTerm, type TermBytes, type TermText } from './postings/posting-block.ts';
 import type { ByteSink } from './value-encoding.ts';
 

@@ -1,3 +1,12 @@
+/**
+ * Access paths: trees of index lookups that find the items which may satisfy a condition, and the functions
+ * that combine and simplify them.
+ *
+ * An index is a sorted list of *postings*: (path id, encoded value, item number). A leaf of the tree selects
+ * postings of one path, and inner nodes intersect or unite the item numbers. With both paths indexed,
+ * `a = 1 AND b > 2` is an `and` of a point scan and a range scan. Nothing is read here: `candidates.ts` runs
+ * the tree.
+ */
 import { assert, finish, prefixEnd, SpreadMap, StepCounter, type Steps } from '../base/index.ts';
 import { type IndexedValue, type Spellings, typeRange } from '../index/index.ts';
 

@@ -1,3 +1,13 @@
+/**
+ * Turns an access path (a tree of index lookups) into the numbers of the items worth loading, always in
+ * ascending order. So rows come in insertion order whichever index found them, and a page can resume after
+ * the previous page's last number.
+ *
+ * The *postings* (index entries) of one value are stored in that order, and are streamed. Those of ranges and
+ * intersections are not, so they are *gathered*: read whole and sorted, up to a limit. A condition beyond
+ * that limit probably matches so many items that a filtered scan of all items soon fills a page.
+ * `SampledCandidates` starts such a scan, and gathers after all if few items match.
+ */
 import type { Access } from './access.ts';
 import {
   type CandidateScope,

@@ -1,4 +1,14 @@
-/** Reads columns from the indexes of their paths, where that is cheaper than loading the items. */
+/**
+ * Reads a few properties of many items from their indexes, where that is cheaper than loading the items.
+ *
+ * The result is a table with a row for each item and a *column* for each property. An index lists *postings*
+ * (value, item number) by value, so a column is filled by reading the path's whole index and scattering each
+ * value to the rows of its items. A row is *opaque* if the index lacks its exact value, as for an array or a
+ * long string; its item must be loaded.
+ *
+ * All costs are counted in postings. The reader gives up as soon as the projected cost exceeds that of the
+ * items.
+ */
 import { decodeValues, definedRange, type IndexedValue, OPAQUE, type ValueBlock } from '../index/index.ts';
 import type { Column, ColumnTable } from './columns.ts';
 import {

@@ -1,4 +1,8 @@
-/** Binds a Filter to the indexes of a container. */
+/**
+ * Turns a `Filter`, the condition in which the APIs other than NoSQL ask for items, into an `Access`: a tree
+ * of index lookups that finds at least the matching items. A condition that no index can answer becomes
+ * `UNKNOWN`, which allows every item, so that the caller tests the items themselves.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { finish } from '../base/index.ts';
 import {

@@ -1,4 +1,14 @@
-/** Gathers the item numbers of an access path into a sorted list, within a limit on the postings read. */
+/**
+ * *Gathering* runs an access path (a tree of index lookups) to its end, and returns the item numbers as a
+ * sorted list.
+ *
+ * That pays only if it reads less than the items would cost, so every function here takes a limit in
+ * *postings* (index entries), and returns undefined or false beyond it. The caller then scans items instead.
+ *
+ * The terms of an AND, and the request's partition key range, are *restrictions*. They are read from the
+ * smallest estimate up, and one that is too expensive is left out. So the result may be a superset: `isExact`
+ * says that all its items satisfy the condition, and `isConfined` that all lie in the key range.
+ */
 import { prefixEnd } from '../base/index.ts';
 import { decodeValues, type ValueBlock } from '../index/index.ts';
 import type { EpkRange } from '../resource/index.ts';

@@ -1,4 +1,12 @@
-/** Reads the entries of a sorted index that lie within bounds, and seeks past those that do not. */
+/**
+ * Reads the entries of a sorted index (MongoDB's kind) that lie within bounds, and seeks past the others.
+ *
+ * An entry is a section byte followed by one sort key for each indexed path (*part*), held as a string of
+ * bytes. `keyRangesOf` turns the bounds of the leading parts into ranges of entries: for an index on (a, b),
+ * `a in (1, 2), b > 5` gives two ranges. Bounds after a part that is unbounded or a range cannot be expressed
+ * so. `KeyWalk` checks those on each entry, and on a miss seeks to the next key that could match (an *edge*).
+ * That is a skip scan.
+ */
 import { isPoint, type KeyIntervals, placeOfKey, type SortedIndex, textAfter } from '../index/index.ts';
 import type { KeyInterval } from '../resource/index.ts';
 import type { PostingMeter } from './posting-meter.ts';
@@ -25,6 +33,10 @@ export interface KeyRanges {
 
 /** The limit on the cross product of the parts' values. Further parts are matched by seeking instead. */
 const RANGES_MAX = 1_024;
+/**
+ * A walk tries the open cursor's next entry in place of a seek. If that falls short, it seeks this often
+ * first.
+ */
 const SEEKS_PER_STEP = 16;
 const BATCH_MAX = 1_024;
 

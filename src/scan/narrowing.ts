@@ -1,4 +1,7 @@
-/** Merges the terms of an intersection that constrain the same property. */
+/**
+ * Merges the terms of an intersection of index lookups that constrain the same property, so that its index is
+ * read once. `a > 1 AND a < 5` becomes one range, and `a > 5 AND a < 1` finds nothing without any read.
+ */
 import { assert, compareBytes } from '../base/index.ts';
 import { type IndexedValue, intersectRanges, isEmptyRange } from '../index/index.ts';
 import { type Access, type FilterAccess, NOTHING, type ScanAccess } from './access.ts';

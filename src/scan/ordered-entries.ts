@@ -1,4 +1,10 @@
-/** The entries of an ORDER BY on one property, from its index or from items sorted in memory. */
+/**
+ * The entries of an ORDER BY on one property, from its index or from items sorted in memory. Both give the
+ * same order, by value and then by item number, so a query may use either for any page.
+ *
+ * The index truncates long strings and rounds large integers. Such an entry is *lossy*: different values can
+ * share it, so those items are loaded and sorted by their true values.
+ */
 
 import { compareBytes, prefixEnd } from '../base/index.ts';
 import { encodePlace, indexValueAt, isExact } from '../index/index.ts';

@@ -1,4 +1,8 @@
-/** A skip scan over the spellings of a text in the index of a path. */
+/**
+ * A skip scan for a case-insensitive match in a case-sensitive index. The *spellings* of `ab` are `AB`, `Ab`,
+ * `aB` and `ab`. A long text has too many to look each up. So the scan seeks to the first spelling, sees
+ * which value is really there, and continues at the first spelling that is not below that value.
+ */
 import { textAfter } from '../index/index.ts';
 import type { FilterAccess } from './access.ts';
 import type { PostingMeter } from './posting-meter.ts';

@@ -1,4 +1,9 @@
-/** Lookups in full-text and spatial indexes, where an item has many terms at one path. */
+/**
+ * Lookups in full-text and spatial indexes, where an item has many *terms* at one path: the words of a text,
+ * or the grid cells that a geometry touches. A cell's name is a prefix of the names of the cells inside it.
+ * So a search reads the cells that cover its area by prefix (`inside`), and their ancestors, which hold
+ * larger geometries, by equality (`around`).
+ */
 import { equalRange, type IndexRange, prefixRange, type Shape, searchCells } from '../index/index.ts';
 import { type Access, UNKNOWN, union } from './access.ts';
 import type { IndexCoverage, IndexedPath } from './indexed-path.ts';

@@ -1,3 +1,11 @@
+/**
+ * Reads a range of one *run* of the index: an immutable list of *terms* (path id and encoded value), each
+ * with its item numbers. A negative number is a removal.
+ *
+ * A run is stored in *blocks*, and its *fences* give each block's first entry, so the cursor finds its first
+ * block without reading any. Within a block, terms are prefix-compressed in *groups*, which are decoded one
+ * at a time. A term with many numbers may continue in the next block.
+ */
 import { type EntryGroup, PostingBlock, type TermText } from './posting-block.ts';
 import { blocksBefore, type Fences } from './posting-run.ts';
 import { numberIn, type SignedNumber } from './signed-numbers.ts';

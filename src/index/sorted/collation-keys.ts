@@ -1,4 +1,15 @@
-/** Collation sort keys from a stored table, so that they never depend on the ICU version of a process. */
+/**
+ * Sort keys for strings under a MongoDB collation: byte strings that compare as the language orders the
+ * texts. They come from a table that is stored with the index, so that they never depend on the ICU version
+ * of a process.
+ *
+ * As in the Unicode Collation Algorithm, each character has three *weights*: primary for the letter,
+ * secondary for the accent, and tertiary for the case. A key is all primary weights, then all secondary, then
+ * all tertiary ones. So accents and case only break ties: `a` < `A` < `á` < `b`. A *contraction* is two
+ * characters that sort as one letter, and an *expansion* is one that sorts as several.
+ *
+ * The table does not list every character. A key's `fit` says how far it can be trusted.
+ */
 import type { CollationTable, UnlistedCharacters } from '../../resource/index.ts';
 
 /** What a character or contraction adds to each level of a key. */

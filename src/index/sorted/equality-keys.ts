@@ -1,4 +1,12 @@
-/** The keys of a unique index under a collation. They decide only equality, but do so for all characters. */
+/**
+ * The keys of a unique index under a collation: two strings get the same key exactly if the collation takes
+ * them as equal.
+ *
+ * The collation's table of weights lists only some characters. For the others, `EqualCharacters` says which
+ * are equal, which decompose and which are ignored. A text is normalized, and each character is replaced by
+ * one representative of its equals. Listed characters then get the table's key, and the rest their code
+ * points. The keys say nothing about order.
+ */
 import type { EqualCharacters } from '../../resource/index.ts';
 import type { CollationKey, CollationKeys } from './collation-keys.ts';
 

@@ -1,4 +1,11 @@
-/** The combinations of values under which a sorted index holds an item. */
+/**
+ * The combinations of values under which a MongoDB index holds an item. An array on an indexed path gives one
+ * for each element: with an index on (a, b), `{a: [1, 2], b: 3}` has the tuples (1, 3) and (2, 3).
+ *
+ * All paths descend into the item together, and branch at each array. The result also has *traits* for each
+ * path: bits that tell the planner, for example, that an array was met. A value is *annotated* with its BSON
+ * type, which the item stores in a sibling property.
+ */
 import { isJsonObject, type JsonObject } from '../../base/index.ts';
 import { ANNOTATION } from '../../resource/index.ts';
 import { type Annotated, elementsOf, OBJECT_ID, TRAITS } from './sort-key.ts';
