@@ -1,4 +1,17 @@
-/** A node's part in one account: its copy of the account, its shards, and the routing of its clients. */
+/**
+ * A node's part in one account. A *node* is a process of a cluster, and belongs to one region. It has one
+ * `AccountNode` for the default account, and one for each further account (*tenant*).
+ *
+ * This class connects the parts:
+ * - the link to the *coordinator*, the node that leads the account's directory, which keeps this node's copy
+ *   of the account current;
+ * - `members`, the list of the other nodes and of the shards that they lead;
+ * - `shards`, the groups of partitions that this node leads or follows;
+ * - `router`, which serves a client here or passes it to a leader, and the handlers of other nodes' calls.
+ *
+ * Four times a second, `#reconcile` opens and closes shards to match the account and the placement. A
+ * region's *origin* is its replica id. A wiped region gets a new one, and so new logs.
+ */
 
 import {
   type AccountState,

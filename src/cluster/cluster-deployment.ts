@@ -1,3 +1,14 @@
+/**
+ * Manages an account's regions from the *coordinator*, the node that leads the account's directory.
+ *
+ * The management API and the failover logic see regions through the `Deployment` interface. In a cluster, a
+ * region is a set of nodes, and each of its *shards* (groups of partitions) has its own leader. So this class
+ * asks every shard's leader for status, metrics or backups, and combines the answers.
+ *
+ * It also supplies the two waits of a change of regions. `#admit` waits until a region has caught up, and
+ * `#fence` until a former write region can no longer write. A shard can fail over alone, so an account with
+ * several has a further `ClusterDeployment` for each, whose `whole` is the account's.
+ */
 import { type Directory, findRegion, shardDirectory, shardNumbers } from '../account/index.ts';
 import {
   type BackupRequest,

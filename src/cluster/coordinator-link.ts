@@ -1,3 +1,11 @@
+/**
+ * A node's connection to the *coordinator*, the node that leads the account's directory.
+ *
+ * The node sends a heartbeat each second. The answer renews its *write lease*, the time-limited permission to
+ * act as the single write region, and carries the injected faults and the version of the list of tenants. A
+ * second channel streams the account's changes, which the node stores in its own log, so that it can restart
+ * without a coordinator.
+ */
 import { connectDirectory, type Directory, DirectoryReplica, logAccount } from '../account/index.ts';
 import type { Logger } from '../base/index.ts';
 import type { Log } from '../log/index.ts';

@@ -1,3 +1,13 @@
+/**
+ * Competes for the role of *coordinator*, and runs it after winning.
+ *
+ * The *directory* is the log that holds the accounts' metadata. Candidates poll it, and one claims it when it
+ * is vacant. For that *term*, the node executes all changes of metadata, answers the other nodes' heartbeats
+ * with write leases, drives failovers between regions, and serves the management API. The term ends when the
+ * log fails or closes, and the node then competes again.
+ *
+ * An account or a node is *outdated* if its cluster version is older than this release can work with.
+ */
 import type { AccountState } from '../account/index.ts';
 import { AssertionError, assert } from '../base/index.ts';
 import type { Documents } from '../monitor/index.ts';
@@ -53,7 +63,6 @@ interface Term {
   readonly service: Promise<Service>;
 }
 
-/** The node that wins the directory's log is the coordinator. It runs the accounts and their failovers. */
 export class Coordinator {
   readonly #options: CoordinatorOptions;
   readonly #loop: Loop;

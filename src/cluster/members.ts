@@ -1,3 +1,11 @@
+/**
+ * A node's view of the cluster: the other nodes, whether they are live, and the shards that they lead.
+ *
+ * Each node publishes a record about itself (`Member`). One node in each region, the *registrar*, collects
+ * the records and sends their changes to the others, so a takeover is noticed without the coordinator. The
+ * addresses are also saved on disk, for a restart. All this is only a hint for routing: a shard's log decides
+ * who leads it.
+ */
 import type { Origin } from '../causality/index.ts';
 import type { LoggedValue } from './logs/logged-value.ts';
 import { type Contact, Contacts, type ContactsOptions, isLive } from './membership/contacts.ts';
@@ -20,10 +28,6 @@ const FORGET_MS = 3_600_000;
 /** A registrar asks the coordinator for its nodes this often, in case two groups of nodes have never met. */
 const DISCOVER_MS = 30_000;
 
-/**
- * The other nodes and the shards that they lead. Changes spread through each region's registrar, so a
- * takeover is noticed without the directory. This is only a hint for routing: the log decides who leads.
- */
 export class Members {
   readonly #options: MembersOptions;
   readonly #contacts: Contacts;

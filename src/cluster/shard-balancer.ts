@@ -1,3 +1,19 @@
+/**
+ * Decides which shards this node holds, and when it claims, hands over or drops one.
+ *
+ * A *shard* is a group of partitions with its own log. Every node of a region computes the same *placement*
+ * from the list of nodes: for each shard its *holders*, the planned leader and then the standby. No node
+ * gives orders. Each publishes its `Holdings`, and moves towards its own part:
+ * 1. It follows the log of a shard that is planned for it, until it is *warm*: able to lead without a long
+ *    replay.
+ * 2. The present leader resigns once the planned leader is warm.
+ * 3. A *vacant* shard, one without a leader, is claimed after a delay that is shortest for the best prepared
+ *    node.
+ * 4. A node deletes its store of a shard only when the planned holders are warm.
+ *
+ * Nodes that disagree cause only a delay, because the log decides who leads and has all data. With one shard,
+ * every node follows it. A *log group* is one database that holds the logs of several shards.
+ */
 import { type AccountState, DEFAULT_LOG_GROUP } from '../account/index.ts';
 import type { Logger } from '../base/index.ts';
 import { type Placement, placementId, placeShards } from '../deployment/index.ts';
@@ -35,11 +51,6 @@ const CLAIM_AFTER_MS = {
   starting: 10_000,
 };
 
-/**
- * Moves this node towards its part of the placement: it follows a shard first, leads it once it is warm, and
- * drops it only when its new holders are. Nodes that disagree cause only a delay, because the log decides who
- * leads and has all data. With one shard there is nothing to share, and every node follows it.
- */
 export class ShardBalancer implements ShardPolicy {
   readonly #options: ShardBalancerOptions;
   readonly #startedAtMs: number;

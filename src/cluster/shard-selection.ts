@@ -1,3 +1,10 @@
+/**
+ * Chooses which shards a node has open, so that it does not connect to the log of every shard.
+ *
+ * It opens those that it *holds*: as leader or standby, now or by the placement. It also opens a shard that
+ * has no leader and whose holders have not claimed it in time, because it may have to take over. It closes
+ * the rest, and names the stores that they may have left on its disk.
+ */
 import type { Runtime } from '../runtime/index.ts';
 import type { Shard } from './shard.ts';
 import type { ShardBalancer } from './shard-balancer.ts';
@@ -16,7 +23,6 @@ const START_MS = 3_000;
 const HOLDERS_MS = 5_000;
 const LEFTOVERS_MAX = 16;
 
-/** Chooses the shards that a node opens: those that it holds, and vacant ones that it may have to claim. */
 export class ShardSelection {
   readonly #options: ShardSelectionOptions;
   readonly #startedAtMs: number;

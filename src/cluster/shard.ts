@@ -1,3 +1,15 @@
+/**
+ * A node's part in one *shard* of its region: a group of partitions with its own log and store.
+ *
+ * The log lives in a database that all nodes of the region reach, or else on this node's disk. `#campaign`
+ * polls it in a loop. While another node leads, this node may run a `Standby`, which applies the log to the
+ * local store. When the log is vacant and the `policy` allows it, the poll claims the log, which fences the
+ * previous leader. `#lead` then opens the region's engine on the log and the standby's store, and serves for
+ * one *term*: until the node resigns or the log fails.
+ *
+ * The leader answers only while it holds the log's *lease*, during which no other node can be leading. That
+ * differs from the `writeLease`, by which the coordinator lets a single write region take writes.
+ */
 import { concernsShard, type Directory, DirectoryReplica, findRegion, logAccount } from '../account/index.ts';
 import type { RegionMetrics } from '../api/management/index.ts';
 import { AssertionError, assert } from '../base/index.ts';
@@ -83,7 +95,6 @@ const LED_POLL_MS = 500;
 /** After its term has ended, this node gives the others this head start, because the cause may lie here. */
 const YIELD_MS = 1_000;
 
-/** A node's part in one shard of its region: none, standby, or leader until it resigns or the log fails. */
 export class Shard {
   readonly #options: ShardOptions;
   readonly #name: string;

@@ -1,3 +1,14 @@
+/**
+ * Follows a shard's log on a node that does not lead the shard, so that a takeover replays only the last
+ * moments.
+ *
+ * Each step reads the new entries, applies them to the node's own store and flushes. The standby serves
+ * nothing. When the log has a new state of the account, it opens its partitions again, as a restart would.
+ *
+ * Every few seconds it also calls the leader. It says how far it has come, so that the leader does not trim
+ * entries that it still needs. And it fetches the leader's garbage collection *horizons*, the writes that all
+ * regions are known to have, because collection is not logged.
+ */
 import { type AccountState, DIRECTORY_PARTITION, DirectoryReplica, shardState } from '../account/index.ts';
 import type { Logger } from '../base/index.ts';
 import { HybridClock, type Origin, VersionVector } from '../causality/index.ts';
@@ -59,7 +70,6 @@ const WARM_STEP_MS = 3_000;
 const CALL_LEADER_MS = 5_000;
 const DIRTY_BYTES_MAX = 32 << 20;
 
-/** Applies a shard's log to this node's store, so that a takeover replays only the last moments. */
 export class Standby {
   /** Whether the last step applied the log so quickly that little can have been added since. */
   isWarm = false;

@@ -1,4 +1,11 @@
-/** Decides when a restarted node is ready enough for a rollout to stop the next one. */
+/**
+ * Decides when a restarted node is ready enough for a rolling upgrade to stop the next one. If the next one
+ * stopped too early, a shard could be left without any node that can lead it at once.
+ *
+ * A node is *warm* when it leads each shard that it holds, or could without a long replay. It is *settled*
+ * when it has also reached its planned role in every shard. The wait ends when it is settled in all accounts,
+ * or has been warm for two minutes.
+ */
 import { findRegion } from '../account/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import type { AccountNode } from './account-node.ts';

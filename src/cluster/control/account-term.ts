@@ -1,3 +1,10 @@
+/**
+ * What the *coordinator* runs for one account while it leads the directory's log, that is, for one *term*.
+ *
+ * It executes changes of the account's metadata, and streams them to all nodes. It answers each node's
+ * heartbeat (`renew`), which grants the write lease, and remembers when, so that a failover knows how long
+ * the old write region may still write. It raises the cluster version once all nodes support a higher one.
+ */
 import {
   type AccountState,
   CLUSTER_VERSION,

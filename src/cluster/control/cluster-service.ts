@@ -1,4 +1,8 @@
-/** The managed service of a cluster, which the coordinator runs during its term. */
+/**
+ * The management API and resource provider of a cluster, which the coordinator runs during its term. A
+ * request comes either from a node's management listener, and is authenticated as usual, or from the command
+ * line with the certificate in admin.json, which gives it an owner's rights.
+ */
 import { dateOfBackupSignature, signBackupRequest } from '../../api/management/index.ts';
 import type { Caller } from '../../api/protocol/index.ts';
 import { Provider, type TenantHost } from '../../api/provider/index.ts';

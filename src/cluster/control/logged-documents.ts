@@ -1,3 +1,10 @@
+/**
+ * A small store of named JSON documents in one partition of a log, so that the next coordinator finds them.
+ *
+ * Each write appends an entry, and the last entry of a name counts. A log can only be trimmed from its start,
+ * so a document that is never rewritten would keep all later entries. Compaction therefore appends the oldest
+ * live documents again, and trims the log up to the oldest that remains.
+ */
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { ByteReader, ByteWriter, SerialQueue } from '../../base/index.ts';
 import type { Log, Lsn } from '../../log/index.ts';

@@ -2,8 +2,9 @@ import { type AccountState, servingRegions, shardNumbers } from '../../account/i
 import type { LiveMembers } from '../members.ts';
 
 /**
- * The shards that lack a leader in more regions than others do, as those of a log group that is down.
- * A region that is down altogether counts against all shards alike, so some shard always remains.
+ * The shards that a new container should avoid: those that lack a leader in more regions than others do, as
+ * when the database with their logs is down. A region that is down altogether counts against all shards
+ * alike, so some shard always remains.
  */
 export function unservedShards(state: AccountState, members: LiveMembers): number[] {
   const regions = servingRegions(state);

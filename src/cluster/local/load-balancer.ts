@@ -1,3 +1,10 @@
+/**
+ * The front of `orrery cluster up`. It stands in for a deployment's load balancers and global DNS name, on
+ * the ports that `orrery start` uses.
+ *
+ * Each region's endpoint is a TCP proxy to one of its nodes. The global endpoint and the management port lead
+ * to the first region by failover priority that has a ready node. Health is checked every second.
+ */
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import { BODY_BYTES_MAX, provesSignIn } from '../../deployment/index.ts';
 import {
@@ -28,7 +35,6 @@ export interface Endpoints extends Endpoint {
 const HEALTH_CHECK_MS = 1_000;
 const MANAGEMENT_OFFSET = 9;
 
-/** Stands in for a deployment's load balancers and global DNS name, on the ports that `start` uses. */
 export class LoadBalancer {
   readonly #workspace: Workspace;
   readonly #nodes: LocalNodes;

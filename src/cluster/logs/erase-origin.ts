@@ -1,3 +1,8 @@
+/**
+ * Deletes the logs and stores that a region had under an *origin*, its replica id. That is needed when the
+ * region is wiped, which gives it a new origin and new logs, or when its account is deleted. Only a log's
+ * leader may change it, so the node claims each log first.
+ */
 import { type AccountState, logGroupsOf } from '../../account/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import { type Disk, type Runtime, sleep } from '../../runtime/index.ts';

@@ -1,6 +1,10 @@
+/**
+ * Keeps shards away from a node that cannot reach their logs. A *log group* is one database that holds the
+ * logs of several shards, and each node reports the groups that it misses. If a node misses a group for long
+ * while another node reaches it, the placement gives that node no shard of the group.
+ */
 import type { Holdings } from '../membership/member.ts';
 
-/** Which nodes of a region get no shards of a log group, because others reach that group and they do not. */
 export class GroupReach {
   readonly #patienceMs: number;
   /** By node and group. */

@@ -1,3 +1,8 @@
+/**
+ * Keeps a shard from getting a second log. A node with a wrong `--log` URL would find an empty log there, and
+ * number the region's writes from 1 again. So before a new log is used, the coordinator records its random
+ * *identity* under its *stream*, the name of the shard's log, and refuses any other identity from then on.
+ */
 import { ClusterError } from '../cluster-error.ts';
 import { MISPLACED } from './log-groups.ts';
 import type { LoggedValue } from './logged-value.ts';

@@ -1,3 +1,7 @@
+/**
+ * With `--objects`, a shard's leader moves old log entries and checkpoints from the log's database to object
+ * storage. Entries go there in *packs*. In place of a moved checkpoint, the database keeps a *pointer*.
+ */
 import { DIRECTORY_PARTITION } from '../../account/index.ts';
 import type { Logger } from '../../base/index.ts';
 import { ObjectOutageError } from '../../log/index.ts';

@@ -1,3 +1,11 @@
+/**
+ * Runs each region of `orrery start` in child processes: `--isolation process` and `--workers`.
+ *
+ * It reuses the cluster's management, with the server's own process as a fixed coordinator that also starts
+ * and ends the nodes. A region is *launched*, *admitted* to serve once it has caught up, and restarted after
+ * a crash. While it is down, *fallback listeners* hold its ports and send clients elsewhere. A failover needs
+ * no lease here: the old write region confirms the change, or is killed.
+ */
 import { servingRegions } from '../../account/index.ts';
 import { SerialQueue } from '../../base/index.ts';
 import { latencyOf, type RegionHosts, SERVER_TIMEOUT_MS, waitAtMost } from '../../deployment/index.ts';
@@ -30,7 +38,6 @@ const FAREWELL_MS = 1_000;
 /** A region that crashes this soon after its restart would do so again. */
 const CRASH_LOOP_MS = 60_000;
 
-/** A cluster whose coordinator also starts and ends the nodes: `--isolation process` and `--workers`. */
 export class MachineDeployment extends ClusterDeployment implements SupervisedRegions {
   readonly #options: SupervisedRegionsOptions;
   readonly #supervisor: Supervisor;

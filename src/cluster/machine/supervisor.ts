@@ -1,3 +1,12 @@
+/**
+ * The parent's side of the child processes that `orrery start` runs: one *node* for each shard of each
+ * region.
+ *
+ * The supervisor starts a node with a *ticket*, by which the node reports whether its shard has opened. It
+ * serves the account's metadata to all nodes. In place of a cluster's heartbeats and gossip, it sends each
+ * node a *briefing* after every change: its peers, the regions' ports, which regions are down, and the
+ * injected faults.
+ */
 import { fileURLToPath } from 'node:url';
 import { serveDirectory, shardNumbers } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
@@ -28,7 +37,6 @@ const CHILD_NODE = new URL('./child-node.js', import.meta.url);
 /** How long a change waits for a node that is busy. That node gets its briefing later. */
 const SPREAD_MS = 2_000;
 
-/** The server's end of the network of its nodes: it starts them, serves them the account, and briefs them. */
 export class Supervisor implements LiveMembers {
   readonly peers: Peers;
   readonly faults: ClusterFaults;

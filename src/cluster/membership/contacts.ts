@@ -1,3 +1,8 @@
+/**
+ * A node's table of the other nodes. A record arrives either directly from its node, or in the list of a
+ * *registrar*, the node that collects a region's records. Records carry a `stamp`, so an older one never
+ * replaces a newer one of the same run.
+ */
 import type { Runtime } from '../../runtime/index.ts';
 import type { Member } from './member.ts';
 

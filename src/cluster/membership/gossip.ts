@@ -1,7 +1,14 @@
 /**
- * Decides which nodes this one calls, and elects the region's registrar (decision 154). Without a registrar,
- * a node calls all others. With one, it calls only those for which its own knowledge differs from the
- * registrar's list. So a wrong list costs extra calls, but never overrides what the node has seen itself.
+ * Spreads each node's record (its address, and the shards that it leads) to all others (decision 154).
+ *
+ * If every node called every other, the calls would grow with the square of the cluster. So each region
+ * elects a *registrar*: the candidate with the lowest address fills a vacancy, and of two registrars the
+ * higher one yields. The registrar calls its region's nodes each second, which collects their records, and
+ * sends them the changes of its *list* of live nodes. Registrars exchange their regions' lists.
+ *
+ * Without a registrar, a node calls all others. With one, it calls only those for which its own knowledge
+ * (`contacts`) differs from the list: see `#isNeeded`. So a wrong list costs extra calls, but never overrides
+ * what the node has seen itself.
  */
 import type { Logger } from '../../base/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';

@@ -1,3 +1,10 @@
+/**
+ * A node's copies of the lists of live nodes. In each region one node, the *registrar*, keeps such a list,
+ * and calls regularly with the changes since the version that this node has.
+ *
+ * A copy whose registrar stops calling becomes *overdue*, and is dropped after a grace period. Without a copy
+ * from its own region, the node falls back to calling all other nodes itself.
+ */
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 import type { Contacts } from './contacts.ts';
 import type { Member } from './member.ts';

@@ -1,4 +1,8 @@
-/** The list of live nodes: a registrar's original, and what it sends to bring a copy up to date. */
+/**
+ * The list of live nodes. One node of each region, the *registrar*, keeps the original, and the other nodes
+ * keep copies. Every change gets the next version number, so the registrar sends each node only what has
+ * changed since that node's version.
+ */
 import type { Member } from './member.ts';
 
 /** What has happened to a list after the version `since`. From version 0, it is the whole list. */

@@ -1,3 +1,8 @@
+/**
+ * Notices a node that has stopped answering this one. The shared list of live nodes cannot show that: its
+ * keeper, the registrar, may still reach both ends of a cut link. So while a call or a channel waits for a
+ * node, a second of silence is reported, and the owner pings that node.
+ */
 import type { Channel, Network, Runtime } from '../../runtime/index.ts';
 
 export interface PeerWatchOptions {
@@ -15,10 +20,6 @@ interface Wait {
 
 const SILENCE_MS = 1_000;
 
-/**
- * Detects the nodes that should be pinged, because the registrar cannot see a cut link between two other
- * nodes.
- */
 export class PeerWatch {
   readonly noteFailure: (address: string) => void;
   readonly #options: PeerWatchOptions;

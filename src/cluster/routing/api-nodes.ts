@@ -1,3 +1,7 @@
+/**
+ * Lets the instances of an API on a region's nodes call each other. Every node that leads a shard runs the
+ * APIs, and a MongoDB session's state lives on one of them, while its client may connect to any.
+ */
 import type { AccountState } from '../../account/index.ts';
 import type { ApiName, ApiNodes, NodeOutcome } from '../../api/protocol/index.ts';
 import { NoResponseError } from '../../runtime/index.ts';

@@ -1,3 +1,11 @@
+/**
+ * Lets a client connect to any node of a region. Only a node that leads a shard runs the APIs, so any other
+ * node passes its clients on to one that does: an HTTP request (NoSQL, Table) as a call, and a connection
+ * (MongoDB, Cassandra, Gremlin) through a byte *tunnel*.
+ *
+ * If no node serves the region, a request gets 503, which clients retry. A write that may have been applied
+ * when its leader was lost gets a timeout instead.
+ */
 import { type AccountState, clusterVersionOf, regionGone } from '../../account/index.ts';
 import { type ApiName, odataError, tableRequestKind } from '../../api/protocol/index.ts';
 import { createRefusal, createRegionDownRefusal, isReadOnly, sqlRequestKind } from '../../api/sql/index.ts';
@@ -49,7 +57,6 @@ const HOPS_MAX = 2;
 const GLOBAL_PORT = 0;
 const INTERRUPTED = 'The serving node changed; whether a write took effect is unknown.';
 
-/** Serves a client here if this node leads, and otherwise passes it to the leader. */
 export class ClientRouter {
   readonly #options: ClientRouterOptions;
   readonly #unavailable: Record<HttpApiName, HttpHandler>;

@@ -1,3 +1,8 @@
+/**
+ * `orrery cluster init --from`: turns the data directory of a stopped `orrery start` server into a cluster.
+ * The logs of all its accounts are copied to the cluster's log databases, and its management state to the
+ * directory's log. The nodes later build their stores from those logs.
+ */
 import { type AccountState, logAccount } from '../../account/index.ts';
 import type { TenantPlan } from '../../api/provider/index.ts';
 import { isJsonObject, type Json, type JsonObject, type Logger } from '../../base/index.ts';

@@ -1,3 +1,8 @@
+/**
+ * Copies one account of a stopped `orrery start` server into a cluster's logs: every shard's entries and
+ * checkpoints, and the account's metadata. Each region keeps its *origin*, the replica id under which it
+ * numbers its writes, so the old directory must never run again.
+ */
 import { type AccountState, logAccount, loggedAccount, shardNumbers } from '../../account/index.ts';
 import { createFileBlobStore, type Durability, type Log, openFileLog } from '../../log/index.ts';
 import {

@@ -1,4 +1,10 @@
-/** A node's `--encryption-key-file`, and its agreement with the other nodes on the key to use. */
+/**
+ * A node's `--encryption-key-file`, and its agreement with the other nodes on the key to use.
+ *
+ * Any node may have to take over a log, so a log must not be written with a key that some node lacks. Each
+ * node rereads its file every second, and publishes the ids of its keys. The *agreed key* is the newest one
+ * that all known nodes have. So a key is rotated by adding it to the nodes' files, in any order.
+ */
 import { clusterVersionOf } from '../../account/index.ts';
 import type { Logger } from '../../base/index.ts';
 import {

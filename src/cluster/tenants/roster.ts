@@ -1,4 +1,11 @@
-/** The list of a cluster's tenants, and the names by which they share its logs and ports. */
+/**
+ * The list (*roster*) of a cluster's *tenants*, the accounts besides its default one, and the names by which
+ * they share its logs and ports.
+ *
+ * A tenant gets no directory log and no port between nodes of its own. Its metadata lies in two partitions of
+ * the shared log, chosen by a hash of its instance id, and its other names get a prefix. `tenantLog` and
+ * `tenantNetwork` hide that, so the same code runs every account.
+ */
 import type { TenantPlan } from '../../api/provider/index.ts';
 import { assert, crc32c } from '../../base/index.ts';
 import type { Log, PartitionNumber } from '../../log/index.ts';

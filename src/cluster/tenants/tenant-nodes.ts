@@ -1,3 +1,10 @@
+/**
+ * Runs this node's part in each *tenant*, an account besides the cluster's default one.
+ *
+ * The coordinator keeps the list of tenants, the *roster*. A heartbeat that names a newer version makes this
+ * node fetch and store it. A loop then opens an `AccountNode` and client listeners for each listed tenant,
+ * and erases the data of each deleted one.
+ */
 import { findRegion, loggedAccount } from '../../account/index.ts';
 import type { TenantPlan } from '../../api/provider/index.ts';
 import type { ApiPorts } from '../../deployment/index.ts';
@@ -45,8 +52,8 @@ const RETRY_MS = 5_000;
 const POLL_MS = 250;
 
 /**
- * Runs the tenants of the roster on this node, and erases the deleted ones. Every node has a part in every
- * tenant, since any may coordinate, but only those in a tenant's regions hold its shards.
+ * Every node has a part in every tenant, since any may coordinate, but only those in a tenant's regions hold
+ * its shards.
  */
 export class TenantNodes {
   readonly #options: TenantNodesOptions;
