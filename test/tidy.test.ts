@@ -21,7 +21,7 @@ const below = (module: string): string[] => ORDER.slice(ORDER.indexOf(module) + 
 
 /** Allowed module dependencies. All may use `errors` and `base`; those that wire others, all below them. */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
-  cli: ['cluster', 'server', 'backup', 'deployment', 'region', 'config', 'resource', 'runtime'],
+  cli: ['cluster', 'server', 'backup', 'deployment', 'region', 'config', 'monitor', 'resource', 'runtime'],
   cluster: below('cluster'),
   server: below('server'),
   backup: ['region', 'api', 'account', 'partition', 'resource', 'log', 'causality', 'runtime'],
@@ -85,6 +85,7 @@ const CLIENTS = [
   'cli/copy',
   'cli/data',
   'cli/library',
+  'cli/report',
   'cli/start-command.ts',
   'cli/emulator-command.ts',
   'cli/seeding-status.ts',

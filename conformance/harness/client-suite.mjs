@@ -30,6 +30,7 @@ export const FEATURE_DEPLOYMENTS = {
 const ROUTES = {
   split: '/split',
   merge: '/merge',
+  fault: '/faults',
   kill: '/faults/kill',
   start: '/faults/start',
   quiesce: '/faults/quiesce',
@@ -155,7 +156,7 @@ async function changeServer({ management }, request) {
   const response = await fetch(new URL(ROUTES[action], management), {
     method: 'POST',
     headers,
-    body: JSON.stringify(body),
+    body: action === 'fault' ? subject : JSON.stringify(body),
   });
   const text = await response.text();
   if (!response.ok || text.includes('"isDone":false'))

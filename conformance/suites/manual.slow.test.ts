@@ -48,17 +48,17 @@ async function openReader() {
   };
 }
 
-test('the tutorial runs, and prints what it shows', async () => {
+test.each(['tutorial', 'find-two-bugs'])('the page %s runs, and prints what it shows', async (page) => {
   const reader = await openReader();
   let [output, checked] = ['', 0];
-  for (const { language, code } of blocksOf('docs/start/tutorial.md')) {
+  for (const { language, code } of blocksOf(`docs/start/${page}.md`)) {
     const [isStart, regions, data] = /^orrery start (?:--regions "(.*)" )?--data (\S+)\n$/.exec(code) ?? [];
     if (isStart) await reader.start(regions ? ['--regions', regions] : [], data);
     else if (language === 'js') await reader.save(/^\/\/ (\S+)/.exec(code)[1], code);
     else if (language === 'sh') for (const line of code.trim().split('\n')) output = await reader.run(line);
     else expect(output, `output ${++checked}`).toBe(code);
   }
-  expect(checked).toBeGreaterThan(5);
+  expect(checked).toBeGreaterThan(page === 'tutorial' ? 5 : 3);
 });
 
 test('the first program of each API and the page on scripts run', async () => {

@@ -38,6 +38,12 @@ export interface Fault {
   from?: string;
   to?: string;
   ms?: number;
+  /** Of a rule for requests. */
+  match?: { api?: string; region?: string; container?: string; operation?: string; partitionKey?: unknown };
+  effect?: string;
+  count?: number;
+  probability?: number;
+  hits?: number;
 }
 
 export interface Account {

@@ -3,14 +3,18 @@ import { Alerts } from './alerts.tsx';
 import { AuditLog } from './audit-log.tsx';
 import { Events } from './events.tsx';
 import { SlowOperations } from './slow-operations.tsx';
+import { Report } from './report.tsx';
+import { RequestFaults } from './request-faults.tsx';
 
 export function OperationsPage(account: PageProps) {
   return (
     <TabbedPage
       title="Operations"
-      text="What was slow, what happened to the account, and who changed it."
+      text="What was slow or costly, what happened to the account, and who changed it."
       tabs={[
         { name: 'slow', title: 'Slow operations', View: SlowOperations },
+        { name: 'report', title: 'Report', View: Report },
+        { name: 'faults', title: 'Request faults', View: RequestFaults },
         { name: 'events', title: 'Events', View: Events },
         { name: 'alerts', title: 'Alerts', View: Alerts },
         { name: 'audit', title: 'Audit log', View: AuditLog },

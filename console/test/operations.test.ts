@@ -153,6 +153,47 @@ test('throttled requests show in the charts, and slow queries with their index',
   await see('No slow operations');
 });
 
+test('a rule for requests is added, strikes and is removed, and the report shows the run', async () => {
+  const client = new SqlClient(server.endpoint);
+  onTestFinished(() => client.close());
+  await visit('operations', { tab: 'faults' });
+  await see('No rules');
+  expect(await attempt('New rule', { 'Number of requests': '0' })).toContain('count must be');
+  await act('New rule', { Container: MARKUP, Effect: ['delay'], Milliseconds: '50' });
+  await act('New rule', { Container: 'shop/orders', Operation: ['read'], Effect: ['timeout'] });
+  await see('requests to shop/orders meet timeout');
+  const headers = { 'x-ms-documentdb-partitionkey': JSON.stringify([MARKUP]) };
+  const read = async () => (await client.ask('GET', `${DOCS}/x`, { headers })).status;
+  expect([await read(), await read()]).toEqual([408, expect.toBeOneOf([404, 429])]);
+  await see('1 of 1');
+  await inspectWidths('request-faults');
+  for (const { id } of await managed('faults')) await click(`Remove ${id}`);
+  await see('No rules');
+
+  await visit('operations', { tab: 'report' });
+  for (const text of [
+    `SELECT * FROM c WHERE c["${MARKUP}"] = ?`,
+    'includedPaths',
+    `"${MARKUP}"`,
+    'timeout read',
+  ])
+    await see(text);
+  await inspectWidths('report');
+  const command = ['dist/cli/launch.cjs', 'report', '--format', 'html', '--management', server.management];
+  const { stdout } = await promisify(execFile)(process.execPath, command);
+  const document = await openPage(browser, problems);
+  await document.setContent(stdout);
+  await screenshot(document, 'report-html');
+  expect(await document.locator('h2').allTextContents()).toEqual(
+    await page.locator('main h2').allTextContents(),
+  );
+  expect(await document.locator('code').allTextContents()).toContain(`"${MARKUP}"`);
+  expect(await document.locator('img').count()).toBe(0);
+  await document.close();
+  await act('Reset');
+  await see('No requests yet');
+});
+
 test('an alert rule is confined to a container, edited, and shown on every page', async () => {
   await visit('operations', { tab: 'alerts' });
   await act('New rule', { Name: MARKUP, Container: ['orrery-tour / seats'], Threshold: '0' });

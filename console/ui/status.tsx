@@ -25,7 +25,7 @@ export function Health({ topology }: { topology: Topology }) {
   return <Badge tone={tone}>{[`${online} of ${regions.length} online`, ...notes].join(' · ')}</Badge>;
 }
 
-function describe({ kind, region, from, to, ms }: Fault): string {
+function describe({ kind, region, from, to, ms, effect, match }: Fault): string {
   const link = `the link from ${from} to ${to}`;
   const texts: Record<string, string> = {
     isolate: `${region} is isolated`,
@@ -35,6 +35,7 @@ function describe({ kind, region, from, to, ms }: Fault): string {
     cut: `${link} is cut`,
     delay: `${link} is delayed by ${formatMs(ms)}`,
     throttle: `${link} is throttled`,
+    request: `requests${match?.container ? ` to ${match.container}` : ''} meet ${effect}`,
   };
   return texts[kind] ?? `${link} ${kind}s messages`;
 }

@@ -8,6 +8,8 @@ export interface Settings {
   readonly probeSeconds?: number | undefined;
   /** The duration from which an operation is listed as slow, if not the default. */
   readonly slowMs?: number | undefined;
+  /** Add up the costs of all requests, for `orrery report`. */
+  readonly report?: boolean | undefined;
   /** The least growth of a region's log between two rounds of checkpoints, if not the default. */
   readonly checkpointBytes?: number | undefined;
   /** The most log that a region keeps for absent regions and backups, if not the default. */

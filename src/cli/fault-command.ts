@@ -18,6 +18,10 @@ const KINDS: Readonly<
   pause: { required: ['region'] },
   skew: { required: ['region', 'ms'] },
   drift: { required: ['region', 'ppm'] },
+  request: {
+    required: ['effect'],
+    optional: ['count', 'probability', 'ms', 'api', 'region', 'container', 'operation', 'partitionKey'],
+  },
 };
 
 const REGION_ACTIONS = ['kill', 'start', 'wipe', 'collect'];
@@ -100,7 +104,24 @@ function readAddition(
     body[field] = value;
   }
   const tell = (answer: unknown): string[] => [`fault ${(answer as { id?: unknown } | undefined)?.id} added`];
-  return { method: 'POST', path: '/faults', body, tell };
+  return {
+    method: 'POST',
+    path: '/faults',
+    body: kind === 'request' ? requestRule(body, problems) : body,
+    tell,
+  };
+}
+
+/** Moves the flags that select requests into `match`. */
+function requestRule(flags: Record<string, unknown>, problems: string[]): object {
+  const { api, region, container, operation, partitionKey: text, ...rule } = flags;
+  let partitionKey = text;
+  try {
+    if (typeof text === 'string' && text.startsWith('[')) partitionKey = JSON.parse(text);
+  } catch {
+    problems.push('a --partition-key that starts with [ must be a JSON array');
+  }
+  return { ...rule, match: { api, region, container, operation, partitionKey } };
 }
 
 function describeList(answer: unknown): string[] {

@@ -24,6 +24,7 @@ const LOADERS = new Map<string, () => Promise<Run>>([
   ['regions', async () => (await import('./region-command.ts')).regions],
   ['failover', async () => (await import('./region-command.ts')).failover],
   ['fault', async () => (await import('./fault-command.ts')).fault],
+  ['report', async () => (await import('./report/report-command.ts')).report],
   ['query', async () => (await import('./data/query-command.ts')).query],
   ['explain', async () => (await import('./explain-command.ts')).explain],
   ['import', async () => (await import('./data/import-command.ts')).importItems],

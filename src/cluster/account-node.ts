@@ -123,6 +123,8 @@ export class AccountNode {
       isAllowed,
       ...(supervision && { latencyMs: supervision.latencyMs }),
       onChange: () => this.#faultsChanged(),
+      claim: async (id) =>
+        this.coordinator !== undefined && this.peers.call(this.coordinator, 'claimFault', id),
     });
     this.#faults = faults;
     this.#balancer = new ShardBalancer({ runtime, logger, region, address, members, shards: this.shards });
@@ -310,6 +312,7 @@ export class AccountNode {
         ...(withLatencies && { latencies: this.#slowLog.latencies.take() }),
       }),
       slowOperations: () => this.#slowLog.list(),
+      costs: (mode) => this.#slowLog.costs?.take(mode),
       horizons: (shard) => {
         const region = leased(shard)?.region;
         return region === undefined ? [] : collectedHorizons(region);
@@ -482,6 +485,7 @@ export class AccountNode {
       network: this.#faults.network(this.#network),
       unserved: this.unserved,
       slowLog: this.#slowLog,
+      requestFaults: this.#faults.requests,
       ...regionEndpoints(this.members, () => this.account, this.#options.endpoints, this.#faults),
       // On one machine, a region's first process has all connections.
       apiNodes: this.#options.supervision === undefined ? this.#apiNodes : undefined,

@@ -33,7 +33,7 @@ import {
   withOrderedRanges,
 } from '../deployment/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import type { ListenerCounts, SlowOperation } from '../monitor/index.ts';
+import type { ListenerCounts, RecordedCosts, SlowOperation } from '../monitor/index.ts';
 import { type AdmissionOptions, awaitAdmission } from '../region/index.ts';
 import { type Runtime, sleep } from '../runtime/index.ts';
 import { problemReporter, reasonOf } from './cluster-error.ts';
@@ -252,6 +252,11 @@ export class ClusterDeployment implements Deployment {
 
   slowOperations(region: string): Promise<readonly SlowOperation[]> {
     return this.#gather(region, (address) => this.#options.peers.call(address, 'slowOperations', undefined));
+  }
+
+  costs(region: string, mode: 'read' | 'reset'): Promise<(RecordedCosts | undefined)[]> {
+    const { peers } = this.#options;
+    return this.#gather(region, (address) => peers.call(address, 'costs', mode).catch(() => undefined));
   }
 
   /** The answers of the region's live nodes. A node that fails adds nothing. */

@@ -106,6 +106,7 @@ export class Coordinator {
         request.target === '/cluster'
           ? describeCluster(this.#options.main)
           : (await this.#leasedTerm().service).handle(request),
+      claimFault: async (id) => (await accountTerm()).claimFault(id),
       roster: () => this.#leasedTerm().tenants.roster,
     };
   }

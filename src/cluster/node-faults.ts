@@ -3,6 +3,7 @@
  * faults, the *plan*, and sends it to every node. Each node applies what concerns its region: it disturbs its
  * links to other regions, skews the clock of its shards, and reports whether the region is paused or killed.
  */
+import { RequestFaults } from '../api/protocol/index.ts';
 import { FaultRegistry, type ListedFault } from '../deployment/index.ts';
 import { LinkConditions, type LinkConditionsOptions } from '../replication/index.ts';
 import {
@@ -35,10 +36,13 @@ export interface NodeFaultsOptions extends LinkConditionsOptions {
   /** Without `--allow-faults` the node ignores every plan. */
   readonly isAllowed: boolean;
   readonly onChange: () => void;
+  /** Asks the coordinator to count a hit of a rule for requests. */
+  readonly claim: (id: string) => Promise<boolean>;
 }
 
 /** Applies the coordinator's plan to this node's region. The leases of logs and writes keep true clocks. */
 export class NodeFaults {
+  readonly requests: RequestFaults;
   readonly #options: NodeFaultsOptions;
   readonly #links: LinkConditions;
   readonly #clocks: AdjustableClocks;
@@ -48,6 +52,7 @@ export class NodeFaults {
 
   constructor(options: NodeFaultsOptions) {
     this.#options = options;
+    this.requests = new RequestFaults(options);
     this.#links = new LinkConditions(options);
     this.#clocks = createAdjustableClocks(options.runtime);
   }
@@ -90,6 +95,7 @@ export class NodeFaults {
     for (const { id } of this.#links.list()) if (!links.some((one) => one.id === id)) this.#links.remove(id);
     this.#clocks.adjust(registry.clockErrorOf(region));
     this.#isPaused = registry.isPaused(region);
+    this.requests.follow(registry.listRequestRules());
     onChange();
   };
 

@@ -10,7 +10,7 @@ import type {
 } from '../api/management/index.ts';
 import type { ApiName, NodeOutcome } from '../api/protocol/index.ts';
 import type { ShardCall, ShardOutcome } from '../engine/index.ts';
-import type { ListenerCounts, SlowOperation } from '../monitor/index.ts';
+import type { ListenerCounts, RecordedCosts, SlowOperation } from '../monitor/index.ts';
 import type { StandbyProgress } from '../region/index.ts';
 import {
   answerCalls,
@@ -47,6 +47,8 @@ export interface NodeCalls {
   /** The node's unserved requests since the previous call. An older coordinator asks for no latencies. */
   takeUnserved(withLatencies: true | undefined): ListenerCounts;
   slowOperations(): SlowOperation[];
+  /** Undefined without `--report`. A node of cluster version 1 refuses it. */
+  costs(mode: 'read' | 'reset'): RecordedCosts | undefined;
   backup(call: { readonly shard: number; readonly request: BackupRequest }): Buffer | undefined;
   /** To the leader of a region's first shard. Needs cluster version 2. */
   load(load: ItemLoad): LoadOutcome | undefined;
@@ -80,6 +82,8 @@ export interface NodeCalls {
   };
   /** Coordinator only: a heartbeat of a node that has its list from a registrar. */
   renew(caller: Member): Omit<ReturnType<NodeCalls['heartbeat']>, 'members'>;
+  /** Coordinator only: counts a hit of a rule for requests. False if the rule is used up or removed. */
+  claimFault(id: string): boolean;
   /** Coordinator only: the list of tenants. */
   roster(): Roster;
   /** Coordinator only: records which log holds a shard, and refuses any other. */
@@ -192,4 +196,7 @@ export class Peers {
   }
 }
 
-export type CoordinatorHandlers = Pick<NodeHandlers, 'heartbeat' | 'renew' | 'bind' | 'manage' | 'roster'>;
+export type CoordinatorHandlers = Pick<
+  NodeHandlers,
+  'heartbeat' | 'renew' | 'bind' | 'manage' | 'roster' | 'claimFault'
+>;

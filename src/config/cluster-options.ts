@@ -175,6 +175,11 @@ export const NODE_OPTIONS = {
     help: 'Management asks loopback callers to sign in too; as at orrery cluster init unless given.',
   },
   allowFaults: ALLOW_FAULTS,
+  report: {
+    ...OPTIONS.report,
+    default: undefined,
+    help: 'Add up the costs of all requests for orrery report; on with --allow-faults.',
+  },
   proxyProtocol: text(
     'RANGES',
     'IPv4 addresses or CIDR ranges of load balancers that send the PROXY protocol.',
@@ -261,6 +266,7 @@ export function readClusterFlags<T extends OptionTable>(
     // `start` would check this flag against --key, but a cluster has its key in its credentials.
     .filter((name) => name !== 'requireSignIn')
     .map((name) => `${flagOf(name)}=${values[name]}`);
+  if (!sources.has('report')) startFlags.push(`--report=${values.allowFaults === true}`);
   if (endpoints.length > 0) startFlags.push(`--regions=${endpoints.map(({ name }) => name)}`, '--port=0');
   const result = readOptions(startFlags, {});
   return result.kind === 'problems'

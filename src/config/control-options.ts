@@ -1,4 +1,4 @@
-/** The flags of the commands that change a running server's regions, ranges and faults. */
+/** The flags of the commands for a running server's regions, ranges, faults and report. */
 import type { OptionTable } from './option.ts';
 import { CLIENT_OPTIONS } from './options.ts';
 
@@ -22,7 +22,7 @@ export const FAULT_OPTIONS = {
     placeholder: 'REGION',
     default: undefined,
     variable: false,
-    help: 'The region to isolate, pause, skew or drift.',
+    help: 'The region to isolate, pause, skew or drift, or whose requests a rule strikes.',
   },
   direction: {
     type: 'choice',
@@ -38,7 +38,7 @@ export const FAULT_OPTIONS = {
     max: 86_400_000,
     default: undefined,
     variable: false,
-    help: 'The delay, or the skew of a clock.',
+    help: 'The delay, the retry time of a throttled request, or the skew of a clock.',
   },
   jitterMs: {
     type: 'integer',
@@ -56,7 +56,7 @@ export const FAULT_OPTIONS = {
     max: 1,
     default: undefined,
     variable: false,
-    help: 'The share of frames that are duplicated or reordered.',
+    help: 'The share of frames that are duplicated or reordered, or of requests that a rule strikes.',
   },
   entriesPerSecond: {
     type: 'number',
@@ -76,6 +76,50 @@ export const FAULT_OPTIONS = {
     variable: false,
     help: 'Clock drift, in parts per million.',
   },
+  effect: {
+    type: 'text',
+    placeholder: 'EFFECT',
+    default: undefined,
+    variable: false,
+    help: 'One of throttle, retry-with, gone, unavailable, timeout, delay, reset or lose-reply.',
+  },
+  count: {
+    type: 'integer',
+    placeholder: 'N',
+    min: 1,
+    max: 1_000_000_000,
+    default: undefined,
+    variable: false,
+    help: 'The number of requests that a rule strikes.',
+  },
+  api: {
+    type: 'text',
+    placeholder: 'API',
+    default: undefined,
+    variable: false,
+    help: 'Only requests of this API: nosql, mongo, cassandra, gremlin or table.',
+  },
+  container: {
+    type: 'text',
+    placeholder: 'NAME',
+    default: undefined,
+    variable: false,
+    help: 'Only requests to this DATABASE/CONTAINER.',
+  },
+  operation: {
+    type: 'text',
+    placeholder: 'NAME',
+    default: undefined,
+    variable: false,
+    help: 'Only this operation, such as read, query, write, create or patch.',
+  },
+  partitionKey: {
+    type: 'text',
+    placeholder: 'KEY',
+    default: undefined,
+    variable: false,
+    help: 'Only requests that name this partition key: a value, or a JSON array.',
+  },
   timeoutMs: {
     type: 'integer',
     placeholder: 'MS',
@@ -86,6 +130,46 @@ export const FAULT_OPTIONS = {
     help: 'How long quiesce waits; 30000 unless given.',
   },
   all: { type: 'switch', default: false, variable: false, help: 'Remove every fault.' },
+} as const satisfies OptionTable;
+
+export const REPORT_OPTIONS = {
+  format: {
+    type: 'choice',
+    choices: ['markdown', 'html', 'json'],
+    default: undefined,
+    variable: false,
+    help: 'The form of the report; markdown unless given.',
+  },
+  budget: {
+    type: 'text',
+    placeholder: 'FILE',
+    default: undefined,
+    variable: false,
+    help: 'Exit with 1 if the run exceeds a limit of this JSON file.',
+  },
+  baseline: {
+    type: 'text',
+    placeholder: 'FILE',
+    default: undefined,
+    variable: false,
+    help: 'Exit with 1 if the run is worse than this earlier report in JSON.',
+  },
+  tolerance: {
+    type: 'number',
+    placeholder: 'PERCENT',
+    min: 0,
+    max: 1000,
+    default: undefined,
+    variable: false,
+    help: 'How far request units may exceed the baseline; 10 unless given.',
+  },
+  reset: {
+    type: 'switch',
+    default: false,
+    variable: false,
+    help: 'After this report, start counting again.',
+  },
+  ...CLIENT_OPTIONS,
 } as const satisfies OptionTable;
 
 export const REGION_OPTIONS = {

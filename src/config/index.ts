@@ -15,6 +15,7 @@ export {
   MOVE_OPTIONS,
   RANGE_OPTIONS,
   REGION_OPTIONS,
+  REPORT_OPTIONS,
   SHARDS_OPTIONS,
 } from './control-options.ts';
 export { COPY_OPTIONS, DATA_OPTIONS, EXPORT_OPTIONS, IMPORT_OPTIONS, QUERY_OPTIONS } from './data-options.ts';

@@ -216,6 +216,12 @@ export const OPTIONS = {
     max: 3_600_000,
     help: 'List operations that take this many milliseconds or more in GET /slow.',
   },
+  report: {
+    type: 'switch',
+    default: true,
+    see: 'start/failure-lab.md#the-report',
+    help: 'Add up the costs of all requests for orrery report; --no-report turns it off.',
+  },
   allVersionsFeed: {
     type: 'switch',
     default: false,

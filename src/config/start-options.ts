@@ -168,6 +168,7 @@ function readSettings(values: Reading<typeof OPTIONS>['values'], problems: strin
     mongoAddress: readMongoAddress(values.mongoAddress, problems),
     probeSeconds: values.probeSeconds,
     slowMs: values.slowMs,
+    report: values.report,
     changeHistoryMinutes: values.changeHistory,
     ...readTokenSettings(values, values.key === WELL_KNOWN_KEY, problems),
     checkpointBytes: values.checkpointBytes,

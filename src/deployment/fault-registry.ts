@@ -1,4 +1,5 @@
 import type { ClockFault, Fault, Faults } from '../api/management/index.ts';
+import { isUsedUp, type RequestRule } from '../api/protocol/index.ts';
 import type { LinkFault, ListedLinkFault } from '../replication/index.ts';
 
 /**
@@ -13,6 +14,7 @@ export interface FaultEffects {
   resume(region: string): void;
   /** Applies the sum of the region's clock faults. */
   setClock?(region: string, error: ClockError): Promise<void>;
+  setRequestRules?(rules: readonly RequestRule[]): void;
 }
 
 /** See AdjustableClocks. */
@@ -54,6 +56,7 @@ export class FaultRegistry implements Faults {
     if (fault.kind === 'pause') this.#effects?.pause(fault.region);
     this.#faults.set(id, fault);
     if (isClockFault(fault)) await this.#effects?.setClock?.(fault.region, this.clockErrorOf(fault.region));
+    else if (fault.kind === 'request') this.#effects?.setRequestRules?.(this.listRequestRules());
     else if (fault.kind !== 'pause') await this.#effects?.addLinkFault?.(fault, id);
     return id;
   }
@@ -63,6 +66,7 @@ export class FaultRegistry implements Faults {
     if (fault === undefined) return false;
     this.#faults.delete(id);
     if (isClockFault(fault)) await this.#effects?.setClock?.(fault.region, this.clockErrorOf(fault.region));
+    else if (fault.kind === 'request') this.#effects?.setRequestRules?.(this.listRequestRules());
     else if (fault.kind !== 'pause') await this.#effects?.removeLinkFault?.(id);
     else if (!this.isPaused(fault.region)) this.#effects?.resume(fault.region);
     return true;
@@ -75,8 +79,7 @@ export class FaultRegistry implements Faults {
   /** Removes the faults of a removed region, so that a later region of the same name starts without them. */
   async forget(region: string): Promise<void> {
     for (const [id, fault] of [...this.#faults]) {
-      const named = 'region' in fault ? [fault.region] : [fault.from, fault.to];
-      if (!named.includes(region)) continue;
+      if (!regionsOf(fault).includes(region)) continue;
       // Pauses and clock faults ended with the region, but the remaining regions must undo link faults.
       if (fault.kind === 'pause' || isClockFault(fault)) this.#faults.delete(id);
       else await this.remove(id);
@@ -90,8 +93,24 @@ export class FaultRegistry implements Faults {
   /** The faults of the links between regions. */
   listLinkFaults(): ListedLinkFault[] {
     return this.list().flatMap(({ id, fault }) =>
-      fault.kind === 'pause' || isClockFault(fault) ? [] : [{ id, fault }],
+      fault.kind === 'pause' || fault.kind === 'request' || isClockFault(fault) ? [] : [{ id, fault }],
     );
+  }
+
+  /** Oldest first. A rule that is used up stays listed, so that a test can see that it has struck. */
+  listRequestRules(): RequestRule[] {
+    return this.list().flatMap(({ id, fault }) => (fault.kind === 'request' ? [{ id, fault }] : []));
+  }
+
+  /** Counts a hit of a rule for requests, unless the rule is used up or removed. */
+  claim(id: string): 'refused' | 'counted' | 'last' {
+    const fault = this.#faults.get(id);
+    if (fault?.kind !== 'request' || isUsedUp(fault)) return 'refused';
+    const struck = { ...fault, hits: fault.hits + 1 };
+    this.#faults.set(id, struck);
+    if (!isUsedUp(struck)) return 'counted';
+    this.#effects?.setRequestRules?.(this.listRequestRules());
+    return 'last';
   }
 
   clockErrorOf(region: string): ClockError {
@@ -102,6 +121,11 @@ export class FaultRegistry implements Faults {
       ppm: sum(faults.map((fault) => (fault.kind === 'drift' ? fault.ppm : 0))),
     };
   }
+}
+
+function regionsOf(fault: Fault): (string | undefined)[] {
+  if (fault.kind === 'request') return [fault.match.region];
+  return 'region' in fault ? [fault.region] : [fault.from, fault.to];
 }
 
 function isClockFault(fault: Fault): fault is ClockFault {

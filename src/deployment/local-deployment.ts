@@ -12,8 +12,9 @@ import {
   type RegionStatus,
   SeedingWatch,
 } from '../api/management/index.ts';
+import { RequestFaults } from '../api/protocol/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import type { ListenerCounts, SlowOperation } from '../monitor/index.ts';
+import type { ListenerCounts, RecordedCosts, SlowOperation } from '../monitor/index.ts';
 import {
   type AdmissionOptions,
   awaitAdmission,
@@ -74,6 +75,7 @@ export class LocalDeployment implements Deployment {
   readonly #network: Network;
   readonly #admission: AdmissionOptions;
   readonly #links: LinkConditions;
+  readonly #requestFaults: RequestFaults;
   readonly #members = new Map<string, LocalRegion>();
   readonly #clocks = new Map<string, AdjustableClocks>();
   readonly #runner: ScriptRunner;
@@ -95,6 +97,10 @@ export class LocalDeployment implements Deployment {
       ask: async (region) => latest(region),
     };
     this.#links = new LinkConditions({ runtime, latencyMs });
+    this.#requestFaults = new RequestFaults({
+      runtime,
+      claim: async (id) => this.faults.claim(id) !== 'refused',
+    });
     this.#network = createLocalNetwork(runtime);
     for (const region of this.regions) this.#found(region);
     this.changes = new RegionChanges({ ...options, hosts: this.#hosts(), observer: this });
@@ -110,6 +116,7 @@ export class LocalDeployment implements Deployment {
       pause: (region) => this.#member(region).pause(),
       resume: (region) => this.#member(region).resume(),
       setClock: async (region, error) => this.#clocks.get(region)?.adjust(error),
+      setRequestRules: (rules) => this.#requestFaults.follow(rules),
     });
   }
 
@@ -153,6 +160,7 @@ export class LocalDeployment implements Deployment {
       runtime: clocks.runtime,
       spareTime: this.#spareTime,
       runner: this.#runner,
+      requestFaults: this.#requestFaults,
       isRegionDown: (name: string) => this.#members.get(name)?.isServing === false,
     };
     const member = new LocalRegion({ ...options, ...place, paths: options.pathsOf(region) });
@@ -270,6 +278,10 @@ export class LocalDeployment implements Deployment {
 
   async slowOperations(region: string): Promise<readonly SlowOperation[]> {
     return this.#member(region).slowLog.list();
+  }
+
+  async costs(region: string, mode: 'read' | 'reset'): Promise<(RecordedCosts | undefined)[]> {
+    return [this.#member(region).slowLog.costs?.take(mode)];
   }
 
   async takeUnserved(region: string): Promise<ListenerCounts[]> {

@@ -15,7 +15,8 @@
  * - `sla-report.ts` computes the SLA figures from the same history.
  *
  * `slow-log.ts` stands apart: the APIs report their slow operations to it directly. It also passes every
- * request to `telemetry`, which exports spans and metrics over OTLP if the process has an endpoint.
+ * request to `telemetry`, which exports spans and metrics over OTLP if the process has an endpoint. Its
+ * ledger in `costs` adds up all requests for `orrery report`.
  *
  * Read `monitor.ts` first, then `history.ts`.
  */
@@ -31,6 +32,21 @@ export {
   oneOf,
   primaryAggregation,
 } from './catalogue.ts';
+export { costReportOf } from './costs/combine.ts';
+export {
+  type CostOutcome,
+  type CostPlace,
+  KEYS_PER_REQUEST_MAX,
+  type RecordedCosts,
+} from './costs/cost-ledger.ts';
+export {
+  type CostApi,
+  type CostReport,
+  type OperationCosts,
+  roundedUnits,
+  unitsPerRequest,
+} from './costs/cost-report.ts';
+export { type ReportCell, type ReportTable, reportTables } from './costs/report-tables.ts';
 export { type Documents, Files } from './files.ts';
 export {
   DAY_MS,
@@ -43,12 +59,11 @@ export {
   type TimeSpan,
 } from './history.ts';
 export { type Monitor, type MonitorOptions, openMonitor } from './monitor.ts';
+export { type OperationReport, SHAPE_LENGTH_MAX } from './operation-report.ts';
 export type { LatencyKind, ListenerCounts } from './request-latencies.ts';
 export { namesOf } from './sampler.ts';
 export { containerUsages, slaReport } from './sla-report.ts';
 export {
-  type OperationReport,
-  SHAPE_LENGTH_MAX,
   SLOW_OPERATIONS_MAX,
   SlowLog,
   type SlowOperation,

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { SHAPE_LENGTH_MAX, SLOW_OPERATIONS_MAX, SlowLog } from './slow-log.ts';
+import { SHAPE_LENGTH_MAX } from './operation-report.ts';
+import { SLOW_OPERATIONS_MAX, SlowLog } from './slow-log.ts';
 
 const clock = { nowMs: () => 7 };
 const REPORT = { database: 'd', container: 'c', operation: 'o', shape: '', charge: 1, suggestedIndexes: [] };

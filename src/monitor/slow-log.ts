@@ -1,14 +1,10 @@
 import type { Settings } from '../base/index.ts';
 import type { Runtime } from '../runtime/index.ts';
+import { CostLedger } from './costs/cost-ledger.ts';
+import { cut, NAME_LENGTH_MAX, type OperationReport, SHAPE_LENGTH_MAX } from './operation-report.ts';
 import { RequestLatencies } from './request-latencies.ts';
 import { activeTelemetry } from './telemetry/active-telemetry.ts';
 import type { RequestFacts, TraceCarrier } from './telemetry/telemetry.ts';
-
-/** What an API reports of one request. It names containers and properties, and never a value. */
-export interface OperationReport extends RequestFacts {
-  /** The indexes that would let the request read fewer items, each in its API's own syntax. */
-  readonly suggestedIndexes: readonly string[];
-}
 
 export interface SlowOperation extends OperationReport {
   /** When the operation ended, in Unix milliseconds. */
@@ -17,10 +13,7 @@ export interface SlowOperation extends OperationReport {
 }
 
 export const SLOW_OPERATIONS_MAX = 500;
-/** A longer shape is cut, so an API may stop building it here. */
-export const SHAPE_LENGTH_MAX = 1000;
 const SLOW_MS_DEFAULT = 100;
-const NAME_LENGTH_MAX = 256;
 const SUGGESTIONS_MAX = 4;
 
 /** The duration from which an operation counts as slow. */
@@ -28,16 +21,19 @@ export function slowThresholdMs(settings: Settings | undefined): number {
   return settings?.slowMs ?? SLOW_MS_DEFAULT;
 }
 
-/** The latencies and the latest slow operations of the APIs that one process serves for a region. */
+/** The latencies, costs and latest slow operations of the APIs that one process serves for a region. */
 export class SlowLog {
   readonly #runtime: Pick<Runtime, 'nowMs'>;
   readonly thresholdMs: number;
   readonly latencies: RequestLatencies;
+  /** Absent without `--report`. */
+  readonly costs: CostLedger | undefined;
   readonly #operations: SlowOperation[] = [];
   readonly #trace = activeTelemetry()?.trace;
 
   constructor(runtime: Pick<Runtime, 'nowMs' | 'busyMs'>, settings: Settings | undefined) {
     this.latencies = new RequestLatencies(runtime);
+    this.costs = settings?.report === true ? new CostLedger() : undefined;
     this.#runtime = runtime;
     this.thresholdMs = slowThresholdMs(settings);
   }
@@ -94,9 +90,4 @@ function shortened(facts: RequestFacts): RequestFacts {
 
 function rounded(value: number): number {
   return Math.round(value * 100) / 100;
-}
-
-/** Copies the text, because a slice of a string keeps the whole request in memory. */
-function cut(text: string, lengthMax: number): string {
-  return Buffer.from(text.length > lengthMax ? `${text.slice(0, lengthMax - 1)}…` : text).toString();
 }

@@ -1,5 +1,5 @@
 import type { Directory, RegionEndpoint } from '../account/index.ts';
-import type { ApiNodes } from '../api/protocol/index.ts';
+import type { ApiNodes, RequestFaults } from '../api/protocol/index.ts';
 import type { AccountKeys, ClientOrigin } from '../api/sql/index.ts';
 import type { Logger } from '../base/index.ts';
 import type { UnservedRequests } from '../engine/index.ts';
@@ -22,6 +22,7 @@ export interface LocalRegionOptions
   readonly unserved?: UnservedRequests | undefined;
   /** Shared like `unserved`. */
   readonly slowLog?: SlowLog | undefined;
+  readonly requestFaults?: RequestFaults | undefined;
   /** The engine for the APIs, where the region's own has only one of several shards. */
   readonly route?: (region: Region, onFault: (error: unknown) => void) => Region['engine'];
   readonly runtime: Runtime;

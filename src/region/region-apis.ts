@@ -37,6 +37,7 @@ export interface RegionApisOptions
     | 'onFault'
     | 'warn'
     | 'slowLog'
+    | 'faults'
     | 'spillFolder'
     | 'stageBytesMax'
     | 'nodes'
@@ -253,6 +254,7 @@ export class RegionApis {
       onFault,
       warn: this.#options.warn,
       slowLog,
+      faults: this.#options.faults,
       spillFolder,
       stageBytesMax,
       addresses,

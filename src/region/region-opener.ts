@@ -158,6 +158,7 @@ export class RegionOpener {
       endpoints,
       settings: this.#options.settings,
       slowLog: this.#host.slowLog,
+      faults: this.#options.requestFaults,
       warn: (line: string) => this.#options.logger.warn(line, { region: this.#options.region }),
       onFault: (error: unknown) => {
         if (isOver()) return;

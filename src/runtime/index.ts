@@ -41,7 +41,7 @@ export type {
   RequestSink,
   SecondProtocol,
 } from './http/http.ts';
-export { HttpProxy, isProxied, unproxied } from './http/http-proxy.ts';
+export { droppedResponse, HttpProxy, isProxied, unproxied } from './http/http-proxy.ts';
 export { JsonClient } from './http/json-client.ts';
 export { listenHttp } from './http/node-http.ts';
 export { type PostWebhook, postWebhook } from './http/webhook.ts';

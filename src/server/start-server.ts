@@ -192,6 +192,8 @@ class Server {
     if (seed !== undefined) {
       await this.#withPlainEndpoint(globalPort, tls, handleGlobal, (url) => seed(url, access.keys().primary));
       await awaitConvergence({ runtime, deployment });
+      // The report is about the clients' requests.
+      await Promise.all(deployment.regions.map((region) => deployment.costs(region, 'reset')));
     }
     this.#space.waitsForRoom = true;
     const store = new ServiceFiles(disk, data.path, logger);

@@ -53,6 +53,7 @@ public class Scenarios {
                 case "history" -> Features.history();
                 case "policies" -> Features.policies();
                 case "indexes" -> Features.indexes();
+                case "faults" -> faults();
                 case "outage" -> outage();
                 case "failover" -> failover();
                 default -> throw new IllegalArgumentException(args[1]);
@@ -86,6 +87,31 @@ public class Scenarios {
         } catch (CosmosException error) {
             return error.getStatusCode();
         }
+    }
+
+    static void inject(String effect, String operation, String limit) {
+        var match = "{'container':'%s','region':'%s','operation':'%s'}".formatted(path, FIRST, operation);
+        Suite.ask("fault {'kind':'request','match':%s,'effect':'%s',%s}".formatted(match, effect, limit).replace('\'', '"'));
+    }
+
+    /** In direct mode the client repeats a read after every injected fault. It never repeats a patch whose reply was lost. */
+    static void faults() {
+        var item = Item.of(0);
+        container.createItem(item).block();
+        for (var effect : List.of("throttle", "retry-with", "gone", "unavailable", "timeout", "reset", "lose-reply")) {
+            inject(effect, "read", "'count':1");
+            int expected = isGateway ? Map.of("gone", 410, "timeout", 408).getOrDefault(effect, 200) : 200;
+            Suite.check(statusOf(() -> container.readItem(item.id, item.key(), Item.class).block()), expected);
+        }
+        var increment = CosmosPatchOperations.create().increment("/n", 1);
+        inject("lose-reply", "patch", "'count':1");
+        Suite.check(statusOf(() -> container.patchItem(item.id, item.key(), increment, Item.class).block()), isGateway ? 503 : 408);
+        Suite.ask("quiesce");
+        Suite.check(container.readItem(item.id, item.key(), Item.class).block().getItem().n, 1);
+        inject("unavailable", "read", "'probability':1");
+        var regions = through(FIRST, SECOND).readItem(item.id, item.key(), Item.class).block().getDiagnostics().getContactedRegionNames();
+        Suite.check(regions, Set.of("west us", "north europe"));
+        Suite.ask("quiesce");
     }
 
     static void concurrency() throws Exception {

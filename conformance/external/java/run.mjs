@@ -14,7 +14,16 @@ import {
 import { mavenLibraries } from '../../harness/maven.mjs';
 import { requireProgram } from '../../harness/requirements.mjs';
 
-const MULTI_WRITE = ['concurrency', 'search', 'paging', 'changes', 'processors', 'spring', 'outage'];
+const MULTI_WRITE = [
+  'concurrency',
+  'search',
+  'paging',
+  'changes',
+  'processors',
+  'spring',
+  'faults',
+  'outage',
+];
 const DEPLOYMENTS = {
   default: { options: {}, scenarios: ['first', 'table', 'trust', ...MULTI_WRITE] },
   single: { options: { write: 'single' }, scenarios: ['failover'] },

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { WeightedCache } from '../../base/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
-import { Admission, type ApiContext, RequestSteps } from '../protocol/index.ts';
+import { Admission, type ApiContext, checkStrictly, RequestSteps } from '../protocol/index.ts';
 import { parseCql } from './cql/parse.ts';
 import { CqlError, refuse } from './errors.ts';
 import { compilePlan, type Plan } from './plan/plan.ts';
@@ -77,7 +77,9 @@ export class CqlNode implements Node {
   compile(text: string, keyspace: string | undefined): Plan {
     const statement = parseCql(text);
     const plan = compilePlan(statement, this.catalog, keyspace);
-    if (this.context.strict) checkStrictStatement(statement, plan.table);
+    checkStrictly(this.context, 'cassandra', plan.table?.path, () =>
+      checkStrictStatement(statement, plan.table),
+    );
     plan.source = { kind: statement.kind, text };
     return plan;
   }

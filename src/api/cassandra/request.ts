@@ -61,6 +61,12 @@ export interface QueryOptions {
   readonly nowSeconds?: number | undefined;
 }
 
+/** A partition, by its stored key. */
+export interface PartitionName {
+  readonly table: Table;
+  readonly key: { readonly _pk: string };
+}
+
 export interface Request {
   readonly node: Node;
   readonly session: Session;
@@ -76,6 +82,8 @@ export interface Request {
   charge: number;
   /** The items that were loaded so far. */
   examined: number;
+  /** The partitions that the statement names, once it has been bound. */
+  partitions?: readonly PartitionName[] | undefined;
   /** When the request arrived, by the monotonic clock. */
   readonly arrivedMs: number;
   /** How long it had waited in its socket by then. */

@@ -1,15 +1,23 @@
 /** Adds slow statements to the log of slow operations, with `?` in place of their constants. */
-import { listShape, withShortLists } from '../protocol/index.ts';
+
+import { KEYS_PER_REQUEST_MAX } from '../../monitor/index.ts';
+import { listShape, outcomeOfError, withShortLists } from '../protocol/index.ts';
 import { type Token, Tokens } from './cql/tokens.ts';
 import type { Plan } from './plan/plan.ts';
 import type { Request, Result } from './request.ts';
+import { keyOf } from './statement-subject.ts';
 
 const TOKENS_MAX = 2000;
 /** The shape of a longer statement is not computed: tokenizing it again would hold up other clients. */
 const SHAPED_LENGTH_MAX = 256 * 1024;
 
 /** Times a request on a user's table, and logs it if slow. `result` is undefined if it failed. */
-export function noteIfSlow(request: Request, plans: readonly Plan[], result: Result | undefined): void {
+export function noteIfSlow(
+  request: Request,
+  plans: readonly Plan[],
+  result: Result | undefined,
+  error?: unknown,
+): void {
   const { slowLog, runtime } = request.node.context;
   const durationMs = runtime.monotonicMs() - request.arrivedMs;
   const { table, source, suggestedIndex } = plans[0] ?? {};
@@ -18,7 +26,7 @@ export function noteIfSlow(request: Request, plans: readonly Plan[], result: Res
   // A statement without a charge, such as one that changes the schema, has touched no row.
   if (result !== undefined && request.charge > 0)
     slowLog?.latencies.note(kind, request.queuedMs + durationMs, request.charge);
-  if (!slowLog?.wants(durationMs)) return;
+  if (slowLog === undefined || (slowLog.costs === undefined && !slowLog.wants(durationMs))) return;
   const describe: Parameters<typeof slowLog.report>[1] = () => ({
     api: 'cassandra',
     database: table.path.database,
@@ -31,7 +39,18 @@ export function noteIfSlow(request: Request, plans: readonly Plan[], result: Res
     failed: result === undefined,
     suggestedIndexes: suggestedIndex === undefined ? [] : [suggestedIndex],
   });
-  slowLog.report(durationMs, describe, request.trace);
+  const { partitions = [] } = request;
+  slowLog.costs?.note(describe, {
+    outcome: isUnapplied(result) ? 'conflict' : outcomeOfError(error),
+    keys: partitions.length > KEYS_PER_REQUEST_MAX ? [] : partitions.map(keyOf),
+    revision: request.node.context.engine.account.revision,
+  });
+  if (slowLog.wants(durationMs)) slowLog.report(durationMs, describe, request.trace);
+}
+
+/** Whether the condition of a lightweight transaction has failed. */
+function isUnapplied(result: Result | undefined): boolean {
+  return result?.kind === 'rows' && result.columns[0]?.name === '[applied]' && result.rows[0]?.[0] === false;
 }
 
 /** Shapes are cached, because under overload every run of a prepared statement is slow. */

@@ -82,7 +82,7 @@ export function createGremlinApi(context: ApiContext): ConnectionApi {
         execution.finish(false);
         return result;
       } catch (error) {
-        execution.finish(true);
+        execution.finish(true, error);
         const isForbidden = error instanceof DatabaseError && error.code === 'Forbidden';
         if (isForbidden && statement.isReadOnly && execution.writes)
           throw Object.assign(new StatementWriteError('A read-only request cannot change the graph.'), {

@@ -3,6 +3,7 @@ import { coordinatesOf, isKnownRegion, shownRole } from '../../account/index.ts'
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
+import { isUsedUp } from '../protocol/index.ts';
 import { accountBody } from './account-body.ts';
 import type { Deployment } from './deployment.ts';
 
@@ -92,10 +93,11 @@ export async function topologyBody(deployment: Deployment, allowFaults: boolean)
       })),
     };
   });
+  const active = deployment.faults.list().filter(({ fault }) => fault.kind !== 'request' || !isUsedUp(fault));
   return {
     revision: state.revision,
     account: accountBody(state),
     regions: await Promise.all(regions),
-    faults: allowFaults ? deployment.faults.list().map(({ id, fault }) => ({ id, ...fault })) : null,
+    faults: allowFaults ? active.map(({ id, fault }) => ({ id, ...fault })) : null,
   };
 }

@@ -2,8 +2,9 @@ import type { Directory, RegionRole, ShownRole } from '../../account/index.ts';
 import type { HistogramSnapshot } from '../../base/index.ts';
 import type { ClockSkew, Origin } from '../../causality/index.ts';
 import type { OperationCounts, RegionUsage } from '../../engine/index.ts';
-import type { ListenerCounts, SlowOperation } from '../../monitor/index.ts';
+import type { ListenerCounts, RecordedCosts, SlowOperation } from '../../monitor/index.ts';
 import type { LinkFault } from '../../replication/index.ts';
+import type { RequestFault } from '../protocol/index.ts';
 import type { ItemLoad, LoadOutcome } from './restore-protocol.ts';
 import type { SeedingWatch } from './seeding-watch.ts';
 import type { BackupRequest, StorageStatus } from './storage-protocol.ts';
@@ -46,6 +47,8 @@ export interface Deployment {
   takeUnserved(region: string): Promise<ListenerCounts[]>;
   /** The slow operations that the region's processes list; nothing from one that does not answer. */
   slowOperations(region: string): Promise<readonly SlowOperation[]>;
+  /** The ledger of each of the region's processes; undefined for one that has none or does not answer. */
+  costs(region: string, mode: 'read' | 'reset'): Promise<readonly (RecordedCosts | undefined)[]>;
   /** Describes the disk corruption that keeps a region down, if any. */
   damage(region: string): string | undefined;
 }
@@ -105,7 +108,11 @@ export interface Faults {
   clear(): Promise<void>;
 }
 
-export type Fault = LinkFault | { readonly kind: 'pause'; readonly region: string } | ClockFault;
+export type Fault =
+  | LinkFault
+  | { readonly kind: 'pause'; readonly region: string }
+  | ClockFault
+  | RequestFault;
 
 export type ClockFault =
   /** Sets the region's wall clock ahead by `ms`. */

@@ -1,6 +1,7 @@
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Fault } from './deployment.ts';
+import { readRequestRule } from './request-rule.ts';
 
 const SKEW_MS_MAX = 86_400_000;
 /** Leases tolerate two clocks that drift apart at twice this rate. */
@@ -14,7 +15,8 @@ export function parseFault(body: Json | undefined, regions: readonly string[]): 
   if (!isJsonObject(body)) throw new DatabaseError('BadRequest', 'A fault is a JSON object with a kind.');
   const problems: string[] = [];
   const fields = new Fields(body, regions, problems);
-  const fault = readFault(fields, body.kind);
+  const fault =
+    body.kind === 'request' ? readRequestRule(body, regions, problems) : readFault(fields, body.kind);
   if (problems.length > 0 || fault === undefined) throw new DatabaseError('BadRequest', problems.join('; '));
   return fault;
 }
@@ -100,7 +102,7 @@ class Fields {
 
   unknownKind(): void {
     this.#problems.push(
-      'kind must be one of cut, isolate, delay, duplicate, reorder, throttle, pause, skew, drift',
+      'kind must be one of cut, isolate, delay, duplicate, reorder, throttle, pause, skew, drift, request',
     );
   }
 }

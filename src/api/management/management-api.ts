@@ -2,6 +2,7 @@
 
 import {
   applyCommand,
+  clusterVersionOf,
   hubOf,
   isHiddenDatabase,
   rangesOf,
@@ -13,7 +14,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import { type Monitor, oneOf } from '../../monitor/index.ts';
 import { type HttpHandler, type HttpRequest, type HttpResponse, sleep } from '../../runtime/index.ts';
 import type { RestoreOrders } from '../protocol/index.ts';
-import { accountBody, accountCommands, nameOfOrigin } from './account-body.ts';
+import { accountBody, accountCommands } from './account-body.ts';
 import { type BackupEndpoint, backupRoute } from './backup-route.ts';
 import {
   CONSOLE_FILE_PATH,
@@ -22,7 +23,7 @@ import {
   regionalRequest,
   topologyBody,
 } from './console-routes.ts';
-import type { Deployment, PartitionStatus, RegionStatus } from './deployment.ts';
+import type { Deployment, RegionStatus } from './deployment.ts';
 import { parseFault } from './fault-body.ts';
 import { metricsText, readMetrics } from './metrics-text.ts';
 import {
@@ -46,6 +47,8 @@ import {
   shardRows,
   statuses,
 } from './region-routes.ts';
+import { replicationRow } from './replication-row.ts';
+import { resetReport, showReport } from './report-routes.ts';
 import { backupsBody, orderRestore } from './restore-routes.ts';
 import { addShards } from './shard-routes.ts';
 import { checkFields } from './unknown-fields.ts';
@@ -112,6 +115,8 @@ export const ROUTES: readonly Route[] = [
   { method: 'GET', pattern: /^\/metrics$/, isFault: false, run: metrics },
   monitored('GET', /^\/slas$/, showSlas),
   monitored('GET', /^\/slow$/, listSlow),
+  monitored('GET', /^\/report$/, showReport),
+  monitored('DELETE', /^\/report$/, resetReport),
   monitored('GET', /^\/events$/, listEvents),
   monitored('GET', /^\/alerts$/, listAlerts),
   monitored('GET', /^\/alerts\/([^/]+)$/, showAlert),
@@ -351,39 +356,15 @@ async function metrics(options: ManagementOptions, request: HttpRequest): Promis
   return { status: 200, headers: ['content-type', 'text/plain; version=0.0.4; charset=utf-8'], body };
 }
 
-function replicationRow(
-  deployment: Deployment,
-  status: RegionStatus,
-  partition: PartitionStatus,
-): JsonObject {
-  const { container, pkRangeId, lsn, applied, bytes, siblings, tombstones, conflicts } = partition;
-  return {
-    container,
-    pkRangeId,
-    region: status.region,
-    role: status.role,
-    vector: Object.fromEntries(
-      partition.vector.map(([origin, n]) => [nameOfOrigin(deployment.directory.state, origin), n]),
-    ),
-    lsn,
-    applied,
-    trimmed: partition.trimmed ?? 0,
-    bytes,
-    siblings,
-    tombstones,
-    conflicts,
-    discarded: { ...partition.discarded },
-    lag: partition.lag as unknown as JsonObject,
-    lease: { ...partition.lease },
-  };
-}
-
 async function listFaults({ deployment }: ManagementOptions): Promise<HttpResponse> {
   return json(200, deployment.faults.list().map(({ id, fault }) => ({ id, ...fault })) as unknown as Json);
 }
 
 async function addFault({ deployment }: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
-  return json(200, { id: await deployment.faults.add(parseFault(bodyOf(request), deployment.regions)) });
+  const fault = parseFault(bodyOf(request), deployment.regions);
+  if (fault.kind === 'request' && clusterVersionOf(deployment.directory.state) < 2)
+    throw new DatabaseError('Conflict', 'Faults for single requests need all nodes to be upgraded.');
+  return json(200, { id: await deployment.faults.add(fault) });
 }
 
 async function clearFaults({ deployment }: ManagementOptions): Promise<HttpResponse> {

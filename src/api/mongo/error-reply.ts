@@ -9,6 +9,8 @@ const ENGINE_CODES: Partial<Record<ErrorCode, CodeName>> = {
   WriteForbidden: 'NotWritablePrimary',
   RegionGone: 'ShutdownInProgress',
   ServiceUnavailable: 'HostUnreachable',
+  RegionDown: 'HostUnreachable',
+  ReplicaOutdated: 'HostUnreachable',
   ReadSessionNotAvailable: 'HostUnreachable',
   // Splits, shard moves or leader changes interrupted every attempt before the operation had any effect.
   PartitionKeyRangeGone: 'HostUnreachable',

@@ -32,6 +32,18 @@ export {
   type StatementResult,
   StatementWriteError,
 } from './protocol.ts';
+export {
+  FAULT_APIS,
+  FAULT_EFFECTS,
+  FAULT_OPERATIONS,
+  type FaultOperation,
+  type FaultTarget,
+  isUsedUp,
+  type RequestFault,
+  RequestFaults,
+  type RequestMatch,
+  type RequestRule,
+} from './request-faults.ts';
 export { PartialWriteError, RequestSteps } from './request-steps.ts';
 export {
   parseRestoreTime,
@@ -41,7 +53,14 @@ export {
   type RestoreResult,
 } from './restore-orders.ts';
 export { scanPages } from './scan-pages.ts';
-export { listShape, policyAdditions, withShortLists } from './slow-reports.ts';
+export {
+  listShape,
+  outcomeOfError,
+  outcomeOfStatus,
+  policyAdditions,
+  withShortLists,
+} from './slow-reports.ts';
+export { checkStrictly, refusesStrictly, runsStrictChecks, type StrictContext } from './strict-refusals.ts';
 export { TABLE_LAYOUT } from './table-layout.ts';
 export { tableRequestKind } from './table-request-kind.ts';
 export { TEMPORARY_COLLECTION } from './temporary-collection.ts';

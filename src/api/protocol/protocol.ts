@@ -5,6 +5,7 @@ import type { Engine } from '../../engine/index.ts';
 import type { SlowLog } from '../../monitor/index.ts';
 import type { AcceptConnection, HttpHandler, Runtime, SpillFolder } from '../../runtime/index.ts';
 import type { AccessControl } from './access.ts';
+import type { RequestFaults } from './request-faults.ts';
 
 export type ApiName = 'mongo' | 'cassandra' | 'gremlin' | 'table';
 
@@ -63,6 +64,8 @@ export interface ApiContext {
   readonly shard?: number | undefined;
   /** Absent: no operation is listed as slow. */
   readonly slowLog?: SlowLog | undefined;
+  /** Absent: no injected fault strikes a request. */
+  readonly faults?: RequestFaults | undefined;
   /** Absent: no query may use the disk. */
   readonly spillFolder?: SpillFolder | undefined;
   /** The memory at which a stage of a query spills to disk, in place of the API's own limit. */

@@ -1,5 +1,7 @@
 /** What the APIs share when they report a slow operation. */
 import type { MissingIndexes } from '../../engine/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { CostOutcome } from '../../monitor/index.ts';
 import { SHAPE_LENGTH_MAX } from '../../monitor/index.ts';
 
 /** The shapes of a list's members, with commas. A run of equal shapes shows once, followed by `…`. */
@@ -32,4 +34,14 @@ export function policyAdditions({ paths, composites }: MissingIndexes): string[]
     ...(paths.length === 0 ? [] : [{ includedPaths: paths.map((path) => ({ path })) }]),
     ...composites.map((specs) => ({ compositeIndexes: [specs.map(partOf)] })),
   ].map((addition) => JSON.stringify(addition));
+}
+
+/** How the report counts a request that has ended with this HTTP status. */
+export function outcomeOfStatus(status: number): CostOutcome {
+  if (status === 429) return 'throttled';
+  return status === 409 || status === 412 || status === 449 ? 'conflict' : undefined;
+}
+
+export function outcomeOfError(error: unknown): CostOutcome {
+  return error instanceof DatabaseError ? outcomeOfStatus(error.kind.status) : undefined;
 }

@@ -3,6 +3,8 @@ import type { Settings } from '../../base/index.ts';
 import type { Engine } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { HttpHandler, HttpRefusal, HttpRequest, HttpResponse, Runtime } from '../../runtime/index.ts';
+import { droppedResponse } from '../../runtime/index.ts';
+import type { RequestFaults } from '../protocol/index.ts';
 import { type AccessControl, firewallMessage, withCors } from '../protocol/index.ts';
 import { toJsonText } from './encodings/binary-json.ts';
 import { handleAccessFeed, handleAccessMember } from './handlers/access-handlers.ts';
@@ -20,12 +22,14 @@ import { authorizeByRole } from './handlers/role-authorization.ts';
 import { handleScript, handleScripts } from './handlers/script-handlers.ts';
 import { handleStatement } from './handlers/statement-handler.ts';
 import { checkStrictly } from './handlers/strict-checks.ts';
+import { noteStrictRefusals, previewStrictChecks } from './handlers/strict-report.ts';
 import { ActivityIds } from './http/activity-ids.ts';
 import { type AccountKeys, Authentication, bearerTokenOf } from './http/authentication.ts';
 import type { ClientOrigin, Exchange, Reply, Service } from './http/exchange.ts';
 import { failureResponse, refusalResponse } from './http/failure.ts';
 import { methodNotAllowed } from './http/method.ts';
 import { redirecting } from './http/refusal.ts';
+import { faultTargetOf } from './http/request-subject.ts';
 import { routeOf } from './http/route.ts';
 import { noteIfSlow } from './http/slow-report.ts';
 import { checkSpecialHeaders } from './http/special-headers.ts';
@@ -40,6 +44,7 @@ export interface SqlApiOptions {
   /** Replacements for the resource provider's requests, which may always change definitions. */
   readonly provider?: Pick<Service, 'engine' | 'runStatement'>;
   readonly slowLog?: Service['slowLog'];
+  readonly faults?: RequestFaults | undefined;
   /** Called for a request that `--strict` would refuse because it may give a wrong result. */
   readonly warn?: Service['warn'];
   /** Called on each request. Must return a new object when a key changes, and the same one otherwise. */
@@ -69,7 +74,7 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
   const providerService: Service = { ...service, ...options.provider };
   const authentication = new Authentication(runtime, keys);
   const activityIds = new ActivityIds(runtime);
-  const serve = options.settings?.strict ? dispatchStrictly : dispatch;
+  const { serve, conclude } = stagesOf(options);
 
   const fail = (request: HttpRequest, activityId: string, error: unknown): HttpResponse => {
     if (!(error instanceof DatabaseError)) onFault(error);
@@ -104,20 +109,40 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
       else if (access && token !== undefined && !isProvider)
         verdict = authorizeByRole(exchange, access, token);
       const answer = verdict === undefined ? serve(exchange) : verdict.then(() => serve(exchange));
-      if (!(answer instanceof Promise)) return noteIfSlow(exchange, answer);
+      if (!(answer instanceof Promise)) return conclude(exchange, answer);
       return answer.then(
-        (response) => noteIfSlow(exchange, response),
-        (error: unknown) => noteIfSlow(exchange, fail(request, activityId, error)),
+        (response) => conclude(exchange, response),
+        (error: unknown) => conclude(exchange, fail(request, activityId, error)),
       );
     } catch (error) {
       const response = fail(request, activityId, error);
-      return begun === undefined ? response : noteIfSlow(begun, response);
+      return begun === undefined ? response : conclude(begun, response);
     }
   };
   return {
     handler: withCors(handler, options.settings?.cors ?? []),
     refuse: (status) => refusalResponse(activityIds.next(), status),
   };
+}
+
+/** How an authorized request is served, and what follows once it has its response. */
+function stagesOf({ settings, slowLog, faults, onFault }: SqlApiOptions) {
+  const notesRefusals = !settings?.strict && slowLog?.costs !== undefined;
+  const run = settings?.strict ? dispatchStrictly : dispatch;
+  const serve = (exchange: Exchange): Reply => {
+    if (notesRefusals) previewStrictChecks(exchange);
+    if (!faults?.isActive) return run(exchange);
+    const target = faultTargetOf(exchange);
+    return target === undefined
+      ? run(exchange)
+      : faults.strike(exchange.service, target).then(() => run(exchange));
+  };
+  const conclude = (exchange: Exchange, response: HttpResponse): HttpResponse => {
+    noteIfSlow(exchange, response);
+    if (notesRefusals && response.status < 400) noteStrictRefusals(exchange, onFault);
+    return exchange.isReplyLost ? droppedResponse(exchange.request) : response;
+  };
+  return { serve, conclude };
 }
 
 /** Applies the IP rules and `disableLocalAuth`. Returns the request's bearer token, not yet verified. */

@@ -3,6 +3,7 @@
 import { createHmac } from 'node:crypto';
 import { sameSecret } from '../../base/index.ts';
 import type { ApiContext, ApiKey } from '../protocol/index.ts';
+import { refusesStrictly } from '../protocol/index.ts';
 import { TableError } from './errors.ts';
 import { ALWAYS, type Condition, compareText } from './filter.ts';
 import { FULL_ACCESS, type Grant, readOnly } from './grant.ts';
@@ -33,7 +34,8 @@ const warned = new WeakMap<ApiContext, Set<string>>();
 function checkUnambiguous(context: ApiContext, table: string): void {
   if (!isAmbiguous(context.engine, table)) return;
   const problem = `Several tables differ from '${table}' only in case, so a table SAS`;
-  if (context.strict) throw new TableError('AuthorizationFailure', `${problem} opens none of them.`);
+  if (refusesStrictly(context, 'table', `${problem} is ambiguous`))
+    throw new TableError('AuthorizationFailure', `${problem} opens none of them.`);
   const names = warned.get(context) ?? new Set();
   if (!names.has(table))
     context.warn?.(`${problem} for one opens all. Rename them, or refuse it by --strict.`);

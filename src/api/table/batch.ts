@@ -2,6 +2,7 @@
 
 import type { Item, ItemTransaction } from '../../engine/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
+import { refusesStrictly } from '../protocol/index.ts';
 import { idOf } from './entity.ts';
 import { errorResponse, hasCode, TableError } from './errors.ts';
 import type { Exchange } from './exchange.ts';
@@ -15,7 +16,7 @@ import {
 } from './multipart.ts';
 import { ODataWriter } from './odata-writer.ts';
 import { readEntities } from './reads.ts';
-import { header, readRequest } from './request.ts';
+import { header, readRequest, type TableRequest } from './request.ts';
 import { throughRoleChanges } from './role-changes.ts';
 import { writeScope } from './tables.ts';
 import { decide, readWrite, type Write, writeResponse } from './writes.ts';
@@ -25,13 +26,12 @@ const STRICT_BYTES_MAX = 2 << 20;
 
 export async function runBatch(exchange: Exchange): Promise<HttpResponse> {
   const { http } = exchange.request;
-  if (exchange.context.strict && http.body.length > STRICT_BYTES_MAX)
+  if (
+    http.body.length > STRICT_BYTES_MAX &&
+    refusesStrictly(exchange.context, 'table', 'A transaction of over 2 MiB')
+  )
     throw new TableError('RequestBodyTooLarge', 'A transaction has at most 2 MiB.');
-  const [part, another] = readParts(
-    http.body.toString('latin1'),
-    boundaryOf(header(http, 'content-type')),
-    1,
-  );
+  const [part, another] = partsOf(exchange);
   if (part === undefined || another !== undefined)
     throw new TableError('InvalidInput', 'A batch holds one changeset or one read.');
   const boundary = boundaryOf(part.headers['content-type']);
@@ -44,6 +44,19 @@ export async function runBatch(exchange: Exchange): Promise<HttpResponse> {
   }
   const { type, body } = writeParts(`batchresponse_${exchange.requestId}`, [content]);
   return { status: 202, headers: ['Content-Type', type], body: `${body}\r\n` };
+}
+
+function partsOf({ request: { http } }: Exchange): Part[] {
+  return readParts(http.body.toString('latin1'), boundaryOf(header(http, 'content-type')), 1);
+}
+
+/** The first operation, which names the table and the partition of all. */
+export function firstRequestOf(exchange: Exchange): TableRequest | undefined {
+  const [part] = partsOf(exchange);
+  const boundary = boundaryOf(part?.headers['content-type']);
+  const [first] =
+    part === undefined || boundary === undefined ? [part] : readParts(part.content, boundary, 0);
+  return first && operationOf(exchange, first).request;
 }
 
 function operationOf(batch: Exchange, part: Part): Exchange {
@@ -109,10 +122,12 @@ function checkSameGroup(earlier: Write, { key, exchange }: Write): void {
 }
 
 /** Rethrows transient errors: clients retry only by the status of the whole batch. */
-function failedPart({ requestId }: Exchange, error: unknown, index: number): string {
+function failedPart({ requestId, meter }: Exchange, error: unknown, index: number): string {
   const isPermanent =
     error instanceof TableError ||
     hasCode(error, 'NotFound', 'OwnerNotFound', 'BadRequest', 'Conflict', 'RequestEntityTooLarge');
   if (!isPermanent) throw error;
-  return embedResponse(errorResponse(error, requestId, `${index}:`), index + 1);
+  const response = errorResponse(error, requestId, `${index}:`);
+  meter.failedStatus = response.status;
+  return embedResponse(response, index + 1);
 }

@@ -63,6 +63,12 @@ export function readProperties(json: JsonObject, body: Buffer, strict: boolean):
   return properties;
 }
 
+/** Of an entity that is valid without `--strict`: throws if that flag would refuse it. */
+export function checkStrictEntity({ partitionKey, rowKey }: EntityKey, json: JsonObject): void {
+  checkKey(partitionKey, rowKey, true);
+  for (const name in json) if (json[name] !== null && RESERVED_BY_SERVICE.test(name)) checkName(name, true);
+}
+
 function checkName(name: string, strict: boolean): void {
   if (name.length > NAME_LENGTH_MAX) throw new TableError('PropertyNameTooLong');
   if (!NAME.test(name) || (strict && RESERVED_BY_SERVICE.test(name)))

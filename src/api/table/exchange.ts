@@ -25,6 +25,10 @@ export interface Meter {
   charge: number;
   /** The table of a transaction. */
   table?: string;
+  /** The status of the request's error, or of the failed operation of a transaction. */
+  failedStatus?: number;
+  /** Of a write. */
+  partitionKey?: string;
   /** Of a read: its filter, and the entities that were loaded and returned. */
   condition?: Condition;
   examined?: number;

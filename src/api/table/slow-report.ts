@@ -1,14 +1,16 @@
 /** Reports a slow request on entities. */
 import { type OperationReport, SHAPE_LENGTH_MAX } from '../../monitor/index.ts';
-import { type ApiContext, policyAdditions, TABLE_LAYOUT } from '../protocol/index.ts';
+import { type ApiContext, outcomeOfStatus, policyAdditions, TABLE_LAYOUT } from '../protocol/index.ts';
 import type { Meter } from './exchange.ts';
 import type { Condition } from './filter.ts';
 import { indexFilter } from './index-filter.ts';
 import type { TableRequest } from './request.ts';
+import { fixedPartitionOf } from './request-subject.ts';
 import { pathOf } from './tables.ts';
 
 /** A statement of the console has no HTTP request of this API. */
-type Reported = Pick<TableRequest, 'method' | 'resource' | 'table'> & Partial<Pick<TableRequest, 'http'>>;
+type Reported = Pick<TableRequest, 'method' | 'resource' | 'table'> &
+  Partial<Pick<TableRequest, 'http' | 'key'>>;
 
 const ENTITY_OPERATIONS: Readonly<Record<string, string>> = {
   GET: 'read',
@@ -24,9 +26,19 @@ export function noteIfSlow(context: ApiContext, request: Reported, meter: Meter,
   if (slowLog === undefined || !['entity', 'entities', 'batch'].includes(request.resource)) return;
   const kind = request.method !== 'GET' ? 'write' : request.resource === 'entity' ? 'read' : 'query';
   if (!failed) slowLog.latencies.note(kind, (meter.queuedMs ?? 0) + durationMs, meter.charge);
-  if (!slowLog.wants(durationMs)) return;
   const describe = (isSlow: boolean) => ({ ...reportOf(context, request, meter, isSlow), failed });
-  slowLog.report(durationMs, describe, request.http?.headers);
+  if (slowLog.costs !== undefined) {
+    const key =
+      request.key?.partitionKey ??
+      meter.partitionKey ??
+      (meter.condition && fixedPartitionOf(meter.condition));
+    slowLog.costs.note(describe, {
+      outcome: outcomeOfStatus(meter.failedStatus ?? 200),
+      keys: key === undefined ? [] : [[key]],
+      revision: context.engine.account.revision,
+    });
+  }
+  if (slowLog.wants(durationMs)) slowLog.report(durationMs, describe, request.http?.headers);
 }
 
 function reportOf(
@@ -46,7 +58,7 @@ function reportOf(
       ? policyAdditions(engine.resources.missingIndexes(pathOf(table), indexFilter(condition)))
       : [];
   // The keys are the only index that the Table API itself defines.
-  if (filter && !fixesPartition(condition) && (examined ?? 0) > 2 * (returned + 1))
+  if (filter && fixedPartitionOf(condition) === undefined && (examined ?? 0) > 2 * (returned + 1))
     suggestedIndexes.push('PartitionKey eq ?');
   return {
     api: 'table',
@@ -59,11 +71,6 @@ function reportOf(
     itemsReturned: returned,
     suggestedIndexes,
   };
-}
-
-function fixesPartition(condition: Condition): boolean {
-  if (condition.kind === 'compare') return condition.name === 'PartitionKey' && condition.operator === 'eq';
-  return condition.kind === 'and' && condition.terms.some(fixesPartition);
 }
 
 function conditionShape(condition: Condition): string {

@@ -1,4 +1,5 @@
 import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
+import { droppedResponse } from '../../runtime/index.ts';
 import { type ApiContext, type HttpApi, withCors } from '../protocol/index.ts';
 import { authenticate } from './authentication.ts';
 import { runBatch } from './batch.ts';
@@ -7,6 +8,7 @@ import type { Exchange, Meter } from './exchange.ts';
 import { ODataWriter } from './odata-writer.ts';
 import { readEntities } from './reads.ts';
 import { header, readRequest } from './request.ts';
+import { faultTargetOf } from './request-subject.ts';
 import { noteIfSlow } from './slow-report.ts';
 import { runStatement } from './statement.ts';
 import { createTable, deleteTable, listTables, readTable } from './tables.ts';
@@ -30,6 +32,7 @@ async function handle(context: ApiContext, http: HttpRequest): Promise<HttpRespo
   const meter: Meter = { arrivedMs: context.runtime.monotonicMs(), queuedMs, charge: 0 };
   let exchange: Exchange | undefined;
   let response: HttpResponse;
+  let isReplyLost = false;
   try {
     const request = readRequest(http);
     const authenticated = authenticate(context, request);
@@ -41,12 +44,22 @@ async function handle(context: ApiContext, http: HttpRequest): Promise<HttpRespo
       );
     const writer = new ODataWriter(request, request, context.engine.account.id);
     exchange = { context, request, requestId, grant, writer, meter };
+    const target = context.faults?.isActive ? faultTargetOf(exchange) : undefined;
+    if (target !== undefined) {
+      if (request.resource === 'batch') meter.table = target.containers[0]?.container ?? '';
+      const loseReply = (): void => {
+        isReplyLost = true;
+      };
+      await context.faults?.strike(context, { ...target, loseReply });
+    }
     response = await dispatch(exchange);
   } catch (error) {
     if (!isExpected(error)) context.onFault(error);
     response = errorResponse(error, requestId);
+    meter.failedStatus = response.status;
   }
   if (exchange !== undefined) noteIfSlow(context, exchange.request, meter, response.status >= 400);
+  if (isReplyLost) return droppedResponse(http);
   const headers = [...response.headers, 'x-ms-request-id', requestId, 'x-ms-version', SERVICE_VERSION];
   headers.push('x-ms-request-charge', String(Math.round(meter.charge * 100) / 100));
   const clientId = header(http, 'x-ms-client-request-id') ?? '';

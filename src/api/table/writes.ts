@@ -4,9 +4,10 @@ import { type AccountState, clusterVersionOf } from '../../account/index.ts';
 import type { Change, Item, ModifyTarget } from '../../engine/index.ts';
 import { etagWithin, ownTtl, programOfMerge } from '../../resource/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
+import { checkStrictly } from '../protocol/index.ts';
 import { isEdmValue } from './edm.ts';
 import { Entity, type EntityKey, entityEtag, idOf, itemBody, type Properties, storedName } from './entity.ts';
-import { checkKey, PROPERTIES_MAX, readProperties } from './entity-reader.ts';
+import { checkKey, checkStrictEntity, PROPERTIES_MAX, readProperties } from './entity-reader.ts';
 import { TableError } from './errors.ts';
 import type { Exchange } from './exchange.ts';
 import { numberOf } from './filter.ts';
@@ -14,7 +15,7 @@ import { authorizeEntities } from './grant.ts';
 import { entityLink } from './odata-writer.ts';
 import { header, readJsonBody } from './request.ts';
 import { throughRoleChanges } from './role-changes.ts';
-import { writeScope } from './tables.ts';
+import { pathOf, writeScope } from './tables.ts';
 
 export interface Write {
   readonly exchange: Exchange;
@@ -46,7 +47,11 @@ export function readWrite(exchange: Exchange): Write {
   const key = checkKey(partitionKey, rowKey, context.strict);
   const isUpsert = kind !== 'insert' && ifMatch === undefined;
   authorizeEntities(grant, isUpsert ? 'upsert' : ACTIONS[kind], request.table, key);
-  return { exchange, kind, key, ifMatch, properties: readProperties(json, http.body, context.strict) };
+  const properties = readProperties(json, http.body, context.strict);
+  if (!context.strict)
+    checkStrictly(context, 'table', pathOf(request.table), () => checkStrictEntity(key, json));
+  exchange.meter.partitionKey = key.partitionKey;
+  return { exchange, kind, key, ifMatch, properties };
 }
 
 /** The item's own `ttl`, if the write sets the entity's. A value that is no time to live removes it. */

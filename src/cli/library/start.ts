@@ -39,7 +39,13 @@ export async function start(options: StartOptions = {}): Promise<Orrery> {
     quiesce,
     async fault(fault) {
       const { id } = (await manage('POST', '/faults', fault)) as { id: string };
-      return { id, heal: async () => void (await manage('DELETE', `/faults/${id}`)) };
+      const hits = async () => {
+        const faults = (await manage('GET', '/faults')) as { id: string; hits?: number }[];
+        const listed = faults.find((one) => one.id === id);
+        if (listed === undefined) throw new CommandError(`orrery: ${id} has been healed`);
+        return listed.hits ?? 0;
+      };
+      return { id, hits, heal: async () => void (await manage('DELETE', `/faults/${id}`)) };
     },
     async reset() {
       const { resetToSeed } = await import('../data/seed.ts');

@@ -47,7 +47,36 @@ export type Fault =
   | { kind: 'cut'; from: string; to: string; direction?: 'both' | 'one' }
   | { kind: 'delay'; from: string; to: string; ms: number; jitterMs?: number }
   | { kind: 'duplicate' | 'reorder'; from: string; to: string; probability: number }
-  | { kind: 'throttle'; from: string; to: string; entriesPerSecond: number };
+  | { kind: 'throttle'; from: string; to: string; entriesPerSecond: number }
+  | (RequestFault & ({ count: number } | { probability: number }));
+
+/** A fault for single requests. */
+export interface RequestFault {
+  kind: 'request';
+  match?: {
+    api?: 'nosql' | 'mongo' | 'cassandra' | 'gremlin' | 'table';
+    region?: string;
+    /** `DATABASE/CONTAINER` */
+    container?: string;
+    operation?:
+      | 'read'
+      | 'query'
+      | 'change-feed'
+      | 'write'
+      | 'create'
+      | 'replace'
+      | 'upsert'
+      | 'patch'
+      | 'delete'
+      | 'batch'
+      | 'execute'
+      | 'commit';
+    partitionKey?: string | number | boolean | null | readonly (string | number | boolean | null)[];
+  };
+  effect: 'throttle' | 'retry-with' | 'gone' | 'unavailable' | 'timeout' | 'delay' | 'reset' | 'lose-reply';
+  /** The length of a delay, or the time after which a throttled client may retry. */
+  ms?: number;
+}
 
 /** A running server. */
 export interface Orrery {
@@ -62,8 +91,8 @@ export interface Orrery {
   readonly resourceId: string;
   /** The path of the certificate that HTTPS clients have to trust. */
   readonly certificate: string;
-  /** Injects a fault, which lasts until it is healed. */
-  fault(fault: Fault): Promise<{ readonly id: string; heal(): Promise<void> }>;
+  /** Injects a fault, which lasts until it is healed. `hits` counts the requests that a rule has struck. */
+  fault(fault: Fault): Promise<{ readonly id: string; hits(): Promise<number>; heal(): Promise<void> }>;
   /** Heals all faults and waits until the regions have converged; rejects after 30 s unless told. */
   quiesce(options?: { timeoutMs?: number }): Promise<void>;
   /** Heals all faults, deletes all databases and loads the seed again. */

@@ -157,6 +157,10 @@ export class AccountTerm {
     return { revision: this.directory.state.revision, faults: this.#deployment.faults.plan };
   }
 
+  claimFault(id: string): boolean {
+    return this.#deployment.faults.claim(id);
+  }
+
   /** Call it at most once, and close the result before the log. */
   openControlPlane(documents: Documents): Promise<ControlPlane> {
     const { directory, access } = this;

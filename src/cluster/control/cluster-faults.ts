@@ -51,6 +51,14 @@ export class ClusterFaults implements Faults {
     return this.#publish(await this.#registry.clear());
   }
 
+  /** See `NodeCalls.claimFault`. Heartbeats carry the count, so that it outlasts a coordinator. */
+  claim(id: string): boolean {
+    const outcome = this.#registry.claim(id);
+    if (outcome === 'last') void this.#publish(undefined);
+    else if (outcome === 'counted') this.#revise();
+    return outcome !== 'refused';
+  }
+
   /** The region has left the account. */
   async forget(region: string): Promise<void> {
     if (this.#plan.faults.length + this.#killed.size === 0) return;
@@ -86,10 +94,14 @@ export class ClusterFaults implements Faults {
       throw new DatabaseError('Conflict', `The node ${closed.address} runs without --allow-faults.`);
   }
 
-  async #publish<T>(result: T): Promise<T> {
-    const { members, peers, supervisor } = this.#options;
+  #revise(): void {
     const { author, version } = this.#plan;
     this.#plan = { author, version: version + 1, faults: this.list(), killed: [...this.#killed] };
+  }
+
+  async #publish<T>(result: T): Promise<T> {
+    const { members, peers, supervisor } = this.#options;
+    this.#revise();
     const apply = ({ address }: Member) => peers.call(address, 'applyFaults', this.#plan);
     await (supervisor?.spread() ?? Promise.allSettled(members.live().map(apply)));
     return result;

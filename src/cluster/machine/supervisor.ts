@@ -78,7 +78,7 @@ export class Supervisor implements LiveMembers {
     const { address } = this.#listener;
     const report: NodeHandlers['report'] = ({ ticket, outcome }) => this.#starting.get(ticket)?.(outcome);
     await this.#network.listen(`${address}/${CALLS_SERVICE}`, (channel) => {
-      serveCalls(runtime, channel, { report });
+      serveCalls(runtime, channel, { report, claimFault: (id) => this.faults.claim(id) });
     });
     await this.#network.listen(`${address}/${DIRECTORY_SERVICE}`, (channel) => {
       serveDirectory(directory, channel);

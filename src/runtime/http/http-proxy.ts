@@ -11,6 +11,8 @@ import { KEEP_ALIVE_MS } from './http-response-writer.ts';
 const TLS_HEADER = 'sec-orrery-tls';
 /** Marks every request of a proxy. */
 const PROXY_HEADER = 'sec-orrery-proxy';
+/** Marks a response in place of which the proxy must drop its client's connection. */
+const DROP_HEADER = 'orrery-drop';
 const RESPONSE_HEADER_BYTES_MAX = 16 << 20;
 /** Headers that describe one connection or its framing: each hop writes its own. */
 const PER_HOP = new Set([
@@ -39,7 +41,7 @@ export class HttpProxy {
     const connection = { ...to, agent: this.#agent, maxHeaderSize: RESPONSE_HEADER_BYTES_MAX };
     return new Promise((resolve, reject) => {
       sendRequest({ ...connection, method, path, headers, setHost: false })
-        .on('response', (message) => resolve(readResponse(message)))
+        .on('response', (message) => resolve(readResponse(request, message)))
         .on('error', reject)
         .end(body);
     });
@@ -64,9 +66,15 @@ export function isProxied({ headers, peer = '' }: HttpRequest): boolean {
   return isLoopback(peer) || isOwnAddress(peer);
 }
 
-async function readResponse(message: IncomingMessage): Promise<HttpResponse> {
+/** Closes the client's connection in place of a response, also if a proxy holds that connection. */
+export function droppedResponse(request: HttpRequest): HttpResponse {
+  return { status: 503, headers: [DROP_HEADER, '1'], body: undefined, isDropped: !isProxied(request) };
+}
+
+async function readResponse(request: HttpRequest, message: IncomingMessage): Promise<HttpResponse> {
   const chunks: Buffer[] = [];
   for await (const chunk of message) chunks.push(chunk);
+  if (message.headers[DROP_HEADER] !== undefined) return droppedResponse(request);
   const headers = Object.entries(message.headers)
     .filter(([name]) => !PER_HOP.has(name) && name !== 'date')
     .flatMap(([name, value]) => [name, String(value)]);

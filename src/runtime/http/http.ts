@@ -28,6 +28,8 @@ export interface HttpResponse {
   readonly onSent?: () => void;
   /** Closes the connection after this response, and announces that in the response. */
   readonly isLast?: boolean;
+  /** Closes the connection at once, and sends nothing; see `droppedResponse`. */
+  readonly isDropped?: boolean;
 }
 
 /** Never rejects: failures are returned as error responses. */

@@ -293,6 +293,10 @@ class NodeHttpListener {
   }
 
   #send(response: ServerResponse, answer: HttpResponse, last: boolean): void {
+    if (answer.isDropped === true) {
+      response.req.socket.destroy();
+      return;
+    }
     const { status, body } = answer;
     const ends = last || answer.isLast === true || this.#closing !== undefined;
     if (!ends) this.#pipelines.get(response.req.socket)?.finish();

@@ -201,6 +201,7 @@ class PlainConnection {
     const socket = this.#socket;
     this.#isAnswering = false;
     this.#sweeps = 0;
+    if (answer.isDropped === true) this.cut();
     if (!socket.writable) return;
     if (answer.isLast === true) this.#isClosing = true;
     const { writer } = this.#commons;

@@ -35,7 +35,8 @@ interface GateOptions extends SignInOptions, Pick<ProviderOptions, 'audit' | 'au
 const PROVIDER_PATH = /^\/+(subscriptions|providers|tenants)(\/|$)/i;
 const PROBE_PATH = /^\/(healthz|readyz)$/;
 /** Responses that can hold a key, a webhook's secret or parts of an earlier request. */
-const CONFIDENTIAL_PATH = /^\/(apis|alerts|audit|slow)(\/|$)/;
+const CONFIDENTIAL_PATH = /^\/(apis|alerts|audit|slow|report)(\/|$)/;
+const REPORT_PATH = /(^|\/management)\/+report\/*$/i;
 const WEBHOOK_PATH = /\/(alerts|actionGroups)(\/|$)/i;
 
 /** Wraps the management API. The handler never rejects, and asks no credential of a `known` caller. */
@@ -56,6 +57,7 @@ export function withSignIn(
         caller = known ?? (await admit(options, request, path));
         response = await dispatch(options, request, path, caller);
         if (!caller.rights.includes('write')) response = withoutWebhooks(request, response);
+        if (!caller.rights.includes('readOnlyKeys')) response = withoutPartitionKeys(request, response);
       }
     } catch (error) {
       response = refusal(error, request, root);
@@ -176,6 +178,15 @@ function withoutWebhooks(request: HttpRequest, response: HttpResponse): HttpResp
     if (name === 'webhooks' && Array.isArray(value)) return value.map(() => '(hidden)');
     return name === 'url' || name === 'serviceUri' ? '(hidden)' : value;
   };
+  return { ...response, body: JSON.stringify(JSON.parse(String(response.body), hide)) };
+}
+
+/** Partition keys are data. A caller who may read the account's keys could read them anyway. */
+function withoutPartitionKeys(request: HttpRequest, response: HttpResponse): HttpResponse {
+  if (response.status !== 200 || isData(request) || !REPORT_PATH.test(unescapePath(pathOf(request))))
+    return response;
+  const hide = (name: string, value: Json): Json =>
+    name === 'partitionKey' && typeof value === 'string' ? '(hidden)' : value;
   return { ...response, body: JSON.stringify(JSON.parse(String(response.body), hide)) };
 }
 

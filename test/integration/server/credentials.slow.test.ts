@@ -175,6 +175,13 @@ async function wrongManagementResults(rights, request) {
   return wrong;
 }
 
+test('the report hides partition keys from a caller who may not read the keys of the account', async () => {
+  for (const _ of [1, 2]) await sql(KEY, `GET ${C}/docs/x`);
+  const keyShownTo = async (token) => (await manage('GET /report', { token })).json().hotKeys[0].partitionKey;
+  expect(await keyShownTo(keys.primaryReadonlyMasterKey)).toBe('"x"');
+  expect(await keyShownTo(await jwt({ roles: ['Operator'] }))).toBe('(hidden)');
+});
+
 test.each([
   ['the primary key', () => KEY, OWNER, ALL],
   ['the secondary key', () => keys.secondaryMasterKey, OWNER, ALL],

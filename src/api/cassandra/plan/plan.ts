@@ -1,8 +1,9 @@
 /** Compiles a statement against the schema. */
 
+import { checkStrictly } from '../../protocol/index.ts';
 import type { Batch, BatchType, CqlStatement } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
-import { type ColumnSpec, type Request, type Result, VOID } from '../request.ts';
+import { type ColumnSpec, type PartitionName, type Request, type Result, VOID } from '../request.ts';
 import { commitMutations, type Mutation } from '../rows/mutations.ts';
 import { acrossTruncations, truncate } from '../rows/truncation.ts';
 import { type Catalog, checkModifiable, qualifyingKeyspace } from '../schema/catalog.ts';
@@ -31,6 +32,8 @@ export interface Plan {
   readonly suggestedIndex?: string | undefined;
   /** Present if the statement can be part of a batch. */
   readonly mutations?: (request: Request) => Mutation[];
+  /** The partitions that a SELECT or a BATCH names. */
+  readonly partitions?: (request: Request) => readonly PartitionName[];
   run(request: Request): Promise<Result>;
 }
 
@@ -116,6 +119,7 @@ function compileBatch(
   return {
     variables,
     table: statements[0] && catalog.table(statements[0].table, keyspace),
+    partitions: (request) => parts.flatMap((part) => part.mutations(request)),
     run: (request) =>
       runBatch(
         request,
@@ -142,6 +146,8 @@ export function runBatch(
   if (type === 'counter' && hasOthers) refuse('Cannot include non-counter statement in a counter batch');
   if (type === 'logged' && hasCounters) refuse('Cannot include a counter statement in a logged batch');
   if (hasCounters && hasOthers) refuse('Counter and non-counter mutations cannot exist in the same batch');
-  if (request.node.context.strict) checkStrictBatch(type, mutations);
+  checkStrictly(request.node.context, 'cassandra', mutations[0]?.table.path, () =>
+    checkStrictBatch(type, mutations),
+  );
   return commitMutations(request, mutations, type);
 }

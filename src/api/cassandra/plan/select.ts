@@ -7,7 +7,7 @@ import type { Json } from '../../../base/index.ts';
 import type { Select, Term } from '../cql/syntax.ts';
 import { termText } from '../cql/term-text.ts';
 import { refuse } from '../errors.ts';
-import type { Request, Rows } from '../request.ts';
+import type { PartitionName, Request, Rows } from '../request.ts';
 import { readCovered } from '../rows/covered-reader.ts';
 import { rowIdOf, STATIC_ID } from '../rows/keys.ts';
 import type { Screen, Verdict } from '../rows/read-options.ts';
@@ -77,11 +77,11 @@ export function compileSelect(select: Select, scope: Scope) {
   };
   const run = (request: Request): Promise<Rows> => {
     const access = bindAccess(request);
-    const transcoder = request.options.needsValues ? undefined : compiled;
+    request.partitions = partitionsOf(table, access);
     const rules = {
       selection,
       groupKey,
-      transcoder,
+      transcoder: request.options.needsValues ? undefined : compiled,
       limit: limit(request),
       partitionLimit: partitionLimit(request),
     };
@@ -100,11 +100,16 @@ export function compileSelect(select: Select, scope: Scope) {
     columns: selection.specs,
     routing: routingMarkers(where),
     suggestedIndex: suggestedIndex(table, where),
+    partitions: (request: Request) => partitionsOf(table, bindAccess(request)),
     run:
       table.tokens === 'derived' && !where.partition
         ? withEarlierScans(select, scope, run)
         : sharingSchemaReads(select, table, run),
   };
+}
+
+function partitionsOf(table: Table, { partitions = [] }: BoundAccess): PartitionName[] {
+  return partitions.map((_pk) => ({ table, key: { _pk } }));
 }
 
 /**

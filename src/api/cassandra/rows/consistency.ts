@@ -1,5 +1,6 @@
 /** Maps CQL consistency levels to the account's. */
 import type { RequestContext } from '../../../engine/index.ts';
+import { refusesStrictly } from '../../protocol/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
 
@@ -7,12 +8,8 @@ export function readContextOf({ node, options: { consistency } }: Request): Requ
   if (consistency === undefined) return {};
   if (consistency === 'ONE' || consistency === 'LOCAL_ONE') return { consistency: 'Eventual' };
   if (consistency === 'ANY') refuse('ANY ConsistencyLevel is only supported for writes');
-  const {
-    engine: { account },
-    strict,
-  } = node.context;
-  if (strict && account.consistency.level !== 'Strong')
-    refuse(`Reads at ${consistency} need an account with Strong consistency`);
+  if (node.context.engine.account.consistency.level !== 'Strong')
+    refuseIfStrict(node, `Reads at ${consistency} need an account with Strong consistency`);
   return consistency.endsWith('SERIAL') ? { isSerial: true } : {};
 }
 
@@ -20,7 +17,14 @@ export function checkWriteLevel({ node, options }: Request, isConditional: boole
   if (options.consistency?.endsWith('SERIAL'))
     refuse(`${options.consistency} is not supported as the consistency level of a write`);
   if (!isConditional) return;
-  const { engine, strict } = node.context;
-  if (strict && engine.account.multipleWriteRegions && engine.account.regions.length > 1)
-    refuse('Lightweight transactions are not supported on accounts with multiple write regions');
+  const { account } = node.context.engine;
+  if (account.multipleWriteRegions && account.regions.length > 1)
+    refuseIfStrict(
+      node,
+      'Lightweight transactions are not supported on accounts with multiple write regions',
+    );
+}
+
+function refuseIfStrict({ context }: Request['node'], reason: string): void {
+  if (refusesStrictly(context, 'cassandra', reason)) refuse(reason);
 }

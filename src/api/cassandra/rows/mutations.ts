@@ -64,6 +64,7 @@ export async function commitMutations(
 ): Promise<Result> {
   const isConditional = mutations.some(({ condition }) => condition);
   checkWriteLevel(request, isConditional);
+  request.partitions = mutations;
   const groups = groupBy(mutations, partitionOf);
   if (isConditional && groups.length > 1)
     refuse('Batch with conditions cannot span multiple partitions or tables');

@@ -10,6 +10,7 @@ import { type Plan, runBatch } from '../plan/plan.ts';
 import { releaseOf } from '../release.ts';
 import type { Request, Result, Session } from '../request.ts';
 import { noteIfSlow } from '../slow-report.ts';
+import { type BoundStatement, faultTargetOf } from '../statement-subject.ts';
 import type { Reader, Writer } from '../types/bytes.ts';
 import {
   bindValues,
@@ -215,9 +216,10 @@ export class Conversation {
     // outcome.
     const known = metadataId &&
       plan.columns && { id: metadataId, isSkipped: parameters.skipsMetadata === true };
-    return resultOf(request, [plan], plan.run(request), (out, result) =>
-      writeResult(out, result, version, known),
-    );
+    const running = request.node.context.faults?.isActive
+      ? strike(request, [{ plan, values: request.values }], attempt).then(() => plan.run(request))
+      : plan.run(request);
+    return resultOf(request, [plan], running, (out, result) => writeResult(out, result, version, known));
   }
 
   #batch({ version, body, attempt, trace }: Message): Promise<Response> {
@@ -238,15 +240,19 @@ export class Conversation {
     if (trace !== undefined) request.trace = trace;
     attempt.consistency = request.options.consistency;
     attempt.writeType = 'UNLOGGED_BATCH';
-    const running = runBatch(
-      request,
-      type,
-      statements.map(
-        ({ mutations, values }) =>
-          () =>
-            mutations({ ...request, values }),
-      ),
-    );
+    const run = () =>
+      runBatch(
+        request,
+        type,
+        statements.map(
+          ({ mutations, values }) =>
+            () =>
+              mutations({ ...request, values }),
+        ),
+      );
+    const running = request.node.context.faults?.isActive
+      ? strike(request, statements, attempt).then(run)
+      : run();
     const plans = statements.map(({ plan }) => plan);
     return resultOf(request, plans, running, (out, result) => writeResult(out, result, version));
   }
@@ -255,6 +261,20 @@ export class Conversation {
 /** The id of a prepared statement, or the text of another. */
 function readSource(body: Reader, isPrepared: boolean): Buffer | string {
   return isPrepared ? body.raw(body.short()) : readStatement(body);
+}
+
+/** Lets an injected fault strike the request. */
+async function strike(
+  request: Request,
+  statements: readonly BoundStatement[],
+  attempt: Attempt,
+): Promise<void> {
+  const { context } = request.node;
+  const target = faultTargetOf(request, statements, attempt.writeType === 'UNLOGGED_BATCH');
+  const loseReply = (): void => {
+    attempt.isReplyLost = true;
+  };
+  if (target !== undefined) await context.faults?.strike(context, { ...target, loseReply });
 }
 
 function resultOf(
@@ -269,7 +289,7 @@ function resultOf(
       return { opcode: OPCODES.result, charge: request.charge, write: (out) => write(out, result) };
     },
     (error: unknown) => {
-      noteIfSlow(request, plans, undefined);
+      noteIfSlow(request, plans, undefined, error);
       if (!request.steps.hasEffect || error instanceof CqlError || error instanceof DatabaseError)
         throw error;
       // Report a timeout: the request may have written, and drivers would repeat it after a server error.

@@ -146,6 +146,10 @@ export class CqlConnection implements ConnectionHandler {
   /** After a bad header or segment the next frame cannot be found, so the connection ends. */
   #abort(error: CqlError): undefined {
     void this.#sendError(this.#input.stream, error, { consistency: undefined, writeType: undefined });
+    this.#close();
+  }
+
+  #close(): undefined {
     this.#isClosed = true;
     this.#output.flush();
     this.#connection.close();
@@ -159,7 +163,7 @@ export class CqlConnection implements ConnectionHandler {
     const attempt: Attempt = { consistency: undefined, writeType: undefined };
     this.#inFlight.count++;
     let bytes = 0;
-    let written: Promise<void>;
+    let written: Promise<void> | undefined;
     try {
       const body = new Reader(this.#bodyOf(frame, flags, version));
       bytes = body.remaining;
@@ -168,10 +172,11 @@ export class CqlConnection implements ConnectionHandler {
       if (opcode === OPCODES.register && this.#conversation.isAuthenticated) this.#noteRegister();
       const response = await this.#conversation.respond({ opcode, version, body, attempt, trace });
       if (response.opcode === OPCODES.authSuccess) this.#connection.signIn?.();
-      written = this.#send(stream, response);
+      written = attempt.isReplyLost ? this.#close() : this.#send(stream, response);
       if (response.opcode === OPCODES.authenticate && version >= SEGMENTED_VERSION) this.#sendSegments();
     } catch (error) {
-      written = this.#sendError(stream, toCqlError(error, attempt, this.#node.context), attempt);
+      const failure = toCqlError(error, attempt, this.#node.context);
+      written = attempt.isReplyLost ? this.#close() : this.#sendError(stream, failure, attempt);
     }
     // This await always yields, so that a series of bad frames cannot recurse through `#serveBuffered`.
     await written;

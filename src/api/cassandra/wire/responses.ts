@@ -140,6 +140,8 @@ export interface Attempt {
   consistency: QueryOptions['consistency'];
   /** Undefined for a read. */
   writeType: 'SIMPLE' | 'UNLOGGED_BATCH' | undefined;
+  /** An injected fault closes the connection in place of the response. */
+  isReplyLost?: true;
 }
 
 /** Maps any error to the protocol's. An unexpected error is also reported to `context.onFault`. */

@@ -20,6 +20,7 @@ import type { Change, Item, ItemResult, ResultHead } from '../../../engine/index
 import { DatabaseError } from '../../../errors/index.ts';
 import { checkItemId, MODEL_ID_BYTES_MAX, type PathEdit } from '../../../resource/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
+import { refusesStrictly } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { TypedNumber } from '../language/typed-number.ts';
 import { Edge, type Element, elementKey, isScalar, stringOf, Vertex } from '../language/values.ts';
@@ -135,7 +136,8 @@ export class GraphWriter {
     }
     for (const assignment of all) if (!isIdentity(assignment)) this.editor.assign(item, assignment);
     const partitionKey = layout.partitionKeyOf(item);
-    if (this.#context.strict && !ends && !layout.definition.systemKey && partitionKey.includes(undefined))
+    const lacksKey = !ends && !layout.definition.systemKey && partitionKey.includes(undefined);
+    if (lacksKey && refusesStrictly(this.#context, 'gremlin', 'A vertex without a partition key value', path))
       fail('runtime', "Cannot add a vertex where the partition key property has value 'null'.");
     checkItemId(item.id, MODEL_ID_BYTES_MAX);
     const body = this.#encode(item);

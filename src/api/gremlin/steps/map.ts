@@ -1,4 +1,6 @@
 /** Steps that turn each value into other values. */
+
+import { refusesStrictly } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import type { Layout } from '../graph/layout.ts';
 import { cannotBind, literal, token, WITH_OPTIONS } from '../language/syntax.ts';
@@ -126,7 +128,15 @@ const project = modulated('String+', ['by'], (step, compiler) => {
   return mapping(async (batch, frame) =>
     (await projectRows(columns, batch, frame)).map((row) => {
       const missing = keys.find((_, at) => row[at] === undefined);
-      if (frame.run.context.strict && missing !== undefined)
+      if (
+        missing !== undefined &&
+        refusesStrictly(
+          frame.run.context,
+          'gremlin',
+          'A by() of project() maps to nothing',
+          frame.run.graph.path,
+        )
+      )
         fail('runtime', `Project By: Next: The provided traverser of key '${missing}' maps to nothing.`);
       return zip(keys, row);
     }),

@@ -6,6 +6,7 @@
  * takes over when the frontier has too many paths.
  */
 import { isNumeric } from '../../../base/index.ts';
+import { refusesStrictly } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { type Argument, type Call, type Step, Traversal, token } from '../language/syntax.ts';
 import { keyOf } from '../language/values.ts';
@@ -73,7 +74,10 @@ function frameAt(outer: Frame, { name }: Loop, count: number): Frame {
 }
 
 function beginIteration({ run }: Frame, count: number): void {
-  if (run.context.strict && count >= SERVICE_LIMITS.loops)
+  if (
+    count === SERVICE_LIMITS.loops &&
+    refusesStrictly(run.context, 'gremlin', `A repeat() of over ${count} loops`, run.graph.path)
+  )
     fail('runtime', `Exceeded maximum number of loops on a repeat() step. Cannot exceed ${count} loops.`);
   run.budget.addWork(5_000);
 }

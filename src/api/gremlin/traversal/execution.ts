@@ -5,9 +5,12 @@ import type { ContainerPath } from '../../../engine/index.ts';
 import {
   Admission,
   type ApiContext,
+  checkStrictly,
+  outcomeOfError,
   payComputation,
   policyAdditions,
   RequestSteps,
+  refusesStrictly,
 } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { Graph } from '../graph/graph.ts';
@@ -37,6 +40,7 @@ import { Profiler } from './profiler.ts';
 import { SideEffects } from './side-effects.ts';
 import { configureSource } from './source.ts';
 import { checkServiceSupport } from './strict.ts';
+import { faultOperationsOf, keysOf } from './subject.ts';
 import { Traverser } from './traverser.ts';
 
 const HOPS = /^(out|in|both)E?$/;
@@ -76,6 +80,10 @@ export class Execution {
   writes = false;
   /** The results that the client was sent so far. */
   returned = 0;
+  /** Whether an injected fault may still strike. A request that starts over meets the rules only once. */
+  takesFaults = false;
+  /** An injected fault closes the connection in place of the responses. */
+  isReplyLost = false;
   #statements: readonly Traversal[] = [];
   readonly #context: ApiContext;
   readonly #scans: ScanScheduler;
@@ -140,7 +148,7 @@ export class Execution {
   }
 
   /** Pays for the finished request's computation, and reports its latency. */
-  finish(failed: boolean): void {
+  finish(failed: boolean, error?: unknown): void {
     const { slowLog, engine } = this.#context;
     const durationMs = this.budget.elapsedMs;
     const path = this.#graphs[0]?.path;
@@ -149,9 +157,9 @@ export class Execution {
     payComputation(this.#context, path, charge - this.#itemsCharge);
     if (!failed)
       slowLog?.latencies.note(this.writes ? 'write' : 'query', this.#queuedMs + durationMs, charge);
-    if (!slowLog?.wants(durationMs)) return;
+    if (slowLog === undefined || (slowLog.costs === undefined && !slowLog.wants(durationMs))) return;
     const terms = this.#graphs.flatMap(({ filters }) => filters);
-    slowLog.report(durationMs, (isSlow) => ({
+    const describe: Parameters<typeof slowLog.report>[1] = (isSlow) => ({
       api: 'gremlin',
       ...path,
       operation: 'traversal',
@@ -163,7 +171,30 @@ export class Execution {
       suggestedIndexes: isSlow
         ? policyAdditions(engine.resources.missingIndexes(path, { kind: 'and', terms }))
         : [],
-    }));
+    });
+    slowLog.costs?.note(describe, {
+      outcome: outcomeOfError(error),
+      keys: keysOf(allCalls(this.#statements), this.#graphs[0]?.layout.keyNames ?? []),
+      revision: engine.account.revision,
+    });
+    if (slowLog.wants(durationMs)) slowLog.report(durationMs, describe);
+  }
+
+  /** Lets an injected fault strike the request, which the report then counts like any other. */
+  async #strike(statements: readonly Traversal[], grant: Grant): Promise<void> {
+    const { layout, path } = this.#open(grant);
+    const calls = allCalls(statements);
+    this.takesFaults = false;
+    this.#statements = statements;
+    await this.#context.faults?.strike(this.#context, {
+      api: 'gremlin',
+      containers: [path],
+      operations: faultOperationsOf(calls),
+      keys: () => keysOf(calls, layout.keyNames),
+      loseReply: () => {
+        this.isReplyLost = true;
+      },
+    });
   }
 
   get #hasWritten(): boolean {
@@ -174,16 +205,21 @@ export class Execution {
   async #attempt({ gremlin, bindings, references = [] }: Query, grant: Grant): Promise<Results> {
     const { strict, runtime } = this.#context;
     const script = typeof gremlin === 'string' ? gremlin : undefined;
-    if (strict && Buffer.byteLength(script ?? '') > SERVICE_LIMITS.scriptBytes)
-      fail('malformed', `A script may have ${SERVICE_LIMITS.scriptBytes} bytes.`);
+    const refuseIfStrict = (kind: 'malformed' | 'compile', reason: string): void => {
+      if (refusesStrictly(this.#context, 'gremlin', reason, grant.path)) fail(kind, reason);
+    };
+    if (Buffer.byteLength(script ?? '') > SERVICE_LIMITS.scriptBytes)
+      refuseIfStrict('malformed', `A script may have ${SERVICE_LIMITS.scriptBytes} bytes.`);
     if (references.length > 0) await this.#attach(references, this.#open(grant));
     const dialect = { nowMs: strict ? undefined : runtime.nowMs() };
     const statements = typeof gremlin === 'string' ? parseScript(gremlin, bindings, dialect) : [gremlin];
     const calls = allCalls(statements);
     this.writes = calls.some(({ name }) => WRITING.test(name));
-    const stepsMax = (strict ? SERVICE_LIMITS : LIMITS).steps;
-    if (calls.length > stepsMax) fail('compile', `A request may have ${stepsMax} steps.`);
-    if (strict) calls.forEach(checkServiceSupport);
+    if (calls.length > SERVICE_LIMITS.steps)
+      refuseIfStrict('compile', `A request may have ${SERVICE_LIMITS.steps} steps.`);
+    if (calls.length > LIMITS.steps) fail('compile', `A request may have ${LIMITS.steps} steps.`);
+    checkStrictly(this.#context, 'gremlin', grant.path, () => calls.forEach(checkServiceSupport));
+    if (this.takesFaults && this.#context.faults?.isActive) await this.#strike(statements, grant);
     const compiled = statements.map((statement) => this.#compile(statement.calls, grant, script));
     this.#statements = statements;
     for (const { flow } of compiled.slice(0, -1)) await drain(flow);

@@ -56,6 +56,7 @@ export class Reply {
 
   /** Sends one response. Returns false if the connection's buffer is full, and the caller should wait. */
   send(code: number, { page, message = '', attributes }: Partial<Response> = {}): boolean {
+    if (this.execution?.isReplyLost) return true;
     const before = this.#reported;
     const now = { charge: this.execution?.charge ?? 0, ms: this.execution?.budget.elapsedMs ?? 0 };
     this.#reported = now;

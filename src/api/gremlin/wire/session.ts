@@ -6,6 +6,7 @@ import type { ContainerPath } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Connection, ConnectionHandler } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
+import { refusesStrictly } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { Traversal } from '../language/syntax.ts';
 import { ValueMap } from '../language/values.ts';
@@ -74,9 +75,12 @@ function credentialsOf({ args }: Request): Credentials {
   return { path: { database, container }, key: Buffer.from(key) };
 }
 
-function queryOf({ op, args, references }: Request, strict: boolean): Query {
+function queryOf({ op, args, references }: Request, context: ApiContext): Query {
   const gremlin = args.get('gremlin');
-  if (op !== 'eval' && (op !== 'bytecode' || strict))
+  if (
+    op !== 'eval' &&
+    (op !== 'bytecode' || refusesStrictly(context, 'gremlin', 'Bytecode in place of a script'))
+  )
     fail('malformed', `Unsupported request operation: '${op}'.`);
   if (op === 'bytecode' && gremlin instanceof Traversal) return { gremlin, references };
   if (typeof gremlin !== 'string')
@@ -133,7 +137,9 @@ export class Session implements ConnectionHandler {
     const body = data.subarray(start);
     const format = isText ? TEXT_FORMAT : formatOf(mimeType, body);
     const isMissingInAzure = format === GRAPHSON_3_FORMAT || format === BINARY_FORMAT;
-    const isRefused = format === undefined || (this.#context.strict && isMissingInAzure);
+    const isRefused =
+      format === undefined ||
+      (isMissingInAzure && refusesStrictly(this.#context, 'gremlin', 'GraphSON 3 or GraphBinary'));
     reply.format = format ?? TEXT_FORMAT;
     if (this.#credentials !== undefined && !isRefused) reply.format.decode(body, reply.request);
     else reply.format.decodeHead(body, reply.request);
@@ -200,6 +206,7 @@ export class Session implements ConnectionHandler {
   async #run({ reply, undecoded }: Waiting, credentials: Credentials): Promise<void> {
     const { request } = reply;
     const execution = this.#createExecution();
+    execution.takesFaults = true;
     reply.execution = execution;
     this.#running.add(execution);
     this.#hasSeenWriteRegion ||= this.#isWriteRegion;
@@ -209,21 +216,19 @@ export class Session implements ConnectionHandler {
       execution.budget.requestTimeout(
         request.args.get('evaluationTimeout') ?? request.args.get('scriptEvaluationTimeout'),
       );
-      const results = await execution.start(
-        queryOf(request, this.#context.strict),
-        this.#authorize(credentials),
-      );
+      const results = await execution.start(queryOf(request, this.#context), this.#authorize(credentials));
       await reply.stream(results, execution);
       execution.finish(false);
     } catch (error) {
       reply.fail(error);
-      execution.finish(true);
+      execution.finish(true, error);
       const isRefused = error instanceof DatabaseError && error.code === 'WriteForbidden';
       this.#hasSteppedDown ||= isRefused && this.#hasSeenWriteRegion && !this.#isWriteRegion;
     } finally {
       execution.budget.close();
       this.#running.delete(execution);
     }
+    if (execution.isReplyLost) this.#connection.close();
     // The protocol cannot redirect. A client of a cluster's global name finds the new write region by
     // reconnecting.
     if (this.#hasSteppedDown && this.#running.size + this.#waiting.length === 0) this.#connection.close();

@@ -120,7 +120,7 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
   } catch (error) {
     if (running !== undefined) {
       chargeComputation(running);
-      noteIfSlow(running, undefined);
+      noteIfSlow(running, undefined, error);
     }
     const isLateRead = running !== undefined && isEngineError(error, 'RequestTimeout') && mayRepeat(running);
     const failure = isLateRead ? new MongoError('HostUnreachable', 'A shard did not answer in time') : error;

@@ -9,6 +9,7 @@ import { rangeTokens } from '../change-stream/stream-start.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { buildIndexes } from './indexes.ts';
 import { moveCollection } from './move-collection.ts';
+import { isRefusedStrictly } from './strict.ts';
 
 function throughputOf(operation: Operation): Throughput | undefined {
   const throughput = operation.count('offerThroughput');
@@ -144,7 +145,7 @@ async function shardCollection(operation: Operation): Promise<Doc> {
   if (collection.shardKey === shardKey) return doc({ collectionsharded: name });
   if (collection.shardKey !== undefined)
     throw new MongoError('IllegalOperation', `${name} is already sharded by ${collection.shardKey}`);
-  if (operation.services.strict)
+  if (isRefusedStrictly(operation, 'Azure shards only a new collection'))
     throw new MongoError(
       'IllegalOperation',
       `${name} exists. As in Azure, --strict shards only a new collection`,

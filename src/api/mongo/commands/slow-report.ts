@@ -1,13 +1,15 @@
 /** Reports a slow command, with the indexes that its queries lacked. */
-import type { OperationReport } from '../../../monitor/index.ts';
-import { type Doc, isDoc } from '../bson/index.ts';
+import { type CostOutcome, KEYS_PER_REQUEST_MAX, type OperationReport } from '../../../monitor/index.ts';
+import { outcomeOfError } from '../../protocol/index.ts';
+import { CODES, type Doc, isDoc, MongoError } from '../bson/index.ts';
 import { fieldPaths } from '../catalog/field-paths.ts';
 import { covers } from '../catalog/index-definition.ts';
 import { isSorted } from '../catalog/sorted-definition.ts';
 import type { Operation } from '../operation.ts';
 import { conjunctsOf, lowerField } from '../query/lowering.ts';
-import type { QueryRecord } from '../query/read-work.ts';
+import { isCollectionScan, type QueryRecord } from '../query/read-work.ts';
 import { commandShape, shellName } from './command-shape.ts';
+import { keysOf } from './command-subject.ts';
 
 const QUERIES = new Set(['find', 'aggregate', 'count', 'distinct', 'getMore']);
 /** The commands that read or write documents. */
@@ -21,7 +23,7 @@ const INDEX_FIELDS_MAX = 8;
 const TRACEPARENT = /\b00-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}\b/;
 
 /** Counts the command's latency, and logs it if it was slow. `reply` is undefined if the command failed. */
-export function noteIfSlow(operation: Operation, reply: Doc | undefined): void {
+export function noteIfSlow(operation: Operation, reply: Doc | undefined, error?: unknown): void {
   const { slowLog, runtime } = operation.services;
   const durationMs = runtime.monotonicMs() - operation.arrivedMs;
   if (slowLog === undefined || !REPORTED.has(operation.name)) return;
@@ -31,7 +33,7 @@ export function noteIfSlow(operation: Operation, reply: Doc | undefined): void {
   const kind = isByKey ? 'read' : QUERIES.has(operation.name) ? 'query' : 'write';
   if (reply !== undefined && !reply.has('writeErrors'))
     slowLog.latencies.note(kind, operation.queuedMs + durationMs, operation.charge);
-  if (!slowLog.wants(durationMs)) return;
+  if (slowLog.costs === undefined && !slowLog.wants(durationMs)) return;
   const { queries, examined } = work;
   const container = body.get(name);
   const describe = (isSlow: boolean): OperationReport => ({
@@ -46,9 +48,25 @@ export function noteIfSlow(operation: Operation, reply: Doc | undefined): void {
     failed: reply === undefined || reply.has('writeErrors'),
     suggestedIndexes: isSlow ? queries.flatMap((query) => suggestedIndex(query) ?? []) : [],
   });
+  slowLog.costs?.note(describe, {
+    outcome: outcomeOf(reply, error),
+    keys: keysOf(operation.continued ?? operation, KEYS_PER_REQUEST_MAX),
+    revision: operation.services.engine.account.revision,
+    isIndexed: () => !queries.some(isCollectionScan),
+  });
+  if (!slowLog.wants(durationMs)) return;
   const comment = operation.body.get('comment');
   const traceparent = typeof comment === 'string' ? TRACEPARENT.exec(comment)?.[0] : undefined;
   slowLog.report(durationMs, describe, { traceparent });
+}
+
+/** A command counts by its own error, or else by that of its first failed statement. */
+function outcomeOf(reply: Doc | undefined, error: unknown): CostOutcome {
+  const errors = reply?.get('writeErrors');
+  const first = Array.isArray(errors) ? errors[0] : undefined;
+  const code = error instanceof MongoError ? error.code : isDoc(first) ? first.get('code') : undefined;
+  if (code === CODES.TooManyRequests) return 'throttled';
+  return code === CODES.DuplicateKey || code === CODES.WriteConflict ? 'conflict' : outcomeOfError(error);
 }
 
 export function returnedCount(reply: Doc): number {

@@ -1,6 +1,9 @@
 /** What `--strict` refuses because Azure Cosmos DB for MongoDB (RU) lacks it. */
+
+import { refusesStrictly, runsStrictChecks } from '../../protocol/index.ts';
 import { type Doc, firstName, isDoc, isTruthy, type MaybeValue, MongoError } from '../bson/index.ts';
 import type { Operation } from '../operation.ts';
+import { collectionOf } from './command-subject.ts';
 
 const COMMANDS = new Set([
   'cloneCollectionAsCapped',
@@ -31,7 +34,7 @@ const QUERY_OPERATORS = new Set([
 const INDEX_TYPES: readonly MaybeValue[] = ['text', '2d', 'cosmosSearch'];
 const INDEX_FIELDS_MAX = 8;
 
-const documentsIn = (value: MaybeValue): Doc[] => [value].flat().filter(isDoc);
+const documentsIn = (value: MaybeValue): Doc[] => (Array.isArray(value) ? value : [value]).filter(isDoc);
 
 function inFilter(filter: MaybeValue): string[] {
   return documentsIn(filter).flatMap((condition) =>
@@ -82,10 +85,16 @@ function lackingFeatures(body: Doc): string[] {
   ];
 }
 
-export function checkStrict({ services, body }: Operation): void {
-  if (!services.strict) return;
-  const [feature] = lackingFeatures(body);
-  if (feature !== undefined)
+/** Call it for a command that only Orrery accepts. Returns whether to refuse it; see `refusesStrictly`. */
+export function isRefusedStrictly(operation: Operation, reason: string): boolean {
+  const place = { database: operation.database, container: collectionOf(operation) };
+  return refusesStrictly(operation.services, 'mongo', reason, place);
+}
+
+export function checkStrict(operation: Operation): void {
+  if (!runsStrictChecks(operation.services)) return;
+  const [feature] = lackingFeatures(operation.body);
+  if (feature !== undefined && isRefusedStrictly(operation, `${feature} is not supported by Azure`))
     throw new MongoError(
       'CommandNotSupported',
       `${feature} is not supported by Azure, so --strict refuses it`,

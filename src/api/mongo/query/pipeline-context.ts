@@ -1,4 +1,6 @@
 /** Connects the stages that touch other collections (`$lookup`, `$out`, `$merge`) to the engine. */
+
+import { refusesStrictly } from '../../protocol/index.ts';
 import { MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { collationOf } from '../catalog/sorted-definition.ts';
@@ -51,7 +53,11 @@ export function pipelineContext(operation: Operation, context: Context): Pipelin
     },
     replaceAll: (target, input, timeseries) => replaceAll(operation, outputOf(target), input, timeseries),
     canMergeOn: ({ database = operation.database, collection: container }, fields) =>
-      !operation.services.strict || areUnique(catalog.find({ database, container }), fields, context),
+      areUnique(catalog.findAny({ database, container }), fields, context) ||
+      !refusesStrictly(operation.services, 'mongo', '$merge on fields without a unique index', {
+        database,
+        container,
+      }),
     save: async (target, given, isNew) => {
       const namespace = outputOf(target);
       creation ??= catalog.ensure(namespace);

@@ -3,6 +3,7 @@
  * records are in write/retry.ts.
  */
 
+import { refusesStrictly } from '../../protocol/index.ts';
 import { type Doc, keyOf, MongoError } from '../bson/index.ts';
 import { nameOf } from '../catalog/namespace.ts';
 import { isEngineError } from '../error-reply.ts';
@@ -140,7 +141,8 @@ function idOf(lsid: Doc): string {
 function mayCreate(operation: Operation, transaction: Transaction): boolean {
   const { name, services } = operation;
   const { creations } = transaction;
-  if (services.strict || (name !== 'create' && name !== 'createIndexes')) return false;
+  if (name !== 'create' && name !== 'createIndexes') return false;
+  if (refusesStrictly(services, 'mongo', `The command ${name} in a transaction`)) return false;
   // MongoDB creates only ordinary collections in a transaction.
   if (name === 'create') return !['viewOn', 'timeseries', 'capped'].some((option) => operation.value(option));
   const collection = services.catalog.find(operation.namespace);

@@ -1,5 +1,6 @@
 /** The read concern `snapshot` outside transactions. A session names its snapshot by `atClusterTime`. */
 import { findRegion } from '../../../account/index.ts';
+import { refusesStrictly } from '../../protocol/index.ts';
 import { type Doc, isDoc, MongoError, Timestamp } from '../bson/index.ts';
 import type { Command, Operation } from '../operation.ts';
 import { regionOf, timestampAfter } from './cluster-time.ts';
@@ -19,7 +20,7 @@ export class SnapshotReads {
 
   async run(operation: Operation, command: Command): Promise<Doc> {
     const { name, services } = operation;
-    if (services.strict)
+    if (refusesStrictly(services, 'mongo', 'The read concern snapshot outside a transaction'))
       throw new MongoError('InvalidOptions', 'The read concern snapshot is supported only in transactions');
     if (CURSOR_COMMANDS.includes(name)) return command.run(operation);
     if (!COMMANDS.includes(name))

@@ -3,6 +3,7 @@ import { isGathering, rangeIdOf } from '../../../account/index.ts';
 import { commitsAcrossShards, type Engine, haveOneWriteRegion } from '../../../engine/index.ts';
 import { samePartitionKey } from '../../../resource/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
+import { refusesStrictly, type StrictContext } from '../../protocol/index.ts';
 import { MongoError } from '../bson/index.ts';
 import { type Collection, type DocumentKey, nameOf } from '../catalog/collection.ts';
 import { partitionOfKey, shardOfKey } from './placement.ts';
@@ -33,11 +34,12 @@ export function skewedReads(): MongoError {
 
 /** Refuses a write that cannot be committed together with the first. */
 export function requireOneCommit(
-  services: Pick<ApiContext, 'engine' | 'strict'>,
+  services: Pick<ApiContext, 'engine'> & StrictContext,
   first: DocumentPlace,
   next: DocumentPlace,
 ): void {
-  if (services.strict && !isSamePartition(first, next))
+  const reason = 'A transaction writes to a second collection or shard key value';
+  if (!isSamePartition(first, next) && refusesStrictly(services, 'mongo', reason, next.collection.path))
     throw new MongoError(
       'OperationNotSupportedInTransaction',
       'Under --strict, a transaction can write to one collection only, and to one value of its shard key.',

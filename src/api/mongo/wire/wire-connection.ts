@@ -5,6 +5,7 @@ import { dispatch, isSecondary } from '../commands/dispatch.ts';
 import { errorReply } from '../error-reply.ts';
 import { type Reply, runCommand } from '../nodes/relay.ts';
 import type { Services } from '../operation.ts';
+import { runUnderFaults } from './faulty-command.ts';
 import {
   type Frame,
   HANDSHAKE_BYTES_MAX,
@@ -34,6 +35,8 @@ export class WireConnection implements ConnectionHandler {
   #isShuttingDown = false;
   #isRetired = false;
   #hasSignedIn = false;
+  /** An injected fault closes the connection in place of the running command's reply. */
+  #isReplyLost = false;
   /** Whether the region took writes when a command of this connection arrived. */
   #hasSeenPrimary = false;
   /** The retryable write, or the statement of a transaction, that awaits its reply. */
@@ -105,6 +108,7 @@ export class WireConnection implements ConnectionHandler {
       for (let frame = this.#nextFrame(); frame !== undefined; frame = this.#nextFrame()) {
         if (this.#isRetired) return this.#refuse(frame, readCommand(frame), 'ShutdownInProgress');
         let reply = await this.#run(frame);
+        if (this.#isReplyLost) return this.#connection.close();
         if (!frame.wantsReply) continue;
         if (reply instanceof Map && isStateChangeError(reply)) {
           const hasSteppedDown = this.#hasSeenPrimary && isSecondary(this.#services);
@@ -161,7 +165,12 @@ export class WireConnection implements ConnectionHandler {
       const command = readCommand(frame);
       this.#hasSeenPrimary ||= !isSecondary(this.#services);
       if (frame.wantsReply && command.has('txnNumber')) this.#unanswered = { frame, command };
-      return runCommand({ services: this.#services, client: this.#client, command, payload: frame.payload });
+      const request = { services: this.#services, client: this.#client, command, payload: frame.payload };
+      const { faults } = this.#services;
+      if (!faults?.isActive) return runCommand(request);
+      return runUnderFaults(faults, request, () => {
+        this.#isReplyLost = true;
+      });
     } catch (error) {
       return errorReply(error, this.#services);
     }

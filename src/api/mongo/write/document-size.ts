@@ -1,5 +1,6 @@
 /** The limits on the size of a stored document. */
 import { ITEM_BYTES_MAX } from '../../../resource/index.ts';
+import { refusesStrictly } from '../../protocol/index.ts';
 import { bsonSize, type Doc, fail } from '../bson/index.ts';
 import type { Operation } from '../operation.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
@@ -25,6 +26,6 @@ export function checkDocumentSize(
       `object to insert too large. size in bytes: ${size}, max size: ${BSON_BYTES_MAX}`,
     );
   }
-  if (itemBytes > ITEM_BYTES_MAX && operation.services.strict)
+  if (itemBytes > ITEM_BYTES_MAX && refusesStrictly(operation.services, 'mongo', 'A document of over 2 MiB'))
     fail('BSONObjectTooLarge', 'With --strict, a document takes at most 2 MiB as stored');
 }

@@ -167,7 +167,12 @@ class DirectConnection implements ConnectionHandler {
   }
 
   get #hasRoom(): boolean {
-    return !this.#isOutputFull && this.#inFlight < IN_FLIGHT_MAX && this.#inFlightBytes < IN_FLIGHT_BYTES_MAX;
+    return (
+      !this.#isClosed &&
+      !this.#isOutputFull &&
+      this.#inFlight < IN_FLIGHT_MAX &&
+      this.#inFlightBytes < IN_FLIGHT_BYTES_MAX
+    );
   }
 
   get #isWithinFrame(): boolean {
@@ -273,6 +278,11 @@ class DirectConnection implements ConnectionHandler {
   }
 
   #answer(asked: Asked, response: HttpResponse): void {
+    if (response.isDropped === true) {
+      this.#flush();
+      this.#close();
+      return;
+    }
     this.#gatheredBytes += PREFIX_BYTES + (response.body?.length ?? 0);
     if (!this.#writer.respond(asked, response))
       this.#fail(asked, 'RequestEntityTooLarge', 'A response header is too long for direct mode.');

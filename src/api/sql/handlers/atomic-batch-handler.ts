@@ -3,7 +3,7 @@ import { DatabaseError } from '../../../errors/index.ts';
 import { parsePartitionKeyHeader, samePartitionKey } from '../../../resource/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { type BatchOperation, optionsOf, parseBatch } from '../http/batch-body.ts';
-import { resultsBody } from '../http/batch-results.ts';
+import { failedStatusOf, resultsBody } from '../http/batch-results.ts';
 import type { Exchange } from '../http/exchange.ts';
 import {
   addContext,
@@ -49,6 +49,7 @@ export async function handleAtomicBatch(exchange: Exchange): Promise<HttpRespons
   };
   addContext(request, batch);
   const answer = await service.engine.items.batch(batch);
+  exchange.failedStatus = failedStatusOf(answer.results);
   const body = resultsBody(request, operations, answer.results);
   const headers = dataHeaders(exchange, answer);
   const isMixed =

@@ -14,7 +14,7 @@ import { DatabaseError } from '../../../errors/index.ts';
 import { type PartitionKey, parsePartitionKeyHeader } from '../../../resource/index.ts';
 import { CooperativeScheduler, type HttpRequest, type HttpResponse } from '../../../runtime/index.ts';
 import { type BatchOperation, optionsOf, parseBatch } from '../http/batch-body.ts';
-import { FAILURE_CHARGE, resultsBody } from '../http/batch-results.ts';
+import { FAILURE_CHARGE, failedStatusOf, resultsBody } from '../http/batch-results.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { headOfFailure } from '../http/failure.ts';
 import {
@@ -202,7 +202,10 @@ function bulkResponse(
   if (outcomes.length === 1 && typeof only === 'object' && 'error' in only) {
     if (only.error.code === 'RequestEntityTooLarge') throw only.error;
   }
-  const body = resultsBody(exchange.request, operations, outcomes.map(resultOf));
+  const results = outcomes.map(resultOf);
+  exchange.batch = operations;
+  exchange.failedStatus = failedStatusOf(results);
+  const body = resultsBody(exchange.request, operations, results);
   const heads = new Map<string, ResultHead>();
   const tokens = new Set<string>();
   let charge = 0;

@@ -49,3 +49,10 @@ function jsonList(rows: readonly ResultRow[]): Buffer {
   }
   return joinText(['[', ...pieces, ']']);
 }
+
+/** The status of the first operation that has failed by itself. */
+export function failedStatusOf(results: readonly BatchOperationResult[]): number | undefined {
+  for (const result of results)
+    if (typeof result === 'object' && 'error' in result) return result.error.kind.status;
+  return undefined;
+}

@@ -4,6 +4,7 @@ import type { SlowLog } from '../../../monitor/index.ts';
 import type { HttpRequest, HttpResponse, Runtime } from '../../../runtime/index.ts';
 import type { QuerySpec } from '../../../sql/index.ts';
 import type { Statement, StatementResult } from '../../protocol/index.ts';
+import type { BatchOperation } from './batch-body.ts';
 import type { Route } from './route.ts';
 
 /** How a client reached this server. The endpoints advertised to it should be reachable the same way. */
@@ -40,6 +41,13 @@ export interface Exchange {
   /** Handlers set these for the report of a slow operation. */
   query?: QuerySpec | undefined;
   itemsRead?: number | undefined;
+  /** Of a bulk request: its operations. Of any batch: the status of the first one that failed. */
+  batch?: readonly BatchOperation[];
+  failedStatus?: number | undefined;
+  /** Why `--strict` would refuse the request. */
+  strictRefusal?: string | undefined;
+  /** An injected fault closes the connection in place of the response. */
+  isReplyLost?: true;
 }
 
 export type Reply = HttpResponse | Promise<HttpResponse>;

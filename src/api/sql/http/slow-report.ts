@@ -1,34 +1,31 @@
 /** Reports a slow request on items. */
-import { type LatencyKind, namesOf, type OperationReport } from '../../../monitor/index.ts';
+
+import { WeightedCache } from '../../../base/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
+import type { LatencyKind, OperationReport } from '../../../monitor/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
-import { queryShape } from '../../../sql/index.ts';
-import { policyAdditions, withShortLists } from '../../protocol/index.ts';
+import { type QuerySpec, queryShape } from '../../../sql/index.ts';
+import { outcomeOfStatus, policyAdditions, withShortLists } from '../../protocol/index.ts';
 import type { Exchange } from './exchange.ts';
-import { isQuery, isQueryPlan } from './query-request.ts';
-import { containerPath, headerOf, isSet } from './request-headers.ts';
+import { containerPath } from './request-headers.ts';
+import { keysOf, operationOf, placeOf } from './request-subject.ts';
 
 /** The largest query that gets index suggestions: planning a longer one would block other clients. */
 const ADVISED_BYTES_MAX = 64 * 1024;
-const ITEM_OPERATIONS: Readonly<Record<string, string>> = {
-  GET: 'read',
-  HEAD: 'read',
-  PUT: 'replace',
-  PATCH: 'patch',
-  DELETE: 'delete',
-};
-
 const LATENCY_KINDS: Readonly<Record<string, LatencyKind>> = {
   ...{ read: 'read', query: 'query', list: 'query' },
   ...{ create: 'write', upsert: 'write', replace: 'write', patch: 'write', delete: 'write' },
 };
 const CHARGE_HEADER = 'x-ms-request-charge';
+/** By the query's text. */
+const shapes = new WeightedCache<string, string>(1 << 20);
 
 function numberIn({ headers }: HttpResponse, name: string): number {
   const place = headers.indexOf(name);
   return place < 0 ? 0 : Number(headers[place + 1]);
 }
 
-/** Counts the request's latency, lists it if it is slow, and traces it. Returns the response. */
+/** Counts the request's latency and costs, lists it if it is slow, and traces it. Returns the response. */
 export function noteIfSlow(exchange: Exchange, response: HttpResponse): HttpResponse {
   const { slowLog, runtime } = exchange.service;
   const durationMs = runtime.monotonicMs() - exchange.startedMs;
@@ -37,6 +34,7 @@ export function noteIfSlow(exchange: Exchange, response: HttpResponse): HttpResp
   const kind = response.status < 400 ? LATENCY_KINDS[operation ?? ''] : undefined;
   if (kind !== undefined)
     slowLog.latencies.note(kind, (exchange.queuedMs ?? 0) + durationMs, numberIn(response, CHARGE_HEADER));
+  if (slowLog.costs !== undefined && operation !== undefined) noteCosts(exchange, operation, response);
   if (!slowLog.wants(durationMs)) return response;
   const { headers, method } = exchange.request;
   if (operation === undefined) {
@@ -46,16 +44,38 @@ export function noteIfSlow(exchange: Exchange, response: HttpResponse): HttpResp
   return response;
 }
 
-/** Undefined for metadata, and for a statement, which its own API reports. */
-function operationOf({ route, request }: Exchange): string | undefined {
-  if (route.kind === 'item') return ITEM_OPERATIONS[request.method];
-  if (route.kind === 'key-delete') return 'delete partition key';
-  if (route.kind === 'script') return request.method === 'POST' ? 'execute' : undefined;
-  if (route.kind !== 'items' || isQueryPlan(request)) return undefined;
-  if (request.method !== 'POST') return headerOf(request, 'a-im') === undefined ? 'list' : 'change feed';
-  if (isSet(request, 'x-ms-cosmos-is-batch-request')) return 'batch';
-  if (isQuery(request)) return 'query';
-  return isSet(request, 'x-ms-documentdb-is-upsert') ? 'upsert' : 'create';
+function noteCosts(exchange: Exchange, operation: string, response: HttpResponse): void {
+  const { slowLog, engine } = exchange.service;
+  // 400/1004 only tells the client to follow a query plan.
+  if (response.status === 400 && numberIn(response, 'x-ms-substatus') === 1004) return;
+  slowLog?.costs?.note((isAdvised) => reportOf(exchange, operation, response, isAdvised), {
+    outcome: outcomeOfStatus(exchange.failedStatus ?? response.status),
+    keys: validKeysOf(exchange, operation),
+    revision: engine.account.revision,
+    isIndexed: lacksOnlyComposites,
+  });
+}
+
+function validKeysOf(exchange: Exchange, operation: string): ReturnType<typeof keysOf> {
+  try {
+    return keysOf(exchange, operation);
+  } catch (error) {
+    if (error instanceof DatabaseError) return [];
+    throw error;
+  }
+}
+
+function lacksOnlyComposites(additions: readonly string[]): boolean {
+  return additions.every((addition) => addition.startsWith('{"compositeIndexes"'));
+}
+
+function shapeOf({ query }: QuerySpec): string {
+  let shape = shapes.get(query);
+  if (shape === undefined) {
+    shape = withShortLists(queryShape(query));
+    shapes.set(query, shape, query.length + shape.length + 100);
+  }
+  return shape;
 }
 
 function reportOf(
@@ -65,8 +85,8 @@ function reportOf(
   isSlow: boolean,
 ): OperationReport {
   const { service, route, request, query, itemsRead } = exchange;
-  const { account, resources } = service.engine;
-  const [database, container] = namesOf(account, route.container) ?? [route.database, route.container];
+  const { resources } = service.engine;
+  const { database, container } = placeOf(exchange);
   const found = operation === 'read' ? Number(response.status === 200) : undefined;
   const target = route.kind === 'script' ? `sprocs/${route.id}` : route.kind === 'item' ? 'docs/?' : 'docs';
   const isAdvised = isSlow && query !== undefined && request.body.length <= ADVISED_BYTES_MAX;
@@ -75,7 +95,7 @@ function reportOf(
     database,
     container,
     operation,
-    shape: query ? withShortLists(queryShape(query.query)) : `${request.method} ${target}`,
+    shape: query ? shapeOf(query) : `${request.method} ${target}`,
     charge: numberIn(response, CHARGE_HEADER),
     itemsRead: found ?? itemsRead ?? null,
     itemsReturned: found ?? numberIn(response, 'x-ms-item-count'),

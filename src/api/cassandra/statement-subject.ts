@@ -1,0 +1,44 @@
+/** What a statement does and addresses, for injected faults and reports. */
+import type { PartitionKey } from '../../resource/index.ts';
+import type { FaultOperation, FaultTarget } from '../protocol/index.ts';
+import type { Plan } from './plan/plan.ts';
+import type { PartitionName, Request } from './request.ts';
+
+/** In CQL, INSERT and UPDATE both write a row whether or not it exists. */
+const OPERATIONS: Readonly<Record<string, readonly FaultOperation[]>> = {
+  select: ['query', 'read'],
+  insert: ['create', 'upsert'],
+  update: ['patch', 'upsert'],
+  delete: ['delete'],
+  batch: ['batch'],
+};
+
+/** A statement of a request, with its own bound values. */
+export interface BoundStatement {
+  readonly plan: Plan;
+  readonly values: Request['values'];
+}
+
+/** The stored key of several columns is the text of a JSON array. */
+export function keyOf({ table, key }: PartitionName): PartitionKey {
+  return table.partitionKey.length > 1 ? (JSON.parse(key._pk) as PartitionKey) : [key._pk];
+}
+
+/** Undefined for a request that no fault strikes: a driver's own queries, and changes of the schema. */
+export function faultTargetOf(
+  request: Request,
+  statements: readonly BoundStatement[],
+  isBatch: boolean,
+): Omit<FaultTarget, 'loseReply'> | undefined {
+  const { table, source } = statements[0]?.plan ?? {};
+  const operations = OPERATIONS[isBatch ? 'batch' : (source?.kind ?? '')];
+  if (operations === undefined || table === undefined || table.keyspace.isSystem) return undefined;
+  const partitionsOf = ({ plan, values }: BoundStatement): readonly PartitionName[] =>
+    (plan.partitions ?? plan.mutations)?.({ ...request, values }) ?? [];
+  return {
+    api: 'cassandra',
+    containers: statements.flatMap(({ plan }) => plan.table?.path ?? []),
+    operations,
+    keys: () => statements.flatMap(partitionsOf).map(keyOf),
+  };
+}

@@ -1,0 +1,74 @@
+/** The body of `GET /report`. Users keep it as a baseline, so fields may only be added. */
+
+export type CostApi = 'nosql' | 'mongo' | 'cassandra' | 'gremlin' | 'table';
+
+export interface CostFigures {
+  readonly requests: number;
+  readonly requestUnits: number;
+  /** Requests that got 429, or their API's equivalent. They cost nothing. */
+  readonly throttled: number;
+  /** Requests that met an existing item, a failed condition or a concurrent transaction. */
+  readonly conflicts: number;
+  /** Requests with any other error. */
+  readonly failed: number;
+}
+
+interface Located {
+  readonly api: CostApi;
+  /** `DATABASE/CONTAINER`; empty if the request names none. */
+  readonly container: string;
+}
+
+/** The requests of one shape. */
+export interface OperationCosts extends Located, CostFigures {
+  readonly operation: string;
+  readonly shape: string;
+  readonly itemsRead: number;
+  readonly itemsReturned: number;
+  /** The requests that ran while one of `indexes` was missing. */
+  readonly scans: number;
+  /** The indexes that would avoid the scans, each in its API's own syntax. */
+  readonly indexes: readonly string[];
+}
+
+export interface KeyCosts extends Located {
+  /** As JSON text. */
+  readonly partitionKey: string;
+  readonly requests: number;
+  readonly requestUnits: number;
+}
+
+/** The requests that `--strict` would refuse for one reason, or that met one kind of injected fault. */
+export interface Finding extends Located {
+  readonly text: string;
+  readonly requests: number;
+}
+
+export interface CostTotals extends CostFigures {
+  readonly scans: number;
+  readonly losingWrites: number;
+  readonly strictRefusals: number;
+}
+
+export interface CostReport {
+  readonly totals: CostTotals;
+  /** The most expensive first; the same holds for `hotKeys`. */
+  readonly operations: readonly OperationCosts[];
+  /** `share` is the key's part of its container's request units. */
+  readonly hotKeys: readonly (KeyCosts & { readonly share: number })[];
+  /** The acknowledged writes that have lost a conflict between regions. */
+  readonly losingWrites: readonly { readonly container: string; readonly writes: number }[];
+  readonly strictRefusals: readonly Finding[];
+  readonly injectedFaults: readonly Finding[];
+  /** Why the figures may be too low. */
+  readonly warnings: readonly string[];
+}
+
+/** The mean charge of the requests that were not throttled. */
+export function unitsPerRequest({ requestUnits, requests, throttled }: CostFigures): number {
+  return roundedUnits(requestUnits / Math.max(1, requests - throttled));
+}
+
+export function roundedUnits(units: number): number {
+  return Math.round(units * 100) / 100;
+}
