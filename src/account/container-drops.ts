@@ -1,3 +1,8 @@
+/**
+ * Finds the containers whose items one change of the account has deleted, so that a restore can offer the
+ * moment before. A dropped MongoDB collection counts although its record stays, hidden, for change streams. A
+ * truncation replaces a container by one with a new rid and the same `firstRid`.
+ */
 import type { AccountChange } from './directory/account-change.ts';
 import { isHiddenDatabase } from './probe-container.ts';
 import type { AccountState } from './state.ts';

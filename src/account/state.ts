@@ -1,3 +1,11 @@
+/**
+ * The types of the account's metadata, which the account directory keeps and all regions share.
+ * `AccountState` is the root.
+ *
+ * A *rid* is a system-assigned resource id. An *origin* is the id under which a region numbers its writes. A
+ * *position* is a version vector: the highest write number of each origin. An *offer* is the provisioned
+ * throughput of a database or container. A *shard* is a group of partitions with its own log.
+ */
 import type { HybridTime, Origin } from '../causality/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 import type { Fence } from '../merge/index.ts';

@@ -1,4 +1,10 @@
-/** The server's side of a backup: it picks a region, and adds the account's history to that region's data. */
+/**
+ * The server's side of a backup: it picks a region, and adds the account's history to that region's data.
+ *
+ * `orrery backup` begins each pass by asking for a *listing*: the region's logs with their first and last
+ * entries, its checkpoints, and the account's changes since the last pass. Its other requests, such as for
+ * the bytes, go straight to that region.
+ */
 
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';

@@ -1,3 +1,15 @@
+/**
+ * The client's side of a backup.
+ *
+ * A *pass* asks the server for a *listing* of its logs and checkpoints, appends what is new to the backup's
+ * files (*blobs*), and commits by replacing the *catalog*, which says how much of each file counts. A *chain*
+ * is an unbroken copy of one region's logs. If the server has trimmed entries that the chain lacks, or
+ * answers from another region, a new chain begins from the server's *bases*: the checkpoints at which its
+ * logs start. The backup's *hold* keeps the server from trimming what is not copied yet.
+ *
+ * Bytes are either *relayed* through this process, or *staged*: the server uploads them to its bucket, and
+ * the object store copies them from there.
+ */
 import type { BackupListing, BackupQuery, BackupRequest, ListedCheckpoint } from '../api/management/index.ts';
 import { type ClockSkew, type HybridTime, joinSkews, SKEW_MS_MIN, unixMs } from '../causality/index.ts';
 import { type BlobStore, BlobWriter, type Lsn, type PartitionNumber, verifyBlocks } from '../log/index.ts';
@@ -324,6 +336,7 @@ function hasCheckpoint({ checkpoints }: Chain, name: string): boolean {
   return checkpoints.some((known) => known.name === name);
 }
 
+/** Whether the listed logs continue the chain: they are of the same region, and leave no gap. */
 function continues(chain: Chain, { origin, account, logs, copiedFrom }: BackupListing): boolean {
   if (origin !== chain.origin || account.start !== undefined) return false;
   const lengthOf = (lineage: readonly number[] = []): number => {

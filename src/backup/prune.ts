@@ -2,6 +2,13 @@
  * Pruning drops the history before the *horizon*, the earliest time that must stay restorable. For each
  * partition it keeps the checkpoint from which a restore to the horizon would start, and all that follows. It
  * writes only new blobs, so the backup stays intact until its catalog is replaced.
+ *
+ * A backup consists of *chains*. Each is an unbroken copy of one region's logs, and a gap or a change of
+ * region begins the next. Chains that end before the horizon are dropped whole.
+ *
+ * There are two kinds of LSN here. After a split, a partition's history is its ancestors' logs followed by
+ * its own. A checkpoint's LSN counts that whole history, whereas each log counts its own entries from 1. The
+ * difference is the number of `inherited` entries.
  */
 import { lineagesOf, type PartitionRecord } from '../account/index.ts';
 import type { BackupListing } from '../api/management/index.ts';
@@ -121,7 +128,9 @@ async function findStarts(
 ): Promise<{ record: PartitionRecord; base: Checkpoint | undefined }[]> {
   const { state, created } = await accountAt(blobs, chain, horizonMs);
   const latest = await accountAt(blobs, chain, Number.POSITIVE_INFINITY);
-  // A failover at Strong can still cancel writes in a checkpoint, unless the server has trimmed them.
+  // A later failover at Strong can cancel writes that a checkpoint contains. A restore must then skip that
+  // checkpoint, and needs the log before it. Writes that the server has trimmed can no longer be cancelled,
+  // so only a checkpoint of such writes may become the base. Older chains record no further failovers.
   const mayBeFenced = isNewest && latest.state.consistency.level === 'Strong';
   const heads = new Map(serverLogs.map(({ partition, head }) => [partition, head]));
   const moment = { blobs, state, before: hybridTime(horizonMs + 1) };

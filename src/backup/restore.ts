@@ -1,4 +1,12 @@
-/** Plans a restore to a point in time, and writes the chosen checkpoints and entries into a new region. */
+/**
+ * Plans a restore to a point in time, and writes the chosen checkpoints and entries into a new region.
+ *
+ * For each partition, the plan takes the newest checkpoint that has only writes from before that time, and
+ * the files with the log after it. Both come from one *chain*, an unbroken copy of one region's logs. A
+ * partition's *lineage* is the logs of the partitions that it was split from, followed by its own. A move to
+ * another shard begins a further lineage. A checkpoint is unusable if it has writes that a failover later
+ * cancelled (*fenced*).
+ */
 
 import {
   type AccountState,

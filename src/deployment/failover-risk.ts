@@ -1,4 +1,10 @@
-/** Measures what a forced failover put at risk, and keeps the report in the account. */
+/**
+ * Measures what a forced failover put at risk, and keeps the report in the account.
+ *
+ * The writes at risk are those of the lost region that its successor lacked. The first report is an estimate
+ * from the other regions' last contact with it (their `exposure`), and records what the successor had
+ * (`replicated`). When the lost region answers again, the difference gives the exact count.
+ */
 import { type AccountState, type Directory, type FailoverReport, servingRegions } from '../account/index.ts';
 import type { Deployment, PartitionStatus, RegionStatus } from '../api/management/index.ts';
 import type { Logger } from '../base/index.ts';

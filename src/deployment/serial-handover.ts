@@ -1,4 +1,11 @@
-/** Lets a new serial region serve once it has the writes of its predecessors; see account/topology. */
+/**
+ * One region, the *serial region*, orders Cassandra's lightweight transactions. When that duty moves, a new
+ * *term* begins, and the new region must not serve them until it has the writes of its *predecessors*. This
+ * file waits for that, and then tells the account directory.
+ *
+ * A *goal* is the set of writes that a predecessor reports for the tables concerned. If a predecessor is
+ * offline or removed, the successor instead waits briefly for what the other regions have (*inherits*).
+ */
 import {
   type AccountState,
   type Directory,

@@ -1,4 +1,11 @@
-/** Chooses the region that replaces a lost write region: the healthy one of highest priority. */
+/**
+ * Chooses the region that replaces a lost write region: the healthy one of highest priority.
+ *
+ * At Strong, the successor must have every acknowledged write: it is in the quorum set, or first catches up
+ * with a member. At BoundedStaleness it first catches up with its peers. At both levels it should lie on the
+ * largest side of a network partition. If no candidate passes, or at a weaker level, the first serving region
+ * that the account directory accepts is taken.
+ */
 import {
   type Directory,
   findRegion,

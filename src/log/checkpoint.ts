@@ -1,3 +1,8 @@
+/**
+ * The file log is a series of *segment* files, which all partitions share. A segment consists of checksummed
+ * *frames*, written in *groups* of one sync each. Its *extent* says which groups it holds and where they end.
+ * A partition's *head* and *tail* are its oldest and newest retained entries.
+ */
 import { ByteReader, ByteWriter } from '../base/index.ts';
 import { PartitionTable } from './partition-table.ts';
 import type { SegmentExtent } from './segment-footer.ts';

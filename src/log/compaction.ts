@@ -2,6 +2,10 @@
  * All partitions share the segments, so a few retained entries would keep a whole segment on disk. Compaction
  * rewrites a sealed segment with only those entries, and renames the result over the original. Either file
  * has every retained entry, so a crash may leave either.
+ *
+ * A *segment* is one file of the log, and is *sealed* once it is full. Its *footer* has a row for each
+ * partition, and the offsets (*points*) at which readers find that partition's entries. An entry is
+ * *retained* until its partition is trimmed past it or dropped.
  */
 import { assert } from '../base/index.ts';
 import type { Disk, Runtime } from '../runtime/index.ts';

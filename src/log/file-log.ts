@@ -1,3 +1,9 @@
+/**
+ * The log on a local disk. All partitions append to one series of *segment* files. The newest segment is
+ * *active*, and the full ones are *sealed*. A sealed segment is deleted once all of its entries are trimmed.
+ * This file connects the parts: group commit, the writer and reader of segments, the supply of preallocated
+ * files, compaction and the scrub.
+ */
 import { join } from 'node:path';
 import { assert } from '../base/index.ts';
 import type { Disk, Runtime } from '../runtime/index.ts';

@@ -1,3 +1,8 @@
+/**
+ * What a log knows of each partition in memory: its first and last entry, and where its entries lie in the
+ * *active segment*, the file that is being written. When that file is full, those offsets move to its
+ * *footer*, which has one row for each partition.
+ */
 import { assert, type ByteReader, type ByteWriter } from '../base/index.ts';
 import type { Lsn, PartitionNumber } from './log.ts';
 

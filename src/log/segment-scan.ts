@@ -1,4 +1,11 @@
-/** Scans the groups of a segment file, and classifies the bytes that follow the last valid one. */
+/**
+ * Scans the groups of a segment file, and classifies the bytes that follow the last valid one.
+ *
+ * A *segment* is one file of the log, and is filled with zeros in advance. A *group* is what one write and
+ * sync added to it. A crash can leave the last group incomplete (*torn*), which is harmless, since it was
+ * never acknowledged. But if a later group follows an unreadable one, durable data is damaged. Every group
+ * header has the segment's random *mark*, so a search for the mark finds later groups.
+ */
 
 import type { DiskFile } from '../runtime/index.ts';
 import { FRAME_HEADER_BYTES, GROUP_HEADER_BYTES, isBodySound, readGroupHeader } from './frame.ts';

@@ -1,3 +1,7 @@
+/**
+ * Reads one property from an item's JSON text (its *body*). A merge often needs a single value, such as a
+ * counter, and parsing the whole item for it would be wasteful.
+ */
 import { asBuffer, FieldExtractor, type Json, WeightedCache } from '../base/index.ts';
 import { valueAt } from '../resource/index.ts';
 

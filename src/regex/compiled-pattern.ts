@@ -1,3 +1,8 @@
+/**
+ * Runs a regular expression to its end in one call, at a bounded cost. A search whose worst case is short
+ * goes to the library `re2js`. Any other runs on a matcher that is a generator, and yields after each *piece*
+ * of work. This file counts those pieces, and refuses the search once they exceed its budget.
+ */
 import type { Steps } from '../base/index.ts';
 import { refusePattern } from './pcre-pattern.ts';
 import {

@@ -1,8 +1,12 @@
 /**
  * A pattern as a nondeterministic automaton that reads one character at a time (Thompson's construction, with
- * Pike's threads). It prefers the same matches as RE2. Short texts are searched by the library (`re2js`) and
- * long ones here, and the length of a text must not change an answer. Only next to a final line feed do the
- * anchors differ from the library's, and follow PCRE; see `isShort`.
+ * Pike's threads). It prefers the same matches as RE2.
+ *
+ * The library `re2js` cannot yield during a search, so it gets only short texts (`isShort` in regex.ts), and
+ * long ones come here. The length of a text must not change an answer. Next to a final line feed the anchors
+ * here follow PCRE and differ from the library's, so such a search comes here at any length.
+ *
+ * `place` is the current offset in the text. A thread's `places` are the offsets that its groups captured.
  */
 import { cachedClass } from './character-class.ts';
 import { type CharacterTest, testsOf } from './large-classes.ts';
@@ -79,6 +83,7 @@ export class Nfa {
   readonly #classes = new Map<string, (code: number) => boolean>();
   readonly #forks: Instruction[] = [];
   readonly #placesAtForks: (readonly number[])[] = [];
+  /** A reused buffer. Its first `#leftCount` threads have survived the character of the current `advance`. */
   readonly #left: Thread[] = [];
   #leftCount = 0;
   #size = 0;
@@ -162,6 +167,8 @@ export class Nfa {
             break;
           case 'behind':
           case 'notBehind':
+            // The lookbehind's threads have already run in this `advance`. If one of them reached its `end`,
+            // the lookbehind matches text that ends at this offset.
             goesOn = (at.other.visit === visit) === (at.op === 'behind');
             break;
           case 'end':

@@ -1,4 +1,9 @@
-/** The nodes of a parsed pattern. */
+/**
+ * The tree of a PCRE pattern that needs backtracking. `pattern-tree.ts` builds it, and
+ * `backtracking-program.ts` compiles it. A `place` node is an assertion such as `^` or `\b`, which tests an
+ * offset in the text. A `reference` is a back-reference. Its `group` is a function, because a pattern may
+ * name a group that the parser has not reached yet.
+ */
 
 export type PatternNode =
   | { readonly kind: 'character'; readonly matches: (code: number) => boolean }

@@ -1,4 +1,11 @@
-/** Compiles a PCRE pattern, chooses its matcher, and bounds the cost of a search. */
+/**
+ * Compiles a PCRE pattern, chooses its matcher, and bounds the cost of a search.
+ *
+ * A pattern that RE2 can express becomes an *automaton* of the library `re2js`, and takes linear time. The
+ * library cannot yield to the event loop, so it runs only short searches, and `NfaSearch` runs the others. A
+ * pattern with lookaheads, back-references or the like becomes a backtracking program. An *outline* is a
+ * simplified stand-in for a pattern that the library would take too long to compile (outlines.ts).
+ */
 
 import type { RE2JS } from 're2js';
 import { BacktrackingMatcher } from './backtracking-matcher.ts';

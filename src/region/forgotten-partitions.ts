@@ -1,3 +1,10 @@
+/**
+ * At the start of a region, compares the partitions on its disk with the account.
+ *
+ * A partition keeps its items and indexes if it serves, or is being filled by a split or a move. Its log is
+ * also kept if it is an ancestor of such a partition, whose history begins in that log, or if its number is
+ * newer than this state of the account.
+ */
 import { type AccountState, movesOf, partsOf } from '../account/index.ts';
 import { numbersOf } from '../engine/index.ts';
 import type { PartitionHost } from '../partition/index.ts';

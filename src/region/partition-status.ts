@@ -1,3 +1,9 @@
+/**
+ * Reports how far each partition of a region has come, for the status routes and for waits such as that of a
+ * failover. A write is first *accepted* (`acceptedVector`), then durable in the log (`vector`, `lsn`), and
+ * then flushed to the store (`applied`). `trimmed` is the last LSN that the log no longer has. `siblings`,
+ * `tombstones` and `conflicts` count the merge state that the partition still keeps.
+ */
 import type { AccountState } from '../account/index.ts';
 import type { PartitionStatus } from '../api/management/index.ts';
 import { servingPartition } from '../engine/index.ts';

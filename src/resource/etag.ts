@@ -1,3 +1,9 @@
+/**
+ * An item's etag looks like a GUID, but encodes the write that made this version: its region (`origin`), its
+ * number `n` among that region's writes to the partition, and its time. So every region computes the same
+ * etag for it. A version that was merged from concurrent patches has origin 0, and a hash in place of `n`.
+ */
+
 /** What makes a write's etag unique: its dot, and its hybrid time to tell apart writes of unrelated logs. */
 export interface EtagSource {
   /** From 0 to 2^11 - 1; 0 for writes of the account directory. */

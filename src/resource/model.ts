@@ -1,3 +1,10 @@
+/**
+ * Every API stores its data in the same containers. A *model* is what MongoDB, Cassandra, Gremlin or Table
+ * adds to one: its own schema, and the unique keys and sorted indexes that the engine must keep for it. All
+ * of it is plain data in the account, so that every region builds the same indexes. That includes the
+ * *collation table*, a stored copy of a locale's order of characters, which does not change with the ICU
+ * version of a process.
+ */
 import type { JsonObject } from '../base/index.ts';
 import type { Filter } from './filter.ts';
 

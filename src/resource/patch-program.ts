@@ -1,4 +1,9 @@
-/** The language of NoSQL patches and Table merges: each instruction is one patch operation. */
+/**
+ * Turns NoSQL patches and Table merges into *programs*, and runs them. A program is an update in a form that
+ * another region can run again on its own version of the item, to merge concurrent updates. Here each
+ * *instruction* is one patch operation. Its `effect` tells the merge how repeats of it combine, and its
+ * `paths` what it touches. A *workspace* is a parsed item on which programs run, each all or nothing.
+ */
 import { isJsonObject, type Json, type JsonObject, parseExact, stringifyJson } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { applyInPlace, arrayAround, type PatchOperation, type UndoLog } from './item-patch.ts';

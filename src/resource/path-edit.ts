@@ -1,6 +1,10 @@
 /**
  * A change at one path of an item, in the form in which patches replicate. A path names members of nested
  * objects only: an array is one unit, so a change of an element sets the whole array.
+ *
+ * With these *edits*, concurrent patches in different regions can be merged: edits of different paths both
+ * apply, and increments add up. This file also has helpers that read and write at a path, and the edits'
+ * binary form in the log.
  */
 import {
   type ByteReader,

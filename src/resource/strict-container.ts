@@ -1,3 +1,7 @@
+/**
+ * The checks that `--strict` adds to a container's definition. By default, Orrery accepts some definitions
+ * that Azure Cosmos DB (the *hosted service*) refuses, or that have settings which Orrery ignores.
+ */
 import type { JsonObject } from '../base/index.ts';
 import { listAt, objectAt, objectsAt, refuse } from './body-shape.ts';
 import { ignoredSearchFields } from './ignored-search-fields.ts';

@@ -1,3 +1,7 @@
+/**
+ * Turns a filter on strings into a test of one value: a regular expression, or a text that must stand at the
+ * start, at the end, or anywhere. A value that is not a string never matches, even if the filter is negated.
+ */
 import type { TextFilter } from '../resource/index.ts';
 
 /** Compiles a regular expression. The matcher belongs to a higher layer, which passes it in. */

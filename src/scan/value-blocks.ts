@@ -1,3 +1,8 @@
+/**
+ * Reads a range of an index in blocks. A *posting* is one index entry: a value and the number of an item that
+ * has it. A block holds consecutive values, each with its item numbers. The *meter* counts postings for the
+ * query's charge, and yields to the event loop at intervals.
+ */
 import type { ValueBlock } from '../index/index.ts';
 import type { PostingMeter } from './posting-meter.ts';
 import type { IndexScope, QuerySource } from './source.ts';

@@ -1,4 +1,10 @@
-/** Lookups, snapshots and cursors of the store on disk. Each read passes the ReadVerifier. */
+/**
+ * Lookups, snapshots and cursors of the store on disk. Each read passes the ReadVerifier.
+ *
+ * LevelDB (the *engine*) does not verify the checksums of the blocks that it reads, so the verifier does that
+ * for the keys of each read. Every value also has a checksum of its own, which `fromStored` checks and
+ * removes. Any error fails the whole store (`life.fail`), which is then reopened or rebuilt from the log.
+ */
 import type { ClassicLevel } from 'classic-level';
 import { assert, compareBytes } from '../base/index.ts';
 import type { EngineSnapshot, EngineSnapshots } from './engine-snapshots.ts';

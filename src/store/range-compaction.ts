@@ -1,3 +1,10 @@
+/**
+ * Frees the disk space of deleted records in a key range. LevelDB does that only when a *compaction* rewrites
+ * the files (*tables*) that hold them, and its own `compactRange` may leave tables of the last level as they
+ * are. So this file first *plants* a harmless tombstone in the key range of each table, which forces the
+ * rewrite. It works on a few tables at a time, and verifies them first, because a compaction would copy
+ * damage under new checksums.
+ */
 import { compareBytes, SerialQueue } from '../base/index.ts';
 import type { LevelParts } from './level-reads.ts';
 import type { TableSet } from './table-set.ts';

@@ -3,6 +3,10 @@
  *
  * Blocks are verified before LevelDB reads them, because LevelDB aborts the process on some malformed ones.
  * Afterwards their files are checked for a change during the read. See decision 176.
+ *
+ * A *table* is one of LevelDB's sorted files, and a *run* is a list of tables whose keys do not overlap. A
+ * read may consult every run, so this file repeats LevelDB's own search to learn which blocks it will touch.
+ * A *replaced* table is one that a compaction has copied. It still counts until it has been verified whole.
  */
 import { compareBytes } from '../base/index.ts';
 import type { Runtime } from '../runtime/index.ts';

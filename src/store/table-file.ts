@@ -4,6 +4,9 @@
  * Damage arrives in two ways. A write through the file system changes the file's times, which every use
  * compares. Decay of the medium shows only when a page is read from the disk again, and a page that was just
  * verified is in the page cache. So a block of an unchanged file is verified at most once in TRUST_MS.
+ *
+ * A *table* is one of LevelDB's immutable files. It consists of data *blocks* and a *tail* with their index
+ * and Bloom filters. LevelDB does not verify the blocks' checksums when it reads them.
  */
 import { basename } from 'node:path';
 import { crc32 } from 'node:zlib';

@@ -1,3 +1,8 @@
+/**
+ * Parses the index of a LevelDB *table*, one of its sorted files. LevelDB does not verify the blocks that it
+ * reads, so the store does, and must predict exactly which blocks a lookup touches. The index has each data
+ * block's offset, and an upper limit of its keys. A Bloom filter can rule a block out.
+ */
 import { type BlockHandle, contentOf, Decoder, SEQUENCE_BYTES } from './level-format.ts';
 
 /** A table's index and Bloom filters: they tell which data blocks LevelDB reads for a key. */

@@ -1,6 +1,10 @@
 /**
- * LevelDB's compaction gives damaged bytes valid checksums, and deletes the table that showed the
- * damage. A hard link, made by TableSet, keeps each table until it is verified again, also across a crash.
+ * Keeps the evidence of damage that a compaction would destroy.
+ *
+ * LevelDB's compaction copies records from old files (*tables*) into new ones without verifying them. That
+ * gives damaged bytes valid checksums, and then deletes the table that showed the damage. So `TableSet` makes
+ * a hard link to every table. Once LevelDB has deleted (*replaced*) a table, this file verifies it through
+ * the link, and only then removes the link. The link also survives a crash.
  */
 import { join } from 'node:path';
 import { SerialQueue } from '../base/index.ts';

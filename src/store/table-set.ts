@@ -1,3 +1,8 @@
+/**
+ * The store verifies LevelDB's files (*tables*) itself, so it must know which ones exist. LevelDB records
+ * that in its *manifest*, a log of added and deleted tables, which this file reads as it grows. A table is
+ * *replaced* once a compaction has copied its records into new tables.
+ */
 import { join } from 'node:path';
 import { compareBytes } from '../base/index.ts';
 import { BlockingFile, type Cancel, createHardLink, watchFile } from '../runtime/index.ts';

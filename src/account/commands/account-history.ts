@@ -1,4 +1,10 @@
-/** The account's switch for the change feed of all versions and deletes. */
+/**
+ * The account's switch for the change feed of all versions and deletes.
+ *
+ * `historyMinutes` is how long every NoSQL container keeps the former versions of its items for that feed.
+ * The setting is copied into each container's definition. Containers of other APIs, which have a `model`, do
+ * not inherit it.
+ */
 import { DatabaseError } from '../../errors/index.ts';
 import type { ContainerDefinition } from '../../resource/index.ts';
 import { clusterVersionOf } from '../cluster-version.ts';

@@ -1,3 +1,8 @@
+/**
+ * Helpers for the rules of the account directory. A rule is a pure function from the account's state and a
+ * command to a `Decision`. It changes nothing itself: the directory logs the decision's change, and applies
+ * it.
+ */
 import { hybridTime } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { formatEtag } from '../../resource/index.ts';

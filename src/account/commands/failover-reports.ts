@@ -1,3 +1,7 @@
+/**
+ * The account keeps a report on each of its latest forced failovers: how many writes it put at risk. A report
+ * is first an estimate, and is sent again with exact counts once the lost region answers.
+ */
 import type { FailoverReport } from '../failover-report.ts';
 import type { AccountState } from '../state.ts';
 import { type Decision, step } from './decision.ts';

@@ -1,4 +1,12 @@
-/** The commands that end the name of a container, and delete a dropped one; see dropped-containers.ts. */
+/**
+ * The commands that end the name of a container by a rename or a drop, and that delete a dropped container.
+ *
+ * A MongoDB change stream must deliver every write to a collection before it reports the rename or drop, but
+ * other regions may still be writing under the old name. So the container keeps a *former name*, which lists
+ * the regions that could write (`writers`). Each of them reports its last writes under that name, and is
+ * `awaited` until then. A dropped collection stays in a hidden database meanwhile, and is *purged* later. See
+ * also dropped-containers.ts.
+ */
 import { type HybridTime, type Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { historyMinutes, SCRIPTS_MAX, type ScriptDefinition, traitsOf } from '../../resource/index.ts';

@@ -1,4 +1,10 @@
-/** The account's rules for global secondary indexes (decision 198). */
+/**
+ * The account's rules for global secondary indexes (decision 198).
+ *
+ * Such an index is a container of its own, which a background *builder* fills from the change feed of its
+ * *source* container. The index names its source in `secondaryIndex`, and the source lists its indexes in
+ * `indexedBy`.
+ */
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { ContainerDefinition } from '../../resource/index.ts';

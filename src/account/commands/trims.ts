@@ -3,6 +3,9 @@
  * never each trim writes that the other lacks. A region announces such a trim here first, and must hold all
  * writes that the others have announced. So the last region to announce can pull from every log, and seed the
  * rest.
+ *
+ * To *trim* is to delete a log's entries up to a checkpoint, its `base`. A region that lacks those entries
+ * can then catch up only by replacing its data with that checkpoint (*seeding*).
  */
 import { type Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';

@@ -1,3 +1,8 @@
+/**
+ * Chooses the shards of a new container. Two kinds stay with the others of their database, so that one shard
+ * can commit a write to several of them: Cassandra tables that share their keyspace's throughput
+ * (`isShared`), and unsharded MongoDB collections. All others spread over the shards with the fewest ranges.
+ */
 import { traitsOf } from '../../resource/index.ts';
 import type { AccountView } from '../account-view.ts';
 import type { Command } from '../commands/command.ts';

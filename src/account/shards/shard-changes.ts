@@ -1,3 +1,8 @@
+/**
+ * A shard logs each change of the account before it acts on it, so that it never restarts with an older
+ * account. With many shards, most changes concern only others, and logging them everywhere would be wasteful.
+ * This file tells the two kinds apart.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { AccountChange, Edits } from '../directory/account-change.ts';
 import type { AccountState } from '../state.ts';

@@ -1,3 +1,8 @@
+/**
+ * At Strong consistency, a write is acknowledged once every region of the *quorum set* holds it durably. The
+ * set can shrink, so that a slow or lost region does not stop writes. Regions are named by their *origins*
+ * (replica ids), and the set's `epoch` counts its changes.
+ */
 import type { Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { AccountState } from '../state.ts';

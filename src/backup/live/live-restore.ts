@@ -1,6 +1,10 @@
 /**
  * Restores a database or a container into a running account. This process reads the backup, with its own
  * credentials and keys, and sends the items. The server never learns where the backup is.
+ *
+ * The server first *stages* the containers: it creates them hidden. This process then rebuilds the items in a
+ * temporary folder, loads them in batches, and waits until the regions have them. At last the server
+ * *publishes* all containers in one step. It discards staged containers that this process stops renewing.
  */
 import { tmpdir } from 'node:os';
 import type { ContainerRecord } from '../../account/index.ts';

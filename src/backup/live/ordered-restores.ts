@@ -1,3 +1,8 @@
+/**
+ * The server cannot read a backup, so it cannot itself run a restore that the console or the resource
+ * provider orders. It adds the order, as a *job*, to the listing that it sends to
+ * `orrery backup --continuous` for each pass. That process runs the restore, and reports the outcome.
+ */
 import type { RestoreJob } from '../../api/protocol/index.ts';
 import { SerialQueue } from '../../base/index.ts';
 import { type LiveRestore, patient, restoreIntoAccount } from './live-restore.ts';

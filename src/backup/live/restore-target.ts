@@ -1,4 +1,10 @@
-/** The server's side of a restore into its account. */
+/**
+ * The server's side of a restore into its account.
+ *
+ * Another process reads the backup, and makes these calls in order. `stage` creates the containers in a
+ * hidden database, `load` writes a batch of items, `awaitRegions` waits for replication, and `publish` shows
+ * all containers in one step. `renew` says that the process is still alive, and `discard` gives up.
+ */
 import {
   type ContainerRecord,
   isWriteRegion,

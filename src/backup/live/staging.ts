@@ -1,4 +1,9 @@
-/** Creates the definitions of a restore in the running account. */
+/**
+ * Creates the definitions of a restore in the running account.
+ *
+ * A *staged* container stays hidden from clients while the restore fills it, and is *published* afterwards.
+ * Its database and client encryption keys are created at once, unless they exist.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import {

@@ -1,3 +1,8 @@
+/**
+ * Where a cluster keeps the state of its control plane: the monitor's history and alerts, the resource
+ * provider's state, and the audit log. Any node can become the coordinator, so these cannot lie on one node's
+ * disk. They are kept in the replicated log of the account directory.
+ */
 import type { Json } from '../../base/index.ts';
 import type { Log } from '../../log/index.ts';
 import type { Documents } from '../../monitor/index.ts';

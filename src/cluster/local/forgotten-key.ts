@@ -1,3 +1,7 @@
+/**
+ * Without `--key`, a local cluster uses a well-known key that is public. The cluster's folder (`workspace`)
+ * keeps a mark once it has run with a key of its own, so that a later start without one can warn.
+ */
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import type { Workspace } from './workspace.ts';
 

@@ -1,3 +1,7 @@
+/**
+ * Keeps a value durable in a log partition of its own. Each update appends the whole value as JSON and trims
+ * the entry before it, so the last entry is always the current value.
+ */
 import { SerialQueue } from '../../base/index.ts';
 import type { Log, PartitionNumber } from '../../log/index.ts';
 import { VALUE_PARTITION } from '../control/partitions.ts';

@@ -1,4 +1,10 @@
-/** The ports on which a node takes the clients of one account. */
+/**
+ * The ports on which a node takes the clients of one account.
+ *
+ * Clients connect by the name of a region, or by the account's *global name*, whose clients expect to reach a
+ * write region also after a failover. Cassandra has a second port for that name, which the node leads to a
+ * write region. A *tenant* is a further account on the same nodes, with a block of ports of its own.
+ */
 import { createHttpRefusal, createRefusal, directMode } from '../../api/sql/index.ts';
 import type { Logger } from '../../base/index.ts';
 import type { ApiPort, StartOptions } from '../../config/index.ts';
@@ -24,11 +30,14 @@ export interface ClientListenOptions
   readonly logger: Logger;
   /** The PEM text that clients have to trust. */
   readonly trusted: () => string;
-  /** The value of `--global-cassandra-port`. */
+  /**
+   * The value of `--global-cassandra-port`. A port number is binding, and 0 takes any free port. If
+   * undefined, the node tries the port after the default Cassandra port, and otherwise takes a free one.
+   */
   readonly globalCassandra?: number | undefined;
 }
 
-/** The offset in a tenant's block of ports, after those of the five APIs. */
+/** The offset in a tenant's block of ports. SQL has offset 0, and the other four APIs have 10 to 13. */
 const TENANT_GLOBAL_CASSANDRA_OFFSET = 14;
 
 export interface ClientListeners {

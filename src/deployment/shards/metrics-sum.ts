@@ -1,3 +1,8 @@
+/**
+ * Adds up the metrics of a region's shards. A shard's counters restart at zero when it gets a new leader,
+ * which shows as a new `startedMs`. The sum must not fall then, so each shard has an *offset* that carries
+ * its earlier counts.
+ */
 import type { RegionMetrics } from '../../api/management/index.ts';
 import type { HistogramSnapshot } from '../../base/index.ts';
 import { addFields, addMetrics } from './combine.ts';

@@ -1,3 +1,7 @@
+/**
+ * A new or wiped region fills itself by copying checkpoints from a peer (*seeding*), each shard on its own.
+ * This adds up the shards' progress in bytes.
+ */
 import type { RegionStatus, StorageStatus } from '../../api/management/index.ts';
 import { addFields } from './combine.ts';
 

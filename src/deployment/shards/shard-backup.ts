@@ -1,3 +1,8 @@
+/**
+ * A backup first asks a region for a *listing* of its logs and checkpoints, and then for the bytes of each.
+ * This class joins the listings of all shards, and sends each later request to the shard that listed its
+ * partition. A checkpoint's name begins with the number of its partition.
+ */
 import type { BackupRequest, RegionListing } from '../../api/management/index.ts';
 
 /** Makes the shards of a region look like one log to a backup. Partition numbers are account-wide. */

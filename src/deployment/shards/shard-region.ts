@@ -1,3 +1,11 @@
+/**
+ * Connects one shard to the other shards of its account. Clients' operations are routed to the shard that
+ * holds their data. Shards also make four calls of their own to each other:
+ * - `copy` reads a partition that is moving to the caller;
+ * - `shares` divides throughput that several shards spend;
+ * - `parts` asks about a transaction across shards;
+ * - `loads` collects the load of each partition, for balancing.
+ */
 import { type Directory, shardDirectory, shardOf } from '../../account/index.ts';
 import {
   type ContainerUsage,

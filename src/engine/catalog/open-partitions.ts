@@ -1,3 +1,7 @@
+/**
+ * For a shard's standby, which applies the leader's log to its own store, but serves no requests. It needs
+ * the partitions open with their containers' policies, and none of the engine around them.
+ */
 import type { Directory } from '../../account/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import type { PartitionHost } from '../../partition/index.ts';

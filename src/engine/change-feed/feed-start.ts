@@ -8,6 +8,10 @@ import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { ChangeStart } from '../messages.ts';
 import { type ChangePosition, positionAfter } from './change-position.ts';
 
+/**
+ * The reader's first position in one range: the writes that it skips. `start` is now, a point in time, or the
+ * beginning of the feed.
+ */
 export async function beginning(
   { id: rangeId }: PartitionRecord,
   partition: PartitionReader,

@@ -1,4 +1,9 @@
-/** The change feed of a partition that another shard holds. */
+/**
+ * The change feed of a partition that another shard holds.
+ *
+ * The other shard is asked as a client would ask it. So the reader's position (`place`) is encoded as a
+ * signed continuation token (`etag`), and the next position is decoded from the token in the answer.
+ */
 import type { PartitionRecord } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import type { Runtime } from '../../runtime/index.ts';

@@ -24,6 +24,15 @@ export function conflictDetails(
   };
 }
 
+/**
+ * Why the write lost:
+ * - `failover`: a failover at Strong cancelled it.
+ * - `delete`: it is a delete that lost.
+ * - `uniqueKey`: another item won one of its unique values.
+ * - `superseded`: a later write has replaced it, or its item is gone.
+ * - `path`, `timestamp`, `order`: the winner has the higher value at the conflict resolution path, has the
+ *   later time, or else comes first by the remaining tie-breaks.
+ */
 function ruleOf(partition: PartitionReader, conflict: OpenConflict): string {
   const { key, loser } = conflict;
   if (loser.fenced !== undefined) return 'failover';

@@ -1,3 +1,8 @@
+/**
+ * Compiling a very long query in one go would block the event loop. So a `prepare` step first does the slow
+ * work in slices, and caches it for `compile`. A container with computed properties has its own versions of
+ * both steps (`computed`).
+ */
 import {
   type CompiledQuery,
   compileQuery,

@@ -1,3 +1,8 @@
+/**
+ * One page of a *scan*: the filtered read by which the APIs other than SQL fetch items. The code that finds
+ * candidate items passes each to `offer`. The page filters them, and counts the work for the request's
+ * charge. Its `pace` says when to yield to the event loop, and when the page's time is up.
+ */
 import { FieldExtractor, type Json } from '../../base/index.ts';
 import type { Filter } from '../../resource/index.ts';
 import { type ColumnTable, filterPaths, filterPredicate, PostingMeter } from '../../scan/index.ts';
@@ -20,12 +25,17 @@ export class ScanPage {
   readonly pace: Pace;
   readonly isCountOnly: boolean;
   readonly columns: ColumnRequest | undefined;
+  /**
+   * Set if the indexes alone could supply the requested `columns`: their values for each candidate item.
+   * `rows` then holds only the items that the caller needs whole.
+   */
   table: ColumnTable | undefined;
+  /** An extra item that the request names by `headId`. It is read from the same snapshot as the rows. */
   head: Buffer | undefined;
   count = 0;
   examinedCount = 0;
   examinedBytes = 0;
-  /** See ResultHead. */
+  /** The part of `charge` that other shards pay from their own budgets, for their work on this page. */
   chargedElsewhere = 0;
   #bytes = 0;
   readonly #countMax: number;
@@ -61,13 +71,13 @@ export class ScanPage {
     return Math.min(BATCH_SIZE_MAX, this.room + 1 + Math.max(0, this.examinedCount - this.count));
   }
 
-  /** What an empty page takes; undefined if a filter decides that, or the page only counts. */
+  /** The most that an empty page takes; undefined if the scan has a filter, or only counts. */
   get limits(): { readonly countMax: number; readonly bytesMax: number } | undefined {
     if (this.filter !== NO_FILTER || this.isCountOnly) return undefined;
     return { countMax: this.#countMax, bytesMax: PAGE_BYTES };
   }
 
-  /** See `IdRange.headId`. */
+  /** Sets `head`. That item is charged, but takes none of the page's room. */
   setHead(text: Buffer): void {
     this.head = text;
     this.examinedCount++;
@@ -93,7 +103,7 @@ export class ScanPage {
     return matches(fields.read(text));
   }
 
-  /** Adds a row that did not have to be loaded. */
+  /** Adds a row as it is: the filter does not test it, and it does not count as examined. */
   add(text: Buffer): void {
     this.count++;
     if (this.isCountOnly) return;

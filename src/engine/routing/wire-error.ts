@@ -1,3 +1,8 @@
+/**
+ * An operation that another process has run must fail for its caller exactly as a local one would. So an
+ * error travels with its details: the `head` of the response, such as its charge and session token, and for a
+ * violated unique key, the key's name and the item that holds the value.
+ */
 import type { JsonObject } from '../../base/index.ts';
 import {
   DatabaseError,

@@ -1,3 +1,8 @@
+/**
+ * A log in PostgreSQL can get encryption after it has stored plain checkpoints (*blobs*). This wrapper lets
+ * both kinds exist side by side. It stores an encrypted (*sealed*) blob under its name plus a suffix, and
+ * chooses the form on each call. The log's *data keys* are undefined until encryption is turned on.
+ */
 import { assert } from '../../base/index.ts';
 import type { BlobStore } from '../blob-store.ts';
 import { EncryptionKeyError, type Keyring } from './keyring.ts';

@@ -1,3 +1,10 @@
+/**
+ * Keeps large checkpoints in object storage instead of PostgreSQL.
+ *
+ * A *blob* is a named byte string, such as a checkpoint. The database stores it as rows, each for a range of
+ * its bytes. A row is *inline* if it holds those bytes, or else a pointer to an object that does. Writes
+ * collect in memory until a sync uploads them.
+ */
 import type { BlobStore } from '../blob-store.ts';
 import type { InlineRow, ObjectRows } from './object-rows.ts';
 import { IDLE_MS, type ObjectStorage } from './object-storage.ts';

@@ -1,3 +1,9 @@
+/**
+ * Adds object storage to a log in PostgreSQL. A *stream* is the log of one shard. The database stores it as
+ * rows, each a *batch* of consecutive entries of one partition. Old batches move into an object (a *pack*),
+ * and one row with a reference takes their place. Reads follow such references. A `claim` identifies the
+ * current leader, and the database refuses changes under any other.
+ */
 import { assert, SerialQueue } from '../../base/index.ts';
 import type { Batch, Lsn, PartitionNumber } from '../log.ts';
 import { packReferenceOf } from '../remote/batch.ts';

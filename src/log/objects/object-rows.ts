@@ -1,5 +1,9 @@
 /**
  * The operations that a log's database must provide for its checkpoints and old batches to live in objects.
+ *
+ * A *blob*, such as a checkpoint, is stored as rows that each cover a range of its bytes. A *batch* is a row
+ * with consecutive log entries, and a *pack* is an object with several batches. A *stream* is the log of one
+ * shard, and a *claim* identifies its current leader.
  */
 import { DatabaseError } from '../../errors/index.ts';
 import type { Batch } from '../log.ts';

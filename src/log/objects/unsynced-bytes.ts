@@ -1,3 +1,8 @@
+/**
+ * An object cannot be appended to. So a *blob* (a checkpoint or a backup file) in object storage consists of
+ * several objects (*pieces*), and the writes since its last sync wait in memory to become the next one. Reads
+ * must see both.
+ */
 import { assert } from '../../base/index.ts';
 
 const VIEW_BYTES_MIN = 256 << 10;

@@ -1,3 +1,11 @@
+/**
+ * Creates and deletes the objects of one shard's log (its *stream*).
+ *
+ * An upload has two steps: the object is stored under a new key, and then a row that points to it is
+ * *committed* in PostgreSQL. A crash between the two leaves an object without a row, and so does a trim.
+ * `collect` deletes those, and must never delete one whose commit may still happen. A *staged* object gets no
+ * row: it exists for a few minutes, so that a backup can copy it.
+ */
 import type { ObjectRows } from './object-rows.ts';
 import type { ObjectStorage } from './object-storage.ts';
 import { MissingObjectError, ObjectStoreError } from './object-store.ts';

@@ -1,4 +1,7 @@
 /**
+ * A *batch* is consecutive log entries of one partition, stored as one value in PostgreSQL or etcd. Old
+ * batches may move into an object (a *pack*), and leave a reference in their place.
+ *
  * Layout: crc u32 | format u8 | body. The CRC also covers the partition and the LSNs. The body is
  *
  *   format 1   (length u32 | entry)*

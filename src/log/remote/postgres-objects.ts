@@ -6,6 +6,9 @@
  *
  * `$1` is the stream. A statement that replaces rows updates the last one in place, so that a deletion which
  * runs beside it finds the new row.
+ *
+ * A *blob* is a checkpoint, a *batch* is consecutive log entries, and a *pack* is an object with several
+ * batches. `LEADER` makes a statement change nothing unless `$3` is the claim of the stream's current leader.
  */
 import { assert } from '../../base/index.ts';
 import type { InlineRow, ObjectRows, Pointer } from '../objects/object-rows.ts';

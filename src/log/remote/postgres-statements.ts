@@ -1,4 +1,12 @@
-/** The tables and statements of the log in PostgreSQL. `$1` is the stream. */
+/**
+ * The tables and statements of the log in PostgreSQL. `$1` is the stream.
+ *
+ * - `orrery_stream` has a row for each log (*stream*), with its leader. Every commit replaces that row by
+ *   compare-and-swap on `seq` and `claim`.
+ * - `orrery_extent` says where the log of each partition (`part`) begins.
+ * - `orrery_batch` holds the entries, several in a row. A negative `part` marks a slice of a large batch.
+ * - `orrery_blob` holds the checkpoints.
+ */
 import { SETTINGS } from './postgres-durability.ts';
 
 export const HAS_SCHEMA = {

@@ -1,3 +1,11 @@
+/**
+ * The log of a leader whose entries are stored in PostgreSQL or etcd (the *engine*).
+ *
+ * Each group commit is a compare-and-swap of the log's head record. It fails once another node has *claimed*
+ * the log, and each success renews this leader's lease. An empty group serves as a heartbeat. A group has one
+ * *batch* of entries for each partition, and an *extent* for each partition whose first entry has changed. A
+ * trim only changes the extent, and a later *purge* deletes the rows.
+ */
 import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';

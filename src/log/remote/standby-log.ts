@@ -1,3 +1,8 @@
+/**
+ * A standby follows a log that another node writes to PostgreSQL or etcd. That database can show a group of
+ * entries before a majority has it, and a failover of the database may then undo the group. So the standby
+ * stays one `refresh` behind. `claim` identifies the leader, and `seq` counts its commits.
+ */
 import type { BlobStore } from '../blob-store.ts';
 import type { Batch, Log, Lsn, PartitionNumber } from '../log.ts';
 import { LogEngineError, type StreamSnapshot } from './log-engine.ts';

@@ -1,4 +1,8 @@
-/** Tells which paths a full write has changed. The order of an object's members is no change. */
+/**
+ * Tells which paths a full write has changed. The order of an object's members is no change.
+ *
+ * The log records some values only by their hashes, so values are compared by hash here too.
+ */
 import { doubleOf, fmix32, hashText, isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { SYSTEM_PROPERTIES } from '../../resource/index.ts';
 

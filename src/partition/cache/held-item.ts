@@ -1,3 +1,8 @@
+/**
+ * An item as a partition holds it in memory. Regions write concurrently, so its `state` can have several
+ * versions that no later write has superseded (*siblings*), of which readers see one. An item is
+ * *suppressed*, and has no visible version, while another item has won one of its unique values.
+ */
 import type { Lsn } from '../../log/index.ts';
 import type { ItemState, StoredPut } from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';

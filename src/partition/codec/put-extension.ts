@@ -1,4 +1,11 @@
-/** The parts of a logged put that cluster version 2 added: flags, then each part that is present. */
+/**
+ * The parts of a logged put that cluster version 2 added: flags, then each part that is present.
+ *
+ * A *put* is a write that creates or replaces an item. Its optional parts are:
+ * - `update`: the update itself, which other regions merge by replaying it;
+ * - `overwrite`: for a full write, made while its region still kept updates of the item for replay;
+ * - `acquisition`: the write that gave the item its present unique values.
+ */
 import type { ByteReader, ByteWriter } from '../../base/index.ts';
 import {
   decodeAcquisition,

@@ -17,6 +17,10 @@
  *
  * An item's *code* is its vector in the index's encoding, and the *graph* links each vector to near ones. A
  * `turn` yields to the event loop.
+ *
+ * An *unstored* item has changed since its last flush, so the store lacks its current code. A saved graph's
+ * *directory* has the graph's entry point and the item number of each vector. Only with it can a search walk
+ * the graph in the store.
  */
 import { finishInTurns } from '../../base/index.ts';
 import { VectorIndex, type VectorRule, type VectorSearch } from '../../index/index.ts';
@@ -73,7 +77,7 @@ export class VectorView {
   #isWorking = false;
   #hasWarned = false;
   #isClosed = false;
-  /** Compares the codes of searches in the store. */
+  /** An index without vectors. A search in the store uses it only to compare codes with the query. */
   #empty: VectorIndex | undefined;
 
   constructor(options: VectorViewOptions) {
@@ -146,7 +150,10 @@ export class VectorView {
     return new VectorIndex(this.#options.rule.codec, () => this.#options.runtime.random());
   }
 
-  /** Undefined if the system refuses memory. */
+  /**
+   * The index, loaded or updated so that it is no older than `source`. Undefined if the system refuses
+   * memory.
+   */
   #loaded(source: VectorSource, turn: Turn): Promise<VectorIndex | undefined> {
     const { memory, rule, warn } = this.#options;
     memory.noteUse(this);
@@ -251,7 +258,8 @@ export class VectorView {
       this.#hasWarned = true;
     }
     if (index.hasWork) await finishInTurns(index.restoreSteps(await source.savedGraph()), turn);
-    // A graph that has lost its directory is saved again.
+    // If the saved graph has no directory, count all vectors as changed, so that it is saved again with one.
+    // A view that lacks items cannot make a directory.
     index.changedCount = source.graphHead()?.changedCount ?? (fits ? index.count : 0);
     [this.#position, this.#empty] = [source.lsn, undefined];
     return index;

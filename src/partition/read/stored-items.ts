@@ -1,3 +1,10 @@
+/**
+ * Reads a partition's items straight from the key-value store, without opening the partition.
+ *
+ * The store has a *position* record with the partition's totals, and a record of kind `d` for each item. A
+ * deletion of a whole partition key takes effect before its items are removed, so the reader skips the items
+ * that such a deletion has ended. `fences` name the writes that a failover has cancelled.
+ */
 import type { PartitionNumber } from '../../log/index.ts';
 import type { Fence, StoredPut } from '../../merge/index.ts';
 import { type Store, scanBatches } from '../../store/index.ts';

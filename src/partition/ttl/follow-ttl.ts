@@ -1,3 +1,9 @@
+/**
+ * Keeps a partition in step with its container's time to live. The *expiry index* orders the items by their
+ * deadlines, so that expired ones are found without a scan. It exists only while the container has a
+ * `defaultTtl`, and is built again when `ttlPath` changes, the property from which an item's time counts. A
+ * mark in the store records that the index is complete.
+ */
 import { expiryMarkKey } from '../codec/store-key.ts';
 import type { PartitionRules } from '../host/host-options.ts';
 import { buildExpiryIndex } from './expiry-index.ts';

@@ -1,9 +1,21 @@
+/**
+ * Finds the items that concurrent upserts have created for one unique value.
+ *
+ * A region enforces a unique key only against the writes that it has. So two regions that upsert the same
+ * value at once each insert an item. After replication, the unique index lists both as *claimants* of the
+ * value, and only one stays visible. The visible item later absorbs the updates of the hidden one
+ * (duplicate-upserts.ts). Until then, callers keep the merge state of both, and do not count the hidden item
+ * as a lost write.
+ */
 import { uniqueUpsertOf } from '../../merge/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { UniqueIndex } from '../write/unique-index.ts';
 
-/** The other items with the unique value for which `item` was upserted. */
+/**
+ * The other claimants of the value that an upsert searched for when it created `item`. There are none if no
+ * such upsert created it, or if it has stopped claiming the value, as after an update of that property.
+ */
 export function duplicatesOf(item: HeldItem, unique: UniqueIndex | undefined): ItemKey[] {
   const upsert = unique && uniqueUpsertOf(item.state);
   if (unique === undefined || upsert === undefined) return [];

@@ -1,3 +1,7 @@
+/**
+ * An *intent* is a write that has no id or time yet. The partition assigns those (the `Stamp`) when it logs
+ * the write, and then calls `render` for the item's text with its system properties.
+ */
 import { unixMs } from '../../causality/index.ts';
 import type { Correction, StoredPut } from '../../merge/index.ts';
 import { formatEtag, withSystemProperties } from '../../resource/index.ts';

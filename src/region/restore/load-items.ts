@@ -1,3 +1,7 @@
+/**
+ * A region's part in a restore into a running account. The restore fills a *staged* container, which lies in
+ * a hidden database until it is complete, and sends its items in batches (*loads*).
+ */
 import { STAGING_DATABASE } from '../../account/index.ts';
 import type { ItemLoad, LoadOutcome, RestoredItem } from '../../api/management/index.ts';
 import type { Engine } from '../../engine/index.ts';

@@ -1,4 +1,10 @@
-/** A row of timestamped cells: a state-based CRDT. `joinRows` is commutative, associative and idempotent. */
+/**
+ * A row of timestamped cells: a state-based CRDT. `joinRows` is commutative, associative and idempotent.
+ *
+ * This is Cassandra's data model. Each column value, and each element of a collection, is a *cell* with the
+ * timestamp of its write, and the later timestamp wins. A deletion leaves a *tombstone*, which hides older
+ * writes that arrive later, and is kept for a grace period.
+ */
 import type { Json, JsonObject } from '../../base/index.ts';
 
 /** Microseconds. A bigint only outside the range of safe integers. */

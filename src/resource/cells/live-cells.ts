@@ -1,4 +1,10 @@
-/** Stored rows as readers see them: without expired cells, dropped columns and deleted ranges. */
+/**
+ * Stored rows as readers see them: without expired cells, dropped columns and deleted ranges.
+ *
+ * A Cassandra row is stored as an item with one timestamped *cell* for each value. Expiry, a dropped column
+ * and the deletion of a range of rows (a *range tombstone*) take effect without rewriting the item, so each
+ * read has to apply them.
+ */
 import type { JsonObject } from '../../base/index.ts';
 import { type CellRow, type CellTime, deleteCells, NEVER_DELETED, purgeCells } from './cell-row.ts';
 import { cellTimeOf, decodeRow, encodeRow, metadataOf } from './row-item.ts';

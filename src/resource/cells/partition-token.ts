@@ -1,4 +1,10 @@
-/** Cassandra's token of a partition key, and the position in its table's token index (decision 195). */
+/**
+ * Cassandra's token of a partition key, and the position in its table's token index (decision 195).
+ *
+ * A *token* is the 64-bit hash by which Cassandra orders partitions. A *position* is a text that sorts in
+ * that order: the token in hex, then digits that tell apart keys with one token. Each row stores its position
+ * as `_token`, and its partition key as the string `_pk`.
+ */
 import { isAscii } from 'node:buffer';
 import { murmur3x64Hash128 } from '../../base/index.ts';
 import { effectivePartitionKey } from '../effective-key.ts';

@@ -1,3 +1,8 @@
+/**
+ * Collects the property paths that a query reads, so that its execution can decode only those from each
+ * item's JSON text. Where that would not pay, or a path has a name that every JavaScript object inherits, the
+ * query parses the whole item.
+ */
 import { isInheritedName } from '../../scan/index.ts';
 import { type DocumentPath, isSamePath } from './document-path.ts';
 

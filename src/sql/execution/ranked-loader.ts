@@ -1,3 +1,8 @@
+/**
+ * A *ranked* query (`ORDER BY RANK`) scores its candidate items, and then makes rows of the best ones. After
+ * `keepNext`, this loader keeps the items that it loads, up to a limit of bytes, so that the second step need
+ * not read them again.
+ */
 import type { ItemNumber, SourceItem } from '../../scan/index.ts';
 import type { Execution } from './execution.ts';
 import { KEPT_BYTES_MAX } from './item-reader.ts';

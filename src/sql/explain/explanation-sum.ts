@@ -1,3 +1,7 @@
+/**
+ * An *explanation* tells how a query ran in one partition key range: its plan, the indexes that it used or
+ * lacked, and the rows and time of each operator. A query over several ranges shows their sum.
+ */
 import { type EntriesRead, type Explanation, type PlanNode, sumSteps } from './explanation.ts';
 import { OPERATORS, type OperatorTime } from './operator-times.ts';
 

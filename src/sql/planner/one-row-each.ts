@@ -4,6 +4,7 @@ import type { CompiledQuery } from '../binder/compiled-query.ts';
  * Whether each matching item produces exactly one row. If so, the items that OFFSET skips need not be read.
  */
 export function hasOneRowEach({ reader, block, tree }: CompiledQuery): boolean {
+  // `levels` are the sources of FROM besides the item, such as a JOIN, and `inner` is a subquery in FROM.
   if (reader.levels.length > 0 || block.inner !== undefined || tree.isDistinct) return false;
   const { selection } = tree;
   if (selection.kind !== 'value') return true;

@@ -1,4 +1,11 @@
-/** Derives a container's indexing policy, unique keys and TTL from the collection's schema. */
+/**
+ * Derives a container's indexing policy, unique keys and TTL from the collection's schema.
+ *
+ * A MongoDB collection is stored as a container of the engine, and its indexes become two things. The *body*
+ * is an ordinary container definition, whose indexing policy fills the *inverted index* of paths and values.
+ * The *model* adds *sorted indexes* in BSON order, and unique keys. A value whose BSON type JSON cannot
+ * express has a companion property, its *annotation*.
+ */
 import type { JsonObject } from '../../../base/index.ts';
 import {
   ANY_ELEMENT,

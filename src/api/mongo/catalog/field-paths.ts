@@ -1,4 +1,10 @@
-/** Where an item holds the values of a dotted MongoDB path. */
+/**
+ * Where an item holds the values of a dotted MongoDB path.
+ *
+ * In MongoDB, `a.b` also matches inside arrays, whereas the engine's paths name each array step. So `a.b`
+ * stands for `/a/b`, `/a/b/[]`, `/a/[]/b` and `/a/[]/b/[]`. An *annotation* is the companion property that
+ * holds a value's BSON type where JSON cannot.
+ */
 import { ANY_ELEMENT, type FilterPath } from '../../../resource/index.ts';
 import { ANNOTATION, isIndex, itemPath } from '../bson/index.ts';
 

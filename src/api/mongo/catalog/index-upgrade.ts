@@ -1,6 +1,10 @@
 /**
  * Upgrades indexes in the background: adds sorted indexes to collections that earlier releases created, and
  * rebuilds those whose stored collation table differs from this process's.
+ *
+ * A *sorted index* is the engine's index in BSON order. With a collation, its definition stores a *collation
+ * table*: the order of characters that ICU gave when the index was made. An upgrade only writes the
+ * collection's definition again, from which the engine builds the indexes.
  */
 import { clusterVersionOf, servingRegions, takesWrites } from '../../../account/index.ts';
 import { uniqueViolationOf } from '../../../engine/index.ts';

@@ -1,7 +1,8 @@
 /**
- * While a copy takes a collection's place, the collection is briefly parked under another name, which stops
- * its writes. The parked name tells which copy that is. One atomic step renames the copy and drops the parked
- * collection, so a parked collection without its copy belongs back under its own name.
+ * Lets a copy take a collection's place, as for a rename to another database. Meanwhile the collection is
+ * briefly *parked* under another name, which stops its writes. The parked name tells which copy that is. One
+ * atomic step renames the copy and drops the parked collection. So a parked collection without its copy was
+ * left by a failure, and belongs back under its own name (`home`).
  */
 import type { Collection, Namespace } from './collection.ts';
 import { historyOf } from './definition-history.ts';

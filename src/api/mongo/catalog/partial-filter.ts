@@ -1,4 +1,10 @@
-/** Checks a `partialFilterExpression`, and turns it into the engine's conditions. */
+/**
+ * Checks a `partialFilterExpression`, and turns it into the engine's conditions.
+ *
+ * There are two forms. A new index stores the filter itself, for the query matcher to evaluate. An index of
+ * an earlier release keeps a *lowered* filter: the same condition in the engine's own terms, on the paths of
+ * the stored JSON.
+ */
 import type { Filter, FilterPath, KeyCondition } from '../../../resource/index.ts';
 import {
   type Doc,

@@ -1,3 +1,9 @@
+/**
+ * A unique index with a collation must treat strings that compare as equal as duplicates, in every region
+ * alike. So its definition stores a *collation table*, and does not depend on a process's ICU. The table of
+ * an ordinary index covers only part of Unicode. The full one is slow to build, so it is added here, with
+ * pauses for the event loop.
+ */
 import { type AccountState, clusterVersionOf } from '../../../account/index.ts';
 import type { ContainerModel, ModelUniqueKey } from '../../../resource/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../../runtime/index.ts';

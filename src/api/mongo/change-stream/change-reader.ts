@@ -1,3 +1,7 @@
+/**
+ * Follows one collection's writes for the server's own use, without the events and resume tokens of a change
+ * stream. It reads the engine's change feed page by page. An `etag` is the feed's position after a page.
+ */
 import type { ChangeResult, ChangeStart } from '../../../engine/index.ts';
 import { type Doc, fromItem } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';

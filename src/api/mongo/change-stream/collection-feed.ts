@@ -4,6 +4,10 @@
  * It interleaves writes, from the engine's change feed, with changes of the definition, from the catalog. The
  * hard case is a drop or a rename, called an ending. Other regions learn of it late, so writes under the old
  * name may arrive afterwards. The ending is held back until all of them have been delivered.
+ *
+ * The account records an ending as a `FormerName`, to which each region adds the last writes that it made
+ * under that name. The `position` is shared with the stream, and becomes its resume token. A *round* is one
+ * pass of the stream over its collections, and `seen` has the version vectors of the writes that were read.
  */
 import { createHash } from 'node:crypto';
 import {

@@ -3,6 +3,9 @@
  * region's write may arrive after later ones. So the stream asks every shard of every region which writes it
  * has, and from which time its next ones date. The lowest of these times then stands for each collection
  * that the stream has read to its end. While a region does not answer, the floor stays where it is.
+ *
+ * That time is the *floor*. A resume token lists only the collections that the floor does not describe, and a
+ * resumed stream reads all others from the floor on.
  */
 import { clusterVersionOf, shardNumbers } from '../../../account/index.ts';
 import { VersionVector } from '../../../causality/index.ts';

@@ -1,4 +1,12 @@
-/** Where a change stream starts: now, at a cluster time, or at the token of any stream that overlaps it. */
+/**
+ * Where a change stream starts: now, at a cluster time, or at the token of any stream that overlaps it.
+ *
+ * A *position* says, for each collection by its rid, how far the stream has read (resume-token.ts). A token
+ * may come from a stream that watched more or fewer collections, such as a database's token for one of its
+ * collections. The position is then narrowed, or extended by a start for each collection that it does not
+ * list. A token's *floor* is a time that stands for the unlisted collections of its own stream, and its *key*
+ * orders it among all events.
+ */
 import { clusterVersionOf } from '../../../account/index.ts';
 import { NARROW_RANGES_MAX } from '../../../engine/index.ts';
 import { type Doc, MongoError, Timestamp } from '../bson/index.ts';

@@ -1,6 +1,13 @@
 /**
  * The shape of a command, for diagnostics: values become `?`; names of fields, collections and operators
  * stay.
+ *
+ * For example, the first command has the second as its shape:
+ *
+ *   {find: "users", filter: {age: {$gt: 30}}, limit: 5, $db: "shop"}
+ *   {find: "users", filter: {age: {$gt: ?}}, limit: ?}
+ *
+ * A *shaper* writes the shape of one kind of value, such as a filter, an update or a sort order.
  */
 import { listShape } from '../../protocol/index.ts';
 import { type Doc, firstName, isDoc, isNumeric, toNumber, type Value } from '../bson/index.ts';
@@ -15,7 +22,10 @@ export function shellName(name: string): string {
   return PLAIN_NAME.test(name) ? name : JSON.stringify(name);
 }
 
-/** Shapes a document by its fields, or each member of an array. Any other value goes to `scalar`. */
+/**
+ * Shapes a document by its fields, or each member of an array. Any other value goes to `scalar`. A field for
+ * which `shaperOf` returns undefined is left out.
+ */
 function fields(shaperOf: (name: string) => Shaper | undefined, scalar = hidden): Shaper {
   const shape: Shaper = (value) => {
     if (Array.isArray(value)) return `[${listShape(value, shape)}]`;
@@ -26,6 +36,7 @@ function fields(shaperOf: (name: string) => Shaper | undefined, scalar = hidden)
   return shape;
 }
 
+/** Chooses a shaper by the field's name. Without `otherwise`, the fields that are not listed are left out. */
 const among = (shapers: Record<string, Shaper>, otherwise?: Shaper) => (name: string) =>
   Object.hasOwn(shapers, name) ? shapers[name] : otherwise;
 const hasOperators = (value: Value): boolean => isDoc(value) && firstName(value)?.startsWith('$') === true;

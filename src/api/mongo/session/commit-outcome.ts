@@ -2,6 +2,10 @@
  * Finds out whether a transaction committed when it is not in this node's memory, as after a failover. The
  * answer must be certain: on an error with the label TransientTransactionError, a driver runs the whole
  * transaction again, so that error must never follow a successful commit.
+ *
+ * A commit stores a *retry record* with its writes, under its session and transaction number. A missing
+ * record proves nothing while an earlier attempt may still be running. So those attempts are first *fenced*:
+ * the shards are told to refuse them from now on.
  */
 import type { Engine } from '../../../engine/index.ts';
 import { doc, MongoError } from '../bson/index.ts';

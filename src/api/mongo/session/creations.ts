@@ -1,4 +1,9 @@
-/** The collections that one transaction creates; see provisionals.ts. */
+/**
+ * The collections that one transaction creates. Each exists at once, but is *provisional*: only this
+ * transaction sees it, until the commit publishes it or an abort deletes it (provisionals.ts). Its `Creation`
+ * records the owner and the stage: `open`, then `writing` while the writes commit, or `committed` if the
+ * transaction has none.
+ */
 import type { Collection, Creation } from '../catalog/collection.ts';
 import type { Services } from '../operation.ts';
 

@@ -1,6 +1,10 @@
 /**
  * Fences earlier attempts of a retryable command. Another shard or region may have executed one, or may still
  * be running it, and the command must take effect only once.
+ *
+ * To *fence* is to make a shard refuse those attempts from now on. An attempt that has already succeeded has
+ * left a *retry record* with its write. This region then waits until replication brings that record, so that
+ * the retry finds it.
  */
 import { parseSessionTokens } from '../../../causality/index.ts';
 import type { RetryRequest, RetryResult } from '../../../engine/index.ts';

@@ -1,4 +1,9 @@
-/** Which shards hold a collection and its documents. */
+/**
+ * Which shards hold a collection and its documents.
+ *
+ * A collection's container is divided into partitions by ranges of the hashed shard key (the *effective
+ * partition key*, `epk`). Each partition lies in one shard, and can move to another.
+ */
 import { type ContainerRecord, type PartitionRecord, shardOf } from '../../../account/index.ts';
 import { type EpkRange, type PartitionKey, partitionKeyRange } from '../../../resource/index.ts';
 import type { Collection, Namespace } from '../catalog/collection.ts';

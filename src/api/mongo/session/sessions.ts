@@ -1,6 +1,10 @@
 /**
  * Logical sessions: their open transactions and running retryable writes, in memory. The durable retry
  * records are in write/retry.ts.
+ *
+ * A driver numbers each retryable write and each transaction of a session with a rising `txnNumber`, and
+ * repeats the number when it retries. A `Session` here is the state of the latest number. A higher number
+ * replaces it, and aborts its transaction.
  */
 
 import { refusesStrictly } from '../../protocol/index.ts';

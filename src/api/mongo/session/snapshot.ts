@@ -1,5 +1,9 @@
 /**
  * A snapshot for transactions, snapshot sessions and `validate`: all reads see the data as of the first read.
+ *
+ * The shards keep the data of the snapshot, under its `id`. This class opens it in each shard that a read
+ * needs (*enters* the shard), and sends the reads there. The snapshot is *lost* if a shard no longer has it,
+ * or cannot show the same moment as the others although the client demands that (`isExact`).
  */
 import { type AccountState, shardsOf } from '../../../account/index.ts';
 import type { Items } from '../../../engine/index.ts';

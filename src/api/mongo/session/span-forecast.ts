@@ -1,4 +1,9 @@
-/** Predicts from a node's past snapshots whether its next one will read several shards. */
+/**
+ * Predicts from a node's past snapshots whether its next one will read several shards.
+ *
+ * Opening a snapshot in all shards at once makes them show one moment, but costs a request to each. In an
+ * account with many shards, a node does that only while its transactions tend to *span* shards.
+ */
 
 /** The forecast is no only after this many snapshots, and this much time, without a second shard. */
 const SINGLES_MIN = 1_000;

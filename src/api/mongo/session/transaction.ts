@@ -1,6 +1,17 @@
 /**
- * Transactions at snapshot isolation (decision 133). The shard keeps the snapshot, the staged writes and
- * their locks, so that its indexes serve the transaction's queries.
+ * One MongoDB transaction, at snapshot isolation (decision 133). The shard keeps the snapshot, the *staged*
+ * (uncommitted) writes and their locks, so that its indexes serve the transaction's queries.
+ *
+ * A commit has one *part* in each partition that it writes to. It also stores a *retry record*, from which a
+ * repeated commit learns the outcome. There are three cases:
+ * - All writes are in one shard, which commits what it has staged.
+ * - The writes are in several shards, which commit in two phases.
+ * - A *move* has taken the documents to another shard, which lacks the staged writes. They are sent again,
+ *   and commit only if each document still has the *fingerprint* that the transaction saw.
+ *
+ * The error tells the driver what to do. After `WriteConflict` it runs the whole transaction again, so
+ * that error must never follow a successful commit. After `HostUnreachable` it repeats only the commit, so
+ * that error stands for an outcome that is not known yet.
  */
 
 import { clusterVersionOf } from '../../../account/index.ts';
@@ -52,6 +63,7 @@ export class Transaction implements OpenTransaction {
   #commit: Promise<void> | undefined;
   readonly #snapshot: Snapshot;
   readonly #footprint = new Footprint();
+  /** The order of the writes across collections, which change streams need and the log does not keep. */
   readonly #turns = new Turns();
   #firstWrite: DocumentPlace | undefined;
   /**
@@ -101,7 +113,8 @@ export class Transaction implements OpenTransaction {
     operation.charge += charge;
     const [change, document] = modification(rows[0] && fromItemText(rows[0].toString()));
     this.noteRead(place);
-    // Only a move needs it. If the account gets a second shard meanwhile, a moved commit is a conflict.
+    // Only a commit after a move compares fingerprints, so an account with one shard computes none. If that
+    // account gains a shard meanwhile and the documents move, the commit fails as a conflict.
     const found = this.#tracksReads ? fingerprintOf(rows[0]) : undefined;
     if (change.kind === 'keep') {
       if (change.program === undefined) return;
@@ -285,6 +298,8 @@ export class Transaction implements OpenTransaction {
     const writes = this.#footprint.writes.map(({ collection, key }) => collection.target(key));
     try {
       const result = await commitAcrossShards(engine, { ...first, transaction: this.#snapshot.id, writes });
+      // `earlier` means that a previous attempt has committed. The repeated commit will find its retry
+      // record.
       if (result.earlier === undefined) return result;
       throw new MongoError('HostUnreachable', 'The transaction has committed before.');
     } catch (error) {

@@ -3,6 +3,9 @@
  * the search: if a statement has a match, its insert fails, and the block writes nothing. The caller then
  * runs that block and the rest one by one. Only updates that set constants qualify, because a region can
  * undo a repeated increment (decision 132) only in a commit of one statement.
+ *
+ * A *retry record* is stored with a commit, so that a driver's retry of the command finds what the first
+ * attempt did. A block has one record for all of its statements.
  */
 import { clusterVersionOf } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';

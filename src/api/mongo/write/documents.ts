@@ -1,4 +1,11 @@
-/** Writes of single documents, with validation, inside or outside a transaction. */
+/**
+ * Writes of single documents, with validation, inside or outside a transaction.
+ *
+ * A document is stored as a JSON *item*. A write reads the current document, lets its caller make a
+ * `Decision`, and applies that atomically. An update also carries its `edits` and its `program`, by which
+ * other regions merge it with concurrent updates. `retry` identifies a statement of a retryable write, so
+ * that it takes effect only once (retry.ts).
+ */
 
 import type { Change, ItemTransaction, PutChange } from '../../../engine/index.ts';
 import { ownTtl, type PathEdit, samePartitionKey, type UpdateProgram } from '../../../resource/index.ts';

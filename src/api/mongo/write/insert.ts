@@ -1,3 +1,13 @@
+/**
+ * Inserts a batch of documents with few disk syncs, in one of three ways:
+ * - An unordered batch inserts its documents concurrently, each on its own.
+ * - An ordered batch commits *chunks* of consecutive documents, and stops at the first failure.
+ * - An ordered batch for a sharded collection needs commits over several partitions (ordered-insert.ts).
+ *
+ * Each commit of a retryable write stores a *retry record*. A retry finds it in the partition that it writes
+ * to, and inserts nothing again. If the partition depends on a generated `_id`, the retry must first search
+ * all partitions, so such a batch inserts one document at a time.
+ */
 import type { ItemTransaction } from '../../../engine/index.ts';
 import { samePartitionKey } from '../../../resource/index.ts';
 import { type Doc, doc } from '../bson/index.ts';

@@ -1,4 +1,11 @@
-/** The edits that a write carries, by which regions merge concurrent updates and upserts. */
+/**
+ * The edits that a write carries, by which regions merge concurrent updates and upserts.
+ *
+ * An *edit* is a change at one path, and a *program* is the update's operators in a form that can be run
+ * again. Two regions may both insert for the same upsert. So an upsert that inserts also sends its *initial
+ * value*, the document before its operators ran. A merge can then apply both regions' operators to one
+ * document. That needs both inserts to meet: by the same `_id`, or by a unique index on the searched fields.
+ */
 import { INITIAL_VALUE, type PathEdit, type UpdateProgram } from '../../../resource/index.ts';
 import type { Doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';

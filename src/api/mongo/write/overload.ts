@@ -1,7 +1,14 @@
+/**
+ * When a region cannot keep up with writes, the engine refuses them for a while. A MongoDB driver expects to
+ * wait instead, so the server repeats the write itself.
+ */
 import { isOverload } from '../../../engine/index.ts';
 import type { Operation } from '../operation.ts';
 
-/** Well below the time for which a shard keeps the fence that stops an earlier attempt of a command. */
+/**
+ * A retry of a command makes the shard refuse its earlier attempts, but only for a limited time. This wait is
+ * well below that, so an earlier attempt cannot wait it out and then write too.
+ */
 const WAIT_MS_MAX = 60_000;
 
 /** Repeats a write that a busy region has refused. MongoDB makes writers wait, so drivers do not retry. */

@@ -1,6 +1,11 @@
 /**
  * Retryable writes. A statement's result is logged with its write, as a retry record. A retry finds that
  * record and returns the result instead of writing again.
+ *
+ * The record lies in the partition that was written to. In a sharded collection a retry may choose another
+ * partition, so it searches all of them first. With several shards, an earlier attempt may also still be
+ * running elsewhere. So each attempt makes a *claim*, a number that it registers in the shards during that
+ * search, and a shard accepts only the write of the highest claim.
  */
 
 import { asBuffer } from '../../../base/index.ts';

@@ -1,3 +1,8 @@
+/**
+ * The background job behind MongoDB's TTL indexes, and the expiry of time series and clustered collections.
+ * It searches each such collection for documents whose date has passed, and removes them. One region does
+ * that for the whole account, and replication carries the deletes to the others.
+ */
 import { regionServing, servingRegions, shardsOf, takesWrites } from '../../../account/index.ts';
 import { DateTime, type Doc, doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
