@@ -32,6 +32,10 @@ const { output } = await build({
   input: 'console/main.tsx',
   tsconfig: 'console/tsconfig.json',
   write: false,
+  // The upload shares the file readers of `orrery import`. They use only the parts of `src/base` that need no Node.js.
+  external: /^node:/,
+  treeshake: { moduleSideEffects: (id) => !/^node:|src[\\/]base[\\/]/.test(id) },
+  resolve: { alias: { 'csv-parse/sync': 'csv-parse/browser/esm/sync' } },
   output: { minify: true, entryFileNames: 'main-[hash].js', chunkFileNames: 'part-[hash].js' },
 });
 rmSync(FOLDER, { recursive: true, force: true });

@@ -35,22 +35,3 @@ export function indent(json: string): string {
 export function compact(json: string): string {
   return json.match(TOKENS)?.join('') ?? '';
 }
-
-/** The values of a JSON array, or of a sequence such as JSON Lines. They are not validated. */
-export function splitValues(text: string): string[] {
-  const isArray = /^\s*\[/.test(text);
-  const level = isArray ? 1 : 0;
-  const values: string[] = [];
-  let depth = 0;
-  let start = 0;
-  for (const { 0: token, index } of text.matchAll(TOKENS)) {
-    const before = depth;
-    if (token === '{' || token === '[') depth++;
-    if (token === '}' || token === ']') depth--;
-    if (before === level) start = index;
-    const isPunctuation = isArray && (before === 0 ? token === '[' : before === 1 && /^[,\]]$/.test(token));
-    if (depth <= level && !isPunctuation) values.push(text.slice(start, index + token.length));
-  }
-  if (depth !== 0) throw new Error(`The file ends inside item ${values.length + 1}.`);
-  return values;
-}

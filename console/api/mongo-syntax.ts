@@ -27,18 +27,38 @@ export function newObjectId(): string {
   return Math.floor(Date.now() / 1000).toString(16) + random.join('');
 }
 
+/** A method call, with each argument as Extended JSON. */
+export interface Call {
+  name: string;
+  args: string[];
+}
+
 class Translator {
   readonly #text: string;
-  #position = 0;
+  #position: number;
 
-  constructor(text: string) {
+  constructor(text: string, position = 0) {
     this.#text = text;
+    this.#position = position;
     this.#take(SPACE);
   }
 
   all(): string {
     const json = this.#value(0);
     return this.#position === this.#text.length ? json : this.#fail('the end');
+  }
+
+  calls(): Call[] {
+    const calls: Call[] = [];
+    while (this.#accept('.')) {
+      const name = this.#take(/\w+/y) ?? this.#fail('a method');
+      if (!this.#accept('(')) this.#fail("'('");
+      const args: string[] = [];
+      this.#list(')', () => String(args.push(this.#value(0))));
+      calls.push({ name, args });
+    }
+    this.#accept(';');
+    return this.#position === this.#text.length ? calls : this.#fail('the end');
   }
 
   #fail(expected: string, position = this.#position): never {
@@ -126,6 +146,11 @@ class Translator {
 /** A time without a zone is in UTC, whatever the server's zone. */
 function dateArgument(argument = String(Date.now())): string {
   return argument.replace(/^("[\d-]+T[\d:.]+)"$/, '$1Z"');
+}
+
+/** The chain of calls from `position` to the end. @throws ApiError with a position. */
+export function parseCalls(text: string, position: number): Call[] {
+  return new Translator(text, position).calls();
 }
 
 /** Exactly one JSON value, on one line, with its digits and field order. @throws ApiError with a position. */

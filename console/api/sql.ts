@@ -119,6 +119,17 @@ export async function runStatement(
     .body;
 }
 
+/** Describes a container, or writes rows to it, as `orrery import` does. Not for NoSQL. */
+export async function transfer<Row>(
+  region: string,
+  { api, database, container }: ContainerName & { api: Api },
+  items: 'describe' | 'write',
+  rows?: string[],
+): Promise<Row[]> {
+  return (await sql<Page<Row>>(region, 'POST', ['_statements', api], { database, container, items, rows }))
+    .body.rows;
+}
+
 /** Reads go to the chosen region. Writes go there too, if it accepts them. */
 export function chooseRegions(
   { account, regions }: Topology,

@@ -7,6 +7,7 @@ import { ask } from '../ui/dialog.tsx';
 import { Button, Card, Empty, Heading, Loaded, Select, Tabs } from '../ui/parts.tsx';
 import { route, setParams, useLoad, useStore } from '../ui/state.ts';
 import { perform } from '../ui/tasks.tsx';
+import { otherPrograms } from './other-languages.ts';
 import { snippetsFor, trustLinesFor } from './snippets.ts';
 import { Welcome } from './welcome.tsx';
 
@@ -82,12 +83,15 @@ function Snippets({
   isRevealed: boolean;
 }) {
   const { params } = useStore(route);
-  const snippets = snippetsFor(
-    endpoints.regions?.find(({ name }) => name === params.region) ?? endpoints,
-    secret,
-  );
+  const place = endpoints.regions?.find(({ name }) => name === params.region) ?? endpoints;
+  const snippets = snippetsFor(place, secret);
   const snippet = snippets.find(({ api }) => api === params.api) ?? snippets[0];
   if (snippet === undefined) return <Empty title="This endpoint is not available now" />;
+  const programs = Object.entries({
+    'Node.js': snippet.code,
+    ...otherPrograms(snippet.api, snippet.connection, place, secret),
+  });
+  const [language = '', code = ''] = programs.find(([name]) => name === params.language) ?? programs[0] ?? [];
   const masked = (text: string) =>
     isRevealed ? text : text.replaceAll(secret, MASK).replaceAll(encodeURIComponent(secret), MASK);
   return (
@@ -104,8 +108,14 @@ function Snippets({
       >
         <pre>{masked(snippet.connection)}</pre>
       </Card>
-      <Card title="Node.js" actions={<Copy what="the snippet" text={snippet.code} />}>
-        <pre>{masked(snippet.code)}</pre>
+      <Card title="First program" actions={<Copy what="the snippet" text={code} />}>
+        <Tabs
+          label="Language"
+          value={language}
+          options={programs.map(([name]) => name)}
+          onChange={(name) => setParams({ language: name })}
+        />
+        <pre>{masked(code)}</pre>
       </Card>
     </>
   );

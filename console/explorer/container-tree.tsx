@@ -3,6 +3,7 @@ import { API_NAMES, type Container, type Overview } from '../api/types.ts';
 import { formatNumber } from '../ui/format.ts';
 import { Button } from '../ui/parts.tsx';
 import { href, route, useStore } from '../ui/state.ts';
+import { apiOf, graphs } from './open-source.ts';
 
 const ROWS_STEP = 200;
 
@@ -12,6 +13,7 @@ function rowsOf({ databases, containers }: Overview, search: string): Partial<Co
   const { compare } = new Intl.Collator(undefined, { numeric: true });
   const found = containers
     .filter(({ database, container }) => matches(`${database}/${container}`))
+    .map((container) => ({ ...container, api: apiOf(container) }))
     .sort((a, b) => compare(a.container, b.container));
   const groups = Map.groupBy(found, ({ database }) => database);
   return databases
@@ -24,7 +26,7 @@ export function ContainerTree({ overview }: { overview: Overview }) {
   const { params } = useStore(route);
   const [search, setSearch] = useState('');
   const [limit, setLimit] = useState(ROWS_STEP);
-  const rows = useMemo(() => rowsOf(overview, search), [overview, search]);
+  const rows = useMemo(() => rowsOf(overview, search), [overview, search, useStore(graphs)]);
   return (
     <>
       <input

@@ -92,6 +92,7 @@ export async function cqlRows(scope: Scope): Promise<ItemSource> {
       const last = values.at(-1);
       return { id: (typeof last === 'string' && last) || JSON.stringify(last), key: JSON.stringify(values) };
     },
+    idFilter: (id) => equations(keys.slice(0, 1), rowOf([id])),
     list: (filter, continuation) => select(scope.reader, clausesOf(filter), continuation),
     async count(filter) {
       const condition = conditionOf(filter);
@@ -113,13 +114,6 @@ export async function cqlRows(scope: Scope): Promise<ItemSource> {
     async decode(stored) {
       const { rows } = await runStatement(scope.reader, 'cassandra', scope, stored, { stored: true });
       return (rows as Item[]).map(rowIn)[0] ?? null;
-    },
-    prepare: (text) => JSON.stringify(parseRow(text)),
-    upsert(texts) {
-      // The statements of a batch share a timestamp, so the order would not decide between two rows of one key.
-      const latest = new Map(texts.map((text) => [equations(keys, parseRow(text)), text]));
-      const inserts = [...latest.values()].map((text) => `INSERT INTO ${table} JSON ${cqlText(text)};`);
-      return write(`BEGIN UNLOGGED BATCH ${inserts.join(' ')} APPLY BATCH`);
     },
     remove(row) {
       // Without a clustering key, a DELETE that names no column would take the whole partition.

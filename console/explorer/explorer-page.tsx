@@ -5,12 +5,12 @@ import { API_NAMES, type Overview, type Topology } from '../api/types.ts';
 import { Welcome } from '../connect/welcome.tsx';
 import { QueryTab } from '../query/query-tab.tsx';
 import { Button, Empty, Heading, Loaded, Select, Tabs } from '../ui/parts.tsx';
-import { route, setParams, useStore } from '../ui/state.ts';
+import { route, setParams, useLoad, useStore } from '../ui/state.ts';
 import { askToCreateContainer, askToDeleteDatabase } from './catalog-actions.ts';
 import { ContainerTree } from './container-tree.tsx';
 import { ItemsTab } from './items-tab.tsx';
 import { IndexesTab, SchemaTab } from './mongo-tabs.tsx';
-import { apiOf, useSource } from './open-source.ts';
+import { apiOf, detectGraph, graphs, showAsGraph, useSource } from './open-source.ts';
 import { ScriptsTab } from './scripts-tab.tsx';
 import { SettingsTab, Throughput } from './settings-tab.tsx';
 
@@ -28,6 +28,9 @@ export function ExplorerPage({ topology, overview }: { topology: Topology; overv
   const { database = '', container, region } = useStore(route).params;
   const regions = chooseRegions(topology, region);
   const found = overview.containers.find((one) => one.database === database && one.container === container);
+  useStore(graphs);
+  // If this read fails, the Items tab shows why.
+  useLoad(async () => found && detectGraph(regions.reader, found), [found?.rid]);
   // A narrow page folds the list of containers once one is open.
   const [isUnfolded, setUnfolded] = useState(false);
   useLayoutEffect(() => setUnfolded(false), [database, container]);
@@ -35,7 +38,7 @@ export function ExplorerPage({ topology, overview }: { topology: Topology; overv
     if (found)
       return (
         <ContainerView
-          key={found.rid}
+          key={found.rid + apiOf(found)}
           scope={{ ...found, ...regions, api: apiOf(found) }}
           regions={topology.account.regions}
         />
@@ -99,6 +102,17 @@ function ContainerView({ scope, regions }: { scope: Scope; regions: string[] }) 
         title={`${scope.database} / ${scope.container}`}
         text={[`${API_NAMES[scope.api]} API`, source.data?.keyText].filter(Boolean).join(' · ')}
       >
+        {scope.rid in graphs.value && (
+          <Select
+            label="Form"
+            value={scope.api}
+            options={[
+              ['gremlin', 'Gremlin'],
+              ['sql', 'NoSQL'],
+            ]}
+            onChange={(api) => showAsGraph(scope, api === 'gremlin')}
+          />
+        )}
         <Select
           label="Region"
           value={scope.reader}

@@ -5,15 +5,13 @@
 import { type Scope, STALE_MESSAGE, segmentsOf } from '../api/items.ts';
 import { etagOf, type Item, isItem, jsonOf, parseItem, parseJson, pretty, standFor } from '../api/json.ts';
 import { type Page, runStatement, type StatementOptions } from '../api/sql.ts';
-import { firstFitting, type ItemSource, keyPathsOf } from './item-source.ts';
+import { type ItemSource, keyPathsOf } from './item-source.ts';
 
 type Element = { id: string; label: string; outV?: string; inV?: string; properties: Item };
 type Entry = { value: unknown; properties?: Item };
 
 const WITH_ETAGS = "g.withStrategies(ProjectionStrategy.build().IncludeSystemProperties('_etag').create())";
 const MEMBERS = ['id', 'label', 'outV', 'inV', 'properties'];
-/** Under `--strict`, a request may have 400 steps. */
-const STEPS_MAX = 350;
 
 /** A vertex's values with their meta-properties, which the editor does not show. */
 const vertexEntries = new WeakMap<Item, Map<string, Entry[]>>();
@@ -102,12 +100,7 @@ function traversalsOf(keyNames: string[]) {
     const names = Object.keys(properties).filter((name) => properties[name] !== null);
     return `${start}.property('id',${literal(id)})${set(element, names, version)}`;
   };
-  const upsert = (element: Element) => {
-    const names = Object.keys(element.properties).filter((name) => !keyNames.includes(name));
-    const dropOthers = `.sideEffect(properties().not(hasKey(${literal(['', ...keyNames, ...names]).slice(1, -1)})).drop())`;
-    return `coalesce(${find(keyOf(element))}${dropOthers}${set(element, names)},${add(element)})`;
-  };
-  return { keyOf, find, set, add, upsert };
+  return { keyOf, find, set, add };
 }
 
 export function graphElements(scope: Scope, isEdges: boolean): ItemSource {
@@ -115,7 +108,7 @@ export function graphElements(scope: Scope, isEdges: boolean): ItemSource {
   const keyNames = paths
     .map(segmentsOf)
     .flatMap((path) => (path.length === 1 && !MEMBERS.includes(path.join()) ? path : []));
-  const { keyOf, find, set, add, upsert } = traversalsOf(keyNames);
+  const { keyOf, find, set, add } = traversalsOf(keyNames);
   const run = async (region: string, steps: string, options?: StatementOptions): Promise<Page<Item>> => {
     const page = await runStatement(region, 'gremlin', scope, `${WITH_ETAGS}.${steps}`, options);
     return { ...page, rows: page.rows.map(itemOf) };
@@ -169,6 +162,7 @@ export function graphElements(scope: Scope, isEdges: boolean): ItemSource {
     keyFields: ['id', 'label'],
     keyText: `partition key ${paths.join(', ') || 'none'}`,
     addressOf: (item) => ({ id: String(item.id), key: JSON.stringify(keyOf(parseElement(jsonOf(item)))) }),
+    idFilter: (id) => `hasId(${literal(id)})`,
     // The last step leaves only elements, whatever the user's steps return.
     list: (filter, continuation) =>
       run(scope.reader, `${matching(filter)}.where(label())`, { continuation, readOnly: true }),
@@ -179,15 +173,6 @@ export function graphElements(scope: Scope, isEdges: boolean): ItemSource {
     async decode(stored) {
       const { rows } = await runStatement(scope.reader, 'gremlin', scope, stored, { stored: true });
       return rows.map(itemOf)[0] ?? null;
-    },
-    prepare: (text) => JSON.stringify(parseElement(text)),
-    async upsert(texts) {
-      const stepsIn = (traversal: string) => traversal.split('(').length;
-      for (const left = texts.map(parseElement).map(upsert); left.length > 0; ) {
-        const group = left.splice(0, firstFitting(left, STEPS_MAX, stepsIn).length);
-        if ((await count(scope.writer, `g.inject(0).union(${group.join()})`)) < group.length)
-          throw new Error('The vertex at "outV" does not exist.');
-      }
     },
     remove: (item) => writeIfCurrent(item, '.sideEffect(drop())'),
   };

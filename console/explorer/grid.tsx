@@ -2,6 +2,7 @@
 import type { ComponentChildren as Children } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Item } from '../api/json.ts';
+import type { Sort } from './item-source.ts';
 
 /** As in query-and-items.css. */
 const ROW_HEIGHT = 32;
@@ -31,6 +32,8 @@ interface Props {
   /** Wraps a cell's text in the link or button that opens the row. */
   opener(index: number, text: string): Children;
   selection?: Selection;
+  sort?: Sort;
+  onSort?(column: string): void;
   onNearEnd?(): void;
 }
 
@@ -45,7 +48,7 @@ function cellOf(row: Item, name: string): { text: string; isNumber: boolean } {
 
 function widthOf(rows: readonly Item[], name: string): number {
   const lengths = rows.map((row) => cellOf(row, name).text.length);
-  const width = Math.max(name.length, ...lengths) * WIDTH.character + WIDTH.padding;
+  const width = Math.max(name.length + ' ↑'.length, ...lengths) * WIDTH.character + WIDTH.padding;
   return Math.max(WIDTH.min, Math.min(WIDTH.max, width));
 }
 
@@ -55,7 +58,7 @@ function Spacer({ rows }: { rows: number }) {
 }
 
 export function Grid(props: Props) {
-  const { label, rows, columns, selection, onNearEnd } = props;
+  const { label, rows, columns, selection, sort, onSort, onNearEnd } = props;
   const [step, setStep] = useState(0);
   const frame = useRef<HTMLDivElement>(null);
   const [height, setHeight] = useState(innerHeight);
@@ -104,9 +107,18 @@ export function Grid(props: Props) {
               <th
                 key={name}
                 title={name}
+                aria-sort={
+                  sort?.column === name ? (sort.isDescending ? 'descending' : 'ascending') : undefined
+                }
                 style={{ width: at === columns.length - 1 ? '' : `${widths[at]}px` }}
               >
-                {name}
+                {onSort ? (
+                  <button type="button" aria-label={`Sort by ${name}`} onClick={() => onSort(name)}>
+                    {name}
+                  </button>
+                ) : (
+                  name
+                )}
               </th>
             ))}
           </tr>

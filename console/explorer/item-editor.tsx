@@ -5,6 +5,7 @@ import { Editor } from '../ui/editor.tsx';
 import { Button, Card, Empty, Loaded } from '../ui/parts.tsx';
 import { route, setParams, useLoad } from '../ui/state.ts';
 import { perform } from '../ui/tasks.tsx';
+import { formatTime, isSameAddress } from './item-list.ts';
 import type { ItemAddress, ItemSource } from './item-source.ts';
 import { askToDiscard, releaseDrafts, useUnsaved } from './unsaved.ts';
 
@@ -79,7 +80,10 @@ export function ItemEditor({
       const savedText = itemText(saved);
       setDraft((draft) => ({ base: saved, savedText, text: draft.text === text ? savedText : draft.text }));
       onChange(base, saved);
-      if (base || route.value.params.view !== 'new') return;
+      const { params } = route.value;
+      const isOpen = base ? isSameAddress(params, source.addressOf(base)) : params.view === 'new';
+      // A new item, or one with a new id, has a new address.
+      if (!isOpen || isSameAddress(params, source.addressOf(saved))) return;
       releaseDrafts();
       setParams({ ...source.addressOf(saved), view: undefined });
     });
@@ -122,6 +126,9 @@ export function ItemEditor({
         {base && <Button onClick={() => remove(base)}>Delete</Button>}
         {isDirty && <small class="muted">Not saved</small>}
       </div>
+      {scope.api === 'sql' && base && (
+        <small class="muted">Last changed {formatTime(Number(base._ts))}</small>
+      )}
       {etag !== undefined && <small class="muted grow">ETag {etag}</small>}
     </Card>
   );

@@ -9,7 +9,8 @@ import { perform, type Report } from '../ui/tasks.tsx';
 import { COLUMNS_SHOWN, ColumnChooser } from './columns.tsx';
 import { Grid, type Selection } from './grid.tsx';
 import { closeItem, deletionText } from './item-editor.tsx';
-import { type Entry, type ItemList, isSameAddress } from './item-list.ts';
+import { CHANGED, type Entry, type ItemList, isSameAddress } from './item-list.ts';
+import type { Sort } from './item-source.ts';
 import { useStored } from './stored.ts';
 import { releaseDrafts } from './unsaved.ts';
 
@@ -118,6 +119,9 @@ function Notice({ list }: { list: ItemList }) {
     return (
       <Problem error={error}>
         <Button onClick={() => list.restart()}>Retry</Button>
+        {list.sort && (
+          <Button onClick={() => setParams({ sort: undefined, order: undefined })}>Do not sort</Button>
+        )}
       </Problem>
     );
   if (entries.length > 0) return null;
@@ -129,13 +133,20 @@ function Notice({ list }: { list: ItemList }) {
   );
 }
 
+/** Clicks on one column sort up, then down, then not at all. */
+function sortBy(column: string, sort: Sort | undefined): void {
+  if (sort?.column !== column) setParams({ sort: column, order: undefined });
+  else setParams(sort.isDescending ? { sort: undefined, order: undefined } : { order: 'desc' });
+}
+
 export function ItemGrid({ list }: { list: ItemList }) {
   const { params } = useStore(route);
   const { source } = list;
   const { entries, names, offset, hasMore, isLoading, error } = list.value;
   const topic = params.elements === 'edges' ? 'edgeColumns' : 'columns';
   const [chosen, choose] = useStored<string[] | null>(localStorage, topic, source.scope, () => null);
-  const columns = chosen ?? names.slice(0, COLUMNS_SHOWN);
+  const own = names.filter((name) => name !== CHANGED);
+  const columns = chosen ?? [...own.slice(0, COLUMNS_SHOWN), ...names.filter((name) => name === CHANGED)];
   const rows = useMemo(() => entries.map(({ fields }) => fields), [entries]);
   const selection = useSelection(list);
   const addressAt = (index: number) => ({
@@ -155,6 +166,9 @@ export function ItemGrid({ list }: { list: ItemList }) {
         <div class="row grid-bar">
           <Count list={list} />
           {isLoading && <Progress />}
+          {list.sort && !source.canSort && hasMore && (
+            <small class="muted">Only the loaded items are sorted</small>
+          )}
           <span class="grow" />
           {selection.entries.length > 0 && (
             <Button kind="danger" onClick={remove}>
@@ -174,6 +188,8 @@ export function ItemGrid({ list }: { list: ItemList }) {
           columns={columns}
           current={params.id ? entries.findIndex((entry) => isSameAddress(entry, params)) : -1}
           selection={selection}
+          sort={list.sort}
+          onSort={(column) => sortBy(column, list.sort)}
           openingColumn={source.keyFields.at(['table', 'cassandra'].includes(source.scope.api) ? -1 : 0)}
           opener={(index, text) => <a href={href('data', { ...params, ...addressAt(index) })}>{text}</a>}
           onOpen={(index) => setParams(addressAt(index))}

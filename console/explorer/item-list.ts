@@ -3,12 +3,21 @@ import { useEffect, useMemo } from 'preact/hooks';
 import { fieldsOf, type Item, jsonOf } from '../api/json.ts';
 import { Store, useStore } from '../ui/state.ts';
 import { withNamesIn } from './columns.tsx';
-import type { ItemAddress, ItemSource } from './item-source.ts';
+import type { ItemAddress, ItemSource, Sort } from './item-source.ts';
 
 /** The browser holds about this much at once. The user then moves on to the next part. */
 const PART = { items: 20_000, characters: 50_000_000 };
 /** Pages grow with the distance that the user has scrolled. */
 const PAGE_SIZE = { min: 100, max: 1000 };
+
+const COLLATOR = new Intl.Collator(undefined, { numeric: true });
+/** The column of a NoSQL item's last change. */
+export const CHANGED = '_ts';
+
+/** In the browser's time zone, as `2030-01-02 03:04:05`. */
+export function formatTime(unixSeconds: number): string {
+  return new Date(unixSeconds * 1000).toLocaleString('sv');
+}
 
 export interface Entry extends ItemAddress {
   item: Item;
@@ -35,10 +44,11 @@ export function isSameAddress(a: Partial<ItemAddress>, b: Partial<ItemAddress>):
 export class ItemList extends Store<State> {
   readonly source: ItemSource;
   readonly filter: string;
+  readonly sort: Sort | undefined;
   /** Counts the restarts, so that the answer to an earlier request is dropped. */
   generation = 0;
 
-  constructor(source: ItemSource, filter: string) {
+  constructor(source: ItemSource, filter: string, sort: Sort | undefined) {
     super({
       entries: [],
       names: source.keyFields,
@@ -49,6 +59,7 @@ export class ItemList extends Store<State> {
     });
     this.source = source;
     this.filter = filter;
+    this.sort = sort;
   }
 
   get isFull(): boolean {
@@ -60,7 +71,18 @@ export class ItemList extends Store<State> {
   }
 
   #entryOf(item: Item): Entry {
-    return { ...this.source.addressOf(item), item, fields: fieldsOf(item) };
+    const changed = this.source.scope.api === 'sql' && { [CHANGED]: formatTime(Number(item._ts)) };
+    return { ...this.source.addressOf(item), item, fields: { ...fieldsOf(item), ...changed } };
+  }
+
+  /** Where the API cannot sort, the grid sorts what it has loaded. */
+  #sorted(entries: Entry[]): Entry[] {
+    if (this.sort === undefined || this.source.canSort) return entries;
+    const { column, isDescending } = this.sort;
+    const textOf = (value: unknown) => (typeof value === 'string' ? value : (JSON.stringify(value) ?? ''));
+    const compare = (a: unknown, b: unknown) =>
+      typeof a === 'number' && typeof b === 'number' ? a - b : COLLATOR.compare(textOf(a), textOf(b));
+    return entries.sort((a, b) => compare(a.fields[column], b.fields[column]) * (isDescending ? -1 : 1));
   }
 
   async loadMore(): Promise<void> {
@@ -70,12 +92,12 @@ export class ItemList extends Store<State> {
     this.#update({ isLoading: true, error: undefined });
     try {
       const size = Math.max(PAGE_SIZE.min, Math.min(PAGE_SIZE.max, before.length));
-      const page = await this.source.list(this.filter, continuation, size);
+      const page = await this.source.list(this.filter, continuation, size, this.sort);
       if (generation !== this.generation) return;
       const added = page.rows.map((item) => this.#entryOf(item));
       const { entries, names, characters } = this.value;
       this.#update({
-        entries: entries.concat(added),
+        entries: this.#sorted(entries.concat(added)),
         names: withNamesIn(
           names,
           added.map(({ fields }) => fields),
@@ -121,8 +143,11 @@ export class ItemList extends Store<State> {
   }
 }
 
-export function useItemList(source: ItemSource, filter: string): ItemList {
-  const list = useMemo(() => new ItemList(source, filter), [source.scope.reader, filter]);
+export function useItemList(source: ItemSource, filter: string, sort: Sort | undefined): ItemList {
+  const list = useMemo(
+    () => new ItemList(source, filter, sort),
+    [source.scope.reader, filter, JSON.stringify(sort)],
+  );
   useStore(list);
   useEffect(() => {
     void list.loadMore();

@@ -1,9 +1,11 @@
-import { deleteItem, keyOf, readItem, type Scope, saveItem, segmentsOf, upsertItems } from '../api/items.ts';
+import { deleteItem, keyOf, readItem, type Scope, saveItem, segmentsOf } from '../api/items.ts';
 import { type Item, parseItem, pretty } from '../api/json.ts';
 import { type Page, pathOf, readPage } from '../api/sql.ts';
 
 /** Identifies an item in the page's address. `key` is a JSON array. */
 export type ItemAddress = { id: string; key: string };
+
+export type Sort = { column: string; isDescending: boolean };
 
 /** How the explorer reads and writes a container, through the container's own API. */
 export interface ItemSource {
@@ -16,7 +18,11 @@ export interface ItemSource {
   /** The container's key in the words of its API. */
   keyText: string;
   addressOf(item: Item): ItemAddress;
-  list(filter: string, continuation?: string, size?: number): Promise<Page<Item>>;
+  /** The filter that finds the items with this id. */
+  idFilter(id: string): string;
+  /** Whether `list` takes a `sort`. */
+  canSort?: boolean;
+  list(filter: string, continuation?: string, size?: number, sort?: Sort): Promise<Page<Item>>;
   /** Frees what the server holds for a list that the console stops reading. */
   release?(continuation: string): void;
   /** Undefined if only reading all pages gives the count. */
@@ -29,10 +35,6 @@ export interface ItemSource {
   decode(stored: string): Promise<Item | null>;
   /** Like `save`, for a decoded version that has more than its text shows. */
   restore?(version: Item, base?: Item): Promise<unknown>;
-  /** Checks an item's text, and puts it in the form that `upsert` takes. */
-  prepare(text: string): string;
-  /** Writes up to 100 items in bulk. Repeating the call is harmless. */
-  upsert(texts: string[]): Promise<unknown>;
   /** Deletes the item if this version is still current. */
   remove(item: Item): Promise<unknown>;
 }
@@ -41,6 +43,13 @@ export const PAGE_SIZE = 100;
 
 /** A stronger read could be answered by another region. */
 const LOCAL_READ = { 'x-ms-consistency-level': 'Eventual' };
+
+/** Whether a text has no operator, bracket or quote of any API's filter, so that it can only be an id. */
+export function isId(text: string): boolean {
+  return !/^\s*$|[=<>(){}[\]'"]|\bc\.|^(where|order\s+by|limit|not)\s|\s(eq|ne|[gl][te]|contains)\s/i.test(
+    text,
+  );
+}
 
 /** The user may leave out the word WHERE. */
 export function clausesOf(filter: string): string {
@@ -89,7 +98,17 @@ export function sqlItems(scope: Scope): ItemSource {
     keyFields: Object.keys(template),
     keyText: `partition key ${paths.join(', ') || 'none'}`,
     addressOf: (item) => ({ id: String(item.id), key: keyOf(scope, item) }),
-    list: (filter, continuation, size) => query(`SELECT * FROM c ${clausesOf(filter)}`, continuation, size),
+    idFilter: (id) => `c.id = ${JSON.stringify(id)}`,
+    canSort: true,
+    list(filter, continuation, size, sort) {
+      const order = sort && `ORDER BY c[${JSON.stringify(sort.column)}]${sort.isDescending ? ' DESC' : ''}`;
+      const condition = order && conditionOf(filter);
+      return query(
+        `SELECT * FROM c ${condition === undefined ? clausesOf(filter) : `${condition} ${order}`}`,
+        continuation,
+        size,
+      );
+    },
     async count(filter) {
       const condition = conditionOf(filter);
       return condition === undefined
@@ -99,17 +118,6 @@ export function sqlItems(scope: Scope): ItemSource {
     read: (region, { id, key }) => readItem(region, scope, id, key, LOCAL_READ),
     save: (text, base) => saveItem(scope.writer, scope, parseItem(text), base),
     decode: async (stored) => parseItem(stored),
-    prepare(text) {
-      const item = parseItem(text);
-      if (typeof item.id !== 'string') throw new Error('An item needs an "id" that is a string.');
-      return JSON.stringify(item);
-    },
-    upsert: (texts) =>
-      upsertItems(
-        scope.writer,
-        scope,
-        texts.map((text) => parseItem(text)),
-      ),
     remove: (item) => deleteItem(scope.writer, scope, item),
   };
 }

@@ -6,7 +6,7 @@ import { askToDownload } from './download.ts';
 import { ItemEditor, OpenItem } from './item-editor.tsx';
 import { ItemGrid } from './item-grid.tsx';
 import { type ItemList, isSameAddress, useItemList } from './item-list.ts';
-import type { ItemSource } from './item-source.ts';
+import { type ItemSource, isId } from './item-source.ts';
 import { RegionComparison } from './region-comparison.tsx';
 import { askToUpload } from './upload.ts';
 
@@ -14,12 +14,17 @@ const ELEMENTS = Object.entries({ vertices: 'Vertices', edges: 'Edges' });
 const DOWNLOAD_PAGE_SIZE = 1000;
 
 export function ItemsTab({ source, regions }: { source: ItemSource; regions: string[] }) {
-  const { filter = '', id, key = '[]', view, region } = useStore(route).params;
-  const list = useItemList(source, filter);
+  const { filter = '', id, key = '[]', view, region, sort, order } = useStore(route).params;
+  const list = useItemList(
+    source,
+    filter,
+    sort ? { column: sort, isDescending: order === 'desc' } : undefined,
+  );
   if (id && view === 'regions')
     return <RegionComparison source={source} regions={regions} id={id} partitionKey={key} />;
   const onChange = (before: Item | undefined, after: Item | undefined) => {
-    if (before === undefined) void list.restart();
+    if (before === undefined || (after && !isSameAddress(source.addressOf(before), source.addressOf(after))))
+      void list.restart();
     else if (after) list.replace(after);
     else {
       const address = source.addressOf(before);
@@ -30,7 +35,7 @@ export function ItemsTab({ source, regions }: { source: ItemSource; regions: str
     <>
       <Toolbar list={list} />
       <div class={id || view === 'new' ? 'browser has-detail' : 'browser'}>
-        <ItemGrid key={[source.scope.reader, filter, list.generation].join()} list={list} />
+        <ItemGrid key={[source.scope.reader, filter, sort, order, list.generation].join()} list={list} />
         {id && (
           <OpenItem
             key={[region, id, key].join()}
@@ -55,12 +60,13 @@ function Toolbar({ list }: { list: ItemList }) {
   }, [filter]);
   const applyFilter = (event: Event) => {
     event.preventDefault();
-    const text = field.current?.value ?? '';
+    const typed = field.current?.value ?? '';
+    const text = isId(typed) ? source.idFilter(typed.trim()) : typed;
     if (text === filter) void list.restart();
     else setParams({ filter: text });
   };
   const upload = (input: HTMLInputElement) => {
-    if (input.files?.[0]) askToUpload(source, input.files[0], () => void list.restart());
+    if (input.files?.[0]) askToUpload(source.scope, input.files[0], () => void list.restart());
     input.value = '';
   };
   const download = () =>
@@ -79,12 +85,17 @@ function Toolbar({ list }: { list: ItemList }) {
           onChange={(name) => setParams({ elements: name, id: undefined, key: undefined })}
         />
       )}
-      <input ref={field} class="grow code" aria-label="Filter" placeholder={source.exampleFilter} />
+      <input
+        ref={field}
+        class="grow code"
+        aria-label="Filter"
+        placeholder={`An id, or ${source.exampleFilter}`}
+      />
       <button type="submit">Filter</button>
       <input
         ref={picker}
         type="file"
-        accept=".json,.jsonl,.ndjson"
+        accept=".json,.jsonl,.ndjson,.csv,.tsv,.txt,.xlsx,.gz"
         hidden
         onChange={(event) => upload(event.currentTarget)}
       />

@@ -67,6 +67,24 @@ function documentOf(text: string, id: unknown = { $oid: newObjectId() }): string
   return `{"_id":${JSON.stringify(id)}${json === '{}' ? '' : ','}${json.slice(1)}`;
 }
 
+/** An id may be the text of an ObjectId, a UUID or a number. */
+function idFilter(id: string): string {
+  const ids = [JSON.stringify(id)];
+  if (/^[\da-f]{24}$/i.test(id)) ids.push(`ObjectId("${id}")`);
+  if (/^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(id)) ids.push(`UUID("${id}")`);
+  if (/^-?(0|[1-9]\d*)$/.test(id)) ids.push(id);
+  return `{_id: {$in: [${ids.join(', ')}]}}`;
+}
+
+function killCursor(scope: Scope, continuation: string): void {
+  const command = {
+    killCursors: scope.container,
+    cursors: [{ $numberLong: continuation.split(':')[0] }],
+  };
+  // If this fails, the cursor ends at its idle timeout.
+  runCommand(scope.reader, scope, command).catch(() => undefined);
+}
+
 export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
   const name = JSON.stringify(scope.container);
   const write = async (command: string) => (await runCommand(scope.writer, scope, command)).rows[0]?.n;
@@ -85,8 +103,13 @@ export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
     keyFields
       .map((field, at) => `${JSON.stringify(field)}:{"$eq":${JSON.stringify(key[at] ?? null)}}`)
       .join();
-  const find = (region: string, filter: string, continuation?: string, size = PAGE_SIZE) =>
-    runCommand(region, scope, `{"find":${name},"filter":${filter},"batchSize":${size}}`, { continuation });
+  const find = (region: string, filter: string, continuation?: string, size = PAGE_SIZE, sort = {}) =>
+    runCommand(
+      region,
+      scope,
+      `{"find":${name},"filter":${filter},"sort":${JSON.stringify(sort)},"batchSize":${size}}`,
+      { continuation },
+    );
   const read = async (region: string, key: unknown[]) =>
     (await find(region, `{${match(key)}}`)).rows[0] ?? null;
   /** Writes if the whole document is unchanged. The server's atomic comparison takes 5 and 5.0 as equal; the read does not. */
@@ -107,15 +130,17 @@ export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
       id: (typeof item._id === 'string' && item._id) || JSON.stringify(item._id),
       key: JSON.stringify(keyIn(jsonOf(item))),
     }),
-    list: async (filter, continuation, size) => find(scope.reader, filterOf(filter), continuation, size),
-    release(continuation) {
-      const command = {
-        killCursors: scope.container,
-        cursors: [{ $numberLong: continuation.split(':')[0] }],
-      };
-      // If this fails, the cursor ends at its idle timeout.
-      runCommand(scope.reader, scope, command).catch(() => undefined);
-    },
+    idFilter,
+    canSort: true,
+    list: async (filter, continuation, size, sort) =>
+      find(
+        scope.reader,
+        filterOf(filter),
+        continuation,
+        size,
+        sort && { [sort.column]: sort.isDescending ? -1 : 1 },
+      ),
+    release: (continuation) => killCursor(scope, continuation),
     count: async (filter) =>
       Number(
         (await runCommand(scope.reader, scope, `{"count":${name},"query":${filterOf(filter)}}`)).rows[0]?.n,
@@ -137,14 +162,6 @@ export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
       itemOf(
         (await runStatement(scope.reader, 'mongo', scope, stored, { stored: true, typed: true })).rows[0],
       ),
-    prepare: (text) => documentOf(text),
-    // The server runs inserts side by side, but upserts one after another.
-    upsert: (texts) =>
-      write(`{"insert":${name},"documents":[${texts.join()}],"ordered":false}`).catch((error: Error) => {
-        if (!error.message.includes('E11000')) throw error;
-        const updates = texts.map((json) => `{"q":{${match(keyIn(json))}},"u":${json},"upsert":true}`);
-        return write(`{"update":${name},"updates":[${updates.join()}]}`);
-      }),
     remove: (item) =>
       writeIfCurrent(item, (condition) => `{"delete":${name},"deletes":[{${condition},"limit":1}]}`),
   };

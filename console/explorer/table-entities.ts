@@ -67,6 +67,7 @@ export function tableEntities(scope: Scope): ItemSource {
     keyFields: ['PartitionKey', 'RowKey'],
     keyText: 'keys PartitionKey and RowKey',
     addressOf: (entity) => ({ id: String(entity.RowKey) || '""', key: keyOf(entity) }),
+    idFilter: (id) => `RowKey eq ${literal(id)}`,
     list: (filter, continuation) => runOnTable(scope.reader, scope, filter, { continuation }),
     async read(region, { key }) {
       const [partition, row] = parseJson<unknown[]>(key).map(literal);
@@ -85,8 +86,6 @@ export function tableEntities(scope: Scope): ItemSource {
     },
     decode: async (stored) =>
       (await runOnTable(scope.reader, scope, stored, { stored: true })).rows[0] ?? null,
-    prepare,
-    upsert: (texts) => runOnTable(scope.writer, scope, texts.join('\n'), { write: 'replace' }),
     remove: (entity) => writeIfCurrent('delete', jsonOf(entity), entity),
   };
 }

@@ -1,48 +1,45 @@
-/** Uploads a file of items in bulk. */
+/** Uploads a file of items in bulk. It is read by the code of `orrery import`, and takes the same way in. */
 import { sleep } from '../api/http.ts';
-import { splitValues } from '../api/json-text.ts';
+import { type Scope, upsertItems } from '../api/items.ts';
+import { parseItem } from '../api/json.ts';
+import { transfer } from '../api/sql.ts';
 import { ask } from '../ui/dialog.tsx';
-import { formatBytes, formatNumber } from '../ui/format.ts';
-import type { Report } from '../ui/tasks.tsx';
-import { firstFitting, type ItemSource } from './item-source.ts';
+import { formatBytes, formatCount, formatNumber } from '../ui/format.ts';
+import { perform, type Report } from '../ui/tasks.tsx';
+import { firstFitting } from './item-source.ts';
 
 /** The whole file is held in the browser's memory. */
 export const FILE_BYTES_MAX = 200_000_000;
 const BATCH = { items: 100, characters: 400_000 };
-const THROTTLED_ATTEMPTS_MAX = 30;
-/** Checking this many items takes a few frames, after which the page gets a turn. */
-const CHECKED_AT_ONCE = 5000;
+const THROTTLED_ATTEMPTS_MAX = 100;
 
-async function readItems(source: ItemSource, file: File, report: Report): Promise<string[]> {
-  if (file.size > FILE_BYTES_MAX)
-    throw new Error(`Use "orrery import" for more than ${formatBytes(FILE_BYTES_MAX)}.`);
-  const texts = splitValues(await file.text());
-  for (const [index, text] of texts.entries()) {
-    if (index % CHECKED_AT_ONCE === CHECKED_AT_ONCE - 1) {
-      report(`Checked ${formatNumber(index + 1)} of ${formatNumber(texts.length)}`);
-      await sleep(0);
-    }
-    try {
-      texts[index] = source.prepare(text);
-    } catch (error) {
-      throw new Error(`Nothing was uploaded. Item ${index + 1}: ${(error as Error).message}`);
-    }
-  }
-  return texts;
+interface Outcome {
+  statusCode: number;
+  message?: string;
+  retryAfterMilliseconds?: number;
 }
 
-/** MongoDB reports throttling only in its message. */
-async function upsertOne(source: ItemSource, text: string, attempt = 1): Promise<void> {
-  await source.upsert([text]).catch(async (error: Error) => {
-    const waitMs = /RetryAfterMs=(\d+)/.exec(error.message)?.[1];
-    if (waitMs === undefined || attempt === THROTTLED_ATTEMPTS_MAX) throw error;
-    await sleep(Number(waitMs));
-    return upsertOne(source, text, attempt + 1);
-  });
+async function upsert(scope: Scope, texts: string[]): Promise<void> {
+  if (scope.api === 'sql')
+    return upsertItems(
+      scope.writer,
+      scope,
+      texts.map((text) => parseItem(text)),
+    );
+  for (let [rows, attempt] = [texts, 1]; ; attempt++) {
+    const outcomes = await transfer<Outcome>(scope.writer, scope, 'write', rows);
+    const first = outcomes.findIndex(({ statusCode }) => statusCode >= 300);
+    const failure = outcomes[first];
+    if (failure === undefined) return;
+    if (failure.statusCode !== 429 || attempt === THROTTLED_ATTEMPTS_MAX)
+      throw new Error(failure.message ?? `Status ${failure.statusCode}`);
+    rows = rows.slice(first);
+    await sleep(failure.retryAfterMilliseconds ?? 1000);
+  }
 }
 
 /** Batches go one after another, so that the last of two items with one key wins. */
-async function upload(source: ItemSource, texts: string[], report: Report): Promise<void> {
+async function upload(scope: Scope, texts: string[], report: Report): Promise<void> {
   for (let done = 0; done < texts.length; ) {
     report(`${formatNumber(done)} of ${formatNumber(texts.length)}`);
     const batch = firstFitting(
@@ -50,10 +47,10 @@ async function upload(source: ItemSource, texts: string[], report: Report): Prom
       BATCH.characters,
       ({ length }) => length,
     );
-    await source.upsert(batch).catch(async () => {
-      // Single writes find the item at fault, and fit a budget that the batch exceeded.
+    await upsert(scope, batch).catch(async () => {
+      // Single writes find the item at fault.
       for (const [index, text] of batch.entries())
-        await upsertOne(source, text).catch(({ message }: Error) => {
+        await upsert(scope, [text]).catch(({ message }: Error) => {
           const before = `The ${formatNumber(done + index)} before it are uploaded, and some after it may be.`;
           throw new Error(`Item ${done + index + 1} failed. ${before} ${message}`);
         });
@@ -62,12 +59,19 @@ async function upload(source: ItemSource, texts: string[], report: Report): Prom
   }
 }
 
-export function askToUpload(source: ItemSource, file: File, onEnd: () => void): void {
-  ask({
-    title: `Upload ${file.name}?`,
-    text: 'Items with the same key are replaced.',
-    action: 'Upload',
-    run: async (_values, report) =>
-      upload(source, await readItems(source, file, report), report).finally(onEnd),
+/** Reads the file first, so that the user sees each guess before anything is written. */
+export function askToUpload(scope: Scope, file: File, onEnd: () => void): void {
+  void perform(`Read ${file.name}`, async (report) => {
+    if (file.size > FILE_BYTES_MAX)
+      throw new Error(`Use "orrery import" for more than ${formatBytes(FILE_BYTES_MAX)}.`);
+    const { readItems } = await import('./read-items.ts');
+    const { texts, notes } = await readItems(scope, file, FILE_BYTES_MAX, report);
+    ask({
+      title: `Upload ${file.name}?`,
+      text: `It has ${formatCount(texts.length, 'item')}. Items with the same key are replaced.`,
+      notes,
+      action: 'Upload',
+      run: (_values, progress) => upload(scope, texts, progress).finally(onEnd),
+    });
   });
 }

@@ -48,8 +48,13 @@ export function RegionActions({
   const { name, status, isRunning } = region;
   const priority = account.regions.indexOf(name);
   const hasOthers = account.regions.some((other) => other !== name);
-  const button = (action: string, title: string, path: string, warning?: string) => {
-    const run = () => manage('POST', path, { region: name });
+  const isolations = faults?.filter((fault) => fault.kind === 'isolate' && fault.region === name) ?? [];
+  const reconnect = () =>
+    perform(`Reconnect ${name}`, () =>
+      Promise.all(isolations.map(({ id }) => manage('DELETE', `faults/${id}`))),
+    );
+  const button = (action: string, title: string, path: string, warning?: string, kind?: string) => {
+    const run = () => manage('POST', path, { region: name, kind });
     const click = () =>
       warning
         ? ask({ title: `${title}?`, text: warning, action, isDestructive: true, run })
@@ -71,6 +76,22 @@ export function RegionActions({
               'The region crashes. Acknowledged writes survive on its disk.',
             )
           : button('Start', `Start ${name}`, 'faults/start'))}
+      {isolations.length > 0 ? (
+        <Button label={`Reconnect ${name}`} onClick={reconnect}>
+          Reconnect
+        </Button>
+      ) : (
+        faults &&
+        isRunning &&
+        hasOthers &&
+        button(
+          'Isolate',
+          `Isolate ${name}`,
+          'faults',
+          'The region keeps its clients, but reaches no other region.',
+          'isolate',
+        )
+      )}
       {status === 'online' && hasOthers && (
         <Button label={`Change the role of ${name}`} onClick={() => askForRole(region)}>
           Role

@@ -14,15 +14,22 @@ export interface Line {
   isArea?: boolean;
 }
 
+/** An event, drawn as a vertical line. */
+export interface Mark {
+  time: number;
+  message: string;
+}
+
 interface Props {
   /** Unix times, or with `isDelay` durations on a logarithmic axis, in milliseconds. */ xs: number[];
   lines: Line[];
   unit: string;
   isDelay?: boolean;
+  marks?: Mark[];
 }
 
 const HEIGHT = 180;
-const COLOURS = ['info', 'good', 'warn', 'muted'];
+const COLOURS = ['info', 'good', 'warn', 'muted', 'bad', 'text'];
 
 function rangeOf(unit: string, low: number, high: number): [number, number] {
   if (unit !== '%') return [0, high * 1.15 || 1];
@@ -30,7 +37,25 @@ function rangeOf(unit: string, low: number, high: number): [number, number] {
   return [Math.max(0, 100 - span * 1.3), 100 + span * 0.08];
 }
 
-function optionsOf(host: HTMLElement, { lines, unit, isDelay }: Props): Plot.Options {
+function drawMarks(plot: Plot, marks: Mark[], colour: string): void {
+  const { ctx, bbox } = plot;
+  for (const { time } of marks.filter((mark) => mark.time >= (plot.data[0][0] ?? 0))) {
+    // The last point stands for the interval that it begins.
+    const x = Math.min(plot.valToPos(time, 'x', true), bbox.left + bbox.width);
+    ctx.save();
+    Object.assign(ctx, {
+      fillStyle: colour,
+      font: `${11 * devicePixelRatio}px sans-serif`,
+      textAlign: 'right',
+      textBaseline: 'top',
+    });
+    ctx.fillRect(x - devicePixelRatio, bbox.top, 2 * devicePixelRatio, bbox.height);
+    ctx.fillText('Failover', x - 5 * devicePixelRatio, bbox.top - 13 * devicePixelRatio);
+    ctx.restore();
+  }
+}
+
+function optionsOf(host: HTMLElement, { lines, unit, isDelay, marks = [] }: Props): Plot.Options {
   const colour = (name = 'info') => getComputedStyle(host).getPropertyValue(`--${name}`);
   const axis = {
     stroke: colour('muted'),
@@ -43,6 +68,7 @@ function optionsOf(host: HTMLElement, { lines, unit, isDelay }: Props): Plot.Opt
     width: host.clientWidth,
     height: HEIGHT,
     ms: 1,
+    hooks: { draw: [(plot) => drawMarks(plot, marks, colour('warn'))] },
     cursor: { drag: { x: false }, y: false },
     scales: {
       x: isDelay ? { time: false, distr: 3 } : {},

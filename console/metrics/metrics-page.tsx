@@ -1,12 +1,12 @@
 import { manage } from '../api/http.ts';
-import type { Topology } from '../api/types.ts';
+import type { Overview, Topology } from '../api/types.ts';
 import { formatBytes, formatNumber } from '../ui/format.ts';
 import { Badge, Card, Empty, Heading, Loaded, Select, Table } from '../ui/parts.tsx';
 import { route, setParams, useLoad, useStore } from '../ui/state.ts';
-import { Chart } from './chart.tsx';
+import { Chart, type Mark } from './chart.tsx';
 import type { Figures, History, Slas } from './slas.ts';
 import { Staleness } from './staleness.tsx';
-import { Traffic } from './traffic.tsx';
+import { Traffic, useFailovers } from './traffic.tsx';
 
 interface Pane {
   title: string;
@@ -44,7 +44,8 @@ const PANES: Pane[] = [
       ['Reads', 'readP99Ms', 'latencyMs'],
       ['Writes', 'writeP99Ms', 'latencyMs'],
     ],
-    notes: ({ queryP99Ms }) => (queryP99Ms ? [`A page of a query: ${formatNumber(queryP99Ms, 'ms', 1)}.`] : []),
+    notes: ({ queryP99Ms }) =>
+      queryP99Ms ? [`A page of a query: ${formatNumber(queryP99Ms, 'ms', 1)}.`] : [],
   },
   {
     title: 'Throughput',
@@ -69,9 +70,11 @@ const PANES: Pane[] = [
   },
 ];
 
-export function MetricsPage({ topology }: { topology: Topology }) {
-  const { region = '', minutes = '30' } = useStore(route).params;
-  const loading = useLoad(() => manage<Slas>('GET', `slas?minutes=${Number(minutes)}`), [minutes], POLL_MS);
+export function MetricsPage({ topology, overview }: { topology: Topology; overview: Overview }) {
+  const { region = '', minutes = '30', database = '', container = '' } = useStore(route).params;
+  const query = String(new URLSearchParams({ minutes, region, database, container }));
+  const loading = useLoad(() => manage<Slas>('GET', `slas?${query}`), [query], POLL_MS);
+  const marks = useFailovers();
   const isShown = (row: { region: string }) => region === '' || row.region === region;
   const historyOf = (slas: Slas) => (region ? slas.regions.find(isShown) : slas.account);
   return (
@@ -93,14 +96,17 @@ export function MetricsPage({ topology }: { topology: Topology }) {
       <Loaded from={loading}>
         {(slas) => (
           <>
-            <h2 class="section-title">Load</h2>
-            <div class="panes">
-              <Traffic history={historyOf(slas)} stepSeconds={slas.stepSeconds} />
-            </div>
+            <Traffic slas={slas} history={historyOf(slas)} containers={overview.containers} marks={marks} />
             <h2 class="section-title">Service levels</h2>
             <div class="panes">
               {PANES.map((pane) => (
-                <SlaPane key={pane.title} pane={pane} targets={slas.targets} history={historyOf(slas)} />
+                <SlaPane
+                  key={pane.title}
+                  pane={pane}
+                  targets={slas.targets}
+                  history={historyOf(slas)}
+                  marks={marks}
+                />
               ))}
             </div>
             <Staleness
@@ -126,7 +132,9 @@ function SlaPane({
   pane: { title, unit, series, notes, caveat },
   targets,
   history,
+  marks,
 }: {
+  marks: Mark[];
   pane: Pane;
   targets: Slas['targets'];
   history?: History;
@@ -164,7 +172,12 @@ function SlaPane({
         ))}
       </div>
       {note && <p class="muted">{note}</p>}
-      <Chart xs={points.map(({ time }) => time)} lines={[...lines, ...targetLines]} unit={unit} />
+      <Chart
+        xs={points.map(({ time }) => time)}
+        lines={[...lines, ...targetLines]}
+        unit={unit}
+        marks={marks}
+      />
     </Card>
   );
 }

@@ -20,6 +20,8 @@ export interface Slas {
   stepSeconds: number;
   targets: Record<string, number>;
   account: History;
+  /** Of the region and container that the request names. A status from 400 on is a figure too. */
+  load: History;
   regions: (History & { region: string })[];
   staleness: LinkStaleness[];
   partitions: (ContainerName & {

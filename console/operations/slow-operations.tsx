@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { manage } from '../api/http.ts';
 import { API_NAMES, type Api, type ContainerName } from '../api/types.ts';
+import { ApplyAdvice } from '../query/index-advice.tsx';
 import { formatMs, formatNumber } from '../ui/format.ts';
 import { Badge, Button, Card, Empty, Loaded, Select } from '../ui/parts.tsx';
 import { href, route, setParams, useLoad, useStore } from '../ui/state.ts';
@@ -98,6 +99,7 @@ export function SlowOperations() {
 }
 
 function adviceFor(index: string, api: Api): string {
+  if (index.startsWith('{"remove"')) return 'Change the indexing policy';
   if (index.startsWith('{')) return 'Add to the indexing policy';
   return api === 'table' ? 'Add to the filter' : 'Create this index';
 }
@@ -140,6 +142,7 @@ function Entry({ row }: { row: Row }) {
         <div key={index} class="notice good row">
           <strong>{adviceFor(index, api)}</strong>
           <code class="grow">{index}</code>
+          {index.startsWith('{') && <ApplyAdvice container={{ database, container }} advice={index} />}
           {navigator.clipboard && (
             <Button kind="quiet" onClick={() => perform('Copy', () => navigator.clipboard.writeText(index))}>
               Copy

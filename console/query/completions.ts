@@ -4,6 +4,7 @@ import type { Completion } from '../ui/code-mirror.ts';
 import type { Language } from './statements.ts';
 
 const PATHS_MAX = 500;
+const IDENTIFIER = /^[\p{L}_][\p{L}\d_]*$/u;
 
 const MONGO_OPERATORS =
   '$eq $ne $gt $gte $lt $lte $in $nin $and $or $nor $not $exists $type $all $elemMatch $size $expr $regex $text ' +
@@ -65,12 +66,22 @@ export function completionsOf(language: Language, paths: readonly string[], befo
   const isQuoted = /['"]$/.test(before);
   const own = [...words(keywords, 'keyword'), ...words(functions, 'function')];
   if (language === 'gremlin') return isQuoted ? fields(paths) : own;
-  if (language === 'mongo' || language === 'command') return [...fields(paths), ...own];
-  if (isQuoted) return [];
+  const quoted = (names: readonly string[], quote: (name: string) => Partial<Completion>) =>
+    fields(names).map((field) =>
+      IDENTIFIER.test(field.label) ? field : { ...field, ...quote(field.label) },
+    );
+  const inQuotes = (name: string) => ({ text: JSON.stringify(name) });
+  if (language === 'mongo' || language === 'command')
+    return [...(isQuoted ? fields(paths) : quoted(paths, inQuotes)), ...own];
+  if (isQuoted && !before.endsWith('["')) return [];
   if (language !== 'sql') return [...fields(paths), ...own];
-  // The first name of `c.address.` is the alias.
-  const parent = /[\p{L}\d_]+\.((?:[\p{L}\d_]+\.)*)$/u.exec(before)?.[1];
-  if (parent === undefined) return own;
+  // The first name of `c.address.` or `c["ship-to"].` is the alias.
+  const steps = /[\p{L}\d_]+((?:\.[\p{L}\d_]+|\["[^"]*"\])*)(?:\.|\[")$/u.exec(before)?.[1];
+  if (steps === undefined) return own;
+  const parent = `${steps.replace(/\["([^"]*)"\]/g, '.$1')}.`.slice(1);
   const children = paths.filter((path) => path.startsWith(parent)).map((path) => path.slice(parent.length));
-  return fields(children.filter((name) => /^[\p{L}_][\p{L}\d_]*$/u.test(name)));
+  const names = children.filter((name) => !name.includes('.'));
+  return isQuoted
+    ? fields(names)
+    : quoted(names, (name) => ({ text: `[${JSON.stringify(name)}]`, replaces: 1 }));
 }

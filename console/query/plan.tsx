@@ -1,7 +1,9 @@
+import type { ContainerName } from '../api/types.ts';
 import { runCommand } from '../explorer/mongo-documents.ts';
 import { formatCount, formatMs } from '../ui/format.ts';
 import { Loaded } from '../ui/parts.tsx';
 import { useLoad } from '../ui/state.ts';
+import { ApplyAdvice } from './index-advice.tsx';
 import { readCommandOf, type Statement } from './statements.ts';
 
 interface PlanNode {
@@ -20,11 +22,20 @@ interface Explanation {
   operators?: { operator: string; rows: number; ms: number }[];
   plan?: PlanNode;
   missingIndexes?: string[];
+  /** Each as its paths and directions, such as `/a ASC`. */
+  missingComposites?: string[][];
 }
 
 /** The operators from the page down to the indexes. */
-export function Plan({ explanation }: { explanation: Explanation }) {
-  const { totalMs, retrievedCount, operators = [], plan, missingIndexes = [] } = explanation;
+export function Plan({ explanation, container }: { explanation: Explanation; container: ContainerName }) {
+  const {
+    totalMs,
+    retrievedCount,
+    operators = [],
+    plan,
+    missingIndexes = [],
+    missingComposites = [],
+  } = explanation;
   // The server also lists the time that the query yielded to other requests, which is no step of the plan.
   const steps = operators.filter(({ operator }) => operator !== 'turns of others');
   const tree = steps.reduceRight(
@@ -39,14 +50,30 @@ export function Plan({ explanation }: { explanation: Explanation }) {
     ),
     plan && <Access node={plan} />,
   );
+  const partOf = (spec: string) => ({
+    path: spec.replace(/ \w+$/, ''),
+    order: spec.endsWith(' DESC') ? 'descending' : 'ascending',
+  });
+  const advice = (text: string, change: object) => (
+    <div key={text} class="notice warn row">
+      <span class="grow">{text}</span>
+      <ApplyAdvice container={container} advice={JSON.stringify(change)} />
+    </div>
+  );
   return (
     <>
       <p class="muted">
         Read {formatCount(retrievedCount, 'item')} in {formatMs(totalMs)}.
       </p>
       <ul class="plan">{tree}</ul>
-      {missingIndexes.length > 0 && (
-        <p class="notice warn">An index would help on {missingIndexes.join(', ')}.</p>
+      {missingIndexes.length > 0 &&
+        advice(`An index would help on ${missingIndexes.join(', ')}.`, {
+          includedPaths: missingIndexes.map((path) => ({ path })),
+        })}
+      {missingComposites.map((specs) =>
+        advice(`A composite index would help on ${specs.join(', ')}.`, {
+          compositeIndexes: [specs.map(partOf)],
+        }),
       )}
     </>
   );

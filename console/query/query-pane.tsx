@@ -9,6 +9,7 @@ import { Button, Empty, type Option, Problem, Progress, Select } from '../ui/par
 import { setParams } from '../ui/state.ts';
 import { completionsOf } from './completions.ts';
 import { historyOf, remember } from './history.ts';
+import { IndexAdvice, splitAdvice } from './index-advice.tsx';
 import { Results } from './results.tsx';
 import { exampleOf, LANGUAGES, type Language, languagesOf } from './statements.ts';
 import { useQuery } from './use-query.ts';
@@ -65,7 +66,9 @@ export function QueryPane({ scope, source, draft, saved, paths, isShown, ...acti
   const [selection, setSelection] = useState<TextRange>();
   /** The whole text at the last run, and where in it the statement began. */
   const ran = useRef({ text, from: 0, count: 0 });
+  const [refusal, advice] = splitAdvice(failure?.message ?? '');
   const error = useMemo(() => {
+    if (advice !== undefined) return new ApiError(refusal);
     if (failure?.position === undefined) return failure;
     return Object.assign(new ApiError(failure.message), { position: failure.position + ran.current.from });
   }, [failure]);
@@ -125,6 +128,7 @@ export function QueryPane({ scope, source, draft, saved, paths, isShown, ...acti
             <strong>{describePosition(ran.current.text, error.position)}</strong>
           )}
         </Problem>
+        {advice && <IndexAdvice container={scope} advice={advice} />}
       </div>
       {!result && <Empty title="Run a query to see its results" />}
       {result && result.pages.length > 0 && (

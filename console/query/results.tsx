@@ -86,7 +86,7 @@ export function Results({ result, source, onMore }: Props & { onMore: () => Prom
       )}
       {view === 'Plan' &&
         (plan ? (
-          <Plan explanation={JSON.parse(decodeURIComponent(plan))} />
+          <Plan container={scope} explanation={JSON.parse(decodeURIComponent(plan))} />
         ) : (
           <MongoPlan statement={result} />
         ))}

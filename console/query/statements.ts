@@ -1,6 +1,7 @@
 /** The languages of the Query tab, and how each runs. */
 import { ApiError } from '../api/http.ts';
 import type { Scope } from '../api/items.ts';
+import { shellCommand } from '../api/mongo-shell.ts';
 import { toExtendedJson } from '../api/mongo-syntax.ts';
 import { type Page, pathOf, readPage, runStatement } from '../api/sql.ts';
 import { cqlName } from '../explorer/catalog-actions.ts';
@@ -42,8 +43,10 @@ export function exampleOf(language: Language, { container }: Scope): string {
   return examples[language];
 }
 
-/** The command that runs a filter or a pipeline on the collection. */
+/** The command that runs a filter or a pipeline on the collection, or a call of the shell. */
 export function readCommandOf({ scope, text }: Statement): string {
+  const call = shellCommand(text);
+  if (call !== undefined) return call;
   const name = JSON.stringify(scope.container);
   const json = text.trim() === '' ? '{}' : toExtendedJson(text);
   return json.startsWith('[')
@@ -64,7 +67,7 @@ export async function fetchPage(statement: Statement, continuation?: string): Pr
     case 'mongo':
       return runCommand(region, scope, readCommandOf(statement), options);
     case 'command':
-      return runCommand(region, scope, toExtendedJson(text), options);
+      return runCommand(region, scope, shellCommand(text) ?? toExtendedJson(text), options);
     case 'table':
       return runOnTable(region, scope, text, options);
     default:

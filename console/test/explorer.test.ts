@@ -385,7 +385,7 @@ test('chosen columns stay, and several items are deleted, unless they have chang
   await screenshot(page, 'columns');
   await page.reload();
   await page.getByLabel('Select all').check();
-  expect(await page.locator('th').allTextContents()).toEqual(['', 'id', 'pk', 'n', 'at']);
+  expect(await page.locator('th').allTextContents()).toEqual(['', 'id', 'pk', 'n', 'at', '_ts']);
   await page.getByRole('row', { name: 'new' }).getByRole('checkbox').uncheck();
   const headers = { 'x-ms-documentdb-partitionkey': '["p"]', 'x-ms-documentdb-is-upsert': 'true' };
   await client.ask('POST', '/dbs/shop/colls/many/docs', { headers, body: { id: 'item 1', pk: 'p', n: 1 } });

@@ -1,5 +1,5 @@
 /** CodeMirror, which loads with the first editor. */
-import { autocompletion, type CompletionContext } from '@codemirror/autocomplete';
+import { autocompletion, type CompletionContext, insertCompletionText } from '@codemirror/autocomplete';
 import { defaultKeymap, history, historyKeymap } from '@codemirror/commands';
 import { bracketMatching, HighlightStyle, StreamLanguage, syntaxHighlighting } from '@codemirror/language';
 import { javascript, json } from '@codemirror/legacy-modes/mode/javascript';
@@ -66,7 +66,8 @@ function typeOverSelection({ inputType, data }: InputEvent, view: EditorView): b
   return true;
 }
 
-export type Completion = { label: string; type: string; boost?: number };
+/** `text` is inserted in place of the label, and of the `replaces` characters before the word. */
+export type Completion = { label: string; type: string; boost?: number; text?: string; replaces?: number };
 export type TextRange = { from: number; to: number };
 
 export interface EditorOptions {
@@ -94,7 +95,13 @@ function completeWord({ state, pos, explicit }: CompletionContext, { complete }:
   const word = WORD.exec(line)?.[0] ?? '';
   const before = line.slice(0, line.length - word.length);
   const isWanted = explicit || (word === '' ? /[^\d]\.$/.test(before) : !/^\d/.test(word));
-  return isWanted && complete ? { from: pos - word.length, options: complete(before) } : null;
+  if (!isWanted || !complete) return null;
+  const options = complete(before).map(({ text, replaces = 0, ...option }) => ({
+    ...option,
+    apply: (view: EditorView, _: unknown, from: number, to: number) =>
+      view.dispatch(insertCompletionText(view.state, text ?? option.label, from - replaces, to)),
+  }));
+  return { from: pos - word.length, options };
 }
 
 export function mountEditor(host: HTMLElement, options: () => EditorOptions): EditorHandle {

@@ -16,6 +16,8 @@ export interface Field<Name> {
 interface Question<Name extends string> {
   title: string;
   text?: string;
+  /** What the user should know before confirming. */
+  notes?: readonly string[];
   /** The label of the confirming button. */
   action: string;
   isDestructive?: boolean;
@@ -80,6 +82,11 @@ function Form({ question }: { question: Question<string> }) {
       <form class="stack" onSubmit={(event) => void submit(event)}>
         <h2 id="question">{question.title}</h2>
         {question.text && <p class="muted">{question.text}</p>}
+        {question.notes?.map((note) => (
+          <p key={note} class="notice warn">
+            Note: {note}
+          </p>
+        ))}
         {question
           .fields?.(values)
           .map(

@@ -46,7 +46,7 @@ export function useLoad<T>(load: () => Promise<T>, inputs: readonly unknown[], p
   const state = useMemo<{ data?: T; error?: Error }>(() => ({}), inputs);
   useEffect(() => {
     let isCurrent = true;
-    let timer: number | undefined;
+    let timer: ReturnType<typeof setTimeout> | undefined;
     const schedule = () => {
       timer = setTimeout(() => (document.hidden ? schedule() : void run()), pollMs);
     };

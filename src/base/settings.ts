@@ -28,6 +28,8 @@ export interface Settings {
   readonly encryptionKeyFile?: string | undefined;
   /** Every Cassandra driver is told of all regions. */
   readonly cassandraPeers?: boolean | undefined;
+  /** A template's resources of other providers are skipped with a warning. */
+  readonly skipForeignResources?: boolean | undefined;
   /** The only address that MongoDB drivers are told of. */
   readonly mongoAddress?: { readonly host: string; readonly port: number } | undefined;
   /** Origins of the web pages that may be clients; `*` allows every origin. */

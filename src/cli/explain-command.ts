@@ -1,5 +1,5 @@
 import { EXPLAIN_OPTIONS, endpointUrl, environment, readFlags } from '../config/index.ts';
-import { QUERY_HEADERS, SqlClient } from './data/sql-client.ts';
+import { describeRefusal, QUERY_HEADERS, SqlClient } from './data/sql-client.ts';
 import { type Explanation, explanationLines } from './explain-tree.ts';
 import { type RankedPlan, scoreQueries, type TextStatistics } from './ranked-queries.ts';
 import { CommandError, messageOf, refuse, type Terminal } from './terminal.ts';
@@ -175,19 +175,16 @@ async function ask(
     const { Documents: rows } = JSON.parse(text) as { Documents: unknown[] };
     return { explanation: JSON.parse(decodeURIComponent(told)) as Explanation, rows };
   }
-  const { message = text, additionalErrorInfo } = errorIn(text);
+  const { additionalErrorInfo } = errorIn(text);
   if (additionalErrorInfo !== undefined) return { plan: JSON.parse(additionalErrorInfo) as ClientPlan };
-  throw new CommandError(`the server answered ${response.status}: ${message}`);
+  throw new CommandError(describeRefusal(response));
 }
 
-/** The fields of a JSON error body; empty for any other text. */
-function errorIn(text: string): { readonly message?: string; readonly additionalErrorInfo?: string } {
+/** The plan in a JSON error body; empty for any other text. */
+function errorIn(text: string): { readonly additionalErrorInfo?: string } {
   try {
-    const { message, additionalErrorInfo } = JSON.parse(text) as Record<string, unknown>;
-    return {
-      ...(typeof message === 'string' ? { message } : {}),
-      ...(typeof additionalErrorInfo === 'string' ? { additionalErrorInfo } : {}),
-    };
+    const { additionalErrorInfo } = JSON.parse(text) as Record<string, unknown>;
+    return typeof additionalErrorInfo === 'string' ? { additionalErrorInfo } : {};
   } catch {
     return {};
   }

@@ -36,7 +36,7 @@ export function welcomeLines(server: RunningServer, options: StartOptions): stri
   const sql = `AccountEndpoint=${server.endpoint};AccountKey=${key};`;
   const rows = {
     Console: options.publicUrl ?? server.management,
-    SQL: sql,
+    NoSQL: sql,
     MongoDB: mongo,
     Cassandra:
       cassandra &&

@@ -118,7 +118,9 @@ export const COMMANDS: readonly Command[] = [
   {
     name: 'copy',
     summary: 'Copy a NoSQL account, database or container between Orrery and Azure.',
-    usage: [['orrery copy [DATABASE[/CONTAINER]] --from CONNECTION --to CONNECTION [--follow] [flags]']],
+    usage: [
+      ['orrery copy [DATABASE[/CONTAINER]] --from CONNECTION --to CONNECTION [--follow|--verify] [flags]'],
+    ],
     example: 'orrery copy shop --from "$AZURE" --to "$LOCAL" --follow',
     options: COPY_OPTIONS,
   },

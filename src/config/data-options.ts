@@ -19,15 +19,29 @@ const FORMAT = {
   help: "By the file's extension unless given.",
 } as const;
 
+const API = {
+  ...OPTIONAL,
+  type: 'choice',
+  choices: ['nosql', 'mongo', 'cassandra', 'gremlin', 'table', 'sql'],
+} as const;
+
+const SWITCH = { type: 'switch', default: false, variable: false } as const;
+
 export const QUERY_OPTIONS = { partitionKey: EXPLAIN_OPTIONS.partitionKey } as const satisfies OptionTable;
 
 export const IMPORT_OPTIONS = {
+  api: { ...API, help: "Of a container that has to be created; its database's unless given." },
   partitionKey: {
     ...OPTIONAL,
     placeholder: 'PATH,…',
-    help: 'Of a container that has to be created; /id unless given.',
+    help: 'Of a container that has to be created; /id unless given. For MongoDB, the shard key.',
   },
-  keepExisting: { type: 'switch', default: false, variable: false, help: 'Do not replace existing items.' },
+  schema: {
+    ...OPTIONAL,
+    placeholder: 'CQL',
+    help: 'The columns of a Cassandra table that has to be created.',
+  },
+  keepExisting: { ...SWITCH, help: 'Do not replace existing items.' },
   format: FORMAT,
   encoding: { ...OPTIONAL, placeholder: 'NAME', help: 'Such as shift_jis; detected unless given.' },
   delimiter: { ...OPTIONAL, placeholder: 'CHARACTER|tab', help: 'CSV: detected unless given.' },
@@ -52,11 +66,13 @@ export const IMPORT_OPTIONS = {
   },
   text: { ...OPTIONAL, placeholder: 'COLUMN,…', help: 'CSV: columns that stay text.' },
   items: { ...OPTIONAL, placeholder: 'PROPERTY', help: 'JSON: the array that holds the items.' },
+  sheet: { ...OPTIONAL, placeholder: 'NAME', help: 'Workbook: the sheet; the first unless given.' },
 } as const satisfies OptionTable;
 
 export const EXPORT_OPTIONS = {
   to: { ...OPTIONAL, placeholder: 'FILE', default: '-', help: 'The file, or - for standard output.' },
   format: FORMAT,
+  api: { ...API, help: "The items' form; that of the container's own API unless given." },
 } as const satisfies OptionTable;
 
 export const COPY_OPTIONS = {
@@ -72,12 +88,10 @@ export const COPY_OPTIONS = {
     placeholder: 'CONNECTION',
     help: 'The connection string of the target.',
   },
-  follow: {
-    type: 'switch',
-    default: false,
-    variable: false,
-    help: 'Keep copying new and changed items until stopped.',
-  },
+  follow: { ...SWITCH, help: 'Keep copying changes until stopped.' },
+  verify: { ...SWITCH, help: 'Copy nothing: compare all items, and list the differences.' },
+  partitionKey: { ...OPTIONAL, placeholder: 'PATH,…', help: "Of the target; the source's unless given." },
+  restartTtl: { ...SWITCH, help: "Leave each item's ttl as it is, so that its time to live starts again." },
   state: {
     ...OPTIONAL,
     placeholder: 'FILE',

@@ -1,6 +1,7 @@
 /** Parses a command line and environment variables against a table of options, and collects all problems. */
 
 import { parseArgs } from 'node:util';
+import { nearestName } from '../base/index.ts';
 import { flagOf, type Option, type OptionTable, type Values, variableOf } from './option.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -80,7 +81,11 @@ function readArguments(
     const name = byFlag.get(isNegated ? `--${label.slice(5)}` : label);
     const option = name === undefined ? undefined : table[name];
     if (name === undefined || option === undefined || (isNegated && option.type !== 'switch')) {
-      problems.push(`unknown flag ${label}`);
+      const nearest = nearestName(
+        label.replace(/^-+/, ''),
+        [...byFlag.keys()].map((flag) => flag.slice(2)),
+      );
+      problems.push(`unknown flag ${label}${nearest === undefined ? '' : `; did you mean --${nearest}?`}`);
       followsUnknownFlag = value === undefined;
       continue;
     }

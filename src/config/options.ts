@@ -90,6 +90,12 @@ export const OPTIONS = {
     see: 'apis/cassandra.md#regions-and-consistency',
     help: 'List all regions as data centers for every Cassandra driver, not only for Java; off unless given.',
   },
+  skipForeignResources: {
+    type: 'switch',
+    default: undefined,
+    see: 'apis/management.md#templates',
+    help: "Skip a template's resources of other providers with a warning; off unless given.",
+  },
   gremlinPort: {
     ...API_PORT,
     help: 'Global Gremlin port: 8901, or a free one with --port or if that is taken.',

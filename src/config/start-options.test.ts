@@ -119,7 +119,7 @@ describe('refused options', () => {
 
   test('the value of a mistyped flag is not repeated', () => {
     expect(problems(['--kee', 'secret', 'extra'])).toEqual([
-      'unknown flag --kee',
+      'unknown flag --kee; did you mean --key?',
       "unexpected argument 'extra'",
     ]);
   });
@@ -136,7 +136,7 @@ describe('refused options', () => {
     [['--port', '65527'], /65536, above 65535/],
     [['--port', '1e3'], /whole number/],
     [['--regions', 'A,,B'], /empty name/],
-    [['--regions', 'West US,westus'], /names 'westus' twice/],
+    [['--regions', 'West US,westus'], /names 'West US' twice/],
     [['--regions', 'A/B'], /'A\/B' is not a region name/],
     [['--regions', 'A,B,C,D,E,F,G,H,I'], /9 regions do not fit/],
     [['--data', 'd', '--ephemeral'], /contradict/],

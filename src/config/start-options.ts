@@ -1,5 +1,6 @@
 import {
   type ConsistencyLevel,
+  displayedRegionName,
   foldedRegionName,
   REGION_NAMES,
   regionNameProblem,
@@ -165,6 +166,7 @@ function readSettings(values: Reading<typeof OPTIONS>['values'], problems: strin
     requireTls: values.requireTls,
     encryptionKeyFile: values.encryptionKeyFile,
     cassandraPeers: values.cassandraPeers,
+    skipForeignResources: values.skipForeignResources,
     mongoAddress: readMongoAddress(values.mongoAddress, problems),
     probeSeconds: values.probeSeconds,
     slowMs: values.slowMs,
@@ -225,7 +227,7 @@ function readTls({ values }: Reading<typeof OPTIONS>, problems: string[]): Start
 }
 
 function readRegions(text: string, problems: string[]): string[] {
-  const regions = text.split(',').map((name) => name.trim());
+  const regions = text.split(',').map(displayedRegionName);
   const seen = new Set<string>();
   for (const name of regions) {
     const folded = foldedRegionName(name);
@@ -310,7 +312,7 @@ function readTopology(text: string, regions: readonly string[], problems: string
       break;
     case 'star':
       if (hub === undefined) return { kind };
-      if (regions.includes(hub)) return { kind, hub };
+      if (regions.includes(displayedRegionName(hub))) return { kind, hub: displayedRegionName(hub) };
       problems.push(`--topology: the hub of a star must be one of the regions, not '${hub}'`);
       return { kind };
   }

@@ -88,6 +88,17 @@ test('the staleness curve follows the link, and falls during a cut', async () =>
   );
 });
 
+test('the lag shows an outage that ends between two samples', async () => {
+  const { world, write, monitor } = await open();
+  await monitor.refresh();
+  world.isolate('B');
+  await write(1);
+  await world.run(3000);
+  world.heal();
+  await world.run(25_000);
+  expect(slaReport(monitor, HOUR_MS).account.summary.replicationLagMs).toBeGreaterThan(2500);
+});
+
 test('notifications wait for a failing webhook, survive a restart, and arrive in order', async () => {
   const { world, hook, start, monitor } = await open();
   const rule = { conditions: [DOWN], windowSeconds: 10, webhooks: ['http://127.0.0.1/mocked'] };

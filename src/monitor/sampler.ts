@@ -112,10 +112,13 @@ export class Sampler {
     }
     for (const { region: target, visibility, missing } of now.peers) {
       const old = before?.peers.find((peer) => peer.region === target)?.visibility;
-      if (visibility) this.#add('ReplicationLatency', [region, target], histogramSummary(visibility, old));
+      const arrivals = visibility && histogramSummary(visibility, old);
+      if (arrivals) this.#add('ReplicationLatency', [region, target], arrivals);
       const ages = histogramSummary(missing);
       const lagMs = ages.count === 0 ? 0 : Math.max(ages.total / ages.count, highestLowerBound(ages));
-      this.#add('ReplicationLag', [region, target], summaryOf(Math.round(lagMs)));
+      // An outage can begin and end between two samples. Its writes then show only in their arrival.
+      const reachedMs = arrivals?.count ? highestLowerBound(arrivals) : 0;
+      this.#add('ReplicationLag', [region, target], summaryOf(Math.round(Math.max(lagMs, reachedMs))));
     }
     const known = new Map(before?.usage.containers.map((container) => [container.rid, container]));
     for (const container of usage.containers) this.#addContainer(region, container, known.get(container.rid));

@@ -55,6 +55,7 @@ import {
   checkSameAccount,
   ignoredFlags,
   newAccount,
+  unknownRegions,
 } from './stored-account.ts';
 import type { SupervisedRegions, SupervisedRegionsOptions } from './supervised-regions.ts';
 
@@ -94,10 +95,14 @@ async function launch<T>(
   const data = await DataDirectory.open(disk, path);
   const lifetime = new AccountLifetime(context.terminal.logger, context.tenant !== undefined);
   if (options.data === undefined) lifetime.onClose(() => data.destroy());
+  const server = new Server(options, { runtime, disk, data, ...context }, lifetime);
   try {
-    return await run(new Server(options, { runtime, disk, data, ...context }, lifetime));
+    return await run(server);
   } catch (error) {
     await lifetime.abandon();
+    // Otherwise the flags of a start that never served would bind the next one.
+    if (server.foundedRegions !== undefined)
+      await data.discardAccount(server.foundedRegions).catch(() => undefined);
     throw error;
   }
 }
@@ -134,6 +139,8 @@ interface OpenRegions {
 }
 
 class Server {
+  /** Set if this start has created the default account. */
+  foundedRegions: readonly string[] | undefined;
   readonly #options: StartOptions;
   readonly #around: ServerContext;
   readonly #lifetime: AccountLifetime;
@@ -408,7 +415,11 @@ class Server {
     const { runtime, data, tenant } = this.#around;
     this.#lifetime.onClose(() => log.close());
     // Checked first, so that a new account is not stored with regions that every later start would refuse.
-    if (log.tail(DIRECTORY_PARTITION) === 0) checkNewRegions(this.#options);
+    if (log.tail(DIRECTORY_PARTITION) === 0) {
+      checkNewRegions(this.#options);
+      for (const line of unknownRegions(this.#options)) this.#around.terminal.logger.warn(line);
+      if (tenant === undefined && !(await data.hasRegions())) this.foundedRegions = this.#options.regions;
+    }
     const directory = await openEmbeddedDirectory({
       admit: this.#space.admit,
       runtime,

@@ -6,11 +6,15 @@ import {
   demandSameCloud,
   demandWithinFences,
   FLAG_FENCE,
+  foldedRegionName,
   type GeoFence,
   initialAccountState,
+  isKnownRegion,
+  REGION_NAMES,
   servingRegions,
   shardsToAdd,
 } from '../account/index.ts';
+import { nearestName } from '../base/index.ts';
 import { flagOf, type StartOptions, WELL_KNOWN_KEY } from '../config/index.ts';
 import { DataDirectoryError } from '../region/index.ts';
 
@@ -48,7 +52,8 @@ export function checkSameAccount(state: AccountState, options: StartOptions): vo
     .map((region) => region.name)
     .join(',');
   // Regions are added and removed at run time, while a start script keeps naming the first ones.
-  if (given.includes('regions') && asked !== present && asked !== state.foundingRegions.join(',')) {
+  const accepted = [present, state.foundingRegions.join(',')].map(foldedRegionName);
+  if (given.includes('regions') && !accepted.includes(foldedRegionName(asked))) {
     refuse(`the regions "${present}", not "${asked}"`);
   }
   const { level, stalenessOperations, stalenessSeconds } = state.consistency;
@@ -96,6 +101,16 @@ export function ignoredFlags(state: AccountState, options: StartOptions): string
 export function checkNewRegions(options: StartOptions): void {
   checkAllowedRegions(options, options.regions);
   demandSameCloud(options.regions.slice(0, 1), options.regions);
+}
+
+/** A sentence for each name that seems meant to be a region of Azure, and is none. */
+export function unknownRegions({ regions }: StartOptions): string[] {
+  return regions.flatMap((name) => {
+    const nearest = isKnownRegion(name) ? undefined : nearestName(name, REGION_NAMES);
+    if (nearest !== undefined) return `'${name}' is not a region of Azure; did you mean '${nearest}'?`;
+    const isOdd = !isKnownRegion(name) && regions.some(isKnownRegion);
+    return isOdd ? `'${name}' is not a region of Azure, so it has no place on the map` : [];
+  });
 }
 
 /** The fence of `--allowed-regions`, if given. @throws DatabaseError `Forbidden` for a region outside it. */

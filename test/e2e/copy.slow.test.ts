@@ -109,7 +109,7 @@ async function fillAccount() {
 test('an account arrives whole, through requests that Azure documents', async () => {
   await fillAccount();
   const [from, to] = [await gatewayTo(source), await gatewayTo(target)];
-  const run = await orrery('copy', ['--json'], {
+  const run = await orrery('copy', ['--json', '--restart-ttl'], {
     ORRERY_FROM: connectionTo(from.endpoint),
     ORRERY_TO: connectionTo(to.endpoint),
   });
@@ -160,11 +160,11 @@ test('a refusal says why, changes nothing and prints no key', async () => {
   const from = ['--from', source.connection];
   const both = [...from, '--to', target.connection];
   const cases = [
-    [1, ['keys', ...both], 'keys/other has the partition key /id in the target and /pk in the source'],
     [1, ['keys/none', ...both], 'keys/none does not exist in the source'],
     [1, [...both, '--state', foreign], 'is not the state of a copy'],
     [1, [...from, '--to', source.connection], 'name the same account'],
     [1, [...from, '--to', target.connection.replace('C2y6', 'AAAA')], 'does not accept the key'],
+    [2, [...both, '--verify', '--follow'], '--verify copies nothing'],
     [2, from, 'give --to or ORRERY_TO'],
     [2, [...from, '--to', KEY], '--to must be the connection string'],
     [2, [...both, KEY.replaceAll('/', '')], 'usage: orrery copy'],
@@ -176,6 +176,13 @@ test('a refusal says why, changes nothing and prints no key', async () => {
   }
   expect((await target.ask('GET', '/dbs/keys/colls/first')).status).toBe(404);
   expect(readFileSync(foreign, 'utf8')).toBe('{}');
+  expect(await copy('keys', '--state', join(folder, 'keys.json'))).toEqual({
+    code: 1,
+    stdout: 'copied 0 items and 0 scripts of 1 container; could not copy 1 container\n',
+    stderr: expect.stringContaining(
+      'keys/other has the partition key /id in the target and /pk in the source',
+    ),
+  });
 });
 
 test('after kill -9 a copy resumes, unless its target was replaced', async () => {

@@ -3,6 +3,7 @@
 import { isSafeNumber, parse } from 'lossless-json';
 import type { Json } from '../../base/index.ts';
 import {
+  runTransfer,
   type Statement,
   StatementError,
   type StatementResult,
@@ -14,6 +15,7 @@ import { STATIC_ID } from './rows/keys.ts';
 import { liveItem, parseItem } from './rows/row.ts';
 import type { Table } from './schema/table.ts';
 import { noteIfSlow } from './slow-report.ts';
+import { RowTransfer } from './transfer/row-transfer.ts';
 import type { CqlType } from './types/cql-type.ts';
 import { toJson, toJsonObject } from './types/json.ts';
 
@@ -41,10 +43,8 @@ function storedRows(node: CqlNode, table: Table, text: string): Json[] {
   return [{ '[json]': toJsonObject(columns, values) }];
 }
 
-export async function runStatement(
-  node: CqlNode,
-  { database, container, text, continuation, isStored, isReadOnly = false }: Statement,
-): Promise<StatementResult> {
+export async function runStatement(node: CqlNode, statement: Statement): Promise<StatementResult> {
+  const { database, container, text, continuation, isStored, isReadOnly = false, transfer } = statement;
   try {
     if (isStored) {
       const table = node.catalog.table({ keyspace: database, name: container }, undefined);
@@ -58,6 +58,13 @@ export async function runStatement(
       isReadOnly,
       isClosed: false,
     };
+    if (transfer)
+      return await runTransfer(
+        node.context.engine,
+        new RowTransfer(node, statement, session),
+        statement,
+        transfer,
+      );
     const plan = node.compile(text, session.keyspace);
     if (plan.variables.length > 0) refuse('Bind markers need a driver');
     const pagingState = continuation ? Buffer.from(continuation, 'base64url') : undefined;

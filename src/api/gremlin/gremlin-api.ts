@@ -3,11 +3,13 @@ import { DatabaseError } from '../../errors/index.ts';
 import {
   type ApiContext,
   type ConnectionApi,
+  runTransfer,
   type Statement,
   StatementError,
   type StatementResult,
   StatementWriteError,
 } from '../protocol/index.ts';
+import { ElementTransfer } from './element-transfer.ts';
 import { GremlinError } from './errors.ts';
 import { HopCache } from './graph/hop-cache.ts';
 import { Layout } from './graph/layout.ts';
@@ -73,6 +75,13 @@ export function createGremlinApi(context: ApiContext): ConnectionApi {
   return {
     accept: (connection) => new Session(context, connection, createExecution),
     async runStatement(statement) {
+      if (statement.transfer)
+        return runTransfer(
+          context.engine,
+          new ElementTransfer(context, statement),
+          statement,
+          statement.transfer,
+        );
       if (statement.isStored) return { rows: storedRows(context, statement), charge: 0 };
       const execution = createExecution();
       statements.add(execution);

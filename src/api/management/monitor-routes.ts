@@ -13,6 +13,7 @@ import {
   slaReport,
 } from '../../monitor/index.ts';
 import type { Deployment } from './deployment.ts';
+import { loadReport } from './load-report.ts';
 
 export interface MonitorCall {
   readonly monitor: Monitor;
@@ -31,7 +32,8 @@ export async function showSlas({ monitor, query }: MonitorCall): Promise<object>
   if (!(minutes >= 1 && minutes <= MINUTES_MAX))
     throw new DatabaseError('BadRequest', `minutes must be a number from 1 to ${MINUTES_MAX}`);
   await monitor.refresh();
-  return slaReport(monitor, minutes * MINUTE_MS);
+  const report = slaReport(monitor, minutes * MINUTE_MS);
+  return { ...report, load: loadReport(monitor, query, minutes * MINUTE_MS, report.stepSeconds * 1000) };
 }
 
 export async function listSlow({ deployment, monitor, query }: MonitorCall): Promise<object> {

@@ -1,5 +1,6 @@
 /** Statements in Extended JSON: a filter, a pipeline or a command document. */
 import {
+  runTransfer,
   type Statement,
   StatementError,
   type StatementResult,
@@ -24,40 +25,56 @@ import { noteIfSlow } from './commands/slow-report.ts';
 import { Fields } from './fields.ts';
 import { decoded, runCommand } from './nodes/relay.ts';
 import { Operation, type Services } from './operation.ts';
+import { asTransient, DocumentTransfer, type RunCommand } from './transfer.ts';
 
 export async function runStatement(services: Services, statement: Statement): Promise<StatementResult> {
+  const { transfer } = statement;
   const show = statement.isTyped ? toTypedText : toExtendedJson;
   try {
     if (statement.isStored) return { rows: [show(fromItemText(statement.text))], charge: 0 };
-    const body = commandOf(statement)
-      .set('$db', statement.database || 'admin')
-      .set('$readPreference', doc({ mode: 'nearest' }));
-    const client: Client = {
-      isVouchedFor: true,
-      id: 0,
-      host: 'localhost',
-      peer: '',
-      key: { key: '', isReadOnly: statement.isReadOnly === true },
-    };
-    const operation = new Operation(services, client, body);
-    // The reply is encoded and decoded again below, because it may hold documents that are already encoded.
-    const isRelayed = statement.continuation !== undefined && !services.nodes.isAlone;
-    const result = await (isRelayed ? executeOnItsNode(operation) : executeNoted(operation));
-    const reply = new Fields('reply', decodeDocument(encodeDocument(result)));
+    const run: RunCommand = (command) => runInDatabase(services, statement, command);
+    if (transfer)
+      return await runTransfer(
+        services.engine,
+        new DocumentTransfer(services, statement, run),
+        statement,
+        transfer,
+      );
+    const { reply, charge } = await run(commandOf(statement));
     const failure = reply.documents('writeErrors')?.[0];
     if (failure !== undefined) throw new StatementError(String(failure.get('errmsg')));
     const cursor = reply.nested('cursor');
     const rows = cursor?.array('firstBatch') ?? cursor?.array('nextBatch') ?? [reply.body.set('ok', 1)];
     const continuation = cursor?.count('id') ? `${cursor.count('id')}:${cursor.string('ns')}` : undefined;
     const shown = rows.map((row) => show(row));
-    return { rows: shown, charge: operation.charge, continuation };
+    return { rows: shown, charge, continuation };
   } catch (error) {
     if (!(error instanceof MongoError || error instanceof SyntaxError)) throw error;
+    const transient = transfer && error instanceof MongoError ? asTransient(error) : error;
+    if (transient !== error) throw transient;
     if (statement.isReadOnly && error instanceof MongoError && error.codeName === 'Unauthorized')
       throw new StatementWriteError(error.message);
     const position = /at position (\d+)/.exec(error.message)?.[1];
     throw new StatementError(error.message, position === undefined ? undefined : Number(position));
   }
+}
+
+async function runInDatabase(services: Services, statement: Statement, command: Doc): ReturnType<RunCommand> {
+  const body = command
+    .set('$db', statement.database || 'admin')
+    .set('$readPreference', doc({ mode: 'nearest' }));
+  const client: Client = {
+    isVouchedFor: true,
+    id: 0,
+    host: 'localhost',
+    peer: '',
+    key: { key: '', isReadOnly: statement.isReadOnly === true },
+  };
+  const operation = new Operation(services, client, body);
+  const isRelayed = statement.continuation !== undefined && !services.nodes.isAlone;
+  const result = await (isRelayed ? executeOnItsNode(operation) : executeNoted(operation));
+  // The reply may hold documents that are already encoded.
+  return { reply: new Fields('reply', decodeDocument(encodeDocument(result))), charge: operation.charge };
 }
 
 function commandOf({ container, text, continuation }: Statement): Doc {

@@ -31,6 +31,7 @@ export {
   StatementError,
   type StatementResult,
   StatementWriteError,
+  type Transfer,
 } from './protocol.ts';
 export {
   FAULT_APIS,
@@ -64,3 +65,14 @@ export { checkStrictly, refusesStrictly, runsStrictChecks, type StrictContext } 
 export { TABLE_LAYOUT } from './table-layout.ts';
 export { tableRequestKind } from './table-request-kind.ts';
 export { TEMPORARY_COLLECTION } from './temporary-collection.ts';
+export {
+  CREATED,
+  type ItemTransfer,
+  KEPT,
+  REPLACED,
+  type RowOutcome,
+  runTransfer,
+  textIn,
+  unlessExisting,
+  writeEach,
+} from './transfer.ts';

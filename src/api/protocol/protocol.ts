@@ -1,6 +1,6 @@
 /** What the MongoDB, Cassandra, Gremlin and Table APIs implement, and what their region gives them. */
 
-import type { Json } from '../../base/index.ts';
+import type { Json, JsonObject } from '../../base/index.ts';
 import type { Engine } from '../../engine/index.ts';
 import type { SlowLog } from '../../monitor/index.ts';
 import type { AcceptConnection, HttpHandler, Runtime, SpillFolder } from '../../runtime/index.ts';
@@ -91,6 +91,22 @@ export interface Statement {
   readonly isStored?: boolean;
   /** Table only: the text is not a filter, but entities to write, or the throughput of a new table. */
   readonly write?: string | undefined;
+  /** In place of `text`. */
+  readonly transfer?: Transfer | undefined;
+}
+
+/** A step of an import, export or copy; see `transfer.ts`. */
+export interface Transfer {
+  readonly action: 'describe' | 'create' | 'read' | 'write';
+  /** For `write`: one JSON text for each item. */
+  readonly rows: readonly string[];
+  readonly keepsExisting: boolean;
+  /** The rows are in stored form. Without this, the API tells that form from its own. */
+  readonly isStored: boolean;
+  /** For `read` of a Cassandra table: each row is an array of the texts that cqlsh writes. */
+  readonly asCells: boolean;
+  /** The result of `describe`: what to create, or the container that stored rows come from. */
+  readonly definition: JsonObject;
 }
 
 export interface StatementResult {

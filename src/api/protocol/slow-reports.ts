@@ -24,14 +24,23 @@ export function withShortLists(shape: string): string {
   return shape.replaceAll(/\?(?: ?, ?\?)+/g, '?, …');
 }
 
-/** The missing indexes as parts of an indexing policy. */
-export function policyAdditions({ paths, composites }: MissingIndexes): string[] {
+/** The missing indexes as parts to add to an indexing policy, and under `remove` the exclusions to drop. */
+export function policyAdditions({ paths, composites, excluded = [] }: MissingIndexes): string[] {
   const partOf = (spec: string) => ({
     path: spec.slice(0, spec.lastIndexOf(' ')),
     order: spec.endsWith(' DESC') ? 'descending' : 'ascending',
   });
+  const plain = (path: string) => path.replace(/["']/g, '');
+  const removed = excluded.filter((one) => paths.some((path) => plain(path) === plain(one)));
+  const isBelowExclusion = (path: string) =>
+    excluded.some((one) => one.endsWith('*') && plain(path).startsWith(plain(one).slice(0, -1)));
+  const added = paths.filter((path) => isBelowExclusion(path) || !removed.map(plain).includes(plain(path)));
+  const change = {
+    ...(removed.length > 0 && { remove: { excludedPaths: removed.map((path) => ({ path })) } }),
+    ...(added.length > 0 && { includedPaths: added.map((path) => ({ path })) }),
+  };
   return [
-    ...(paths.length === 0 ? [] : [{ includedPaths: paths.map((path) => ({ path })) }]),
+    ...(paths.length === 0 ? [] : [change]),
     ...composites.map((specs) => ({ compositeIndexes: [specs.map(partOf)] })),
   ].map((addition) => JSON.stringify(addition));
 }

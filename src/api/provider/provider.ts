@@ -9,6 +9,7 @@ import type { ProviderOptions } from './hosted-account.ts';
 import { badRequest, found, ProviderError } from './http/errors.ts';
 import { ok } from './http/exchange.ts';
 import { sameName } from './http/paths.ts';
+import { withUsualNames } from './http/property-names.ts';
 import { type Call, type InnerRequest, match, type Route } from './http/route.ts';
 import { demandUnlocked } from './resources/locks.ts';
 import { ROUTES } from './routes.ts';
@@ -193,5 +194,5 @@ function bodyOf({ body }: HttpRequest): JsonObject {
   }
   if (!isJsonObject(value))
     throw new ProviderError(400, 'InvalidRequestContent', 'The body must be a JSON object.');
-  return value;
+  return withUsualNames(value);
 }

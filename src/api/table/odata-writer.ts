@@ -25,8 +25,14 @@ function member(name: string, value: EdmValue | undefined, annotations: Annotati
 
 /** The keys, the Timestamp and all properties as JSON members, without braces. */
 export function entityMembers(entity: Entity, annotations: Annotations): string {
-  const { item, partitionKey, rowKey, timestamp } = entity;
-  let text = `"PartitionKey":${quote(partitionKey)},"RowKey":${quote(rowKey)},"Timestamp":"${timestamp}"`;
+  const { partitionKey, rowKey, timestamp } = entity;
+  const head = `"PartitionKey":${quote(partitionKey)},"RowKey":${quote(rowKey)},"Timestamp":"${timestamp}"`;
+  return head + propertyMembers(entity, annotations);
+}
+
+/** The user's properties as JSON members, each after a comma. */
+export function propertyMembers({ item }: Entity, annotations: Annotations): string {
+  let text = '';
   for (const name in item) {
     const value = item[name];
     if (typeof value === 'object' && isEdmValue(value))

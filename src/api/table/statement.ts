@@ -3,6 +3,7 @@ import { isJsonObject, type Json } from '../../base/index.ts';
 import { checkThroughput, type Throughput } from '../../resource/index.ts';
 import {
   type ApiContext,
+  runTransfer,
   type Statement,
   StatementError,
   type StatementResult,
@@ -19,6 +20,7 @@ import { queryPage } from './query.ts';
 import { keyOfTokens } from './reads.ts';
 import { noteIfSlow } from './slow-report.ts';
 import { addTable } from './tables.ts';
+import { EntityTransfer } from './transfer.ts';
 import { decide, targetOf, type Write } from './writes.ts';
 
 const PAGE_SIZE = 100;
@@ -26,6 +28,9 @@ const WRITES_MAX = 100;
 
 export async function runStatement(context: ApiContext, statement: Statement): Promise<StatementResult> {
   try {
+    const { transfer } = statement;
+    if (transfer)
+      return await runTransfer(context.engine, new EntityTransfer(context, statement), statement, transfer);
     const result = await runnerOf(statement)(context, statement);
     return statement.isTyped
       ? result

@@ -1,30 +1,44 @@
-/** Finds the containers that a copy covers, prepares them in the target, and drives their copies. */
+/** Prepares the containers that a copy covers in the target, and drives their copies. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parsePartitionKeyDefinition } from '../../resource/index.ts';
+import { API_NAMES, ApiContainer } from '../data/api-container.ts';
+import { partitionKeyOf } from '../data/partition-keys.ts';
 import { Refusal, type SqlClient } from '../data/sql-client.ts';
-import { CommandError } from '../terminal.ts';
-import { ContainerCopy, type CopyContext } from './container-copy.ts';
+import type { OtherApi } from '../files/item-ids.ts';
+import { ContainerCopy, type ContainerPlan, type CopyContext } from './container-copy.ts';
 import {
+  apiAt,
   checkPartitionKey,
   copyEncryptionKeys,
+  copyPolicies,
   copyScripts,
+  createDatabaseLike,
+  createInApiLike,
   createLike,
   differences,
+  hasSameKey,
   isSecondaryIndex,
   type Resource,
   type Sides,
 } from './definitions.ts';
+import { checkAccounts, checkListed, listScope, type Scope } from './scope.ts';
 
-/** Without a database, the whole account. */
-export interface Scope {
-  readonly database: string | undefined;
-  readonly container: string | undefined;
+export interface CopyOptions {
+  /** The paths of the target's partition key, if they are not the source's. */
+  readonly partitionKey: string | undefined;
+  readonly restartTtl: boolean;
+  /** Whether a later read can continue this one, so that following deletes pays. */
+  readonly isContinued: boolean;
 }
 
-interface Listed {
-  readonly database: Resource;
-  /** By `DATABASE/CONTAINER`. */
-  readonly containers: ReadonlyMap<string, Resource>;
+/** A container of the source, and the target's if there is one. */
+interface Pair {
+  /** `DATABASE/CONTAINER`. */
+  readonly name: string;
+  readonly database: string;
+  readonly link: string;
+  readonly source: Resource;
+  readonly existing: Resource | undefined;
 }
 
 interface Running {
@@ -42,24 +56,27 @@ const SCRIPTS_MS = 60_000;
 export class AccountCopy {
   readonly #context: CopyContext;
   readonly #scope: Scope;
+  readonly #options: CopyOptions;
   readonly #sides: Sides;
   /** By `DATABASE/CONTAINER`. */
   readonly #running = new Map<string, Running>();
+  /** The containers that cannot be copied, with the last reason. `--follow` tries them again. */
+  readonly #skipped = new Map<string, string>();
 
-  constructor(context: CopyContext, scope: Scope) {
+  constructor(context: CopyContext, scope: Scope, options: CopyOptions) {
     this.#context = context;
     this.#scope = scope;
+    this.#options = options;
     this.#sides = { ...context, note: (message) => context.report.note(message) };
   }
 
-  get counts(): { readonly containers: number; readonly failed: number } {
+  get counts(): { readonly containers: number; readonly failed: number; readonly skipped: number } {
     const failed = [...this.#running.values()].reduce((sum, { copy }) => sum + copy.refusedCount, 0);
-    return { containers: this.#running.size, failed };
+    return { containers: this.#running.size, failed, skipped: this.#skipped.size };
   }
 
   /** Resolves once the target has every item that the source had at the start, or has refused it. */
   async copy(): Promise<void> {
-    await this.#checkAccounts();
     await this.#scan(true);
     await Promise.all(
       [...this.#running.keys()].map(async (name) => {
@@ -71,7 +88,6 @@ export class AccountCopy {
   /** Copies until the process ends. */
   async follow(): Promise<never> {
     const { report } = this.#context;
-    await this.#checkAccounts();
     await this.#scan(true);
     let scannedMs = performance.now();
     let scriptsMs = scannedMs;
@@ -86,33 +102,43 @@ export class AccountCopy {
         scannedMs = performance.now();
       }
       if (performance.now() - scriptsMs >= SCRIPTS_MS) {
-        for (const { link } of this.#running.values())
-          report.scripts += await copyScripts(this.#sides, link).catch(unlessDeleted);
+        for (const [name, { link }] of this.#running)
+          await this.#attempt(name, async () => {
+            report.scripts += await copyScripts(this.#sides, link).catch(unlessDeleted);
+          });
         scriptsMs = performance.now();
       }
     }
   }
 
-  async #checkAccounts(): Promise<void> {
-    const from = await addressesOf(this.#context.source, 'source');
-    const to = await addressesOf(this.#context.target, 'target');
-    if (from.some((address) => to.includes(address)))
-      throw new CommandError('--from and --to name the same account');
-  }
-
-  /** Resolves to whether the container has caught up, or is no longer in the source. */
+  /** Resolves to whether the container has caught up, is no longer in the source, or cannot be copied. */
   async #advance(name: string): Promise<boolean> {
     const { copy, link, sourceRid } = this.#running.get(name) as Running;
     try {
-      return await copy.advance();
+      const hasCaughtUp = await copy.advance();
+      this.#skipped.delete(name);
+      return hasCaughtUp;
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       const { status, text } = await this.#context.source.demand({ method: 'GET', path: link }, 404);
-      if (status !== 404 && JSON.parse(text)._rid === sourceRid)
-        throw new CommandError(`cannot copy ${name}: ${error.message}`);
-      this.#forget(name);
+      if (status !== 404 && JSON.parse(text)._rid === sourceRid) this.#skip(name, error);
+      else this.#forget(name);
       return true;
     }
+  }
+
+  /** A key that is no longer accepted, like a server that stays away, ends the whole copy. */
+  #skip(name: string, error: unknown): void {
+    if (!(error instanceof Refusal) || error.status === 401) throw error;
+    // Azure adds a new activity id to each message.
+    const problem = error.message.replace(/\s*ActivityId: .*/s, '');
+    if (this.#skipped.get(name) !== problem) this.#context.report.skippedContainer(name, problem);
+    this.#skipped.set(name, problem);
+    this.#running.delete(name);
+  }
+
+  #attempt(name: string, work: () => Promise<unknown>): Promise<unknown> {
+    return work().catch((error: unknown) => this.#skip(name, error));
   }
 
   #forget(name: string): void {
@@ -121,41 +147,47 @@ export class AccountCopy {
     this.#sides.note(`${name} was deleted in the source; it stays in the target`);
   }
 
-  /** Starts a copy of each container that has none. It changes nothing unless all partition keys agree. */
+  /** Starts a copy of each container that has none. */
   async #scan(isFirst: boolean): Promise<void> {
     const { source, target, stateFile } = this.#context;
+    if (isFirst) await checkAccounts(source, target);
     const wanted = await listScope(source, this.#scope);
+    if (isFirst) checkListed(this.#scope, wanted);
     const present = await listScope(target, this.#scope);
-    const sources = new Map(wanted.flatMap(({ containers }) => [...containers]));
+    const sources = new Set(
+      wanted.flatMap(({ database, containers }) => [database.id, ...containers.keys()]),
+    );
     const targets = new Map(present.flatMap(({ containers }) => [...containers]));
-    const { database, container } = this.#scope;
-    if (isFirst && database !== undefined && (container === undefined ? wanted.length : sources.size) === 0)
-      throw new CommandError(
-        `${[database, container].filter(Boolean).join('/')} does not exist in the source`,
-      );
     for (const name of this.#running.keys()) if (!sources.has(name)) this.#forget(name);
-    for (const [name, resource] of sources) {
-      const existing = targets.get(name);
-      if (existing !== undefined) checkPartitionKey(name, resource, existing);
-    }
+    for (const name of this.#skipped.keys()) if (!sources.has(name)) this.#skipped.delete(name);
     if (isFirst) stateFile.save();
     for (const { database, containers } of wanted) {
-      if (!present.some((other) => other.database.id === database.id))
-        await createLike(this.#sides, 'dbs', database, database.id);
-      for (const [name, resource] of containers)
-        if (!isSecondaryIndex(resource)) await this.#start(name, database.id, resource, targets.get(name));
-      for (const [name, resource] of containers)
-        if (isSecondaryIndex(resource) && !targets.has(name))
-          await createLike(this.#sides, `dbs/${database.id}/colls`, resource, name);
+      const { id } = database;
+      try {
+        if (!present.some((other) => other.database.id === id))
+          await createDatabaseLike(this.#sides, database);
+        this.#skipped.delete(id);
+      } catch (error) {
+        for (const name of containers.size > 0 ? containers.keys() : [id]) this.#skip(name, error);
+        continue;
+      }
+      for (const [name, resource] of containers) {
+        const pair = { name, database: id, link: `dbs/${id}/colls/${resource.id}`, source: resource };
+        if (!isSecondaryIndex(resource))
+          await this.#attempt(name, () => this.#start({ ...pair, existing: targets.get(name) }));
+      }
+      for (const [name, resource] of containers) {
+        if (!isSecondaryIndex(resource) || targets.has(name)) continue;
+        await this.#attempt(name, async () => {
+          await createLike(this.#sides, `dbs/${id}/colls`, resource, name);
+          this.#skipped.delete(name);
+        });
+      }
     }
   }
 
-  async #start(
-    name: string,
-    database: string,
-    source: Resource,
-    existing: Resource | undefined,
-  ): Promise<void> {
+  async #start(pair: Pair): Promise<void> {
+    const { name, database, link, source, existing } = pair;
     const { stateFile, report } = this.#context;
     const { note } = this.#sides;
     const running = this.#running.get(name);
@@ -164,17 +196,17 @@ export class AccountCopy {
       saved.pair = pairOf(source, existing);
       return;
     }
-    const link = `dbs/${database}/colls/${source.id}`;
+    const ownApi = await apiAt(this.#context.source, link);
+    if (ownApi !== undefined && this.#options.partitionKey !== undefined)
+      throw new Refusal(400, `--partition-key applies only to NoSQL, not to the ${API_NAMES[ownApi]} API`);
+    // Gremlin reads a graph's items as they are stored, here as in Azure.
+    const api = ownApi === 'gremlin' ? undefined : ownApi;
+    const target = await this.#prepare(pair, api);
     const resumed = existing !== undefined && saved?.pair === pairOf(source, existing) ? saved : undefined;
-    if (resumed !== undefined) note(`resuming ${name} from ${stateFile.path}`);
-    else if (saved !== undefined) note(`${name} was replaced on one side, so its copy starts again`);
-    await copyEncryptionKeys(this.#sides, database, source);
-    const target = existing ?? (await createLike(this.#sides, `dbs/${database}/colls`, source, name));
-    checkPartitionKey(name, source, target);
-    const differing = existing === undefined ? [] : differences(source, existing);
-    if (differing.length > 0) note(`${name} exists in the target, and keeps its own ${differing.join(', ')}`);
-    if (target.defaultTtl !== undefined)
-      note(`in ${name}, the time to live of an item starts again when it is copied`);
+    if (resumed === undefined && saved !== undefined)
+      note(`${name} was replaced on one side, so its copy starts again`);
+    else if (resumed !== undefined && !this.#skipped.has(name))
+      note(`resuming ${name} from ${stateFile.path}`);
     report.scripts += await copyScripts(this.#sides, link);
     report.expect(resumed === undefined ? await countItems(this.#context.source, link) : undefined);
     const state = resumed ?? {
@@ -183,9 +215,77 @@ export class AccountCopy {
       refused: [],
     };
     stateFile.containers.set(name, state);
-    const definition = parsePartitionKeyDefinition(Object(target.partitionKey));
-    const copy = new ContainerCopy(this.#context, { name, link, definition, state });
+    const place = { database, container: source.id };
+    const copy = new ContainerCopy(this.#context, {
+      ...{ name, link, state },
+      definition: parsePartitionKeyDefinition(Object(target.partitionKey)),
+      sourceDefinition: parsePartitionKeyDefinition(Object(source.partitionKey)),
+      isRekeyed: !hasSameKey(source, target),
+      through: api && {
+        container: new ApiContainer(this.#context.target, api, place),
+        fields: {
+          stored: true,
+          definition: await new ApiContainer(this.#context.source, api, place).describe(),
+        },
+      },
+      lifetimes: this.#lifetimesOf(pair, target, api),
+      // A Cassandra row carries its own tombstones.
+      followsDeletes: api !== 'cassandra' && (this.#options.isContinued || state.deletes !== undefined),
+    });
     this.#running.set(name, { copy, link, sourceRid: source._rid, targetRid: target._rid });
+  }
+
+  /** Resolves to the target's container. */
+  async #prepare(
+    { name, database, link, source, existing }: Pair,
+    api: OtherApi | undefined,
+  ): Promise<Resource> {
+    const sides = this.#sides;
+    const { partitionKey } = this.#options;
+    const wanted =
+      partitionKey === undefined ? source : { ...source, partitionKey: partitionKeyOf(partitionKey) };
+    if (existing !== undefined) {
+      const present = await apiAt(sides.target, link);
+      if ((present ?? 'gremlin') !== (api ?? 'gremlin'))
+        throw new Refusal(
+          409,
+          `in the target it is a container of the ${present ? API_NAMES[present] : 'NoSQL'} API`,
+        );
+      checkPartitionKey(name, wanted, existing);
+      const differing = this.#skipped.has(name) ? [] : differences(source, existing);
+      if (differing.length > 0)
+        sides.note(`${name} exists in the target, and keeps its own ${differing.join(', ')}`);
+    }
+    await copyEncryptionKeys(sides, database, source);
+    if (existing !== undefined) return existing;
+    if (api === undefined) {
+      const created = await createLike(sides, `dbs/${database}/colls`, wanted, name);
+      checkPartitionKey(name, wanted, created);
+      return created;
+    }
+    await createInApiLike(sides, api, { database, container: source.id });
+    if (api === 'table') await copyPolicies(sides, link, source);
+    return JSON.parse((await sides.target.demand({ method: 'GET', path: link })).text);
+  }
+
+  #lifetimesOf(
+    { name, source }: Pair,
+    target: Resource,
+    api: OtherApi | undefined,
+  ): ContainerPlan['lifetimes'] {
+    const [from, to] = [source.defaultTtl, target.defaultTtl];
+    const { restartTtl } = this.#options;
+    if (api === 'cassandra') {
+      if (restartTtl) this.#sides.note(`in ${name}, cells keep their expiry times in spite of --restart-ttl`);
+      return undefined;
+    }
+    if (typeof to !== 'number') return undefined;
+    if (restartTtl || typeof from !== 'number') {
+      this.#sides.note(`in ${name}, the time to live of an item starts again when it is copied`);
+      return undefined;
+    }
+    this.#sides.note(`in ${name}, an item that expires gets the seconds that it has left as its ttl`);
+    return { source: from, target: to, name: api === 'mongo' ? '~ttl' : 'ttl' };
   }
 }
 
@@ -198,29 +298,6 @@ function pairOf(source: Resource, target: Resource): string {
 function unlessDeleted(error: unknown): number {
   if (error instanceof Refusal && error.status === 404) return 0;
   throw error;
-}
-
-async function listScope(client: SqlClient, scope: Scope): Promise<Listed[]> {
-  const listed: Listed[] = [];
-  for (const database of await client.list<Resource>('dbs', 'Databases')) {
-    if (database.id !== (scope.database ?? database.id)) continue;
-    const all = await client.list<Resource>(`dbs/${database.id}/colls`, 'DocumentCollections');
-    const covered = all.filter(({ id }) => id === (scope.container ?? id));
-    listed.push({ database, containers: new Map(covered.map((one) => [`${database.id}/${one.id}`, one])) });
-  }
-  return listed;
-}
-
-/** The endpoints of an account's regions. */
-async function addressesOf(client: SqlClient, side: string): Promise<string[]> {
-  const { text } = await client.demand({ method: 'GET', path: '' }).catch((error) => {
-    if (!(error instanceof Refusal)) throw error;
-    const problem = error.status === 401 ? 'it does not accept the key (401)' : error.message;
-    throw new CommandError(`cannot read the ${side} at ${client.endpoint}: ${problem}`);
-  });
-  const regions: { databaseAccountEndpoint: string }[] = JSON.parse(text).readableLocations ?? [];
-  const endpoints = [client.endpoint, ...regions.map((region) => region.databaseAccountEndpoint)];
-  return endpoints.map((endpoint) => new URL(endpoint).host.replace(/^(localhost|\[::1\])/, '127.0.0.1'));
 }
 
 /** The source's estimate, if it gives one. */

@@ -1,13 +1,24 @@
 /** Copies the items of one container by reading its change feed from the beginning. */
 import type { PartitionKeyDefinition } from '../../resource/index.ts';
-import { BulkWriter, problemOf, type WriteResult } from '../data/bulk-writer.ts';
+import {
+  BulkWriter,
+  problemOf,
+  type Write,
+  type WriteResult,
+  type WriterOptions,
+} from '../data/bulk-writer.ts';
 import type { Limiter } from '../data/limiter.ts';
 import { type KeyRange, keyText, readRanges } from '../data/partition-keys.ts';
-import { backOff, RANGE_HEADER, type SqlClient, type SqlResponse } from '../data/sql-client.ts';
-import { CommandError, printable } from '../terminal.ts';
+import { backOff, Refusal, type SqlClient, type SqlResponse } from '../data/sql-client.ts';
+import { printable } from '../terminal.ts';
+import { DeleteFeed } from './delete-feed.ts';
+import { type Lifetimes, withExpiry } from './expiry.ts';
 import { type ItemWrite, PageReader } from './feed-page.ts';
+import { cutAtRanges, type Outcome, PAGE_ITEMS, pageHeaders, TURN_MS } from './feed-position.ts';
+import { Rekeying } from './rekeying.ts';
 import type { CopyReport } from './report.ts';
 import type { ContainerState, Position, RefusedItem, StateFile } from './state-file.ts';
+import { TargetItems } from './target-items.ts';
 
 /** What the containers of one copy share. */
 export interface CopyContext {
@@ -26,15 +37,17 @@ export interface ContainerPlan {
   readonly link: string;
   /** The target's definition, whose hash version may differ from the source's. */
   readonly definition: PartitionKeyDefinition;
+  readonly sourceDefinition: PartitionKeyDefinition;
+  /** The two definitions have different paths. */
+  readonly isRekeyed: boolean;
+  /** Unless the container is for NoSQL or Gremlin. */
+  readonly through: WriterOptions<Write>['through'];
+  /** Undefined if the items keep their `ttl`. */
+  readonly lifetimes: Lifetimes | undefined;
+  readonly followsDeletes: boolean;
   readonly state: ContainerState;
 }
 
-/** How one time slice of reading a range ended. */
-type Outcome = 'caught-up' | 'behind' | 'gone';
-
-const PAGE_ITEMS = 1000;
-/** A range's time slice. It then frees its reader, so that a throttled container does not block the rest. */
-const TURN_MS = 5000;
 const REFUSED_MAX = 1000;
 
 export class ContainerCopy {
@@ -42,6 +55,8 @@ export class ContainerCopy {
   readonly #plan: ContainerPlan;
   readonly #reader: PageReader;
   readonly #writer: BulkWriter<ItemWrite>;
+  readonly #rekeying: Rekeying | undefined;
+  readonly #deletes: DeleteFeed | undefined;
   /** Why the target last refused each of `state.refused`. */
   readonly #problems = new WeakMap<RefusedItem, string>();
   readonly #reported = new WeakSet<RefusedItem>();
@@ -52,17 +67,27 @@ export class ContainerCopy {
   #hasWritten = true;
 
   constructor(context: CopyContext, plan: ContainerPlan) {
-    const { link, definition } = plan;
+    const { name, link, definition, sourceDefinition, through } = plan;
     this.#context = context;
     this.#plan = plan;
-    this.#reader = new PageReader(definition);
+    this.#reader = new PageReader(definition, sourceDefinition);
     this.#writer = new BulkWriter<ItemWrite>({
       client: context.target,
       link,
       definition,
+      through,
       operationType: 'Upsert',
       onResult: (write, result) => this.#count(write, result),
     });
+    const note = (message: string) => context.report.note(`${name}: ${message}`);
+    const items = new TargetItems(context.target, plan);
+    const refuse = (write: ItemWrite, message: string) => this.#count(write, { statusCode: 409, message });
+    if (plan.isRekeyed) this.#rekeying = new Rekeying({ items, writer: this.#writer, refuse, note });
+    const onDeleted = (count: number) => {
+      context.report.deleted += count;
+      this.#hasWritten ||= count > 0;
+    };
+    if (plan.followsDeletes) this.#deletes = new DeleteFeed({ ...context, ...plan, items, note, onDeleted });
   }
 
   get refusedCount(): number {
@@ -76,13 +101,22 @@ export class ContainerCopy {
     this.#ranges ??= await readRanges(source, link);
     const pieces = cutAtRanges(state.positions, this.#ranges);
     state.positions = pieces.map(({ position }) => position);
-    const turns = pieces.map(({ position, range }) => readers.run(() => this.#readRange(position, range)));
-    const outcomes = await Promise.all(turns);
+    const ranges = this.#ranges;
+    const read = ({ position, range }: (typeof pieces)[number]) =>
+      readers.run(() => this.#readRange(position, range));
+    // The feed of deletes starts before the first item is read, and no write is in flight during a delete.
+    const isGone = this.#deletes?.isUnplaced && (await this.#deletes.advance(ranges)) === 'gone';
+    const turns = await Promise.allSettled(isGone ? [] : pieces.map(read));
+    const outcomes = turns.map((turn) => {
+      if (turn.status === 'rejected') throw turn.reason;
+      return turn.value;
+    });
+    outcomes.push(isGone ? 'gone' : ((await this.#deletes?.advance(ranges)) ?? 'caught-up'));
     if (outcomes.includes('gone')) {
       this.#ranges = undefined;
       if (this.#goneCount++ === 0) this.#goneSinceMs = performance.now();
       if (!source.mayRetry(this.#goneCount, this.#goneSinceMs))
-        throw new CommandError(`the source keeps answering 410 for the ranges that it lists for ${name}`);
+        throw new Refusal(410, `the source keeps answering 410 for the ranges that it lists for ${name}`);
       await backOff(this.#goneCount, 0);
     } else this.#goneCount = 0;
     if (outcomes.some((outcome) => outcome !== 'caught-up')) return false;
@@ -101,7 +135,7 @@ export class ContainerCopy {
         const next = page.headers.etag ?? etag;
         const items = page.status === 304 ? [] : this.#reader.itemsOf(page.bytes);
         const earlier = written;
-        written = Promise.all([earlier, this.#writer.write(items)]).then(() => {
+        written = Promise.all([earlier, this.#write(items, page)]).then(() => {
           if (position.etag === next) return;
           position.etag = next;
           this.#context.stateFile.saveSoon();
@@ -120,38 +154,36 @@ export class ContainerCopy {
     }
   }
 
-  #readPage({ min, max }: Position, range: KeyRange, etag: string | undefined): Promise<SqlResponse> {
-    const isPart = min !== range.minInclusive || max !== range.maxExclusive;
-    const headers = {
-      'a-im': 'Incremental Feed',
-      'x-ms-max-item-count': String(PAGE_ITEMS),
-      [RANGE_HEADER]: range.id,
-      ...(etag !== undefined && { 'if-none-match': etag }),
-      ...(isPart && {
-        'x-ms-read-key-type': 'EffectivePartitionKeyRange',
-        'x-ms-start-epk': min,
-        'x-ms-end-epk': max,
-      }),
-    };
+  #readPage(position: Position, range: KeyRange, etag: string | undefined): Promise<SqlResponse> {
+    const headers = { 'a-im': 'Incremental Feed', ...pageHeaders(position, range, etag) };
     return this.#context.source.demand({ method: 'GET', path: `${this.#plan.link}/docs`, headers }, 410);
   }
 
-  #count({ id, key }: ItemWrite, result: WriteResult): void {
-    const { name, definition, state } = this.#plan;
+  /** `response` brought the items, and its date is the source's time. */
+  #write(items: readonly ItemWrite[], response: SqlResponse): Promise<void> {
+    const { lifetimes } = this.#plan;
+    const nowMs = Date.parse(response.headers.date ?? '') || Date.now();
+    const writes = lifetimes ? items.map((item) => withExpiry(item, lifetimes, nowMs)) : items;
+    return (this.#rekeying ?? this.#writer).write(writes);
+  }
+
+  #count({ id, sourceKey }: ItemWrite, result: WriteResult): void {
+    const { name, sourceDefinition, state } = this.#plan;
     const isWritten = result.statusCode < 300;
     if (isWritten) {
       this.#context.report.copied++;
       this.#hasWritten = true;
       if (state.refused.length === 0) return;
     }
-    const text = keyText(definition, key);
+    const text = keyText(sourceDefinition, sourceKey);
     const known = state.refused.find((item) => item.id === id && item.key === text);
     if (isWritten) {
       state.refused = state.refused.filter((item) => item !== known);
       return;
     }
     if (known === undefined && state.refused.length >= REFUSED_MAX)
-      throw new CommandError(
+      throw new Refusal(
+        result.statusCode,
         `the target refuses over ${REFUSED_MAX} items of ${name}; for '${id}': ${problemOf(result)}`,
       );
     const item = known ?? { id, key: text };
@@ -171,7 +203,7 @@ export class ContainerCopy {
         const headers = { 'x-ms-documentdb-partitionkey': printable(item.key, /[^ -~]/g) };
         const current = await source.demand({ method: 'GET', path: `${link}/docs/${item.id}`, headers }, 404);
         if (current.status === 404) state.refused = state.refused.filter((other) => other !== item);
-        else await this.#writer.write([this.#reader.itemOf(current.bytes)]);
+        else await this.#write([this.#reader.itemOf(current.bytes)], current);
       }
     }
     for (const item of state.refused) {
@@ -179,23 +211,4 @@ export class ContainerCopy {
       this.#reported.add(item);
     }
   }
-}
-
-/**
- * Cuts positions at the bounds of the current ranges. The children of a split resume from their parent's
- * position, and a merged range is read in its former parts.
- */
-function cutAtRanges(
-  positions: readonly Position[],
-  ranges: readonly KeyRange[],
-): { readonly position: Position; readonly range: KeyRange }[] {
-  return positions.flatMap(({ min, max, etag }) =>
-    ranges
-      .filter(({ minInclusive, maxExclusive }) => minInclusive < max && maxExclusive > min)
-      .map((range) => {
-        const from = range.minInclusive > min ? range.minInclusive : min;
-        const to = range.maxExclusive < max ? range.maxExclusive : max;
-        return { position: { min: from, max: to, etag }, range };
-      }),
-  );
 }

@@ -1,13 +1,15 @@
-/** `orrery copy`: between any two NoSQL accounts, by the public REST API alone. */
+/** `orrery copy`: between any two accounts. NoSQL containers need only the public REST API. */
 import { createHash } from 'node:crypto';
 import { COPY_OPTIONS, environment, readFlags, type Values } from '../../config/index.ts';
 import { Limiter } from '../data/limiter.ts';
 import { SqlClient } from '../data/sql-client.ts';
 import { CommandError, messageOf, printable, refuse, type Terminal } from '../terminal.ts';
-import { AccountCopy, type Scope } from './account-copy.ts';
+import { AccountCopy } from './account-copy.ts';
 import { type Connection, parseConnection } from './connection.ts';
 import { CopyReport } from './report.ts';
+import type { Scope } from './scope.ts';
 import { StateFile } from './state-file.ts';
+import { verify } from './verify.ts';
 
 interface Job {
   readonly from: Connection;
@@ -23,7 +25,7 @@ const PROGRESS_MS = 2000;
 /** How long a copy without `--follow` waits for a server that has stopped answering. */
 const OUTAGE_MS = 120_000;
 
-/** Resolves to 0 if the target has everything, or if a signal ends `--follow`, and no item was refused. */
+/** Resolves to 0 if the target has everything, or if a signal ends `--follow`, and nothing was refused. */
 export async function copy(argv: readonly string[], terminal: Terminal): Promise<number> {
   const { values, positionals, problems } = readFlags(COPY_OPTIONS, argv, environment());
   if (problems.length > 0) {
@@ -33,6 +35,8 @@ export async function copy(argv: readonly string[], terminal: Terminal): Promise
   let job: Job | undefined;
   try {
     const scope = scopeOf(positionals);
+    if (values.verify && (values.follow || values.state !== undefined))
+      throw new CommandError('--verify copies nothing, so it takes neither --follow nor --state');
     job = {
       scope,
       from: parseConnection(values.from, '--from'),
@@ -62,14 +66,16 @@ async function run({ from, to, scope, values }: Job, report: CopyReport): Promis
       outageMs: values.follow ? Number.POSITIVE_INFINITY : OUTAGE_MS,
       onOutage: (reason) => report.note(`waiting for the ${side}: ${reason}`),
     });
+  const sides = { source: clientOf(from, 'source'), target: clientOf(to, 'target') };
+  if (values.verify) return (await verify({ ...values, ...sides, report }, scope)) === 0 ? 0 : 1;
   const digest = createHash('sha256')
     .update(JSON.stringify([from.endpoint, to.endpoint, scope]))
     .digest('hex');
   const stateFile = new StateFile(values.state ?? `orrery-copy-${digest.slice(0, 12)}.json`);
-  const sides = { source: clientOf(from, 'source'), target: clientOf(to, 'target') };
   const account = new AccountCopy(
     { ...sides, stateFile, report, readers: new Limiter(RANGES_AT_A_TIME) },
     scope,
+    { ...values, isContinued: values.follow || values.state !== undefined },
   );
   const signalled = new Promise<'stopped'>((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => resolve('stopped'));
@@ -85,8 +91,9 @@ async function run({ from, to, scope, values }: Job, report: CopyReport): Promis
     else stateFile.remove();
   }
   const { counts } = account;
+  const isWhole = counts.failed + counts.skipped === 0;
   if (isStopped) report.note(`stopped; the same command resumes from ${stateFile.path}`);
-  else if (counts.failed === 0 && values.state === undefined) stateFile.remove();
+  else if (isWhole && values.state === undefined) stateFile.remove();
   report.finish(counts);
-  return counts.failed === 0 && (values.follow || !isStopped) ? 0 : 1;
+  return isWhole && (values.follow || !isStopped) ? 0 : 1;
 }

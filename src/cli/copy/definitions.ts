@@ -2,8 +2,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Json, JsonObject } from '../../base/index.ts';
 import { parsePartitionKeyDefinition, splitPath } from '../../resource/index.ts';
+import { ApiContainer, apiIn, type ContainerName } from '../data/api-container.ts';
 import { describeRefusal, Refusal, type SqlClient } from '../data/sql-client.ts';
-import { CommandError } from '../terminal.ts';
+import type { OtherApi } from '../files/item-ids.ts';
 
 /** A database, container or script as the REST API shows it. */
 export type Resource = JsonObject & { readonly id: string; readonly _rid: string };
@@ -43,13 +44,17 @@ export function isSecondaryIndex(container: Resource): boolean {
   return INDEX_NAMES.some((name) => container[name]);
 }
 
-/** @throws CommandError when the target would put the source's items under other keys. */
-export function checkPartitionKey(name: string, source: Resource, target: Resource): void {
-  const [wanted, present] = [pathsOf(source), pathsOf(target)];
-  if (!isDeepStrictEqual(wanted.map(splitPath), present.map(splitPath)))
-    throw new CommandError(
-      `${name} has the partition key ${present} in the target and ${wanted} in the source; ` +
-        'delete it in the target, or copy the other containers one by one',
+export function hasSameKey(a: Resource, b: Resource): boolean {
+  return isDeepStrictEqual(pathsOf(a).map(splitPath), pathsOf(b).map(splitPath));
+}
+
+/** @throws Refusal when the target would put the items under other keys than those of `wanted`. */
+export function checkPartitionKey(name: string, wanted: Resource, target: Resource): void {
+  if (!hasSameKey(wanted, target))
+    throw new Refusal(
+      409,
+      `${name} has the partition key ${pathsOf(target)} in the target and ${pathsOf(wanted)} ` +
+        'in the source; delete it in the target, or see --partition-key',
     );
 }
 
@@ -91,8 +96,39 @@ export async function createLike(
   if (response.status === 409)
     response = await target.demand({ method: 'GET', path: `${feed}/${resource.id}` });
   if (response.status >= 400)
-    throw new CommandError(`the target cannot create ${name}: ${describeRefusal(response)}`);
+    throw new Refusal(response.status, `the target cannot create ${name}: ${describeRefusal(response)}`);
   return JSON.parse(response.text);
+}
+
+/** The API of a database or container; undefined for NoSQL. */
+export async function apiAt(client: SqlClient, link: string): Promise<OtherApi | undefined> {
+  return apiIn(await client.demand({ method: 'GET', path: link }));
+}
+
+export async function createDatabaseLike(sides: Sides, database: Resource): Promise<void> {
+  const api = await apiAt(sides.source, `dbs/${database.id}`);
+  try {
+    if (api !== undefined) return await createInApiLike(sides, api, { database: database.id, container: '' });
+  } catch (error) {
+    // A NoSQL account takes a graph as it is stored.
+    if (api !== 'gremlin' || !(error instanceof Refusal)) throw error;
+  }
+  await createLike(sides, 'dbs', database, database.id);
+}
+
+/** Creates a database or container through its own API, with its schema, indexes and throughput. */
+export async function createInApiLike(
+  { source, target }: Sides,
+  api: OtherApi,
+  name: ContainerName,
+): Promise<void> {
+  await new ApiContainer(target, api, name).create(await new ApiContainer(source, api, name).describe());
+}
+
+/** A table's policies, such as its time to live, are set through the NoSQL API. */
+export async function copyPolicies({ target }: Sides, link: string, source: Resource): Promise<void> {
+  const headers = { 'content-type': 'application/json' };
+  await target.demand({ method: 'PUT', path: link, headers, body: JSON.stringify(definitionOf(source)) });
 }
 
 async function throughputHeaders(
@@ -131,12 +167,21 @@ export async function copyEncryptionKeys(
     if (
       JSON.parse((await target.demand(read)).text).wrappedDataEncryptionKey !== key.wrappedDataEncryptionKey
     )
-      throw new CommandError(`the target has another encryption key named '${id}' in ${database}`);
+      throw new Refusal(409, `the target has another encryption key named '${id}' in ${database}`);
   }
 }
 
 /** Creates or replaces the scripts that are missing or different in the target. Resolves to their count. */
-export async function copyScripts({ source, target }: Sides, link: string): Promise<number> {
+export function copyScripts(sides: Sides, link: string): Promise<number> {
+  return copyEachScript(sides, link).catch((error: unknown) => {
+    // A token's roles may cover only items.
+    if (!(error instanceof Refusal && error.status === 403)) throw error;
+    sides.note(`the scripts of ${link} are not copied: ${error.message}`);
+    return 0;
+  });
+}
+
+async function copyEachScript({ source, target }: Sides, link: string): Promise<number> {
   let count = 0;
   for (const [kind, feedName] of Object.entries(SCRIPT_FEEDS)) {
     const feed = `${link}/${kind}`;

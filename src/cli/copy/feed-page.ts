@@ -1,6 +1,13 @@
 /** Turns a page of the change feed into writes. It works on the bytes, so that numbers keep their digits. */
-import { behindSpace, endOfString, endOfValue, type JsonObject, valueIn } from '../../base/index.ts';
-import { type PartitionKeyDefinition, SYSTEM_PROPERTIES } from '../../resource/index.ts';
+import {
+  behindSpace,
+  endOfString,
+  endOfValue,
+  type Json,
+  type JsonObject,
+  valueIn,
+} from '../../base/index.ts';
+import { type PartitionKey, type PartitionKeyDefinition, SYSTEM_PROPERTIES } from '../../resource/index.ts';
 import { identityOf, type Write } from '../data/bulk-writer.ts';
 import { keyNamesOf, keyReader } from '../data/partition-keys.ts';
 
@@ -8,6 +15,10 @@ export interface ItemWrite extends Write {
   readonly id: string;
   /** The `_lsn` that the change feed gave the item. */
   readonly lsn: number | undefined;
+  /** `key` is the item's key in the target. */
+  readonly sourceKey: PartitionKey;
+  /** The source's `_ts`. */
+  readonly changedSeconds: number;
 }
 
 interface Member {
@@ -28,16 +39,18 @@ const FEED_NAMES: ReadonlySet<string> = new Set(['_lsn', '_metadata']);
 export class PageReader {
   readonly #definition: PartitionKeyDefinition;
   readonly #keyOf: ReturnType<typeof keyReader>;
+  readonly #sourceKeyOf: ReturnType<typeof keyReader>;
   readonly #parsedNames: ReadonlySet<string>;
   /**
    * The first bytes of the relevant property names, and a backslash for escapes. No other name is decoded.
    */
   readonly #initials: ReadonlySet<number | undefined>;
 
-  constructor(definition: PartitionKeyDefinition) {
+  constructor(definition: PartitionKeyDefinition, source = definition) {
     this.#definition = definition;
     this.#keyOf = keyReader(definition);
-    this.#parsedNames = new Set(['id', ...keyNamesOf(definition.paths)]);
+    this.#sourceKeyOf = keyReader(source);
+    this.#parsedNames = new Set(['id', ...keyNamesOf([...definition.paths, ...source.paths])]);
     this.#initials = new Set(['_', '\\', ...this.#parsedNames].map((name) => Buffer.from(name)[0]));
   }
 
@@ -64,12 +77,14 @@ export class PageReader {
   #writeOf(bytes: Buffer, start: number, members: readonly Member[]): ItemWrite {
     const parsed: JsonObject = Object.create(null);
     let lsn: number | undefined;
+    let changedSeconds = Number.NaN;
     let isBehindRid = false;
     let end = start + 1;
     for (const { from, nameTo, valueFrom, to } of members) {
       const name = this.#initials.has(bytes[from + 1]) ? String(valueIn(bytes, from, nameTo)) : '';
       isBehindRid ||= name === '_rid';
       if (isBehindRid && name === '_lsn') lsn = Number(valueIn(bytes, valueFrom, to));
+      if (name === '_ts') changedSeconds = Number(valueIn(bytes, valueFrom, to));
       if (SYSTEM_NAMES.has(name) || (isBehindRid && FEED_NAMES.has(name))) continue;
       if (this.#parsedNames.has(name)) parsed[name] = valueIn(bytes, valueFrom, to);
       if (end > start + 1) bytes[end++] = COMMA;
@@ -83,10 +98,30 @@ export class PageReader {
       id,
       key,
       lsn,
+      changedSeconds,
+      sourceKey: this.#sourceKeyOf(parsed),
       identity: identityOf(this.#definition, key, id),
       body: bytes.subarray(start, end),
     };
   }
+}
+
+/** The value of a top-level member of an item. */
+export function memberOf(item: Buffer, name: string): Json | undefined {
+  const found = findMember(item, name);
+  return found && valueIn(item, found.valueFrom, found.to);
+}
+
+/** A copy of an item in which a top-level member is this number. */
+export function withMember(item: Buffer, name: string, value: number): Buffer {
+  const found = findMember(item, name);
+  const [from, to] = found ? [found.valueFrom, found.to] : [item.length - 1, item.length - 1];
+  const text = found ? String(value) : `,"${name}":${value}`;
+  return Buffer.concat([item.subarray(0, from), Buffer.from(text), item.subarray(to)]);
+}
+
+function findMember(item: Buffer, name: string): Member | undefined {
+  return membersAt(item, 0).find(({ from, nameTo }) => valueIn(item, from, nameTo) === name);
 }
 
 /** Where the array of items opens. */

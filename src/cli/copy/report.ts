@@ -6,11 +6,14 @@ import type { RefusedItem } from './state-file.ts';
 interface Counts {
   readonly containers: number;
   readonly failed: number;
+  /** The containers that cannot be copied. */
+  readonly skipped: number;
 }
 
 export class CopyReport {
   /** Writes of items in this run. An item that changes is copied again. */
   copied = 0;
+  deleted = 0;
   scripts = 0;
   readonly #terminal: Terminal;
   readonly #asJson: boolean;
@@ -18,6 +21,7 @@ export class CopyReport {
   #total: number | undefined = 0;
   #shown = { copied: 0, atMs: performance.now() };
   #copiedWhenCaughtUp: number | undefined;
+  #deletedWhenCaughtUp = 0;
 
   constructor(terminal: Terminal, asJson: boolean) {
     this.#terminal = terminal;
@@ -37,6 +41,35 @@ export class CopyReport {
     this.#terminal.err(this.#line({ event: 'bad-item', container, id, partitionKey: key, problem }, text));
   }
 
+  skippedContainer(container: string, problem: string): void {
+    this.#terminal.err(
+      this.#line(
+        { event: 'bad-container', container, problem },
+        `orrery: cannot copy ${container}: ${problem}`,
+      ),
+    );
+  }
+
+  /** Without an `item`, the difference concerns the whole container. */
+  difference(container: string, problem: string, item?: string): void {
+    const text = `${container}${item === undefined ? '' : `, item ${item}`}: ${problem}`;
+    this.#terminal.out(this.#line({ event: 'difference', container, item, problem }, text));
+  }
+
+  verified(counts: {
+    readonly items: number;
+    readonly containers: number;
+    readonly differences: number;
+  }): void {
+    const what = `${counted(counts.items, 'item')} of ${counted(counts.containers, 'container')}`;
+    this.#terminal.out(
+      this.#line(
+        { event: 'verified', ...counts },
+        `compared ${what}: ${counted(counts.differences, 'difference')}`,
+      ),
+    );
+  }
+
   /** Prints nothing unless items were copied since the last line. */
   progress(): void {
     const { copied } = this;
@@ -50,9 +83,10 @@ export class CopyReport {
     this.#terminal.err(this.#line({ event: 'progress', copied, total, perSecond }, text));
   }
 
-  /** Prints nothing unless items were copied since it last did. */
+  /** Prints nothing unless items were copied or deleted since it last did. */
   caughtUp(counts: Counts): void {
-    if (this.#copiedWhenCaughtUp === this.copied) return;
+    if (this.#copiedWhenCaughtUp === this.copied && this.#deletedWhenCaughtUp === this.deleted) return;
+    this.#deletedWhenCaughtUp = this.deleted;
     this.#copiedWhenCaughtUp = this.copied;
     this.#summarize('caught-up', 'caught up: ', counts);
   }
@@ -61,12 +95,15 @@ export class CopyReport {
     this.#summarize('copied', '', counts);
   }
 
-  #summarize(event: string, prefix: string, { containers, failed }: Counts): void {
-    const { copied, scripts } = this;
+  #summarize(event: string, prefix: string, { containers, failed, skipped }: Counts): void {
+    const { copied, scripts, deleted } = this;
     const what = `${counted(copied, 'item')} and ${counted(scripts, 'script')}`;
-    const refused = failed === 0 ? '' : `; the target refused ${counted(failed, 'item')}`;
-    const text = `${prefix}copied ${what} of ${counted(containers, 'container')}${refused}`;
-    this.#terminal.out(this.#line({ event, copied, scripts, containers, failed }, text));
+    const parts = [`${prefix}copied ${what} of ${counted(containers, 'container')}`];
+    if (deleted > 0) parts.push(`deleted ${counted(deleted, 'item')}`);
+    if (failed > 0) parts.push(`the target refused ${counted(failed, 'item')}`);
+    if (skipped > 0) parts.push(`could not copy ${counted(skipped, 'container')}`);
+    const rare = { deleted: deleted || undefined, skipped: skipped || undefined };
+    this.#terminal.out(this.#line({ event, copied, scripts, containers, failed, ...rare }, parts.join('; ')));
   }
 
   #line(record: object, text: string): string {

@@ -22,6 +22,8 @@ export interface ContainerState {
   pair: string;
   /** Together they cover the whole key space. */
   positions: Position[];
+  /** The same in the feed of all versions, once a run has tried that. There, no `etag` means now. */
+  deletes?: Position[];
   refused: RefusedItem[];
 }
 

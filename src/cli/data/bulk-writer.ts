@@ -1,4 +1,7 @@
-/** Writes items to one container as the official clients do: in bulk requests, each to one range. */
+/**
+ * Writes items to one container in bulk: as the official NoSQL clients do, each request to one range, or else
+ * through the container's own API.
+ */
 import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
@@ -7,6 +10,7 @@ import {
   type PartitionKeyDefinition,
 } from '../../resource/index.ts';
 import { printable } from '../terminal.ts';
+import type { ApiContainer } from './api-container.ts';
 import { Limiter } from './limiter.ts';
 import { type KeyRange, keyText, readRanges } from './partition-keys.ts';
 import {
@@ -24,7 +28,7 @@ export interface Write {
   readonly key: PartitionKey;
   /** The item's id and partition key; see `identityOf`. */
   readonly identity: string;
-  /** The item's JSON. */
+  /** The item's JSON; empty for a delete. */
   readonly body: Buffer;
 }
 
@@ -40,7 +44,9 @@ export interface WriterOptions<T extends Write> {
   /** `dbs/d/colls/c`. */
   readonly link: string;
   readonly definition: PartitionKeyDefinition;
-  readonly operationType: 'Create' | 'Upsert';
+  readonly operationType: 'Create' | 'Upsert' | 'Delete';
+  /** Takes the writes in place of the NoSQL API, with these further fields in each request. */
+  readonly through?: { readonly container: ApiContainer; readonly fields?: object } | undefined;
   /** Called once for each write, with the result of its last attempt. */
   readonly onResult: (write: T, result: WriteResult) => void;
 }
@@ -49,6 +55,10 @@ const BATCH_OPERATIONS = 100;
 /** The most bytes in a batch. A larger item is sent alone: one of 2 MB would not fit a bulk request. */
 const BATCH_BYTES = 1 << 19;
 const BATCHES_IN_FLIGHT = 8;
+const API_BATCH_ROWS = 500;
+/** The server closes the connection on a larger request. */
+const REQUEST_BYTES_MAX = 4 << 20;
+const ALL_KEYS: KeyRange = { id: '', minInclusive: '', maxExclusive: 'FF' };
 /** After a 429, the next request has twice as many operations as were accepted, and at least this many. */
 const THROTTLED_OPERATIONS_MIN = 10;
 const WRITE_HEADERS = { 'content-type': 'application/json', prefer: 'return=minimal' };
@@ -66,12 +76,16 @@ export function identityOf(definition: PartitionKeyDefinition, key: PartitionKey
 
 export class BulkWriter<T extends Write> {
   readonly #options: WriterOptions<T>;
-  readonly #limiter = new Limiter(BATCHES_IN_FLIGHT);
+  readonly #limiter: Limiter;
+  readonly #batchSize: number;
   readonly #inFlight = new Set<{ readonly identities: ReadonlySet<string>; readonly done: Promise<void> }>();
   #ranges: Promise<KeyRange[]> | undefined;
 
   constructor(options: WriterOptions<T>) {
     this.#options = options;
+    // An edge needs its vertices, which earlier rows may bring.
+    this.#limiter = new Limiter(options.through?.container.api === 'gremlin' ? 1 : BATCHES_IN_FLIGHT);
+    this.#batchSize = options.through ? API_BATCH_ROWS : BATCH_OPERATIONS;
   }
 
   /**
@@ -96,7 +110,8 @@ export class BulkWriter<T extends Write> {
   }
 
   #currentRanges(): Promise<KeyRange[]> {
-    this.#ranges ??= readRanges(this.#options.client, this.#options.link);
+    const { client, link, through } = this.#options;
+    this.#ranges ??= through ? Promise.resolve([ALL_KEYS]) : readRanges(client, link);
     return this.#ranges;
   }
 
@@ -117,7 +132,7 @@ export class BulkWriter<T extends Write> {
       let batch = open.get(range);
       if (
         batch === undefined ||
-        batch.writes.length === BATCH_OPERATIONS ||
+        batch.writes.length === this.#batchSize ||
         batch.bytes + bytes > BATCH_BYTES
       ) {
         batch = { writes: [], bytes: 0 };
@@ -133,7 +148,7 @@ export class BulkWriter<T extends Write> {
   /** Sends a batch and retries its transient failures. It fits one request, unless its range has split. */
   async #writeBatch(batch: readonly T[]): Promise<void> {
     const { client, onResult } = this.#options;
-    let countMax = BATCH_OPERATIONS;
+    let countMax = this.#batchSize;
     let failures = 0;
     let sinceMs = 0;
     for (let left = batch; left.length > 0; ) {
@@ -169,14 +184,15 @@ export class BulkWriter<T extends Write> {
   }
 
   async #send(batch: readonly T[], range: KeyRange): Promise<WriteResult[]> {
-    const { client, link, operationType } = this.#options;
+    const { client, link, operationType, through } = this.#options;
+    if (through) return sendThrough(through, batch, operationType === 'Create');
     if (batch.every(({ body }) => body.length <= BATCH_BYTES)) {
       const headers = { ...BULK_HEADERS, [RANGE_HEADER]: range.id };
       const body = bulkBody(batch, operationType);
       const response = await client.send({ method: 'POST', path: `${link}/docs`, headers, body });
       if (response.status < 300) return JSON.parse(response.text);
       if (response.status === 410) return batch.map(() => resultOf(response));
-      if (response.status !== 400 && response.status !== 413)
+      if ((response.status !== 400 && response.status !== 413) || operationType === 'Delete')
         throw new Refusal(response.status, describeRefusal(response));
     }
     // One item may make the server refuse the whole request.
@@ -188,8 +204,7 @@ export class BulkWriter<T extends Write> {
   async #sendAlone({ key, body }: T): Promise<WriteResult> {
     const { client, link, definition, operationType } = this.#options;
     const keyHeader = printable(keyText(definition, key), /[^ -~]/g);
-    // The server closes the connection on a request of these sizes.
-    if (body.length > 4 << 20) return { statusCode: 413, message: 'it is larger than 2 MB' };
+    if (body.length > REQUEST_BYTES_MAX) return { statusCode: 413, message: 'it is larger than 2 MB' };
     if (keyHeader.length > 1 << 16) return { statusCode: 400, message: 'its partition key is too long' };
     const headers = {
       ...WRITE_HEADERS,
@@ -201,6 +216,22 @@ export class BulkWriter<T extends Write> {
       throw new Refusal(response.status, describeRefusal(response));
     return resultOf(response);
   }
+}
+
+async function sendThrough(
+  { container, fields }: NonNullable<WriterOptions<Write>['through']>,
+  batch: readonly Write[],
+  keepExisting: boolean,
+): Promise<WriteResult[]> {
+  const request = { ...fields, keepExisting, rows: batch.map(({ body }) => body.toString()) };
+  // Only a single row can be that large. The request needs a little room for the container's name.
+  if (batch.length === 1 && Buffer.byteLength(JSON.stringify(request)) > REQUEST_BYTES_MAX - 2048)
+    return [
+      { statusCode: 413, message: "it is larger than 4 MB as JSON; write it with the API's own client" },
+    ];
+  const response = await container.send('write', request);
+  if (response.status !== 200) throw new Refusal(response.status, describeRefusal(response));
+  return JSON.parse(response.text).rows;
 }
 
 /** Why a write failed. */
@@ -230,9 +261,10 @@ function positionOf(definition: PartitionKeyDefinition, key: PartitionKey): stri
 }
 
 function bulkBody(batch: readonly Write[], operationType: string): Buffer {
+  const bodyName = operationType === 'Delete' ? '' : ',"resourceBody":';
   const heads = batch.map(
     ({ identity }, at) =>
-      `${at === 0 ? '[' : '},'}{"operationType":"${operationType}",${identity},"resourceBody":`,
+      `${at === 0 ? '[' : '},'}{"operationType":"${operationType}",${identity}${bodyName}`,
   );
   const length = batch.reduce((sum, { body }) => sum + body.length, Buffer.byteLength(heads.join('')) + 2);
   const bytes = Buffer.allocUnsafe(length);

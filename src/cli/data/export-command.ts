@@ -1,16 +1,20 @@
-import { lstatSync } from 'node:fs';
-import { rename, rm, writeFile } from 'node:fs/promises';
+import { createWriteStream, lstatSync } from 'node:fs';
+import { rename, rm } from 'node:fs/promises';
+import { pipeline } from 'node:stream/promises';
+import { createGzip } from 'node:zlib';
 import { EXPORT_OPTIONS } from '../../config/index.ts';
+import { cqlRecord } from '../files/cql-csv.ts';
+import { formatOf } from '../files/item-rows.ts';
+import { CommandError } from '../terminal.ts';
+import { ApiContainer, type Description, findContainer } from './api-container.ts';
 import { containerCommand, type Invocation } from './container-command.ts';
-import { formatItems, withoutSystemProperties } from './export-formats.ts';
-import { formatOf } from './item-rows.ts';
-import { rowsOfPage } from './json-values.ts';
+import { formatItems } from './export-formats.ts';
+import { itemPages, readingAhead } from './item-pages.ts';
 import { counted, noteLine, startProgress, writeOut } from './output.ts';
-import { readPartitionKey } from './partition-keys.ts';
 import { queryPages } from './query-command.ts';
 import type { SqlClient } from './sql-client.ts';
 
-/** `orrery export`: all items, without their system properties. */
+/** `orrery export`: all items, in the form of their own API and without their system properties. */
 export const exportItems = containerCommand({
   usage: 'orrery export DATABASE/CONTAINER [--to FILE] [flags]',
   options: EXPORT_OPTIONS,
@@ -18,45 +22,57 @@ export const exportItems = containerCommand({
   run,
 });
 
-async function run({
-  client,
-  link,
-  values,
-  json,
-  terminal,
-}: Invocation<typeof EXPORT_OPTIONS>): Promise<number> {
+async function run(invocation: Invocation<typeof EXPORT_OPTIONS>): Promise<number> {
+  const { client, link, values, json, terminal } = invocation;
   const { to, format = formatOf(to) ?? 'jsonl' } = values;
-  const { paths } = await readPartitionKey(client, link);
-  const partitionKey = paths.join(',');
+  if (/\.xlsx$/i.test(to))
+    throw new CommandError('export writes no workbook; a spreadsheet opens a .csv file');
+  await client.demand({ method: 'GET', path: link });
+  const isStored = values.api === 'nosql' || values.api === 'sql';
+  const found = await findContainer(client, invocation, isStored ? undefined : values.api);
+  const through = found.api && !isStored ? new ApiContainer(client, found.api, invocation) : undefined;
+  const description = await through?.describe();
+  const partitionKey = description ? (description.partitionKey ?? undefined) : found.paths?.join(',');
+  const isCql = through?.api === 'cassandra' && format === 'csv';
   const progress = await startProgress(terminal, !json && to !== '-', () => countItems(client, link));
   let exported = 0;
   async function* pages(): AsyncGenerator<string[]> {
-    for await (const page of client.pages({ method: 'GET', path: `${link}/docs` })) {
-      const rows = rowsOfPage(page).map(withoutSystemProperties);
+    for await (const rows of readingAhead(through?.pages(isCql) ?? itemPages(client, link))) {
       exported += rows.length;
       progress.update(exported, exported);
       yield rows;
     }
   }
   const note = (message: string) => progress.say(noteLine(json, message));
-  // Import defaults to the partition key `/id`, under which items with equal ids would replace each other.
-  const noteKey = () => {
-    if (partitionKey !== '/id') note(`import these items with --partition-key ${partitionKey}`);
-  };
-  const pieces = formatItems(pages(), { format, delimiter: /\.tsv$/i.test(to) ? '\t' : ',', note });
-  if (to === '-') {
-    for await (const piece of pieces) await writeOut(piece);
-    noteKey();
-    return 0;
-  }
-  await replaceFile(to, pieces).finally(progress.stop);
-  noteKey();
-  terminal.out(
-    json
-      ? JSON.stringify({ event: 'exported', exported, to, partitionKey })
-      : `exported ${counted(exported, 'item')} to ${to}`,
-  );
+  const delimiter = /\.tsv(\.gz)?$/i.test(to) ? '\t' : ',';
+  const firstNames = through?.api === 'gremlin' ? undefined : description?.keyFields;
+  const pieces = isCql
+    ? cqlLines(pages(), delimiter)
+    : formatItems(pages(), { format, delimiter, firstNames, note });
+  if (to === '-') for await (const piece of pieces) await writeOut(piece);
+  else await replaceFile(to, pieces).finally(progress.stop);
+  const flags = importFlags(through?.api, partitionKey, description);
+  if (flags !== '') note(`import these items with ${flags}`);
+  if (to !== '-')
+    terminal.out(
+      json
+        ? JSON.stringify({ event: 'exported', exported, to, partitionKey, api: through?.api })
+        : `exported ${counted(exported, 'item')} to ${to}`,
+    );
   return 0;
+}
+
+/** Import defaults to the partition key `/id`, under which items with equal ids would replace each other. */
+function importFlags(api: string | undefined, key: string | undefined, description?: Description): string {
+  const flags = { api, 'partition-key': key === '/id' ? undefined : key, schema: description?.schema };
+  const quoted = (word: string) => (/^[\w/.,-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+  return Object.entries(flags)
+    .flatMap(([name, value]) => (value === undefined ? [] : `--${name} ${quoted(value)}`))
+    .join(' ');
+}
+
+async function* cqlLines(pages: AsyncIterable<string[]>, delimiter: string): AsyncGenerator<string> {
+  for await (const rows of pages) yield rows.map((row) => cqlRecord(JSON.parse(row), delimiter)).join('');
 }
 
 async function countItems(client: SqlClient, link: string): Promise<number> {
@@ -70,10 +86,14 @@ async function countItems(client: SqlClient, link: string): Promise<number> {
 /** A failed export leaves an earlier file as it was. A device, pipe or link is written in place. */
 async function replaceFile(path: string, pieces: AsyncIterable<string>): Promise<void> {
   const existing = lstatSync(path, { throwIfNoEntry: false });
-  if (existing?.isFile() === false) return writeFile(path, pieces);
+  const write = (to: string) => {
+    const file = createWriteStream(to, { mode: existing?.mode ?? 0o666 });
+    return /\.gz$/i.test(path) ? pipeline(pieces, createGzip(), file) : pipeline(pieces, file);
+  };
+  if (existing?.isFile() === false) return write(path);
   const partial = `${path}.${process.pid}.partial`;
   try {
-    await writeFile(partial, pieces, { mode: existing?.mode ?? 0o666 });
+    await write(partial);
     await rename(partial, path);
   } finally {
     await rm(partial, { force: true });

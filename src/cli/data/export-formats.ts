@@ -4,9 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { stringify } from 'csv-stringify/sync';
 import { doubleOf, type Json, parseExact, stringifyJson } from '../../base/index.ts';
-import { escapeFormula, isCode, numberIn, textOrNested } from './csv-values.ts';
-import type { Format } from './item-rows.ts';
-import { TextFile } from './text-file.ts';
+import { escapeFormula, isCode, numberIn, textOrNested } from '../files/csv-values.ts';
+import type { Format } from '../files/item-rows.ts';
+import { TextFile } from '../files/text-file.ts';
+import { openFile } from './disk-file.ts';
 
 type Pages = AsyncIterable<readonly string[]>;
 
@@ -22,16 +23,16 @@ export interface FileOptions {
   readonly format: Format;
   /** For CSV. */
   readonly delimiter?: string;
+  /** For CSV: the first columns; `id` unless given. */
+  readonly firstNames?: readonly string[] | undefined;
   /** Tells the user what an import of the file would not restore. */
   readonly note: (message: string) => void;
 }
 
 /** Yields the file's text in chunks. */
-export async function* formatItems(
-  pages: Pages,
-  { format, delimiter = ',', note }: FileOptions,
-): AsyncGenerator<string> {
-  if (format === 'csv') return yield* csv(pages, delimiter, note);
+export async function* formatItems(pages: Pages, options: FileOptions): AsyncGenerator<string> {
+  const { format } = options;
+  if (format === 'csv') return yield* csv(pages, options);
   let isFirst = true;
   for await (const rows of pages) {
     if (rows.length === 0) continue;
@@ -42,11 +43,16 @@ export async function* formatItems(
 }
 
 /** The header needs the properties of all items, so the pages are first spooled to a temporary file. */
-async function* csv(pages: Pages, delimiter: string, note: FileOptions['note']): AsyncGenerator<string> {
+async function* csv(
+  pages: Pages,
+  { delimiter = ',', firstNames = ['id'], note }: FileOptions,
+): AsyncGenerator<string> {
   const folder = await mkdtemp(join(tmpdir(), 'orrery-export-'));
+  let file: ReturnType<typeof openFile> | undefined;
   try {
     const spool = join(folder, 'pages');
-    const names = new Set(['id']);
+    const names = new Set(firstNames);
+    await appendFile(spool, '');
     for await (const rows of pages) {
       for (const name of rows.flatMap((row) => Object.keys(JSON.parse(row)))) names.add(name);
       await appendFile(spool, `[${rows.join(',')}]\n`);
@@ -55,16 +61,18 @@ async function* csv(pages: Pages, delimiter: string, note: FileOptions['note']):
     const noteChange = (name: string, value: Json | undefined, id: unknown): void => {
       const change = changeAtImport(name, value);
       if (change === undefined || noted.has(`${change} ${name}`)) return;
+      const shown = typeof id === 'string' ? id : JSON.stringify(id);
       noted.add(`${change} ${name}`);
-      note(`'${name}' ${change}, first in item '${id}'; export to JSON for an exact copy`);
+      note(`'${name}' ${change}, first in item '${shown}'; export to JSON for an exact copy`);
     };
     const options = { delimiter, record_delimiter: 'windows', quoted_match: /[\r\n;]|^\s|\s$/ };
     // Excel reads UTF-8 only after a byte order mark.
     yield `\ufeff${stringify([Array.from(names, escapeFormula)], options)}`;
-    for (const { text } of new TextFile(spool, 'utf-8').lines()) {
+    file = openFile(spool);
+    for (const { text } of new TextFile(file, 'utf-8').lines()) {
       const records = (parseExact(text) as object[]).map((item) => {
         const values = new Map(Object.entries(item));
-        for (const [name, value] of values) noteChange(name, value, values.get('id'));
+        for (const [name, value] of values) noteChange(name, value, values.get(firstNames[0] ?? ''));
         return Array.from(names, (name) => ({ value: values.get(name) }));
       });
       yield stringify(records, {
@@ -73,6 +81,7 @@ async function* csv(pages: Pages, delimiter: string, note: FileOptions['note']):
       });
     }
   } finally {
+    file?.close();
     await rm(folder, { recursive: true, force: true });
   }
 }

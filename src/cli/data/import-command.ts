@@ -1,22 +1,29 @@
+import type { JsonObject } from '../../base/index.ts';
 import { IMPORT_OPTIONS } from '../../config/index.ts';
+import { splitPath } from '../../resource/index.ts';
+import { openItems } from '../files/item-rows.ts';
+import type { BadRow, FileBytes } from '../files/text-file.ts';
 import { CommandError, printable } from '../terminal.ts';
+import { API_NAMES, ApiContainer, type Found, findContainer } from './api-container.ts';
 import { containerCommand, type Invocation } from './container-command.ts';
-import { openItems } from './item-rows.ts';
+import { sha256, withUnpacked } from './disk-file.ts';
+import { checkKeySpelling, createInApi, keyForApi, likelyApi, sampled } from './new-container.ts';
 import { counted, noteLine, type Progress, startProgress } from './output.ts';
 import { keyNamesOf, partitionKeyOf } from './partition-keys.ts';
 import { RowLoader } from './row-loader.ts';
-import type { BadRow } from './text-file.ts';
+
+type Import = Invocation<typeof IMPORT_OPTIONS>;
 
 /** `orrery import`: exits with 1 if any row failed. */
 export const importItems = containerCommand({
   usage: 'orrery import DATABASE/CONTAINER FILE [flags]',
   options: IMPORT_OPTIONS,
   takesArgument: true,
-  run,
+  run: (invocation) => withUnpacked(invocation.argument, (file) => run(invocation, file)),
 });
 
-async function run(invocation: Invocation<typeof IMPORT_OPTIONS>): Promise<number> {
-  const { client, link, argument: path, values, json, terminal } = invocation;
+async function run(invocation: Import, bytes: FileBytes): Promise<number> {
+  const { client, link, values, json, terminal } = invocation;
   let progress: Progress | undefined;
   const say = (line: string) => (progress?.say ?? terminal.err)(line);
   const note = (message: string) => say(noteLine(json, message));
@@ -24,22 +31,25 @@ async function run(invocation: Invocation<typeof IMPORT_OPTIONS>): Promise<numbe
     say(
       json
         ? JSON.stringify({ event: 'bad-row', ...row })
-        : printable(`orrery: ${path}, line ${row.line}: ${row.problem}`),
+        : printable(`orrery: ${bytes.path}, line ${row.line}: ${row.problem}`),
     );
-  const { status, text } = await client.demand({ method: 'GET', path: link }, 404);
-  const present: string[] | undefined = status === 404 ? undefined : JSON.parse(text).partitionKey.paths;
-  const { file, idHeading, rows } = openItems(path, { ...values, note, keyNames: keyNamesOf(present ?? []) });
-  await ensureContainer(invocation, { present, idHeading, note });
-  progress = await startProgress(terminal, !json, async () => file.size);
-  const onProgress = (): void => progress.update(file.position, loader.counts.imported);
-  const loader = new RowLoader({
-    client,
-    link,
-    keepExisting: values.keepExisting,
-    onBadRow,
-    note,
-    onProgress,
-  });
+  const found = await findContainer(client, invocation, values.api);
+  const { api } = found;
+  if (values.schema !== undefined && api !== 'cassandra')
+    throw new CommandError('--schema applies only to a Cassandra table; see --api');
+  const through = api && new ApiContainer(client, api, invocation);
+  // A Cassandra table says how to read its file, and the other containers take their key from the file.
+  if (api === 'cassandra') await ensureInApi(invocation, found, [], note);
+  const cqlColumns = api === 'cassandra' ? (await through?.describe())?.columns : undefined;
+  const keyNames = keyNamesOf(found.paths ?? []);
+  const file = await openItems(bytes, { ...values, api, note, sha256, keyNames, cqlColumns });
+  const [sample, rows] = found.paths === undefined ? sampled(file.rows) : [[], file.rows];
+  if (api === undefined) await ensureContainer(invocation, { ...found, ...file, sample, note });
+  else if (api !== 'cassandra') await ensureInApi(invocation, found, sample, note);
+  progress = await startProgress(terminal, !json, async () => bytes.size);
+  const onProgress = (): void => progress.update(file.progress() * bytes.size, loader.counts.imported);
+  const { keepExisting } = values;
+  const loader = new RowLoader({ client, link, through, keepExisting, onBadRow, note, onProgress });
   const { counts } = loader;
   try {
     await loader.load(rows, (line) => `line ${line}`);
@@ -50,16 +60,16 @@ async function run(invocation: Invocation<typeof IMPORT_OPTIONS>): Promise<numbe
   return counts.failed === 0 ? 0 : 1;
 }
 
-interface Findings {
-  /** The paths of the container's partition key; undefined if there is no container. */
-  readonly present: readonly string[] | undefined;
+interface Findings extends Found {
   readonly idHeading: string | undefined;
+  /** The first items, if there is no container. */
+  readonly sample: readonly JsonObject[];
   readonly note: (message: string) => void;
 }
 
 async function ensureContainer(
-  { client, database, container, values }: Invocation<typeof IMPORT_OPTIONS>,
-  { present, idHeading, note }: Findings,
+  { client, database, container, values }: Import,
+  { paths: present, idHeading, sample, note }: Findings,
 ): Promise<void> {
   const given = partitionKeyOf(values.partitionKey ?? '/id');
   // A column such as `ID` becomes the property `id`, so a key path that names it is changed too.
@@ -68,9 +78,13 @@ async function ensureContainer(
   );
   const wanted = paths.join(',');
   if (present === undefined) {
+    checkKeySpelling(paths.map(splitPath), sample);
     await client.ensure('dbs', { id: database });
     await client.ensure(`dbs/${database}/colls`, { id: container, partitionKey: { ...given, paths } });
     note(`created ${database}/${container} with the partition key ${wanted}`);
+    const other = values.api === undefined ? likelyApi(sample[0]) : undefined;
+    if (other !== undefined)
+      note(`the rows seem to be of the ${API_NAMES[other]} API, but the container is for NoSQL; see --api`);
   } else if (
     values.partitionKey !== undefined &&
     ![wanted, given.paths.join(',')].includes(present.join(','))
@@ -79,6 +93,32 @@ async function ensureContainer(
       `${database}/${container} exists with the partition key ${present.join(',')}, not ${wanted}`,
     );
   }
+}
+
+async function ensureInApi(
+  invocation: Import,
+  { api = 'gremlin', paths }: Found,
+  sample: readonly JsonObject[],
+  note: (message: string) => void,
+): Promise<void> {
+  const { client, database, container, values } = invocation;
+  const key = keyForApi(api, values.partitionKey);
+  if (paths !== undefined) {
+    const { partitionKey } = await new ApiContainer(client, api, invocation).describe();
+    if (key !== undefined && key !== partitionKey)
+      throw new CommandError(
+        `${database}/${container} exists with the key ${partitionKey ?? 'none'}, not ${key}`,
+      );
+    if (values.schema !== undefined) note(`${database}/${container} exists, and keeps its own schema`);
+    return;
+  }
+  if (key !== undefined && api === 'mongo') checkKeySpelling([key.split('.')], sample);
+  else if (key !== undefined) {
+    const flat = sample.map(({ properties, ...members }) => ({ ...members, ...Object(properties) }));
+    checkKeySpelling(key.split(',').map(splitPath), flat);
+  }
+  await createInApi(client, api, invocation, values);
+  note(`created ${database}/${container} for the ${API_NAMES[api]} API${key ? `, with the key ${key}` : ''}`);
 }
 
 function summary({ imported, replaced, kept, failed }: RowLoader['counts']): string {

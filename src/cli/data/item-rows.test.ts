@@ -1,13 +1,15 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { text as readText } from 'node:stream/consumers';
 import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
+import { openText } from '../files/item-rows.ts';
+import { jsonValues, rowsOfPage } from '../files/json-values.ts';
+import { bytesInMemory } from '../files/text-file.ts';
+import { sha256 } from './disk-file.ts';
 import { formatItems } from './export-formats.ts';
-import { openItems } from './item-rows.ts';
-import { jsonValues, rowsOfPage } from './json-values.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'orrery-rows-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -16,7 +18,11 @@ afterAll(() => rmSync(folder, { recursive: true }));
 function read(extension, content, options = {}) {
   const path = join(folder, `items.${extension}`);
   writeFileSync(path, content);
-  const { rows } = openItems(path, { note: () => undefined, ...options });
+  const { rows } = openText(bytesInMemory(path, readFileSync(path)), {
+    sha256,
+    note: () => undefined,
+    ...options,
+  });
   return Array.from(rows, (row) => ('problem' in row ? row.line : JSON.parse(row.text)));
 }
 
@@ -111,7 +117,9 @@ test.each([
 ])('import keeps the digits of a long integer: %s %s', (extension, content, text) => {
   const path = join(folder, `long.${extension}`);
   writeFileSync(path, content);
-  expect([...openItems(path, { note: () => undefined }).rows]).toMatchObject([{ text }]);
+  expect([
+    ...openText(bytesInMemory(path, readFileSync(path)), { sha256, note: () => undefined }).rows,
+  ]).toMatchObject([{ text }]);
 });
 
 test('CSV export keeps the digits of a long integer', async () => {
@@ -268,4 +276,25 @@ test.each([
   ['json', { columns: 'a' }, '--columns applies only to CSV'],
 ])('a flag of another format is refused: %s %j', (extension, options, message) => {
   expect(() => read(extension, '[]', options)).toThrow(message);
+});
+
+test('a fraction needs no leading zero', () => {
+  expect(read('csv', 'id,a\n1,.25\n2,-.5\n')).toMatchObject([{ a: 0.25 }, { a: -0.5 }]);
+  expect(read('csv', 'id;a\n1;,25\n')).toMatchObject([{ a: 0.25 }]);
+});
+
+test("DynamoDB's values lose their types, and an id with a slash gets a note", () => {
+  const notes = [];
+  const line = '{"Item":{"id":{"S":"u/1"},"age":{"N":"36"},"m":{"M":{"l":{"L":[{"NULL":true}]}}}}}';
+  expect(read('json', line, { note: (note) => notes.push(note) })).toEqual([
+    { id: 'u/1', age: 36, m: { l: [null] } },
+  ]);
+  expect(notes).toEqual([expect.stringContaining('DynamoDB'), expect.stringContaining('only by a query')]);
+});
+
+test('a character that lies across two chunks is read whole', () => {
+  for (const padding of ['', 'x', 'xx', 'xxx']) {
+    const text = padding + '😀'.repeat(20_000);
+    expect(read('jsonl', JSON.stringify({ id: '1', text }))).toEqual([{ id: '1', text }]);
+  }
 });

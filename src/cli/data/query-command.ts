@@ -1,9 +1,9 @@
 import { isJsonObject, type Json, type JsonObject, parseExact, stringifyJson } from '../../base/index.ts';
 import { QUERY_OPTIONS } from '../../config/index.ts';
+import { rowsOfPage } from '../files/json-values.ts';
 import { printable } from '../terminal.ts';
 import { containerCommand } from './container-command.ts';
 import { withoutSystemProperties } from './export-formats.ts';
-import { rowsOfPage } from './json-values.ts';
 import { counted, writeOut } from './output.ts';
 import { QUERY_HEADERS, type SqlClient } from './sql-client.ts';
 

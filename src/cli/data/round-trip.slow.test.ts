@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -8,9 +8,11 @@ import Decimal from 'decimal.js';
 import fc from 'fast-check';
 import { parse } from 'lossless-json';
 import { afterAll, expect, test } from 'vitest';
+import { openText } from '../files/item-rows.ts';
+import { rowsOfPage } from '../files/json-values.ts';
+import { bytesInMemory } from '../files/text-file.ts';
+import { sha256 } from './disk-file.ts';
 import { formatItems, withoutSystemProperties } from './export-formats.ts';
-import { openItems } from './item-rows.ts';
-import { rowsOfPage } from './json-values.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'orrery-round-trip-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -76,7 +78,7 @@ function imported(extension, content) {
   const path = join(folder, `items.${extension}`);
   writeFileSync(path, content);
   return Array.from(
-    openItems(path, { note: () => undefined }).rows,
+    openText(bytesInMemory(path, readFileSync(path)), { sha256, note: () => undefined }).rows,
     (row) => row.text ?? expect.fail(row.problem),
   );
 }

@@ -1,16 +1,19 @@
 /** Writes the rows of a file to a container, and accounts for each. */
-import { hashText } from '../../base/index.ts';
+import { hashText, type JsonObject, stringifyJson } from '../../base/index.ts';
+import type { ItemRow } from '../files/item-ids.ts';
+import type { BadRow } from '../files/text-file.ts';
+import type { ApiContainer } from './api-container.ts';
 import { BulkWriter, identityOf, problemOf, type Write, type WriteResult } from './bulk-writer.ts';
-import type { ItemRow } from './item-rows.ts';
 import { counted } from './output.ts';
 import { keyReader, readPartitionKey } from './partition-keys.ts';
 import type { SqlClient } from './sql-client.ts';
-import type { BadRow } from './text-file.ts';
 
 export interface LoadOptions {
   readonly client: SqlClient;
   /** `dbs/d/colls/c`. */
   readonly link: string;
+  /** Unless the container is for NoSQL. */
+  readonly through?: ApiContainer | undefined;
   /** Leave an existing item as it is, instead of replacing it. */
   readonly keepExisting: boolean;
   /** The items of earlier files, to detect duplicates across files. */
@@ -59,6 +62,15 @@ export class SeenItems {
   }
 }
 
+/** A row that has none of the key's fields, as in a stored form, is told from others by its text. */
+export function rowIdentity(
+  keyFields: readonly string[],
+  { item, text }: { item: JsonObject; text: string },
+): string {
+  const values = keyFields.map((name) => item[name] ?? Object(item.properties)[name] ?? null);
+  return values.every((value) => value === null) ? text : stringifyJson(values);
+}
+
 export class RowLoader {
   /** `replaced` is a part of `imported`. */
   readonly counts = { imported: 0, replaced: 0, kept: 0, failed: 0 };
@@ -74,13 +86,15 @@ export class RowLoader {
 
   /** Reads rows only as fast as the server takes them. `placeOf` names a line in messages. */
   async load(rows: Iterable<ItemRow | BadRow>, placeOf: (line: number) => string): Promise<void> {
-    const { client, link, keepExisting, note } = this.#options;
+    const { client, link, through, keepExisting, note } = this.#options;
     const definition = await readPartitionKey(client, link);
-    const keyOf = keyReader(definition);
+    const keyOf = through ? () => [] : keyReader(definition);
+    const keyFields = (await through?.describe())?.keyFields;
     const writer = new BulkWriter<RowWrite>({
       client,
       link,
       definition,
+      through: through && { container: through },
       operationType: keepExisting ? 'Create' : 'Upsert',
       onResult: ({ line }, result) => this.#count(line, result),
     });
@@ -103,7 +117,7 @@ export class RowLoader {
           continue;
         }
         const key = keyOf(row.item);
-        const identity = identityOf(definition, key, row.item.id);
+        const identity = keyFields ? rowIdentity(keyFields, row) : identityOf(definition, key, row.item.id);
         const write = { line: row.line, key, identity, body: Buffer.from(row.text) };
         this.#noteDoubts(write, definition.paths, placeOf);
         groupBytes += write.body.length;

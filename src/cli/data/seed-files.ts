@@ -2,9 +2,11 @@
 import { readdirSync, statSync } from 'node:fs';
 import { basename, dirname, join, parse, resolve } from 'node:path';
 import { isJsonObject, type Json, type JsonObject, parseExact } from '../../base/index.ts';
+import { formatOf } from '../files/item-rows.ts';
+import { TextFile } from '../files/text-file.ts';
 import { CommandError, messageOf } from '../terminal.ts';
-import { formatOf } from './item-rows.ts';
-import { TextFile } from './text-file.ts';
+import { API_NAMES } from './api-container.ts';
+import { openFile } from './disk-file.ts';
 
 export interface SeedDatabase {
   readonly id: string;
@@ -15,6 +17,10 @@ export interface SeedDatabase {
 /** Any other property belongs to the container's definition in the SQL API. */
 export interface SeedContainer {
   readonly id: string;
+  /** Of a container that has to be created; its database's unless given. */
+  readonly api?: string;
+  /** The columns of a Cassandra table, in CQL. */
+  readonly schema?: string;
   readonly partitionKey?: Json;
   readonly throughput?: number;
   /** The items, or the path of their file. */
@@ -25,7 +31,7 @@ type Named = JsonObject & { readonly id: string };
 
 const DEFINITION = '.container.json';
 const CONTAINER_PROPERTY =
-  /^(id|partitionKey|throughput|items|computedProperties|_\w+|\w+(Policy|Ttl|Config))$/;
+  /^(id|api|schema|partitionKey|throughput|items|computedProperties|_\w+|\w+(Policy|Ttl|Config))$/;
 const SHAPE = '{"databases":[{"id":"shop","containers":[{"id":"orders","partitionKey":"/id","items":[]}]}]}';
 
 /** A container may be listed more than once; its first entry defines it. */
@@ -45,7 +51,7 @@ export function readSeed(path: string, note: (message: string) => void): SeedDat
   const databases = [...declared, ...folders.map(readDatabaseFolder)];
   for (const file of [...entries, ...folders.flatMap(entriesOf)]) {
     if (formatOf(file) === undefined && !isFolder(file) && !used.includes(resolve(file)))
-      note(`the seed skips ${file}; a file of items must end in .json, .jsonl, .ndjson, .csv or .tsv`);
+      note(`the seed skips ${file}; a file of items must end in .json, .jsonl, .ndjson, .csv, .tsv or .xlsx`);
   }
   return databases;
 }
@@ -60,8 +66,18 @@ function entriesOf(folder: string): string[] {
 }
 
 function isManifest(path: string): boolean {
-  const [start = ''] = new TextFile(path).chunks();
-  return formatOf(path) === 'json' && /^\s*\{.*"databases"\s*:/s.test(start);
+  return /\.json$/i.test(path) && /^\s*\{.*"databases"\s*:/s.test(readText(path, 1));
+}
+
+function readText(path: string, chunksMax = Number.POSITIVE_INFINITY): string {
+  const file = openFile(path);
+  try {
+    const chunks: string[] = [];
+    for (const chunk of new TextFile(file).chunks()) if (chunks.push(chunk) >= chunksMax) break;
+    return chunks.join('');
+  } finally {
+    file.close();
+  }
 }
 
 function readDatabaseFolder(folder: string): SeedDatabase {
@@ -73,7 +89,7 @@ function readDatabaseFolder(folder: string): SeedDatabase {
   const itemFiles = entries.filter((path) => formatOf(path) !== undefined && !definitions.includes(path));
   const containers = [
     ...definitions.map((path) => containerOf({ ...readObject(path), id: basename(path, DEFINITION) }, path)),
-    ...itemFiles.map((path) => ({ id: parse(path).name, items: path })),
+    ...itemFiles.map((path) => ({ id: parse(path.replace(/\.gz$/i, '')).name, items: path })),
   ];
   return { id: basename(folder), containers };
 }
@@ -94,6 +110,9 @@ function containerOf(container: Named, path: string): SeedContainer {
   const unknown = Object.keys(container).find((name) => !CONTAINER_PROPERTY.test(name));
   if (unknown !== undefined)
     throw new CommandError(`${path}: a container has no '${unknown}'; write ${SHAPE}`);
+  const apis = ['nosql', ...Object.keys(API_NAMES)];
+  if (!apis.includes(String(container.api ?? 'nosql')))
+    throw new CommandError(`${path}: the api of '${container.id}' must be one of ${apis.join(', ')}`);
   if (typeof items === 'string') return { ...container, items: resolve(dirname(path), items) };
   if (Array.isArray(items)) return { ...container, items };
   throw new CommandError(`${path}: the items of '${container.id}' must be an array or the name of a file`);
@@ -106,7 +125,7 @@ function namedObjects(list: Json | undefined, path: string): Named[] {
 }
 
 function readObject(path: string): JsonObject {
-  const text = [...new TextFile(path).chunks()].join('');
+  const text = readText(path);
   try {
     return Object(parseExact(text));
   } catch (error) {

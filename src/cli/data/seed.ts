@@ -1,12 +1,16 @@
 /** `--seed`: creates the databases, containers and items that are missing, and changes nothing else. */
 import { stringifyJson } from '../../base/index.ts';
+import type { OtherApi } from '../files/item-ids.ts';
+import { itemRows, openItems } from '../files/item-rows.ts';
+import type { BadRow } from '../files/text-file.ts';
 import { CommandError, messageOf } from '../terminal.ts';
-import { itemRows, openItems } from './item-rows.ts';
+import { ApiContainer, findContainer } from './api-container.ts';
+import { sha256, withUnpacked } from './disk-file.ts';
+import { createInApi } from './new-container.ts';
 import { keyNamesOf, partitionKeyOf, readPartitionKey } from './partition-keys.ts';
 import { RowLoader, SeenItems } from './row-loader.ts';
 import { readSeed, type SeedContainer, type SeedDatabase } from './seed-files.ts';
 import { SqlClient } from './sql-client.ts';
-import type { BadRow } from './text-file.ts';
 
 const PROBLEMS_SHOWN = 10;
 
@@ -41,11 +45,18 @@ export async function createMissing(
   // Several files may fill one container.
   const seen = new SeenItems();
   for (const { id, throughput, containers } of databases) {
-    await client.ensure('dbs', { id }, throughput);
+    const api = containers.find((one) => one.api !== undefined && one.api !== 'nosql')?.api as
+      | OtherApi
+      | undefined;
+    if (api === undefined) await client.ensure('dbs', { id }, throughput);
+    else
+      await new ApiContainer(client, api, { database: id, container: '' }).create({
+        throughput: throughput === undefined ? null : { throughput },
+      });
     for (const container of containers) {
       const prefix = `seed of ${id}/${container.id}`;
       try {
-        await seedContainer(client, `dbs/${id}/colls`, container, {
+        await seedContainer(client, id, container, {
           seen,
           note: (message) => note(`${prefix}: ${message}`),
         });
@@ -56,28 +67,56 @@ export async function createMissing(
   }
 }
 
+/** Returns the container's API, unless that is NoSQL. */
+async function ensureContainer(
+  client: SqlClient,
+  database: string,
+  container: SeedContainer,
+): Promise<ApiContainer | undefined> {
+  const { items: _, api: named, schema, throughput, partitionKey: key, ...definition } = container;
+  const name = { database, container: container.id };
+  const { api, paths } = await findContainer(client, name, named);
+  const isText = typeof key === 'string' || Array.isArray(key);
+  if (schema !== undefined && api !== 'cassandra')
+    throw new CommandError('only a Cassandra table has a schema');
+  // A graph is defined as a NoSQL container is.
+  if (api === undefined || api === 'gremlin') {
+    const partitionKey = isText || key === undefined ? partitionKeyOf(String(key ?? '/id')) : key;
+    await client.ensure(`dbs/${database}/colls`, { ...definition, partitionKey }, throughput);
+  } else if (paths === undefined) {
+    const other = Object.keys(definition).find((property) => property !== 'id');
+    if (other !== undefined) throw new CommandError(`'${other}' applies only to NoSQL and Gremlin`);
+    const partitionKey = key === undefined ? undefined : String(isText ? key : Object(key).paths);
+    await createInApi(client, api, name, { partitionKey, schema, throughput });
+  }
+  return api && new ApiContainer(client, api, name);
+}
+
 async function seedContainer(
   client: SqlClient,
-  parent: string,
+  database: string,
   container: SeedContainer,
   { seen, note }: { readonly seen: SeenItems; readonly note: (message: string) => void },
 ): Promise<void> {
-  const { items = [], throughput, partitionKey: key = '/id', ...definition } = container;
-  const partitionKey = typeof key === 'string' || Array.isArray(key) ? partitionKeyOf(String(key)) : key;
-  await client.ensure(parent, { ...definition, partitionKey }, throughput);
-  const link = `${parent}/${container.id}`;
-  const isFile = typeof items === 'string';
-  const rows = isFile
-    ? openItems(items, { note, keyNames: keyNamesOf((await readPartitionKey(client, link)).paths) }).rows
-    : itemRows(
-        items.map((item, at) => ({ line: at + 1, text: stringifyJson(item) })),
-        { note },
-      );
-  const placeOf = (line: number) => `${isFile ? `${items}, line` : 'item'} ${line}`;
+  const { items = [] } = container;
+  const through = await ensureContainer(client, database, container);
+  const link = `dbs/${database}/colls/${container.id}`;
+  const placeOf = (line: number) => `${typeof items === 'string' ? `${items}, line` : 'item'} ${line}`;
   const problems: string[] = [];
   const onBadRow = ({ line, problem }: BadRow) => {
     if (problems.length < PROBLEMS_SHOWN) problems.push(`${placeOf(line)}: ${problem}`);
   };
-  await new RowLoader({ client, link, keepExisting: true, seen, onBadRow, note }).load(rows, placeOf);
+  const loader = new RowLoader({ client, link, through, keepExisting: true, seen, onBadRow, note });
+  const options = { api: through?.api, note, sha256 };
+  if (typeof items === 'string') {
+    const keyNames = keyNamesOf((await readPartitionKey(client, link)).paths);
+    const cqlColumns = (await through?.describe())?.columns;
+    await withUnpacked(items, async (file) =>
+      loader.load((await openItems(file, { ...options, keyNames, cqlColumns })).rows, placeOf),
+    );
+  } else {
+    const texts = items.map((item, at) => ({ line: at + 1, text: stringifyJson(item) }));
+    await loader.load(itemRows(texts, options), placeOf);
+  }
   if (problems.length > 0) throw new CommandError(problems.join('\n'));
 }

@@ -29,6 +29,9 @@ export interface Patience {
   readonly onOutage: (reason: string) => void;
 }
 
+/** An account key, or a function that gives the current Microsoft Entra token. */
+export type Credential = string | (() => string);
+
 /** The server answered with an error. */
 export class Refusal extends CommandError {
   readonly status: number;
@@ -47,6 +50,8 @@ export const QUERY_HEADERS = {
   'x-ms-documentdb-query-enablecrosspartition': 'True',
 };
 
+/** An account that merges partitions admits only clients that declare that they follow merges. */
+const COMMON_HEADERS = { 'x-ms-version': '2020-07-15', 'x-ms-cosmos-sdk-supportedcapabilities': '1' };
 const ATTEMPTS_MAX = 6;
 /** The socket's idle timeout. The service itself ends a request after a minute. */
 const SILENCE_MAX_MS = 90_000;
@@ -98,7 +103,7 @@ class Response implements SqlResponse {
 export class SqlClient {
   /** As the user gave it. */
   readonly endpoint: string;
-  readonly #key: Buffer;
+  readonly #key: Buffer | (() => string);
   readonly #patience: Patience | undefined;
   /** Where requests go: the given endpoint, or the write region's once the given one has refused a write. */
   #current: string;
@@ -107,10 +112,10 @@ export class SqlClient {
   #hasAnswered = false;
   #isInOutage = false;
 
-  constructor(endpoint: string, key: string, patience?: Patience) {
+  constructor(endpoint: string, key: Credential, patience?: Patience) {
     this.endpoint = endpoint.replace(/\/+$/, '');
     this.#current = this.endpoint;
-    this.#key = Buffer.from(key, 'base64');
+    this.#key = typeof key === 'string' ? Buffer.from(key, 'base64') : key;
     this.#patience = patience;
   }
 
@@ -228,7 +233,7 @@ export class SqlClient {
   ): Promise<SqlResponse | CommandError> {
     const segments = path.split('/');
     const url = `${endpoint}/${segments.map(encodeURIComponent).join('/')}`;
-    const signed = { 'x-ms-version': '2020-07-15', ...headers, ...this.#sign(method, segments) };
+    const signed = { ...COMMON_HEADERS, ...headers, ...this.#sign(method, segments) };
     try {
       const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
         const sent = (url.startsWith('https:') ? https : http).request(
@@ -252,9 +257,14 @@ export class SqlClient {
   }
 
   #sign(method: string, segments: readonly string[]): Record<string, string> {
+    if (typeof this.#key === 'function')
+      return {
+        authorization: encodeURIComponent(`type=aad&ver=1.0&sig=${this.#key()}`),
+        'x-ms-date': this.#serverDate,
+      };
     const isFeed = segments.length % 2 === 1;
     const type = segments.at(isFeed ? -1 : -2);
-    const link = (isFeed ? segments.slice(0, -1) : segments).join('/');
+    const link = type === '_statements' ? '' : (isFeed ? segments.slice(0, -1) : segments).join('/');
     const payload = `${method.toLowerCase()}\n${type}\n${link}\n${this.#serverDate.toLowerCase()}\n\n`;
     const signature = createHmac('sha256', this.#key).update(payload).digest('base64');
     return {

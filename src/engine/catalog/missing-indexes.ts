@@ -22,14 +22,18 @@ export function missingIndexes(
   try {
     const handle = containers.owner(path);
     const { indexer, computed } = handle;
+    const excluded = handle.record.definition.indexingPolicy.excludedPaths.map((one) => one.path);
     if ('kind' in query) {
       const paths = pathsOf(query).map((steps) => steps.map((step) => step ?? ARRAY_ELEMENT));
-      return { paths: unindexedPaths(paths, indexer), composites: [] };
+      return { paths: unindexedPaths(paths, indexer), composites: [], excluded };
     }
     const compiled = (computed?.compile ?? compileQuery)(query.query, query.parameters);
     // The choice of indexes does not depend on random numbers.
     const environment = beginEnvironment({ nowMs: () => runtime.nowMs(), random: () => 0 }, handle);
-    return missingIndexesOf(compiled, { parameters: query.parameters, environment, indexer });
+    return {
+      ...missingIndexesOf(compiled, { parameters: query.parameters, environment, indexer }),
+      excluded,
+    };
   } catch (error) {
     if (error instanceof DatabaseError) return { paths: [], composites: [] };
     throw error;

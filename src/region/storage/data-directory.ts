@@ -110,6 +110,16 @@ export class DataDirectory {
     return { root, log: `${root}/log`, store: `${root}/store`, data: this.path };
   }
 
+  async hasRegions(): Promise<boolean> {
+    return (await this.#disk.list(`${this.path}/regions`)).length > 0;
+  }
+
+  /** Undoes a first start that has failed. Everything must be closed. The account's log goes last. */
+  async discardAccount(regions: readonly string[]): Promise<void> {
+    for (const name of regions) await this.#disk.removeTree(this.region(name).root);
+    await this.#disk.removeTree(`${this.path}/account`);
+  }
+
   /** Deletes an ephemeral data directory. Everything in it must be closed. */
   async destroy(): Promise<void> {
     await this.#disk.removeTree(this.path);

@@ -6,9 +6,11 @@ import { compareBytes } from '../../base/index.ts';
 import {
   ARRAY_ELEMENT,
   type CompositeIndex,
+  compositeIndex,
   decodeIndexValue,
   GEOMETRY_CELLS,
   isExact,
+  orderIn,
   type PathSegment,
   TEXT_LENGTH,
   TEXT_REPEATS,
@@ -145,6 +147,8 @@ export function explain(
 export interface MissingIndexes {
   readonly paths: Explanation['missingIndexes'];
   readonly composites: Explanation['missingComposites'];
+  /** The policy's excluded paths, where it is known. */
+  readonly excluded?: readonly string[];
 }
 
 export function missingIndexesOf(
@@ -155,8 +159,23 @@ export function missingIndexesOf(
   const planned = planAccess(compiled, indexer, frameFor(compiled, parameters, environment));
   return {
     paths: unindexedPaths([...pathsOf(compiled)], indexer),
-    composites: missingComposites(compiled.condition, planned, indexer).map(specsOf),
+    composites: [
+      ...missingForOrder(compiled, indexer),
+      ...missingComposites(compiled.condition, planned, indexer),
+    ].map(specsOf),
   };
+}
+
+/** An ORDER BY of several properties cannot run without its composite index. */
+function missingForOrder({ order: keys }: CompiledQuery, { composites }: IndexCoverage): CompositeIndex[] {
+  if (keys.length < 2 || keys.some(({ path }) => !path?.length)) return [];
+  const order = orderPaths(keys).map(({ path, key }) => ({ path, isDescending: key.isDescending }));
+  if (composites.some((index) => orderIn(index, order) !== undefined)) return [];
+  const parts = order.map((term) => ({
+    ...term,
+    path: term.path.filter((step) => typeof step === 'string'),
+  }));
+  return parts.every(({ path }, at) => path.length === order[at]?.path.length) ? [compositeIndex(parts)] : [];
 }
 
 /** The paths that have no index, as policies write them. */

@@ -5,26 +5,32 @@ import { refuse } from '../errors.ts';
 import { type CqlType, isNumeric, isSequence, partOf } from './cql-type.ts';
 import { collectionOf, type Entry, formatValue, isNow, parseValue } from './values.ts';
 
-export function toJson(type: CqlType, value: Json = null): string {
+/** As in Cassandra, NaN and the infinities become null. With `isExact` they become strings. */
+export function toJson(type: CqlType, value: Json = null, isExact = false): string {
   if (value === null) return 'null';
   if (type.scalar !== undefined) {
     const text = formatValue(type, value);
     if (text === '' || !(isNumeric(type) || type.kind === 'boolean')) return JSON.stringify(text);
-    return /NaN|Infinity/.test(text) ? 'null' : text;
+    if (!/NaN|Infinity/.test(text)) return text;
+    return isExact ? `"${text}"` : 'null';
   }
   const parts = value as Json[];
   if (type.udt)
     return toJsonObject(
       type.udt.fields.map((name, index) => ({ name, type: partOf(type, index) })),
       parts,
+      isExact,
     );
   if (type.kind !== 'map') {
-    const texts = parts.map((part, index) => toJson(partOf(type, isSequence(type) ? 0 : index), part));
+    const texts = parts.map((part, index) =>
+      toJson(partOf(type, isSequence(type) ? 0 : index), part, isExact),
+    );
     return `[${texts.join(', ')}]`;
   }
   const members = (parts as Entry[]).map((entry) => {
-    const key = toJson(partOf(type, 0), entry.key);
-    return `${key.startsWith('"') ? key : JSON.stringify(key)}: ${toJson(partOf(type, 1), entry.value)}`;
+    const key = toJson(partOf(type, 0), entry.key, isExact);
+    const member = toJson(partOf(type, 1), entry.value, isExact);
+    return `${key.startsWith('"') ? key : JSON.stringify(key)}: ${member}`;
   });
   return `{${members.join(', ')}}`;
 }
@@ -33,12 +39,16 @@ export function toJson(type: CqlType, value: Json = null): string {
 export function toJsonObject(
   columns: readonly { name: string; type: CqlType }[],
   values: readonly Json[],
+  isExact = false,
 ): string {
-  const members = columns.map(({ name, type }, index) => {
-    const member = name === name.toLowerCase() ? name : `"${name}"`;
-    return `${JSON.stringify(member)}: ${toJson(type, values[index])}`;
-  });
+  const members = columns.map(
+    ({ name, type }, index) => `${JSON.stringify(jsonName(name))}: ${toJson(type, values[index], isExact)}`,
+  );
   return `{${members.join(', ')}}`;
+}
+
+export function jsonName(name: string): string {
+  return name === name.toLowerCase() ? name : `"${name}"`;
 }
 
 /** Keeps all digits of numbers. */

@@ -101,6 +101,20 @@ export function toTypedText(value: Value): string {
   return JSON.stringify(toExtendedJson(value, isInt32(value)));
 }
 
+/** Relaxed Extended JSON as `mongoexport` writes it, but a long keeps its wrapper, and so its type. */
+export function toFileText(value: Value): string {
+  if (typeof value === 'string') return JSON.stringify(value);
+  if (Array.isArray(value)) return `[${value.map(toFileText).join(',')}]`;
+  if (isDoc(value)) {
+    let text = '';
+    for (const [name, field] of value) text += `,${JSON.stringify(name)}:${toFileText(field)}`;
+    return `{${text.slice(1)}}`;
+  }
+  const json = toExtendedJson(value, typeof value !== 'bigint' && !(value instanceof ScopedCode));
+  if (typeof json !== 'number' || isInt32(value)) return JSON.stringify(json);
+  return Object.is(json, -0) ? '-0.0' : String(json).replace(/^-?\d+$/, '$&.0');
+}
+
 /** A value as error messages show it, cut if long. */
 export function show(value: MaybeValue): string {
   let text: string;
@@ -185,14 +199,20 @@ export function parseExtendedJson(text: string): Value {
     if (first !== '{') return scalarOf(first);
     const fields: Doc = new Map();
     for (let token = next(); token !== '}'; token = next())
-      fields.set(JSON.parse(token), read(next(), depth + 1));
+      fields.set(stringOf(token), read(next(), depth + 1));
     const name = firstName(fields);
     return WRAPPERS.get(name)?.(fields.get(name) as Value, fields) ?? fields;
   };
   return read(next(), 0);
 }
 
+/** A short name is copied. A long slice would keep the whole text in memory. */
+function stringOf(token: string): string {
+  return token.length < 15 && !token.includes('\\') ? token.slice(1, -1) : JSON.parse(token);
+}
+
 function scalarOf(token: string): Value {
+  if (/^\d{1,9}$/.test(token)) return Number(token);
   const value = JSON.parse(token) as Value;
   if (typeof value !== 'number') return value;
   if (!/^-?\d{1,19}$/.test(token) || !fitsInt64(BigInt(token))) return double(value);

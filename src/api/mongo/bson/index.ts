@@ -9,7 +9,7 @@ export { Decimal128, type Rounding } from './decimal128.ts';
 export { DEPTH_MAX, type DecodeBudget, decodeCommand, decodeDocument } from './decode.ts';
 export { receiveDocument } from './document-transcoder.ts';
 export { bsonSize, encodeDocument, heapSize } from './encode.ts';
-export { parseExtendedJson, show, toExtendedJson, toTypedText } from './extended-json.ts';
+export { parseExtendedJson, show, toExtendedJson, toFileText, toTypedText } from './extended-json.ts';
 export {
   ANNOTATION,
   annotationOf,

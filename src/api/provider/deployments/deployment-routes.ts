@@ -68,7 +68,7 @@ function runOf(call: Call, request: DeploymentRequest, isDry: boolean): Template
   const { runtime } = call.provider.options;
   const work = new Work(runtime, isDry);
   return new TemplateRun(
-    { call, work, correlationId: runtime.uuid(), requests: [], resourceCount: 0 },
+    { call, work, correlationId: runtime.uuid(), requests: [], diagnostics: [], resourceCount: 0 },
     request,
   );
 }
@@ -96,6 +96,7 @@ async function validate(call: Call): Promise<HttpResponse> {
     mode: 'Incremental',
     parameters: showResults(parameters, SECRECY.none),
     validatedResources: pass.requests.map(({ id }) => ({ id })),
+    ...(pass.diagnostics.length > 0 && { diagnostics: pass.diagnostics }),
   };
   return ok({ id: request.id, name: request.name, type: DEPLOYMENT_TYPE, properties });
 }
@@ -104,5 +105,8 @@ async function whatIf(call: Call): Promise<HttpResponse> {
   const { pass } = await dryRun(call);
   const changes: JsonObject[] = [];
   for (const request of pass.requests) changes.push(await changeOf(pass, request));
-  return ok({ status: 'Succeeded', properties: { changes } });
+  return ok({
+    status: 'Succeeded',
+    properties: { changes, ...(pass.diagnostics.length > 0 && { diagnostics: pass.diagnostics }) },
+  });
 }

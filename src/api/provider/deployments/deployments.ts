@@ -17,7 +17,7 @@ const HISTORY_CHARACTERS_MAX = 2 << 20;
 /** What the history reads of a `TemplateRun`. */
 interface Run {
   readonly request: { readonly id: string; readonly tags: DeploymentRecord['tags'] };
-  readonly pass: { readonly correlationId: string };
+  readonly pass: { readonly correlationId: string; readonly diagnostics: readonly JsonObject[] };
   readonly parameters: ReadonlyMap<string, Result>;
   readonly outputs: ReadonlyMap<string, Result>;
   readonly steps: readonly { readonly id: string; readonly error?: JsonObject }[];
@@ -120,6 +120,7 @@ export class Deployments {
       duration: `PT${((runtime.monotonicMs() - startMs) / 1000).toFixed(3)}S`,
       parameters: showResults(parameters, SECRECY.none),
       outputResources: steps.filter(({ error }) => !error).map(({ id }) => ({ id })),
+      ...(pass.diagnostics.length > 0 && { diagnostics: [...pass.diagnostics] }),
       ...outcome,
     };
     const operations = steps.map(({ id, error }) => ({

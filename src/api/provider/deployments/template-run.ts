@@ -43,6 +43,8 @@ export interface Pass {
   readonly correlationId: string;
   /** The requests for resources so far. A dry run sends none of them. */
   readonly requests: InnerRequest[];
+  /** A warning for each resource that `--skip-foreign-resources` has left out. */
+  readonly diagnostics: JsonObject[];
   resourceCount: number;
 }
 
@@ -167,6 +169,7 @@ export class TemplateRun {
     const { work } = this.pass;
     const condition = (await work.track(() => this.#field(resource, 'condition'))).value ?? true;
     if (condition !== UNKNOWN && !asBool(condition)) return { isSkipped: true };
+    if (definition.existing !== true && this.#skipsForeign(resource)) return { isSkipped: true };
     if (definition.existing !== true) demandKnownType(id, type);
     await work.track(async () => {
       const names = (await this.#field(resource, 'dependsOn')) ?? [];
@@ -194,6 +197,16 @@ export class TemplateRun {
     // dry run.
     if (condition !== UNKNOWN) await this.#step(id, () => work.track(send));
     return { isSkipped: false };
+  }
+
+  #skipsForeign({ id, type }: Resource): boolean {
+    const { call, work, diagnostics } = this.pass;
+    const { settings, logger } = call.provider.options;
+    if (!settings?.skipForeignResources || !isForeign(id)) return false;
+    const message = `The resource type '${type}' is not supported, so ${id} is skipped.`;
+    diagnostics.push({ level: 'Warning', code: 'ResourceSkipped', message, target: id });
+    if (!work.isDry) logger.warn(`deployment ${this.request.name}: ${JSON.stringify(message)}`);
+    return true;
   }
 
   async #step(id: string, work: () => Promise<unknown>): Promise<void> {
@@ -341,7 +354,19 @@ export class TemplateRun {
   }
 }
 
+/** An unknown type of Cosmos DB's own provider is not foreign: the application would miss that resource. */
+function isForeign(id: string): boolean {
+  return !isKnownType(typeOfId(id)) && !/^Microsoft\.DocumentDB\//i.test(typeOfId(id));
+}
+
 function demandKnownType(id: string, type: string): void {
-  if (!isKnownType(typeOfId(id)) || /\p{Cs}/u.test(id))
-    throw new ProviderError(400, 'InvalidResourceType', `The resource type '${type}' is not supported.`);
+  if (isKnownType(typeOfId(id)) && !/\p{Cs}/u.test(id)) return;
+  const advice = isForeign(id)
+    ? ' With --skip-foreign-resources, the server skips a resource that nothing reads.'
+    : '';
+  throw new ProviderError(
+    400,
+    'InvalidResourceType',
+    `The resource type '${type}' is not supported.${advice}`,
+  );
 }

@@ -1,10 +1,14 @@
-/** Typed members of request bodies. Null counts as absent, and a member of another type is a 400. */
+/**
+ * Typed members of request bodies, named in any letter case. Null counts as absent, and a member of another
+ * type is a 400.
+ */
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
 import { badRequest } from './errors.ts';
 
 function reader<T extends Json>(type: string, fits: (value: Json) => boolean) {
   return (parent: JsonObject | undefined, name: string): T | undefined => {
-    const value = parent?.[name] ?? undefined;
+    const spelled = () => Object.keys(parent ?? {}).find((key) => key.toLowerCase() === name.toLowerCase());
+    const value = parent?.[name] ?? parent?.[spelled() ?? name] ?? undefined;
     if (value !== undefined && !fits(value)) throw badRequest(`'${name}' must be ${type}.`);
     return value as T | undefined;
   };

@@ -10,7 +10,7 @@ import { methodNotAllowed } from '../http/method.ts';
 import { isQuery } from '../http/query-request.ts';
 import { containerPath, headerOf, isSet, objectBody, throughputOf } from '../http/request-headers.ts';
 import { emptyResponse, METADATA_CHARGE, pathText, resourceResponse } from '../http/response.ts';
-import { readResponse } from './database-handlers.ts';
+import { apiHeader, readResponse } from './database-handlers.ts';
 import { metadataFeed } from './metadata-feed.ts';
 
 export function handleContainers(exchange: Exchange): Reply {
@@ -77,7 +77,10 @@ async function readContainer(exchange: Exchange, path: ContainerPath) {
     container.statistics = await Promise.all(statistics(exchange, path));
   const wantsQuota = isSet(request, 'x-ms-documentdb-populatequotainfo');
   const quota = wantsQuota ? await quotaHeaders(exchange, path, indexingModeOf(container)) : [];
-  return readResponse(exchange, container, [...ownerHeaders(exchange, container), ...quota]);
+  const { definition, databaseRid } = service.engine.resources.containerOf(path);
+  const isGraph = service.engine.account.databases[databaseRid]?.model?.api === 'gremlin';
+  const api = apiHeader(definition.model?.api ?? (isGraph ? 'gremlin' : undefined));
+  return readResponse(exchange, container, [...ownerHeaders(exchange, container), ...quota, ...api]);
 }
 
 /** From this protocol version on, a container needs a partition key. */

@@ -23,12 +23,22 @@ export function handleDatabase(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   const { resources } = service.engine;
   if (request.method === 'GET' || request.method === 'HEAD') {
-    return readResponse(exchange, resources.readDatabase(route.database));
+    const database = resources.readDatabase(route.database);
+    return readResponse(
+      exchange,
+      database,
+      apiHeader(service.engine.account.databases[String(database._rid)]?.model?.api),
+    );
   }
   if (request.method !== 'DELETE') throw methodNotAllowed(request);
   return resources
     .deleteDatabase(route.database, headerOf(request, 'if-match'))
     .then(() => emptyResponse(exchange, 204, METADATA_CHARGE.write));
+}
+
+/** Tells import, export and copy that a database or container belongs to another API. */
+export function apiHeader(api: string | undefined): string[] {
+  return api === undefined ? [] : ['x-orrery-api', api];
 }
 
 /** 200 with the resource, or 304 when the client has this version already. */

@@ -9,6 +9,7 @@ import {
   type QuerySpec,
   queryAdvice,
 } from '../../../sql/index.ts';
+import { policyAdditions } from '../../protocol/index.ts';
 import { isFrom } from '../http/client-kind.ts';
 import type { Exchange, Reply } from '../http/exchange.ts';
 import { explanationText } from '../http/explanation-text.ts';
@@ -84,20 +85,34 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
   else if (wantsIndexes || wantsFirstForm) query.metrics = 'indexes';
   else if (wantsMetrics) query.metrics = 'times';
   if (!isSet(request, 'x-ms-documentdb-query-enablecrosspartition')) query.staysInOneKey = true;
-  return pageFor(exchange, query).then((answer) => {
-    const { metrics } = answer;
-    const headers: string[] = [];
-    if (wantsAdvice) headers.push('x-ms-cosmos-query-advice', adviceText(spec));
-    if (metrics === undefined) return feedResponse(exchange, answer, headers);
-    if (wantsMetrics) headers.push('x-ms-documentdb-query-metrics', metricsText(metrics));
-    if (wantsIndexes || wantsFirstForm) {
-      const confined = withKeyPaths(exchange, query, metrics);
-      const text = wantsIndexes ? utilizationText(confined) : firstUtilizationText(confined);
-      headers.push('x-ms-cosmos-index-utilization', text);
-    }
-    if (wantsPlan) headers.push(EXPLAIN, explanationText(answer, metrics));
-    return feedResponse(exchange, answer, headers);
-  });
+  const page = pageFor(exchange, query);
+  return (wantsPlan ? page.catch((error) => withIndexAdvice(exchange, query, error)) : page).then(
+    (answer) => {
+      const { metrics } = answer;
+      const headers: string[] = [];
+      if (wantsAdvice) headers.push('x-ms-cosmos-query-advice', adviceText(spec));
+      if (metrics === undefined) return feedResponse(exchange, answer, headers);
+      if (wantsMetrics) headers.push('x-ms-documentdb-query-metrics', metricsText(metrics));
+      if (wantsIndexes || wantsFirstForm) {
+        const confined = withKeyPaths(exchange, query, metrics);
+        const text = wantsIndexes ? utilizationText(confined) : firstUtilizationText(confined);
+        headers.push('x-ms-cosmos-index-utilization', text);
+      }
+      if (wantsPlan) headers.push(EXPLAIN, explanationText(answer, metrics));
+      return feedResponse(exchange, answer, headers);
+    },
+  );
+}
+
+/** Adds to the refusal of an ORDER BY which index would serve it. */
+function withIndexAdvice({ service }: Exchange, { path, spec }: QueryRequest, error: unknown): never {
+  if (!(error instanceof DatabaseError) || !/order.by .*(composite index|is excluded)/.test(error.message))
+    throw error;
+  const missing = service.engine.resources.missingIndexes(path, spec);
+  // The index for the order is the first of the composite ones.
+  const [advice] = policyAdditions(error.message.includes('composite') ? { ...missing, paths: [] } : missing);
+  if (advice === undefined) throw error;
+  throw new DatabaseError('BadRequest', `${error.message} Change the indexing policy: ${advice}`);
 }
 
 function pageFor(exchange: Exchange, query: QueryRequest): Promise<FeedResult> {

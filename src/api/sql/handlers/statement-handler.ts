@@ -1,11 +1,14 @@
 /** `POST /_statements/{api}`: runs a statement in the language of another API, and returns JSON rows. */
-import { isJsonObject, type Json, stringifyWithLongs } from '../../../base/index.ts';
+import { isJsonObject, type Json, type JsonObject, stringifyWithLongs } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
-import { type Statement, StatementError, StatementWriteError } from '../../protocol/index.ts';
+import { type Statement, StatementError, StatementWriteError, type Transfer } from '../../protocol/index.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { commonHeaders } from '../http/response.ts';
+
+const ACTIONS = ['describe', 'create', 'read', 'write'] as const;
+const ROWS_MAX = 1000;
 
 export async function handleStatement(exchange: Exchange): Promise<HttpResponse> {
   const { request, route, isReadOnly = false } = exchange;
@@ -49,6 +52,14 @@ function readStatement(api: string, bytes: Buffer, isKeyReadOnly: boolean): Stat
     if (typeof value !== 'boolean') throw new StatementError(`The body's '${name}' must be true or false.`);
     return value;
   };
+  const place = {
+    isReadOnly: flag('readOnly') || isKeyReadOnly,
+    database: field('database', ''),
+    container: field('container', ''),
+    continuation: field('continuation', '') || undefined,
+  };
+  if (isJsonObject(body) && body.items !== undefined)
+    return { ...place, text: '', transfer: readTransfer(api, body, flag) };
   const isTyped = flag('typed');
   const write = field('write', '') || undefined;
   if (isTyped && api !== 'mongo' && api !== 'table')
@@ -59,16 +70,19 @@ function readStatement(api: string, bytes: Buffer, isKeyReadOnly: boolean): Stat
     throw new StatementError("A statement takes 'stored' or 'write', not both.");
   if (isStored && !isStoredItem(field('text')))
     throw new StatementError("With 'stored', the text must be an item with its 'id' and '_etag'.");
-  return {
-    isStored,
-    isReadOnly: flag('readOnly') || isKeyReadOnly,
-    isTyped,
-    write,
-    text: field('text'),
-    database: field('database', ''),
-    container: field('container', ''),
-    continuation: field('continuation', '') || undefined,
-  };
+  return { ...place, isStored, isTyped, write, text: field('text') };
+}
+
+function readTransfer(api: string, body: JsonObject, flag: (name: string) => boolean): Transfer {
+  const { items, rows = [], definition = {} } = body;
+  const action = ACTIONS.find((one) => one === items);
+  if (action === undefined) throw new StatementError(`The body's 'items' must be ${ACTIONS.join(', ')}.`);
+  if (!Array.isArray(rows) || rows.length > ROWS_MAX || !rows.every((row) => typeof row === 'string'))
+    throw new StatementError(`The body's 'rows' must be at most ${ROWS_MAX} strings.`);
+  if (!isJsonObject(definition)) throw new StatementError("The body's 'definition' must be an object.");
+  const asCells = flag('cells');
+  if (asCells && api !== 'cassandra') throw new StatementError("Only Cassandra rows have 'cells'.");
+  return { action, rows, definition, asCells, keepsExisting: flag('keepExisting'), isStored: flag('stored') };
 }
 
 function isStoredItem(text: string): boolean {

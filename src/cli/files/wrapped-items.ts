@@ -8,14 +8,25 @@ export interface WrapOptions {
 }
 
 const RESPONSE_PROPERTIES = ['_rid', 'Documents', '_count'];
+/** Of DynamoDB's response to a scan or query. */
+const SCAN_PROPERTIES = [
+  'Items',
+  'Count',
+  'ScannedCount',
+  'ConsumedCapacity',
+  'LastEvaluatedKey',
+  'NextToken',
+];
 
 /** The name of the property that holds the items; undefined if the object is an item itself. */
 export function wrappingName(value: JsonObject, isAlone: boolean, options: WrapOptions): string | undefined {
   if (options.items !== undefined) return options.items;
-  if (value.id !== undefined) return undefined;
+  if (value.id !== undefined || value._id !== undefined) return undefined;
   const names = Object.keys(value);
   if (Array.isArray(value.Documents) && names.every((name) => RESPONSE_PROPERTIES.includes(name)))
     return 'Documents';
+  if (Array.isArray(value.Items) && 'Count' in value && names.every((name) => SCAN_PROPERTIES.includes(name)))
+    return 'Items';
   const list = isAlone ? names.find((name) => isObjectList(value[name])) : undefined;
   if (list === undefined) return undefined;
   if (names.length === 1) {

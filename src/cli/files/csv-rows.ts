@@ -4,7 +4,7 @@ import { type Json, stringifyJson } from '../../base/index.ts';
 import { CommandError } from '../terminal.ts';
 import { BARE_EXPONENT, ColumnSurvey, SUM_LABEL } from './csv-columns.ts';
 import { type CsvLayout, findLayout, type LayoutOptions } from './csv-layout.ts';
-import { type Cell, type CsvRecord, csvRecords } from './csv-records.ts';
+import type { Cell, CsvRecord, RecordSource } from './csv-records.ts';
 import {
   type DecimalMark,
   FORMATTED_NUMBER,
@@ -14,10 +14,13 @@ import {
   typedValue,
   unescapeFormula,
 } from './csv-values.ts';
-import { counted } from './output.ts';
-import type { BadRow, Located, TextFile } from './text-file.ts';
+import type { OtherApi } from './item-ids.ts';
+import { mongoDocument } from './mongo-csv.ts';
+import type { BadRow, Located } from './text-file.ts';
 
 export interface CsvOptions extends LayoutOptions {
+  /** Undefined for NoSQL. */
+  readonly api?: OtherApi | undefined;
   readonly decimal?: DecimalMark | undefined;
   /** Comma-separated names of the columns that stay text. */
   readonly text?: string | undefined;
@@ -46,14 +49,29 @@ interface Column {
   hasNote?: boolean;
 }
 
+/** The columns besides `id` that an API needs as text. */
+const TEXT_COLUMNS: Readonly<Record<string, readonly string[]>> = {
+  table: ['PartitionKey', 'RowKey'],
+  gremlin: ['label', 'outV', 'inV'],
+};
+
 /** @throws CommandError when the header is unusable. */
-export function openCsv(file: TextFile, options: CsvOptions): CsvTable {
+export function openCsv(file: RecordSource, options: CsvOptions): CsvTable {
   const layout = findLayout(file, options);
-  const idHeading = layout.names.includes('id') ? 'id' : layout.names.find((name) => /^id$/i.test(name));
+  const { names } = layout;
+  const hasIds = options.api === undefined || options.api === 'gremlin' || isStoredForm(names);
+  const idHeading = hasIds
+    ? (names.find((name) => name === 'id') ?? names.find((name) => /^id$/i.test(name)))
+    : undefined;
   return { idHeading, rows: csvRows(file, layout, new Table(layout, idHeading, options)) };
 }
 
-function* csvRows(file: TextFile, layout: CsvLayout, table: Table): Generator<Located | BadRow> {
+/** Earlier releases exported each API's stored form, with the column `id` first. */
+function isStoredForm(names: readonly string[]): boolean {
+  return names[0] === 'id' && (names.includes('_id') || names.includes('$pk'));
+}
+
+function* csvRows(file: RecordSource, layout: CsvLayout, table: Table): Generator<Located | BadRow> {
   for (const { line, cells = [] } of dataRecords(file, layout))
     if (table.fits(cells)) table.survey(cells, line);
   table.decide();
@@ -63,13 +81,15 @@ function* csvRows(file: TextFile, layout: CsvLayout, table: Table): Generator<Lo
     else
       yield {
         line,
-        problem: `it has ${counted(cells.length, 'cell')}, and the header has ${layout.names.length}`,
+        problem: `it has ${countOf(cells)}, and the header has ${layout.names.length}`,
       };
   }
 }
 
-function* dataRecords(file: TextFile, { delimiter, headerLine }: CsvLayout): Generator<CsvRecord> {
-  for (const record of csvRecords(file.lines(), delimiter)) {
+const countOf = ({ length }: readonly Cell[]) => `${length} cell${length === 1 ? '' : 's'}`;
+
+function* dataRecords(file: RecordSource, { delimiter, headerLine }: CsvLayout): Generator<CsvRecord> {
+  for (const record of file.records(delimiter)) {
     if (record.line > headerLine) yield record;
   }
 }
@@ -99,7 +119,10 @@ class Table {
       names: name !== idHeading ? [name] : options.keyNames?.includes(name) ? ['id', name] : ['id'],
       plain: new ColumnSurvey(),
       quoted: new ColumnSurvey(),
-      isVerbatim: name === idHeading || texts.includes(name),
+      isVerbatim:
+        name === idHeading ||
+        texts.includes(name) ||
+        TEXT_COLUMNS[options.api ?? 'sql']?.includes(name) === true,
     }));
     this.#mayHaveDecimalComma = delimiter !== ',';
     this.#isAllQuoted = startsQuoted;
@@ -152,7 +175,9 @@ class Table {
       if (!column.isText && !column.hasNote) this.#noteDoubt(column, { line, text }, value);
       for (const name of column.names) entries.push([name, value]);
     }
-    return stringifyJson(Object.fromEntries(entries));
+    return stringifyJson(
+      this.#options.api === 'mongo' ? mongoDocument(entries) : Object.fromEntries(entries),
+    );
   }
 
   #valueOf(text: string, column: Column, isMarkedText: boolean): Json {

@@ -1,8 +1,7 @@
 /** Finds the delimiter and the header of a CSV file. */
 import { CommandError } from '../terminal.ts';
-import { type Cell, csvRecords } from './csv-records.ts';
+import type { Cell, RecordSource } from './csv-records.ts';
 import { unescapeFormula } from './csv-values.ts';
-import type { TextFile } from './text-file.ts';
 
 export interface CsvLayout {
   readonly delimiter: string;
@@ -45,15 +44,15 @@ const SAMPLE_RECORDS = 50;
 const DATA_CELL = /^(?!(?:19|20)\d\d$)(?:-?\d[\d.,]*|\d+[-/]\d+[-/]\d.*|true|false|[^@\s]+@[^@\s]+\.\w+)$/i;
 
 /** @throws CommandError when there is no header, or it has a name twice. */
-export function findLayout(file: TextFile, options: LayoutOptions): CsvLayout {
+export function findLayout(file: RecordSource, options: LayoutOptions): CsvLayout {
   const { columns, note } = options;
-  const given = options.delimiter?.replace(/^(tab|\\t)$/, '\t');
+  const given = file.isSheet ? ',' : givenDelimiter(options);
   const delimiters = given === undefined ? [',', ';', '\t', '|'] : [given];
   const readings = delimiters.map((delimiter) => read(file, delimiter, options));
   const { delimiter, records, header, rows } = chooseReading(readings, note);
   if (header === undefined) throw new CommandError(`${file.path} has no header row`);
   const { line, cells } = header;
-  const startsQuoted = cells.every(({ text, isQuoted }) => isQuoted || text === '');
+  const startsQuoted = !file.isSheet && cells.every(({ text, isQuoted }) => isQuoted || text === '');
   if (columns !== undefined) {
     const headings = columns.split(',').map((name) => name.trim());
     const names = namesOf(headings, (name) => `--columns has '${name}' twice`);
@@ -73,7 +72,11 @@ export function findLayout(file: TextFile, options: LayoutOptions): CsvLayout {
   return { delimiter, headerLine: line, names, startsQuoted };
 }
 
-function read(file: TextFile, delimiter: string, { headerLine, columns }: LayoutOptions): Reading {
+export function givenDelimiter({ delimiter }: LayoutOptions): string | undefined {
+  return delimiter?.replace(/^(tab|\\t)$/, '\t');
+}
+
+function read(file: RecordSource, delimiter: string, { headerLine, columns }: LayoutOptions): Reading {
   const records = sample(file, delimiter, headerLine ?? 1);
   const split = records.filter(({ cells }) => cells.length > 1);
   // If a delimiter occurs in few rows, it is taken for text in a file of one column.
@@ -111,9 +114,9 @@ function hasProseCommas({ header }: Reading): boolean {
   return header?.cells.every(({ text }) => !/,\S/.test(text)) === true;
 }
 
-function sample(file: TextFile, delimiter: string, fromLine: number): Sampled[] {
+function sample(file: RecordSource, delimiter: string, fromLine: number): Sampled[] {
   const records: Sampled[] = [];
-  for (const { line, cells = [] } of csvRecords(file.lines(), delimiter)) {
+  for (const { line, cells = [] } of file.records(delimiter)) {
     const isExcelHint = line === 1 && /^sep=.?$/i.test(cells[0]?.text ?? '');
     if (line >= fromLine && !isExcelHint) records.push({ line, cells });
     if (records.length === SAMPLE_RECORDS) break;
@@ -134,7 +137,7 @@ function hasData({ cells }: Sampled): boolean {
 }
 
 function hasIdHeading({ cells }: Sampled): boolean {
-  return cells.some(({ text }) => /^id$/i.test(text));
+  return cells.some(({ text }) => /^_?id$/i.test(text));
 }
 
 /** Whether a cell of the record occurs again in its column, as values do and headings do not. */

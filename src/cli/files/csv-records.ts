@@ -1,6 +1,6 @@
 /** CSV records with their line numbers. Each is parsed alone, so that a stray quote spoils only one. */
 import { CsvError, parse } from 'csv-parse/sync';
-import type { Located } from './text-file.ts';
+import type { Located, TextFile } from './text-file.ts';
 
 export interface Cell {
   readonly text: string;
@@ -13,11 +13,23 @@ export interface CsvRecord {
   readonly cells: readonly Cell[] | undefined;
 }
 
+/** A CSV file, or a sheet of a workbook. */
+export interface RecordSource {
+  readonly path: string;
+  /** A sheet has no delimiter, and a cell counts as quoted if its type is text. */
+  readonly isSheet: boolean;
+  records(delimiter: string): Iterable<CsvRecord>;
+}
+
+export function csvSource(file: TextFile): RecordSource {
+  return { path: file.path, isSheet: false, records: (delimiter) => csvRecords(file.lines(), delimiter) };
+}
+
 /** No item is larger, even with its quotes doubled. A quote that is still open at this length is stray. */
 const RECORD_CHARACTERS_MAX = 4 << 20;
 
 /** The records that have content. After a malformed one, reading continues in the line below its first. */
-export function* csvRecords(lines: Generator<Located>, delimiter: string): Generator<CsvRecord> {
+function* csvRecords(lines: Generator<Located>, delimiter: string): Generator<CsvRecord> {
   const unread: Located[] = [];
   const next = (): Located | undefined => unread.pop() ?? lines.next().value;
   try {

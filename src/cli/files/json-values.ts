@@ -24,6 +24,9 @@ export function rowsOfPage(page: string): string[] {
   return Array.from(jsonValues([array]), ({ text }) => oneLine(text));
 }
 
+/** The part of a string in which no character changes the splitter's state. */
+const PLAIN_TEXT = /[^"\\\n]*/y;
+
 class Splitter {
   readonly #done: Located[] = [];
   /** The brackets that are open within the current value. */
@@ -39,6 +42,13 @@ class Splitter {
 
   read(chunk: string): Located[] {
     for (let at = 0; at < chunk.length; at++, this.#column++) {
+      if (this.#isInString && !this.#isEscaped) {
+        PLAIN_TEXT.lastIndex = at;
+        PLAIN_TEXT.test(chunk);
+        this.#column += PLAIN_TEXT.lastIndex - at;
+        at = PLAIN_TEXT.lastIndex;
+        if (at === chunk.length) break;
+      }
       const character = chunk.charAt(at);
       if (character === '\n') this.#nextLine(chunk, at);
       else if (this.#isInString) {

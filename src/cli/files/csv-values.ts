@@ -7,8 +7,8 @@ export type DecimalMark = 'point' | 'comma';
 const FORMULA = /^'*(?:[\t\r\n]|\s*[=+\-@＝＋－＠])/;
 /** An exponent needs a sign, or a fraction before it, because `12E3` may be a code. */
 const NUMBER = {
-  point: /^-?(?:0|[1-9]\d*)(?:\.\d+(?:[eE][+-]?\d+)?|[eE][+-]\d+)?$/,
-  comma: /^-?(?:0|[1-9]\d*|[1-9]\d{0,2}(?:\.\d{3})+)(?:,\d+(?:[eE][+-]?\d+)?|[eE][+-]\d+)?$/,
+  point: /^-?(?:0|[1-9]\d*|(?=\.\d))(?:\.\d+(?:[eE][+-]?\d+)?|[eE][+-]\d+)?$/,
+  comma: /^-?(?:0|[1-9]\d*|[1-9]\d{0,2}(?:\.\d{3})+|(?=,\d))(?:,\d+(?:[eE][+-]?\d+)?|[eE][+-]\d+)?$/,
 };
 /** Digits with separators, a currency or a unit sign, but not a date or a phone number. */
 export const FORMATTED_NUMBER = /^(?!\d+\.\d\d?\.\d)[-−(]?\p{Sc}?\s?-?\d[\d.,'’\s]*[%\p{Sc})-]?$/u;

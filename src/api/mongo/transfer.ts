@@ -1,0 +1,231 @@
+/** Documents for import, export and copy, as Extended JSON. They go through MongoDB's own commands. */
+import type { JsonObject } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { ownTtl, type Throughput } from '../../resource/index.ts';
+import {
+  CREATED,
+  type ItemTransfer,
+  KEPT,
+  REPLACED,
+  type RowOutcome,
+  type Statement,
+  StatementError,
+  type Transfer,
+  textIn,
+} from '../protocol/index.ts';
+import {
+  CODES,
+  type Doc,
+  doc,
+  firstName,
+  fromItem,
+  isDoc,
+  itemIdOf,
+  type Literal,
+  MongoError,
+  parseExtendedJson,
+  toFileText,
+  type Value,
+} from './bson/index.ts';
+import type { Collection } from './catalog/collection.ts';
+import { collectionNameOf } from './catalog/namespace.ts';
+import { Fields } from './fields.ts';
+import type { Services } from './operation.ts';
+
+/** Runs a command in the statement's database. */
+export type RunCommand = (command: Doc) => Promise<{ readonly reply: Fields; readonly charge: number }>;
+
+interface Row {
+  readonly document: Doc;
+  /** The remaining life of a stored item, which no field of its document shows. */
+  readonly ttl?: number | undefined;
+  outcome?: RowOutcome;
+}
+
+const PAGE_SIZE = 1000;
+
+export class DocumentTransfer implements ItemTransfer {
+  charge = 0;
+  readonly #services: Services;
+  readonly #statement: Statement;
+  readonly #runCommand: RunCommand;
+  readonly #name: string;
+
+  constructor(services: Services, statement: Statement, runCommand: RunCommand) {
+    this.#services = services;
+    this.#statement = statement;
+    this.#runCommand = runCommand;
+    this.#name = collectionNameOf(statement.container);
+  }
+
+  get #collection(): Collection {
+    const { database, container } = this.#statement;
+    const collection = this.#services.catalog.findAny({ database, container });
+    if (collection !== undefined) return collection;
+    throw new StatementError(`${database}/${container} is not a MongoDB collection.`);
+  }
+
+  async #run(command: Record<string, Literal>): Promise<Fields> {
+    const { reply, charge } = await this.#runCommand(doc(command));
+    this.charge += charge;
+    return reply;
+  }
+
+  describe(): JsonObject {
+    if (this.#name === '') return {};
+    const { options, indexes, shardKey } = this.#collection;
+    const specs = indexes.map(({ spec }) => spec).filter((spec) => spec.get('name') !== '_id_');
+    return {
+      keyFields: [...new Set(['_id', shardKey?.split('.')[0] ?? '_id'])],
+      partitionKey: shardKey ?? null,
+      settings: toFileText(doc({ options, indexes: specs })),
+    };
+  }
+
+  async create(definition: JsonObject, throughput: Throughput | undefined): Promise<void> {
+    const { catalog } = this.#services;
+    const { database, container } = this.#statement;
+    if (container === '') return void (await catalog.createDatabase(database, throughput));
+    if (catalog.findAny({ database, container }) !== undefined) return;
+    const settings = new Fields('settings', documentIn(textIn(definition, 'settings') ?? '{}'));
+    const [options = new Map(), indexes = []] = [settings.document('options'), settings.documents('indexes')];
+    const shardKey = textIn(definition, 'partitionKey');
+    const collection = this.#name;
+    if (options.size === 0) {
+      const rate =
+        throughput?.kind === 'autoscale'
+          ? { autoScaleSettings: { maxThroughput: throughput.maxThroughput } }
+          : { offerThroughput: throughput?.throughput };
+      await this.#run({ customAction: 'CreateCollection', collection, shardKey, indexes, ...rate });
+      return;
+    }
+    await this.#run({ create: collection, ...Object.fromEntries(options) });
+    if (shardKey !== undefined)
+      await this.#run({ shardCollection: `${database}.${collection}`, key: new Map([[shardKey, 'hashed']]) });
+    if (indexes.length > 0 && !options.has('viewOn')) await this.#run({ createIndexes: collection, indexes });
+  }
+
+  async read() {
+    const { continuation } = this.#statement;
+    if (continuation !== undefined && !/^\d{1,18}$/.test(continuation))
+      throw new StatementError('The continuation is not valid.');
+    const { name } = this.#collection;
+    const reply = await this.#run(
+      continuation === undefined
+        ? { find: name, batchSize: PAGE_SIZE }
+        : { getMore: BigInt(continuation), collection: name, batchSize: PAGE_SIZE },
+    );
+    const cursor = reply.nested('cursor');
+    const documents = cursor?.array('firstBatch') ?? cursor?.array('nextBatch') ?? [];
+    const id = cursor?.count('id');
+    return { rows: documents.map(toFileText), continuation: id ? String(id) : undefined };
+  }
+
+  /** An ordered insert commits many documents at once, so it is tried first. It stops at its first error. */
+  async write({ rows: texts, keepsExisting, isStored }: Transfer): Promise<RowOutcome[]> {
+    const collection = this.#collection;
+    const rows = texts.map((text) => this.#rowOf(text, isStored));
+    const open = () => rows.filter(({ outcome }) => outcome === undefined);
+    await this.#insert(open(), true);
+    if (keepsExisting || collection.timeSeries) await this.#insert(open(), false);
+    else await this.#replace(collection, open());
+    if (collection.record.definition.defaultTtl !== undefined)
+      await Promise.all(rows.map((row) => this.#setTtl(collection, row)));
+    return rows.map(({ outcome }) => outcome as RowOutcome);
+  }
+
+  #rowOf(text: string, isStored: boolean): Row {
+    try {
+      if (isStored) return storedRow(text);
+      const document = documentIn(text);
+      const stored = firstName(document) === 'id' && document.has('_id') ? storedRow(text) : undefined;
+      // Earlier releases exported the stored form, which begins with the id that `_id` maps to.
+      if (stored && itemIdOf(stored.document.get('_id') ?? null) === document.get('id')) return stored;
+      if (firstName(document) === '_id') return { document };
+      const id = document.has('_id') ? (document.get('_id') as Value) : this.#services.newObjectId();
+      return { document: new Map([['_id', id], ...document]) };
+    } catch (error) {
+      if (!(error instanceof MongoError || error instanceof SyntaxError)) throw error;
+      return { document: new Map(), outcome: { statusCode: 400, message: error.message } };
+    }
+  }
+
+  async #insert(rows: readonly Row[], ordered: boolean): Promise<void> {
+    if (rows.length === 0) return;
+    const documents = rows.map(({ document }) => document);
+    const reply = await this.#run({ insert: this.#name, documents, ordered, bypassEmptyTsReplacement: true });
+    const errors = errorsIn(reply);
+    const [end = rows.length] = ordered ? errors.keys() : [];
+    for (const [at, row] of rows.slice(0, end).entries()) row.outcome = errors.get(at) ?? CREATED;
+  }
+
+  async #replace(collection: Collection, rows: readonly Row[]): Promise<void> {
+    if (rows.length === 0) return;
+    const updates = rows.map(({ document }) => {
+      const q = new Map([['_id', equalTo(document.get('_id'))]]);
+      if (collection.shardKey) q.set(collection.shardKey, equalTo(collection.shardValueOf(document)));
+      return doc({ q, u: document, upsert: true });
+    });
+    const command = { update: this.#name, updates, ordered: false, bypassEmptyTsReplacement: true };
+    const reply = await this.#run(command);
+    const errors = errorsIn(reply);
+    const created = new Set(reply.documents('upserted')?.map((one) => Number(one.get('index'))));
+    for (const [at, row] of rows.entries())
+      row.outcome = errors.get(at) ?? (created.has(at) ? CREATED : REPLACED);
+  }
+
+  async #setTtl(collection: Collection, { document, ttl, outcome }: Row): Promise<void> {
+    if (ttl === undefined || (outcome !== CREATED && outcome !== REPLACED)) return;
+    const { charge } = await this.#services.engine.items.modify(
+      collection.target(collection.keyOf(document)),
+      (current) => (current ? { kind: 'put', body: current.body, ttl } : { kind: 'keep' }),
+    );
+    this.charge += charge;
+  }
+}
+
+/** The error that makes a client of the NoSQL API try again, or the given one. */
+export function asTransient(error: MongoError): Error {
+  const { codeName, message } = error;
+  if (codeName === 'NotWritablePrimary') return new DatabaseError('WriteForbidden', message);
+  if (codeName === 'TooManyRequests')
+    return new DatabaseError('TooManyRequests', message, { retryAfterMs: retryAfterIn(message) });
+  const isOutage = ['HostUnreachable', 'ShutdownInProgress', 'MaxTimeMSExpired'].includes(codeName);
+  return isOutage ? new DatabaseError('ServiceUnavailable', message) : error;
+}
+
+function retryAfterIn(message: string): number {
+  return Number(/RetryAfterMs=(\d+)/.exec(message)?.[1] ?? 0);
+}
+
+/** A plain value lets the statements of an update run side by side. */
+function equalTo(value: Value = null): Value {
+  return typeof value === 'object' && value !== null && (isDoc(value) || Object(value).type === 'regex')
+    ? new Map([['$eq', value]])
+    : value;
+}
+
+function documentIn(text: string): Doc {
+  const value = parseExtendedJson(text);
+  if (isDoc(value)) return value;
+  throw new MongoError('BadValue', 'A document is a JSON object.');
+}
+
+function storedRow(text: string): Row {
+  const item: JsonObject = Object(JSON.parse(text));
+  if (typeof item.id !== 'string') return { document: documentIn(text) };
+  return { document: fromItem(item), ttl: ownTtl(item) };
+}
+
+/** By the position of their statement, in order. */
+function errorsIn(reply: Fields): Map<number, RowOutcome> {
+  const outcomeOf = (error: Doc): RowOutcome => {
+    const [code, message] = [error.get('code'), String(error.get('errmsg'))];
+    if (code === CODES.DuplicateKey && / index: _id_( |$)/.test(message)) return { ...KEPT, message };
+    if (code === CODES.TooManyRequests)
+      return { statusCode: 429, retryAfterMilliseconds: retryAfterIn(message) };
+    const isOutage = code === CODES.NotWritablePrimary || code === CODES.ShutdownInProgress;
+    return { statusCode: isOutage ? 503 : 400, message };
+  };
+  return new Map(reply.documents('writeErrors')?.map((one) => [Number(one.get('index')), outcomeOf(one)]));
+}

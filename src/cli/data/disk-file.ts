@@ -1,0 +1,58 @@
+/** Files on the disk, for the readers of `cli/files`. */
+import { createHash } from 'node:crypto';
+import {
+  closeSync,
+  createReadStream,
+  createWriteStream,
+  fstatSync,
+  openSync,
+  readSync,
+  statSync,
+} from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { createGunzip } from 'node:zlib';
+import { CHUNK_BYTES, type FileBytes, signatureOf } from '../files/text-file.ts';
+import { CommandError, messageOf } from '../terminal.ts';
+
+export const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
+
+/** The caller closes the file. `shownPath` names it in messages. */
+export function openFile(path: string, shownPath = path): FileBytes & { close(): void } {
+  const stats = statSync(path, { throwIfNoEntry: false });
+  if (stats === undefined) throw new CommandError(`${path} does not exist`);
+  if (!stats.isFile()) throw new CommandError(`${path} is a folder or a pipe, not a file`);
+  const descriptor = openSync(path, 'r');
+  const shared = Buffer.allocUnsafe(2 * CHUNK_BYTES);
+  return {
+    path: shownPath,
+    size: fstatSync(descriptor).size,
+    read(from, count) {
+      const buffer = count <= shared.length ? shared : Buffer.allocUnsafe(count);
+      return buffer.subarray(0, readSync(descriptor, buffer, 0, count, from));
+    },
+    close: () => closeSync(descriptor),
+  };
+}
+
+/** Readers make several passes, so a gzip file is first unpacked to a temporary one. That also checks it. */
+export async function withUnpacked<T>(path: string, use: (file: FileBytes) => Promise<T>): Promise<T> {
+  let file = openFile(path);
+  if (signatureOf(file).startsWith('1f8b')) {
+    file.close();
+    const folder = await mkdtemp(join(tmpdir(), 'orrery-import-'));
+    try {
+      const unpacked = join(folder, 'items');
+      await pipeline(createReadStream(path), createGunzip(), createWriteStream(unpacked));
+      file = openFile(unpacked, path);
+    } catch (error) {
+      throw new CommandError(`cannot unpack ${path}: ${messageOf(error)}`);
+    } finally {
+      // The open file stays readable, and leaves nothing behind if the process is killed.
+      await rm(folder, { recursive: true, force: true }).catch(() => undefined);
+    }
+  }
+  return use(file).finally(file.close);
+}

@@ -1,0 +1,137 @@
+/** The CSV of cqlsh's `COPY`: a backslash escapes, a header is optional, and the table types the cells. */
+import { CommandError } from '../terminal.ts';
+import { givenDelimiter, type LayoutOptions } from './csv-layout.ts';
+import type { Cell, CsvRecord, RecordSource } from './csv-records.ts';
+import { type BadRow, type Located, ROW_CHARACTERS_MAX, type TextFile } from './text-file.ts';
+
+/** A column of a Cassandra table. `member` is its name in a row's JSON. */
+export interface CqlColumn {
+  readonly name: string;
+  readonly member: string;
+  readonly type: string;
+}
+
+/** A header is looked for in this many records. */
+const SAMPLE_RECORDS = 50;
+
+/** One line of the file. An empty cell is null, and `""` the empty string. */
+export function cqlRecord(cells: readonly (string | null)[], delimiter: string): string {
+  const textOf = (cell: string) => {
+    const escaped = cell.replace(/["\\]/g, '\\$&');
+    return cell.includes(delimiter) || /^$|["\r\n]|^\s|\s$/.test(cell) ? `"${escaped}"` : escaped;
+  };
+  return `${cells.map((cell) => (cell === null ? '' : textOf(cell))).join(delimiter)}\r\n`;
+}
+
+export function cqlRecords(file: TextFile): RecordSource {
+  function* records(delimiter: string): Generator<CsvRecord> {
+    let open: Located | undefined;
+    for (const { line, text } of file.lines()) {
+      const record = { line: open?.line ?? line, text: (open?.text ?? '') + text };
+      const cells = open && !text.includes('"') ? undefined : cellsOf(record.text, delimiter);
+      open = cells === undefined && record.text.length < ROW_CHARACTERS_MAX ? record : undefined;
+      if (open === undefined && cells?.every((cell) => cell.text.trim() === '') !== true)
+        yield { line: record.line, cells };
+    }
+    if (open !== undefined) yield { line: open.line, cells: undefined };
+  }
+  return { path: file.path, isSheet: false, records };
+}
+
+/** Undefined if a quote is open at the end. Spreadsheets double a quote, and escape no backslash. */
+function cellsOf(record: string, delimiter: string): Cell[] | undefined {
+  const line = record.replace(/\r?\n$|\r$/, '');
+  const cells: Cell[] = [];
+  let [text, isQuoted, isOpen] = ['', false, false];
+  for (let at = 0; at < line.length; at++) {
+    const [character, next] = [line[at], line[at + 1]];
+    const isEscape = character === '\\' && (next === '\\' || next === '"' || next === delimiter);
+    if (isEscape || (isOpen && character === '"' && next === '"')) text += line[++at];
+    else if (character === '"' && isOpen) isOpen = false;
+    else if (character === '"' && !isQuoted && text.trim() === '')
+      [text, isQuoted, isOpen] = ['', true, true];
+    else if (character !== delimiter || isOpen) text += character;
+    else {
+      cells.push({ text, isQuoted });
+      [text, isQuoted] = ['', false];
+    }
+  }
+  return isOpen ? undefined : [...cells, { text, isQuoted }];
+}
+
+function sampleOf(source: RecordSource, delimiter: string): CsvRecord[] {
+  const sample: CsvRecord[] = [];
+  for (const record of source.records(delimiter)) if (sample.push(record) === SAMPLE_RECORDS) break;
+  return sample;
+}
+
+function namesIn({ cells = [] }: CsvRecord): string[] {
+  const names = cells.map(({ text }) => text.trim());
+  return names.slice(0, names.findLastIndex((name) => name !== '') + 1);
+}
+
+/** Each row as JSON, with its cells as strings. @throws CommandError for a column that the table lacks. */
+export function cqlRows(
+  source: RecordSource,
+  table: readonly CqlColumn[],
+  options: LayoutOptions,
+): Iterable<Located | BadRow> {
+  const find = (name: string) =>
+    table.find((one) => one.name === name) ?? table.find((one) => one.name === name.toLowerCase());
+  const isHeader = (record: CsvRecord) => {
+    if (options.headerLine !== undefined) return record.line >= options.headerLine;
+    const names = namesIn(record);
+    const known = new Set(names.flatMap((name) => find(name) ?? []));
+    return known.size * 2 > names.length && known.has(table[0] as CqlColumn);
+  };
+  const given = givenDelimiter(options);
+  const readings = (given === undefined ? [',', ';', '\t', '|'] : [given]).map((delimiter) => {
+    const sample = sampleOf(source, delimiter);
+    const header = sample.find(isHeader);
+    const fitting = sample.filter(
+      ({ cells = [] }) => cells.length === (header?.cells?.length ?? table.length),
+    );
+    return {
+      delimiter,
+      sample,
+      header,
+      score: (header ? namesIn(header).length * SAMPLE_RECORDS : 0) + fitting.length,
+    };
+  });
+  const { delimiter, sample, header } = readings.reduce((best, one) => (one.score > best.score ? one : best));
+  if (header !== undefined && header !== sample[0])
+    options.note(`the header is line ${header.line}, and the lines above are skipped; see --header-line`);
+  const names = options.columns?.split(',').map((name) => name.trim()) ?? (header && namesIn(header));
+  const columns = names?.map((name) => {
+    const column = find(name);
+    if (column !== undefined) return column;
+    throw new CommandError(
+      `the table has no column '${name}', only ${table.map((one) => one.name).join(', ')}`,
+    );
+  });
+  return rowsOf(source.records(delimiter), columns ?? table, header?.line ?? 0);
+}
+
+function* rowsOf(
+  records: Iterable<CsvRecord>,
+  columns: readonly CqlColumn[],
+  headerLine: number,
+): Generator<Located | BadRow> {
+  for (const { line, cells } of records) {
+    if (line <= headerLine) continue;
+    if (cells === undefined) yield { line, problem: 'its quotes do not match' };
+    else if (cells.length < columns.length || cells.slice(columns.length).some(({ text }) => text !== ''))
+      yield {
+        line,
+        problem: `it has ${cells.length} cells for ${columns.map(({ name }) => name).join(', ')}`,
+      };
+    else {
+      const members = columns.map(({ member, type }, at) => {
+        const { text, isQuoted } = cells[at] as Cell;
+        const isText = type === 'text' || type === 'ascii';
+        return [member, isText ? (text === '' && !isQuoted ? null : text) : text.trim() || null];
+      });
+      yield { line, text: JSON.stringify(Object.fromEntries(members)) };
+    }
+  }
+}

@@ -1,0 +1,363 @@
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import fc from 'fast-check';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { connectionTo, orrery, startCopy } from './kit/copy-accounts.ts';
+import { ServerProcess } from './kit/server-process.ts';
+import { keyHeader, SqlClient } from './kit/sql-client.ts';
+
+const folder = await mkdtemp(join(tmpdir(), 'orrery-apis-'));
+const WAIT = { timeout: 30_000, interval: 200 };
+let source: Awaited<ReturnType<typeof startServer>>;
+let target: typeof source;
+
+async function save(name, content) {
+  const path = join(folder, name);
+  await mkdir(dirname(path), { recursive: true });
+  await writeFile(path, content);
+  return path;
+}
+
+async function startServer(...flags) {
+  const server = new ServerProcess(['--ephemeral', '--port', '0', '--regions', 'One', '--json', ...flags]);
+  const { endpoint } = JSON.parse(await server.firstLine());
+  const client = new SqlClient(endpoint);
+  const ask = async (api, place, body) => {
+    const [database, container = ''] = place.split('/');
+    const { status, json } = await client.ask('POST', `/_statements/${api}`, {
+      body: { database, container, ...body },
+    });
+    expect(status, json.message).toBe(200);
+    return json.rows;
+  };
+  const say = (api, place, text, more = {}) => ask(api, place, { text, ...more });
+  const run = (command, ...words) => orrery(command, [...words, '--endpoint', endpoint]);
+  return { server, client, endpoint, ask, say, run };
+}
+
+beforeAll(async () => {
+  await save('seed/seeded/people.container.json', '{"api":"mongo"}');
+  await save('seed/seeded/people.csv.gz', gzipSync('_id,to.city\nObjectId(65a1b2c3d4e5f60718293a4b),Oslo\n'));
+  [source, target] = await Promise.all([
+    startServer('--all-versions-feed', '--seed', join(folder, 'seed')),
+    startServer(),
+  ]);
+});
+
+afterAll(async () => {
+  for (const one of [source, target]) one?.client.close();
+  await Promise.all([source?.server.stop(), target?.server.stop()]);
+  await rm(folder, { recursive: true });
+});
+
+const sides = () => ['--from', connectionTo(source.endpoint), '--to', connectionTo(target.endpoint)];
+const copy = (...flags) => orrery('copy', [...flags, ...sides()]);
+
+async function load(place, name, content, ...flags) {
+  const result = await source.run('import', place, await save(name, content), ...flags);
+  expect(result.code, result.stderr).toBe(0);
+  return result;
+}
+
+const text = fc.string({ unit: 'grapheme', maxLength: 8 });
+const long = fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n).map(String);
+const bytes = fc.uint8Array({ maxLength: 6 }).map((array) => Buffer.from(array));
+const double = fc.double().map((value) => (Object.is(value, -0) ? '-0.0' : String(value)));
+const finite = fc.double({ noNaN: true, noDefaultInfinity: true });
+const iso = fc
+  .date({ min: new Date(0), max: new Date(2 ** 42), noInvalidDate: true })
+  .map((date) => date.toISOString());
+const { bson } = fc.letrec((tie) => ({
+  bson: fc.oneof(
+    { maxDepth: 2 },
+    fc.oneof(text, fc.integer(), fc.boolean(), fc.constantFrom(null, { $minKey: 1 }, { $maxKey: 1 })),
+    long.map(($numberLong) => ({ $numberLong })),
+    fc.oneof(double, fc.integer().map(String)).map(($numberDouble) => ({ $numberDouble })),
+    long.map((digits) => ({ $numberDecimal: `${digits}.50` })),
+    fc
+      .oneof(
+        iso,
+        long.map(($numberLong) => ({ $numberLong })),
+      )
+      .map(($date) => ({ $date })),
+    bytes.map((buffer) => ({ $oid: buffer.toString('hex').padEnd(24, '0') })),
+    bytes.map((buffer) => ({ $binary: { base64: buffer.toString('base64'), subType: '80' } })),
+    fc.nat(1).map((t) => ({ $timestamp: { t, i: 1 } })),
+    fc.constantFrom(
+      { $regularExpression: { pattern: 'a+', options: 'i' } },
+      { $code: 'f()' },
+      { $symbol: 's' },
+    ),
+    fc.array(tie('bson'), { maxLength: 3 }),
+    fc.dictionary(fc.constantFrom('a', 'id', '7', 'x@bson', '~'), tie('bson')),
+  ),
+}));
+const edm = fc.oneof(
+  ...Object.entries({
+    String: text,
+    Int32: fc.integer(),
+    Int64: long,
+    Double: double,
+    DateTime: iso,
+    Guid: fc.uuid(),
+    Boolean: fc.boolean(),
+    Binary: bytes.map((buffer) => buffer.toString('base64')),
+  }).map(([type, values]) => values.map((value) => ({ 'v@odata.type': `Edm.${type}`, v: value }))),
+);
+const quoted = text.map((value) => `'${value.replaceAll("'", "''")}'`);
+const CQL = {
+  text: fc.oneof(quoted, fc.constantFrom("''", "'a\\\"b,\n'")),
+  bigint: long,
+  varint: long.map((digits) => `${digits}123`),
+  decimal: long.map((digits) => `${digits}.50`),
+  double,
+  float: fc.constantFrom('1.1', 'NaN', '-Infinity'),
+  int: fc.constantFrom('7', 'blobAsInt(0x)'),
+  boolean: fc.boolean(),
+  blob: bytes.map((buffer) => `0x${buffer.toString('hex')}`),
+  timestamp: fc.integer(),
+  date: iso.map((value) => `'${value.slice(0, 10)}'`),
+  time: fc.nat(),
+  duration: fc.nat().map((count) => `1mo${count}ns`),
+  uuid: fc.uuid(),
+  inet: fc.oneof(fc.ipV4(), fc.constant('::1')).map((address) => `'${address}'`),
+  'list<double>': double.map((value) => `[${value}, 1]`),
+  'set<text>': quoted.map((value) => `{${value}, '}'}`),
+  'map<time, frozen<list<text>>>': quoted.map((value) => `{5: [${value}], 6: []}`),
+  'tuple<int, text>': quoted.map((value) => `(null, ${value})`),
+  'frozen<place>': quoted.map((value) => `{city: ${value}}`),
+  'vector<float, 2>': fc.constant('[1.5, 2]'),
+};
+const samples = (arbitrary, numRuns = 60) => fc.sample(arbitrary, { numRuns });
+
+/** Exports `place`, imports the file with the flags that export prints, and compares what `view` shows. */
+async function expectReturn(place, view, extension = 'jsonl', ...flags) {
+  const file = join(folder, `${place.replace('/', '-')}.${extension}`);
+  const exported = await source.run('export', place, '--to', file, ...flags);
+  expect(exported.code, exported.stderr).toBe(0);
+  const hint = /import these items with (.*)/.exec(exported.stderr)?.[1] ?? '';
+  const words = (hint.match(/'[^']*'|\S+/g) ?? []).map((word) => word.replace(/^'|'$/g, ''));
+  const other = place + extension.replace('.', '');
+  const imported = await source.run('import', other, file, ...words);
+  expect(imported.code, imported.stderr).toBe(0);
+  const original = await view(place);
+  expect(original.length).toBeGreaterThan(0);
+  expect(await view(other)).toEqual(original);
+  return readFile(file, 'utf8');
+}
+
+const documents = (place) => source.say('mongo', place, '[{"$sort":{"_id":1}}]', { typed: true });
+const entities = async (place) =>
+  (await source.say('table', place, '', { typed: true })).map((row) =>
+    row.replace(/"(odata.etag|Timestamp)":"(\\.|[^"])*",/g, ''),
+  );
+const columns = Object.keys(CQL).map((_, at) => `c${at}`);
+const cells = (place, server = source) =>
+  server.say(
+    'cassandra',
+    place,
+    `SELECT k, n, s, ${columns.map((name, at) => (Object.keys(CQL)[at].includes('<') ? name : `${Object.keys(CQL)[at]}AsBlob(${name})`))}, toJson(c15) FROM ${place.replace('/', '.')}`,
+  );
+
+test('any documents return from JSON, as the MongoDB API shows them', async () => {
+  const all = samples(fc.record({ a: bson, id: bson, ttl: bson })).map((fields, _id) => ({ _id, ...fields }));
+  all.push({ _id: 'a', n: { $numberLong: '9007199254740993' } });
+  await source.say('mongo', 'm/any', JSON.stringify({ insert: 'any', documents: all }));
+  expect(await expectReturn('m/any', documents)).toContain(
+    '{"_id":"a","n":{"$numberLong":"9007199254740993"}}',
+  );
+  // Earlier releases exported the stored form.
+  await expectReturn('m/any', documents, 'json.gz', '--api', 'nosql');
+  const again = await load('m/anyjsonl', 'again.jsonl', '{"n":2,"_id":"a"}\n{"_id":"b"}');
+  expect(again.stdout).toBe('imported 2 items; 1 of them replaced an item with the same id\n');
+  expect(await source.say('mongo', 'm/anyjsonl', '{"_id":"a"}')).toEqual([{ _id: 'a', n: 2 }]);
+  expect(await documents('seeded/people')).toEqual([
+    '{"_id":{"$oid":"65a1b2c3d4e5f60718293a4b"},"to":{"city":"Oslo"}}',
+  ]);
+});
+
+test('any entities return from JSON, and CSV gives entities', async () => {
+  await load('TablesDB/any', 'table.csv', 'PartitionKey,RowKey,owner\neu,01,Ann\n', '--api', 'table');
+  expect(await entities('TablesDB/any')).toEqual(['{"PartitionKey":"eu","RowKey":"01","owner":"Ann"}']);
+  const lines = samples(edm).map((value, at) =>
+    JSON.stringify({ PartitionKey: 'p', RowKey: `${at || ''}`, id: at, ...value }),
+  );
+  await source.say('table', 'TablesDB/any', lines.join('\n'), { write: 'insert' });
+  await expectReturn('TablesDB/any', entities);
+  await expectReturn('TablesDB/any', entities, 'json', '--api', 'nosql');
+});
+
+test('any rows return from JSON, and from the CSV of cqlsh', async () => {
+  const cql = (statement) => source.say('cassandra', 'k', statement);
+  await source.say(
+    'cassandra',
+    '',
+    "CREATE KEYSPACE k WITH replication = {'class':'SimpleStrategy','replication_factor':1}",
+  );
+  await cql('CREATE TYPE place (city text, zip int)');
+  await cql(
+    `CREATE TABLE any (k int, n int, s text static, ${Object.keys(CQL).map((type, at) => `c${at} ${type}`)}, PRIMARY KEY (k, n))`,
+  );
+  for (const [n, values] of samples(fc.tuple(...Object.values(CQL)), 40).entries())
+    await cql(`INSERT INTO any (k, n, ${columns}) VALUES (${n % 4}, ${n}, ${values})`);
+  await cql("UPDATE any SET s = 'shared' WHERE k IN (1, 9)");
+  await expectReturn('k/any', cells);
+  // In CSV, a value of no bytes is null.
+  await cql(`UPDATE any SET c6 = 1 WHERE k IN (0, 1, 2, 3) AND n IN (${[...Array(40).keys()]})`);
+  await expectReturn('k/any', cells, 'csv');
+  await cql('CREATE TABLE hits (page text PRIMARY KEY, n counter)');
+  for (const _ of [1, 2]) await load('k/hits', 'hits.csv', 'n;page\n5;"a;b"\n');
+  expect(await cql('SELECT * FROM hits')).toEqual([{ page: 'a;b', n: 5 }]);
+});
+
+test('any graph returns from JSON, with number types and meta-properties', async () => {
+  const edge =
+    '{"id":"e","label":"knows","outV":"0","inV":"1","properties":{"w":{"value":5,"type":"Int64"}}}';
+  const vertices = samples(
+    fc.record({
+      a: text,
+      b: fc.array(fc.oneof(finite, fc.boolean(), fc.array(text)), { minLength: 1, maxLength: 3 }),
+    }),
+  ).map((properties, id) =>
+    JSON.stringify({ id, label: 'v', properties: { pk: `p${id % 3}`, ...properties } }),
+  );
+  await load(
+    'g/any',
+    'graph.jsonl',
+    [...vertices, edge].join('\n'),
+    '--api',
+    'gremlin',
+    '--partition-key',
+    '/pk',
+  );
+  await source.say(
+    'gremlin',
+    'g/any',
+    "g.V('1').property('n', 1.50m, 'since', 7L).addE('likes').to(V('2')).property('id', 'f')",
+  );
+  const view = (place) =>
+    source.say(
+      'gremlin',
+      place,
+      "g.V().order().by(id).project('v','meta','out').by(valueMap(true)).by(properties('n').valueMap().fold()).by(outE().union(valueMap(true), inV().id()).fold())",
+    );
+  const file = await expectReturn('g/any', view);
+  expect(file).toContain(
+    '"n":{"value":1.5,"type":"BigDecimal:1.50","properties":{"since":{"value":7,"type":"Int64"}}}',
+  );
+  expect((await source.run('export', 'g/anyjsonl')).stdout.split('\n').sort()).toEqual(
+    file.split('\n').sort(),
+  );
+  expect(await source.say('gremlin', 'g/anyjsonl', "g.V('0').out().out().id()")).toEqual(['2']);
+});
+
+test('import stops before it creates a container with a misspelled key', async () => {
+  const file = await save('near.csv', 'id,address.city,customer\nINV/1,Oslo,a\n');
+  for (const [key, near] of [
+    ['/address/city', '/address.city'],
+    ['/Customer', '/customer'],
+  ])
+    expect(await source.run('import', 'near/miss', file, '--partition-key', key)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(`but have ${near};`),
+    });
+  expect((await source.client.ask('GET', '/dbs/near')).status).toBe(404);
+});
+
+test('a copy takes each API whole, goes on past a container, and --verify finds each difference', async () => {
+  await source.say(
+    'mongo',
+    'm',
+    '{"createIndexes":"anyjsonl","indexes":[{"key":{"u":1},"name":"u","unique":true,"sparse":true}]}',
+  );
+  await source.say('cassandra', 'k', 'DELETE FROM any WHERE k = 1 AND n > 20');
+  await source.say(
+    'cassandra',
+    'k',
+    "UPDATE any USING TTL 5000 AND TIMESTAMP 9000000000000000 SET c0 = 'x' WHERE k = 0 AND n = 0",
+  );
+  await target.client.makeContainer('seeded', 'people');
+  const copied = await copy('--json', '--state', join(folder, 'all.json'));
+  expect(copied.stderr).toContain('"event":"bad-container","container":"seeded/people"');
+  expect([copied.code, JSON.parse(copied.stdout)], copied.stderr).toMatchObject([
+    1,
+    { failed: 0, skipped: 1 },
+  ]);
+  expect(await cells('k/any', target)).toEqual(await cells('k/any'));
+  const [cell] = await target.say(
+    'cassandra',
+    'k',
+    'SELECT TTL(c0) AS ttl, WRITETIME(c0) AS at FROM any WHERE k = 0 AND n = 0',
+  );
+  expect(cell).toMatchObject({ at: 9e15, ttl: expect.closeTo(5000, -2) });
+  expect(await target.say('mongo', 'm', '{"listIndexes":"anyjsonl"}')).toMatchObject([
+    {},
+    { name: 'u', unique: true },
+  ]);
+  await target.say(
+    'mongo',
+    'm',
+    '{"update":"anyjsonl","updates":[{"q":{"_id":"a"},"u":{"n":2.0}},{"q":{"_id":"c"},"u":{},"upsert":true}]}',
+  );
+  await target.say('cassandra', 'k', "DELETE FROM hits WHERE page = 'a;b'");
+  const verified = await copy('--verify');
+  expect(verified.code).toBe(1);
+  expect(verified.stdout.trim().split('\n').sort()).toEqual([
+    expect.stringMatching(/^compared \d+ items of \d+ containers: 4 differences$/),
+    'k/hits, item ["a;b"]: the target lacks it',
+    'm/anyjsonl, item ["a"]: it differs in n',
+    'm/anyjsonl, item ["c"]: only the target has it',
+    expect.stringContaining('seeded/people: cannot compare it'),
+  ]);
+});
+
+test('--follow carries expiry times and deletes, also under another partition key', async () => {
+  const docs = '/dbs/live/colls/items/docs';
+  await source.client.ask('POST', '/dbs', { body: { id: 'live' } });
+  await source.client.ask('POST', '/dbs/live/colls', {
+    body: { id: 'items', partitionKey: { paths: ['/pk'] }, defaultTtl: 1000 },
+  });
+  const put = (id, pk, city) =>
+    source.client.ask('POST', docs, {
+      body: { id, pk, city },
+      headers: { ...keyHeader(pk), 'x-ms-documentdb-is-upsert': 'true' },
+    });
+  const old = (await put('old', 'a', 'Oslo')).json;
+  for (const id of ['moves', 'goes']) await put(id, 'a', 'Oslo');
+  await expect.poll(() => Date.now() / 1000 - old._ts, WAIT).toBeGreaterThan(4);
+  const runs = [
+    startCopy(
+      'live',
+      '--follow',
+      '--partition-key',
+      '/city',
+      '--state',
+      join(folder, 'live.json'),
+      ...sides(),
+    ),
+  ];
+  for (const name of ['m/any', 'k/any'])
+    runs.push(startCopy(name, '--follow', '--state', join(folder, `${name[0]}.json`), ...sides()));
+  for (const run of runs) await expect.poll(() => run.stdout + run.stderr, WAIT).toContain('caught up');
+  const items = async () => (await target.client.ask('GET', docs)).json.Documents;
+  const copied = (await items()).find(({ id }) => id === 'old');
+  expect(Math.abs(copied._ts + copied.ttl - (old._ts + 1000))).toBeLessThanOrEqual(2);
+  await put('moves', 'a', 'Rome');
+  await source.client.ask('DELETE', `${docs}/goes`, { headers: keyHeader('a') });
+  await source.say('mongo', 'm', '{"delete":"any","deletes":[{"q":{"_id":"a"},"limit":1}]}');
+  for (const where of ['k = 2', 'k = 3 AND n = 3'])
+    await source.say('cassandra', 'k', `DELETE FROM any WHERE ${where}`);
+  await expect
+    .poll(async () => (await items()).map(({ id, city }) => id + city).sort(), WAIT)
+    .toEqual(['movesRome', 'oldOslo']);
+  await expect.poll(() => target.say('mongo', 'm/any', '{"_id":"a"}'), WAIT).toEqual([]);
+  await expect.poll(() => cells('k/any', target), WAIT).toEqual(await cells('k/any'));
+  expect(await copy('live', '--verify')).toMatchObject({ code: 0 });
+  await put('old', 'b', 'Oslo');
+  await expect
+    .poll(() => runs[0].stderr, WAIT)
+    .toContain('another item has the same id under the new partition key');
+  expect((await items()).find(({ id }) => id === 'old').pk).toBe('a');
+});
