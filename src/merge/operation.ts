@@ -91,7 +91,11 @@ export interface Patch {
   readonly edits: readonly PathEdit[];
 }
 
-/** What other regions need to run an update again; see replay/history.ts. */
+/**
+ * What other regions need to run an update again; see replay/history.ts. An update is *stable* once every
+ * region has it. Until then regions keep it, since a concurrent update may be ordered before it. To keep that
+ * list short, an origin's consecutive updates of the same shape, such as increments, form one *run*.
+ */
 export interface Update {
   readonly program: UpdateProgram;
   /** Orders the item's updates: the write's time, or more if the origin had seen a later time on the item. */

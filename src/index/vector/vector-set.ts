@@ -8,8 +8,9 @@ export type Slot = number;
 /** The elements compared between two yields: a fraction of a millisecond. */
 const ELEMENTS_PER_STEP = 65_536;
 /**
- * A likely bound on a rounding error's extent in one direction, in steps. The errors of the elements are
- * uniform, so this is 2.4 standard deviations. A search goes wrong only if two errors add up to two bounds.
+ * Quantization rounds each element to a multiple of the vector's *step*. This is a likely bound on the
+ * rounding error in one direction, in such steps. The errors of the elements are uniform, so it is 2.4
+ * standard deviations. A search goes wrong only if the errors of two candidates add up to two bounds.
  */
 const LIKELY_STEPS = 0.7;
 
@@ -21,8 +22,8 @@ export interface PreparedQuery {
 }
 
 /**
- * The codes of vectors, and their distances. They only choose a query's candidates: the query computes scores
- * from the items.
+ * The *codes* of vectors, which are their compact encodings, and the distances between them. Those only
+ * choose a query's candidates: the query computes scores from the items.
  *
  * Distances here are only good for ordering: less is nearer, whatever the function.
  */

@@ -43,8 +43,8 @@ export class PreparedParts {
 
   /**
    * Whether this region finishes the parts that `preparer` has prepared. That is the preparer itself, unless
-   * a failover at Strong has fenced its further writes, or a restore has retired it. Then it is the first
-   * region.
+   * a failover at Strong has fenced its further writes, or a restore has retired it. Then the shard's first
+   * region finishes them, which alone has `inheritedOrigins`.
    */
   speaksFor(preparer: Origin): boolean {
     const { origin, inheritedOrigins } = this.#options;
@@ -87,7 +87,7 @@ export class PreparedParts {
     this.wake();
   }
 
-  /** Call it when the partition ends. */
+  /** Lets the waiters test their conditions again: after each change, and when the partition ends. */
   wake(): void {
     for (const wake of this.#waiters) wake();
   }

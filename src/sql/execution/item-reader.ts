@@ -29,7 +29,8 @@ const PASSED_LIKE_EFFORT = 16;
 /** The total size of the items that are cached for a second read: the maximum size of one item. */
 export const KEPT_BYTES_MAX = 2 * 1024 * 1024;
 /**
- * Call sites that no expression uses. A replay may skip a cached read, so the two readers cannot share one.
+ * A deferred evaluation runs again, and finds each finished result by the number of its call site. No
+ * expression has these two numbers. The rerun may skip a cached read, so each reader needs its own.
  */
 const SITE = { touched: -1, tested: -2 };
 const WITH_LONGS = { withLongs: true };

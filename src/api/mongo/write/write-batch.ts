@@ -73,6 +73,7 @@ export class WriteBatch<Result> {
     for (const [position, statement] of this.statements.entries()) {
       if (this.results.has(position)) continue;
       const own = this.isOrdered ? undefined : independenceOf(statement);
+      // Neighbours of one kind with different keys run together. Any other statement waits for those first.
       const joins = own?.kind === kind && !(own?.key !== undefined && keys.has(own.key));
       if (running.length >= (joins ? WRITES_AT_ONCE : 1)) {
         await settleAll(running.splice(0));
