@@ -6,6 +6,7 @@ import {
   MOVE_OPTIONS,
   RANGE_OPTIONS,
   REGION_OPTIONS,
+  REPORT_OPTIONS,
   SHARDS_OPTIONS,
 } from './control-options.ts';
 import { COPY_OPTIONS, DATA_OPTIONS, EXPORT_OPTIONS, IMPORT_OPTIONS, QUERY_OPTIONS } from './data-options.ts';
@@ -77,6 +78,10 @@ export const COMMANDS: readonly Command[] = [
         'orrery fault add KIND …',
         'KIND is cut, isolate, delay, duplicate, reorder, throttle, pause, skew or drift.',
       ],
+      [
+        'orrery fault add request --effect EFFECT …',
+        'Strike --count requests, or a share of them: --probability.',
+      ],
       ['orrery fault remove ID | --all', 'Heal one fault, or all.'],
       [
         'orrery fault kill|start|wipe|collect REGION',
@@ -86,6 +91,13 @@ export const COMMANDS: readonly Command[] = [
     ],
     example: 'orrery fault add delay --from "West US" --to "North Europe" --ms 300',
     options: { ...FAULT_OPTIONS, ...CLIENT_OPTIONS },
+  },
+  {
+    name: 'report',
+    summary: 'Show what the requests so far have cost. Exits with 1 on a regression.',
+    usage: [['orrery report [--budget FILE] [--baseline FILE] [flags]']],
+    example: 'orrery report --format html --baseline main.json',
+    options: REPORT_OPTIONS,
   },
   {
     name: 'query',
