@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { LocalWrites, Transaction } from '../../../src/partition/index.ts';
-import { hasSeed } from '../../../src/resource/index.ts';
+import { hasInitialValue } from '../../../src/resource/index.ts';
 import { runApiWorkload } from '../../kit/api-deployment.ts';
 import { connectMongo } from '../../kit/mongo-client.ts';
 import { seeds } from '../../kit/properties.ts';
@@ -125,7 +125,7 @@ test('finds inserting upserts that are whole writes', async () => {
     return write.call(
       this,
       key,
-      hasSeed(intent.edits) ? { ...intent, edits: undefined, update: undefined } : intent,
+      hasInitialValue(intent.edits) ? { ...intent, edits: undefined, update: undefined } : intent,
     );
   });
   await expect(count(1)).rejects.toThrow('I3');
