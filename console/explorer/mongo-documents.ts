@@ -85,14 +85,18 @@ function killCursor(scope: Scope, continuation: string): void {
   runCommand(scope.reader, scope, command).catch(() => undefined);
 }
 
-export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
-  const name = JSON.stringify(scope.container);
-  const write = async (command: string) => (await runCommand(scope.writer, scope, command)).rows[0]?.n;
+async function shardKeyOf(scope: Scope): Promise<string | undefined> {
   const described = await runCommand(scope.reader, scope, {
     customAction: 'GetCollection',
     collection: scope.container,
   });
-  const [shardKey] = Object.keys(described.rows[0]?.shardKeyDefinition ?? {});
+  return Object.keys(described.rows[0]?.shardKeyDefinition ?? {})[0];
+}
+
+export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
+  const name = JSON.stringify(scope.container);
+  const write = async (command: string) => (await runCommand(scope.writer, scope, command)).rows[0]?.n;
+  const shardKey = await shardKeyOf(scope);
   const keyFields = [...new Set(['_id', shardKey ?? '_id'])];
   const keyIn = (json: string) => {
     const document = parseItem(json);

@@ -2,9 +2,9 @@ import { type PageProps, TabbedPage } from '../ui/tabbed-page.tsx';
 import { Alerts } from './alerts.tsx';
 import { AuditLog } from './audit-log.tsx';
 import { Events } from './events.tsx';
-import { SlowOperations } from './slow-operations.tsx';
 import { Report } from './report.tsx';
 import { RequestFaults } from './request-faults.tsx';
+import { SlowOperations } from './slow-operations.tsx';
 
 export function OperationsPage(account: PageProps) {
   return (

@@ -12,7 +12,8 @@ const POLL_MS = 5000;
 const PAGE_ROWS = 25;
 /** A longer text may break anywhere. */
 const UNBROKEN_LENGTH_MAX = 24;
-const ABOUT = 'The report counts the requests since the start or the last reset. orrery report prints the same.';
+const ABOUT =
+  'The report counts the requests since the start or the last reset. orrery report prints the same.';
 
 function askToReset(): void {
   ask({

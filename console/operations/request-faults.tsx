@@ -10,8 +10,11 @@ import { perform } from '../ui/tasks.tsx';
 
 const POLL_MS = 1000;
 const ANY: Option = ['', 'Any'];
-const APIS = Object.entries(API_NAMES).map(([name, title]): Option => [name === 'sql' ? 'nosql' : name, title]);
-const OPERATIONS = 'read query change-feed write create replace upsert patch delete batch execute commit'.split(' ');
+const APIS = Object.entries(API_NAMES).map(
+  ([name, title]): Option => [name === 'sql' ? 'nosql' : name, title],
+);
+const OPERATIONS =
+  'read query change-feed write create replace upsert patch delete batch execute commit'.split(' ');
 const EFFECTS: Record<string, string> = {
   throttle: 'Throttle (429)',
   'retry-with': 'Retry with (449)',
@@ -37,8 +40,18 @@ function askForRule(regions: readonly string[]): void {
     fields: ({ effect, limit }) => [
       { name: 'api', label: 'API', options: [ANY, ...APIS] },
       { name: 'region', label: 'Region', options: [ANY, ...regions] },
-      { name: 'container', label: 'Container', hint: 'DATABASE/CONTAINER, or empty for any', isOptional: true },
-      { name: 'partitionKey', label: 'Partition key', hint: 'A value, a JSON array, or empty for any', isOptional: true },
+      {
+        name: 'container',
+        label: 'Container',
+        hint: 'DATABASE/CONTAINER, or empty for any',
+        isOptional: true,
+      },
+      {
+        name: 'partitionKey',
+        label: 'Partition key',
+        hint: 'A value, a JSON array, or empty for any',
+        isOptional: true,
+      },
       { name: 'operation', label: 'Operation', options: [ANY, ...OPERATIONS] },
       { name: 'effect', label: 'Effect', options: Object.entries(EFFECTS) },
       { name: 'limit', label: 'Strike', options: Object.entries(LIMITS) },
@@ -66,9 +79,14 @@ function ruleRow({ id, match = {}, effect = '', ms, count, probability = 0, hits
   return [
     <span class="wrapping">{[...Object.values(named), ...key].join(' · ') || 'Any request'}</span>,
     `${EFFECTS[effect]}${ms === undefined ? '' : `, ${formatMs(ms)}`}`,
-    count === undefined ? `${formatNumber(hits)}, at ${share}` : `${formatNumber(hits)} of ${formatNumber(count)}`,
+    count === undefined
+      ? `${formatNumber(hits)}, at ${share}`
+      : `${formatNumber(hits)} of ${formatNumber(count)}`,
     hits === count ? <Badge>Used up</Badge> : <Badge tone="warn">Active</Badge>,
-    <Button label={`Remove ${id}`} onClick={() => perform('Remove the rule', () => manage('DELETE', `faults/${id}`))}>
+    <Button
+      label={`Remove ${id}`}
+      onClick={() => perform('Remove the rule', () => manage('DELETE', `faults/${id}`))}
+    >
       Remove
     </Button>,
   ];
@@ -87,8 +105,15 @@ function Rules({ regions }: { regions: readonly string[] }) {
         {(faults) => {
           const rules = faults.filter(({ kind }) => kind === 'request');
           if (rules.length === 0)
-            return <Empty title="No rules" text="A rule throttles, fails or delays a request, or loses its reply." />;
-          return <Table head={['Requests', 'Effect', 'Struck', 'State', 'Actions']} rows={rules.map(ruleRow)} />;
+            return (
+              <Empty
+                title="No rules"
+                text="A rule throttles, fails or delays a request, or loses its reply."
+              />
+            );
+          return (
+            <Table head={['Requests', 'Effect', 'Struck', 'State', 'Actions']} rows={rules.map(ruleRow)} />
+          );
         }}
       </Loaded>
     </Card>

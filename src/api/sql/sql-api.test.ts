@@ -209,7 +209,8 @@ function resources(): Partial<Resources> {
     createContainer: async (_database, body) => ({ ...CONTAINER, ...body }),
     replaceContainer: async (_path, body) => ({ ...CONTAINER, ...body }),
     deleteContainer: async (path) => void container(path),
-    containerOf: (path) => ({ rid: container(path)._rid, partitions: [{ id: '0' }] }) as never,
+    containerOf: (path) =>
+      ({ rid: container(path)._rid, definition: {}, partitions: [{ id: '0' }] }) as never,
     listPartitionKeyRanges: (path) => [{ ...RANGE, of: container(path).id }],
     usage: () => ({ indexPercent: 100, itemCount: 7, itemBytes: 5000 }),
     listOffers: () => [offer],
@@ -225,6 +226,7 @@ function ridOf(n: number): string {
 }
 
 const ACCOUNT = {
+  databases: {},
   offers: {},
   id: 'orrery',
   multipleWriteRegions: true,
