@@ -131,7 +131,7 @@ test('throttled requests show in the charts, and slow queries with their index',
   await pane.getByText(new RegExp(`^${throttled} of \\d+ requests were throttled`)).waitFor();
   expect(await pane.locator('.badge').textContent()).toBe('Throttled');
   expect(Number.parseFloat(await pane.locator('.figure').first().textContent())).toBeLessThan(100);
-  expect(await page.locator('canvas').count()).toBe(9);
+  expect(await page.locator('canvas').count()).toBe(10);
   expect(await page.locator('main').textContent()).not.toMatch(/promise/i);
   await inspectWidths('load');
 
