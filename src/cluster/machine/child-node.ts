@@ -41,7 +41,13 @@ import type {
   OpenOutcome,
   Supervision,
 } from '../supervision.ts';
-import { ANY_LOOPBACK_PORT, machineNetwork, type NodeLaunch, OPEN_TIMEOUT_MS } from './node-launch.ts';
+import {
+  ANY_LOOPBACK_PORT,
+  DAMAGED_DISK_EXIT,
+  machineNetwork,
+  type NodeLaunch,
+  OPEN_TIMEOUT_MS,
+} from './node-launch.ts';
 
 /** Shards that open together on a full disk compete for the reserve, so a node tries for this long. */
 const SHORT_OF_SPACE_MS = 4_000;
@@ -154,7 +160,7 @@ class ChildNode {
     // After a failed sync or a broken invariant, nothing in this process can be trusted.
     const { region } = this.#launch;
     this.#logger.error(`region ${region} stops: ${stackOf(error)}`, { region });
-    process.exit(1);
+    process.exit(regionDamage(region, error) === undefined ? 1 : DAMAGED_DISK_EXIT);
   };
 
   /** A shard that has been open waits for room as long as it takes. */

@@ -251,8 +251,8 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     if (this.#isClosing) return;
     const { runtime, logger } = this.#options;
     const sinceMs = runtime.monotonicMs() - (this.#restartedAtMs.get(region) ?? Number.NEGATIVE_INFINITY);
-    // A region that ends before it has served has found fault with its own disk.
-    const restarts = this.#serving.has(nodes) && sinceMs >= CRASH_LOOP_MS;
+    // A region that ends before it has served, or because of its disk, would end again.
+    const restarts = this.#serving.has(nodes) && !nodes.hasDamagedDisk && sinceMs >= CRASH_LOOP_MS;
     const next = restarts ? 'restarting it' : 'POST /faults/start starts it again';
     logger.error(`region ${region}: its process ended (${how}); ${next}`);
     this.#inTurn(region, () => this.#bury(region, nodes)).catch(() => undefined);

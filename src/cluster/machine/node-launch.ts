@@ -36,3 +36,6 @@ export const OPEN_TIMEOUT_MS = 600_000;
 export function machineNetwork(runtime: Runtime, secret: string): ServiceNetwork {
   return new ServiceNetwork({ runtime, network: createTcpNetwork(secret), clusterId: 'machine' });
 }
+
+/** The exit code of a node that has found its disk damaged or outdated, which a restart would find again. */
+export const DAMAGED_DISK_EXIT = 3;

@@ -6,6 +6,7 @@ import { reasonOf } from '../cluster-error.ts';
 import type { Member } from '../membership/member.ts';
 import type { Peers } from '../peers.ts';
 import type { Briefing, Listening, ListenOrder, NodeFailure, OpenOutcome } from '../supervision.ts';
+import { DAMAGED_DISK_EXIT } from './node-launch.ts';
 
 export interface RegionNodesOptions {
   readonly runtime: Runtime;
@@ -41,6 +42,8 @@ export class RegionNodes {
   readonly ended: Promise<string>;
   /** Whether the next briefing lets the nodes answer clients. */
   isAdmitted = false;
+  /** Whether a node has ended because of its disk. */
+  hasDamagedDisk = false;
   readonly #options: RegionNodesOptions;
   /** Every process that has not ended, also those that are still opening. */
   readonly #children = new Set<Child>();
@@ -140,7 +143,8 @@ export class RegionNodes {
     assert(!this.#isEnding && !this.#open.has(shard), 'a running region has one node for each shard');
     const { child, outcome } = this.#options.spawn(shard);
     this.#children.add(child);
-    void child.exited.then(() => {
+    void child.exited.then(({ code }) => {
+      this.hasDamagedDisk ||= code === DAMAGED_DISK_EXIT;
       this.#children.delete(child);
       this.#open.delete(shard);
     });
