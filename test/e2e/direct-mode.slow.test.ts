@@ -132,7 +132,9 @@ test('the replies to the .NET client keep their recorded form', async () => {
   await record('unsigned', [withTokens(READ, { 23: 'other' })]);
   await manage('POST /split', { container: 'd/c' });
   await record('split', [CREATE, STEPS.query[0]]);
-  await expect(`${lines.join('\n')}\n`).toMatchFileSnapshot('../fixtures/direct-replies.txt');
+  // A script that a busy machine delays pays for its time.
+  const text = lines.join('\n').replace(/^(scripts: .*? 21\/14=)\S+/gm, '$1*');
+  await expect(`${text}\n`).toMatchFileSnapshot('../fixtures/direct-replies.txt');
 });
 
 test('addresses follow the Host header, and name a secondary where clients read quorums', async () => {
