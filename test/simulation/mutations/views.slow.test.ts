@@ -16,6 +16,8 @@ const withProcedure = (swarm: Swarm): Swarm => ({
 const timed = (swarm: Swarm): Swarm => ({
   ...swarm,
   ...{ account: 'multi', conflicts: 'lastWriter', uniqueValues: 0, defaultTtl: 3, skewMsMax: 50 },
+  // The world may have been drawn for Strong, with clients that rely on their session tokens.
+  level: 'Session',
   withCount: 0,
   skewMs: swarm.skewMs.map(() => 50),
 });
