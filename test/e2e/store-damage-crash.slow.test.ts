@@ -81,9 +81,9 @@ async function startAgain({ server }: Running, signal: string, args: string[]): 
   return start(args);
 }
 
-async function startRegion(running: Running, signal: string): Promise<Running> {
+async function awaitRegion(running: Running, signal: string): Promise<Running> {
   await expect.poll(() => running.server.stderr).toContain(`its process ended (code null, signal ${signal})`);
-  expect((await manage(running.ready, 'POST', '/faults/start', { region: 'A' })).status).toBe(200);
+  await expect.poll(async () => (await manage(running.ready, 'GET', '/readyz')).status).toBe(200);
   return running;
 }
 
@@ -94,7 +94,7 @@ async function awaitWorker(running: Running): Promise<Running> {
 
 describe.runIf(process.platform === 'linux').each([
   ['a server', () => ['start', '--regions=A'], startAgain],
-  ["a region's process", () => ['start', '--regions=A', '--isolation=process'], startRegion],
+  ["a region's process", () => ['start', '--regions=A', '--isolation=process'], awaitRegion],
   ['a worker', () => ['start', '--regions=A', '--workers=2'], awaitWorker],
   ["a cluster's node", initCluster, startAgain],
 ])('%s', (_, prepare, recover) => {

@@ -35,7 +35,10 @@ const DEPLOYMENTS = {
   'single-cluster': { clusterFlags: ['--write=single'], scenarios: ['failover'] },
 };
 /** What `--short` leaves out. Gateway mode shares most of its code with the other languages' suites. */
-const LONG = ['direct processors', 'direct spring', 'gateway search', 'gateway paging', 'gateway changes'];
+const LONG = [
+  ...['processors', 'spring', 'faults'].map((scenario) => `direct ${scenario}`),
+  ...['search', 'paging', 'changes', 'faults'].map((scenario) => `gateway ${scenario}`),
+];
 
 const sources = fileURLToPath(new URL('.', import.meta.url));
 const options = suiteArguments(DEPLOYMENTS);
