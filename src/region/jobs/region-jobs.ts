@@ -1,4 +1,5 @@
 /** A shard's background work: what runs every second, and what follows a change of a container. */
+import { isDeepStrictEqual } from 'node:util';
 import {
   type AccountChange,
   type AccountState,
@@ -85,7 +86,10 @@ export class RegionJobs {
     const { state } = this.#options.directory;
     // The indexer of an older Cassandra table depends on the cluster version and on its keyspace's types.
     const isUpgrade = clusterVersionOf(state) !== clusterVersionOf(previous);
-    const altered = new Set(databases?.put?.map(({ rid }) => rid));
+    const keyspaces = (databases?.put ?? []).filter(
+      ({ rid, model }) => model !== undefined && !isDeepStrictEqual(model, previous.databases[rid]?.model),
+    );
+    const altered = new Set(keyspaces.map(({ rid }) => rid));
     if (isUpgrade || altered.size > 0)
       for (const record of Object.values(state.containers))
         if (
