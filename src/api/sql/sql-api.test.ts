@@ -209,8 +209,7 @@ function resources(): Partial<Resources> {
     createContainer: async (_database, body) => ({ ...CONTAINER, ...body }),
     replaceContainer: async (_path, body) => ({ ...CONTAINER, ...body }),
     deleteContainer: async (path) => void container(path),
-    containerOf: (path) =>
-      ({ rid: container(path)._rid, definition: {}, partitions: [{ id: '0' }] }) as never,
+    containerOf: (at) => ({ rid: container(at)._rid, definition: {}, partitions: [{ id: '0' }] }) as never,
     listPartitionKeyRanges: (path) => [{ ...RANGE, of: container(path).id }],
     usage: () => ({ indexPercent: 100, itemCount: 7, itemBytes: 5000 }),
     listOffers: () => [offer],
