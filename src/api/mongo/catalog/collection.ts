@@ -123,6 +123,7 @@ export class Collection implements Schema {
   readonly timeSeries: TimeSeries | undefined;
   /** For a time series or clustered collection: documents expire this long after the date in `field`. */
   readonly expiry: { readonly field: string; readonly seconds: number } | undefined;
+  #uuid: Binary | undefined;
 
   constructor(path: Namespace, record: ContainerRecord) {
     this.path = path;
@@ -157,7 +158,8 @@ export class Collection implements Schema {
   }
 
   get uuid(): Binary {
-    return new Binary(createHash('md5').update(this.record.rid).digest(), 4);
+    this.#uuid ??= new Binary(createHash('md5').update(this.record.rid).digest(), 4);
+    return this.#uuid;
   }
 
   /** Undefined if the value cannot be a shard key. A missing shard key differs from null. */

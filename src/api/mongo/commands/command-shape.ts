@@ -30,8 +30,9 @@ function fields(shaperOf: (name: string) => Shaper | undefined, scalar = hidden)
   const shape: Shaper = (value) => {
     if (Array.isArray(value)) return `[${listShape(value, shape)}]`;
     if (!isDoc(value)) return scalar(value);
-    const shown = [...value].filter(([name]) => shaperOf(name) !== undefined);
-    return `{${listShape(shown, ([name, inner]) => `${shellName(name)}: ${shaperOf(name)?.(inner)}`)}}`;
+    const shown: string[] = [];
+    for (const name of value.keys()) if (shaperOf(name) !== undefined) shown.push(name);
+    return `{${listShape(shown, (name) => `${shellName(name)}: ${shaperOf(name)?.(value.get(name) as Value)}`)}}`;
   };
   return shape;
 }

@@ -8,10 +8,18 @@ import { collectionOf } from './command-subject.ts';
 const COMMANDS = new Set([
   'cloneCollectionAsCapped',
   'collMod',
+  'compact',
   'convertToCapped',
   'createSearchIndexes',
+  'dbHash',
   'dropSearchIndex',
+  'fsync',
+  'fsyncUnlock',
+  'getClusterParameter',
+  'invalidateUserCache',
   'killOp',
+  'lockInfo',
+  'logRotate',
   'profile',
   'renameCollection',
   'serverStatus',
@@ -25,7 +33,7 @@ const OPTIONS = new Map([
 ]);
 const STAGES = new Set([
   ...['$bucket', '$bucketAuto', '$collStats', '$currentOp', '$graphLookup', '$indexStats'],
-  ...['$listSearchIndexes', '$search', '$vectorSearch'],
+  ...['$listLocalSessions', '$listSearchIndexes', '$search', '$vectorSearch'],
 ]);
 const QUERY_OPERATORS = new Set([
   ...['$text', '$jsonSchema', '$bitsAllSet', '$bitsAnySet', '$bitsAllClear', '$bitsAnyClear', '$center'],
@@ -34,55 +42,67 @@ const QUERY_OPERATORS = new Set([
 const INDEX_TYPES: readonly MaybeValue[] = ['text', '2d', 'cosmosSearch'];
 const INDEX_FIELDS_MAX = 8;
 
-const documentsIn = (value: MaybeValue): Doc[] => (Array.isArray(value) ? value : [value]).filter(isDoc);
-
-function inFilter(filter: MaybeValue): string[] {
-  return documentsIn(filter).flatMap((condition) =>
-    [...condition].flatMap(([name, operand]) => {
-      if (QUERY_OPERATORS.has(name)) return `The operator ${name}`;
-      return ['$eq', '$ne', '$expr'].includes(name) ? [] : inFilter(operand);
-    }),
-  );
+/** The first thing that `inDocument` finds in a document, or in the documents of an array. */
+function firstIn(value: MaybeValue, inDocument: (document: Doc) => string | undefined): string | undefined {
+  if (!Array.isArray(value)) return isDoc(value) ? inDocument(value) : undefined;
+  for (const member of value) {
+    const found = isDoc(member) ? inDocument(member) : undefined;
+    if (found !== undefined) return found;
+  }
+  return undefined;
 }
 
-function inPipeline(stages: MaybeValue): string[] {
-  return documentsIn(stages).flatMap((stage) => {
-    const name = firstName(stage) ?? '';
-    const spec = stage.get(name);
-    if (STAGES.has(name)) return `The stage ${name}`;
-    if (name === '$match') return inFilter(spec);
-    if (!isDoc(spec)) return [];
-    if (name === '$out' && spec.has('timeseries')) return "The option 'timeseries' of $out";
-    if (name === '$lookup' && spec.has('let')) return "The option 'let' of $lookup";
-    if (name === '$facet') return [...spec.values()].flatMap(inPipeline);
-    return name === '$lookup' || name === '$unionWith' ? inPipeline(spec.get('pipeline')) : [];
-  });
+function inFilter(filter: Doc): string | undefined {
+  for (const [name, operand] of filter) {
+    if (QUERY_OPERATORS.has(name)) return `The operator ${name}`;
+    const found =
+      name === '$eq' || name === '$ne' || name === '$expr' ? undefined : firstIn(operand, inFilter);
+    if (found !== undefined) return found;
+  }
+  return undefined;
 }
 
-function inIndex(index: Doc): string[] {
-  const [key = new Map()] = documentsIn(index.get('key'));
-  const types = [...key.values()].filter((type) => INDEX_TYPES.includes(type));
+function inStage(stage: Doc): string | undefined {
+  const name = firstName(stage);
+  const spec = stage.get(name);
+  if (STAGES.has(name)) return `The stage ${name}`;
+  if (name === '$match') return firstIn(spec, inFilter);
+  if (!isDoc(spec)) return undefined;
+  if (name === '$out' && spec.has('timeseries')) return "The option 'timeseries' of $out";
+  if (name === '$lookup' && spec.has('let')) return "The option 'let' of $lookup";
+  if (name === '$facet') return firstIn([...spec.values()].flat(), inStage);
+  return name === '$lookup' || name === '$unionWith' ? firstIn(spec.get('pipeline'), inStage) : undefined;
+}
+
+function inIndex(index: Doc): string | undefined {
+  const given = index.get('key');
+  const key = isDoc(given) ? given : new Map();
+  const type = [...key.values()].find((one) => INDEX_TYPES.includes(one));
+  if (type !== undefined) return `A ${type} index`;
   const options = ['collation', 'wildcardProjection'].filter((option) => index.has(option));
   if (isTruthy(index.get('sparse'))) options.push('sparse');
   if (index.has('partialFilterExpression') && !isTruthy(index.get('unique')))
     options.push('partialFilterExpression but without unique');
   if (key.size > INDEX_FIELDS_MAX) options.push(`more than ${INDEX_FIELDS_MAX} fields`);
-  return [...types.map((type) => `A ${type} index`), ...options.map((option) => `An index with ${option}`)];
+  return options[0] && `An index with ${options[0]}`;
 }
 
-function lackingFeatures(body: Doc): string[] {
-  const name = firstName(body) ?? '';
-  if (COMMANDS.has(name)) return [`The command ${name}`];
-  if (name === 'explain') return documentsIn(body.get(name)).flatMap(lackingFeatures);
-  const options = (OPTIONS.get(name) ?? []).filter((option) => isTruthy(body.get(option)));
-  const statements = documentsIn(body.get('updates') ?? body.get('deletes'));
-  const filters = [body.get('filter'), body.get('query'), ...statements.map((one) => one.get('q'))];
-  return [
-    ...options.map((option) => `The option '${option}' of ${name}`),
-    ...filters.flatMap(inFilter),
-    ...inPipeline(body.get('pipeline')),
-    ...documentsIn(body.get('indexes')).flatMap(inIndex),
-  ];
+const inStatement = (statement: Doc): string | undefined => firstIn(statement.get('q'), inFilter);
+
+/** The first feature of the command that Azure lacks. The cost report runs this for every command. */
+function lackingFeature(body: Doc): string | undefined {
+  const name = firstName(body);
+  if (COMMANDS.has(name)) return `The command ${name}`;
+  if (name === 'explain') return firstIn(body.get(name), lackingFeature);
+  const option = OPTIONS.get(name)?.find((one) => isTruthy(body.get(one)));
+  if (option !== undefined) return `The option '${option}' of ${name}`;
+  return (
+    firstIn(body.get('filter'), inFilter) ??
+    firstIn(body.get('query'), inFilter) ??
+    firstIn(body.get('updates') ?? body.get('deletes'), inStatement) ??
+    firstIn(body.get('pipeline'), inStage) ??
+    firstIn(body.get('indexes'), inIndex)
+  );
 }
 
 /** Call it for a command that only Orrery accepts. Returns whether to refuse it; see `refusesStrictly`. */
@@ -93,7 +113,7 @@ export function isRefusedStrictly(operation: Operation, reason: string): boolean
 
 export function checkStrict(operation: Operation): void {
   if (!runsStrictChecks(operation.services)) return;
-  const [feature] = lackingFeatures(operation.body);
+  const feature = lackingFeature(operation.body);
   if (feature !== undefined && isRefusedStrictly(operation, `${feature} is not supported by Azure`))
     throw new MongoError(
       'CommandNotSupported',

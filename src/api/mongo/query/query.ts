@@ -72,7 +72,8 @@ export class Query {
     const { collection } = this;
     if (collection === undefined) return;
     const paths = collection.shardKey === undefined ? ['_id'] : ['_id', collection.shardKey];
-    const scan = await openIndexScan(this, {});
+    const isWhole = this.options.filter.size === 0 && this.options.hint === undefined;
+    const scan = isWhole ? undefined : await openIndexScan(this, {});
     const pages = scan === undefined ? this.#rows(FIRST_PAGE_ITEMS, {}) : this.#sliced(scan.pages);
     for await (const batch of this.#match(pages, paths))
       yield batch.map((document) => collection.keyOf(document));
