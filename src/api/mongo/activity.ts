@@ -4,6 +4,7 @@ import type { Catalog } from './catalog/catalog.ts';
 import type { Fields } from './fields.ts';
 import { Profiler } from './profiler/profiler.ts';
 import { isCollectionScan, type ReadWork } from './query/read-work.ts';
+import { SessionUses } from './session/session-uses.ts';
 
 /** What is counted of a command. */
 interface Counted extends Fields {
@@ -56,6 +57,7 @@ export class Activity<Operation extends Counted> {
   /** By container rid. */
   readonly usages = new Map<string, CollectionUsage>();
   readonly profiler = new Profiler();
+  readonly sessions = new SessionUses();
   #lastId: number;
 
   /** Regions and nodes start at different ids, so that a `killOp` sent to the wrong one finds nothing. */

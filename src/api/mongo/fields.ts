@@ -1,14 +1,23 @@
 import {
+  Decimal128,
   type Doc,
   isDoc,
   isNumeric,
   isTruthy,
   MongoError,
+  type Numeric,
   toNumber,
   typeName,
   unsupported,
   type Value,
 } from './bson/index.ts';
+
+/** MongoDB truncates a double, and rounds a decimal half to even. */
+function wholeOf(value: Numeric): number {
+  const number = toNumber(value);
+  if (!(value instanceof Decimal128)) return Math.trunc(number);
+  return Math.abs(number % 1) === 0.5 ? 2 * Math.round(number / 2) : Math.round(number);
+}
 
 /** Typed access to the fields of a command or option document. Null counts as missing. */
 export class Fields {
@@ -91,7 +100,7 @@ export class Fields {
   count(field: string): number | undefined {
     const value = this.value(field);
     if (value === undefined) return undefined;
-    const count = isNumeric(value) ? Math.trunc(toNumber(value)) : this.wrongType(field, 'long');
+    const count = isNumeric(value) ? wholeOf(value) : this.wrongType(field, 'long');
     if (count >= 0) return Math.min(count, Number.MAX_SAFE_INTEGER);
     throw new MongoError(51024, `BSON field '${field}' value must be >= 0, actual value '${count}'`);
   }

@@ -15,17 +15,14 @@ import { ClusterClock } from './session/cluster-time.ts';
 import { settleAbandoned } from './session/commit-outcome.ts';
 import { Cursors } from './session/cursors.ts';
 import { Provisionals } from './session/provisionals.ts';
-import { Sessions } from './session/sessions.ts';
+import { SESSION_TIMEOUT_MINUTES, Sessions } from './session/sessions.ts';
 import { AnsweringShards } from './session/snapshot-shards.ts';
 import { SpanForecast } from './session/span-forecast.ts';
 import { runStatement } from './statement.ts';
 import { Scram } from './wire/scram.ts';
 import { Topology } from './wire/topology.ts';
 import { WireConnection } from './wire/wire-connection.ts';
-import { deleteExpired } from './write/ttl-monitor.ts';
-
-/** How often cursors, sessions, transactions and documents are checked for expiry. */
-const EXPIRY_INTERVAL_MS = 2000;
+import { deleteExpired, EXPIRY_INTERVAL_MS } from './write/ttl-monitor.ts';
 
 /** Creates the MongoDB API of one region. */
 export function createMongoApi(context: ApiContext): ConnectionApi {
@@ -103,6 +100,7 @@ function startExpiry(services: Services): Cancel {
   const expire = () => {
     cursors.expire(runtime.nowMs());
     sessions.expire(runtime.nowMs());
+    services.activity.sessions.forgetBefore(runtime.nowMs() - SESSION_TIMEOUT_MINUTES * 60_000);
     services.capped.forgetDropped(services);
     services.activity.forgetDropped(services);
     cancel = runtime.after(EXPIRY_INTERVAL_MS, expire);

@@ -152,6 +152,17 @@ export function checkIdIndex(given: Doc): void {
     );
 }
 
+/** Refuses what MongoDB refuses, and what the stored definitions of earlier releases may have. */
+export function checkNewIndex({ key, spec, weights }: Index): void {
+  if (key.size === 1 && toNumber(key.get('_id')) < 0)
+    throw new MongoError(
+      'BadValue',
+      `The field 'key' for an _id index must be {_id: 1}, but got ${show(key)}`,
+    );
+  if (weights !== undefined && parseCollation(spec.get('collation')) !== undefined)
+    throw cannotCreateIndex("Index type 'text' does not support collation");
+}
+
 /** The interval of a `2d` index's coordinates. */
 export function boundsOf(spec: Doc): { readonly min: number; readonly max: number } {
   const [min, max] = [spec.get('min'), spec.get('max')];

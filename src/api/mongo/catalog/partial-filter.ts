@@ -43,6 +43,8 @@ export function checkPartialFilter(filter: Doc): void {
   for (const [field, condition] of filter) {
     if (isBranching(field, condition)) for (const branch of condition) checkPartialFilter(branch);
     else if (field === '$comment') continue;
+    else if (field === '$expr')
+      throw new MongoError('QueryFeatureNotAllowed', '$expr is not allowed in a partial index');
     else if (field.startsWith('$') || !operatorsOf(condition).every(isAllowed))
       throw cannotCreateIndex(`Expression not supported in partial index: ${field}: ${show(condition)}`);
   }

@@ -1,5 +1,5 @@
 /** `aggregate`, and the first stages that report on the server instead of reading documents. */
-import { DateTime, type Doc, doc, firstName, MongoError, unsupported } from '../bson/index.ts';
+import { DateTime, type Doc, doc, firstName, MongoError } from '../bson/index.ts';
 import { nameOf } from '../catalog/collection.ts';
 import { openChangeStream } from '../change-stream/change-stream.ts';
 import { Fields } from '../fields.ts';
@@ -17,6 +17,7 @@ import { storageStats } from './diagnostics.ts';
 import { explainCommand } from './explain.ts';
 import { currentOperations, latencyStats, queryExecStats, usagesOf } from './operations.ts';
 import { readCommand } from './reads.ts';
+import { localSessions } from './sessions.ts';
 
 async function aggregate(operation: Operation): Promise<Doc> {
   operation.flag('allowDiskUse');
@@ -48,6 +49,9 @@ async function resultsOf(operation: Operation, hasCollection: boolean, stages: D
     return sourceOf(
       runPipeline(rest, batchesOf(report), pipelineContext(operation, operation.contextFor(undefined))),
     );
+  // MongoDB reports a stage that `$facet` may not hold before it misses the collection.
+  if (!hasCollection && first.has('$facet'))
+    runPipeline([first], batchesOf([]), pipelineContext(operation, operation.contextFor(undefined)));
   if (!hasCollection && !first.has('$documents'))
     throw new MongoError(
       'InvalidNamespace',
@@ -62,7 +66,8 @@ async function resultsOf(operation: Operation, hasCollection: boolean, stages: D
 
 async function reportOf(operation: Operation, stage: Doc): Promise<Doc[] | undefined> {
   const { services } = operation;
-  if (stage.has('$listLocalSessions')) throw unsupported('$listLocalSessions');
+  const sessions = new Fields('aggregate', stage).nested('$listLocalSessions');
+  if (sessions !== undefined) return localSessions(operation, sessions);
   if (stage.has('$currentOp')) return currentOperations(services);
   if (stage.has('$indexStats')) return indexStats(operation, services.catalog.require(operation.namespace));
   const searchIndexes = new Fields('aggregate', stage).nested('$listSearchIndexes');

@@ -3,6 +3,7 @@ import { uniqueViolationOf } from '../../../engine/index.ts';
 import {
   type Doc,
   doc,
+  encodeDocument,
   expandCollation,
   fail,
   firstName,
@@ -124,15 +125,16 @@ async function drop({ services: { catalog }, namespace }: Operation): Promise<Do
 
 async function dropDatabase({ services, database }: Operation): Promise<Doc> {
   await services.catalog.dropDatabase(database);
-  return doc({ dropped: database });
+  return doc({});
 }
 
-/** Applies the `filter` and `nameOnly` of a list command. */
+/** Applies the `nameOnly` and `filter` of a list command. The filter sees only the fields of the reply. */
 function listed(operation: Operation, entries: Doc[]): Doc[] {
   const matcher = compileFilter(operation.document('filter') ?? new Map(), operation.contextFor(undefined));
-  const matching = entries.filter((entry) => matcher.test(entry));
-  if (!operation.flag('nameOnly')) return matching;
-  return matching.map((entry) => doc({ name: entry.get('name'), type: entry.get('type') }));
+  const shown = operation.flag('nameOnly')
+    ? entries.map((entry) => doc({ name: entry.get('name'), type: entry.get('type') }))
+    : entries;
+  return shown.filter((entry) => matcher.test(entry));
 }
 
 function entryOf({ name, options: stored, uuid, view, timeSeries }: Collection): Doc {
@@ -143,10 +145,32 @@ function entryOf({ name, options: stored, uuid, view, timeSeries }: Collection):
   return doc({ name, type: 'collection', options, info: { readOnly: false, uuid }, idIndex });
 }
 
+/** A `Collection` never changes, and frameworks list all of them after each test. */
+const keptEntries = new WeakMap<Collection, Doc>();
+const encodedEntries = new WeakMap<Doc, Buffer>();
+
+function keptEntryOf(collection: Collection): Doc {
+  const kept = keptEntries.get(collection);
+  if (kept !== undefined) return kept;
+  const entry = entryOf(collection);
+  keptEntries.set(collection, entry);
+  encodedEntries.set(entry, encodeDocument(entry));
+  return entry;
+}
+
+/** The collections that the filter may match. Drivers ask for one by name to get its options. */
+function candidatesOf(operation: Operation): Collection[] {
+  const { database, services } = operation;
+  const name = operation.document('filter')?.get('name');
+  if (typeof name !== 'string') return services.catalog.listAll(database);
+  const named = services.catalog.findAny({ database, container: name });
+  return named === undefined ? [] : [named];
+}
+
 function listCollections(operation: Operation): Promise<Doc> {
-  const { catalog, cursors } = operation.services;
-  const entries = catalog.listAll(operation.database).map(entryOf);
-  return cursors.open(operation, '$cmd.listCollections', sourceOf([listed(operation, entries)]));
+  const entries = listed(operation, candidatesOf(operation).map(keptEntryOf));
+  const encode = (entry: Doc) => encodedEntries.get(entry) ?? encodeDocument(entry);
+  return operation.services.cursors.open(operation, '$cmd.listCollections', sourceOf([entries], encode));
 }
 
 async function listDatabases(operation: Operation): Promise<Doc> {

@@ -1,28 +1,14 @@
 /** The commands with which shells and tools inspect a server. */
-import {
-  bsonSize,
-  type Doc,
-  doc,
-  fromItemText,
-  isTruthy,
-  type Literal,
-  MongoError,
-  valueAtPath,
-} from '../bson/index.ts';
+import { bsonSize, type Doc, doc, fromItemText, type Literal } from '../bson/index.ts';
 import { type Collection, nameOf } from '../catalog/collection.ts';
 import type { Command, Commands, Operation } from '../operation.ts';
 import { indexSizes, sampleOf } from '../query/index-sizes.ts';
 import { wholeCollection } from '../query/query.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
-import { SCRAM_DIGESTS } from '../wire/scram.ts';
+import { bucketStats } from './time-series-buckets.ts';
 
 /** The MongoDB version whose behaviour the API follows. */
 export const VERSION = '7.0.0';
-
-const PARAMETERS = doc({
-  featureCompatibilityVersion: { version: '7.0' },
-  authenticationMechanisms: [...SCRAM_DIGESTS.keys()],
-});
 
 type StorageStats = Record<string, Literal> & {
   count: number;
@@ -71,6 +57,7 @@ export async function storageStats(
     capped: collection.cap !== undefined,
     max: collection.cap && (collection.options.get('max') ?? 0),
     maxSize: collection.cap && Math.floor(collection.cap.bytes / scaleFactor),
+    timeseries: collection.timeSeries && bucketStats(collection, count, avgObjSize),
     sharded,
     scaleFactor,
   };
@@ -113,16 +100,8 @@ async function dbStats(operation: Operation): Promise<Doc> {
   });
 }
 
-function getParameter({ body }: Operation): Doc {
-  const selector = body.get('getParameter');
-  const isAll = selector === '*' || isTruthy(valueAtPath(selector, ['allParameters']));
-  const found = [...PARAMETERS].filter(([name]) => isAll || body.has(name));
-  if (found.length === 0) throw new MongoError('InvalidOptions', 'no option found to get');
-  return new Map(found);
-}
-
 function getLog(operation: Operation): Doc {
-  if (operation.string('getLog') === undefined) operation.wrongType('getLog', 'string');
+  if (operation.string('getLog') === undefined) operation.missing('getLog');
   return doc({ totalLinesWritten: 0, log: [] });
 }
 
@@ -158,7 +137,6 @@ export const DIAGNOSTIC_COMMANDS: Commands = {
   collstats: COLL_STATS,
   dbStats: DB_STATS,
   dbstats: DB_STATS,
-  getParameter: { access: 'read', fields: 'any', run: getParameter },
   planCacheClear: onPlanCache(() => doc({})),
   planCacheClearFilters: onPlanCache(() => doc({})),
   planCacheListFilters: onPlanCache(() => doc({ filters: [] })),

@@ -33,7 +33,9 @@ import { EXPLAIN_COMMANDS } from './explain.ts';
 import { CUSTOM_ACTIONS, EXTENSION_COMMANDS } from './extensions.ts';
 import { HANDSHAKE_COMMANDS, primaryRegion } from './handshake.ts';
 import { INDEX_COMMANDS } from './indexes.ts';
+import { MAINTENANCE_COMMANDS } from './maintenance.ts';
 import { OPERATION_COMMANDS } from './operations.ts';
+import { PARAMETER_COMMANDS } from './parameters.ts';
 import { whileParked } from './parked-wait.ts';
 import { RANGE_COMMANDS } from './ranges.ts';
 import { READ_COMMANDS } from './reads.ts';
@@ -57,7 +59,9 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map(
     EXTENSION_COMMANDS,
     HANDSHAKE_COMMANDS,
     INDEX_COMMANDS,
+    MAINTENANCE_COMMANDS,
     OPERATION_COMMANDS,
+    PARAMETER_COMMANDS,
     PROFILE_COMMANDS,
     READ_COMMANDS,
     RENAME_COMMANDS,
@@ -72,11 +76,10 @@ const ACTIONS: ReadonlyMap<string, Command> = new Map(Object.entries(CUSTOM_ACTI
 
 /** Commands of MongoDB that this server lacks. */
 const UNSUPPORTED = new Set([
-  ...['applyOps', 'compact', 'createRole', 'createUser'],
-  ...['dbHash', 'dropRole', 'dropUser', 'fsync', 'mapReduce', 'reIndex', 'shutdown'],
-  ...['replSetReconfig', 'replSetStepDown', 'reshardCollection', 'setParameter', 'updateRole', 'updateUser'],
-  ...['compactStructuredEncryptionData', 'dropConnections', 'fsyncUnlock', 'getClusterParameter', 'lockInfo'],
-  ...['invalidateUserCache', 'logRotate', 'setDefaultRWConcern', 'setUserWriteBlockMode'],
+  ...['applyOps', 'compactStructuredEncryptionData', 'createRole', 'createUser', 'dropConnections'],
+  ...['dropRole', 'dropUser', 'mapReduce', 'planCacheSetFilter', 'reIndex', 'replSetReconfig'],
+  ...['replSetStepDown', 'reshardCollection', 'setClusterParameter', 'setDefaultRWConcern', 'setParameter'],
+  ...['setUserWriteBlockMode', 'shutdown', 'updateRole', 'updateUser'],
 ]);
 
 const GENERIC_FIELDS = new Set([
@@ -104,6 +107,8 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
     // may see.
     if (access === 'open') services.activity.counters.command++;
     else opid = services.activity.begin(operation, access === 'write');
+    if (opid !== 0 || (body.has('lsid') && isSignedIn(services, client)))
+      services.activity.sessions.note(body.get('lsid'), startedMs);
     const reply = await execute(operation);
     chargeComputation(operation);
     const spreading = access === 'open' ? undefined : services.nodes.spreadCatalog();

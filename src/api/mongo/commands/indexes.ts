@@ -1,10 +1,11 @@
 /** Creating, changing, listing and dropping indexes. */
 import { clusterVersionOf, servingRegions } from '../../../account/index.ts';
 import { sleep } from '../../../runtime/index.ts';
-import { type Doc, doc, keyOf, MongoError, show, unsupported, type Value } from '../bson/index.ts';
+import { type Doc, doc, fail, keyOf, MongoError, show, unsupported, type Value } from '../bson/index.ts';
 import { DEFAULT_SCHEMA, type Namespace } from '../catalog/collection.ts';
 import {
   checkIdIndex,
+  checkNewIndex,
   findIndex,
   GEO_OPTIONS,
   ID_INDEX,
@@ -75,6 +76,7 @@ function requestedIndex(operation: Operation, given: Doc): Index {
   if (keyOf(given.get('key') ?? null) === keyOf(ID_INDEX.key))
     refuseIfStrict(operation, () => checkIdIndex(given));
   const index = parseIndex(operation.flag('ignoreUnknownIndexOptions') ? withKnownOptions(given) : given);
+  refuseIfStrict(operation, () => checkNewIndex(index));
   if (isSearchIndex(index))
     throw new MongoError('CannotCreateIndex', 'Use createSearchIndexes for this index');
   if (clusterVersionOf(operation.services.engine.account) >= 2) return index;
@@ -195,7 +197,12 @@ async function dropIndexes(operation: Operation): Promise<Doc> {
 function listIndexes(operation: Operation): Promise<Doc> {
   const { catalog, cursors } = operation.services;
   const collection = catalog.require(operation.namespace);
-  return cursors.open(operation, collection.name, sourceOf([listedIndexes(collection)]));
+  // An index that is being built is listed as a finished one, so it has no build to name.
+  const isWrapped = operation.flag('includeIndexBuildInfo');
+  if (operation.flag('includeBuildUUIDs') && isWrapped)
+    fail('InvalidOptions', 'The includeBuildUUIDs flag and includeIndexBuildInfo flag cannot both be set');
+  const specs = listedIndexes(collection).map((spec) => (isWrapped ? doc({ spec }) : spec));
+  return cursors.open(operation, collection.name, sourceOf([specs]));
 }
 
 export const INDEX_COMMANDS: Commands = {
@@ -205,5 +212,9 @@ export const INDEX_COMMANDS: Commands = {
     run: createIndexes,
   },
   dropIndexes: { access: 'write', fields: ['index'], run: dropIndexes },
-  listIndexes: { access: 'read', fields: ['cursor'], run: listIndexes },
+  listIndexes: {
+    access: 'read',
+    fields: ['cursor', 'includeBuildUUIDs', 'includeIndexBuildInfo'],
+    run: listIndexes,
+  },
 };

@@ -1,5 +1,7 @@
 /** Commands on sessions, transactions and cursors. */
-import { Binary, type Doc, doc, isNumeric, toNumber } from '../bson/index.ts';
+import { createHash } from 'node:crypto';
+import { Binary, DateTime, type Doc, doc, fail, isDoc, isNumeric, toNumber } from '../bson/index.ts';
+import { Fields } from '../fields.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { SESSION_TIMEOUT_MINUTES } from '../session/sessions.ts';
 
@@ -10,8 +12,34 @@ function startSession({ services }: Operation): Doc {
 
 function endSessions(operation: Operation): Doc {
   const { name, services } = operation;
-  services.sessions.end(name === 'killAllSessions' ? undefined : (operation.documents(name) ?? []));
+  const lsids = name === 'killAllSessions' ? undefined : documentsIn(operation, name);
+  services.sessions.end(lsids);
+  services.activity.sessions.end(lsids);
   return doc({});
+}
+
+/** As in MongoDB, a null in a list of sessions or users counts as absent. */
+function documentsIn(fields: Fields, name: string): Doc[] {
+  const given = (fields.array(name) ?? []).filter((one) => one !== null);
+  return given.every(isDoc) ? given : fields.wrongType(name, 'array of objects');
+}
+
+/** The results of `$listLocalSessions`. All sessions belong to one user, which has the account's name. */
+export function localSessions({ services: { activity, engine } }: Operation, options: Fields): Doc[] {
+  const users = documentsIn(options.allow(['allUsers', 'users']), 'users').map((given) => {
+    const one = new Fields(`${options.name}.users`, given).allow(['user', 'db']);
+    return `${one.string('user') ?? one.missing('user')}@${one.string('db') ?? one.missing('db')}`;
+  });
+  if (options.flag('allUsers') && users.length > 0)
+    fail(12, '$listLocalSessions may not specify both allUsers and users');
+  const name = `${engine.account.id}@admin`;
+  if (users.length > 0 && !users.includes(name)) return [];
+  const uid = new Binary(createHash('sha256').update(name).digest(), 0);
+  return activity.sessions
+    .list()
+    .map(({ id, lastUseMs }) =>
+      doc({ _id: { id, uid }, lastUse: new DateTime(Math.floor(lastUseMs)), user: { name } }),
+    );
 }
 
 async function endTransaction(operation: Operation): Promise<Doc> {

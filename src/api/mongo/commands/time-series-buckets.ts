@@ -48,6 +48,15 @@ export function bucketCommandOf(operation: Operation): Command['run'] | undefine
   };
 }
 
+/** The `timeseries` section of `collStats`, for a collection of `count` documents. */
+export function bucketStats({ path, name }: Collection, count: number, avgObjSize: number): Doc {
+  return doc({
+    bucketsNs: `${path.database}.${PREFIX}${name}`,
+    bucketCount: count,
+    avgBucketSize: avgObjSize,
+  });
+}
+
 function bucketsOf(operation: Operation, collection: Collection, series: TimeSeries): Batches {
   operation.refuse(['sort', 'projection', 'tailable']);
   const filter = operation.document('filter') ?? operation.document('query') ?? new Map();

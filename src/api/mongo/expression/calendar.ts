@@ -61,7 +61,8 @@ function inRange(ms: number): number {
 export function instantOf(value: MaybeValue): number {
   if (value instanceof DateTime) return value.ms;
   if (value instanceof Timestamp) return value.t * 1000;
-  if (value instanceof ObjectId) return Number.parseInt(value.hex.slice(0, 8), 16) * 1000;
+  // MongoDB reads the seconds of an ObjectId as a signed number.
+  if (value instanceof ObjectId) return (Number.parseInt(value.hex.slice(0, 8), 16) | 0) * 1000;
   return fail(16006, `can't convert from BSON type ${typeName(value)} to Date`);
 }
 

@@ -70,6 +70,8 @@ export function compileExpression(spec: MaybeValue, context: Context, current?: 
   };
 }
 
+export const isOperatorName = (name: string): boolean => Object.hasOwn(OPERATORS, name) || REFUSED.has(name);
+
 /** Compiles a `let` option into a function that gives all variables, those of the context included. */
 export function compileLet(spec: MaybeValue, context: Context): (root: Doc) => Doc {
   const variables = [...needDoc(spec ?? doc(), 'let', 14)].map(

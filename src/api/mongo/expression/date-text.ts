@@ -48,8 +48,12 @@ export function checkFormat(format: string, isForParsing: boolean): string {
 
 const padded = (number: number, digits: number): string => `${Math.trunc(number)}`.padStart(digits, '0');
 
+const refuseYear = (): never =>
+  fail(18537, 'Could not convert date to string: the year is outside 0 to 9999');
+
 /** Writes an instant in a checked format. */
 export function formatDate(ms: number, format: string, zone: Zone): string {
+  if (Number.isNaN(new Date(ms).getTime())) refuseYear();
   const wall = wallOf(ms, zone);
   const minutes = Math.trunc((wall.getTime() - ms) / 60_000);
   return format.replace(/%(.)/g, (_, letter: string) => {
@@ -63,8 +67,7 @@ export function formatDate(ms: number, format: string, zone: Zone): string {
     const specifier = SPECIFIERS[letter];
     if (specifier === undefined) return letter;
     const number = DATE_PARTS[specifier[0]](wall);
-    if (number < 0 || number > 9999)
-      fail(18537, 'Could not convert date to string: the year is outside 0 to 9999');
+    if (number < 0 || number > 9999) refuseYear();
     return padded(number, specifier[1]);
   });
 }
@@ -172,7 +175,14 @@ function readDate(text: string, format: string): Reading | undefined {
 }
 
 function readUsualDate(text: string): Reading | undefined {
-  const plain = RESPELLINGS.reduce((rest, [form, usual]) => rest.replace(form, usual), text.trim());
+  const trimmed = text.replaceAll('\0', ' ').trim();
+  // ISO 8601 gives a sign to a year outside 0 to 9999.
+  const [signedYear] = /^[+-]\d{4,6}(?=-\d\d-\d\d)/.exec(trimmed) ?? [];
+  if (signedYear !== undefined) {
+    const reading = readUsualDate(`0000${trimmed.slice(signedYear.length)}`);
+    return reading && { ...reading, year: Number(signedYear) };
+  }
+  const plain = RESPELLINGS.reduce((rest, [form, usual]) => rest.replace(form, usual), trimmed);
   for (const format of USUAL_FORMATS) {
     const reading = readDate(plain, format);
     if (reading === undefined) continue;

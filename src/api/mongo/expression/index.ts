@@ -22,7 +22,7 @@ export {
 } from './arithmetic.ts';
 export { childOf, compileElementOrder, sliceOf } from './array-operators.ts';
 export { addUnits, UTC, unitOf } from './calendar.ts';
-export { compileExpression, compileLet, evaluateLet } from './compile-expression.ts';
+export { compileExpression, compileLet, evaluateLet, isOperatorName } from './compile-expression.ts';
 export {
   type Cell,
   type Context,

@@ -6,6 +6,7 @@ import {
   type Doc,
   type FieldSelection,
   fail,
+  firstName,
   isDoc,
   isNumeric,
   isTruthy,
@@ -20,6 +21,7 @@ import {
   compileExpression,
   entryOf,
   fieldPath,
+  isOperatorName,
   needDoc,
   needString,
   optionsOf,
@@ -84,9 +86,11 @@ class ProjectionBuilder {
         fail(31395, 'positional projection can only be used with inclusion');
       this.#positional = fieldPath(path.slice(0, -2));
       this.leaf(path.slice(0, -2), true);
-    } else if (reshape) this.#tree.insert(fieldPath(path), { reshape });
-    else if (condition !== undefined) {
-      if (path.includes('.')) fail(31275, 'Cannot use $elemMatch projection on a nested field.');
+    } else if (reshape) {
+      if (this.#positional?.join('.') === path) fail(28667, `Cannot use both '.$' and $slice on ${path}`);
+      this.#tree.insert(fieldPath(path), { reshape });
+    } else if (condition !== undefined) {
+      if (fieldPath(path).length > 1) fail(31275, 'Cannot use $elemMatch projection on a nested field.');
       const test = compileElementTest(needDoc(condition, '$elemMatch', 31274), this.#context);
       this.#isInclusion ??= true;
       this.#tree.insert(fieldPath(path), (root) => {
@@ -102,6 +106,9 @@ class ProjectionBuilder {
   leaf(path: string, value: Value): void {
     if (isDoc(value) && value.size === 0)
       fail(51270, `An empty sub-projection is not a valid value: ${path}`);
+    const name = isDoc(value) && value.size === 1 ? firstName(value) : '';
+    if (name.startsWith('$') && !isOperatorName(name))
+      fail(31325, `Unknown expression ${name} in the projection of ${path}`);
     const isFlag = typeof value === 'boolean' || isNumeric(value);
     const isIncluded = !isFlag || isTruthy(value);
     if (isFlag && path === '_id') {

@@ -9,7 +9,7 @@ import type { CursorSource } from './cursor-source.ts';
 
 const FIRST_BATCH_DEFAULT = 101;
 const AWAIT_MS_DEFAULT = 1000;
-const IDLE_MS_MAX = 10 * 60_000;
+export const IDLE_MS_MAX = 10 * 60_000;
 /** With `noCursorTimeout`, a cursor lives as long as an idle session. */
 const PINNED_IDLE_MS_MAX = 30 * 60_000;
 const CURSORS_MAX = 10_000;

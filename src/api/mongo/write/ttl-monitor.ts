@@ -11,6 +11,9 @@ import { Operation, type Services } from '../operation.ts';
 import { queryOf } from '../query/query.ts';
 import { writeMatches } from './matches.ts';
 
+/** How often cursors, sessions, transactions and documents are checked for expiry. */
+export const EXPIRY_INTERVAL_MS = 2000;
+
 interface Expiry {
   readonly field: string;
   readonly seconds: number;

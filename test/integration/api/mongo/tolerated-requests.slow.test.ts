@@ -7,6 +7,7 @@ const session = { lsid: { id: 1 }, txnNumber: 1, autocommit: false, startTransac
 const REQUESTS = [
   [197, { createIndexes: 'c', indexes: [{ ...idIndex, background: true }] }],
   [197, { createIndexes: 'c', indexes: [{ ...idIndex, unique: true }] }],
+  [2, { createIndexes: 'c', indexes: [{ key: { _id: -1 }, name: 'down' }] }],
   [2, { create: 'c', idIndex: { ...idIndex, key: { a: 1 } } }],
   [2, { create: 'c', idIndex: { ...idIndex, collation: { locale: 'fr' } } }],
   [197, { create: 'c', idIndex: { ...idIndex, unique: true } }],

@@ -20,7 +20,8 @@ test('a date is read in the forms of logs, mail and ISO 8601', async () => {
     ],
     '2024-01-31T00:00:00Z': ['2024-W05-3', '2024W053', '2024.031', '2024-Jan-31', '1/31/24', '31 Jan 24'],
     '2024-01-03T12:05:28Z': ['Wed Jan  3 12:05:28 UTC 2024'],
-    '2024-01-01T00:00:00Z': ['January 2024', '2024-W01'],
+    '2024-01-01T00:00:00Z': ['January 2024', '2024-W01', '2024-01-01T00:00:00Z\0', '+2024-01-01'],
+    '-000001-01-01T00:00:00Z': ['-0001-01-01T00:00:00Z'],
   };
   for (const [date, texts] of Object.entries(forms))
     for (const text of texts)
@@ -28,7 +29,27 @@ test('a date is read in the forms of logs, mail and ISO 8601', async () => {
   await fails(evaluate({ $toDate: '31/Jan/2024' }), 241);
 });
 
+test('the time of an ObjectId is signed', async () => {
+  expect(await evaluate({ $toLong: { $toDate: { $oid: 'f'.repeat(24) } } })).toBe(-1000);
+});
+
 test.each([
+  [31325, { aggregate: 'c', pipeline: [{ $project: { a: { $exists: '$a' } } }], cursor: {} }],
+  [40600, { aggregate: 1, pipeline: [{ $facet: { a: [{ $listLocalSessions: {} }] } }], cursor: {} }],
+  [15998, { find: 'c', projection: { 'a..b': { $elemMatch: { $gt: 0 } } } }],
+  [28667, { find: 'c', filter: { a: 1 }, projection: { 'a.$': 1, a: { $slice: 1 } } }],
+  [18537, { find: 'c', projection: { a: { $dateToString: { date: { $toDate: 9e18 } } } } }],
+  [
+    224,
+    { createIndexes: 'c', indexes: [{ key: { a: 1 }, name: 'a', partialFilterExpression: { $expr: 1 } }] },
+  ],
+])('the code is %i for %j', async (code, command) => {
+  await insert([{ a: [1] }]);
+  await fails(run(command), code);
+});
+
+test.each([
+  ['^\\Q\\\\E.*\\\\Q\\E', '\\x\\Q', ['\\x\\Q']],
   ['(*UCP)\\w+', 'été', ['été']],
   ['(*UTF)(*UCP)\\d', 'a٣', ['٣']],
   ['(*UCP)\\bt.', 'éta tb', ['tb']],
