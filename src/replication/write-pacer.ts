@@ -8,6 +8,8 @@ const LAG_MS = 2_000;
 const BACKLOG_MIN = 32;
 /** A region that has confirmed nothing for this long is down, cut off or stuck. Slowing would not help it. */
 const SILENCE_MS = 2_000;
+/** The same for one partition while the region confirms others. An overloaded region serves them in turn. */
+const PARTITION_SILENCE_MS = 10_000;
 /** New writes admitted for each one that a lagging region confirms. The share falls as its lag grows. */
 const SHARE = { max: 0.9, min: 0.5 };
 
@@ -36,6 +38,8 @@ export class WritePacer {
   readonly #runtime: Pick<Runtime, 'after' | 'monotonicMs'>;
   readonly #waitMsMax: number;
   readonly #lanes = new Map<PartitionNumber, Lane>();
+  /** When each region last confirmed a write of any partition. Kept up only while there are lanes. */
+  readonly #heardAtMs = new Map<Origin, number>();
   /** How many writes have had to wait. */
   delayed = 0;
 
@@ -46,6 +50,7 @@ export class WritePacer {
 
   confirmed(partition: PartitionNumber, origin: Origin, { count, lagMs, backlog }: Confirmation): void {
     const isBehind = lagMs > LAG_MS && backlog >= BACKLOG_MIN;
+    if (isBehind || this.#lanes.size > 0) this.#heardAtMs.set(origin, this.#runtime.monotonicMs());
     if (!isBehind && !this.#lanes.has(partition)) return;
     const lane: Lane = this.#lanes.get(partition) ?? { behind: new Map(), waiting: new Set() };
     this.#lanes.set(partition, lane);
@@ -87,8 +92,10 @@ export class WritePacer {
 
   #release(partition: PartitionNumber, lane: Lane): void {
     const nowMs = this.#runtime.monotonicMs();
-    for (const [origin, { heardAtMs }] of lane.behind)
-      if (nowMs - heardAtMs > SILENCE_MS) lane.behind.delete(origin);
+    for (const [origin, { heardAtMs }] of lane.behind) {
+      const isSilent = nowMs - (this.#heardAtMs.get(origin) ?? heardAtMs) > SILENCE_MS;
+      if (isSilent || nowMs - heardAtMs > PARTITION_SILENCE_MS) lane.behind.delete(origin);
+    }
     for (const goOn of lane.waiting) {
       if (!takeCredit(lane)) return;
       goOn();

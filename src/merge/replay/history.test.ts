@@ -126,6 +126,18 @@ test('while a region is away, two others count in constant state, and the latest
   expect(isSettled(a.state)).toBe(true);
 });
 
+test('while a region is away, large assignments keep only a few steps', () => {
+  const [world, a, b] = worldWith({ text: '' });
+  const textAt = (at) => String(at).padEnd(12_000, '.');
+  repeat(40, (at) => {
+    const [writer, reader] = at % 2 === 0 ? [a, b] : [b, a];
+    writer.patch([set('/text', textAt(at))]);
+    reader.pull(writer);
+  });
+  expect(a.state.history.steps.length).toBeLessThanOrEqual(6);
+  expectEverywhere(world, { text: textAt(39) });
+});
+
 test('increments survive while one region still merges by path', () => {
   const [world, a, b] = worldWith({ n: 0 });
   b.isOld = true;

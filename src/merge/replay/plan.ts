@@ -28,8 +28,16 @@ import {
 } from './history.ts';
 import { changedPaths, hashOfValue } from './value-changes.ts';
 
-/** Below both limits, every update is a step of its own and is ordered exactly by its turn. */
-const RUNS_FROM = { steps: 128, bytes: 1 << 20 };
+/**
+ * Until a history reaches one of these sizes, every update is a step of its own and is ordered exactly by its
+ * turn. Each flush of the item writes all steps, so large steps form runs sooner. Otherwise a lagging region
+ * would make each write many times as costly, and so fall further behind.
+ */
+const RUNS_FROM = [
+  { steps: 128, bytes: 0 },
+  { steps: 4, bytes: 32 << 10 },
+  { steps: 1, bytes: 1 << 20 },
+];
 const RUNS_MAX = 4096;
 
 /** A write that its origin is about to log. */
@@ -52,7 +60,7 @@ export function planUpdate(
 ): Update {
   const { time, state, shown } = write;
   const steps = state.history?.steps ?? [];
-  const isLong = steps.length >= RUNS_FROM.steps || bytesOfSteps(steps) >= RUNS_FROM.bytes;
+  const isLong = RUNS_FROM.some((from) => steps.length >= from.steps && bytesOfSteps(steps) >= from.bytes);
   const turn = Math.max(time, (state.history?.lastTurn ?? 0) + 1, (visiblePut(state)?.time ?? 0) + 1);
   const role = given ?? roleOf(write, program, isLong);
   const isContinuation = role.kind === 'run' && role.first !== write.dot.n;

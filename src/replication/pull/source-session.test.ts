@@ -123,6 +123,22 @@ function dotsOf(frame: Uint8Array): string[] {
   );
 }
 
+test('a small window does not slow the source down over entries that the puller does not want', () => {
+  const { table, session, hear, hello, subscribe } = open();
+  for (let n = 1; n <= 500; n++) table.append(1, 3, n, 12_000);
+  table.append(1, 2, 1);
+  hear(hello);
+  subscribe(1);
+  let reads = 0;
+  for (let read = session.nextRead(); read !== undefined; read = session.nextRead(), reads++) {
+    const from = read.fromLsn - 1;
+    session.completeRead(read, table.logs.get(1).slice(from, from + Math.ceil(read.bytesMax / 12_000)), 0);
+  }
+  session.flush(0);
+  expect(session.entriesSent).toBe(1);
+  expect(reads).toBeLessThan(15);
+});
+
 describe('handshake', () => {
   test('a member is welcomed', () => {
     const { session, hear, hello } = open();

@@ -61,6 +61,8 @@ interface Subscription {
   readonly known: VersionVector;
   /** The next LSN to read; undefined until the partition is open here. */
   nextLsn: Lsn | undefined;
+  /** The bytes of the entries just before `nextLsn` that the puller did not need. */
+  skippedBytes: number;
 }
 
 /**
@@ -206,7 +208,7 @@ export class SourceSession {
       this.#send({ kind: 'known', rows: [{ partition, vector: had }] });
       throw new ProtocolError('the pulling region has lost writes that it had confirmed');
     }
-    this.#subscriptions.set(partition, { sent: vector.clone(), known, nextLsn: undefined });
+    this.#subscriptions.set(partition, { sent: vector.clone(), known, nextLsn: undefined, skippedBytes: 0 });
     this.markOpened(partition);
   }
 
@@ -316,10 +318,12 @@ export class SourceSession {
     for (const number of room > 0 ? this.#dirty : this.#starved) {
       if (this.postponed.has(number)) continue;
       const partition = this.#options.table.get(number);
-      const fromLsn = this.#subscriptions.get(number)?.nextLsn;
+      const { nextLsn: fromLsn, skippedBytes = 0 } = this.#subscriptions.get(number) ?? {};
       if (partition !== undefined && fromLsn !== undefined && fromLsn <= partition.tail()) {
         const bytes = this.#starved.has(number) ? STARVED_BYTES : Math.max(READ_BYTES_MIN, room);
-        return { partition, fromLsn, bytesMax: Math.min(READ_BYTES_MAX, bytes) };
+        // Skipped entries take no room, so reads double while they skip. A read takes a turn of the event
+        // loop, and under load small reads would pass fewer entries than the writers add.
+        return { partition, fromLsn, bytesMax: Math.min(READ_BYTES_MAX, bytes + skippedBytes) };
       }
       this.#dirty.delete(number);
       this.#starved.delete(number);
@@ -343,7 +347,9 @@ export class SourceSession {
       if (!isStarved && this.#window.room - this.#sectionBytes <= 0) break;
       done++;
       const dot = peekDot(bytes);
-      if (!this.#wants.has(dot.origin) || subscription.sent.covers(dot)) continue;
+      const isSkipped = !this.#wants.has(dot.origin) || subscription.sent.covers(dot);
+      subscription.skippedBytes = isSkipped ? subscription.skippedBytes + bytes.length : 0;
+      if (isSkipped) continue;
       subscription.sent.advance(dot.origin, dot.n);
       if (dot.origin === self.origin) told = dot.n;
       this.#starved.delete(number);

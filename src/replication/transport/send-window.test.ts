@@ -42,9 +42,16 @@ describe('the limit', () => {
     const window = new SendWindow();
     const go = exchange(window);
     go(30, 5);
-    go(20, 3_000);
+    go(11, 3_000);
     expect(window.room + window.unreleasedBytes).toBe(2 * 1024);
     expect(window.frameBytes).toBe(512);
+  });
+
+  test('grows again if releases are as slow at its minimum as they were before', () => {
+    const go = exchange(new SendWindow());
+    go(30, 5);
+    go(12, 3_000);
+    expect(go(20, 3_000)).toBeGreaterThanOrEqual(WINDOW_BYTES_MAX);
   });
 
   test('is halved only once for all frames that were in flight', () => {

@@ -13,6 +13,8 @@ const FRAME_BYTES_MAX = 256 * 1024;
  * still get through quickly. It grows by the bytes that are released promptly, and halves when a release
  * takes a second longer than twice the fastest one. A slow link releases frames one by one. A busy puller
  * releases them together, and catches up only with larger batches, so it may take longer and still be prompt.
+ * A release that is slow even at the smallest limit was not delayed by a queue, but by a busy process or a
+ * longer route. Its delay then counts as the fastest, so that the limit can grow again.
  */
 export class SendWindow {
   #limit = LIMIT_BYTES_INITIAL;
@@ -77,6 +79,7 @@ export class SendWindow {
     if (delayMs <= 2 * this.#delayMsMin + (isTogether ? 750 : 100)) {
       this.#limit = Math.max(this.#limit, Math.min(WINDOW_BYTES_MAX, this.#limit + bytes));
     } else if (delayMs > 2 * this.#delayMsMin + 1_000 && this.#released > this.#halvedAt) {
+      if (this.#limit === WINDOW_BYTES_MIN) this.#delayMsMin = delayMs;
       this.#limit = Math.max(WINDOW_BYTES_MIN, this.#limit >> 1);
       this.#halvedAt = this.#sent;
     }
