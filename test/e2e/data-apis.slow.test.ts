@@ -1,9 +1,11 @@
+import { once } from 'node:events';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { createServer, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { connectionTo, orrery, startCopy } from './kit/copy-accounts.ts';
 import { ServerProcess } from './kit/server-process.ts';
 import { keyHeader, SqlClient } from './kit/sql-client.ts';
@@ -41,7 +43,7 @@ beforeAll(async () => {
   await save('seed/seeded/people.container.json', '{"api":"mongo"}');
   await save('seed/seeded/people.csv.gz', gzipSync('_id,to.city\nObjectId(65a1b2c3d4e5f60718293a4b),Oslo\n'));
   [source, target] = await Promise.all([
-    startServer('--all-versions-feed', '--seed', join(folder, 'seed')),
+    startServer('--all-versions-feed', '--accept-any-token', '--seed', join(folder, 'seed')),
     startServer(),
   ]);
 });
@@ -181,6 +183,12 @@ test('any documents return from JSON, as the MongoDB API shows them', async () =
 test('any entities return from JSON, and CSV gives entities', async () => {
   await load('TablesDB/any', 'table.csv', 'PartitionKey,RowKey,owner\neu,01,Ann\n', '--api', 'table');
   expect(await entities('TablesDB/any')).toEqual(['{"PartitionKey":"eu","RowKey":"01","owner":"Ann"}']);
+  await load(
+    'TablesDB/times',
+    'times.csv',
+    'PartitionKey,RowKey,t,t@type\np,r,2024-03-05 10:00:00+0100,DateTime\n',
+  );
+  expect((await entities('TablesDB/times'))[0]).toContain('"t":"2024-03-05T09:00:00.0000000Z"');
   const lines = samples(edm).map((value, at) =>
     JSON.stringify({ PartitionKey: 'p', RowKey: `${at || ''}`, id: at, ...value }),
   );
@@ -360,4 +368,109 @@ test('--follow carries expiry times and deletes, also under another partition ke
     .poll(() => runs[0].stderr, WAIT)
     .toContain('another item has the same id under the new partition key');
   expect((await items()).find(({ id }) => id === 'old').pk).toBe('a');
+});
+
+test('the stored forms of earlier releases find their API without flags', async () => {
+  const stored = await save(
+    'stored.jsonl',
+    '{"id":"65a1b2c3d4e5f60718293a4b","_id":"65a1b2c3d4e5f60718293a4b","_id@bson":"oid"}',
+  );
+  expect(await target.run('import', 'old/documents', stored)).toMatchObject({
+    code: 0,
+    stderr: 'orrery: created old/documents for the MongoDB API\n',
+  });
+  expect(await target.say('mongo', 'old/documents', '{}')).toEqual([
+    { _id: { $oid: '65a1b2c3d4e5f60718293a4b' } },
+  ]);
+});
+
+test('--follow adds what a schema gains, and names what it does not carry', async () => {
+  const cql = (statement, server = source) => server.say('cassandra', 'grow', statement);
+  const mongo = (command, server = source) => server.say('mongo', 'grows', JSON.stringify(command));
+  await source.ask('cassandra', 'grow', { items: 'create' });
+  await cql('CREATE TYPE place (city text)');
+  await cql('CREATE TABLE t (k int PRIMARY KEY, old int, at frozen<place>)');
+  await cql('INSERT INTO t (k, old) VALUES (1, 1)');
+  const settings = '{"options":{"collation":{"locale":"fr"}}}';
+  const definition = { settings, partitionKey: 'k', throughput: { throughput: 1200 } };
+  await source.ask('mongo', 'grows/c', { items: 'create', definition });
+  const runs = ['grow', 'grows'].map((name) =>
+    startCopy(name, '--follow', '--state', join(folder, `${name}.json`), ...sides()),
+  );
+  for (const run of runs) await expect.poll(() => run.stdout + run.stderr, WAIT).toContain('caught up');
+  expect(await mongo({ customAction: 'GetCollection', collection: 'c' }, target)).toMatchObject([
+    { provisionedThroughput: 1200, shardKeyDefinition: { k: 'Hash' } },
+  ]);
+  expect(runs.map(({ stderr }) => stderr).join()).not.toMatch(/target/);
+
+  await mongo({ createIndexes: 'c', indexes: [{ key: { n: 1 }, name: 'n' }] });
+  await mongo({ collMod: 'c', validator: { n: { $type: 'int' } } });
+  for (const change of ['TYPE place ADD zip int', 'TABLE t ADD more int', 'TABLE t DROP old'])
+    await cql(`ALTER ${change}`);
+  await cql("UPDATE t SET more = 2, at = {city: 'Oslo', zip: 3} WHERE k = 1");
+  await expect
+    .poll(() => cql('SELECT * FROM t', target), WAIT)
+    .toEqual([{ k: 1, old: 1, more: 2, at: { city: 'Oslo', zip: 3 } }]);
+  await cql('TRUNCATE t');
+  await expect.poll(() => runs[0].stderr, WAIT).toMatch(/grow\/t was (truncated|deleted)/);
+  expect(runs[0].stderr).toContain('grow/t: only the target has the column old');
+  expect(runs[0].stderr).not.toContain('Undefined column');
+  await expect.poll(() => runs[1].stderr, WAIT).toContain('grows/c: the target differs in the options');
+  expect(await mongo({ listIndexes: 'c' }, target)).toContainEqual(expect.objectContaining({ name: 'n' }));
+});
+
+/** Stands before the source as an account that takes only Entra tokens, and has partition merge on. */
+async function startEntraAccount(isValid) {
+  const server = createServer((incoming, outgoing) => {
+    const { method, url, headers } = incoming;
+    const refuse = (status, message) => outgoing.writeHead(status).end(JSON.stringify({ message }));
+    const token = /^type=aad&ver=1.0&sig=(.*)/.exec(decodeURIComponent(headers.authorization))?.[1];
+    if (token === undefined) return refuse(401, 'Local Authorization is disabled.');
+    if (!isValid(token)) return refuse(401, 'The token has expired.');
+    if ((Number(headers['x-ms-cosmos-sdk-supportedcapabilities']) & 1) === 0)
+      return refuse(400, 'The client must support merges.');
+    if (/offers|sprocs/.test(url)) return refuse(403, 'The roles cover only items.');
+    const forward = (reply) => reply.pipe(outgoing.writeHead(reply.statusCode, reply.headers));
+    incoming.pipe(request(new URL(url, source.endpoint), { method, headers }, forward));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close().closeAllConnections());
+  return `http://127.0.0.1:${server.address().port}`;
+}
+
+test('a copy reads an Entra-only account with merges on, and takes up a renewed token', async () => {
+  const valid = new Set(['first']);
+  const used = new Set();
+  const endpoint = await startEntraAccount((token) => used.add(token) && valid.has(token));
+  const docs = '/dbs/entra/colls/items/docs';
+  await source.client.makeContainer('entra', 'items');
+  await source.client.create(docs, 'a');
+  const flags = (from) => [
+    'entra',
+    '--from',
+    from,
+    '--to',
+    connectionTo(target.endpoint),
+    '--state',
+    join(folder, 'entra.json'),
+  ];
+  expect(await orrery('copy', flags(connectionTo(endpoint)))).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('Local Authorization is disabled.'),
+  });
+  const file = await save('token', 'first\n');
+  const run = startCopy(...flags(`AccountEndpoint=${endpoint};AccessTokenFile=${file}`), '--follow');
+  await expect.poll(() => run.stdout + run.stderr, WAIT).toContain('caught up: copied 1 item');
+  expect(run.stderr).toMatch(/does not tell the throughput.*scripts of .* are not copied/s);
+  valid.add('second');
+  await save('token', 'second');
+  await expect.poll(() => used.has('second'), WAIT).toBe(true);
+  valid.delete('first');
+  await source.client.create(docs, 'b');
+  await expect.poll(async () => (await target.client.read(docs, 'b')).status, WAIT).toBe(200);
+  const verified = await orrery('copy', [
+    ...flags(`AccountEndpoint=${endpoint};AccessToken=second`).slice(0, -2),
+    '--verify',
+  ]);
+  expect(verified).toMatchObject({ code: 0, stdout: 'compared 2 items of 1 container: 0 differences\n' });
 });

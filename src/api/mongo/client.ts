@@ -1,8 +1,11 @@
+import type { Throughput } from '../../resource/index.ts';
 import type { ApiKey } from '../protocol/index.ts';
 import type { ScramChallenge } from './wire/scram.ts';
 
 /** The state of one connection. */
 export interface Client {
+  /** Set by a copy: the throughput of a collection that its `create` makes, which has no field for one. */
+  readonly throughput?: Throughput | undefined;
   readonly id: number;
   readonly host: string;
   readonly peer: string;

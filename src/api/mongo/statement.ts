@@ -1,4 +1,5 @@
 /** Statements in Extended JSON: a filter, a pipeline or a command document. */
+import type { Throughput } from '../../resource/index.ts';
 import {
   runTransfer,
   type Statement,
@@ -32,7 +33,7 @@ export async function runStatement(services: Services, statement: Statement): Pr
   const show = statement.isTyped ? toTypedText : toExtendedJson;
   try {
     if (statement.isStored) return { rows: [show(fromItemText(statement.text))], charge: 0 };
-    const run: RunCommand = (command) => runInDatabase(services, statement, command);
+    const run: RunCommand = (command, throughput) => runInDatabase(services, statement, command, throughput);
     if (transfer)
       return await runTransfer(
         services.engine,
@@ -59,12 +60,18 @@ export async function runStatement(services: Services, statement: Statement): Pr
   }
 }
 
-async function runInDatabase(services: Services, statement: Statement, command: Doc): ReturnType<RunCommand> {
+async function runInDatabase(
+  services: Services,
+  statement: Statement,
+  command: Doc,
+  throughput: Throughput | undefined,
+): ReturnType<RunCommand> {
   const body = command
     .set('$db', statement.database || 'admin')
     .set('$readPreference', doc({ mode: 'nearest' }));
   const client: Client = {
     isVouchedFor: true,
+    throughput,
     id: 0,
     host: 'localhost',
     peer: '',

@@ -32,8 +32,11 @@ import { collectionNameOf } from './catalog/namespace.ts';
 import { Fields } from './fields.ts';
 import type { Services } from './operation.ts';
 
-/** Runs a command in the statement's database. */
-export type RunCommand = (command: Doc) => Promise<{ readonly reply: Fields; readonly charge: number }>;
+/** Runs a command in the statement's database. A collection that `create` makes gets the throughput. */
+export type RunCommand = (
+  command: Doc,
+  throughput?: Throughput,
+) => Promise<{ readonly reply: Fields; readonly charge: number }>;
 
 interface Row {
   readonly document: Doc;
@@ -65,8 +68,8 @@ export class DocumentTransfer implements ItemTransfer {
     throw new StatementError(`${database}/${container} is not a MongoDB collection.`);
   }
 
-  async #run(command: Record<string, Literal>): Promise<Fields> {
-    const { reply, charge } = await this.#runCommand(doc(command));
+  async #run(command: Record<string, Literal>, throughput?: Throughput): Promise<Fields> {
+    const { reply, charge } = await this.#runCommand(doc(command), throughput);
     this.charge += charge;
     return reply;
   }
@@ -79,6 +82,13 @@ export class DocumentTransfer implements ItemTransfer {
       keyFields: [...new Set(['_id', shardKey?.split('.')[0] ?? '_id'])],
       partitionKey: shardKey ?? null,
       settings: toFileText(doc({ options, indexes: specs })),
+      parts: [
+        ['options', toFileText(doc({ create: this.#name, ...Object.fromEntries(options) }))],
+        ...specs.map((spec) => [
+          `index ${spec.get('name')}`,
+          toFileText(doc({ createIndexes: this.#name, indexes: [spec] })),
+        ]),
+      ],
     };
   }
 
@@ -99,7 +109,7 @@ export class DocumentTransfer implements ItemTransfer {
       await this.#run({ customAction: 'CreateCollection', collection, shardKey, indexes, ...rate });
       return;
     }
-    await this.#run({ create: collection, ...Object.fromEntries(options) });
+    await this.#run({ create: collection, ...Object.fromEntries(options) }, throughput);
     if (shardKey !== undefined)
       await this.#run({ shardCollection: `${database}.${collection}`, key: new Map([[shardKey, 'hashed']]) });
     if (indexes.length > 0 && !options.has('viewOn')) await this.#run({ createIndexes: collection, indexes });

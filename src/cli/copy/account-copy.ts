@@ -21,7 +21,9 @@ import {
   type Resource,
   type Sides,
 } from './definitions.ts';
+import { SchemaCopy } from './schema-copy.ts';
 import { checkAccounts, checkListed, listScope, type Scope } from './scope.ts';
+import type { ContainerState } from './state-file.ts';
 
 export interface CopyOptions {
   /** The paths of the target's partition key, if they are not the source's. */
@@ -46,12 +48,18 @@ interface Running {
   readonly link: string;
   readonly sourceRid: string;
   readonly targetRid: string;
+  readonly schema: SchemaCopy | undefined;
+  /** Of the source's definition, when it was last compared with the target's. */
+  etag: unknown;
 }
 
 const POLL_MS = 1000;
 const SCAN_MS = 5000;
 /** Scripts take three requests for each container, and the service limits such requests. */
 const SCRIPTS_MS = 60_000;
+const DELETED = 'was deleted in the source; it stays in the target';
+const EMPTIED =
+  'was truncated or recreated in the source; its earlier items stay in the target, and --verify lists them';
 
 export class AccountCopy {
   readonly #context: CopyContext;
@@ -122,7 +130,7 @@ export class AccountCopy {
       if (!(error instanceof Refusal)) throw error;
       const { status, text } = await this.#context.source.demand({ method: 'GET', path: link }, 404);
       if (status !== 404 && JSON.parse(text)._rid === sourceRid) this.#skip(name, error);
-      else this.#forget(name);
+      else this.#forget(name, status === 404 ? DELETED : EMPTIED);
       return true;
     }
   }
@@ -141,10 +149,10 @@ export class AccountCopy {
     return work().catch((error: unknown) => this.#skip(name, error));
   }
 
-  #forget(name: string): void {
+  #forget(name: string, reason = DELETED): void {
     this.#running.delete(name);
     this.#context.stateFile.containers.delete(name);
-    this.#sides.note(`${name} was deleted in the source; it stays in the target`);
+    this.#sides.note(`${name} ${reason}`);
   }
 
   /** Starts a copy of each container that has none. */
@@ -194,45 +202,71 @@ export class AccountCopy {
     const saved = stateFile.containers.get(name);
     if (saved && running?.sourceRid === source._rid && running.targetRid === existing?._rid) {
       saved.pair = pairOf(source, existing);
-      return;
+      return this.#followDefinition(running, name, source, existing);
     }
     const ownApi = await apiAt(this.#context.source, link);
     if (ownApi !== undefined && this.#options.partitionKey !== undefined)
       throw new Refusal(400, `--partition-key applies only to NoSQL, not to the ${API_NAMES[ownApi]} API`);
     // Gremlin reads a graph's items as they are stored, here as in Azure.
     const api = ownApi === 'gremlin' ? undefined : ownApi;
-    const target = await this.#prepare(pair, api);
+    let target = await this.#prepare(pair, api);
     const resumed = existing !== undefined && saved?.pair === pairOf(source, existing) ? saved : undefined;
+    if (existing !== undefined && saved !== undefined && !saved.pair.startsWith(`${source._rid} `))
+      note(`${name} ${EMPTIED}`);
     if (resumed === undefined && saved !== undefined)
       note(`${name} was replaced on one side, so its copy starts again`);
     else if (resumed !== undefined && !this.#skipped.has(name))
       note(`resuming ${name} from ${stateFile.path}`);
     report.scripts += await copyScripts(this.#sides, link);
     report.expect(resumed === undefined ? await countItems(this.#context.source, link) : undefined);
-    const state = resumed ?? {
+    const state: ContainerState = resumed ?? {
       pair: pairOf(source, target),
       positions: [{ min: '', max: 'FF' }],
       refused: [],
+      ...(saved?.parts && { parts: saved.parts }),
     };
     stateFile.containers.set(name, state);
     const place = { database, container: source.id };
+    const through = api && new ApiContainer(this.#context.target, api, place);
+    const schema =
+      through &&
+      new SchemaCopy({
+        source: new ApiContainer(this.#context.source, through.api, place),
+        target: through,
+        state,
+        note: (message) => note(`${name}: ${message}`),
+      });
+    if (schema !== undefined) {
+      await schema.refresh();
+      target = await readResource(this.#context.target, link);
+      state.pair = pairOf(source, target);
+    }
     const copy = new ContainerCopy(this.#context, {
       ...{ name, link, state },
       definition: parsePartitionKeyDefinition(Object(target.partitionKey)),
       sourceDefinition: parsePartitionKeyDefinition(Object(source.partitionKey)),
       isRekeyed: !hasSameKey(source, target),
-      through: api && {
-        container: new ApiContainer(this.#context.target, api, place),
-        fields: {
-          stored: true,
-          definition: await new ApiContainer(this.#context.source, api, place).describe(),
-        },
-      },
+      through: through && schema && { container: through, fields: schema.fields },
+      rowSchema: api === 'cassandra' ? schema : undefined,
       lifetimes: this.#lifetimesOf(pair, target, api),
       // A Cassandra row carries its own tombstones.
       followsDeletes: api !== 'cassandra' && (this.#options.isContinued || state.deletes !== undefined),
     });
-    this.#running.set(name, { copy, link, sourceRid: source._rid, targetRid: target._rid });
+    const rids = { sourceRid: source._rid, targetRid: target._rid };
+    // A table's policies are those of its container.
+    const followed = api === 'table' ? undefined : schema;
+    this.#running.set(name, { copy, link, ...rids, schema: followed, etag: source._etag });
+  }
+
+  /** Carries or names what has changed in the definition of a container that is being copied. */
+  async #followDefinition(running: Running, name: string, source: Resource, target: Resource): Promise<void> {
+    if (running.schema !== undefined) return running.schema.refresh();
+    const differing = running.etag === source._etag ? [] : differences(source, target);
+    running.etag = source._etag;
+    if (differing.length > 0)
+      this.#sides.note(
+        `${name} was redefined in the source; the target keeps its own ${differing.join(', ')}`,
+      );
   }
 
   /** Resolves to the target's container. */
@@ -265,7 +299,7 @@ export class AccountCopy {
     }
     await createInApiLike(sides, api, { database, container: source.id });
     if (api === 'table') await copyPolicies(sides, link, source);
-    return JSON.parse((await sides.target.demand({ method: 'GET', path: link })).text);
+    return readResource(sides.target, link);
   }
 
   #lifetimesOf(
@@ -284,9 +318,16 @@ export class AccountCopy {
       this.#sides.note(`in ${name}, the time to live of an item starts again when it is copied`);
       return undefined;
     }
-    this.#sides.note(`in ${name}, an item that expires gets the seconds that it has left as its ttl`);
+    // The other APIs keep that time beside the item, so their next write restores the full time to live.
+    const lasts =
+      api === undefined ? ', which later writes keep unless they change it; see --restart-ttl' : '';
+    this.#sides.note(`in ${name}, an item that expires gets the seconds that it has left as its ttl${lasts}`);
     return { source: from, target: to, name: api === 'mongo' ? '~ttl' : 'ttl' };
   }
+}
+
+async function readResource(client: SqlClient, link: string): Promise<Resource> {
+  return JSON.parse((await client.demand({ method: 'GET', path: link })).text);
 }
 
 /** Identifies a source and a target container. Rids are not enough: a new Orrery account reuses them. */

@@ -17,6 +17,7 @@ import { type ItemWrite, PageReader } from './feed-page.ts';
 import { cutAtRanges, type Outcome, PAGE_ITEMS, pageHeaders, TURN_MS } from './feed-position.ts';
 import { Rekeying } from './rekeying.ts';
 import type { CopyReport } from './report.ts';
+import type { SchemaCopy } from './schema-copy.ts';
 import type { ContainerState, Position, RefusedItem, StateFile } from './state-file.ts';
 import { TargetItems } from './target-items.ts';
 
@@ -42,6 +43,8 @@ export interface ContainerPlan {
   readonly isRekeyed: boolean;
   /** Unless the container is for NoSQL or Gremlin. */
   readonly through: WriterOptions<Write>['through'];
+  /** Of a Cassandra table. It is read after each page, so that it knows every column of the page's rows. */
+  readonly rowSchema: SchemaCopy | undefined;
   /** Undefined if the items keep their `ttl`. */
   readonly lifetimes: Lifetimes | undefined;
   readonly followsDeletes: boolean;
@@ -160,8 +163,9 @@ export class ContainerCopy {
   }
 
   /** `response` brought the items, and its date is the source's time. */
-  #write(items: readonly ItemWrite[], response: SqlResponse): Promise<void> {
-    const { lifetimes } = this.#plan;
+  async #write(items: readonly ItemWrite[], response: SqlResponse): Promise<void> {
+    const { lifetimes, rowSchema } = this.#plan;
+    if (rowSchema !== undefined && items.length > 0) await rowSchema.refresh();
     const nowMs = Date.parse(response.headers.date ?? '') || Date.now();
     const writes = lifetimes ? items.map((item) => withExpiry(item, lifetimes, nowMs)) : items;
     return (this.#rekeying ?? this.#writer).write(writes);

@@ -118,11 +118,15 @@ export async function createDatabaseLike(sides: Sides, database: Resource): Prom
 
 /** Creates a database or container through its own API, with its schema, indexes and throughput. */
 export async function createInApiLike(
-  { source, target }: Sides,
+  { source, target, note }: Sides,
   api: OtherApi,
   name: ContainerName,
 ): Promise<void> {
-  await new ApiContainer(target, api, name).create(await new ApiContainer(source, api, name).describe());
+  const wanted = await new ApiContainer(source, api, name).describe();
+  const created = new ApiContainer(target, api, name);
+  await created.create(wanted);
+  if (wanted.throughput && !isDeepStrictEqual(wanted.throughput, (await created.describe()).throughput))
+    note(`${[name.database, name.container].filter(Boolean).join('/')} has another throughput in the target`);
 }
 
 /** A table's policies, such as its time to live, are set through the NoSQL API. */

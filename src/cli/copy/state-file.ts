@@ -25,6 +25,8 @@ export interface ContainerState {
   /** The same in the feed of all versions, once a run has tried that. There, no `etag` means now. */
   deletes?: Position[];
   refused: RefusedItem[];
+  /** The names of the parts of the source's schema, as they were last seen. */
+  parts?: string[];
 }
 
 const FORMAT = 'orrery-copy-1';

@@ -19,6 +19,7 @@ import { rowsOfPage } from '../files/json-values.ts';
 import { apiAt, checkPartitionKey, isSecondaryIndex, type Resource } from './definitions.ts';
 import { lifetimeOf } from './expiry.ts';
 import type { CopyReport } from './report.ts';
+import { schemaDifferences } from './schema-copy.ts';
 import { checkAccounts, checkListed, listScope, type Scope } from './scope.ts';
 import { Spool } from './spool.ts';
 
@@ -108,7 +109,7 @@ async function compare(
 
 /** An item is known by its key in the source, on both sides. */
 async function digester(
-  { source, restartTtl }: Comparison,
+  { source, target, report, restartTtl }: Comparison,
   database: string,
   from: Resource,
 ): Promise<Digests> {
@@ -116,11 +117,16 @@ async function digester(
   const api = await apiAt(source, link);
   const place = { database, container: from.id };
   if (api !== undefined && api !== 'gremlin') {
-    const { keyFields } = await new ApiContainer(source, api, place).describe();
+    const { keyFields, parts = [] } = await new ApiContainer(source, api, place).describe();
+    const { parts: present = [] } = await new ApiContainer(target, api, place).describe();
+    for (const difference of schemaDifferences(parts, present))
+      report.note(`${database}/${from.id}: ${difference}`);
     return async function* (client) {
       for await (const rows of readingAhead(new ApiContainer(client, api, place).pages()))
         yield rows.map((text) => {
           const item = parseExact(text) as JsonObject;
+          // A column that only one side has makes no difference in the rows in which it is null.
+          if (api === 'cassandra') for (const name in item) if (item[name] === null) delete item[name];
           return digestOf(rowIdentity(keyFields, { item, text }), item, stringifyJson, null);
         });
     };

@@ -1,5 +1,5 @@
 /** A container of the MongoDB, Cassandra, Gremlin or Table API, as `POST /_statements` moves its items. */
-import type { JsonObject } from '../../base/index.ts';
+import type { Json, JsonObject } from '../../base/index.ts';
 import type { CqlColumn } from '../files/cql-csv.ts';
 import type { OtherApi } from '../files/item-ids.ts';
 import { CommandError } from '../terminal.ts';
@@ -7,13 +7,21 @@ import { describeRefusal, Refusal, type SqlClient, type SqlResponse } from './sq
 
 export const API_NAMES = { mongo: 'MongoDB', cassandra: 'Cassandra', gremlin: 'Gremlin', table: 'Table' };
 
+/** A column, index or setting by its name, and the statement that gives it to a container that lacks it. */
+export type SchemaPart = readonly [name: string, statement: string];
+
 /** The server's description. Its other members matter only to a server. */
 export interface Description {
   /** The members that identify a row. */
   readonly keyFields: readonly string[];
   /** MongoDB's shard key, or a graph's paths. */
   readonly partitionKey?: string | null;
+  /** Null without an offer of its own. */
+  readonly throughput?: Json;
+  /** MongoDB and Cassandra only. A part comes after those that it needs. */
+  readonly parts?: readonly SchemaPart[];
   /** Cassandra only. */
+  readonly properties?: Json;
   readonly columns?: readonly CqlColumn[];
   readonly schema?: string;
 }
@@ -35,7 +43,7 @@ export class ApiContainer {
     this.#name = { database, container };
   }
 
-  send(items: string, fields: object = {}): Promise<SqlResponse> {
+  send(items: string | undefined, fields: object = {}): Promise<SqlResponse> {
     const body = JSON.stringify({ ...this.#name, items, ...fields });
     const headers = { 'content-type': 'application/json' };
     return this.#client.send({ method: 'POST', path: `_statements/${this.api}`, headers, body });
@@ -54,6 +62,12 @@ export class ApiContainer {
   /** Leaves what exists as it is. */
   async create(definition: Description | JsonObject): Promise<void> {
     await this.#demand('create', { definition });
+  }
+
+  /** Runs a statement in the API's language. Resolves to the reason if the server refuses it. */
+  async run(text: string): Promise<string | undefined> {
+    const response = await this.send(undefined, { text });
+    return response.status === 200 ? undefined : describeRefusal(response);
   }
 
   /** All rows as JSON texts. With `cells`, each is an array of the texts that cqlsh writes. */

@@ -24,6 +24,7 @@ import { type Column, namesOf, type Table } from '../schema/table.ts';
 import { fromJson, jsonName, namedMembers, parseJson, toJsonObject } from '../types/json.ts';
 import { compareText } from '../types/values.ts';
 import { cellText, parseCell } from './cell-text.ts';
+import { columnDefinition, schemaParts } from './schema-parts.ts';
 import { storedMutation } from './stored-rows.ts';
 
 const PAGE_SIZE = 1000;
@@ -73,21 +74,19 @@ export class RowTransfer implements ItemTransfer {
       return describe(this.#node.catalog, { kind: 'describe', object, target, ...flags }, database).rows;
     };
     const ofKeyspace = described('keyspace').filter(([, type]) => type === (container ? 'type' : 'keyspace'));
-    const statements = [...ofKeyspace, ...(container ? described('table') : [])].map(
-      ([, , , text = '']) => text,
-    );
+    const rows = [...ofKeyspace, ...(container ? described('table') : [])];
+    const statements = rows.map(([, , , text = '']) => text);
     if (container === '') return { statements };
     const table = this.#table;
     const { columns, primaryKey, partitionKey, clustering, stored } = table;
-    const definitions = columns.map(
-      ({ name, typeText, kind }) => `${quoteName(name)} ${typeText}${kind === 'static' ? ' static' : ''}`,
-    );
+    const definitions = columns.map(columnDefinition);
     const key = [`(${namesOf(partitionKey)})`, ...clustering.map(({ name }) => quoteName(name))];
     return {
       keyFields: primaryKey.map(({ name }) => jsonName(name)),
       columns: copyOrder(table).map(({ name, type }) => ({ name, member: jsonName(name), type: type.kind })),
       schema: `${definitions.join(', ')}, PRIMARY KEY (${key.join(', ')})`,
       statements,
+      parts: schemaParts(table, rows),
       properties: [
         ...stored.droppedProperties.map((property) => [property, null]),
         ...columns.map(({ property, name }) => [property, name]),

@@ -81,7 +81,8 @@ async function create(operation: Operation): Promise<Doc> {
   const existing = services.catalog.findAny(namespace);
   if (existing !== undefined && operation.transaction !== undefined)
     throw new MongoError('NamespaceExists', `Collection ${nameOf(namespace)} already exists.`);
-  const collection = existing ?? (await services.catalog.create(namespace, schema));
+  const collection =
+    existing ?? (await services.catalog.create(namespace, schema, operation.client.throughput));
   if (keyOfOptions(collection.options) !== keyOfOptions(options))
     throw new MongoError(
       'NamespaceExists',
