@@ -1,29 +1,36 @@
 // Import and export beside mongoimport and mongoexport: the rate, and the CPU and peak memory of each command.
-// Usage: node bench/import.mjs [MEGABYTES…]. It needs Linux, a build, and mongod and its tools on PATH.
+// Usage: node bench/import.mjs [MEGABYTES…] [--item-kb N] [--only PATTERN]
+// It needs Linux, a build, and mongod and its tools on PATH.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { parseArgs } from 'node:util';
+import { settled } from './lib/process-figures.mjs';
 
 const LAUNCH = 'dist/cli/launch.cjs';
 const MONGO_PORT = '27117';
-const sizes = process.argv.length > 2 ? process.argv.slice(2).map(Number) : [10, 100];
+const options = { 'item-kb': { type: 'string', default: '1' }, only: { type: 'string', default: '' } };
+const { values, positionals } = parseArgs({ options, allowPositionals: true });
+const sizes = positionals.length > 0 ? positionals.map(Number) : [10, 100];
+const noteLength = Number(values['item-kb']) * 1000 - 260;
+const isWanted = (label) => new RegExp(values.only).test(label);
 const folder = mkdtempSync(join(tmpdir(), 'orrery-import-bench-'));
 
-/** Orders of about 1 KB. `name` is the member with the id. */
+/** `name` is the member with the id. */
 function writeOrders(path, megabytes, name) {
   let count = 0;
   for (let bytes = 0; bytes < megabytes * 1e6; ) {
-    const orders = Array.from({ length: 500 }, () => ({
+    const orders = Array.from({ length: Math.ceil(370_000 / noteLength) }, () => ({
       [name]: `order-${++count}`,
       customer: `customer-${count % 5000}`,
       total: (count % 9973) + 0.25,
       isPaid: count % 3 === 0,
       address: { city: `city-${count % 100}`, zip: String(10_000 + (count % 9000)) },
       lines: [1, 2, 3].map((line) => ({ sku: `sku-${(count * line) % 2000}`, quantity: line })),
-      note: `note ${count} `.repeat(100).slice(0, 740),
+      note: ''.padEnd(noteLength, `note ${count} `),
     }));
     const text = `${orders.map((order) => JSON.stringify(order)).join('\n')}\n`;
     appendFileSync(path, text);
@@ -37,6 +44,7 @@ const cpuSeconds = (pid) => {
 };
 
 async function measure(label, megabytes, server, command, ...words) {
+  if (!isWanted(label)) return;
   const [startMs, serverBefore] = [performance.now(), cpuSeconds(server.pid)];
   const child = spawn(command, words, { stdio: 'ignore' });
   let [peakKb, cpu] = [0, 0];
@@ -47,6 +55,8 @@ async function measure(label, megabytes, server, command, ...words) {
   const [code] = await once(child, 'exit').finally(() => clearInterval(timer));
   if (code !== 0) throw new Error(`${label} exited with ${code}`);
   const rate = (megabytes * 1000) / (performance.now() - startMs);
+  // The server's CPU includes the indexing and flushing that follow an import.
+  if (label.startsWith('import')) await settled(server.pid, 1);
   const serverCpu = cpuSeconds(server.pid) - serverBefore;
   console.log(
     `${megabytes} MB  ${label.padEnd(16)} ${rate.toFixed(1)} MB/s  ${Math.round(peakKb / 1024)} MB  ` +
@@ -74,7 +84,7 @@ try {
       join(folder, `${name}${size}.jsonl`),
     );
     writeOrders(documents, size, '_id');
-    writeOrders(items, size, 'id');
+    if (isWanted('import, NoSQL')) writeOrders(items, size, 'id');
     const peer = ['--host', '127.0.0.1', '--port', MONGO_PORT, '-d', 'd', '-c', `c${size}`];
     const run = (label, ...words) => measure(label, size, orrery, process.execPath, LAUNCH, ...words, ...at);
     await measure('mongoimport', size, mongod, 'mongoimport', ...peer, '--file', documents);

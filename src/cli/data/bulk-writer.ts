@@ -56,6 +56,8 @@ const BATCH_OPERATIONS = 100;
 const BATCH_BYTES = 1 << 19;
 const BATCHES_IN_FLIGHT = 8;
 const API_BATCH_ROWS = 500;
+/** A row travels as a JSON string, which at most doubles its size. */
+const API_BATCH_BYTES = 1 << 20;
 /** The server closes the connection on a larger request. */
 const REQUEST_BYTES_MAX = 4 << 20;
 const ALL_KEYS: KeyRange = { id: '', minInclusive: '', maxExclusive: 'FF' };
@@ -133,7 +135,7 @@ export class BulkWriter<T extends Write> {
       if (
         batch === undefined ||
         batch.writes.length === this.#batchSize ||
-        batch.bytes + bytes > BATCH_BYTES
+        batch.bytes + bytes > (this.#options.through ? API_BATCH_BYTES : BATCH_BYTES)
       ) {
         batch = { writes: [], bytes: 0 };
         open.set(range, batch);

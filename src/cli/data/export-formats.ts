@@ -16,6 +16,9 @@ const SYSTEM_PROPERTIES = /(?:,"_(?:rid|self|etag|attachments|ts)":(?:"(?:[^"\\]
 
 /** Works on the text, so that large numbers keep their digits. */
 export function withoutSystemProperties(json: string): string {
+  // They usually begin with `_rid`, which spares the search through the item.
+  const start = Math.max(0, json.lastIndexOf(',"_rid":'));
+  if (SYSTEM_PROPERTIES.exec(json.slice(start))?.index === 0) return `${json.slice(0, start)}}`;
   return json.replace(SYSTEM_PROPERTIES, '}');
 }
 

@@ -7,7 +7,7 @@ import { CommandError, printable } from '../terminal.ts';
 import { API_NAMES, ApiContainer, type Found, findContainer } from './api-container.ts';
 import { containerCommand, type Invocation } from './container-command.ts';
 import { sha256, withUnpacked } from './disk-file.ts';
-import { checkKeySpelling, createInApi, keyForApi, likelyApi, sampled } from './new-container.ts';
+import { checkKeySpelling, createInApi, evidentApi, keyForApi, likelyApi, sampled } from './new-container.ts';
 import { counted, noteLine, type Progress, startProgress } from './output.ts';
 import { keyNamesOf, partitionKeyOf } from './partition-keys.ts';
 import { RowLoader } from './row-loader.ts';
@@ -26,7 +26,9 @@ async function run(invocation: Import, bytes: FileBytes): Promise<number> {
   const { client, link, values, json, terminal } = invocation;
   let progress: Progress | undefined;
   const say = (line: string) => (progress?.say ?? terminal.err)(line);
-  const note = (message: string) => say(noteLine(json, message));
+  /** The notes wait until the API is certain, because the file may have to be read again for another. */
+  let held: string[] | undefined = [];
+  const note = (message: string) => void (held?.push(message) ?? say(noteLine(json, message)));
   const onBadRow = (row: BadRow) =>
     say(
       json
@@ -39,11 +41,18 @@ async function run(invocation: Import, bytes: FileBytes): Promise<number> {
     throw new CommandError('--schema applies only to a Cassandra table; see --api');
   const through = api && new ApiContainer(client, api, invocation);
   // A Cassandra table says how to read its file, and the other containers take their key from the file.
+  if (api !== undefined || values.api !== undefined || found.paths !== undefined) held = undefined;
   if (api === 'cassandra') await ensureInApi(invocation, found, [], note);
   const cqlColumns = api === 'cassandra' ? (await through?.describe())?.columns : undefined;
   const keyNames = keyNamesOf(found.paths ?? []);
   const file = await openItems(bytes, { ...values, api, note, sha256, keyNames, cqlColumns });
   const [sample, rows] = found.paths === undefined ? sampled(file.rows) : [[], file.rows];
+  if (held !== undefined) {
+    const evident = evidentApi(sample, invocation.database, values.partitionKey);
+    if (evident !== undefined) return run({ ...invocation, values: { ...values, api: evident } }, bytes);
+    for (const message of held) say(noteLine(json, message));
+    held = undefined;
+  }
   if (api === undefined) await ensureContainer(invocation, { ...found, ...file, sample, note });
   else if (api !== 'cassandra') await ensureInApi(invocation, found, sample, note);
   progress = await startProgress(terminal, !json, async () => bytes.size);

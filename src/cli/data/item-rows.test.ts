@@ -298,3 +298,27 @@ test('a character that lies across two chunks is read whole', () => {
     expect(read('jsonl', JSON.stringify({ id: '1', text }))).toEqual([{ id: '1', text }]);
   }
 });
+
+test("a table's reserved headings are found in any spelling", () => {
+  expect(read('csv', 'partitionKey,Row Key,N@ODATA.TYPE,N\n1,2,Edm.Int64,3\n', { api: 'table' })).toEqual([
+    { PartitionKey: '1', RowKey: '2', 'N@odata.type': 'Edm.Int64', N: 3 },
+  ]);
+});
+
+test("Cassandra's CSV may come from a spreadsheet, but not with its numbers for dates", () => {
+  const cqlColumns = Object.entries({ id: 'int', name: 'text', day: 'date' }).map(([name, type]) => ({
+    name,
+    member: name,
+    type,
+  }));
+  const options = { api: 'cassandra', cqlColumns };
+  expect(read('csv', 'id, name, day\n1.0, Bo, 2024-03-05\n2, Al, 45356\n', options)).toEqual([
+    { id: '1', name: 'Bo', day: '2024-03-05' },
+    3,
+  ]);
+  expect(read('csv', '1, Bo,\n', options)).toEqual([{ id: '1', name: ' Bo', day: null }]);
+});
+
+test('a tar archive is refused by name', () => {
+  expect(() => read('csv', `${'a.csv'.padEnd(257, '\0')}ustar\0${CSV}`)).toThrow('is a tar archive');
+});

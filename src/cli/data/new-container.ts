@@ -106,9 +106,26 @@ function pathsIn(item: JsonObject, prefix: string, depth: number): string[] {
   });
 }
 
+/**
+ * The API of rows that no NoSQL application would have: the stored forms that earlier releases exported, and
+ * entities for the database of the tables. `key` is the value of `--partition-key`.
+ */
+export function evidentApi(items: readonly JsonObject[], database: string, key = ''): OtherApi | undefined {
+  const [first = {}] = items;
+  if ('_cql' in first && '_pk' in first) return 'cassandra';
+  if (database === 'TablesDB' && likelyApi(first) === 'table') return 'table';
+  // The stored id of a document whose `_id` is no string begins with a tilde.
+  const hasTypes = items.some(
+    (item) =>
+      (typeof item._id !== 'string' && String(item.id).startsWith('~')) ||
+      Object.keys(item).some((name) => name.endsWith('@bson')),
+  );
+  return '_id' in first && (hasTypes || STORED_KEYS.test(key)) ? 'mongo' : undefined;
+}
+
 /** The API that an item seems to come from, unless that is NoSQL. */
 export function likelyApi(item: JsonObject = {}): OtherApi | undefined {
-  if (isJsonObject(item._id) || Object.keys(item).some((name) => name.endsWith('@bson'))) return 'mongo';
+  if ('_id' in item) return 'mongo';
   if ('$pk' in item || ('PartitionKey' in item && 'RowKey' in item)) return 'table';
   if ('_cql' in item) return 'cassandra';
   return 'label' in item && isJsonObject(item.properties) ? 'gremlin' : undefined;

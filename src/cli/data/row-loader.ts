@@ -1,4 +1,5 @@
 /** Writes the rows of a file to a container, and accounts for each. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { hashText, type JsonObject, stringifyJson } from '../../base/index.ts';
 import type { ItemRow } from '../files/item-ids.ts';
 import type { BadRow } from '../files/text-file.ts';
@@ -30,6 +31,8 @@ interface RowWrite extends Write {
 /** Rows are handed to the writer in groups. It sorts a group by range, so larger ones fill more requests. */
 const GROUP_ROWS = 500;
 const GROUP_BYTES = 2 << 20;
+/** With fewer, the server waits for rows whenever its disk holds up a request. */
+const GROUPS_IN_FLIGHT = 4;
 const REPEATS_SHOWN = 10;
 /** 32 MB of hashes, which take three million items. */
 const SEEN_SLOTS_MAX = 1 << 22;
@@ -100,15 +103,15 @@ export class RowLoader {
     });
     let group: RowWrite[] = [];
     let groupBytes = 0;
-    let written = Promise.resolve();
+    const writing: Promise<void>[] = [];
     const flush = async () => {
-      const earlier = written;
-      written = writer.write(group);
+      const written = writer.write(group);
       // Avoids an unhandled rejection. The failure surfaces when `written` is awaited.
       written.catch(() => undefined);
       group = [];
       groupBytes = 0;
-      await earlier;
+      // The request leaves only in a later turn of the event loop.
+      await (writing.push(written) < GROUPS_IN_FLIGHT ? nextTurn() : writing.shift());
     };
     try {
       for (const row of rows) {
@@ -126,7 +129,7 @@ export class RowLoader {
     } finally {
       // The rows before an unreadable part of the file are still written.
       await flush();
-      await written;
+      await Promise.all(writing);
     }
     if (this.#repeatCount > REPEATS_SHOWN)
       note(`in all, ${counted(this.#repeatCount, 'row')} have the id and partition key of an earlier row`);

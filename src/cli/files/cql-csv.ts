@@ -13,6 +13,9 @@ export interface CqlColumn {
 
 /** A header is looked for in this many records. */
 const SAMPLE_RECORDS = 50;
+const INTEGER_TYPE = /int$|^counter$/;
+/** CQL would count these days from over five million years ago. */
+const SERIAL_DATE = /^\s*\d{1,5}\s*$/;
 
 /** One line of the file. An empty cell is null, and `""` the empty string. */
 export function cqlRecord(cells: readonly (string | null)[], delimiter: string): string {
@@ -109,17 +112,27 @@ export function cqlRows(
       `the table has no column '${name}', only ${table.map((one) => one.name).join(', ')}`,
     );
   });
-  return rowsOf(source.records(delimiter), columns ?? table, header?.line ?? 0);
+  return rowsOf(source.records(delimiter), columns ?? table, header);
 }
 
 function* rowsOf(
   records: Iterable<CsvRecord>,
   columns: readonly CqlColumn[],
-  headerLine: number,
+  header: CsvRecord | undefined,
 ): Generator<Located | BadRow> {
+  // cqlsh keeps a text's leading space, so only a header can show that it belongs to the delimiter.
+  const isSpaced = header?.cells?.[1]?.text.startsWith(' ') === true;
   for (const { line, cells } of records) {
-    if (line <= headerLine) continue;
+    if (line <= (header?.line ?? 0)) continue;
+    const serial = columns.find(
+      ({ type }, at) => type === 'date' && SERIAL_DATE.test(cells?.[at]?.text ?? ''),
+    );
     if (cells === undefined) yield { line, problem: 'its quotes do not match' };
+    else if (serial !== undefined)
+      yield {
+        line,
+        problem: `column ${serial.name} has a spreadsheet's number of days; write it as yyyy-mm-dd`,
+      };
     else if (cells.length < columns.length || cells.slice(columns.length).some(({ text }) => text !== ''))
       yield {
         line,
@@ -128,8 +141,9 @@ function* rowsOf(
     else {
       const members = columns.map(({ member, type }, at) => {
         const { text, isQuoted } = cells[at] as Cell;
-        const isText = type === 'text' || type === 'ascii';
-        return [member, isText ? (text === '' && !isQuoted ? null : text) : text.trim() || null];
+        if (type === 'text' || type === 'ascii')
+          return [member, isQuoted ? text : (isSpaced ? text.replace(/^ /, '') : text) || null];
+        return [member, (INTEGER_TYPE.test(type) ? text.trim().replace(/\.0+$/, '') : text.trim()) || null];
       });
       yield { line, text: JSON.stringify(Object.fromEntries(members)) };
     }

@@ -41,7 +41,8 @@ interface Reading {
 
 const SAMPLE_RECORDS = 50;
 /** A number, date, truth value or mail address. Years are left out: they often head columns. */
-const DATA_CELL = /^(?!(?:19|20)\d\d$)(?:-?\d[\d.,]*|\d+[-/]\d+[-/]\d.*|true|false|[^@\s]+@[^@\s]+\.\w+)$/i;
+const DATA_CELL =
+  /^(?!(?:19|20)\d\d$)(?:-?\d[\d.,]*|\d+[-/]\d+[-/]\d.*|true|false|[^@\s]+@(?!odata\.type$)[^@\s]+\.\w+)$/i;
 
 /** @throws CommandError when there is no header, or it has a name twice. */
 export function findLayout(file: RecordSource, options: LayoutOptions): CsvLayout {
@@ -65,7 +66,8 @@ export function findLayout(file: RecordSource, options: LayoutOptions): CsvLayou
       `line ${line} is taken as the header, but looks like data; if it is, add a header or give --columns`,
     );
   const names = namesOf(
-    headingsOf(header, rows),
+    // The reader of CSV has trimmed the cells that have no quotes.
+    headingsOf(header, rows).map((heading) => (file.isSheet ? heading.trim() : heading)),
     (name) =>
       `the header in line ${line} has '${name}' twice; rename one, or see --header-line and --columns`,
   );

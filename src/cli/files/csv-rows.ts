@@ -15,7 +15,7 @@ import {
   unescapeFormula,
 } from './csv-values.ts';
 import type { OtherApi } from './item-ids.ts';
-import { mongoDocument } from './mongo-csv.ts';
+import { mongoDocument, OBJECT_ID } from './mongo-csv.ts';
 import type { BadRow, Located } from './text-file.ts';
 
 export interface CsvOptions extends LayoutOptions {
@@ -57,13 +57,25 @@ const TEXT_COLUMNS: Readonly<Record<string, readonly string[]>> = {
 
 /** @throws CommandError when the header is unusable. */
 export function openCsv(file: RecordSource, options: CsvOptions): CsvTable {
-  const layout = findLayout(file, options);
+  const found = findLayout(file, options);
+  const layout = options.api === 'table' ? { ...found, names: withTableNames(found.names) } : found;
   const { names } = layout;
   const hasIds = options.api === undefined || options.api === 'gremlin' || isStoredForm(names);
   const idHeading = hasIds
     ? (names.find((name) => name === 'id') ?? names.find((name) => /^id$/i.test(name)))
     : undefined;
-  return { idHeading, rows: csvRows(file, layout, new Table(layout, idHeading, options)) };
+  return { idHeading, rows: csvRows(file, layout, new Table(layout, idHeading, options, file.isSheet)) };
+}
+
+/** Spells the names that the Table API reserves as it does, unless another column has that spelling. */
+function withTableNames(names: readonly string[]): string[] {
+  return names.map((name) => {
+    const spelled = name
+      .replace(/^partition[ _]?key$/i, 'PartitionKey')
+      .replace(/^row[ _]?key$/i, 'RowKey')
+      .replace(/@odata\.type$/i, '@odata.type');
+    return names.includes(spelled) ? name : spelled;
+  });
 }
 
 /** Earlier releases exported each API's stored form, with the column `id` first. */
@@ -98,6 +110,8 @@ class Table {
   readonly #options: CsvOptions;
   readonly #columns: readonly Column[];
   readonly #mayHaveDecimalComma: boolean;
+  /** For a cell that may have been meant as a number. */
+  readonly #advice: string;
   /** The decimal mark for columns whose own cells show none. */
   #mark: DecimalMark | undefined;
   /** Where every cell is quoted, quotes do not mark text. */
@@ -109,12 +123,14 @@ class Table {
     { names, startsQuoted, delimiter }: CsvLayout,
     idHeading: string | undefined,
     options: CsvOptions,
+    isSheet: boolean,
   ) {
     const texts = options.text?.split(',').map((name) => name.trim()) ?? [];
     const unknown = texts.find((name) => !names.includes(name));
     if (unknown !== undefined)
       throw new CommandError(`--text names '${unknown}', but the columns are ${names.join(', ')}`);
     this.#options = options;
+    this.#advice = isSheet ? 'format its cells as numbers, or see --text' : 'see --decimal and --text';
     this.#columns = names.map((name) => ({
       names: name !== idHeading ? [name] : options.keyNames?.includes(name) ? ['id', name] : ['id'],
       plain: new ColumnSurvey(),
@@ -139,6 +155,7 @@ class Table {
       const { text, isQuoted } = cells[at] as Cell;
       if (!isQuoted && text !== '') this.#isAllQuoted = false;
       if (column.isVerbatim || (isQuoted && !this.#isAllQuoted)) continue;
+      if (this.#options.api === 'mongo' && OBJECT_ID.test(text)) continue;
       (isQuoted ? column.quoted : column.plain).add(text, line);
     }
   }
@@ -205,8 +222,6 @@ class Table {
     column.hasNote = isGuess || (typeof value === 'string' && mayBeNumber && /\D/.test(text));
     if (!column.hasNote) return;
     const outcome = isGuess ? `is read as ${value}` : 'stays text';
-    this.#options.note(
-      `line ${line}: '${text}' in column '${column.names[0]}' ${outcome}; see --decimal and --text`,
-    );
+    this.#options.note(`line ${line}: '${text}' in column '${column.names[0]}' ${outcome}; ${this.#advice}`);
   }
 }

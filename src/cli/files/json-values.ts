@@ -20,8 +20,30 @@ export function oneLine(json: string): string {
 
 /** The JSON texts of the rows in a page of a feed, each on one line. */
 export function rowsOfPage(page: string): string[] {
-  const array = page.slice(page.indexOf('[', page.indexOf('"Documents"')), page.lastIndexOf(']') + 1);
-  return Array.from(jsonValues([array]), ({ text }) => oneLine(text));
+  // A server's page is valid, so it needs none of the splitter's slow recovery.
+  const rows: string[] = [];
+  let from = page.indexOf('[', page.indexOf('"Documents"')) + 1;
+  for (let at = from, depth = 0; depth >= 0 && at < page.length; at++) {
+    const character = page[at];
+    if (character === '"') at = endOfString(page, at);
+    else if (character === '{' || character === '[') depth++;
+    else if (character === '}' || character === ']' ? --depth < 0 : character === ',' && depth === 0) {
+      const text = page.slice(from, at).trim();
+      if (text !== '') rows.push(oneLine(text));
+      from = at + 1;
+    }
+  }
+  return rows;
+}
+
+/** The position of the quote that closes the one at `start`. */
+function endOfString(json: string, start: number): number {
+  for (let at = json.indexOf('"', start + 1); at >= 0; at = json.indexOf('"', at + 1)) {
+    let before = at - 1;
+    while (json[before] === '\\') before--;
+    if ((at - before) % 2 === 1) return at;
+  }
+  return json.length;
 }
 
 /** The part of a string in which no character changes the splitter's state. */

@@ -1,6 +1,8 @@
 /** What the CSV of `mongoexport` and `mongoimport` adds to plain CSV. */
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 
+export const OBJECT_ID = /^ObjectId\("?([\da-f]{24})"?\)$/i;
+
 /** A dotted heading names a nested field, and the cell `ObjectId(…)` is an ObjectId. */
 export function mongoDocument(cells: readonly (readonly [string, Json])[]): JsonObject {
   const document: JsonObject = Object.create(null);
@@ -16,7 +18,7 @@ export function mongoDocument(cells: readonly (readonly [string, Json])[]): Json
       parent = child;
       names.shift();
     }
-    const id = typeof value === 'string' ? /^ObjectId\("?([\da-f]{24})"?\)$/i.exec(value)?.[1] : undefined;
+    const id = typeof value === 'string' ? OBJECT_ID.exec(value)?.[1] : undefined;
     parent[names.join('.')] = id === undefined ? value : { $oid: id };
   }
   return document;

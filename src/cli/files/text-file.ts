@@ -4,6 +4,8 @@ export const CHUNK_BYTES = 1 << 16;
 /** Bounds the memory that one row takes. Items have at most 2 MB, without their white space. */
 export const ROW_CHARACTERS_MAX = 16 << 20;
 
+const TAR_MAGIC_AT = 257;
+
 /** A piece of a file, and the line on which it starts, counted from 1. */
 export interface Located {
   readonly line: number;
@@ -70,7 +72,7 @@ export class TextFile {
     let line = 1;
     let text = '';
     for (const chunk of this.chunks()) {
-      for (const piece of chunk.match(/[^\r\n]*(?:\r\n?|\n)|[^\r\n]+/g) ?? []) {
+      for (const piece of piecesOf(chunk)) {
         if (isLineEnd(text, piece)) {
           yield { line: line++, text };
           text = '';
@@ -102,6 +104,11 @@ export class TextFile {
     // ZIP, gzip and UTF-32.
     if (/^(504b0304|1f8b|fffe0000|0000feff)/.test(start))
       throw new CommandError(`${this.path} is an archive or UTF-32; save it as CSV or JSON in UTF-8`);
+    if (
+      /^ustar[\0 ]/.test(String.fromCharCode(...this.#file.read(TAR_MAGIC_AT, 6))) &&
+      this.#file.read(0, TAR_MAGIC_AT).includes(0)
+    )
+      throw new CommandError(`${this.path} is a tar archive; unpack it, and import each file`);
     if (/^(fffe|..00)/.test(start)) return 'utf-16le';
     if (/^(feff|00)/.test(start)) return 'utf-16be';
     if (this.#isUtf8()) return 'utf-8';
@@ -125,6 +132,18 @@ export class TextFile {
       throw error;
     }
   }
+}
+
+/** Cuts a chunk after each line ending. */
+function piecesOf(chunk: string): string[] {
+  if (chunk.includes('\r')) return chunk.match(/[^\r\n]*(?:\r\n?|\n)|[^\r\n]+/g) ?? [];
+  const pieces: string[] = [];
+  for (let from = 0; from < chunk.length; ) {
+    const end = chunk.indexOf('\n', from) + 1 || chunk.length;
+    pieces.push(chunk.slice(from, end));
+    from = end;
+  }
+  return pieces;
 }
 
 function isLineEnd(text: string, next: string): boolean {
