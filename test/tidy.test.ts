@@ -114,6 +114,11 @@ const BANNED: readonly Ban[] = [
   },
   { text: /'node:(child_process|cluster)'/, only: ['runtime', ...CLIENTS], use: 'runtime' },
   { text: /from 'classic-level'/, only: ['store', 'runtime/disk/file-lock.ts'], use: 'Store' },
+  {
+    text: /\.strict\b(?!\.ts)|(?:const|\() ?\{[^{}]*\bstrict\b[^{}]*\}(?: =|:)/,
+    only: ['config', 'region/region-apis.ts', 'engine/strict-refusals.ts', 'api/management'],
+    use: 'refusesStrictly, which also tells orrery report, or imitatesAzure',
+  },
   { text: /\bprocess\.env\b/, only: ['config'], use: 'an option of src/config' },
   {
     text: /\bprocess\.exit\(/,

@@ -184,6 +184,8 @@ describe.each(
       .database('lab')
       .containers.create({ id: 'bare', partitionKey: '/id', indexingPolicy });
     await container.items.create({ id: 'a', value: 1, ttl: 0 });
+    await container.item('a', 'a').patch([{ op: 'set', path: '/ttl', value: 'soon' }]);
+    await container.items.create({ id: 'long', ttl: 0, text: 'x'.repeat(70_000) });
     await expect(container.items.create({ id: 'a' })).rejects.toMatchObject({ code: 409 });
     await container.items.query('SELECT * FROM c WHERE c.value = 1').fetchAll();
     const collection = mongo.db('labm').collection('bare');
@@ -191,6 +193,9 @@ describe.each(
     await expect(collection.insertOne({ _id: 1 })).rejects.toMatchObject({ code: 11000 });
     await collection.findOne({ n: 1 });
     await collection.createIndex({ other: 1 }, { sparse: true });
+    await collection.createIndex({ words: 'text' });
+    await collection.insertOne({ _id: 2, words: 'a', language: 'secret' });
+    await mongo.db('labm').collection('system.profile').findOne();
     await cql('CREATE TABLE labc.bare (id int PRIMARY KEY, n int)');
     for (const _ of [1, 2]) await cql('INSERT INTO labc.bare (id, n) VALUES (1, 1) IF NOT EXISTS');
     await cql('SELECT n + 1 FROM labc.bare WHERE n = 1 ALLOW FILTERING');
@@ -207,15 +212,25 @@ describe.each(
     expect(strictRefusals.map(({ api, text }) => `${api}: ${text}`)).toEqual([
       expect.stringMatching(/^cassandra: Lightweight transactions/),
       expect.stringMatching(/^cassandra: Arithmetic/),
+      'mongo: A document names a language that its text index lacks',
+      'mongo: A text index is not supported by Azure',
       'mongo: An index with sparse is not supported by Azure',
+      "mongo: The profiler's collection",
       'nosql: A reserved word is a name in SELECT * FROM c WHERE c.value = ?',
       'nosql: An item has an invalid ttl',
       'table: An entity needs a PartitionKey and a RowKey.',
     ]);
+    expect(strictRefusals.find(({ text }) => text.includes('ttl'))?.requests).toBe(3);
     const { code, stdout, stderr } = await orrery('report', '--baseline', baseline, '--reset');
     expect(code).toBe(1);
     expect(stdout).toContain('| `CREATE INDEX ON labc.bare (n)` |');
     expect(stderr).toContain('scans is 1, and the baseline allows 0: mongo labm/bare find');
+    expect(await orrery('report', '--baseline', baseline)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('the report has no requests'),
+    });
+    await container.item('a', 'a').read();
+    await writeFile(baseline, `\ufeff${JSON.stringify(await report())}`, 'utf16le');
     expect(await orrery('report', '--baseline', baseline)).toMatchObject({ code: 0, stderr: '' });
   });
 

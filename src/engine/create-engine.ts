@@ -30,6 +30,7 @@ import { MergedRanges } from './requests/merged-ranges.ts';
 import { Meter } from './requests/meter.ts';
 import { OperationRunner } from './requests/operation-runner.ts';
 import { TokenSeal } from './requests/token-seal.ts';
+import { strictContextOf } from './strict-refusals.ts';
 import { Governor } from './throughput/governor.ts';
 import { type PartitionLoad, PartitionLoads } from './throughput/partition-loads.ts';
 import type { RegionUsage } from './throughput/usage.ts';
@@ -162,7 +163,7 @@ export function createEngine(options: EngineOptions): EngineParts {
 
 function createSharedParts(options: EngineOptions, partitions: RegionPartitions): SharedParts {
   const { runtime, region, directory, host, forwarder, operationTimeoutMs } = options;
-  const containers = new Containers(directory, partitions, options.settings?.strict, (number) =>
+  const containers = new Containers(directory, partitions, strictContextOf(options), (number) =>
     awaitWholeParts(options, number),
   );
   const attempts = new AttemptFences(runtime);

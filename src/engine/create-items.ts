@@ -38,6 +38,7 @@ import type { SnapshotServer } from './remote/snapshot-server.ts';
 import type { TokenSeal } from './requests/token-seal.ts';
 import { ScriptOperations } from './scripts/script-operations.ts';
 import type { ScriptTransactionOptions } from './scripts/script-transaction.ts';
+import { strictContextOf } from './strict-refusals.ts';
 import type { TransactionOperations } from './transaction-operations.ts';
 import type { CommitRecovery } from './transactions/commit-recovery.ts';
 import type { OpenTransactions } from './transactions/open-transactions.ts';
@@ -124,13 +125,15 @@ interface ItemContext
 }
 
 function coreReads(
-  { settings, origin, gate, runner, otherShards, onFailed }: EngineOptions,
+  options: EngineOptions,
   { seal, news, snapshots, suspended, transactions, prepared, openSource }: SharedParts,
   context: ItemContext,
   forwarder: Forwarder | undefined,
 ): Pick<Items, Exclude<ReadName, keyof TransactionOperations>> {
   const { items } = context;
-  const feeds = new Feeds({ ...context, settings, otherShards, runner, seal, openSource, suspended });
+  const { origin, gate, runner, otherShards, onFailed } = options;
+  const strictness = strictContextOf(options);
+  const feeds = new Feeds({ ...context, strictness, otherShards, runner, seal, openSource, suspended });
   const changes = new ChangeFeed({ ...context, origin, otherShards, gate, seal, news, onFailed });
   const reads = new ModelReads({ ...context, otherShards, forwarder, seal, transactions, prepared });
   return {

@@ -13,6 +13,7 @@ import type { Forwarder } from './consistency/forwarding.ts';
 import type { LevelGate } from './consistency/level-gate.ts';
 import type { ItemOperationsOptions } from './items/item-operations.ts';
 import type { OtherShards } from './items-interface.ts';
+import type { RefusalLog } from './strict-refusals.ts';
 import type { SharedBudgets } from './throughput/shared-budgets.ts';
 import type { VoteLinks } from './transactions/votes.ts';
 
@@ -21,6 +22,7 @@ export interface EngineOptions {
   readonly warn?: ((line: string) => void) | undefined;
   /** Absent: every setting is off. */
   readonly settings?: Settings | undefined;
+  readonly slowLog?: RefusalLog | undefined;
   readonly runtime: Runtime;
   readonly region: string;
   /** The origin that this region stamps on its writes. */

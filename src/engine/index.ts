@@ -96,6 +96,16 @@ export { createRoutedEngine } from './routing/routed-engine.ts';
 export type { ShardCall, ShardOutcome, ShardTransport } from './routing/shard-calls.ts';
 export { shardFor } from './routing/shard-router.ts';
 export { ShardServer } from './routing/shard-server.ts';
+export {
+  checkStrictly,
+  imitatesAzure,
+  type RefusalLog,
+  refusesStrictly,
+  runsStrictChecks,
+  type StrictContext,
+  strictContextOf,
+  strictRefusalOf,
+} from './strict-refusals.ts';
 export type { PartitionLoad } from './throughput/partition-loads.ts';
 export type { ShareReading, ShareRequest } from './throughput/share-protocol.ts';
 export { SharedBudgets } from './throughput/shared-budgets.ts';

@@ -35,7 +35,6 @@ export {
 export { costReportOf } from './costs/combine.ts';
 export {
   type CostOutcome,
-  type CostPlace,
   KEYS_PER_REQUEST_MAX,
   type RecordedCosts,
 } from './costs/cost-ledger.ts';

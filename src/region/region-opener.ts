@@ -114,6 +114,7 @@ export class RegionOpener {
         storage: { ...storage, tally: this.#host.tally, shares: this.#options.cacheShares },
         listenAddresses: this.#addresses ?? this.#options.listenAddresses,
         memory: regionMemory(this.#options),
+        slowLog: this.#host.slowLog,
         // An admitted region that reopens itself has lost no writes, so it stays admitted.
         awaitsAdmission: !this.#host.gate.isAdmitted,
         warn: (line) => this.#options.logger.warn(line, { region: this.#options.region }),

@@ -1,7 +1,7 @@
 /** What a region's node is opened with. */
 import type { Directory } from '../account/index.ts';
 import type { Settings } from '../base/index.ts';
-import type { Engine, OtherShards, SharedBudgets } from '../engine/index.ts';
+import type { Engine, OtherShards, RefusalLog, SharedBudgets } from '../engine/index.ts';
 import type { Log } from '../log/index.ts';
 import type { Network, Runtime, SpareTime } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
@@ -17,6 +17,7 @@ export interface RegionOptions {
   /** With several shards: the engine that routes to all of them. */
   readonly accountEngine?: Engine;
   readonly sharedBudgets?: SharedBudgets;
+  readonly slowLog?: RefusalLog | undefined;
   /** Absent: every setting is off. */
   readonly settings?: Settings | undefined;
   readonly runtime: Runtime;

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { WeightedCache } from '../../base/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
-import { Admission, type ApiContext, checkStrictly, RequestSteps } from '../protocol/index.ts';
+import { Admission, type ApiContext, checkStrictly, imitatesAzure, RequestSteps } from '../protocol/index.ts';
 import { parseCql } from './cql/parse.ts';
 import { CqlError, refuse } from './errors.ts';
 import { compilePlan, type Plan } from './plan/plan.ts';
@@ -34,7 +34,7 @@ export class CqlNode implements Node {
 
   constructor(context: ApiContext) {
     this.context = context;
-    this.#catalog = new Catalog(context.engine.account, context.strict);
+    this.#catalog = new Catalog(context.engine.account, imitatesAzure(context));
   }
 
   get catalog(): Catalog {
@@ -45,7 +45,7 @@ export class CqlNode implements Node {
   #refresh(): void {
     const earlier = this.#catalog;
     if (earlier.account === this.context.engine.account) return;
-    this.#catalog = new Catalog(this.context.engine.account, this.context.strict);
+    this.#catalog = new Catalog(this.context.engine.account, imitatesAzure(this.context));
     for (const change of this.#catalog.changesSince(earlier))
       for (const listener of this.#listeners) listener(change);
   }

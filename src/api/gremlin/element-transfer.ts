@@ -15,6 +15,7 @@ import {
   type ApiContext,
   CREATED,
   type ItemTransfer,
+  imitatesAzure,
   KEPT,
   REPLACED,
   type RowOutcome,
@@ -171,12 +172,16 @@ export class ElementTransfer implements ItemTransfer {
   }
 
   async #put(text: string, keepsExisting: boolean): Promise<RowOutcome> {
-    const { engine, runtime, strict } = this.#context;
+    const { engine, runtime } = this.#context;
     const layout = this.#layout;
     const row = parseWithLongs(text);
     if (!isJsonObject(row)) return fail('runtime', 'An element is a JSON object.');
     const isCurrent = clusterVersionOf(engine.account) >= 2;
-    const item = itemOfRow(row, { layout, newId: () => runtime.uuid(), storesTypes: isCurrent && !strict });
+    const item = itemOfRow(row, {
+      layout,
+      newId: () => runtime.uuid(),
+      storesTypes: isCurrent && !imitatesAzure(this.#context),
+    });
     checkItemId(item.id, MODEL_ID_BYTES_MAX);
     if (row.outV !== undefined)
       layout.addEdgeFields(item, await this.#endOf(row, 'outV'), await this.#endOf(row, 'inV'), isCurrent);

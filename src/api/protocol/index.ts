@@ -1,5 +1,12 @@
 /** The contract between the server and the APIs. Every API may import it. */
 
+export {
+  checkStrictly,
+  imitatesAzure,
+  refusesStrictly,
+  runsStrictChecks,
+  type StrictContext,
+} from '../../engine/index.ts';
 export { type AccessControl, type Caller, firewallMessage, type Right } from './access.ts';
 export { Admission, isRateLimit, payComputation } from './admission.ts';
 export { withCors } from './cors.ts';
@@ -61,7 +68,6 @@ export {
   policyAdditions,
   withShortLists,
 } from './slow-reports.ts';
-export { checkStrictly, refusesStrictly, runsStrictChecks, type StrictContext } from './strict-refusals.ts';
 export { TABLE_LAYOUT } from './table-layout.ts';
 export { tableRequestKind } from './table-request-kind.ts';
 export { TEMPORARY_COLLECTION } from './temporary-collection.ts';

@@ -1,6 +1,6 @@
 import type { RegionEndpoint } from '../../account/index.ts';
 import type { Settings } from '../../base/index.ts';
-import type { Engine } from '../../engine/index.ts';
+import { type Engine, strictContextOf } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { HttpHandler, HttpRefusal, HttpRequest, HttpResponse, Runtime } from '../../runtime/index.ts';
 import { droppedResponse } from '../../runtime/index.ts';
@@ -21,8 +21,7 @@ import { handleRanges } from './handlers/range-handlers.ts';
 import { authorizeByRole } from './handlers/role-authorization.ts';
 import { handleScript, handleScripts } from './handlers/script-handlers.ts';
 import { handleStatement } from './handlers/statement-handler.ts';
-import { checkStrictly } from './handlers/strict-checks.ts';
-import { noteStrictRefusals, previewStrictChecks } from './handlers/strict-report.ts';
+import { checkRequestStrictly, noteStrictRefusal } from './handlers/strict-checks.ts';
 import { ActivityIds } from './http/activity-ids.ts';
 import { type AccountKeys, Authentication, bearerTokenOf } from './http/authentication.ts';
 import type { ClientOrigin, Exchange, Reply, Service } from './http/exchange.ts';
@@ -70,7 +69,15 @@ export interface SqlApi {
 export function createSqlApi(options: SqlApiOptions): SqlApi {
   const { engine, runtime, keys, access, isKeyPublic = false, endpoints, onFault } = options;
   const { runStatement, slowLog, warn = () => undefined } = options;
-  const service: Service = { engine, runtime, runStatement, slowLog, warn, endpoints };
+  const service: Service = {
+    ...strictContextOf(options),
+    engine,
+    runtime,
+    runStatement,
+    slowLog,
+    warn,
+    endpoints,
+  };
   const providerService: Service = { ...service, ...options.provider };
   const authentication = new Authentication(runtime, keys);
   const activityIds = new ActivityIds(runtime);
@@ -126,20 +133,17 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
 }
 
 /** How an authorized request is served, and what follows once it has its response. */
-function stagesOf({ settings, slowLog, faults, onFault }: SqlApiOptions) {
-  const notesRefusals = !settings?.strict && slowLog?.costs !== undefined;
-  const run = settings?.strict ? dispatchStrictly : dispatch;
+function stagesOf({ faults }: SqlApiOptions) {
   const serve = (exchange: Exchange): Reply => {
-    if (notesRefusals) previewStrictChecks(exchange);
-    if (!faults?.isActive) return run(exchange);
+    if (!faults?.isActive) return dispatch(exchange);
     const target = faultTargetOf(exchange);
     return target === undefined
-      ? run(exchange)
-      : faults.strike(exchange.service, target).then(() => run(exchange));
+      ? dispatch(exchange)
+      : faults.strike(exchange.service, target).then(() => dispatch(exchange));
   };
   const conclude = (exchange: Exchange, response: HttpResponse): HttpResponse => {
     noteIfSlow(exchange, response);
-    if (notesRefusals && response.status < 400) noteStrictRefusals(exchange, onFault);
+    if (response.status < 400) noteStrictRefusal(exchange);
     return exchange.isReplyLost ? droppedResponse(exchange.request) : response;
   };
   return { serve, conclude };
@@ -154,6 +158,7 @@ function screen(request: HttpRequest, access: AccessControl): string | undefined
 }
 
 function dispatch(exchange: Exchange): Reply {
+  checkRequestStrictly(exchange);
   checkSpecialHeaders(exchange);
   checkReplica(exchange);
   switch (exchange.route.kind) {
@@ -198,11 +203,6 @@ function dispatch(exchange: Exchange): Reply {
     case 'access-member':
       return handleAccessMember(exchange);
   }
-}
-
-function dispatchStrictly(exchange: Exchange): Reply {
-  checkStrictly(exchange);
-  return dispatch(exchange);
 }
 
 function withTextBody(request: HttpRequest): HttpRequest {

@@ -1,4 +1,5 @@
 /** Reads and validates the entity in a request body. */
+
 import {
   behindSpace,
   endOfString,
@@ -7,6 +8,7 @@ import {
   type JsonObject,
   valueIn,
 } from '../../base/index.ts';
+import { checkStrictly, type StrictContext, TABLE_LAYOUT } from '../protocol/index.ts';
 import { EDM, type EdmType, type EdmValue, parseEdm, parseNumber } from './edm.ts';
 import { type EntityKey, type Properties, storedName } from './entity.ts';
 import { TableError } from './errors.ts';
@@ -14,7 +16,7 @@ import { TableError } from './errors.ts';
 export const PROPERTIES_MAX = 252;
 const NAME_LENGTH_MAX = 255;
 const PARTITION_KEY_BYTES_MAX = 1024;
-const ROW_KEY_BYTES_MAX = { lenient: 1023, strict: 255 };
+const ROW_KEY_BYTES_MAX = { orrery: 1023, azure: 255 };
 const NAME = /^[\p{L}_][\p{L}\p{N}\p{M}_-]*$/u;
 const NOT_A_PROPERTY = /^(PartitionKey|RowKey|Timestamp)$|^odata\.|@odata\.type$/;
 const RESERVED_BY_SERVICE = /^(id|rid|etag|ResourceId)$/;
@@ -24,10 +26,10 @@ const QUOTE = 0x22;
 export function checkKey(
   partitionKey: Json | undefined,
   rowKey: Json | undefined,
-  strict: boolean,
+  rules: 'orrery' | 'azure' = 'orrery',
 ): EntityKey {
   const check = (name: string, value: Json | undefined, bytesMax: number): string => {
-    if (value === undefined || value === null || (strict && value === ''))
+    if (value === undefined || value === null || (rules === 'azure' && value === ''))
       throw new TableError('PropertiesNeedValue');
     if (typeof value !== 'string' || ILLEGAL_IN_KEY.test(value))
       throw new TableError(
@@ -40,12 +42,12 @@ export function checkKey(
   };
   return {
     partitionKey: check('PartitionKey', partitionKey, PARTITION_KEY_BYTES_MAX),
-    rowKey: check('RowKey', rowKey, ROW_KEY_BYTES_MAX[strict ? 'strict' : 'lenient']),
+    rowKey: check('RowKey', rowKey, ROW_KEY_BYTES_MAX[rules]),
   };
 }
 
 /** The user's properties. `json` is `body` parsed; a null value means that the property is absent. */
-export function readProperties(json: JsonObject, body: Buffer, strict: boolean): Properties {
+export function readProperties(json: JsonObject, body: Buffer): Properties {
   const properties: Properties = {};
   let numbers: Map<Json, string> | undefined;
   let count = 0;
@@ -53,7 +55,7 @@ export function readProperties(json: JsonObject, body: Buffer, strict: boolean):
     const value = json[name] ?? null;
     if (value === null || NOT_A_PROPERTY.test(name)) continue;
     if (++count > PROPERTIES_MAX) throw new TableError('TooManyProperties');
-    checkName(name, strict);
+    checkName(name);
     if (typeof value === 'number') numbers ??= numberTexts(body);
     const property = readValue(value, numbers?.get(name) ?? '', json[`${name}@odata.type`] ?? undefined);
     if (property === undefined)
@@ -63,16 +65,26 @@ export function readProperties(json: JsonObject, body: Buffer, strict: boolean):
   return properties;
 }
 
-/** Of an entity that is valid without `--strict`: throws if that flag would refuse it. */
-export function checkStrictEntity({ partitionKey, rowKey }: EntityKey, json: JsonObject): void {
-  checkKey(partitionKey, rowKey, true);
-  for (const name in json) if (json[name] !== null && RESERVED_BY_SERVICE.test(name)) checkName(name, true);
+/** The checks that `--strict` adds for an entity whose key and properties are valid. */
+export function checkStrictEntity(
+  context: StrictContext,
+  table: string,
+  key: EntityKey,
+  json: JsonObject,
+): void {
+  checkStrictly(context, 'table', { database: TABLE_LAYOUT.database, container: table }, () => {
+    checkKey(key.partitionKey, key.rowKey, 'azure');
+    for (const name in json) if (json[name] !== null && RESERVED_BY_SERVICE.test(name)) refuseName(name);
+  });
 }
 
-function checkName(name: string, strict: boolean): void {
+function checkName(name: string): void {
   if (name.length > NAME_LENGTH_MAX) throw new TableError('PropertyNameTooLong');
-  if (!NAME.test(name) || (strict && RESERVED_BY_SERVICE.test(name)))
-    throw new TableError('PropertyNameInvalid', `The property name '${name}' is invalid or reserved.`);
+  if (!NAME.test(name)) refuseName(name);
+}
+
+function refuseName(name: string): never {
+  throw new TableError('PropertyNameInvalid', `The property name '${name}' is invalid or reserved.`);
 }
 
 function readValue(value: Json, numberText: string, annotation: Json | undefined): EdmValue | undefined {

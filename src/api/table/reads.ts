@@ -24,7 +24,7 @@ async function readEntity(
   { context, request, writer, meter }: Exchange,
   key: EntityKey,
 ): Promise<HttpResponse> {
-  checkKey(key.partitionKey, key.rowKey, false);
+  checkKey(key.partitionKey, key.rowKey);
   const target = { path: pathOf(request.table), partitionKey: [key.partitionKey], id: idOf(key.rowKey) };
   const { body, etag, charge } = await context.engine.items.read(target);
   assert(body !== undefined && etag !== undefined, 'an unconditional read has a body');

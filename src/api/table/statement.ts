@@ -11,7 +11,7 @@ import {
 } from '../protocol/index.ts';
 import { encodeToken } from './continuation.ts';
 import { Entity } from './entity.ts';
-import { checkKey, readProperties } from './entity-reader.ts';
+import { checkKey, checkStrictEntity, readProperties } from './entity-reader.ts';
 import { TableError } from './errors.ts';
 import type { Meter } from './exchange.ts';
 import { parseFilter } from './filter-parser.ts';
@@ -90,7 +90,12 @@ async function runFilter(context: ApiContext, statement: Statement): Promise<Sta
   }
 }
 
-function readWrite(kind: Write['kind'], line: string, strict: boolean): Omit<Write, 'exchange'> {
+function readWrite(
+  context: ApiContext,
+  table: string,
+  kind: Write['kind'],
+  line: string,
+): Omit<Write, 'exchange'> {
   let json: Json;
   try {
     json = JSON.parse(line) as Json;
@@ -102,12 +107,15 @@ function readWrite(kind: Write['kind'], line: string, strict: boolean): Omit<Wri
   if (etag !== undefined && (typeof etag !== 'string' || kind === 'insert'))
     throw new StatementError("'odata.etag' must be a string, and an insert takes none.");
   if (kind === 'delete' && etag === undefined) throw new StatementError("A delete needs 'odata.etag'.");
-  const key = checkKey(json.PartitionKey, json.RowKey, strict);
-  return { kind, key, ifMatch: etag, properties: readProperties(json, Buffer.from(line), strict) };
+  const key = checkKey(json.PartitionKey, json.RowKey);
+  const properties = readProperties(json, Buffer.from(line));
+  checkStrictEntity(context, table, key, json);
+  return { kind, key, ifMatch: etag, properties };
 }
 
 /** Validates all entities, then writes each on its own. An entity's `odata.etag` is its `If-Match`. */
-async function runWrites({ engine, strict }: ApiContext, statement: Statement): Promise<StatementResult> {
+async function runWrites(context: ApiContext, statement: Statement): Promise<StatementResult> {
+  const { engine } = context;
   const { write: kind, container, text } = statement;
   if (kind !== 'insert' && kind !== 'replace' && kind !== 'delete')
     throw new StatementError("The body's 'write' must be insert, replace, delete or create.");
@@ -115,7 +123,7 @@ async function runWrites({ engine, strict }: ApiContext, statement: Statement): 
   const lines = text.trim().split('\n', WRITES_MAX + 1);
   if (lines.length > WRITES_MAX)
     throw new StatementError(`A statement writes at most ${WRITES_MAX} entities.`);
-  const writes = lines.map((line) => readWrite(kind, line, strict));
+  const writes = lines.map((line) => readWrite(context, container, kind, line));
   const outcomes = await Promise.allSettled(
     writes.map(async (write) =>
       engine.items.modify(targetOf(container, write.key), (current) =>

@@ -17,7 +17,7 @@ import {
 } from '../protocol/index.ts';
 import { encodeToken } from './continuation.ts';
 import { Entity } from './entity.ts';
-import { checkKey, readProperties } from './entity-reader.ts';
+import { checkKey, checkStrictEntity, readProperties } from './entity-reader.ts';
 import { TableError } from './errors.ts';
 import { parseFilter } from './filter-parser.ts';
 import { propertyMembers } from './odata-writer.ts';
@@ -67,7 +67,7 @@ export class EntityTransfer implements ItemTransfer {
   }
 
   write({ rows, keepsExisting }: Transfer): Promise<RowOutcome[]> {
-    const { engine, strict } = this.#context;
+    const { engine } = this.#context;
     const { container } = this.#statement;
     const expires = engine.resources.containerOf(pathOf(container)).definition.defaultTtl !== undefined;
     return writeEach(rows, TableError, async (row) => {
@@ -75,8 +75,9 @@ export class EntityTransfer implements ItemTransfer {
       const isStored = typeof given.$pk === 'string' && typeof given.id === 'string';
       const text = isStored ? textOf(new Entity(Buffer.from(row))) : row;
       const json = withAnnotations(isStored ? objectIn(text) : given);
-      const key = checkKey(json.PartitionKey, json.RowKey, strict);
-      const properties = readProperties(json, Buffer.from(text), strict);
+      const key = checkKey(json.PartitionKey, json.RowKey);
+      const properties = readProperties(json, Buffer.from(text));
+      checkStrictEntity(this.#context, container, key, json);
       const ttl = isStored && expires ? ownTtl(given) : undefined;
       let outcome = CREATED;
       const { charge } = await engine.items.modify(targetOf(container, key), (current) => {
@@ -106,11 +107,17 @@ function objectIn(row: string): JsonObject {
   throw new StatementError('An entity is a JSON object.');
 }
 
-/** Azure Storage Explorer exports a type as `NAME@type`, with or without `Edm.`. */
+/**
+ * Azure Storage Explorer exports a type as `NAME@type`, with or without `Edm.`. Other programs write a time
+ * with a space for its `T`, or without the colon of its offset.
+ */
 function withAnnotations(json: JsonObject): JsonObject {
   for (const name of Object.keys(json).filter((one) => one.endsWith('@type'))) {
     json[name.replace(/type$/, 'odata.type')] = String(json[name]).replace(/^(Edm\.)?/, 'Edm.');
     delete json[name];
   }
+  for (const [name, value] of Object.entries(json))
+    if (typeof value === 'string' && json[`${name}@odata.type`] === 'Edm.DateTime')
+      json[name] = value.replace(/^([\d-]{10}) /, '$1T').replace(/(T[\d:.]+[+-]\d\d)(\d\d)$/, '$1:$2');
   return json;
 }

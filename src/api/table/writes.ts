@@ -4,7 +4,6 @@ import { type AccountState, clusterVersionOf } from '../../account/index.ts';
 import type { Change, Item, ModifyTarget } from '../../engine/index.ts';
 import { etagWithin, ownTtl, programOfMerge } from '../../resource/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
-import { checkStrictly } from '../protocol/index.ts';
 import { isEdmValue } from './edm.ts';
 import { Entity, type EntityKey, entityEtag, idOf, itemBody, type Properties, storedName } from './entity.ts';
 import { checkKey, checkStrictEntity, PROPERTIES_MAX, readProperties } from './entity-reader.ts';
@@ -15,7 +14,7 @@ import { authorizeEntities } from './grant.ts';
 import { entityLink } from './odata-writer.ts';
 import { header, readJsonBody } from './request.ts';
 import { throughRoleChanges } from './role-changes.ts';
-import { pathOf, writeScope } from './tables.ts';
+import { writeScope } from './tables.ts';
 
 export interface Write {
   readonly exchange: Exchange;
@@ -44,12 +43,11 @@ export function readWrite(exchange: Exchange): Write {
   if (kind === 'delete' && ifMatch === undefined) throw new TableError('MissingRequiredHeader');
   const json = kind === 'delete' ? {} : readJsonBody(http);
   const { partitionKey = json.PartitionKey, rowKey = json.RowKey } = request.key ?? {};
-  const key = checkKey(partitionKey, rowKey, context.strict);
+  const key = checkKey(partitionKey, rowKey);
   const isUpsert = kind !== 'insert' && ifMatch === undefined;
   authorizeEntities(grant, isUpsert ? 'upsert' : ACTIONS[kind], request.table, key);
-  const properties = readProperties(json, http.body, context.strict);
-  if (!context.strict)
-    checkStrictly(context, 'table', pathOf(request.table), () => checkStrictEntity(key, json));
+  const properties = readProperties(json, http.body);
+  checkStrictEntity(context, request.table, key, json);
   exchange.meter.partitionKey = key.partitionKey;
   return { exchange, kind, key, ifMatch, properties };
 }

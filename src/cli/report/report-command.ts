@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises';
 import type { Json } from '../../base/index.ts';
 import { environment, REPORT_OPTIONS, readFlags, type Values } from '../../config/index.ts';
 import { type CostReport, type ReportTable, reportTables } from '../../monitor/index.ts';
+import { bytesInMemory, TextFile } from '../files/text-file.ts';
 import { demandManagement, ManagementError, targetOf } from '../management-client.ts';
 import { CommandError, messageOf, printable, refuse, type Terminal } from '../terminal.ts';
 import { htmlOf, markdownOf } from './documents.ts';
@@ -10,6 +11,8 @@ import { baselineGate, budgetGate, type Gate, type Regression } from './regressi
 type Flags = Values<typeof REPORT_OPTIONS>;
 
 const TOLERANCE_PERCENT_DEFAULT = 10;
+const NO_REQUESTS =
+  'the report has no requests: the tests used another server, or this one was restarted or reset';
 
 /** Runs `orrery report`. The exit code is 1 after a regression or without a report, and 2 for bad flags. */
 export async function report(argv: readonly string[], terminal: Terminal): Promise<number> {
@@ -29,7 +32,8 @@ export async function report(argv: readonly string[], terminal: Terminal): Promi
     await writeOut(`${documentOf(costs, regressions, values)}\n`);
     if (values.reset) await demandManagement(targetOf(values), 'DELETE', '/report');
     // A report that lacks requests must not pass a gate.
-    const failures = gates.length === 0 ? [] : [...regressions.map(describe), ...costs.warnings];
+    const gaps = costs.totals.requests === 0 ? [...costs.warnings, NO_REQUESTS] : costs.warnings;
+    const failures = gates.length === 0 ? [] : [...regressions.map(describe), ...gaps];
     if (failures.length === 0) return 0;
     refuse(
       terminal,
@@ -48,8 +52,9 @@ async function readGates({ budget, baseline, tolerance }: Flags, problems: strin
   const read = async (path: string | undefined, gateOf: (file: Json) => Gate): Promise<Gate[]> => {
     if (path === undefined) return [];
     try {
-      // Windows PowerShell writes a byte order mark.
-      return [gateOf(JSON.parse((await readFile(path, 'utf8')).replace(/^\uFEFF/, '')) as Json)];
+      // Windows PowerShell redirects output to UTF-16.
+      const file = new TextFile(bytesInMemory(path, await readFile(path)));
+      return [gateOf(JSON.parse([...file.chunks()].join('')) as Json)];
     } catch (error) {
       const isExpected =
         error instanceof CommandError || error instanceof SyntaxError || 'code' in Object(error);

@@ -32,6 +32,7 @@ import {
   type ComputedProperty,
   compileComputedProperties,
 } from '../../sql/index.ts';
+import { refusesStrictly, type StrictContext } from '../strict-refusals.ts';
 import { hasDefaultPolicy } from './merge-policy.ts';
 
 /** A container prepared for requests: caches what each request would otherwise derive from the definition. */
@@ -45,8 +46,8 @@ export interface ContainerHandle {
   readonly keyPaths: readonly (readonly string[])[];
   /** The path of the number that ranks concurrent writes; undefined if the hybrid time ranks them. */
   readonly priorityPath: readonly string[] | undefined;
-  /** Whether a write with an invalid `ttl` is refused. */
-  readonly checksTtl: boolean;
+  /** Call it for a write with an invalid `ttl`. Returns whether to refuse that write. */
+  readonly refusesInvalidTtl: () => boolean;
   /**
    * The properties that a write extracts from its item's text: `id`, `ttl`, the partition key and the
    * priority.
@@ -111,13 +112,13 @@ interface AccountTraits {
   readonly hasOneWriter: boolean;
   /** The cluster version has reached `TOKEN_INDEX_VERSION`. */
   readonly derivesTokens: boolean;
-  readonly isStrict: boolean;
+  readonly strictness: StrictContext | undefined;
 }
 
 export function prepareContainer(
   database: DatabaseRecord,
   record: ContainerRecord,
-  { hasOneWriter, derivesTokens, isStrict }: AccountTraits,
+  { hasOneWriter, derivesTokens, strictness }: AccountTraits,
 ): ContainerHandle {
   const { definition } = record;
   const { conflictResolutionPath: priority, conflictResolutionProcedure: procedure } =
@@ -139,7 +140,14 @@ export function prepareContainer(
     selfLink: selfLink(record.rid),
     keyPaths,
     priorityPath,
-    checksTtl: definition.defaultTtl !== undefined || (isStrict && definition.model === undefined),
+    refusesInvalidTtl: () =>
+      definition.defaultTtl !== undefined ||
+      (strictness !== undefined &&
+        definition.model === undefined &&
+        refusesStrictly(strictness, 'nosql', 'An item has an invalid ttl', {
+          database: database.id,
+          container: definition.id,
+        })),
     idBytesMax: definition.model === undefined ? undefined : MODEL_ID_BYTES_MAX,
     wanted: wantedMembers([...keyPaths, priorityPath ?? []]),
     // With a single write region, conflicts arise only when a failover leaves unreplicated writes behind. The

@@ -11,6 +11,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionReader, PartitionWriter } from '../../partition/index.ts';
 import { historyMinutes, TOKEN_INDEX_VERSION, traitsOf, ttlPathOf } from '../../resource/index.ts';
 import type { ContainerPath } from '../messages.ts';
+import type { StrictContext } from '../strict-refusals.ts';
 import { type ContainerHandle, prepareContainer } from './container-handle.ts';
 import { ownerNotFound, type PartitionPolicies, type RegionPartitions } from './region-partitions.ts';
 
@@ -25,7 +26,7 @@ type AwaitWhole = (partition: number) => Promise<void> | undefined;
 export class Containers {
   readonly #directory: Directory;
   readonly #partitions: PartitionAccess;
-  readonly #isStrict: boolean;
+  readonly #strictness: StrictContext | undefined;
   readonly #awaitWhole: AwaitWhole | undefined;
   /** By container rid; replaced when the record changes. */
   readonly #handles = new Map<string, ContainerHandle>();
@@ -33,9 +34,14 @@ export class Containers {
   #isMultiWrite = false;
   #features: AccountState['features'];
 
-  constructor(directory: Directory, partitions: PartitionAccess, isStrict = false, awaitWhole?: AwaitWhole) {
+  constructor(
+    directory: Directory,
+    partitions: PartitionAccess,
+    strictness?: StrictContext,
+    awaitWhole?: AwaitWhole,
+  ) {
     this.#awaitWhole = awaitWhole;
-    this.#isStrict = isStrict;
+    this.#strictness = strictness;
     this.#directory = directory;
     this.#partitions = partitions;
   }
@@ -89,7 +95,7 @@ export class Containers {
     const handle = prepareContainer(database, record, {
       hasOneWriter: !multipleWriteRegions,
       derivesTokens: clusterVersionOf(this.#directory.state) >= TOKEN_INDEX_VERSION,
-      isStrict: this.#isStrict,
+      strictness: this.#strictness,
     });
     this.#handles.set(record.rid, handle);
     return handle;

@@ -9,8 +9,9 @@
  * all its partitions in one step (`isWhole`), or is refused with a *query plan*, by which the client runs it
  * range by range and merges the results itself.
  */
+
 import { clusterVersionOf, isInShard, type PartitionRecord } from '../../account/index.ts';
-import { assert, type Settings } from '../../base/index.ts';
+import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
 import { CooperativeScheduler } from '../../runtime/index.ts';
@@ -24,6 +25,7 @@ import {
   partOfPlan,
   planTextInTurns,
   type QuerySpec,
+  queryShape,
   soleKeyRange,
   sumExplanations,
 } from '../../sql/index.ts';
@@ -41,6 +43,7 @@ import type { ItemOperations } from '../items/item-operations.ts';
 import type { FeedResult, FeedScope, QueryMetrics, QueryRequest, ResultHead } from '../messages.ts';
 import { beginPace, type Pace } from '../requests/pace.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
+import { imitatesAzure, refusesStrictly, runsStrictChecks, type StrictContext } from '../strict-refusals.ts';
 import { compiledFor } from './compile-query.ts';
 import {
   checkResumption,
@@ -63,7 +66,7 @@ import {
 import { type RangePage, RangeReader, type RangeReaderOptions } from './range-reader.ts';
 
 export interface FeedsOptions extends RangeReaderOptions {
-  readonly settings?: Settings | undefined;
+  readonly strictness: StrictContext;
   readonly containers: Containers;
   readonly items: ItemOperations;
   readonly seal: TokenSeal;
@@ -213,10 +216,13 @@ export class Feeds {
   async #stepsOf(handle: ContainerHandle, request: QueryRequest, compiled: CompiledQuery, pace: Pace) {
     const { directory, seal } = this.#options;
     const scope = scopeOf(handle, request);
-    const isStrict = this.#isStrictlyAcross(handle, request);
+    const { strictness } = this.#options;
+    const isAcross = isAcrossInAzure(handle, request);
+    const isStrict = isAcross && imitatesAzure(strictness);
+    const isChecked = isAcross && request.staysInOneKey === true && runsStrictChecks(strictness);
     if (request.rangeId !== undefined && isPlannedAsOne(request.spec)) checkSolePart(scope);
     const { confine, asked, records, all, ...found } =
-      (scope.records.length === 1 && !isStrict) || scope.isWhole
+      (scope.records.length === 1 && !isStrict && !isChecked) || scope.isWhole
         ? scope
         : await this.#narrowed(handle, request, compiled, scope, pace);
     const { partitionKey } = request;
@@ -251,12 +257,6 @@ export class Feeds {
     return { identity, token, steps, confine };
   }
 
-  /** Under `--strict`, as in Azure, a query without a key or range crosses partitions even over one range. */
-  #isStrictlyAcross({ record }: ContainerHandle, { partitionKey, rangeId }: QueryRequest): boolean {
-    if (!this.#options.settings?.strict || record.definition.partitionKey.systemKey) return false;
-    return partitionKey === undefined && rangeId === undefined;
-  }
-
   /**
    * Narrows the scope of a query over several ranges, if its filter admits only one partition key. The query
    * is then served as if the request had named that key.
@@ -273,8 +273,13 @@ export class Feeds {
     const { record, search } = handle;
     const target = { ...record.definition, search };
     const key = await soleKeyRange(compiled, request.spec.parameters, target, turn);
+    const { strictness } = this.#options;
+    const isOneRange = scope.records.length === 1;
     if (key === undefined) {
       if (request.staysInOneKey !== true) return scope;
+      const place = { database: handle.database.id, container: record.definition.id };
+      const reason = `Cross partition query is required but disabled: ${queryShape(request.spec.query)}`;
+      if (isOneRange && !refusesStrictly(strictness, 'nosql', reason, place)) return scope;
       throw new DatabaseError(
         'BadRequest',
         'Cross partition query is required but disabled. Please set ' +
@@ -282,6 +287,7 @@ export class Feeds {
           'or revise your query to avoid this exception.',
       );
     }
+    if (isOneRange && !imitatesAzure(strictness)) return scope;
     // Do not narrow if ranks depend on all rows, or if the client's own token shows that it is merging
     // ranges.
     const isApart = compiled.tree.isRanked || request.continuation?.startsWith('{') === true;
@@ -400,4 +406,9 @@ function measure(page: Page, times: { startMs: number; compiledMs: number; endMs
     indexHitRatio: page.retrievedCount === 0 ? 1 : Math.min(1, page.hits / page.retrievedCount),
     explanation: sumExplanations(page.explanations),
   };
+}
+
+/** In Azure, a query without a key or range crosses partitions even over one range. */
+function isAcrossInAzure({ record }: ContainerHandle, { partitionKey, rangeId }: QueryRequest): boolean {
+  return !record.definition.partitionKey.systemKey && partitionKey === undefined && rangeId === undefined;
 }

@@ -127,8 +127,8 @@ export function decidePatch(
     const { item: changed, edits } = applyPatch(item, patch.operations);
     const read = readItem(Buffer.from(stringifyJson(changed)), handle.wanted, handle.idBytesMax);
     // Concurrent increments may have added up to an invalid `ttl`. Check it only if this patch edits it.
-    const ttlOf = edits.some(({ path }) => path[0] === 'ttl') ? itemTtl : ownTtl;
-    const whole = putIntent(handle, read, conditions, inheritedRid(current.body), ttlOf);
+    const ttlCheck = edits.some(({ path }) => path[0] === 'ttl') ? 'checked' : 'unchecked';
+    const whole = putIntent(handle, read, conditions, inheritedRid(current.body), ttlCheck);
     return { status: 200, intent: { ...whole, edits, update } };
   };
 }
@@ -178,18 +178,19 @@ export function putIntent(
   item: ReadItem,
   choice: IndexingChoice,
   linkedRid?: string,
-  ttlOf = itemTtl,
+  ttlCheck: 'checked' | 'unchecked' = 'checked',
 ): PutIntent {
   const { members, text } = item;
   const { rid } = handle.record;
+  // Without a `defaultTtl`, any `ttl` is accepted. Record a valid one: the container may get a default later.
+  const ttl = ownTtl(members);
+  const isInvalid = ttl === undefined && Object.hasOwn(members, 'ttl');
   return {
     kind: 'put',
     priority: priorityOf(handle, item),
     keeps: handle.keepsConflicts,
     contestsDeletes: handle.contestsDeletes,
-    // Without a `defaultTtl`, any `ttl` is accepted. Record a valid one: the container may get a default
-    // later.
-    ttl: handle.checksTtl ? ttlOf(members) : ownTtl(members),
+    ttl: isInvalid && ttlCheck === 'checked' && handle.refusesInvalidTtl() ? itemTtl(members) : ttl,
     isUnindexed: isLeftOut(handle, choice) ? true : undefined,
     render: (stamp: Stamp) => {
       const itemRid = documentRid(rid, stamp.incarnation, stamp.partition);

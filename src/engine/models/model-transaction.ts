@@ -21,7 +21,6 @@ import {
   type ItemLimits,
   inheritedRid,
   LARGE_ITEM_LIMITS,
-  ownTtl,
   traitsOf,
 } from '../../resource/index.ts';
 import { type ContainerHandle, refuseIndexWrite } from '../catalog/container-handle.ts';
@@ -142,7 +141,7 @@ export class ModelTransaction implements ItemTransaction {
       this.#limits,
     );
     // In other data models `ttl` may be an ordinary field, so an invalid value is no error.
-    const fresh = putIntent(this.#handle, item, {}, linkedRid, ownTtl);
+    const fresh = putIntent(this.#handle, item, {}, linkedRid, 'unchecked');
     const intent = isRestored ? restoredIntent(this.#handle, fresh, { body, isUnindexed }) : fresh;
     if (this.#handle.record.definition.model?.mergeRule === 'cells')
       return {

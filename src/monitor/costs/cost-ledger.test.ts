@@ -54,3 +54,17 @@ test('a hot key is found among many cold ones, and across processes', () => {
     { api: 'nosql', container: 'd/c', partitionKey: '"hot"', requests: 400, requestUnits: 800, share: 0.02 },
   ]);
 });
+
+test('keys of different types stay apart, and a reset forgets them', () => {
+  const ledger = new CostLedger();
+  const long = 'k'.repeat(300);
+  for (const _ of [1, 2])
+    note(ledger, {}, { keys: [[1], ['1'], ['a', 1], ['["a",1]'], [undefined], [long]] });
+  expect(
+    ledger
+      .take('reset')
+      .keys.map(({ partitionKey, requests }) => `${requests} ${partitionKey}`)
+      .sort(),
+  ).toEqual(['2 "1"', '2 "[\\"a\\",1]"', `2 "${long.slice(0, 254)}…`, '2 1', '2 ["a",1]', '2 null']);
+  expect(ledger.take('read')).toMatchObject({ operations: [], keys: [] });
+});

@@ -1,6 +1,7 @@
 /** Adds up the requests of one process by shape and by partition key, in bounded memory. */
 import { cut, NAME_LENGTH_MAX, type OperationReport, SHAPE_LENGTH_MAX } from '../operation-report.ts';
 import type { CostApi, Finding, KeyCosts, OperationCosts } from './cost-report.ts';
+import { type ContainerKeys, KeyTally } from './key-tally.ts';
 
 export interface CostPlace {
   readonly database: string;
@@ -32,24 +33,34 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 interface Row {
   readonly costs: Mutable<OperationCosts>;
+  /** Those of the row's container. */
+  readonly keys: ContainerKeys | undefined;
   revision: number;
   /** The missing indexes at `revision`: for a request that read little in vain, or much. */
   advice: [frugal?: readonly string[], wasteful?: readonly string[]];
+}
+
+/**
+ * A node of the tree in which a request finds its row. The levels are the API, the database, the container,
+ * the operation and the shape. Joining these names would cost more than all the rest of a note.
+ */
+interface Branch {
+  readonly children: Map<string, Branch>;
+  keys?: ContainerKeys;
+  row?: Row;
 }
 
 export const SHAPES_MAX = 5000;
 export const OTHER_SHAPES = '(other shapes)';
 /** The keys of a request with more items than this are not counted. */
 export const KEYS_PER_REQUEST_MAX = 100;
-const KEYS_MAX = 4096;
-const KEYS_SENT_MAX = 200;
 const FINDINGS_MAX = 500;
 const INDEXES_MAX = 4;
 
 export class CostLedger {
-  readonly #rows = new Map<string, Row>();
-  /** By API, container and key, joined by U+0000, which a key's JSON text cannot hold. */
-  readonly #keys = new Map<string, { requests: number; requestUnits: number }>();
+  readonly #tree: Branch = { children: new Map() };
+  readonly #rows: Row[] = [];
+  #keys = new KeyTally();
   readonly #refusals = new Map<string, Mutable<Finding>>();
   readonly #faults = new Map<string, Mutable<Finding>>();
 
@@ -57,11 +68,7 @@ export class CostLedger {
   note(describe: (isAdvised: boolean) => OperationReport, facts: CostFacts): void {
     const report = describe(false);
     const { outcome, keys } = facts;
-    const api = report.api === 'sql' ? 'nosql' : report.api;
-    const prefix = `${api}\0${nameOf(report)}\0`;
-    const shape = report.shape.slice(0, SHAPE_LENGTH_MAX);
-    const id = `${prefix}${report.operation.slice(0, NAME_LENGTH_MAX)}\0${shape}`;
-    const row = this.#rows.get(id) ?? this.#addRow(id, api, report);
+    const row = this.#findRow(report) ?? this.#addRow(report);
     const { costs } = row;
     const charge = outcome === 'throttled' ? 0 : report.charge;
     costs.requests++;
@@ -72,8 +79,8 @@ export class CostLedger {
     else if (outcome === 'conflict') costs.conflicts++;
     else if (report.failed) costs.failed++;
     else if (costs.shape !== OTHER_SHAPES) noteScan(row, report, describe, facts);
-    if (keys.length <= KEYS_PER_REQUEST_MAX)
-      for (const key of keys) this.#noteKey(prefix, key, charge / keys.length);
+    if (row.keys !== undefined && keys.length <= KEYS_PER_REQUEST_MAX)
+      for (const key of keys) this.#keys.add(row.keys, key, charge / keys.length);
   }
 
   /** Counts a request that `--strict` would refuse. */
@@ -88,59 +95,70 @@ export class CostLedger {
 
   /** The costs so far. With `reset`, the ledger then starts again. */
   take(mode: 'read' | 'reset'): RecordedCosts {
-    const hottest = [...this.#keys].sort(([, a], [, b]) => b.requestUnits - a.requestUnits);
     const recorded = {
-      operations: [...this.#rows.values()].map(({ costs }) => ({ ...costs })),
-      keys: hottest.slice(0, KEYS_SENT_MAX).map(([id, figures]) => ({ ...keyNamed(id), ...figures })),
+      operations: this.#rows.map(({ costs }) => ({ ...costs })),
+      keys: this.#keys.hottest(),
       refusals: [...this.#refusals.values()].map((finding) => ({ ...finding })),
       faults: [...this.#faults.values()].map((finding) => ({ ...finding })),
     };
-    if (mode === 'reset')
-      for (const map of [this.#rows, this.#keys, this.#refusals, this.#faults]) map.clear();
+    if (mode === 'reset') {
+      for (const map of [this.#tree.children, this.#refusals, this.#faults]) map.clear();
+      this.#rows.length = 0;
+      this.#keys = new KeyTally();
+    }
     return recorded;
   }
 
+  #findRow({ api, database, container, operation, shape }: OperationReport): Row | undefined {
+    const ofContainer = childOf(childOf(childOf(this.#tree, api), database), container);
+    return childOf(childOf(ofContainer, operation), shape)?.row;
+  }
+
   /** Beyond SHAPES_MAX, the new shapes of an API share one row, so that the totals stay right. */
-  #addRow(id: string, api: CostApi, report: OperationReport): Row {
-    const isFull = this.#rows.size >= SHAPES_MAX;
-    const row = (isFull ? this.#rows.get(api) : undefined) ?? {
+  #addRow(report: OperationReport): Row {
+    const api = report.api === 'sql' ? 'nosql' : report.api;
+    const isFull = this.#rows.length >= SHAPES_MAX;
+    const container = isFull ? '' : cut(nameOf(report), 2 * NAME_LENGTH_MAX);
+    const ofApi = grown(this.#tree, report.api);
+    const ofContainer = isFull ? ofApi : grown(grown(ofApi, report.database), report.container);
+    const leaf = isFull ? ofApi : grown(grown(ofContainer, report.operation), report.shape);
+    if (leaf.row !== undefined) return leaf.row;
+    if (!isFull) ofContainer.keys ??= this.#keys.open(api, container);
+    leaf.row = {
       costs: {
         api,
-        container: isFull ? '' : cut(nameOf(report), 2 * NAME_LENGTH_MAX),
+        container,
         operation: isFull ? '' : cut(report.operation, NAME_LENGTH_MAX),
         shape: isFull ? OTHER_SHAPES : cut(report.shape, SHAPE_LENGTH_MAX),
-        ...{ requests: 0, requestUnits: 0, throttled: 0, conflicts: 0, failed: 0 },
-        ...{ itemsRead: 0, itemsReturned: 0, scans: 0, indexes: [] },
+        requests: 0,
+        requestUnits: 0,
+        throttled: 0,
+        conflicts: 0,
+        failed: 0,
+        itemsRead: 0,
+        itemsReturned: 0,
+        scans: 0,
+        indexes: [],
       },
+      keys: ofContainer.keys,
       revision: -1,
       advice: [],
     };
-    this.#rows.set(isFull ? api : id, row);
-    return row;
+    this.#rows.push(leaf.row);
+    return leaf.row;
   }
+}
 
-  #noteKey(prefix: string, key: readonly unknown[], charge: number): void {
-    const text = JSON.stringify(key.length === 1 ? (key[0] ?? null) : key);
-    const id = prefix + (text.length > NAME_LENGTH_MAX ? cut(text, NAME_LENGTH_MAX) : text);
-    const known = this.#keys.get(id);
-    if (known !== undefined) {
-      known.requests++;
-      known.requestUnits += charge;
-      return;
-    }
-    if (this.#keys.size >= KEYS_MAX) this.#forgetColdKeys();
-    this.#keys.set(id, { requests: 1, requestUnits: charge });
-  }
+function childOf(branch: Branch | undefined, name: string): Branch | undefined {
+  return branch?.children.get(name.length > SHAPE_LENGTH_MAX ? name.slice(0, SHAPE_LENGTH_MAX) : name);
+}
 
-  /** At most half of the keys can exceed twice the mean, so each pass makes room for as many new ones. */
-  #forgetColdKeys(): void {
-    let total = 0;
-    for (const { requestUnits } of this.#keys.values()) total += requestUnits;
-    const bound = (2 * total) / this.#keys.size;
-    const kept = [...this.#keys].filter(([, { requestUnits }]) => requestUnits > bound);
-    this.#keys.clear();
-    for (const [id, figures] of kept) this.#keys.set(id, figures);
-  }
+/** The child of that name, which is added if it is missing. */
+function grown(branch: Branch, name: string): Branch {
+  const child = childOf(branch, name) ?? { children: new Map() };
+  // A copy, because a slice of a string keeps the whole request in memory.
+  branch.children.set(structuredClone(name.slice(0, SHAPE_LENGTH_MAX)), child);
+  return child;
 }
 
 function noteScan(
@@ -167,12 +185,6 @@ function noteScan(
 function nameOf({ database, container }: CostPlace): string {
   if (container === '') return '';
   return `${database.slice(0, NAME_LENGTH_MAX)}/${container.slice(0, NAME_LENGTH_MAX)}`;
-}
-
-function keyNamed(id: string): Pick<KeyCosts, 'api' | 'container' | 'partitionKey'> {
-  const [first, last] = [id.indexOf('\0'), id.lastIndexOf('\0')];
-  const container = cut(id.slice(first + 1, last), 2 * NAME_LENGTH_MAX);
-  return { api: id.slice(0, first) as CostApi, container, partitionKey: id.slice(last + 1) };
 }
 
 /** Beyond FINDINGS_MAX, the new findings of an API share one entry. */

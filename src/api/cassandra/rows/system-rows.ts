@@ -1,5 +1,7 @@
 /** The contents of the system tables. */
+
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
+import { imitatesAzure } from '../../protocol/index.ts';
 import { typeText } from '../cql/term-text.ts';
 import type { Request } from '../request.ts';
 import { type Catalog, tableIdOf } from '../schema/catalog.ts';
@@ -97,7 +99,7 @@ function keyspaceRecords(name: string, { stored, tables }: Keyspace, request: Re
       field_types: type.fields.map((field) => typeText(field.type)),
     }));
   return [...tables.values()].flatMap((table) =>
-    tableRecords(name, table, request.node.context.strict).map((record) => ({
+    tableRecords(name, table, imitatesAzure(request.node.context)).map((record) => ({
       table_name: table.name,
       ...record,
     })),

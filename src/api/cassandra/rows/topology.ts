@@ -1,6 +1,8 @@
 /** The regions as drivers see them: each is a data center with one node, which holds all data. */
+
 import { servingRegions } from '../../../account/index.ts';
 import type { Json, JsonObject } from '../../../base/index.ts';
+import { imitatesAzure } from '../../protocol/index.ts';
 import { releaseOf } from '../release.ts';
 import type { Request } from '../request.ts';
 import { uuidOfText } from '../schema/catalog.ts';
@@ -32,11 +34,11 @@ function localDataCenter({ session, node }: Request): string {
  * the others have to ask, by their user name or by `--cassandra-peers`.
  */
 function choosesDataCenter({ session, node }: Request): boolean {
-  const { listsAllPeers = false, strict } = node.context;
+  const { listsAllPeers = false } = node.context;
   return (
     listsAllPeers ||
     session.asksForRegions === true ||
-    (!strict && /\bjava\b/i.test(session.driverName ?? ''))
+    (!imitatesAzure(node.context) && /\bjava\b/i.test(session.driverName ?? ''))
   );
 }
 
@@ -45,7 +47,7 @@ function nodeRecord({ node: { catalog, context } }: Request, region: string, add
     data_center: region,
     host_id: uuidOfText(`${catalog.account.id}/${region}`),
     rack: 'rack1',
-    release_version: releaseOf(context.strict).version,
+    release_version: releaseOf(imitatesAzure(context)).version,
     rpc_address: address,
     schema_version: catalog.version,
     tokens: [String(hashToken(region))],
@@ -53,8 +55,8 @@ function nodeRecord({ node: { catalog, context } }: Request, region: string, add
 }
 
 export function localRecord(request: Request): JsonObject {
-  const { engine, strict } = request.node.context;
-  const { cqlVersion, protocolVersion } = releaseOf(strict);
+  const { engine } = request.node.context;
+  const { cqlVersion, protocolVersion } = releaseOf(imitatesAzure(request.node.context));
   const address = addressOf(request.session.host) ?? '127.0.0.1';
   const port = request.session.port || USUAL_PORT;
   return {

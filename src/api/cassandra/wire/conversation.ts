@@ -3,7 +3,7 @@
 import { sameSecret } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Cancel } from '../../../runtime/index.ts';
-import { PartialWriteError } from '../../protocol/index.ts';
+import { imitatesAzure, PartialWriteError } from '../../protocol/index.ts';
 import type { CqlNode } from '../cql-node.ts';
 import { CqlError, refuse } from '../errors.ts';
 import { type Plan, runBatch } from '../plan/plan.ts';
@@ -118,7 +118,7 @@ export class Conversation {
 
   respond(message: Message): Response | Promise<Response> {
     const { opcode, version, body } = message;
-    if (opcode === OPCODES.options) return supported(this.#node.context.strict);
+    if (opcode === OPCODES.options) return supported(imitatesAzure(this.#node.context));
     if (!this.#isStarted)
       return opcode === OPCODES.startup
         ? this.#start(body)

@@ -1,6 +1,6 @@
 /** One connection of the native protocol, versions 3 to 5: its frames, backpressure and closing. */
 import type { Cancel, Connection, ConnectionHandler } from '../../../runtime/index.ts';
-import { CQL_SETUP_MS } from '../../protocol/index.ts';
+import { CQL_SETUP_MS, imitatesAzure } from '../../protocol/index.ts';
 import type { CqlNode } from '../cql-node.ts';
 import { CqlError } from '../errors.ts';
 import { releaseOf } from '../release.ts';
@@ -53,7 +53,7 @@ export class CqlConnection implements ConnectionHandler {
   constructor(node: CqlNode, connection: Connection) {
     this.#node = node;
     this.#connection = connection;
-    this.#input = new FrameReader(releaseOf(node.context.strict).protocolVersion);
+    this.#input = new FrameReader(releaseOf(imitatesAzure(node.context)).protocolVersion);
     this.#output = new FrameBatch(connection);
     const { host, port } = connection;
     const own = node.context.addresses(connection).find(({ name }) => name === node.context.engine.region);

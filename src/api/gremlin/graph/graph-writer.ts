@@ -20,7 +20,7 @@ import type { Change, Item, ItemResult, ResultHead } from '../../../engine/index
 import { DatabaseError } from '../../../errors/index.ts';
 import { checkItemId, MODEL_ID_BYTES_MAX, type PathEdit } from '../../../resource/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
-import { refusesStrictly } from '../../protocol/index.ts';
+import { imitatesAzure, refusesStrictly } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { TypedNumber } from '../language/typed-number.ts';
 import { Edge, type Element, elementKey, isScalar, stringOf, Vertex } from '../language/values.ts';
@@ -72,7 +72,7 @@ export class GraphWriter {
 
   constructor(graph: Graph, context: ApiContext, budget: Budget, locks: Locks) {
     // A node of an earlier version would show type tags as properties, and Azure stores none.
-    const storesTypes = !context.strict && clusterVersionOf(context.engine.account) >= 2;
+    const storesTypes = !imitatesAzure(context) && clusterVersionOf(context.engine.account) >= 2;
     this.editor = new Editor(graph.layout, context.runtime, storesTypes);
     this.#locks = locks;
     this.#graph = graph;

@@ -24,8 +24,8 @@ import { checkValueSize, type Value, ValueMap, weigh } from './values.ts';
 const CARDINALITY_VALUE = /^((VertexProperty\.)?Cardinality)?\.(single|list|set)$/;
 
 interface Dialect {
-  /** The current time, for `datetime()`. Undefined under `--strict`, where that function does not exist. */
-  readonly nowMs: number | undefined;
+  /** Called for each `datetime()`. Gives the current time, or undefined if that function does not exist. */
+  readonly datetimeMs: () => number | undefined;
 }
 
 /** One traversal per statement, with the bindings filled in. */
@@ -204,7 +204,7 @@ class Parser {
     if (receiver.endsWith('Strategy')) return buildStrategy(receiver, calls);
     if (first === undefined) return CONSTANTS.get(receiver);
     if (receiver === '' && /^date[tT]ime$/.test(first.name) && calls.length === 1) {
-      const nowMs = this.#dialect.nowMs ?? unknownMethod(first);
+      const nowMs = this.#dialect.datetimeMs() ?? unknownMethod(first);
       const [text = Math.floor(nowMs), ...more] = first.args;
       return more.length > 0 ? cannotBind(first) : parseDate(literal(text));
     }

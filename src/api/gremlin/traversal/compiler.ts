@@ -2,6 +2,7 @@
  * Compiles a traversal into a chain of operators, one for each step (see `flow.ts`). *Modulators*, such as
  * `by()` and `option()`, are calls that configure the step next to them and get no operator of their own.
  */
+import { refusesStrictly } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { Predicate } from '../language/predicate.ts';
 import {
@@ -156,7 +157,9 @@ export class TraversalCompiler implements Compiler {
     { isRoot = false, isTest = false, wanted = Infinity, profiler }: Use,
   ): Operator {
     const { graph, context, budget } = this.run;
-    const rewritten = context.strict ? calls : withEarlyKeys(calls, graph.layout.keyNames);
+    const reason = 'An id or partition key that is set after the branch with its addV()';
+    const mayCopy = () => !refusesStrictly(context, 'gremlin', reason, graph.path);
+    const rewritten = withEarlyKeys(calls, graph.layout.keyNames, mayCopy);
     const following = withBoundedCounts(stepsOf(withoutInfix(rewritten, isRoot)), isTest);
     const wantedOf = wantedResults(following, wanted);
     const previous: Step[] = [];

@@ -15,28 +15,38 @@ function assignedName({ name, args }: Call): Argument | undefined {
 }
 
 /** Adds `assignment` to each `addV()` whose vertex is a result of `calls` and lacks that property. */
-function assignAtCreation(calls: readonly Call[], assignment: Call, isBranch: boolean): readonly Call[] {
+function assignAtCreation(
+  calls: readonly Call[],
+  assignment: Call,
+  mayCopy: () => boolean,
+  isBranch: boolean,
+): readonly Call[] {
   const at = calls.findLastIndex(({ name }) => name !== 'property' && name !== 'as');
   const last = calls[at];
   if (last === undefined || calls.slice(at).some((call) => assignedName(call) === assignedName(assignment)))
     return calls;
-  if (last.name === 'addV' && isBranch) return calls.toSpliced(at + 1, 0, assignment);
+  if (last.name === 'addV' && isBranch) return mayCopy() ? calls.toSpliced(at + 1, 0, assignment) : calls;
   if (!BRANCHING.test(last.name)) return calls;
   const args = last.args.map((arg, index) =>
     arg instanceof Traversal && (index > 0 || last.name !== 'choose')
-      ? new Traversal(assignAtCreation(arg.calls, assignment, true))
+      ? new Traversal(assignAtCreation(arg.calls, assignment, mayCopy, true))
       : arg,
   );
   return calls.with(at, { ...last, args });
 }
 
-export function withEarlyKeys(calls: readonly Call[], keyNames: readonly string[]): Call[] {
+/** `mayCopy` is asked for each `addV()` that needs a copy. */
+export function withEarlyKeys(
+  calls: readonly Call[],
+  keyNames: readonly string[],
+  mayCopy: () => boolean,
+): Call[] {
   let rewritten: Call[] = [];
   for (const call of calls) {
     const name = assignedName(call);
     const isKey = name === 'id' || (name !== 'label' && keyNames.some((key) => key === name));
     if (isKey && isScalar(plainValue(call.args.at(-1))))
-      rewritten = [...assignAtCreation(rewritten, call, false)];
+      rewritten = [...assignAtCreation(rewritten, call, mayCopy, false)];
     rewritten.push(call);
   }
   return rewritten;

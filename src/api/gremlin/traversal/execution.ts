@@ -6,6 +6,7 @@ import {
   Admission,
   type ApiContext,
   checkStrictly,
+  imitatesAzure,
   outcomeOfError,
   payComputation,
   policyAdditions,
@@ -203,7 +204,7 @@ export class Execution {
 
   /** Compiles every statement, runs all but the last, and returns the lazy results of the last. */
   async #attempt({ gremlin, bindings, references = [] }: Query, grant: Grant): Promise<Results> {
-    const { strict, runtime } = this.#context;
+    const context = this.#context;
     const script = typeof gremlin === 'string' ? gremlin : undefined;
     const refuseIfStrict = (kind: 'malformed' | 'compile', reason: string): void => {
       if (refusesStrictly(this.#context, 'gremlin', reason, grant.path)) fail(kind, reason);
@@ -211,7 +212,10 @@ export class Execution {
     if (Buffer.byteLength(script ?? '') > SERVICE_LIMITS.scriptBytes)
       refuseIfStrict('malformed', `A script may have ${SERVICE_LIMITS.scriptBytes} bytes.`);
     if (references.length > 0) await this.#attach(references, this.#open(grant));
-    const dialect = { nowMs: strict ? undefined : runtime.nowMs() };
+    const nowMs = context.runtime.nowMs();
+    const dialect = {
+      datetimeMs: () => (refusesStrictly(context, 'gremlin', 'datetime()', grant.path) ? undefined : nowMs),
+    };
     const statements = typeof gremlin === 'string' ? parseScript(gremlin, bindings, dialect) : [gremlin];
     const calls = allCalls(statements);
     this.writes = calls.some(({ name }) => WRITING.test(name));
@@ -248,8 +252,8 @@ export class Execution {
    * version 2 cannot report a container's version.
    */
   #mayCache(calls: readonly Call[]): boolean {
-    const { strict, engine } = this.#context;
-    if (this.writes || strict || clusterVersionOf(engine.account) < 2) return false;
+    const { engine } = this.#context;
+    if (this.writes || imitatesAzure(this.#context) || clusterVersionOf(engine.account) < 2) return false;
     return calls.some(({ name, args }) => HOPS.test(name) || uses(args, HOPS));
   }
 

@@ -9,6 +9,7 @@
  *
  * A *shaper* writes the shape of one kind of value, such as a filter, an update or a sort order.
  */
+import { SHAPE_LENGTH_MAX } from '../../../monitor/index.ts';
 import { listShape } from '../../protocol/index.ts';
 import { type Doc, firstName, isDoc, isNumeric, toNumber, type Value } from '../bson/index.ts';
 
@@ -30,16 +31,33 @@ function fields(shaperOf: (name: string) => Shaper | undefined, scalar = hidden)
   const shape: Shaper = (value) => {
     if (Array.isArray(value)) return `[${listShape(value, shape)}]`;
     if (!isDoc(value)) return scalar(value);
-    const shown: string[] = [];
-    for (const name of value.keys()) if (shaperOf(name) !== undefined) shown.push(name);
-    return `{${listShape(shown, (name) => `${shellName(name)}: ${shaperOf(name)?.(value.get(name) as Value)}`)}}`;
+    return documentShape(value, shaperOf);
   };
   return shape;
 }
 
+/** `first` shapes the first field, whatever its name. */
+function documentShape(
+  document: Doc,
+  shaperOf: (name: string) => Shaper | undefined,
+  first?: Shaper,
+): string {
+  let text = '';
+  for (const name of document.keys()) {
+    if (text.length > SHAPE_LENGTH_MAX) break;
+    const shaper = (text === '' ? first : undefined) ?? shaperOf(name);
+    if (shaper !== undefined)
+      text += `${text === '' ? '' : ', '}${shellName(name)}: ${shaper(document.get(name) as Value)}`;
+  }
+  return `{${text}}`;
+}
+
 /** Chooses a shaper by the field's name. Without `otherwise`, the fields that are not listed are left out. */
-const among = (shapers: Record<string, Shaper>, otherwise?: Shaper) => (name: string) =>
-  Object.hasOwn(shapers, name) ? shapers[name] : otherwise;
+function among(shapers: Record<string, Shaper>, otherwise?: Shaper): (name: string) => Shaper | undefined {
+  const byName = new Map(Object.entries(shapers));
+  return (name) => byName.get(name) ?? otherwise;
+}
+
 const hasOperators = (value: Value): boolean => isDoc(value) && firstName(value)?.startsWith('$') === true;
 const name: Shaper = (value) => (typeof value === 'string' ? JSON.stringify(value) : '?');
 const direction: Shaper = (value) => (isNumeric(value) ? String(Math.sign(toNumber(value))) : '?');
@@ -48,9 +66,9 @@ const sort = fields(() => direction);
 /** The operand of an operator is a value, unless the operator is listed here. */
 const condition: Shaper = (value) => (hasOperators(value) ? filter(value) : '?');
 const filter: Shaper = fields((field) => {
+  if (!field.startsWith('$') || field === '$not') return condition;
   if (['$and', '$or', '$nor', '$elemMatch'].includes(field)) return filter;
-  if (field === '$expr') return expression;
-  return field === '$not' || !field.startsWith('$') ? condition : hidden;
+  return field === '$expr' ? expression : hidden;
 });
 
 /** In an expression, a string that starts with `$` is a field path or a variable. */
@@ -79,6 +97,5 @@ const options = among({
 });
 
 export function commandShape(body: Doc): string {
-  const command = firstName(body);
-  return fields((field) => (field === command ? name : options(field)))(body);
+  return documentShape(body, options, name);
 }

@@ -74,8 +74,10 @@ export function keysOf(operation: Operation, statementsMax = Number.POSITIVE_INF
   const { name, body, database, services } = operation;
   const statements = statementsOf(body);
   if (statements.length > statementsMax) return [];
-  const container = containerIdOf(collectionOf(operation));
-  const field = services.catalog.findAny({ database, container })?.shardKey ?? '_id';
+  const collection =
+    operation.work.queries[0]?.collection ??
+    services.catalog.findAny({ database, container: containerIdOf(collectionOf(operation)) });
+  const field = collection?.shardKey ?? '_id';
   const keys: PartitionKey[] = [];
   const add = (value: MaybeValue): void => {
     const scalar = value === undefined ? undefined : scalarOf(value);
@@ -83,12 +85,14 @@ export function keysOf(operation: Operation, statementsMax = Number.POSITIVE_INF
   };
   const addEqual = (filter: MaybeValue): void => {
     const condition = isDoc(filter) ? filter.get(field) : undefined;
-    for (const [operator, operand] of condition === undefined ? [] : operatorsOf(condition)) {
+    if (condition === undefined) return;
+    for (const [operator, operand] of operatorsOf(condition)) {
       if (operator === '$eq') add(operand);
       else if (operator === '$in' && listOf(operand).length <= statementsMax) listOf(operand).forEach(add);
     }
   };
   addEqual(body.get('filter') ?? body.get('query') ?? firstStageOf(body)?.get('$match'));
+  if (statements.length === 0) return keys;
   const path = field.split('.');
   for (const statement of statements) {
     if (name === 'insert') add(valueAtPath(statement, path));

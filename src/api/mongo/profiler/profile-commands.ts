@@ -1,5 +1,7 @@
 /** The command `profile`, and the commands on the collection `system.profile`, which is in no catalog. */
+
 import { clusterVersionOf } from '../../../account/index.ts';
+import { refusesStrictly } from '../../protocol/index.ts';
 import {
   compareValues,
   type Doc,
@@ -181,7 +183,11 @@ const ON_PROFILE = new Map(Object.entries({ find, count, distinct, aggregate, cr
 /** How to run the command, if it names `system.profile` or drops a database that has been profiled. */
 export function profileCommandOf(operation: Operation, listed: Command): Command['run'] | undefined {
   const { name, body, database, services } = operation;
-  if (body.get(name) === NAME) return services.strict ? undefined : ON_PROFILE.get(name);
+  if (body.get(name) === NAME) {
+    const run = ON_PROFILE.get(name);
+    const place = { database, container: NAME };
+    return run && refusesStrictly(services, 'mongo', "The profiler's collection", place) ? undefined : run;
+  }
   if (name !== 'dropDatabase') return undefined;
   const { profiler } = services.activity;
   if (profiler.settingsOf(database) === undefined && profiler.bytesMaxOf(database) === undefined)

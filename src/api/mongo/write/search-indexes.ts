@@ -2,6 +2,7 @@
  * A geospatial index refuses an invalid geometry, a vector index a vector that it cannot hold, and under
  * `--strict` a text index an unknown language.
  */
+import { refusesStrictly, runsStrictChecks, strictRefusalOf } from '../../../engine/index.ts';
 import { type Doc, doc, isIdentical } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { boundsOf, type Index } from '../catalog/index-definition.ts';
@@ -12,12 +13,26 @@ import { checkVectors } from '../vectors/stored-vectors.ts';
 import { checkTextLanguages } from './text-languages.ts';
 
 const checksDocuments = ({ services }: Operation, { geoFields, weights, vector }: Index): boolean =>
-  geoFields.length > 0 || vector !== undefined || (services.strict && weights !== undefined);
+  geoFields.length > 0 || vector !== undefined || (weights !== undefined && runsStrictChecks(services));
 
-function checkKeys({ services }: Operation, index: Index, document: Doc, before?: Doc): void {
+function checkKeys(
+  operation: Operation,
+  collection: Collection,
+  index: Index,
+  document: Doc,
+  before?: Doc,
+): void {
   if (index.geoFields.length > 0) checkGeoKeys(index.key, boundsOf(index.spec), document, before);
   if (index.vector !== undefined) checkVectors(index.vector, document);
-  if (services.strict) checkTextLanguages(index, document, before);
+  // The check's own message has a value of the document, which the report must not show.
+  const { services } = operation;
+  if (strictRefusalOf(services, () => checkTextLanguages(index, document, before)) !== undefined)
+    refusesStrictly(
+      services,
+      'mongo',
+      'A document names a language that its text index lacks',
+      collection.path,
+    );
 }
 
 export function checkSearchKeys(
@@ -31,7 +46,13 @@ export function checkSearchKeys(
     const { partialFilter } = index;
     const matcher = partialFilter && compileFilter(partialFilter, operation.contextFor(collection));
     if (matcher?.test(document) === false) continue;
-    checkKeys(operation, index, document, before && matcher?.test(before) !== false ? before : undefined);
+    checkKeys(
+      operation,
+      collection,
+      index,
+      document,
+      before && matcher?.test(before) !== false ? before : undefined,
+    );
   }
 }
 
@@ -52,7 +73,7 @@ export async function checkStoredSearchKeys(
       context: operation.contextFor(collection),
     });
     for await (const batch of query.batches()) {
-      for (const document of batch) checkKeys(operation, index, document);
+      for (const document of batch) checkKeys(operation, collection, index, document);
       operation.noteProgress();
     }
   }

@@ -7,6 +7,7 @@ import { feedBody, type Page, resourcePage, resultPage } from '../http/feed.ts';
 import { isQuery, querySpecOf } from '../http/query-request.ts';
 import { headerOf, itemCountMaxOf } from '../http/request-headers.ts';
 import { commonHeaders, METADATA_CHARGE } from '../http/response.ts';
+import { checkQueryStrictly } from './strict-queries.ts';
 
 export interface MetadataFeed {
   /** rid of the parent; empty at the top. */
@@ -40,13 +41,13 @@ export function metadataFeed(exchange: Exchange, feed: MetadataFeed, extra: read
 }
 
 /** Yields and times out like any query, since joins can turn a few rows of metadata into billions. */
-async function queryOver(
-  { request, service: { runtime } }: Exchange,
-  resources: readonly JsonObject[],
-): Promise<readonly string[]> {
+async function queryOver(exchange: Exchange, resources: readonly JsonObject[]): Promise<readonly string[]> {
+  const { runtime } = exchange.service;
+  const spec = querySpecOf(exchange.request);
+  checkQueryStrictly(exchange, spec);
   const untilMs = runtime.monotonicMs() + QUERY_MS_MAX;
   const turn = new CooperativeScheduler(runtime).begin();
-  return finishInTurns(resourceSteps(querySpecOf(request), resources, beginEnvironment(runtime)), () => {
+  return finishInTurns(resourceSteps(spec, resources, beginEnvironment(runtime)), () => {
     if (runtime.monotonicMs() < untilMs) return turn();
     throw new DatabaseError('RequestTimeout', `The query did not end within ${QUERY_MS_MAX} ms.`);
   });

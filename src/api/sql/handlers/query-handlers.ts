@@ -21,6 +21,7 @@ import { queryPage } from './empty-pages.ts';
 import { javaScriptPage, withLastRow } from './merged-order.ts';
 import { pythonPage } from './python-pages.ts';
 import { MAY_LOSE_ROWS, mayLoseRows, namesMergedPart, queryControlTokenOf } from './query-control-tokens.ts';
+import { checkQueryStrictly } from './strict-queries.ts';
 
 /** Plans are free. */
 const PLAN_CHARGE = 0;
@@ -35,6 +36,7 @@ export async function handleQueryPlan(exchange: Exchange): Promise<HttpResponse>
   const features = headerOf(request, 'x-ms-cosmos-supported-query-features');
   const { runtime } = service;
   const spec = (await longQuerySpecOf(request, runtime)) ?? querySpecOf(request);
+  checkQueryStrictly(exchange, spec);
   const turn = new CooperativeScheduler(runtime).begin();
   await prepareQuery(spec.query, turn, spec.parameters);
   const { definition } = container;
@@ -68,6 +70,7 @@ export function handleItemQuery(exchange: Exchange): Reply {
 
 function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
   const { request, route } = exchange;
+  checkQueryStrictly(exchange, spec);
   const query: Mutable<QueryRequest> = { ...feedScope(request, route), spec, maySuspend: true };
   exchange.query = spec;
   // After 410/1002 (range gone), the JavaScript client retries that range forever. So the server follows the

@@ -1,11 +1,11 @@
 /** The checks of `--strict`, which rejects requests that Orrery would otherwise accept. */
 
+import { refusesStrictly, strictRefusalOf } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { checkContainerStrictly } from '../../../resource/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
-import { refuseReservedNames } from '../../../sql/index.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { isQuery, isQueryPlan, querySpecOf } from '../http/query-request.ts';
+import { isQuery, isQueryPlan } from '../http/query-request.ts';
 import {
   containerPath,
   headerOf,
@@ -15,15 +15,29 @@ import {
   partitionKeyOf,
   rangeIdOf,
 } from '../http/request-headers.ts';
+import { placeOf } from '../http/request-subject.ts';
 import { unnamedMigration } from './offer-handlers.ts';
 import { MAY_LOSE_ROWS, mayLoseRows, queryControlTokenOf } from './query-control-tokens.ts';
 
-/** Under `--strict`. @throws DatabaseError `BadRequest` for a request that only Orrery would accept. */
-export function checkStrictly(exchange: Exchange): void {
+/** The last valid Host header. Clients repeat theirs, and parsing one is slow. */
+let validHost: string | undefined;
+
+/** @throws DatabaseError under `--strict`, for a request that only Orrery would accept. */
+export function checkRequestStrictly(exchange: Exchange): void {
+  exchange.strictRefusal = strictRefusalOf(exchange.service, () => checkRequest(exchange));
+}
+
+/** Call it after the request has succeeded. */
+export function noteStrictRefusal(exchange: Exchange): void {
+  const { service, strictRefusal: reason } = exchange;
+  if (reason !== undefined)
+    refusesStrictly(service, 'nosql', typeof reason === 'string' ? reason : reason(), placeOf(exchange));
+}
+
+function checkRequest(exchange: Exchange): void {
   const { request, route } = exchange;
   checkHttp(request);
   if (isQuery(request) || isQueryPlan(request)) {
-    refuseReservedNames(querySpecOf(request).query);
     if (route.kind === 'items' && !isQueryPlan(request)) checkEmptyKey(exchange);
     if (route.kind === 'items' && isQueryPlan(request)) checkQueryControlToken(exchange);
     if (route.kind === 'conflicts') checkConflictsScope(exchange);
@@ -62,7 +76,8 @@ function checkQueryControlToken({ request, route, service }: Exchange): void {
 
 /** RFC 9112, sections 3.2 and 6.1. */
 function checkHttp(request: HttpRequest): void {
-  if (hostOf(request) === undefined || request.repeatsHost)
+  if (request.headers.host !== validHost) validHost = hostOf(request);
+  if (validHost === undefined || request.repeatsHost)
     throw new DatabaseError('BadRequest', 'A request must have exactly one Host header.');
   const coding = headerOf(request, 'transfer-encoding') ?? 'chunked';
   if (coding.toLowerCase() !== 'chunked')

@@ -1,5 +1,5 @@
 import type { RegionEndpoint } from '../../../account/index.ts';
-import type { Engine } from '../../../engine/index.ts';
+import type { Engine, StrictContext } from '../../../engine/index.ts';
 import type { SlowLog } from '../../../monitor/index.ts';
 import type { HttpRequest, HttpResponse, Runtime } from '../../../runtime/index.ts';
 import type { QuerySpec } from '../../../sql/index.ts';
@@ -14,7 +14,7 @@ export interface ClientOrigin {
   readonly host: string | undefined;
 }
 
-export interface Service {
+export interface Service extends StrictContext {
   readonly engine: Engine;
   readonly runtime: Runtime;
   readonly slowLog?: SlowLog | undefined;
@@ -44,8 +44,8 @@ export interface Exchange {
   /** Of a bulk request: its operations. Of any batch: the status of the first one that failed. */
   batch?: readonly BatchOperation[];
   failedStatus?: number | undefined;
-  /** Why `--strict` would refuse the request. */
-  strictRefusal?: string | undefined;
+  /** Why `--strict` would refuse the request. A function is called only if the request has succeeded. */
+  strictRefusal?: string | (() => string) | undefined;
   /** An injected fault closes the connection in place of the response. */
   isReplyLost?: true;
 }
