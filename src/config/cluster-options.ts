@@ -41,7 +41,7 @@ const ACCOUNT_OPTIONS = {
 
 const LOG_DURABILITY = {
   type: 'choice',
-  choices: ['majority', 'managed'],
+  choices: ['majority', 'managed', 'managed-no-fsync'],
   default: 'majority',
   help: "Check PostgreSQL's synchronous replication, or trust a provider whose failover loses no commit.",
 } as const;

@@ -19,7 +19,13 @@ test.each([
 
 test('a managed database needs no standby names, but must flush', () => {
   expect(durabilityProblem({ ...SOUND, standbys: '' }, 'managed', 1)).toBeUndefined();
-  expect(durabilityProblem({ ...SOUND, fsync: 'off' }, 'managed', 1)).toBe('fsync is off');
+  const unsynced = { ...SOUND, fsync: 'off', standbys: '' };
+  expect(durabilityProblem(unsynced, 'majority', 3)).toBe('fsync is off');
+  expect(durabilityProblem(unsynced, 'managed', 1)).toMatch(/^fsync is off; .* managed-no-fsync$/);
+  expect(durabilityProblem(unsynced, 'managed-no-fsync', 1)).toBeUndefined();
+  expect(durabilityProblem({ ...unsynced, commit: 'off' }, 'managed-no-fsync', 1)).toContain(
+    'synchronous_commit',
+  );
   for (const commit of ['off', 'local', 'remote_write'])
     expect(durabilityProblem({ ...SOUND, commit }, 'managed', 1)).toContain('synchronous_commit');
 });

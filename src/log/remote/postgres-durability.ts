@@ -1,5 +1,8 @@
-/** `majority`: Orrery checks the replication settings. `managed`: the provider guarantees them. */
-export type Durability = 'majority' | 'managed';
+/**
+ * `majority`: Orrery checks the replication settings. `managed`: the provider guarantees them.
+ * `managed-no-fsync`: the provider also keeps commits in storage of its own, so PostgreSQL need not sync.
+ */
+export type Durability = 'majority' | 'managed' | 'managed-no-fsync';
 
 export interface DurabilitySettings {
   readonly fsync: string;
@@ -27,9 +30,11 @@ export function durabilityProblem(
   hostCount: number,
 ): string | undefined {
   const { fsync, commit, standbys } = settings;
-  if (fsync !== 'on') return 'fsync is off';
+  if (fsync !== 'on' && durability === 'majority') return 'fsync is off';
+  if (fsync !== 'on' && durability === 'managed')
+    return 'fsync is off; if commits are durable without it, use --log-durability managed-no-fsync';
   if (commit !== 'on' && commit !== 'remote_apply') return `synchronous_commit is ${commit}, not on`;
-  if (durability === 'managed') return undefined;
+  if (durability !== 'majority') return undefined;
   const { count, names } = synchronousStandbys(standbys);
   const copies = names.length === 0 ? 1 : 1 + count;
   const members = Math.max(MEMBERS_MIN, hostCount, 1 + names.length);
