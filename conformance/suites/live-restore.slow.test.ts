@@ -94,6 +94,47 @@ describe.concurrent('in two regions with two workers each', () => {
     expect((await tryRestore('shop/none')).stderr).toContain('the backup has no container shop/none');
   });
 
+  test('a NoSQL database returns with its users, their permissions and its secondary indexes', async () => {
+    const { database, resource: made } = await sql().databases.create({ id: 'club' });
+    const { container, resource } = await database.containers.create({ id: 'c', partitionKey: '/pk' });
+    const materializedViewDefinition = { sourceCollectionId: 'c', definition: 'SELECT c.mail FROM c' };
+    await database.containers.create({ id: 'by-mail', partitionKey: '/mail', materializedViewDefinition });
+    await container.items.create({ id: 'a', pk: 'p', mail: 'm' });
+    const grant = async (id, link) => {
+      const { user } = await database.users.create({ id });
+      return (await user.permissions.create({ id: 'read', permissionMode: 'Read', resource: link })).resource;
+    };
+    const old = await grant('ann', container.url);
+    await grant('bob', `dbs/${made._rid}/colls/${resource._rid}`);
+    await database.delete();
+    await restore('club');
+    await restore('club', '--as', 'club2');
+
+    const readWith = (id, { _token }) => {
+      const client = new SDKS[0].sdk.CosmosClient({
+        endpoint: server.endpoint,
+        tokenProvider: async () => _token,
+      });
+      return client
+        .database(id)
+        .container('c')
+        .item('a', 'p')
+        .read()
+        .finally(() => client.dispose());
+    };
+    for (const id of ['club', 'club2']) {
+      const restored = sql().database(id);
+      for (const user of ['ann', 'bob']) {
+        const { resource: permission } = await restored.user(user).permission('read').read();
+        expect(permission.resource).toBe(`dbs/${id}/colls/c`);
+        await eventually(async () => expect((await readWith(id, permission)).statusCode).toBe(200));
+      }
+      const rows = () => restored.container('by-mail').items.query('SELECT c._id, c.mail FROM c').fetchAll();
+      await eventually(async () => expect((await rows()).resources).toEqual([{ _id: 'a', mail: 'm' }]));
+    }
+    await expect(readWith('club', old)).rejects.toMatchObject({ code: expect.toBeOneOf([401, 403]) });
+  });
+
   test('a MongoDB database returns with its indexes and validators', async () => {
     const db = (await openMongo(server.apis.mongo)).db('crm');
     const people = await db.createCollection('people', { validator: { age: { $gte: 0 } } });

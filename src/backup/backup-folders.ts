@@ -28,6 +28,7 @@ const PASS_EVERY_MS = 1000;
 const ATTEMPTS_MAX = 3;
 /** A continuous backup is pruned this many times in each retention period (`keepMs`). */
 const PRUNES_PER_KEEP = 20;
+const QUIET_MS = 2_000;
 
 export interface FolderBackup {
   /** Sends one request to the server, signed with the date `nowMs`. */
@@ -60,6 +61,7 @@ export async function backUpToFolder(options: FolderBackup): Promise<void> {
   const restores = new OrderedRestores({ runtime, disk, ask, read, onWarning });
   let writer: BackupWriter | undefined;
   let retentionMs = 0;
+  let quietUntilMs: number | undefined;
   try {
     const run = runtime.uuid();
     const encrypted = await encrypt(backup.blobs);
@@ -71,8 +73,12 @@ export async function backUpToFolder(options: FolderBackup): Promise<void> {
         bucket: encrypted ? undefined : backup.bucket,
         onWarning,
         ask: (request) => options.ask({ ...request, ...marks }, runtime.nowMs()),
-        onProgress: (doneBytes) => report({ phase: 'copying', doneBytes }),
+        onProgress(doneBytes) {
+          if (runtime.monotonicMs() >= (quietUntilMs ?? 0)) report({ phase: 'copying', doneBytes });
+        },
         onListing(listing) {
+          // After the first pass, only a long one shows its progress.
+          quietUntilMs = quietUntilMs === undefined ? 0 : runtime.monotonicMs() + QUIET_MS;
           retentionMs = listing.retentionMs ?? 0;
           restores.take(listing.restores ?? []);
         },

@@ -33,6 +33,7 @@ export { readKeyFile } from './encryption/key-file.ts';
 export { type Cipher, type EncryptionKeyError, type Keyring, MissingKeyError } from './encryption/keyring.ts';
 export { SealedBlobs } from './encryption/sealed-blobs.ts';
 export { SealedEngine, type StreamEncryption } from './encryption/sealed-engine.ts';
+export { TemporaryKey } from './encryption/temporary-key.ts';
 export { type FileLog, hasFileLog, openFileLog } from './file-log.ts';
 export type { Batch } from './log.ts';
 export {

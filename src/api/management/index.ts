@@ -36,6 +36,7 @@ export type {
   RestoredContainer,
   RestoredDatabase,
   RestoredItem,
+  RestoredUser,
 } from './restore-protocol.ts';
 export { SeedingWatch, type ShardFill } from './seeding-watch.ts';
 export type {

@@ -45,6 +45,11 @@ export interface RestoredDatabase {
   readonly containers: readonly RestoredContainer[];
 }
 
+export interface RestoredUser {
+  readonly id: string;
+  readonly permissions: readonly AccessDefinition[];
+}
+
 /** What the process that reads a backup asks of the server. */
 export interface RestoreCalls {
   /** Returns once the running backups cover the present moment, or after a few seconds. */
@@ -61,6 +66,8 @@ export interface RestoreCalls {
     readonly itemCounts: Readonly<Record<string, number>>;
     readonly indexes: readonly RestoredContainer[];
   }): { readonly warnings: string[] };
+  /** Creates a user and its permissions, as far as the database lacks them. Returns warnings. */
+  addUser(restored: { readonly database: string; readonly user: RestoredUser }): string[];
   discard(rids: readonly string[]): JsonObject;
   report(outcome: Pick<RestoreJob, 'id' | 'result' | 'error'>): JsonObject;
 }

@@ -6,7 +6,7 @@
  * secondary indexes, which are created anew instead of being restored.
  */
 import { type AccountState, accessOf, type ContainerRecord } from '../../account/index.ts';
-import type { RestoredContainer, RestoredDatabase } from '../../api/management/index.ts';
+import type { RestoredContainer, RestoredDatabase, RestoredUser } from '../../api/management/index.ts';
 import type { RestoreOrder } from '../../api/protocol/index.ts';
 import { TABLE_LAYOUT } from '../../api/protocol/index.ts';
 import { assert } from '../../base/index.ts';
@@ -14,6 +14,7 @@ import type { ContainerDefinition, Model } from '../../resource/index.ts';
 import { BackupError } from '../backup-catalog.ts';
 import { withTtlDisabled } from '../disable-ttl.ts';
 import type { RestorePlan } from '../restore.ts';
+import { usersOf } from './users.ts';
 
 /** An API would not show a database or container with another name. */
 const NAMES: Readonly<Partial<Record<Model['api'], { database: RegExp; container: RegExp }>>> = {
@@ -29,7 +30,8 @@ export interface Definitions {
   /** Its containers are in the order of the plan's account. */
   readonly database: RestoredDatabase;
   readonly indexes: readonly RestoredContainer[];
-  readonly warnings: readonly string[];
+  /** Only for a whole database. */
+  readonly users: readonly RestoredUser[];
 }
 
 /** @throws BackupError for a new name that the API does not allow. */
@@ -61,7 +63,6 @@ export async function restoredDefinitions(
       partsOf(state, record, { ...definition, id, conflictResolutionPolicy, restoredAtMs: plan.atMs }),
     );
   }
-  const hasUsers = order.container === undefined && accessOf(state, source.rid, 'users').length > 0;
   const keys = accessOf(state, source.rid, 'clientencryptionkeys');
   return {
     database: {
@@ -76,9 +77,7 @@ export async function restoredDefinitions(
       const secondaryIndex = { sourceId: target.container ?? sourceId, query };
       return partsOf(state, index, { ...index.definition, secondaryIndex });
     }),
-    warnings: hasUsers
-      ? ['users and permissions are left out, because some may have been revoked since']
-      : [],
+    users: order.container === undefined ? usersOf(state, source, target.database) : [],
   };
 }
 

@@ -55,7 +55,7 @@ export async function readBackup<T>(source: BackupSource, use: (blobs: BlobStore
   return whileReading(runtime, disk, from, async (stored) => use(await decrypted(runtime, stored, keys)));
 }
 
-/** Atomic: after a failure the account has no new container. @throws BackupError, and the errors of `ask` */
+/** The containers appear all or none, and then the users. @throws BackupError, and the errors of `ask` */
 export async function restoreIntoAccount(options: LiveRestore): Promise<RestoreResult> {
   const { runtime, order, read } = options;
   const once = callsThrough(runtime, options.ask, nameOf(order));
@@ -67,18 +67,19 @@ export async function restoreIntoAccount(options: LiveRestore): Promise<RestoreR
   await once('awaitBackups');
   return read(async (blobs) => {
     const { plan, indexes } = await planSelection(blobs, order, during('verifying'));
-    const { database, ...others } = await restoredDefinitions(plan, indexes, order);
+    const { database, users, ...others } = await restoredDefinitions(plan, indexes, order);
     const rids = await call('stage', database);
     const stopRenewing = every(runtime, RENEW_MS, () => once('renew', rids));
     try {
       const itemCounts = await copyItems({ ...options, plan, rids, call, during });
       const late = await awaitRegions(runtime, call, rids);
       const { warnings } = await call('publish', { itemCounts, indexes: others.indexes });
+      for (const user of users) warnings.push(...(await call('addUser', { database: database.id, user })));
       return {
         atMs: plan.atMs,
         containers: database.containers.map(({ definition }) => `${database.id}/${definition.id}`),
         itemCount: Object.values(itemCounts).reduce((sum, count) => sum + count, 0),
-        warnings: [...plan.warnings, ...others.warnings, ...warnings, ...late],
+        warnings: [...plan.warnings, ...warnings, ...late],
       };
     } catch (error) {
       // If this fails too, the server discards the containers when they are no longer renewed.

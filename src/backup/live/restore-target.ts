@@ -3,7 +3,8 @@
  *
  * Another process reads the backup, and makes these calls in order. `stage` creates the containers in a
  * hidden database, `load` writes a batch of items, `awaitRegions` waits for replication, and `publish` shows
- * all containers in one step. `renew` says that the process is still alive, and `discard` gives up.
+ * all containers in one step. `addUser` comes last. `renew` says that the process is still alive, and
+ * `discard` gives up.
  */
 import {
   type ContainerRecord,
@@ -25,6 +26,7 @@ import { type Cancel, type Runtime, sleep } from '../../runtime/index.ts';
 import { CallReceiver } from './restore-calls.ts';
 import { RestoreJobs } from './restore-jobs.ts';
 import { createIndexes, stageDatabase } from './staging.ts';
+import { restoreUser } from './users.ts';
 
 export interface RestoreTargetOptions {
   readonly runtime: Runtime;
@@ -58,6 +60,7 @@ export class RestoreTarget {
       renew: async (rids) => done(this.#renew(rids)),
       awaitRegions: (rids) => this.#awaitRegions(rids),
       publish: (restored) => this.#publish(restored),
+      addUser: ({ database, user }) => restoreUser(this.#staging, database, user),
       discard: (rids) => this.#discard(rids).then(done),
       report: async (outcome) => done(this.jobs.finish(outcome)),
     });

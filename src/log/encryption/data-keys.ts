@@ -49,12 +49,15 @@ export function rotateDataKeys(
   id: string,
   before: DataKeys | undefined,
 ): DataKeys {
-  // Three random GUIDs have 366 bits from the system's secure generator.
-  const fresh = createHash('sha256').update(`${runtime.uuid()}${runtime.uuid()}${runtime.uuid()}`).digest();
-  const keys = [fresh, ...(before?.keyring.keys ?? [])];
+  const keys = [newKey(runtime), ...(before?.keyring.keys ?? [])];
   const wrapper = new Keyring(runtime, fileKeys.keys.slice(fileKeys.ids.indexOf(id)));
   const wrapped = wrapper.seal(Buffer.concat(keys), CONTEXT);
   return { keyring: new Keyring(runtime, keys), wrapped, wrappedBy: keyIdOf(wrapped) };
+}
+
+export function newKey(runtime: Pick<Runtime, 'uuid'>): Buffer {
+  // Three random GUIDs have 366 bits from the system's secure generator.
+  return createHash('sha256').update(`${runtime.uuid()}${runtime.uuid()}${runtime.uuid()}`).digest();
 }
 
 /** Whether the file lists the key `id` before the one that wraps the data keys. Rotation never goes back. */

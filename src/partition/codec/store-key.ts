@@ -59,8 +59,17 @@ export const STORE_FORMAT = 11;
 
 const PREFIX_BYTES = 5;
 
-export function kindOf(key: Buffer): KeyKind {
+export function kindOf(key: Uint8Array): KeyKind {
   return String.fromCharCode(key[PREFIX_BYTES - 1] as number) as KeyKind;
+}
+
+/** The kinds whose keys hold text from users: ids, partition keys, unique values and sessions. */
+const TEXT_KINDS: readonly KeyKind[] = ['k', 'u', 'q', 's', 'z'];
+
+/** A key's partition and kind, and what follows. Undefined unless that may hold text from users. */
+export function splitTextKey(key: Uint8Array): { prefix: Uint8Array; text: Uint8Array } | undefined {
+  if (key.length <= PREFIX_BYTES || !TEXT_KINDS.includes(kindOf(key))) return undefined;
+  return { prefix: key.subarray(0, PREFIX_BYTES), text: key.subarray(PREFIX_BYTES) };
 }
 
 function begin(partition: PartitionNumber, kind: KeyKind, bodyBytes: number): Buffer {

@@ -1,6 +1,7 @@
 /**
  * Turns the checkpoints and log entries of some containers into their items. A region that has no clients and
  * no peers replays them, so merges, rollbacks and unfinished transactions end as they would in a server.
+ * Its files are encrypted with a key that only this process has.
  */
 import {
   type AccountState,
@@ -11,13 +12,21 @@ import {
 import type { RestoredItem } from '../../api/management/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type BlobStore, createFileBlobStore, type Log, openFileLog } from '../../log/index.ts';
+import {
+  type BlobStore,
+  createFileBlobStore,
+  createMemoryLog,
+  type Log,
+  openFileLog,
+  TemporaryKey,
+} from '../../log/index.ts';
 import { fencesOver, STORE_FORMAT, storedItemBytes, storedItems } from '../../partition/index.ts';
 import { normalizeContainer } from '../../resource/index.ts';
 import { createLocalNetwork, type Disk, type Runtime, sleep } from '../../runtime/index.ts';
 import { createScriptPool } from '../../script/index.ts';
 import { openLevelStore, type Store } from '../../store/index.ts';
 import { openRegion } from '../region.ts';
+import { sealedStore } from './sealed-store.ts';
 
 export interface ScratchOptions {
   readonly runtime: Runtime;
@@ -51,8 +60,10 @@ export async function withScratchItems<T>(
   let store: Store | undefined;
   try {
     await disk.makeDirectory(`${folder}/store`, 'owner');
-    store = await openLevelStore({ directory: `${folder}/store`, formatVersion: STORE_FORMAT });
-    await replay(options, store);
+    const key = new TemporaryKey(options.runtime);
+    const stored = await openLevelStore({ directory: `${folder}/store`, formatVersion: STORE_FORMAT });
+    store = sealedStore(stored, key);
+    await replay(options, store, key);
     return await use(itemsIn(store, state));
   } finally {
     await store?.close();
@@ -74,14 +85,18 @@ function itemsIn(store: Store, { containers, fencing }: AccountState): ScratchIt
   };
 }
 
-async function replay({ runtime, disk, folder, state, fill }: ScratchOptions, store: Store): Promise<void> {
+async function replay(
+  { runtime, disk, folder, state, fill }: ScratchOptions,
+  store: Store,
+  key: TemporaryKey,
+): Promise<void> {
   const closers: (() => unknown)[] = [];
   try {
-    const log = await openFileLog({ runtime, disk, directory: `${folder}/log` });
+    const log = key.sealLog(await openFileLog({ runtime, disk, directory: `${folder}/log` }));
     closers.push(() => log.close());
-    const blobs = createFileBlobStore(disk, `${folder}/checkpoints`);
+    const blobs = key.sealBlobs(createFileBlobStore(disk, `${folder}/checkpoints`));
     await fill({ log, blobs });
-    const accountLog = await openFileLog({ runtime, disk, directory: `${folder}/account` });
+    const accountLog = createMemoryLog({ runtime });
     closers.push(() => accountLog.close());
     const directory = await openEmbeddedDirectory({ runtime, log: accountLog, initial: inert(state) });
     const runner = createScriptPool({ runtime });

@@ -1,10 +1,11 @@
+import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { restoreIntoAccount, signBackupRequest } from '../../../src/backup/index.ts';
-import { backup } from '../../../src/cli/backup-commands.ts';
+import { backup, restore } from '../../../src/cli/backup-commands.ts';
 import { WELL_KNOWN_KEY } from '../../../src/config/index.ts';
 import { createFileBlobStore } from '../../../src/log/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../../src/runtime/index.ts';
-import { run, scratchFolders, serve } from '../server/managed-server.ts';
+import { KEY, run, scratchFolders, serve } from '../server/managed-server.ts';
 
 const folder = scratchFolders();
 const disk = createNodeDisk();
@@ -52,4 +53,73 @@ test("a restore reads and sends bytes by its container's size, not by the accoun
     expect(read / (count * 20_000)).toBeLessThan(5);
     expect(sent / (count * 20_000)).toBeLessThan(2);
   }
+});
+
+test('the temporary files of a restore show no value, id or unique key', async () => {
+  const server = await serve('--ephemeral', '--regions=A', '--apis=sql', '--checkpoint-bytes=65536');
+  await server.client.ask('POST', '/dbs', { body: { id: 'd' } });
+  const keys = { partitionKey: { paths: ['/pk'] }, uniqueKeyPolicy: { uniqueKeys: [{ paths: ['/mail'] }] } };
+  await server.client.ask('POST', '/dbs/d/colls', { body: { id: 'c', ...keys } });
+  for (let n = 0; n < 40; n++) {
+    const body = { id: `secret-${n}`, pk: 'p', mail: `secret@${n}`, text: 'secret'.repeat(1_000) };
+    await server.client.ask('POST', '/dbs/d/colls/c/docs', { headers, body });
+  }
+  await server.client.ask('DELETE', '/dbs/d/colls/c/docs/secret-0', { headers });
+  const path = folder();
+  expect(await run(backup, '--to', path, '--management', server.management)).toMatchObject({ code: 0 });
+
+  let written = '';
+  async function removeTree(root: string) {
+    const files = readdirSync(root, { recursive: true, withFileTypes: true }).filter((one) => one.isFile());
+    for (const { parentPath, name } of files) written += readFileSync(`${parentPath}/${name}`, 'latin1');
+    return disk.removeTree(root);
+  }
+  async function ask(request) {
+    const body = JSON.stringify(request);
+    const authorization = signBackupRequest(WELL_KNOWN_KEY, body, Date.now());
+    return (await server.ask('POST /backup', { body, headers: { authorization } })).body;
+  }
+  const { itemCount } = await restoreIntoAccount({
+    runtime: createNodeRuntime(),
+    disk: Object.assign(createNodeDisk(), { removeTree }),
+    order: { database: 'd', container: 'c', as: 'copy' },
+    ask,
+    read: (use) => use(createFileBlobStore(disk, path)),
+    onProgress: () => undefined,
+  });
+  expect(itemCount).toBe(39);
+  expect(written.length).toBeGreaterThan(2 * 39 * 6_000);
+  expect(written.includes('secret')).toBe(false);
+});
+
+test("a tenant's backup has its own key, age, drops and policy, and restores into that tenant", async () => {
+  const server = await serve('--ephemeral', '--regions=West US', '--apis=sql', `--key=${KEY}`);
+  const periodicModeProperties = { backupIntervalInMinutes: 60, backupRetentionIntervalInHours: 24 };
+  const shop = await server.putAccount('shop', {
+    locations: [{ locationName: 'West US', failoverPriority: 0 }],
+    backupPolicy: { type: 'Periodic', periodicModeProperties },
+  });
+  const client = server.connect((await shop.read()).documentEndpoint);
+  const { key } = shop;
+  await client.ask('POST', '/dbs', { key, body: { id: 'd' } });
+  await client.ask('POST', '/dbs/d/colls', { key, body: { id: 'c', partitionKey: { paths: ['/pk'] } } });
+  await client.ask('POST', '/dbs/d/colls/c/docs', { key, headers, body: { id: 'a', pk: 'p' } });
+  const path = folder();
+  const at = `--management=${new URL(`${shop.id}/management`, server.management)}`;
+  expect((await run(backup, '--to', folder(), at, `--key=${WELL_KNOWN_KEY}`)).code).toBe(1);
+  const made = await run(backup, '--to', path, '--keep=1h', at, `--key=${key}`);
+  expect(made).toMatchObject({ code: 0, output: expect.stringContaining('backupPolicy keeps 24 hours') });
+
+  await client.ask('DELETE', '/dbs/d/colls/c', { key });
+  expect((await server.ask(`GET ${shop.id}/management/backups`)).json()).toMatchObject({
+    backup: { ageLimitSeconds: 75 * 60, coveredUntil: expect.any(String) },
+    drops: [{ database: 'd', container: 'c' }],
+  });
+  expect((await server.ask('GET /backups')).json()).toEqual({
+    takesRestores: false,
+    drops: [],
+    restores: [],
+  });
+  expect(await run(restore, 'd/c', '--from', path, at, `--key=${key}`)).toMatchObject({ code: 0 });
+  expect((await client.ask('GET', '/dbs/d/colls/c/docs/a', { key, headers })).status).toBe(200);
 });
