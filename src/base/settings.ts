@@ -4,6 +4,8 @@ export interface Settings {
   readonly strict: boolean;
   /** Enforce provisioned throughput, unless the account has a setting of its own. */
   readonly rateLimit?: boolean | undefined;
+  /** No flag has asked for `rateLimit`, so clients may not expect to be refused. */
+  readonly isRateLimitImplied?: boolean | undefined;
   /** The interval of the consistency prober; absent or 0 turns it off. */
   readonly probeSeconds?: number | undefined;
   /** The duration from which an operation is listed as slow, if not the default. */

@@ -245,6 +245,8 @@ export class RegionApis {
       runtime,
       strict,
       isRateLimited: () => isRateLimited(engine.account, settings),
+      isRateLimitImplied: () =>
+        settings?.isRateLimitImplied === true && engine.account.rateLimit === undefined,
       access: this.#options.access,
       trustsLoopback: settings?.mongoNoAuth === true && this.#options.isKeyPublic,
       origins: settings?.cors,

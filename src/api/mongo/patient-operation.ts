@@ -7,6 +7,8 @@ import type { Client } from './client.ts';
 import { Operation, type Services } from './operation.ts';
 
 const WAIT_MS_MIN = 10;
+/** Longer than any debt of a budget lasts, and well within the lifetime of a transaction. */
+const PATIENCE_MS = 30_000;
 
 /**
  * Creates an operation that waits and retries when it is throttled, instead of failing with error 16500. Use
@@ -38,12 +40,12 @@ export function madePatient(operation: Operation): Operation {
 }
 
 /**
- * Under rate limiting, lets a command that has begun wait for its budgets. The commands of a transaction or
- * a snapshot session are left out: they leave nothing half done, and their services outlive them.
+ * Under rate limiting, lets a command that has begun wait for its budgets. A transaction is admitted as a
+ * whole instead, and a snapshot session writes nothing.
  */
 export function admitAsWhole(operation: Operation): void {
   const { services, body } = operation;
-  const admission = Admission.of(services, () => {
+  const admission = admissionOf(services, () => {
     // A retryable write must end while its shard keeps the fences of its attempts.
     if (operation.retry === undefined) operation.noteProgress();
     return operation.pause();
@@ -51,8 +53,22 @@ export function admitAsWhole(operation: Operation): void {
   if (admission === undefined || body.has('autocommit')) return;
   const concern = body.get('readConcern');
   if (concern instanceof Map && concern.get('level') === 'snapshot') return;
+  operation.services = admitted(services, admission);
+}
+
+/** No driver retries after 16500. So where nobody has asked for a rate limit, a command first waits. */
+export function admissionOf(
+  services: Services,
+  afterWait: () => Promise<void> | undefined,
+): Admission | undefined {
+  return Admission.of(services, afterWait, services.isRateLimitImplied?.() === true ? PATIENCE_MS : 0);
+}
+
+/** The services with their charged operations passed through the admission, if there is one. */
+export function admitted(services: Services, admission: Admission | undefined): Services {
+  if (admission === undefined) return services;
   const engine = engineThrough(services.engine, services.runtime, (call) => admission.run(call));
-  operation.services = { ...services, engine, plainEngine: services.engine };
+  return { ...services, engine, plainEngine: services.engine };
 }
 
 /** The engine with each charged operation of this API passed through `run`, which may repeat it. */
@@ -71,6 +87,9 @@ function engineThrough(
     readMany: (request) => run(() => items.readMany(redated(request))),
     changes: (request) => run(() => items.changes(request)),
     transact: (scope, body) => run(() => items.transact(scope, body)),
+    transactMany: (scope, body) => run(() => items.transactMany(scope, body)),
+    prepareTransaction: (request) => run(() => items.prepareTransaction(request)),
+    commitTransaction: (request) => run(() => items.commitTransaction(request)),
     modify: (target, change) => run(() => items.modify(target, change)),
   };
   return {

@@ -6,6 +6,8 @@ import { type Runtime, sleep } from '../../runtime/index.ts';
 import type { ApiContext } from './protocol.ts';
 
 const WAIT_MS_MIN = 10;
+/** A request that waits to begin notices its client's timeout within this time. */
+const FIRST_WAIT_MS_MAX = 500;
 
 /** Called after each wait. It throws to end the request. */
 type AfterWait = (waitedMs: number) => Promise<void> | undefined;
@@ -21,11 +23,14 @@ export class Admission {
   readonly #afterWait: AfterWait | undefined;
   /** The operations that a budget may have admitted, while none is known to be. */
   readonly #undecided = new Set<Promise<unknown>>();
+  /** Until then, a request that has not begun waits too. */
+  readonly #refusesFromMs: number;
   #hasBegun = false;
   #refusal: DatabaseError | undefined;
 
-  constructor(runtime: Runtime, afterWait?: AfterWait) {
+  constructor(runtime: Runtime, afterWait?: AfterWait, patienceMs = 0) {
     this.#runtime = runtime;
+    this.#refusesFromMs = runtime.monotonicMs() + patienceMs;
     this.#afterWait = afterWait;
   }
 
@@ -33,8 +38,9 @@ export class Admission {
   static of(
     { runtime, isRateLimited }: Pick<ApiContext, 'runtime' | 'isRateLimited'>,
     afterWait?: AfterWait,
+    patienceMs = 0,
   ) {
-    return isRateLimited?.() === true ? new Admission(runtime, afterWait) : undefined;
+    return isRateLimited?.() === true ? new Admission(runtime, afterWait, patienceMs) : undefined;
   }
 
   /** Runs one operation. Rejects with the rate limit's error only if the request has run none. */
@@ -66,11 +72,12 @@ export class Admission {
 
   async #outwait(error: DatabaseError): Promise<void> {
     while (!this.#hasBegun && this.#undecided.size > 0) await Promise.all([...this.#undecided]);
-    if (!this.#hasBegun) {
+    if (!this.#hasBegun && this.#runtime.monotonicMs() >= this.#refusesFromMs) {
       this.#refusal ??= error;
       return;
     }
-    const waitMs = Math.max(WAIT_MS_MIN, error.retryAfterMs ?? 0);
+    const dueMs = Math.max(WAIT_MS_MIN, error.retryAfterMs ?? 0);
+    const waitMs = this.#hasBegun ? dueMs : Math.min(dueMs, FIRST_WAIT_MS_MAX);
     await sleep(this.#runtime, waitMs);
     await this.#afterWait?.(waitMs);
   }

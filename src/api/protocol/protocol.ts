@@ -50,6 +50,8 @@ export interface ApiContext {
   readonly origins?: readonly string[] | undefined;
   /** Whether the account's budgets are enforced now. */
   readonly isRateLimited?: (() => boolean) | undefined;
+  /** Whether they are enforced only by default: neither a flag nor the account has asked for it. */
+  readonly isRateLimitImplied?: (() => boolean) | undefined;
   /** Whether to refuse what the hosted service refuses. */
   readonly strict: boolean;
   /** This API in each serving region, by failover priority, as the given connection's client reaches it. */

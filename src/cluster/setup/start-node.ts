@@ -195,7 +195,11 @@ async function nodeOptions(
       network: createTlsNetwork(peers),
       runner: createScriptPool({ runtime }),
       keys: { primary: cluster.key },
-      settings: { ...start.settings, rateLimit: values.rateLimit ?? true },
+      settings: {
+        ...start.settings,
+        rateLimit: values.rateLimit ?? true,
+        isRateLimitImplied: values.rateLimit === undefined,
+      },
       operationTimeoutMs: start.operationTimeoutMs,
     },
     clusterId: cluster.clusterId,

@@ -188,8 +188,7 @@ async function runInTransaction(
   if (transaction === undefined) throw noSuchTransaction();
   const { creations } = transaction;
   const isCommit = operation.name === 'commitTransaction';
-  operation.transaction = transaction;
-  if (!isCommit) operation.services = creations.services;
+  transaction.adopt(operation);
   try {
     if (!command.isTransactional && !mayCreate(operation, transaction))
       throw new MongoError(

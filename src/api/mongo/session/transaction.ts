@@ -23,10 +23,12 @@ import {
   type PartitionScope,
 } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
+import type { Admission } from '../../protocol/index.ts';
 import { doc, fromItemText, MongoError } from '../bson/index.ts';
 import type { Collection, Creation } from '../catalog/collection.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Modification, OpenTransaction, Operation } from '../operation.ts';
+import { admissionOf, admitted } from '../patient-operation.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { encodeResult, RetryableStatement } from '../write/retry.ts';
@@ -76,6 +78,9 @@ export class Transaction implements OpenTransaction {
   #preparedMs = 0;
   /** Only with several shards can reads need validation. */
   readonly #tracksReads: boolean;
+  /** Under rate limiting, only the transaction's first read can be refused. All else waits for its budget. */
+  readonly #admission: Admission | undefined;
+  #statement: Operation | undefined;
 
   constructor(
     operation: Operation,
@@ -88,13 +93,25 @@ export class Transaction implements OpenTransaction {
     this.#bytesMax = clusterVersionOf(services.engine.account) < 2 ? VERSION_1_BYTES_MAX : BYTES_MAX;
     const id = services.runtime.uuid();
     this.#tracksReads = services.engine.account.shards !== undefined;
-    this.creations = new Creations(services, id, commit);
+    this.#admission = admissionOf(services, () => {
+      this.#statement?.noteProgress();
+      return this.#statement?.pause();
+    });
+    this.creations = new Creations(admitted(services, this.#admission), id, commit);
     this.#snapshot = new Snapshot(this.creations.services, {
       id,
       lifetimeMs: TRANSACTION_LIFETIME_MS,
       isExact: operation.nested('readConcern')?.value('level') === 'snapshot',
       lost: snapshotLost,
     });
+  }
+
+  /** Gives a statement, or the commit, the services of this transaction. */
+  adopt(operation: Operation): void {
+    const isCommit = operation.name === 'commitTransaction';
+    this.#statement = operation;
+    operation.transaction = this;
+    operation.services = isCommit ? admitted(operation.services, this.#admission) : this.creations.services;
   }
 
   /** Makes a statement read from this transaction's snapshot. */
@@ -329,6 +346,7 @@ export class Transaction implements OpenTransaction {
   }
 
   #release(): void {
+    this.#statement = undefined;
     this.#snapshot.end();
     this.#footprint.clear();
   }
