@@ -111,7 +111,8 @@ function announce(
   if (asJson) terminal.out(JSON.stringify({ event: 'ready', ...ready, readySeconds }));
   else
     terminal.out(
-      `orrery ready ${ready.endpoint} (${readySeconds.toFixed(2)} s)\nstate: ${ready.management}cluster`,
+      `orrery ready ${ready.endpoint} (${readySeconds.toFixed(2)} s)\nstate: ${ready.management}cluster\n` +
+        `connection strings: ${ready.management}apis`,
     );
 }
 

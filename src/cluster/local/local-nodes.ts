@@ -139,6 +139,7 @@ export class LocalNodes {
       const details = {
         coordinator: view?.coordinator === address,
         shards,
+        encryption: view?.nodes[0]?.encryption,
         endpoint: `http://${host}:${ports.sql}/`,
       };
       return { kind: 'node', name, region, role: role ?? 'unknown', pid, ...details };

@@ -6,6 +6,7 @@ import {
   createNodeRuntime,
   JsonClient,
   listenTcp,
+  readWholeFile,
   replaceFile,
   sleep,
 } from '../../runtime/index.ts';
@@ -154,13 +155,24 @@ export class Workspace {
     return answer as T | undefined;
   }
 
+  /** The message with which a node has exited, after a colon. Other programs give none. */
+  async #reasonIn(logPath: string): Promise<string> {
+    const text = String(await readWholeFile(this.disk, logPath).catch(() => ''));
+    const [line] = /^\{"(event":"refused|level":"error)".*\}$/.exec(text.trimEnd().split('\n').at(-1) ?? '') ?? [];
+    const { msg, problems = [msg] } = JSON.parse(line ?? '{}');
+    return line === undefined ? '' : `: ${problems.join('; ').replace(/^stopping: /, '')}`;
+  }
+
   /** Waits during the start. Fails at once if a program ends. */
   async until(what: string, isDone: () => Promise<boolean>): Promise<void> {
     const deadlineMs = this.runtime.monotonicMs() + START_TIMEOUT_MS;
     this.options.logger.info(`waiting for ${what}`);
     while (!(await isDone())) {
       const failed = [...this.programs.values()].find(({ hasFailed }) => hasFailed)?.options;
-      if (failed !== undefined) throw new ClusterError(`${failed.name} cannot start; see ${failed.logPath}`);
+      if (failed !== undefined)
+        throw new ClusterError(
+          `${failed.name} cannot start${await this.#reasonIn(failed.logPath)}; see ${failed.logPath}`,
+        );
       if (this.isClosing || this.runtime.monotonicMs() > deadlineMs)
         throw new ClusterError(`gave up waiting for ${what}; see ${this.path}/logs`);
       await sleep(this.runtime, POLL_MS);
