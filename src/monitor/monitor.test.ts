@@ -188,3 +188,18 @@ test('the events name an outage and a new consistency level once, and outlive th
     'B does not answer.',
   ]);
 });
+
+test('the default alert fires a minute after a continuous backup has stopped, and resolves', async () => {
+  const { world, options, monitor } = await open();
+  const note = () => monitor.backups.noteBackup(options.runtime.nowMs(), true);
+  const states = () =>
+    monitor.alerts.events.map(({ rule, state }) => `${rule} ${state}`.toLowerCase()).sort();
+  note();
+  await world.run(55_000);
+  expect(states()).toEqual([]);
+  await world.run(30_000);
+  expect(states()).toEqual(['backup-overdue firing']);
+  note();
+  await world.run(20_000);
+  expect(states()).toEqual(['backup-overdue firing', 'backup-overdue resolved']);
+});

@@ -78,6 +78,11 @@ test('pods suit a restricted namespace, and can be placed', () => {
     assert.ok(rendered.includes(part), part);
 });
 
+test('a node takes its zone from the label of its pod', () => {
+  const source = /name: ORRERY_ZONE\s+valueFrom:\s+fieldRef: \{ fieldPath: "(.*)" \}/.exec(render());
+  assert.equal(source?.[1], "metadata.labels['topology.kubernetes.io/zone']");
+});
+
 test('each kind of object storage gets its own variables', () => {
   const variables = (more) => render(`objects: { secretName: s, ${more} }`).match(/(?<=name: )A[WZ]\w+/g);
   assert.deepEqual(variables('url: "azblob://box"'), ['AZURE_STORAGE_CONNECTION_STRING']);

@@ -6,14 +6,16 @@ import { CREATE_KEYSPACE, cqlRows } from '../../kit/cql-client.ts';
 import { createGraph, gremlinClient } from '../../kit/gremlin-client.ts';
 import { connectMongo } from '../../kit/mongo-client.ts';
 import { PATH } from '../../kit/region-deployment.ts';
+import { tableClient } from '../../kit/table-client.ts';
+import { DOCS, serve } from '../server/managed-server.ts';
 
 const GRAPH = { database: 'db', container: 'graph' };
 const QUEUED_MS = 40;
 const range = (length) => Array.from({ length }, (_, n) => n);
 
-async function open(api) {
+async function open(api, settings = {}) {
   const slowLog = new SlowLog({ nowMs: () => 0, busyMs: () => QUEUED_MS }, undefined);
-  const options = { regions: ['A'], settings: { rateLimit: true }, context: { slowLog } };
+  const options = { regions: ['A'], settings: { rateLimit: true, ...settings }, context: { slowLog } };
   const { regions, endpoint } = await openApiDeployment(api, options);
   onTestFinished(async () => {
     await regions.close();
@@ -28,8 +30,8 @@ async function open(api) {
   return { regions, endpoint: endpoint('A'), timed, rest: () => regions.run(21_000) };
 }
 
-async function openMongo() {
-  const opened = await open('mongo');
+async function openMongo(settings = {}) {
+  const opened = await open('mongo', settings);
   const client = await opened.regions.until(connectMongo(opened.endpoint));
   return { ...opened, run: (command) => opened.regions.until(client.run(command)) };
 }
@@ -56,6 +58,38 @@ test.each([true, false])(
     expect(await run({ delete: 'c', deletes: [{ q: {}, limit: 0 }] })).toMatchObject({ n: 501 });
   },
 );
+
+test('MongoDB: a transaction that costs more than the budget commits, or is refused at its start', async () => {
+  const { run, rest } = await openMongo();
+  const transact = async (txnNumber) => {
+    const session = { lsid: { id: 1 }, txnNumber, autocommit: false };
+    const documents = range(900).map((n) => ({ _id: `${txnNumber} ${n}` }));
+    expect(await run({ insert: 'c', documents, ...session, startTransaction: true })).toMatchObject({
+      n: 900,
+    });
+    const updates = [{ q: {}, u: { $set: { n: 1 } }, multi: true }];
+    expect(await run({ update: 'c', updates, ...session })).toMatchObject({ nModified: 900 });
+    await run({ commitTransaction: 1, $db: 'admin', ...session });
+  };
+  await run({ create: 'c' });
+  await transact(1);
+  await expect(transact(2)).rejects.toMatchObject({ code: 16500 });
+  await rest();
+  expect(await run({ count: 'c' })).toMatchObject({ n: 900 });
+});
+
+test('MongoDB: under the default rate limit of a cluster, a command waits before it begins', async () => {
+  const { regions, run } = await openMongo({ isRateLimitImplied: true });
+  const overdraw = (_id) => run({ insert: 'c', documents: [{ _id, pad: 'x'.repeat(1_500_000) }] });
+  await overdraw(1);
+  await overdraw(2);
+  await expect(run({ find: 'c', maxTimeMS: 100 })).rejects.toMatchObject({ code: 50 });
+  await regions.until(
+    regions.directory.execute({ kind: 'changeRateLimiting', setting: 'rateLimit', isOn: true }),
+  );
+  await regions.run(100);
+  await expect(overdraw(3)).rejects.toMatchObject({ code: 16500 });
+});
 
 test('MongoDB: a pipeline pays for the documents that it makes', async () => {
   const { run, timed } = await openMongo();
@@ -104,6 +138,38 @@ test('Cassandra: a read of many partitions that costs more than the budget ends'
   expect(timed()).toEqual(['1 read', '1 write']);
   await rest();
   expect(await rows(`SELECT c FROM t WHERE k IN (${range(500)},999)`)).toEqual([[0]]);
+});
+
+test('Table: reads, writes and queries are timed from their arrival, unless they fail', async () => {
+  const { regions, endpoint, timed } = await open('table');
+  const { send, query } = tableClient(endpoint);
+  await regions.until(send('POST', '/Tables', { TableName: 'things' }));
+  await regions.until(send('POST', '/things', { PartitionKey: 'p', RowKey: 'r' }));
+  expect(timed()).toEqual(['1 write']);
+  for (const row of ['r', 'none'])
+    await regions.until(send('GET', `/things(PartitionKey='p',RowKey='${row}')`));
+  expect(await regions.until(query('things'))).toHaveLength(1);
+  expect(timed()).toEqual(['1 read', '1 query']);
+});
+
+test('NoSQL: a query has a latency figure of its own, of no less than its time in the server', async () => {
+  const { client, ask } = await serve('--ephemeral', '--regions=A', '--apis=sql', '--slow-ms=0');
+  const get = async (route) => (await ask(`GET /${route}`)).json();
+  await client.makeContainer('d', 'c');
+  const headers = { 'x-ms-documentdb-partitionkey': '["p"]' };
+  await client.ask('POST', DOCS, { headers, body: { id: 'a', pk: 'p', n: range(60) } });
+  expect((await get('slas')).account.summary.queryP99Ms).toBeNull();
+  const query = 'SELECT VALUE COUNT(1) FROM c JOIN a IN c.n JOIN b IN c.n JOIN d IN c.n WHERE a + b = d';
+  const asQuery = { 'content-type': 'application/query+json', 'x-ms-documentdb-isquery': 'true' };
+  expect(
+    (await client.ask('POST', DOCS, { headers: { ...headers, ...asQuery }, body: { query } })).status,
+  ).toBe(200);
+  const [{ durationMs }] = (await get('slow')).operations;
+  const summary = async () => (await get('slas')).account.summary;
+  await expect
+    .poll(async () => (await summary()).queryP99Ms, { timeout: 15_000 })
+    .toBeGreaterThan(0.9 * durationMs);
+  expect((await summary()).readP99Ms).toBeNull();
 });
 
 test('NoSQL: a join and a script pay for their work, the same each time', async () => {
