@@ -259,6 +259,10 @@ testAlone('ranges spread when --workers grows, and move by hand, under an SDK cl
   const shards = (...words) => runCommand(['shards', ...words, `--management=${grown.management}`]);
   expect((await shards('list')).stdout).toMatch(new RegExp(`^shard 0  ${name} (0,)?1\\nshard 1  `));
   expect(await shards('add', '1')).toMatchObject({ code: 1, stderr: expect.stringContaining('--workers') });
+  expect(await shards('remove', '1')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('--workers'),
+  });
   expect(await shards('add', 'two')).toMatchObject({ code: 2 });
   expect(await readFile(`${data}/format`, 'utf8')).toBe('5\n');
 });

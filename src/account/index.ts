@@ -118,14 +118,19 @@ export {
   partsOf,
   sealingMove,
 } from './shards/moves.ts';
+export { drainingMove, isDrained } from './shards/removal.ts';
 export { concernsShard } from './shards/shard-changes.ts';
 export { shardsToAdd } from './shards/shard-commands.ts';
 export { shardDirectory } from './shards/shard-directory.ts';
 export {
+  hasShard,
   isInShard,
+  isShardDraining,
   regionServing,
   SHARDS_MAX,
   shardCountOf,
+  shardGoalOf,
+  shardLogOf,
   shardNumbers,
   shardOf,
   shardState,
@@ -133,7 +138,7 @@ export {
   withoutShards,
 } from './shards/shard-state.ts';
 export { sharingShards, sizingOffer } from './shards/shared-throughput.ts';
-export { type Weight, Weights } from './shards/weights.ts';
+export { maySplitByLoad, type Weight, Weights } from './shards/weights.ts';
 export type {
   AccessRecord,
   AccountState,
@@ -153,6 +158,7 @@ export type {
   RegionRecord,
   RegionRole,
   ScriptRecord,
+  ShardLog,
   SplitRecord,
   Topology,
 } from './state.ts';

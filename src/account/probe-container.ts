@@ -1,4 +1,5 @@
 /** The prober's containers, one in each shard. They replicate like any other, and are hidden from users. */
+import { DatabaseError } from '../errors/index.ts';
 import { containerRid, databaseRid, normalizeContainer, RID_NUMBER_MAX } from '../resource/index.ts';
 import { type Decision, nameTaken, stamp, step } from './commands/decision.ts';
 import { STAGING_DATABASE } from './commands/restores.ts';
@@ -33,7 +34,9 @@ export function createProbeContainer(
   const { shard = 0 } = command;
   const others = Object.values(state.containers).filter(isProbeContainer);
   if (others.some(({ shards = [0] }) => shards.includes(shard))) throw nameTaken();
-  const number = others.length + 1;
+  if (shard >= (state.shards?.length ?? 1))
+    throw new DatabaseError('Conflict', 'The shard has been removed.');
+  const number = (state.databases[PROBE_DATABASE_RID]?.containersMade ?? 0) + 1;
   const version = stamp(state, command);
   const definition = normalizeContainer({ id: 'probes', partitionKey: { paths: ['/origin'] } });
   const container: ContainerRecord = {

@@ -325,9 +325,11 @@ export interface AccountState {
   readonly geoFences?: readonly GeoFence[];
   /** Undefined for an account with one shard. */
   readonly shards?: readonly ShardRecord[];
-  /**
-   * By node address: the shards that the node led when the account last grew. Placement prefers it for those.
-   */
+  /** While shards are being removed: how many remain. Read it through `shardGoalOf`. */
+  readonly shardGoal?: number | null;
+  /** The shards that were removed, oldest first. */
+  readonly retiredShards?: readonly ShardLog[];
+  /** By node address: the shards that it led when their number last changed. It gets the first choice. */
   readonly keepers?: Readonly<Record<string, readonly number[]>>;
   /** Only in a shard's view of the account, which has no `shards`: that shard's number. */
   readonly shard?: number;
@@ -335,6 +337,7 @@ export interface AccountState {
   readonly shardCount?: number;
   /** Only in a shard's view: see ShardRecord. */
   readonly logGroup?: string;
+  readonly addedAt?: number;
   /** Undefined until the first move begins, and then null. Below cluster version 1, the only move. */
   readonly move?: MoveRecord | null;
   /** At most one for each shard. Read both fields through `movesOf`. */
@@ -423,10 +426,15 @@ export interface MoveRecord extends MovePart {
 export interface ShardRecord extends Pick<AccountState, 'quorum' | 'fencing' | 'handover'> {
   /** The PostgreSQL group of the shard's log in every region, unless it is the default. Never changes. */
   readonly logGroup?: string;
+  /** The revision that added it, if shards had been removed before. Tells shards of one number apart. */
+  readonly addedAt?: number;
   /** The shard's write region, if that is not the account's. */
   readonly writer?: string | undefined;
   /** The regions that serve the account, but not this shard. */
   readonly phases: Readonly<Record<Origin, RegionRecord['phase']>>;
 }
+
+/** Identifies the log of a shard within a region. */
+export type ShardLog = Pick<ShardRecord, 'logGroup' | 'addedAt'> & { readonly shard: number };
 
 export type Position = readonly (readonly [Origin, number])[];

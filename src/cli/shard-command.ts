@@ -6,6 +6,7 @@ import { printable, refuse, type Terminal } from './terminal.ts';
 interface ShardRow {
   readonly shard: number;
   readonly logGroup?: string;
+  readonly isDraining?: boolean;
   readonly ranges: Readonly<Record<string, readonly string[]>>;
   readonly incoming?: { readonly container: string; readonly range: string; readonly from: number };
 }
@@ -13,6 +14,11 @@ interface ShardRow {
 interface Added {
   readonly added: readonly number[];
   readonly logGroups: readonly string[];
+  readonly isDone: boolean;
+}
+
+interface Removed {
+  readonly removed: readonly number[];
   readonly isDone: boolean;
 }
 
@@ -27,24 +33,30 @@ export async function shards(argv: readonly string[], terminal: Terminal): Promi
 
 /** The request for the command's arguments, or a message that says what is wrong with them. */
 function readOrder([action, ...words]: readonly string[], logGroup: string | undefined): Order | string {
+  if (action !== 'list' && action !== 'add' && action !== 'remove') return 'shards needs list, add or remove';
+  if (action !== 'add' && logGroup !== undefined) return '--log-group belongs to shards add';
   if (action === 'list') {
-    if (logGroup !== undefined) return '--log-group belongs to shards add';
     if (words.length > 0) return `unexpected argument '${words[0]}'`;
     return { method: 'GET', path: '/shards', tell: (rows) => (rows as ShardRow[]).map(describeShard) };
   }
-  if (action !== 'add') return 'shards needs list or add';
+  if (action === 'remove') {
+    if (!/^\d+$/.test(words.join(' '))) return 'shards remove needs the number of shards to remove';
+    const tell = (answer: unknown) => [describeRemoved(answer as Removed)];
+    return { method: 'POST', path: '/shards/remove', body: { count: Number(words[0]) }, tell };
+  }
   if (!/^[1-9]\d*$/.test(words.join(' '))) return 'shards add needs the number of shards to add';
   const body = { count: Number(words[0]), logGroup };
   return { method: 'POST', path: '/shards/add', body, tell: (answer) => describeAdded(answer as Added) };
 }
 
-function describeShard({ shard, logGroup, ranges, incoming }: ShardRow): string {
+function describeShard({ shard, logGroup, ranges, incoming, isDraining }: ShardRow): string {
   const held = Object.entries(ranges).map(([container, ids]) => `${container} ${ids}`);
   const arriving =
     incoming && `receiving ${incoming.container} ${incoming.range} from shard ${incoming.from}`;
   return printable(
     [
       `shard ${shard}`,
+      isDraining ? 'draining' : [],
       logGroup === undefined ? [] : `log group ${logGroup}`,
       ...(held.length > 0 ? held : ['no ranges']),
       arriving ?? [],
@@ -54,8 +66,18 @@ function describeShard({ shard, logGroup, ranges, incoming }: ShardRow): string 
   );
 }
 
+function namesOf(numbers: readonly number[]): string {
+  return numbers.length === 1 ? `shard ${numbers[0]}` : `shards ${numbers[0]} to ${numbers.at(-1)}`;
+}
+
+function describeRemoved({ removed, isDone }: Removed): string {
+  if (removed.length === 0) return 'no shard is being removed';
+  if (isDone) return `removed ${namesOf(removed)}`;
+  return `the removal of ${namesOf(removed)} goes on; see orrery shards list`;
+}
+
 function describeAdded({ added, logGroups, isDone }: Added): string[] {
-  const names = added.length === 1 ? `shard ${added[0]}` : `shards ${added[0]} to ${added.at(-1)}`;
+  const names = namesOf(added);
   const groups = [...new Set(logGroups)];
   const place = `in the log group${groups.length > 1 ? 's' : ''} ${groups.join(', ')}`;
   return [`added ${names} ${place}${isDone ? '' : '; not every region has a leader for each yet'}`];

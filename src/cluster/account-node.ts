@@ -15,16 +15,17 @@
 
 import {
   type AccountState,
-  CLUSTER_VERSION,
   clusterVersionOf,
   DEFAULT_LOG_GROUP,
   type Directory,
   DirectoryReplica,
   findRegion,
+  hasShard,
   isGone,
   logGroupsOf,
-  namesOfVersion,
   servingRegions,
+  shardCountOf,
+  shardLogOf,
   writeRegionFor,
 } from '../account/index.ts';
 import type { Origin } from '../causality/index.ts';
@@ -41,9 +42,11 @@ import { eraseWiped } from './logs/erase-origin.ts';
 import { demandWitness, homeIn, PROBE_TIMEOUT_MS, probeGroups } from './logs/log-groups.ts';
 import { streamOf } from './logs/log-home.ts';
 import { LoggedValue } from './logs/logged-value.ts';
+import { RetiredLogs } from './logs/retired-logs.ts';
 import { Loop } from './loop.ts';
 import { Members } from './members.ts';
 import type { Member } from './membership/member.ts';
+import { ownRecord } from './membership/own-record.ts';
 import { PeerWatch } from './membership/peer-watch.ts';
 import { NodeFaults } from './node-faults.ts';
 import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from './peers.ts';
@@ -59,7 +62,6 @@ import { ShardSelection } from './shard-selection.ts';
 import { collectedHorizons } from './standby.ts';
 import { FIXED_PLACEMENT } from './supervision.ts';
 
-const FEATURES = namesOfVersion(CLUSTER_VERSION);
 const RECONCILE_MS = 250;
 /** After a tenant's failure on this node, its standbys get this long to take over. */
 const RETRY_MS = 10_000;
@@ -83,6 +85,7 @@ export class AccountNode {
   readonly #placement: NodeShards;
   readonly #apiNodes: RegionApiNodes;
   readonly #balancer: ShardBalancer;
+  readonly #retiredLogs: RetiredLogs;
   #directory: Directory | undefined;
   #access: AccountAccess | undefined;
   /** Settles when the shards that were closed last have stopped. */
@@ -172,6 +175,8 @@ export class AccountNode {
       isGone: () => this.account !== undefined && isGone(this.account, region),
     });
     const report = supervision?.onProblem ?? problemReporter(logger, 'node');
+    const erasing = { ...options, isStopped: () => this.#loop.isStopped };
+    this.#retiredLogs = new RetiredLogs(erasing, problemReporter(logger, 'removed shards'));
     this.#loop = new Loop(runtime, RECONCILE_MS, () => this.#reconcile(), report);
   }
 
@@ -249,7 +254,7 @@ export class AccountNode {
   async stop(failure?: unknown): Promise<void> {
     this.members.retire();
     await this.#loop.stop();
-    await Promise.all([this.#closeShards(failure), this.#link.close()]);
+    await Promise.all([this.#closeShards(failure), this.#link.close(), this.#retiredLogs.settled()]);
   }
 
   /** Ends the node's outgoing calls. Call it after `stop`. */
@@ -279,7 +284,7 @@ export class AccountNode {
       address,
       saved,
       isSupervised: supervision !== undefined,
-      self: () => this.#self(),
+      self: () => ownRecord(this.#options, this.#origin ?? 0, this.shards, this.#balancer.holdings()),
       admits: (member) => canRead(this.account, clusterVersionOf(member)),
       hasAccount: () => this.account !== undefined,
       onChange: () => this.#membersChanged(),
@@ -331,30 +336,6 @@ export class AccountNode {
       isReady: () => this.isReady,
       hasRevision: (revision) =>
         [...this.shards.values()].every(({ term }) => !term || term.account.state.revision >= revision),
-    };
-  }
-
-  #self(): Member {
-    const { address, apiPorts, endpoints, logGroups } = this.#options;
-    const { region } = this.#options.shared;
-    const origin = this.#origin ?? 0;
-    const leads = [...this.shards].flatMap(([shard, { term }]) =>
-      term === undefined ? [] : [{ origin, shard, term: term.leadership.term }],
-    );
-    const endpoint = endpoints.find(({ name }) => name === region)?.endpoint ?? '';
-    return {
-      address,
-      region,
-      endpoint,
-      apiPorts,
-      leads,
-      ...(this.#options.zone !== undefined && { zone: this.#options.zone }),
-      knowsMoves: true,
-      ...(this.#options.management.allowFaults && { allowsFaults: true }),
-      ...(logGroups !== undefined && logGroups.size > 0 && { logGroups: [...logGroups.keys()] }),
-      ...this.#options.keyRecord?.(),
-      features: FEATURES,
-      holdings: this.#balancer.holdings(),
     };
   }
 
@@ -412,25 +393,30 @@ export class AccountNode {
   async #followPlacement(origin: Origin, account: Directory): Promise<void> {
     const { shared, data, dropStore, streamPrefix = '' } = this.#options;
     const { shards } = this;
-    const groups = logGroupsOf(account.state);
+    const { state } = account;
+    const retired = [...shards].flatMap(([number, { log }]) => (hasShard(state, log) ? [] : number));
+    if (retired.length > 0) return this.#release(retired);
+    this.#retiredLogs.sweep(state, origin);
     const hasLeader = (number: number) => this.members.leaderOf(origin, number) !== undefined;
-    this.#balancer.rebalance(groups, account.state.keepers);
+    this.#balancer.rebalance(logGroupsOf(state), state.keepers);
     this.#selection ??= new ShardSelection({ ...shared, policy: this.#balancer, shards, hasLeader });
-    const { open, close, leftovers } = this.#selection.review(groups.length);
+    const { open, close, leftovers } = this.#selection.review(shardCountOf(state));
     for (const number of open) this.#openShard(number, origin, account);
-    this.#closing = Promise.allSettled([
-      this.#closing,
-      ...close.map((number) => shards.get(number)?.close()),
-    ]).then(() => undefined);
-    for (const number of close) shards.delete(number);
-    this.#options.memory.hold(this, this.#balancer.heldCount());
+    this.#release(close);
     for (const number of leftovers)
-      await dropStore(`${data}/${streamPrefix}${streamOf(origin, number)}/store`);
+      await dropStore(`${data}/${streamPrefix}${streamOf(origin, shardLogOf(state, number))}/store`);
+  }
+
+  #release(numbers: readonly number[]): void {
+    const closing = numbers.map((number) => this.shards.get(number)?.close());
+    this.#closing = Promise.allSettled([this.#closing, ...closing]).then(() => undefined);
+    for (const number of numbers) this.shards.delete(number);
+    this.#options.memory.hold(this, this.#balancer.heldCount());
   }
 
   #openShard(number: number, origin: Origin, account: Directory): void {
     const { data, logHealthOf, supervision, streamPrefix = '' } = this.#options;
-    const stream = streamPrefix + streamOf(origin, number);
+    const stream = streamPrefix + streamOf(origin, shardLogOf(account.state, number));
     const group = account.state.shards?.[number]?.logGroup ?? DEFAULT_LOG_GROUP;
     const shard = new Shard({
       ...this.#options,

@@ -9,7 +9,7 @@
  * `#fence` until a former write region can no longer write. A shard can fail over alone, so an account with
  * several has a further `ClusterDeployment` for each, whose `whole` is the account's.
  */
-import { type Directory, findRegion, shardDirectory, shardNumbers } from '../account/index.ts';
+import { type Directory, findRegion, shardDirectory, shardLogOf, shardNumbers } from '../account/index.ts';
 import {
   type BackupRequest,
   type Deployment,
@@ -136,7 +136,7 @@ export class ClusterDeployment implements Deployment {
         const { state } = this.directory;
         const origin = findRegion(state, region)?.origin ?? 0;
         return shardNumbers(state).every(
-          (shard) => this.#options.isBound?.(streamOf(origin, shard)) === false,
+          (shard) => this.#options.isBound?.(streamOf(origin, shardLogOf(state, shard))) === false,
         );
       },
     };
@@ -293,8 +293,10 @@ export class ClusterDeployment implements Deployment {
 
   /** Gives each of the account's shards a deployment. */
   #followShards(): void {
-    const count =
-      this.#isStopped || this.#options.failsOverWhole ? 0 : (this.directory.state.shards?.length ?? 0);
+    const count = this.#options.failsOverWhole ? 0 : (this.directory.state.shards?.length ?? 0);
+    if (this.#isStopped) return;
+    for (const retired of this.shards.splice(count)) retired.stop();
+    this.#shardChanges.splice(count);
     for (let shard = this.shards.length; shard < count; shard++) {
       const directory = shardDirectory(this.directory, shard);
       const added = new ClusterDeployment({ ...this.#options, shard, whole: this, directory });

@@ -19,7 +19,7 @@ import { AccountTerm, DISCOVERY_MS } from './control/account-term.ts';
 import { openClusterService } from './control/cluster-service.ts';
 import { openLoggedStore } from './control/logged-store.ts';
 import { Binder, type Bindings } from './logs/log-bindings.ts';
-import { type Leadership, type LogHome, TermHistory } from './logs/log-home.ts';
+import { isRetiredStream, type Leadership, type LogHome, TermHistory } from './logs/log-home.ts';
 import { LoggedValue } from './logs/logged-value.ts';
 import { Loop } from './loop.ts';
 import type { Member } from './membership/member.ts';
@@ -99,7 +99,9 @@ export class Coordinator {
       renew,
       heartbeat: async (caller) => ({ ...(await renew(caller)), members: (await accountTerm()).live() }),
       bind: async ({ stream, identity }) => {
-        await accountTerm();
+        // A node with an old copy of the account would take the erased log for a new one.
+        if (isRetiredStream((await accountTerm()).directory.state, stream))
+          throw new ClusterError('the shard has been removed');
         await this.#leasedTerm().binder.bind(stream, identity);
       },
       manage: async (request) =>
@@ -175,7 +177,8 @@ export class Coordinator {
     const isBound = (stream: string) => bindings.value[stream] !== undefined;
     const account = await AccountTerm.open({ ...main.seat, isBound }, log, initial);
     const state = () => account.directory.state;
-    const tenants = await TenantTerms.open({ runtime, log, nodes, bindings, members, state, seed }).catch(
+    const own = { members, state, retirement: account.retirement };
+    const tenants = await TenantTerms.open({ ...own, runtime, log, nodes, bindings, seed }).catch(
       async (error) => {
         await account.close();
         throw error;

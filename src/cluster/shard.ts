@@ -10,7 +10,16 @@
  * The leader answers only while it holds the log's *lease*, during which no other node can be leading. That
  * differs from the `writeLease`, by which the coordinator lets a single write region take writes.
  */
-import { concernsShard, type Directory, DirectoryReplica, findRegion, logAccount } from '../account/index.ts';
+import {
+  concernsShard,
+  type Directory,
+  DirectoryReplica,
+  findRegion,
+  hasShard,
+  logAccount,
+  type ShardLog,
+  shardLogOf,
+} from '../account/index.ts';
 import type { RegionMetrics } from '../api/management/index.ts';
 import { AssertionError, assert } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
@@ -96,6 +105,8 @@ const LED_POLL_MS = 500;
 const YIELD_MS = 1_000;
 
 export class Shard {
+  /** Tells this shard from a later one of its number. */
+  readonly log: ShardLog;
   readonly #options: ShardOptions;
   readonly #name: string;
   readonly #loop: Loop;
@@ -119,6 +130,7 @@ export class Shard {
   constructor(options: ShardOptions) {
     const { runtime, logger, region } = options.shared;
     this.#options = options;
+    this.log = shardLogOf(options.account.state, options.number);
     this.#name = `region ${region}, shard ${options.number}`;
     const pauseMs = () => (this.#isLed() ? LED_POLL_MS : POLL_MS);
     const report = options.supervision?.onProblem ?? problemReporter(logger, this.#name);
@@ -290,11 +302,11 @@ export class Shard {
     try {
       await account.follow(this.#options.account);
       assert(!isOutdated(account.state), 'a shard logs the raised cluster version before it writes');
+      this.#demandMembership(account);
       offloading = offload(this.#options.shared, this.#name, leadership);
       const shard = this.#createRegion(leadership, account, endTerm);
       const { local } = shard;
-      // The region may leave the account before the node closes its shards, even while this one opens.
-      this.#demandMembership(account);
+      // The region or the shard may leave the account before the node closes this one, even while it opens.
       await local.open().catch((error: unknown) => {
         this.#demandMembership(account);
         throw error;
@@ -326,6 +338,7 @@ export class Shard {
     const { shared, origin } = this.#options;
     if (findRegion(state, shared.region)?.origin !== origin)
       throw new ClusterError('the region has left the account');
+    if (!hasShard(state, this.log)) throw new ClusterError('the shard has been removed');
   }
 
   #begin(term: ShardTerm): void {

@@ -9,7 +9,13 @@
  * entries that it still needs. And it fetches the leader's garbage collection *horizons*, the writes that all
  * regions are known to have, because collection is not logged.
  */
-import { type AccountState, DIRECTORY_PARTITION, DirectoryReplica, shardState } from '../account/index.ts';
+import {
+  type AccountState,
+  DIRECTORY_PARTITION,
+  DirectoryReplica,
+  shardCountOf,
+  shardState,
+} from '../account/index.ts';
 import type { Logger } from '../base/index.ts';
 import { HybridClock, type Origin, VersionVector } from '../causality/index.ts';
 import { openPartitions } from '../engine/index.ts';
@@ -138,8 +144,9 @@ export class Standby {
     const log = this.#log;
     await this.#closeViews();
     const logged = await readableAccount(log);
-    const account = logged && shardState(logged, this.#options.shard);
-    if (account === undefined) return;
+    // The last entry of a retired shard's log is an account without it.
+    if (logged === undefined || this.#options.shard >= shardCountOf(logged)) return;
+    const account = shardState(logged, this.#options.shard);
     this.#store ??= await openStore(this.#isStoreDamaged);
     this.#isStoreDamaged = false;
     const blobs = log.blobs('.checkpoint');

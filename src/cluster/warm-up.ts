@@ -6,7 +6,7 @@
  * when it has also reached its planned role in every shard. The wait ends when it is settled in all accounts,
  * or has been warm for two minutes.
  */
-import { findRegion } from '../account/index.ts';
+import { findRegion, shardCountOf } from '../account/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import type { AccountNode } from './account-node.ts';
 
@@ -47,7 +47,7 @@ export class WarmUp {
 }
 
 function warmthOf({ account, shards, members }: AccountNode): Warmth {
-  if (account?.shards === undefined) return shards.get(0)?.isWarm ? 'settled' : 'cold';
+  if (account === undefined || shardCountOf(account) === 1) return shards.get(0)?.isWarm ? 'settled' : 'cold';
   const holdings = members.all()[0]?.holdings;
   if (holdings?.isSettled) return 'settled';
   return holdings?.held.length && holdings.warm.length === holdings.held.length ? 'warm' : 'cold';

@@ -159,10 +159,11 @@ export const COMMANDS: readonly Command[] = [
   },
   {
     name: 'shards',
-    summary: 'List the shards, or add some to a running cluster.',
+    summary: 'List the shards, or add or remove some in a running cluster.',
     usage: [
       ['orrery shards list', 'List the shards with their log groups and ranges.'],
       ['orrery shards add N', 'Add N shards. The balancer then moves ranges to them.'],
+      ['orrery shards remove N', 'Drain the N highest shards, and retire them. 0 calls that off.'],
     ],
     example: 'orrery shards add 4',
     options: SHARDS_OPTIONS,

@@ -28,6 +28,7 @@ export { type AdmissionOptions, awaitAdmission, marksOn } from './admission.ts';
 export { hasAllOf, lacksRangesOf, needsCatchingUp } from './catching-up.ts';
 export { LocalRegion } from './local-region.ts';
 export type { LocalRegionOptions } from './local-region-options.ts';
+export { BusyRanges } from './moves/busy-ranges.ts';
 export type { CopyRequest, CopyResponse } from './moves/partition-copy.ts';
 export type { MoveLinks } from './moves/shard-moves.ts';
 export type { PartsQuestion, ShardLinks } from './part-arrivals.ts';

@@ -23,7 +23,8 @@ import { withChanges } from '../directory/account-change.ts';
 import { createProbeContainer } from '../probe-container.ts';
 import { abortingOvertakenMoves, decideMove, type MoveCommand } from '../shards/moves.ts';
 import { placeContainer } from '../shards/placement.ts';
-import { addShards, decideInAllShards, decideInShard, withShardEdits } from '../shards/shard-commands.ts';
+import { decideResizing, isResizing, type Resizing } from '../shards/resizing.ts';
+import { decideInAllShards, decideInShard, withShardEdits } from '../shards/shard-commands.ts';
 import { sizingOffer } from '../shards/shared-throughput.ts';
 import type {
   AccountState,
@@ -149,16 +150,15 @@ function decideAny(view: AccountView, command: Command): Decision {
 function decideUpkeep(
   view: AccountView,
   command:
-    | Of<'addShards' | 'inShard' | 'changeBalancing' | 'completeSerialHandover' | 'truncateContainer'>
-    | Of<'reportIndexBuild'>
+    | Of<'inShard' | 'changeBalancing' | 'completeSerialHandover' | 'truncateContainer' | 'reportIndexBuild'>
     | FormerNameCommand
     | RestoreCommand
     | MoveCommand
-    | RegionCommand,
+    | RegionCommand
+    | Resizing,
 ): Decision {
+  if (isResizing(command)) return decideResizing(view.state, command);
   switch (command.kind) {
-    case 'addShards':
-      return addShards(view.state, command);
     case 'inShard':
       return decideInShard(view.state, command, decideAny);
     case 'changeBalancing':

@@ -46,6 +46,9 @@ export type Command =
       /** See `AccountState.keepers`. */
       readonly keepers?: Readonly<Record<string, readonly number[]>>;
     }
+  /** `count` shards are to remain; see shards/removal.ts. */
+  | { readonly kind: 'removeShards'; readonly count: number }
+  | { readonly kind: 'retireShards'; readonly keepers: Readonly<Record<string, readonly number[]>> }
   | { readonly kind: 'inShard'; readonly shard: number; readonly command: Command }
   | { readonly kind: 'completeSerialHandover'; readonly revision: number }
   | { readonly kind: 'reportFailover'; readonly report: FailoverReport }
@@ -287,6 +290,8 @@ export type RegionCommand =
 export interface CommandResults {
   readonly enableFeatures: undefined;
   readonly addShards: undefined;
+  readonly removeShards: undefined;
+  readonly retireShards: undefined;
   readonly inShard: unknown;
   readonly reportFailover: undefined;
   readonly completeSerialHandover: undefined;

@@ -53,6 +53,8 @@ export interface AccountChange {
       | 'moves'
       | 'balancing'
       | 'keepers'
+      | 'shardGoal'
+      | 'retiredShards'
       | 'restoredShards'
       | 'failovers'
       | 'lastNameEndMs'
@@ -61,7 +63,7 @@ export interface AccountChange {
       | 'automaticFailover'
     >
   >;
-  /** The shards that changed or were added, by number. It takes the place of `fields.shards`. */
+  /** The shards that changed or were added, by number. Only a removal has `fields.shards` instead. */
   readonly shards?: Readonly<Record<number, ShardRecord>>;
   readonly databases?: Edits<DatabaseRecord>;
   readonly containers?: Edits<ContainerRecord>;

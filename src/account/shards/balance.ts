@@ -12,7 +12,7 @@ import { rangesOf } from '../ranges.ts';
 import type { ContainerRecord } from '../state.ts';
 import { collectionsByDatabase, homeShard, isGathering, isUnshardedCollection } from './homes.ts';
 import { isBusy, isPinnedRange, type MoveCommand, moveObstacle, movesOf } from './moves.ts';
-import { rangeCounts, shardNumbers, shardOf, shardsOf } from './shard-state.ts';
+import { isShardDraining, rangeCounts, shardNumbers, shardOf, shardsOf } from './shard-state.ts';
 import { staysWithKeyspace } from './shared-throughput.ts';
 
 export type RangeMove = Pick<Extract<MoveCommand, { kind: 'beginMove' }>, 'containerRid' | 'rangeId' | 'to'>;
@@ -72,6 +72,7 @@ export function gatheringMove(account: Pick<AccountView, 'state' | 'offerFor'>):
     const to = homeShard(state, group);
     const isTogether = group.flatMap(shardsOf).every((shard) => shard === to);
     if (to === undefined || isTogether || !isGathering(state, databaseRid)) continue;
+    if (isShardDraining(state, to)) continue;
     // A move in progress may be giving the database another home.
     if (movesOf(state).some(({ containerRid }) => group.some(({ rid }) => rid === containerRid))) continue;
     const [move] = group.flatMap((container) => movesTo(account, container, to));

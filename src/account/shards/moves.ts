@@ -26,7 +26,7 @@ import type {
   Position,
 } from '../state.ts';
 import { isUnshardedCollection } from './homes.ts';
-import { fencesOfPartitions, shardOf, shardState } from './shard-state.ts';
+import { fencesOfPartitions, isShardDraining, shardOf, shardState } from './shard-state.ts';
 
 export type MoveCommand =
   | {
@@ -186,6 +186,7 @@ function beginMove(
   if (state.shards === undefined || target === undefined)
     throw refusal('BadRequest', `the account has no shard ${to}`);
   if (isProbeContainer(container)) throw refusal('BadRequest', 'the prober keeps a container in each shard');
+  if (isShardDraining(state, to)) throw refusal('Conflict', `shard ${to} is being removed`);
   const path = { containerRid, source: partition.number, from, to };
   const obstacle =
     isBusy(state, from) || isBusy(state, to) ? 'another move is in progress' : moveObstacle(state, path);

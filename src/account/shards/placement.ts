@@ -10,7 +10,7 @@ import { STAGING_DATABASE, withStaged } from '../commands/restores.ts';
 import { userContainers } from '../probe-container.ts';
 import type { ContainerRecord } from '../state.ts';
 import { homeShard, isUnshardedCollection } from './homes.ts';
-import { rangeCounts, shardsOf } from './shard-state.ts';
+import { isShardDraining, rangeCounts, shardsOf } from './shard-state.ts';
 import { staysWithKeyspace } from './shared-throughput.ts';
 
 /** The shard of each of a new container's `count` ranges: contiguous runs over the emptiest shards. */
@@ -32,7 +32,7 @@ export function placeContainer(
   const width = isUnshardedCollection({ definition }) ? 1 : count;
   const avoided = new Set(avoidedShards);
   const chosen = rangeCounts(state, [...userContainers(state), ...view.containersOf(STAGING_DATABASE.rid)])
-    .flatMap((load, shard) => (avoided.has(shard) ? [] : { shard, load }))
+    .flatMap((load, shard) => (avoided.has(shard) || isShardDraining(state, shard) ? [] : { shard, load }))
     .sort((a, b) => a.load - b.load)
     .slice(0, width);
   return Array.from(

@@ -16,7 +16,14 @@ import type { AccountState } from '../state.ts';
 import { wholeQuorum } from '../topology/quorum.ts';
 import { findRegion, hasAllAnswered, servingRegions, writeRegions } from '../topology/region-roles.ts';
 import { DEFAULT_LOG_GROUP, demandRoomInGroups, logGroupsOf } from './log-groups.ts';
-import { SHARDS_MAX, shardNumbers, shardRecord, shardState } from './shard-state.ts';
+import {
+  SHARDS_MAX,
+  shardCountOf,
+  shardGoalOf,
+  shardNumbers,
+  shardRecord,
+  shardState,
+} from './shard-state.ts';
 
 type Decide = (view: AccountView, command: Command) => Decision;
 type Kinds = readonly Command['kind'][];
@@ -49,6 +56,8 @@ export function addShards(
   { count, isOnline, logGroups = [], keepers }: Extract<Command, { kind: 'addShards' }>,
 ): Decision<undefined> {
   if (isOnline && state.handover !== null) throw moving();
+  if (shardGoalOf(state) < shardCountOf(state))
+    throw new DatabaseError('Conflict', 'Shards are being removed; wait for that, or call it off.');
   const present = state.shards ?? [shardRecord(state, state.regions)];
   const chosen = state.restoredShards !== undefined && { restoredShards: 1 };
   if (count === present.length && (state.restoredShards ?? 1) > 1)
@@ -59,7 +68,8 @@ export function addShards(
       `The account can grow from ${present.length} to ${SHARDS_MAX} shards.`,
     );
   const quorum = wholeQuorum(state.regions, state.quorum.epoch);
-  const empty = shardRecord({ ...state, quorum, fencing: NO_FENCING }, state.regions);
+  const added = state.retiredShards && { addedAt: state.revision + 1 };
+  const empty = shardRecord({ ...state, ...added, quorum, fencing: NO_FENCING }, state.regions);
   const groups = Array.from(
     { length: count - present.length },
     (_, index) => logGroups[index] ?? DEFAULT_LOG_GROUP,
@@ -80,6 +90,7 @@ export function withShardEdits(state: AccountState, decision: Decision): Decisio
   const { change } = decision;
   if (change.fields?.shards === undefined) return decision;
   const { shards, ...fields } = change.fields;
+  if (shards.length < shardCountOf(state)) return decision;
   const edits = [...shards.entries()].filter(
     ([shard, one]) => !isDeepStrictEqual(one, state.shards?.[shard]),
   );
@@ -106,7 +117,7 @@ export function decideInShard(
       'Conflict',
       `This is the last shard of '${command.region}'; take the region offline.`,
     );
-  const fields = fieldsOf(state, seen);
+  const fields = fieldsOfShards(state, seen);
   demandWriters({ ...state, ...fields });
   return { change: { ...step(state), fields }, result };
 }
@@ -142,7 +153,10 @@ export function decideInAllShards(view: AccountView, command: Command, decide: D
     const adapted = adapt(command, state, own);
     return adapted === undefined ? own : { ...own, ...decide(new AccountView(own), adapted).change.fields };
   });
-  return { change: { ...change, fields: { ...fields, ...fieldsOf({ ...state, ...fields }, seen) } }, result };
+  return {
+    change: { ...change, fields: { ...fields, ...fieldsOfShards({ ...state, ...fields }, seen) } },
+    result,
+  };
 }
 
 /** The account's command for a shard that may have failed over; undefined if it does not apply. */
@@ -170,7 +184,10 @@ function endsForcedHandover(command: Command, { handover }: AccountState): boole
 }
 
 /** The account's quorum set has the regions that are in the sets of all shards. */
-function fieldsOf(account: AccountState, seen: readonly AccountState[]) {
+export function fieldsOfShards(
+  account: AccountState,
+  seen: readonly AccountState[],
+): Required<Pick<AccountState, 'shards' | 'epoch' | 'quorum' | 'fencing'>> {
   const origins = account.regions
     .map(({ origin }) => origin)
     .filter((origin) => seen.every(({ quorum }) => quorum.origins.includes(origin)));

@@ -11,7 +11,7 @@ import type { Directory } from '../directory/directory.ts';
 import { editedRids } from '../directory/edited-records.ts';
 import type { AccountState, ContainerRecord } from '../state.ts';
 import { SHARD_COMMANDS } from './shard-commands.ts';
-import { isSeenBy, shardState } from './shard-state.ts';
+import { hasShard, isSeenBy, shardLogOf, shardState } from './shard-state.ts';
 
 /**
  * The directory as one shard sees it, for as long as `account` is open. For an account's only shard that is
@@ -31,8 +31,11 @@ class ShardDirectory extends AccountView implements Directory {
     this.#account = account;
     this.#shard = shard;
     this.closed = account.closed;
-    account.onChange((state, previous, change) => {
-      if (state.shards === undefined) this.moveTo(state, change);
+    const log = shardLogOf(account.state, shard);
+    const stopFollowing = account.onChange((state, previous, change) => {
+      // A retired shard keeps its last view until it closes.
+      if (!hasShard(state, log)) stopFollowing();
+      else if (state.shards === undefined) this.moveTo(state, change);
       else this.#follow(state, this.#containersAfter(previous, state), change);
     });
   }

@@ -3,13 +3,34 @@
 import type { Fence } from '../../merge/index.ts';
 import { fencesWithin } from '../commands/fencing.ts';
 import { familyOf, rangesOf } from '../ranges.ts';
-import type { AccountState, ContainerRecord, PartitionRecord, ShardRecord } from '../state.ts';
+import type { AccountState, ContainerRecord, PartitionRecord, ShardLog, ShardRecord } from '../state.ts';
 import { inOrder } from '../topology/region-roles.ts';
 
 export const SHARDS_MAX = 4_096;
 
 export function shardCountOf({ shards }: AccountState): number {
   return shards?.length ?? 1;
+}
+
+/** How many shards the account has once a removal in progress has ended. */
+export function shardGoalOf(state: AccountState): number {
+  return state.shardGoal ?? shardCountOf(state);
+}
+
+/** Whether the shard is being removed, or is gone. */
+export function isShardDraining(state: AccountState, shard: number): boolean {
+  return shard >= shardGoalOf(state);
+}
+
+/** The log of one of the account's shards. */
+export function shardLogOf({ shards }: AccountState, shard: number): ShardLog {
+  const { logGroup, addedAt } = shards?.[shard] ?? {};
+  return { shard, ...(logGroup && { logGroup }), ...(addedAt && { addedAt }) };
+}
+
+/** False once the shard has been removed, even if a later one has its number. */
+export function hasShard(state: AccountState, { shard, addedAt }: ShardLog): boolean {
+  return shard < shardCountOf(state) && state.shards?.[shard]?.addedAt === addedAt;
 }
 
 /** 0, 1, … for the account's shards. */
@@ -100,7 +121,7 @@ function containersIn(containers: AccountState['containers'], shard: number): Ac
 
 /** The inverse of `shardState`: how `seen` differs from the account's `regions`. */
 export function shardRecord(seen: AccountState, regions: AccountState['regions']): ShardRecord {
-  const { quorum, fencing, handover, logGroup } = seen;
+  const { quorum, fencing, handover, logGroup, addedAt } = seen;
   const writer = seen.regions[0]?.name;
   const serving = regions.filter(({ phase }) => phase === undefined).map(({ name }) => name);
   const absent = seen.regions.filter(({ name, phase }) => phase !== undefined && serving.includes(name));
@@ -112,6 +133,7 @@ export function shardRecord(seen: AccountState, regions: AccountState['regions']
     phases,
     ...(writer !== regions[0]?.name && { writer }),
     ...(logGroup && { logGroup }),
+    ...(addedAt && { addedAt }),
   };
 }
 
@@ -153,7 +175,8 @@ export function fencesOfPartitions(state: AccountState, container: ContainerReco
 
 /** The same account with all containers in one shard. */
 export function withoutShards(state: AccountState): AccountState {
-  const { shards, move: _move, moves: _moves, keepers: _keepers, ...account } = state;
+  const { shardGoal: _goal, retiredShards: _retired, ...rest } = state;
+  const { shards, move: _move, moves: _moves, keepers: _keepers, ...account } = rest;
   if (shards === undefined) return state;
   const containers = Object.values(state.containers).map(
     ({ shards: _shards, placements: _placements, ...record }) => [record.rid, record],

@@ -25,6 +25,8 @@ const FIT = { max: 0.75, min: 0.02 };
 /** A range that is too busy for any move is split from this rate on. */
 const SPLIT_RATE = 5_000;
 const SPREAD_SHARE_MIN = 0.25;
+/** Under a rate limit a split halves a key's budget, so no key may have over about a third of the load. */
+const LIMITED_SPREAD_SHARE_MIN = 0.9;
 const RANGES_PER_SHARD_MAX = 2;
 const NO_WEIGHT: Weight = { rate: 0, spreadRate: 0, bytes: 0 };
 const always = (): boolean => true;
@@ -120,13 +122,14 @@ export class Weights {
   }
 
   /** A range that is too busy to fit into the gap beside its shard, and whose halves would share its load. */
-  overloaded(isServed: (shard: number) => boolean): Omit<RangeMove, 'to'> | undefined {
+  overloaded(isServed: (shard: number) => boolean, isRateLimited = false): Omit<RangeMove, 'to'> | undefined {
     const free = this.#freeShards('rate', isServed);
     const lightest = this.#total(free[0] ?? 0, 'rate');
     const rangesMax = RANGES_PER_SHARD_MAX * shardCountOf(this.#account.state);
+    const spreadMin = isRateLimited ? LIMITED_SPREAD_SHARE_MIN : SPREAD_SHARE_MIN;
     const found = [...this.#units.values()].find(
       ({ container, range, shard, rate, spreadRate, isMovable }) => {
-        if (rate < SPLIT_RATE || spreadRate < SPREAD_SHARE_MIN * rate || !isMovable) return false;
+        if (rate < SPLIT_RATE || spreadRate < spreadMin * rate || !isMovable) return false;
         const total = this.#total(shard, 'rate');
         if (!free.includes(shard) || total < 2 * lightest || rate <= FIT.max * (total - lightest))
           return false;
@@ -135,6 +138,19 @@ export class Weights {
       },
     );
     return found && { containerRid: found.container.rid, rangeId: found.range.id };
+  }
+
+  /** The ranges that, with the next higher one, have at least half the load that calls for a split. */
+  busyNeighbours(): Omit<RangeMove, 'to'>[] {
+    return userContainers(this.#account.state).flatMap((container) => {
+      const ranges = rangesOf(container);
+      const rates = ranges.map(({ id }) => this.#units.get(`${container.rid} ${id}`)?.rate ?? 0);
+      return ranges
+        .filter(
+          (_, at) => at + 1 < ranges.length && (rates[at] ?? 0) + (rates[at + 1] ?? 0) >= SPLIT_RATE / 2,
+        )
+        .map(({ id }) => ({ containerRid: container.rid, rangeId: id }));
+    });
   }
 
   /** The lightest first. */
@@ -148,6 +164,11 @@ export class Weights {
   #total(shard: number, measure: Measure): number {
     return this.#totals[shard]?.[measure] ?? 0;
   }
+}
+
+/** Whether the balancer could split a range of a container that each region limits to `rate` RU/s. */
+export function maySplitByLoad(state: Account['state'], rate: number): boolean {
+  return shardCountOf(state) > 1 && state.balancing !== false && rate * state.regions.length >= SPLIT_RATE;
 }
 
 function isUneven(measure: Measure, heavier: number, lighter: number): boolean {

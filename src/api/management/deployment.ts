@@ -79,13 +79,15 @@ export interface RegionChanges {
   completeReports(): Promise<void>;
 }
 
-/** Adds shards to a running cluster, and reports on its log groups. */
+/** Adds and removes the shards of a running cluster, and reports on its log groups. */
 export interface Growth {
   /**
    * Resolves with the new shards' numbers and log groups once the account has them. Without a `group`, each
    * goes to the group with the fewest. @throws DatabaseError
    */
   add(count: number, group: string | undefined): Promise<{ added: number[]; logGroups: string[] }>;
+  /** Begins to remove the `count` highest shards, and resolves with their numbers. @throws DatabaseError */
+  remove(count: number): Promise<number[]>;
   logGroups(): LogGroupStatus[];
   /** Whether a node leads the shard in every serving region. */
   isLed(shard: number): boolean;

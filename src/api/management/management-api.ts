@@ -50,7 +50,7 @@ import {
 import { replicationRow } from './replication-row.ts';
 import { resetReport, showReport } from './report-routes.ts';
 import { backupsBody, orderRestore } from './restore-routes.ts';
-import { addShards } from './shard-routes.ts';
+import { addShards, removeShards } from './shard-routes.ts';
 import { checkFields } from './unknown-fields.ts';
 
 export interface ManagementOptions extends RegionRouteOptions {
@@ -100,6 +100,7 @@ export const ROUTES: readonly Route[] = [
   { method: 'GET', pattern: /^\/failovers$/, isFault: false, run: listFailovers },
   { method: 'GET', pattern: /^\/shards$/, isFault: false, run: listShards },
   { method: 'POST', pattern: /^\/shards\/add$/, isFault: false, run: grow },
+  { method: 'POST', pattern: /^\/shards\/remove$/, isFault: false, run: shrink },
   { method: 'GET', pattern: /^\/log-groups$/, isFault: false, run: listLogGroups },
   {
     method: 'POST',
@@ -327,6 +328,10 @@ async function listLogGroups({ deployment }: ManagementOptions): Promise<HttpRes
 
 async function grow(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
   return json(200, await addShards(options, bodyOf(request)));
+}
+
+async function shrink(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
+  return json(200, await removeShards(options, bodyOf(request)));
 }
 
 async function actOnRegion(

@@ -8,6 +8,7 @@ import {
   foldedRegionName,
   isHiddenDatabase,
   isInShard,
+  isShardDraining,
   moveOf,
   REGION_ROLES,
   type RegionRole,
@@ -181,6 +182,7 @@ export function shardRows({ directory: { state }, growth }: Deployment): JsonObj
       regions,
       ...(growth && { logGroup: seen.logGroup ?? DEFAULT_LOG_GROUP }),
       ...(incoming && { incoming }),
+      ...(isShardDraining(state, shard) && { isDraining: true }),
     };
   });
 }

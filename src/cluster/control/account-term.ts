@@ -35,6 +35,7 @@ import { demandVersion } from '../release-gate.ts';
 import { ClusterFaults } from './cluster-faults.ts';
 import { regionAccess } from './region-access.ts';
 import { keepersOf, ShardGrowth } from './shard-growth.ts';
+import { ShardRetirement } from './shard-retirement.ts';
 import { admitTruncation, confirmTruncation } from './truncation-gate.ts';
 import { unservedShards } from './unserved-shards.ts';
 
@@ -75,6 +76,7 @@ const DEFINITIONS = ['next', 'databases', 'containers', 'offers', 'scripts', 'ac
 export class AccountTerm {
   readonly directory: Directory;
   readonly access: AccountAccess;
+  readonly retirement: ShardRetirement;
   readonly #seat: AccountSeat;
   readonly #log: Log;
   readonly #deployment: ClusterDeployment;
@@ -112,6 +114,7 @@ export class AccountTerm {
     this.#log = log;
     this.directory = directory;
     this.access = new AccountAccess({ ...seat, directory });
+    this.retirement = new ShardRetirement(seat.runtime, directory, seat.members);
     // The predecessor may have granted leases until now.
     this.#startedAtMs = seat.runtime.monotonicMs();
     const grantedAtMs = (region: string) => this.#grants.get(region) ?? this.#startedAtMs;

@@ -24,7 +24,7 @@ export interface ShardGrowthOptions {
   readonly isTenant: boolean;
 }
 
-/** Adds shards to a running account. One command records them, and nodes open them when they hear of it. */
+/** Adds and removes the shards of a running account. Nodes open and close them when they hear of it. */
 export class ShardGrowth implements Growth {
   readonly #options: ShardGrowthOptions;
 
@@ -33,12 +33,8 @@ export class ShardGrowth implements Growth {
   }
 
   async add(count: number, group: string | undefined): ReturnType<Growth['add']> {
-    const { directory, members, isTenant } = this.#options;
-    if (isTenant)
-      throw new DatabaseError(
-        'BadRequest',
-        'This account has the shards of the default account; add them there.',
-      );
+    const { directory, members } = this.#options;
+    this.#demandDefaultAccount('add');
     const { state } = directory;
     const names = this.#names();
     if (group !== undefined && !names.includes(group))
@@ -54,6 +50,14 @@ export class ShardGrowth implements Growth {
     const keepers = keepersOf(directory.state, members);
     await directory.execute({ kind: 'addShards', count: first + count, logGroups, isOnline: true, keepers });
     return { added: logGroups.map((_, index) => first + index), logGroups };
+  }
+
+  async remove(count: number): Promise<number[]> {
+    const { directory } = this.#options;
+    this.#demandDefaultAccount('remove');
+    const shards = shardNumbers(directory.state);
+    await directory.execute({ kind: 'removeShards', count: shards.length - count });
+    return shards.slice(shards.length - count);
   }
 
   isLed(shard: number): boolean {
@@ -78,6 +82,14 @@ export class ShardGrowth implements Growth {
       }));
       return { name, shards, regions };
     });
+  }
+
+  #demandDefaultAccount(verb: string): void {
+    if (!this.#options.isTenant) return;
+    throw new DatabaseError(
+      'BadRequest',
+      `This account has the shards of the default account; ${verb} them there.`,
+    );
   }
 
   /** The live nodes of the account's regions. */

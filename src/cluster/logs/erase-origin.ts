@@ -3,7 +3,13 @@
  * region is wiped, which gives it a new origin and new logs, or when its account is deleted. Only a log's
  * leader may change it, so the node claims each log first.
  */
-import { type AccountState, logGroupsOf } from '../../account/index.ts';
+import {
+  type AccountState,
+  DEFAULT_LOG_GROUP,
+  type ShardLog,
+  shardLogOf,
+  shardNumbers,
+} from '../../account/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import { type Disk, type Runtime, sleep } from '../../runtime/index.ts';
 import { ClusterError } from '../cluster-error.ts';
@@ -30,18 +36,36 @@ export async function eraseOrigin(
   account: AccountState,
   origin: Origin,
 ): Promise<void> {
-  const { data, streamPrefix = '' } = options;
-  for (const [shard, group] of logGroupsOf(account).entries()) {
-    const stream = streamPrefix + streamOf(origin, shard);
-    const home = homeIn(options, group, stream);
-    try {
-      const leadership = await claim(options, home);
-      await empty(leadership).finally(() => leadership.log.close());
-    } finally {
-      home.close?.();
-    }
-    await options.dropStore(`${data}/${stream}/store`);
+  await eraseRetired(options, account, origin);
+  for (const shard of shardNumbers(account)) await eraseShard(options, origin, shardLogOf(account, shard));
+}
+
+/** Erases the retired shards of which the node has a folder. That is deleted last, in case of a crash. */
+export async function eraseRetired(
+  options: EraseOptions,
+  { retiredShards = [] }: AccountState,
+  origin: Origin,
+): Promise<void> {
+  const { shared, data, streamPrefix = '' } = options;
+  for (const log of retiredShards) {
+    const folder = `${data}/${streamPrefix}${streamOf(origin, log)}`;
+    if ((await shared.disk.list(folder)).length === 0) continue;
+    await eraseShard(options, origin, log);
+    await shared.disk.removeTree(folder);
   }
+}
+
+async function eraseShard(options: EraseOptions, origin: Origin, log: ShardLog): Promise<void> {
+  const { data, streamPrefix = '' } = options;
+  const stream = streamPrefix + streamOf(origin, log);
+  const home = homeIn(options, log.logGroup ?? DEFAULT_LOG_GROUP, stream);
+  try {
+    const leadership = await claim(options, home);
+    await empty(leadership).finally(() => leadership.log.close());
+  } finally {
+    home.close?.();
+  }
+  await options.dropStore(`${data}/${stream}/store`);
 }
 
 /**

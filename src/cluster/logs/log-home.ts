@@ -1,6 +1,6 @@
 /** Where the log of a shard or of the directory lives, and how a node comes to lead it. */
 
-import { DIRECTORY_PARTITION } from '../../account/index.ts';
+import { type AccountState, DIRECTORY_PARTITION, type ShardLog } from '../../account/index.ts';
 import { assert, type Settings } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import {
@@ -62,9 +62,18 @@ export class TermHistory {
   }
 }
 
-/** A region that is removed and added again has a new origin, and so new logs. */
-export function streamOf(origin: Origin, shard: number): string {
-  return `origin-${origin}/shard-${shard}`;
+/** A region or a shard that is removed and added again has a new origin or `addedAt`, and so new logs. */
+export function streamOf(origin: Origin, log: ShardLog): string {
+  return `origin-${origin}/${nameOf(log)}`;
+}
+
+/** Whether a stream, of any region and with any prefix, is that of a shard which the account has removed. */
+export function isRetiredStream({ retiredShards = [] }: AccountState, stream: string): boolean {
+  return retiredShards.some((log) => stream.endsWith(`/${nameOf(log)}`));
+}
+
+function nameOf({ shard, addedAt }: ShardLog): string {
+  return addedAt === undefined ? `shard-${shard}` : `shard-${shard}-${addedAt}`;
 }
 
 /** A stream in PostgreSQL or etcd, for which nodes compete. `owner` is this node's address. */
@@ -122,7 +131,7 @@ export function fileHome(options: FileHomeOptions): LogHome {
   return {
     async poll(mayClaim) {
       if (mayClaim?.(Number.POSITIVE_INFINITY) === false) return undefined;
-      const identity = known === undefined ? await identify() : streamOf(known.origin, known.shard);
+      const identity = known === undefined ? await identify() : streamOf(known.origin, known);
       let space: DiskSpace | undefined;
       const log = await openRegionLog({ ...options, directory: `${root}/log`, space: () => space });
       const watchSpace = (watch: DiskSpace) => {

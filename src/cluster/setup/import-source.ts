@@ -64,7 +64,7 @@ export class ImportSource {
       const context = { ...this.#context, data: `${this.#context.data}/${slug(name)}.data` };
       const homeOf = await logHomes(context, `${urlOf(targets, name)}`, durability);
       for (const shard of shardNumbers(this.account)) {
-        const stream = streamPrefix + streamOf(origin, shard);
+        const stream = streamPrefix + streamOf(origin, { shard });
         await fillLog(homeOf(stream), async (target) => {
           if (target.log.partitions().length > 0) throw new ClusterError(`${context.data} is not empty`);
           await this.#copyShard(shardPaths(this.#data.region(name), shard), target);

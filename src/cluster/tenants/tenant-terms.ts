@@ -14,6 +14,7 @@ import {
   logAccount,
   logGroupsOf,
   shardCountOf,
+  shardGoalOf,
 } from '../../account/index.ts';
 import type { HostedAccount, TenantHost, TenantPlan } from '../../api/provider/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -36,7 +37,8 @@ export interface TenantTermsOptions {
   readonly log: Log;
   readonly nodes: TenantNodes;
   readonly bindings: LoggedValue<Bindings>;
-  /** `members` and `state` are those of the default account. */
+  /** `members`, `retirement` and `state` are those of the default account. */
+  readonly retirement: AccountTerm['retirement'];
   readonly members: Members;
   readonly state: () => AccountState;
   /** A tenant's account for an empty directory, given the node's copy. */
@@ -81,7 +83,7 @@ export class TenantTerms {
     this.#growth = new Loop(
       options.runtime,
       GROWTH_MS,
-      async () => this.#grow(),
+      async () => this.#resize(),
       () => undefined,
     );
   }
@@ -126,17 +128,24 @@ export class TenantTerms {
 
   /**
    * Gives each tenant as many shards as the default account. One that refuses, as in a failover, is tried
-   * again.
+   * again. The default account retires its shards last, so that a removal has ended when it has.
    */
-  #grow(): void {
+  #resize(): void {
+    const main = this.#options.state();
+    for (const term of this.#running) if (term.hasEnded) this.#running.delete(term);
+    let leftCount = this.roster.plans.length;
     for (const term of this.#running) {
-      const command = catchingUp(term.directory.state, this.#options.state());
-      if (term.hasEnded) this.#running.delete(term);
-      else if (command)
-        term.directory
-          .execute({ ...command, isOnline: true, keepers: term.keepers() })
-          .catch(() => undefined);
+      const { directory } = term;
+      const count = Math.min(shardGoalOf(main), shardCountOf(directory.state));
+      const adding = catchingUp(directory.state, main);
+      if (count === shardCountOf(directory.state)) leftCount--;
+      const isInStep = count === shardGoalOf(directory.state);
+      if (!isInStep) directory.execute({ kind: 'removeShards', count }).catch(() => undefined);
+      else if (adding)
+        directory.execute({ ...adding, isOnline: true, keepers: term.keepers() }).catch(() => undefined);
+      term.retirement.tick(isInStep);
     }
+    this.#options.retirement.tick(leftCount <= 0);
   }
 
   #begin(plan: TenantPlan): Promise<AccountTerm> {
@@ -209,7 +218,7 @@ function catchingUp(
   tenant: AccountState,
   main: AccountState,
 ): Extract<Command, { kind: 'addShards' }> | undefined {
-  const count = shardCountOf(main);
+  const count = shardGoalOf(main);
   if (shardCountOf(tenant) >= count) return undefined;
   return { kind: 'addShards', count, logGroups: logGroupsOf(main).slice(shardCountOf(tenant)) };
 }

@@ -35,3 +35,9 @@ test('counters only grow by new operations while shards answer late, fall silent
   }
   expect(sum.update([undefined, undefined], 500)).toBeUndefined();
 });
+
+test('a removed shard keeps its counts in the sum, but not its items', () => {
+  const sum = new MetricsSum();
+  sum.update([reading(1, 5), reading(2, 10)], 100);
+  expect(sum.update([reading(1, 6)], 200)).toMatchObject(reading(1, 16));
+});

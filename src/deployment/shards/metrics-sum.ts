@@ -16,6 +16,8 @@ interface ShardHistory {
 /** The metrics of one region. Its counters neither vanish nor fall when a shard is silent or reopens. */
 export class MetricsSum {
   readonly #shards = new Map<number, ShardHistory>();
+  /** The final counts of the shards that were removed. */
+  #retired: RegionMetrics | undefined;
   #first: { readonly atMs: number; readonly startedMs: number } | undefined;
 
   /** Takes a reading of each shard. A silent shard counts with its last one; undefined if all are silent. */
@@ -24,8 +26,15 @@ export class MetricsSum {
     if (answers.length === 0) return undefined;
     for (const [shard, last] of readings.entries())
       if (last !== undefined) this.#shards.set(shard, { last, offset: this.#offsetOf(shard, last) });
+    for (const [shard, history] of this.#shards) {
+      if (shard < readings.length) continue;
+      const counters = countersOf(withOffset(history), 1);
+      this.#retired = this.#retired === undefined ? counters : addMetrics(this.#retired, counters);
+      this.#shards.delete(shard);
+    }
     this.#first ??= { atMs: nowMs, startedMs: Math.min(...answers.map(({ usage }) => usage.startedMs)) };
-    const total = [...this.#shards.values()].map(withOffset).reduce(addMetrics);
+    const last = [...this.#shards.values()].map(withOffset).reduce(addMetrics);
+    const total = withOffset({ last, offset: this.#retired });
     const processes = new Map(answers.map(({ process }) => [process.id, process]));
     return {
       ...total,

@@ -21,6 +21,7 @@ import {
   type ShareRequest,
 } from '../../engine/index.ts';
 import {
+  BusyRanges,
   type CopyRequest,
   type CopyResponse,
   LocalRegion,
@@ -158,6 +159,7 @@ function moveLinks(options: ShardRegionOptions): MoveLinks {
     account,
     isServed,
     settings,
+    busyRanges: new BusyRanges(options.runtime),
     async askLoads(other, shard) {
       const request = { path: { database: '', container: '' } };
       const call = { shard, name: 'loads', request, rest: [], elapsedMs: 0, revision: 0 } as const;

@@ -232,5 +232,7 @@ export function shardFor(
       ? key < one.range.max && (epkRange?.min ?? '') < one.range.max
       : rangeIdOf(one) === rangeId || formerRangesOf(one).includes(rangeId),
   );
-  return partition === undefined ? first : shardOf(container, partition);
+  // The shard in which the container began may have been removed.
+  const found = partition ?? partitions[0];
+  return found === undefined ? first : shardOf(container, found);
 }

@@ -5,8 +5,10 @@ import {
   isInShard,
   isPinnedRange,
   isRateLimited,
+  isShardDraining,
   type ListedRange,
   MERGED_PARTITIONS_MAX,
+  maySplitByLoad,
   movesOf,
   rangesOf,
   shardOf,
@@ -61,7 +63,7 @@ const DELAY_MS = 3_600_000;
 const MOVE_PAUSE_MS = 10_000;
 
 /**
- * Under rate limiting, the first region merges ranges that neither throughput nor size requires. Shard 0
+ * Under rate limiting, the first region merges ranges that no throughput, size or load requires. Shard 0
  * decides for all shards. If two neighbours are in different shards, it first moves one of them.
  */
 export class AutomaticMerges {
@@ -142,19 +144,24 @@ export class AutomaticMerges {
       bytes: sizes[index] ?? 0,
       shard: shardOf(container, range.partitions[0]),
     }));
+    const { state } = this.#account;
+    const offer = sizingOffer(this.#account, container);
+    const maySplit = offer !== undefined && maySplitByLoad(state, throughputRate(offer.throughput));
     const pairs = ranges.flatMap((lower, index): Pair | [] => {
       const upper = ranges[index + 1];
       if (upper === undefined) return [];
       const bytes = lower.bytes + upper.bytes;
       const count = lower.partitions.length + upper.partitions.length;
       if (bytes > FILL_MAX * this.#options.rangeBytesMax || count > MERGED_PARTITIONS_MAX) return [];
+      if (maySplit && this.#options.moves?.busyRanges.isHeld(container.rid, lower.id)) return [];
       const pair = { lowerId: lower.id, bytes, count };
       if (lower.shard === upper.shard) return pair;
       const [moving] = [upper, lower]
         .filter((range) => !isPinnedRange(container, range))
         .sort((a, b) => a.bytes - b.bytes);
-      if (moving === undefined || this.#account.state.balancing === false) return [];
+      if (moving === undefined || state.balancing === false) return [];
       const to = moving === upper ? lower.shard : upper.shard;
+      if (isShardDraining(state, to)) return [];
       return { ...pair, move: { rangeId: moving.id, from: moving.shard, to } };
     });
     const moveCount = ({ move }: Pair) => (move === undefined ? 0 : 1);

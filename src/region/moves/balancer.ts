@@ -2,8 +2,9 @@
  * Decides which ranges move between shards; move-run.ts carries the moves out. In order of precedence, it:
  *
  * 1. *gathers* the collections of a database that lie in different shards;
- * 2. *weighs* the shards by sampled load and size, and moves or splits a range to relieve one;
- * 3. evens out the shards' numbers of ranges, once the account has been quiet for a while.
+ * 2. *drains* the shards that are being removed;
+ * 3. *weighs* the shards by sampled load and size, and moves or splits a range to relieve one;
+ * 4. evens out the shards' numbers of ranges, once the account has been quiet for a while.
  *
  * After aborted moves it waits twice as long before it tries again.
  */
@@ -11,8 +12,10 @@ import {
   type AccountState,
   balancingMove,
   type Directory,
+  drainingMove,
   gatheringMove,
   isRateLimited,
+  isShardDraining,
   type MoveCommand,
   type MoveRecord,
   movesOf,
@@ -21,6 +24,7 @@ import {
 import type { Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
+import type { BusyRanges } from './busy-ranges.ts';
 import { type AskLoads, LoadSamples } from './load-samples.ts';
 
 /** The containers must have been unchanged for this long. Aborted moves double the time. */
@@ -37,6 +41,7 @@ export interface BalancerLinks {
   readonly account: Directory;
   readonly settings?: Settings | undefined;
   readonly askLoads: AskLoads;
+  readonly busyRanges: BusyRanges;
   /** Whether every region has a leader for the shard, as far as this process knows. */
   readonly isServed?: ((shard: number) => boolean) | undefined;
 }
@@ -46,6 +51,9 @@ export class Balancer {
   readonly #runtime: Pick<Runtime, 'monotonicMs'>;
   readonly #account: Directory;
   readonly #isServed: (shard: number) => boolean;
+  /** Whether the shard is served, and is to stay. */
+  readonly #isUsable: (shard: number) => boolean;
+  readonly #busyRanges: BusyRanges;
   readonly #settings: Settings | undefined;
   readonly #samples: LoadSamples;
   /** By container and range. */
@@ -60,12 +68,14 @@ export class Balancer {
 
   constructor(
     runtime: Pick<Runtime, 'monotonicMs'>,
-    { account, settings, askLoads, isServed }: BalancerLinks,
+    { account, settings, askLoads, isServed, busyRanges }: BalancerLinks,
   ) {
     this.#runtime = runtime;
     this.#account = account;
     this.#settings = settings;
     this.#isServed = isServed ?? (() => true);
+    this.#isUsable = (shard) => this.#isServed(shard) && !isShardDraining(account.state, shard);
+    this.#busyRanges = busyRanges;
     this.#samples = new LoadSamples(runtime, account, askLoads);
   }
 
@@ -82,13 +92,14 @@ export class Balancer {
     this.#judgeEndedMoves(nowMs);
     this.#samples.tick();
     // Transactions wait while a database's collections are in different shards, so gather them without delay.
-    if (nowMs >= this.#gathersFromMs && (await this.#begin(() => gatheringMove(this.#account)))) return;
+    const urgentMove = () => gatheringMove(this.#account) ?? drainingMove(this.#account, this.#isServed);
+    if (nowMs >= this.#gathersFromMs && (await this.#begin(urgentMove))) return;
     if (balancing && nowMs >= this.#gathersFromMs && (await this.#weigh(nowMs))) return;
     if (nowMs - this.#quietSinceMs < this.#quietMs) return;
     this.#quietSinceMs = nowMs;
     const weights = this.#samples.weights();
     const mayMove = (move: RangeMove) => this.#mayLeave(move) && !weights.upsets(move);
-    await this.#begin(() => balancingMove(this.#account, this.#isServed, mayMove));
+    await this.#begin(() => balancingMove(this.#account, this.#isUsable, mayMove));
   }
 
   /** Begins the moves, or else the split, that load and size call for. False if there is none. */
@@ -97,16 +108,19 @@ export class Balancer {
     this.#weighedMs = nowMs;
     for (const [name, untilMs] of this.#staysUntilMs) if (untilMs <= nowMs) this.#staysUntilMs.delete(name);
     const weights = this.#samples.weights();
+    this.#busyRanges.expire();
+    for (const { containerRid, rangeId } of weights.busyNeighbours())
+      this.#busyRanges.hold(containerRid, rangeId);
     const propose = () => {
-      const move = weights.move(this.#isServed, (one) => this.#mayLeave(one));
+      const move = weights.move(this.#isUsable, (one) => this.#mayLeave(one));
       if (move?.kind === 'beginMove') this.#staysUntilMs.set(nameOf(move), nowMs + STAY_MS);
       return move;
     };
     if (await this.#begin(propose)) return true;
-    // Under a rate limit, throughput decides the number of ranges: a split would halve a hot key's budget.
-    if (isRateLimited(this.#account.state, this.#settings)) return false;
-    const range = weights.overloaded(this.#isServed);
+    const range = weights.overloaded(this.#isUsable, isRateLimited(this.#account.state, this.#settings));
     if (range === undefined) return false;
+    // The children have no samples yet.
+    this.#busyRanges.hold(range.containerRid);
     this.#samples.discount();
     await this.#account.execute({ kind: 'beginSplit', ...range }).catch((error: unknown) => {
       if (!(error instanceof DatabaseError)) throw error;

@@ -1,6 +1,7 @@
 // Placement by load, size and zone.
 import { expect, test } from 'vitest';
-import { account, placement, underLoad } from './growth-kit.ts';
+import { rangesOf } from '../../../src/account/index.ts';
+import { account, containerOf, placement, underLoad } from './growth-kit.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 
 const PLAN = { regions: ['A'], nodes: ['A1', 'A2'], shards: 2 };
@@ -74,6 +75,34 @@ test('a range that is too busy for one shard is split and spread, unless one key
     await load(cluster, ['e'], 20, 5_600);
     await cluster.until(() => new Set(placement(cluster, 'e')).size === 2);
   }));
+
+test(
+  'under a rate limit a busy range splits too, and merges again only when its load has long gone',
+  () =>
+    play(async (cluster) => {
+      await cluster.manage('A1', 'PATCH', '/account', { rateLimit: true });
+      const { directory } = cluster.running.get('A1').node;
+      const { rid } = directory.offerFor(containerOf(cluster, 'e').rid);
+      // After a reduction of throughput, surplus ranges merge within seconds.
+      for (const rate of [10_000, 9_900])
+        await directory.execute({
+          kind: 'replaceOffer',
+          rid,
+          throughput: { kind: 'manual', throughput: rate },
+          timeMs: 0,
+        });
+      const rangeCount = () => rangesOf(containerOf(cluster, 'e')).length;
+      await load(cluster, ['e'], 22, 5_600, 'aaab');
+      expect(rangeCount(), 'a split would halve the budget of the hot key').toBe(1);
+      for (let second = 0; second < 25 && !containerOf(cluster, 'e').splits && rangeCount() === 1; second++)
+        await load(cluster, ['e'], 1, 5_600).catch(() => undefined);
+      await cluster.until(() => rangeCount() === 2);
+      await cluster.sleep(580_000);
+      expect(rangeCount()).toBe(2);
+      await cluster.until(() => rangeCount() === 1);
+    }),
+  120_000,
+);
 
 test('the loss of a zone loses no write, and every shard has a warm standby elsewhere', () => {
   const nodes = ['A1', 'A2', 'A3', 'A4', 'A5'];

@@ -217,3 +217,14 @@ story(
     await cluster.until(() => inGroup(later)[0].batches.length === 0);
   },
 );
+
+story('a tenant loses the shards that the default account loses', { shards: 2 }, async (cluster) => {
+  const shop = await createTenant(cluster, 'shop', 'A', 'B');
+  expect(await shop.write('A')).toBe(201);
+  const manage = (method, route, body) => provide(cluster, method, `${shop.id}/management/${route}`, body);
+  expect((await manage('POST', 'move', { container: 'c', shard: 1 })).body.isDone).toBe(true);
+  expect((await manage('POST', 'shards/remove', { count: 1 })).status).toBe(400);
+  expect((await cluster.manage('A1', 'POST', '/shards/remove', { count: 1 })).body.isDone).toBe(true);
+  expect((await manage('GET', 'shards')).body).toMatchObject([{ containers: ['d/c'] }]);
+  expect([await shop.read('B'), await shop.write('A', 'b')]).toEqual([200, 201]);
+});

@@ -1,0 +1,36 @@
+import { CLUSTER_VERSION, namesOfVersion } from '../../account/index.ts';
+import type { Origin } from '../../causality/index.ts';
+import type { AccountNodeOptions } from '../account-node-options.ts';
+import type { Shard } from '../shard.ts';
+import type { Holdings, Member } from './member.ts';
+
+const FEATURES = namesOfVersion(CLUSTER_VERSION);
+
+/** What a node tells the others about itself. */
+export function ownRecord(
+  options: AccountNodeOptions,
+  origin: Origin,
+  shards: ReadonlyMap<number, Shard>,
+  holdings: Holdings | undefined,
+): Member {
+  const { address, apiPorts, endpoints, logGroups, zone } = options;
+  const { region } = options.shared;
+  const leads = [...shards].flatMap(([shard, { term }]) =>
+    term === undefined ? [] : [{ origin, shard, term: term.leadership.term }],
+  );
+  const endpoint = endpoints.find(({ name }) => name === region)?.endpoint ?? '';
+  return {
+    address,
+    region,
+    endpoint,
+    apiPorts,
+    leads,
+    ...(zone !== undefined && { zone }),
+    knowsMoves: true,
+    ...(options.management.allowFaults && { allowsFaults: true }),
+    ...(logGroups !== undefined && logGroups.size > 0 && { logGroups: [...logGroups.keys()] }),
+    ...options.keyRecord?.(),
+    features: FEATURES,
+    holdings,
+  };
+}
