@@ -158,7 +158,8 @@ export class Workspace {
   /** The message with which a node has exited, after a colon. Other programs give none. */
   async #reasonIn(logPath: string): Promise<string> {
     const text = String(await readWholeFile(this.disk, logPath).catch(() => ''));
-    const [line] = /^\{"(event":"refused|level":"error)".*\}$/.exec(text.trimEnd().split('\n').at(-1) ?? '') ?? [];
+    const [line] =
+      /^\{"(event":"refused|level":"error)".*\}$/.exec(text.trimEnd().split('\n').at(-1) ?? '') ?? [];
     const { msg, problems = [msg] } = JSON.parse(line ?? '{}');
     return line === undefined ? '' : `: ${problems.join('; ').replace(/^stopping: /, '')}`;
   }
