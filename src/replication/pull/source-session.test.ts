@@ -139,6 +139,24 @@ test('a small window does not slow the source down over entries that the puller 
   expect(reads).toBeLessThan(15);
 });
 
+test('a source that is asked to relay rereads only what the puller has not reported', () => {
+  const { table, session, hear, hello, subscribe, pump } = open();
+  const get = table.get.bind(table);
+  table.get = (number) => ({ ...get(number), coveredLsn: () => 0 });
+  table.append(1, 3, 1);
+  hear(hello);
+  subscribe(1);
+  for (let n = 2; n <= 50; n++) {
+    table.append(1, 3, n);
+    const vector = new VersionVector([[3, Math.min(n - 1, 40)]]);
+    hear({ kind: 'report', releasedBytes: 0, rows: [{ partition: 1, vector }] });
+  }
+  expect(pump()).toEqual([]);
+  hear({ kind: 'want', origins: [2, 3] });
+  expect(session.nextRead().fromLsn).toBe(41);
+  expect(pump()).toEqual(Array.from({ length: 10 }, (_, at) => `1/3.${41 + at}`));
+});
+
 describe('handshake', () => {
   test('a member is welcomed', () => {
     const { session, hear, hello } = open();

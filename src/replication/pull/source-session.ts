@@ -15,6 +15,7 @@ import {
 } from '../transport/wire.ts';
 import { chunks, type Question, SILENCE_TICKS, type Told, WELCOME_TICKS } from './pull-session.ts';
 import { RelayedSteps, type Step } from './relayed-steps.ts';
+import { Subscription } from './subscription.ts';
 
 const READ_BYTES_MIN = 16 * 1024;
 const READ_BYTES_MAX = 1024 * 1024;
@@ -52,17 +53,6 @@ export interface SourceRead {
   readonly partition: ReplicatedPartition;
   readonly fromLsn: Lsn;
   readonly bytesMax: number;
-}
-
-interface Subscription {
-  /** The writes that the puller has, or will have if this session lasts: those reported and those sent. */
-  readonly sent: VersionVector;
-  /** The writes that this region once reported to the puller. */
-  readonly known: VersionVector;
-  /** The next LSN to read; undefined until the partition is open here. */
-  nextLsn: Lsn | undefined;
-  /** The bytes of the entries just before `nextLsn` that the puller did not need. */
-  skippedBytes: number;
 }
 
 /**
@@ -171,7 +161,7 @@ export class SourceSession {
       case 'report':
         this.#window.release(message.releasedBytes, nowMs);
         for (const { partition, vector } of message.rows)
-          this.#subscriptions.get(partition)?.sent.join(vector);
+          this.#subscriptions.get(partition)?.report(vector, this.#options.table.get(partition));
         return message.rows;
       case 'ask': {
         const told = this.#options.answer(this.#peer.origin, message);
@@ -208,7 +198,7 @@ export class SourceSession {
       this.#send({ kind: 'known', rows: [{ partition, vector: had }] });
       throw new ProtocolError('the pulling region has lost writes that it had confirmed');
     }
-    this.#subscriptions.set(partition, { sent: vector.clone(), known, nextLsn: undefined, skippedBytes: 0 });
+    this.#subscriptions.set(partition, new Subscription(vector, known));
     this.markOpened(partition);
   }
 
@@ -232,10 +222,9 @@ export class SourceSession {
   #restart(number: PartitionNumber, subscription: Subscription): void {
     const partition = this.#options.table.get(number);
     if (partition === undefined) return;
-    subscription.nextLsn = partition.coveredLsn(subscription.sent) + 1;
     this.#staleRows.add(number);
     this.#staleCommits.add(number);
-    if (subscription.nextLsn <= partition.tail()) this.#dirty.add(number);
+    if (subscription.rewind(partition) <= partition.tail()) this.#dirty.add(number);
   }
 
   /**
@@ -248,6 +237,7 @@ export class SourceSession {
     const isOpen = this.#options.table.get(number) !== undefined;
     if (isOpen && !this.#options.onKnown(number, this.#peer.origin, subscription.known))
       throw new ProtocolError('this region has lost writes that it had confirmed');
+    subscription.forgetLsns();
     this.#restart(number, subscription);
   }
 
