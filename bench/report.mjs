@@ -44,7 +44,7 @@ async function turn(side, name) {
   return side.meter() / TURN_REQUESTS;
 }
 
-const sides = [await open(['--no-report']), await open([])];
+const sides = [await open(['--no-report']), await open(['--report'])];
 try {
   for (const name of Object.keys(sides[0].operations)) {
     const pairs = [];
@@ -57,7 +57,7 @@ try {
     const percents = pairs.map(([off, on]) => (100 * (on - off)) / off).sort((a, b) => a - b);
     const [low, middle, high] = [1, 2, 3].map((quarter) => percents[(quarter * ROUNDS) >> 2].toFixed(1));
     console.log(
-      `${name}: ${without} µs with --no-report, ${withReport} µs by default; ${middle}% more (quartiles ${low}, ${high})`,
+      `${name}: ${without} µs with --no-report, ${withReport} µs with --report; ${middle}% more (quartiles ${low}, ${high})`,
     );
   }
 } finally {

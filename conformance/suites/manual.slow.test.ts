@@ -52,8 +52,10 @@ test.each(['tutorial', 'find-two-bugs'])('the page %s runs, and prints what it s
   const reader = await openReader();
   let [output, checked] = ['', 0];
   for (const { language, code } of blocksOf(`docs/start/${page}.md`)) {
-    const [isStart, regions, data] = /^orrery start (?:--regions "(.*)" )?--data (\S+)\n$/.exec(code) ?? [];
-    if (isStart) await reader.start(regions ? ['--regions', regions] : [], data);
+    const [isStart, regions, data, report] =
+      /^orrery start (?:--regions "(.*)" )?--data (\S+)(?: (--report))?\n$/.exec(code) ?? [];
+    const flags = [...(regions ? ['--regions', regions] : []), ...(report ? [report] : [])];
+    if (isStart) await reader.start(flags, data);
     else if (language === 'js') await reader.save(/^\/\/ (\S+)/.exec(code)[1], code);
     else if (language === 'sh') for (const line of code.trim().split('\n')) output = await reader.run(line);
     else expect(output, `output ${++checked}`).toBe(code);

@@ -38,7 +38,7 @@ describe.each(
     ['processes with workers', ['--isolation', 'process', '--workers', '2']],
   ),
 )('%s', (_, flags) => {
-  const server = TestedServer.during({ flags: ['--regions', REGIONS.join(), ...flags] });
+  const server = TestedServer.during({ flags: ['--regions', REGIONS.join(), '--report', ...flags] });
   let counters: ReturnType<typeof countersOf>;
 
   beforeAll(async () => {

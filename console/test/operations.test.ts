@@ -24,7 +24,7 @@ let page: Page;
 beforeAll(async () => {
   const regions = ['West US', 'North Europe', 'Southeast Asia'];
   const options = { regions, write: 'multi', latency: 'real', apis: 'sql', rateLimit: true, slowMs: 0 };
-  [browser, server] = await Promise.all([launchBrowser(), start(options)]);
+  [browser, server] = await Promise.all([launchBrowser(), start({ ...options, report: true })]);
   page = await openPage(browser, problems);
   await page.setViewportSize(WIDE);
 });

@@ -8,7 +8,7 @@ import type { ContainerPath } from './messages.ts';
 
 type Api = 'nosql' | 'mongo' | 'cassandra' | 'gremlin' | 'table';
 
-/** The part of a process's log of operations that counts refusals. `costs` is absent under `--no-report`. */
+/** The part of a process's log of operations that counts refusals. `costs` is absent without `--report`. */
 export interface RefusalLog {
   readonly costs?:
     | { noteRefusal(api: Api, place: ContainerPath | undefined, reason: string): void }

@@ -10,6 +10,8 @@ export interface StartOptions {
   seed?: string;
   strict?: boolean;
   rateLimit?: boolean;
+  /** Count the requests for `orrery report`. */
+  report?: boolean;
   probeSeconds?: number;
   slowMs?: number;
   data?: string;

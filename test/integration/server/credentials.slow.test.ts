@@ -76,7 +76,7 @@ function sql(secret, line, body?, more = {}, on = server) {
 }
 
 beforeAll(async () => {
-  server = await start('--oidc-issuer', issuer, '--oidc-audience', 'db');
+  server = await start('--oidc-issuer', issuer, '--oidc-audience', 'db', '--report');
   const put = (path, properties) => manage(`PUT ${path}`, { body: { properties } });
   const tenantKeys = () => manage(`POST ${accountResourceId('other')}/listKeys`);
   await put(accountResourceId('other'), { locations: [{ locationName: 'East US' }] });
