@@ -224,9 +224,9 @@ export const OPTIONS = {
   },
   report: {
     type: 'switch',
-    default: true,
+    default: false,
     see: 'start/failure-lab.md#the-report',
-    help: 'Add up the costs of all requests for orrery report; --no-report turns it off.',
+    help: 'Add up the costs of all requests for orrery report.',
   },
   allVersionsFeed: {
     type: 'switch',

@@ -30,7 +30,7 @@ describe('parsing options', () => {
         strict: false,
         probeSeconds: 10,
         slowMs: 100,
-        report: true,
+        report: false,
         changeHistoryMinutes: 60,
         cors: [],
       },
