@@ -1,6 +1,10 @@
 // The second step of `npm run build`: bundles what `orrery` runs into a few files, which Node.js loads faster
-// than the compiler's modules (decision 120). Benchmarks and tests of a single module use those modules.
+// than the compiler's many modules: opening those would be most of a start, and Node.js 20 has no cache of
+// compiled code. Benchmarks and tests of a single module use those modules.
 // Where a module refers to a file beside it, that file is in `dist/cli` too.
+//
+// Packages stay outside the bundle, because some bring their own files. The exception is the certificate
+// library, which every first start loads. Nothing is minified, and source maps lead back to the sources.
 import { chmod, copyFile, readdir, rm } from 'node:fs/promises';
 import { isAbsolute, relative } from 'node:path';
 import { build } from 'rolldown';

@@ -397,6 +397,17 @@ describe('pages', () => {
     expect(broken).toEqual([]);
   });
 
+  test('every cited decision has a page', () => {
+    const numbers = new Set(pages.map(({ path }) => /\/decisions\/(\d{3})-/.exec(path)?.[1]));
+    const unknown = [...sources, ...tests, ...pages].flatMap(({ path, text }) =>
+      [...text.matchAll(/\bdecisions?(?:[\s*/[]+(?:and )?\d{3}\b,?)+/gi)]
+        .flatMap(([citation]) => citation.match(/\d{3}/g) ?? [])
+        .filter((number) => !numbers.has(number))
+        .map((number) => `${path} -> ${number}`),
+    );
+    expect(unknown).toEqual([]);
+  });
+
   test('each guarantee names a test that exists', () => {
     const rows =
       readFileSync(join(ROOT, 'docs/concepts/guarantees.md'), 'utf8').match(/^\| (?!Event).*/gm) ?? [];
@@ -419,9 +430,9 @@ describe('pages', () => {
     const page = [
       '# Decisions',
       '',
-      'One page each: the context, the choice, the rejected alternatives and why. Numbers never change, tens belong to one area; a',
-      'superseded decision keeps its page and names its successor. This list is generated from the pages:',
-      '`npx vitest run --project tidy -u` regenerates it.',
+      'Each page gives a problem, the design that solves it, and the rejected alternatives. A design that lies in one',
+      'or two source files has no page: their head comments explain it. Source comments cite a page by its number,',
+      'which never changes. `npx vitest run --project tidy -u` regenerates this list.',
       '',
       ...titles.sort(),
       '',

@@ -1,7 +1,18 @@
 /**
- * A change stream must get every write to a MongoDB collection before its rename or drop (decision 137). So
- * each region reports the last write that it took under the former name, and a dropped collection goes on
- * replicating for a while in a hidden database.
+ * A change stream must get every write to a MongoDB collection before its rename or drop. So each region
+ * reports the last write that it took under the former name, and a dropped collection goes on replicating for
+ * a while in a hidden database.
+ *
+ * A region takes that version vector in the step in which it learns of the change, and from then on refuses
+ * requests that had found the collection by the former name. The directory also remembers the names and last
+ * writes of recently deleted collections, so a resumed stream can tell whether it has missed a write.
+ * Containers of the other APIs are deleted at once.
+ *
+ * Rejected:
+ * - Reading ahead just before the drop: it serves only the open streams of the dropping region.
+ * - Waiting for all regions before a drop: one that is down would block it.
+ * - Ordering by time: a region's last write under the old name can be later than another's first under the
+ *   new one.
  */
 import { type Origin, VersionVector } from '../causality/index.ts';
 import { databaseRid, RID_NUMBER_MAX } from '../resource/index.ts';

@@ -204,7 +204,7 @@ export interface ContainerRecord {
   readonly build?: IndexBuild;
 }
 
-/** The state of the builder of a global secondary index (decision 198). */
+/** The state of the builder of a global secondary index. */
 export interface IndexBuild {
   readonly status: 'InitialBuildAfterCreate' | 'InitialBuildAfterRestore' | 'Active';
   /** The progress of the pass; 100 without one. */

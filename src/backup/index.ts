@@ -5,17 +5,21 @@
  * while the server keeps writing, trimming and splitting, and must stay usable if it is interrupted.
  *
  * The log is the source of truth, so a backup is a copy of one region's checkpoints and logs, with the
- * history of the account's metadata (decision 141). `orrery backup` pulls it in *passes*. Each pass appends
- * what is new to checksummed blobs, and then commits by replacing a catalog atomically. A *chain* is an
- * unbroken copy of one region's logs; a gap or a change of region begins a new chain.
+ * history of the account's metadata. `orrery backup` pulls it in *passes*. Each pass appends what is new to
+ * checksummed blobs, and then commits by replacing a catalog atomically. A *chain* is an unbroken copy of one
+ * region's logs; a gap or a change of region begins a new chain.
  *
  * - `backup-writer.ts` runs the passes, and `backup-service.ts` answers them on the server.
  * - `restore.ts` takes each partition's newest checkpoint before the requested time, and the later entries up
  *   to that time whose causal dependencies are included. The result is a new account.
- * - `live` restores one database or container into a running account (decision 145).
+ * - `live` restores one database or container into a running account.
  * - `prune.ts` drops what no restore within the retention period needs.
  * - `backup-place.ts` opens a folder or a bucket, and `bucket-blobs.ts` stores blobs as S3 objects.
  * - `encrypted-backup.ts` encrypts the blobs of either place.
+ *
+ * The server never writes the backup itself: the management listener could then write to any path, and only
+ * on its own machine. A chain cannot continue from another region's log, whose order differs. The directory
+ * keeps its changes only since its last snapshot, so a snapshot between two passes begins a new chain too.
  *
  * Read `backup-catalog.ts` first for the format, then `backup-writer.ts`.
  */

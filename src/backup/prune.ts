@@ -9,6 +9,9 @@
  * There are two kinds of LSN here. After a split, a partition's history is its ancestors' logs followed by
  * its own. A checkpoint's LSN counts that whole history, whereas each log counts its own entries from 1. The
  * difference is the number of `inherited` entries.
+ *
+ * At Strong the server must have trimmed to the checkpoint that is kept, since a failover could otherwise
+ * cancel writes in it. A chain's account changes are never pruned.
  */
 import { lineagesOf, type PartitionRecord } from '../account/index.ts';
 import type { BackupListing } from '../api/management/index.ts';

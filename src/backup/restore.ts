@@ -6,6 +6,11 @@
  * partition's *lineage* is the logs of the partitions that it was split from, followed by its own. A move to
  * another shard begins a further lineage. A checkpoint is unusable if it has writes that a failover later
  * cancelled (*fenced*).
+ *
+ * Partitions and fences are the latest that the backup knows, because a write can reach the log after a
+ * split, or be cancelled by a later failover. An entry has only its hybrid time, so clock skew is reported
+ * and not corrected: regions record when their clocks differed, and backups copy that record. The restored
+ * account has new origins and a new token secret.
  */
 
 import {

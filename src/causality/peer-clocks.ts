@@ -1,3 +1,14 @@
+/**
+ * Corrects a region's wall clock by those of its peers. The corrected clock stamps writes, expires items and
+ * checks the dates of signatures. Regions send their uncorrected clocks, so all follow if an operator sets
+ * all clocks. A timestamp is permanent: writes that a region made before it heard any peer keep their times.
+ *
+ * Rejected:
+ * - Clamping a wrong clock to the limit: it would still win every conflict by half a minute, and pull the
+ *   other hybrid clocks ahead.
+ * - Holding back a write from the future: all that depends on it would wait too, and it would still win.
+ * - Changing a write's time on arrival: regions would order the same writes differently.
+ */
 import type { Runtime } from '../runtime/index.ts';
 import { type OnClockAhead, SKEW_MS_MIN } from './clock-skews.ts';
 import type { Origin } from './version-vector.ts';
@@ -54,9 +65,9 @@ class ClockOffset {
 export type ClockStatus = 'right' | 'wrong' | 'doubted';
 
 /**
- * This region's wall clock, corrected by those of the other regions (decision 071). A machine whose clock is
- * an hour wrong must not date its writes an hour ahead and win every conflict, nor expire items early, nor
- * reject a request that was signed a moment ago.
+ * This region's wall clock, corrected by those of the other regions. A machine whose clock is an hour wrong
+ * must not date its writes an hour ahead and win every conflict, nor expire items early, nor reject a request
+ * that was signed a moment ago.
  *
  * Regions exchange their wall clocks periodically. Each reading is kept as an offset from the local monotonic
  * clock, which does not jump. The local clock is corrected only if it is too far above the upper median of

@@ -232,7 +232,7 @@ export interface ChangeRequest extends FeedScope {
   readonly isWrapped?: boolean;
   /**
    * The form of etag that the client needs.
-   * - `number`: the client parses the etag as a 64-bit integer (decision 112).
+   * - `number`: the client parses the etag as a 64-bit integer (see numeric-etag.ts).
    * - `checked`: the client does not send the container's rid, so an etag that is an LSN must distinguish the
    *   container from a later one of the same name.
    * - `bounding`: the client names a merged range without bounds, so the etag must say which part it reads.

@@ -6,6 +6,16 @@
  * A client may send a write again when it has lost the reply. A `RetryKey` names the client's session,
  * command and statement, and the partition stores the write's result under it. Two *attempts* of one command
  * can overlap. A *fence* then stops the command in a region, and a *claim* lets only one attempt write.
+ *
+ * SQL's logic of undefined values and its limit of ten patch operations do not fit these languages. A
+ * callback runs and commits in one synchronous step, so it needs no lock. A `Filter` is plain data, so a scan
+ * can be forwarded to another region. Where no index proves a match, the engine tests the item, which the API
+ * then reads again. Pages and counts are therefore exact, except with word, spatial and regular expression
+ * conditions.
+ *
+ * A scan's continuation is the last item number, sort values or key. It stays valid in other regions and
+ * after splits and merges, and each page reads a new snapshot. An API keeps its schema in the `model` of a
+ * database or container.
  */
 import type { Json } from '../base/index.ts';
 import type { HybridTime } from '../causality/index.ts';

@@ -1,4 +1,9 @@
-/** The one list of the item operations. Each layer around `Items` derives its methods from it. */
+/**
+ * The one list of the item operations. Each layer around `Items` derives its methods from it.
+ *
+ * A layer builds its methods once at startup, and overrides only the operations that differ. A new operation
+ * needs its signature in `Items`, its row here, and its implementation in create-items.ts.
+ */
 
 import type { PartitionKey } from '../resource/index.ts';
 import type { Items } from './items-interface.ts';

@@ -7,6 +7,10 @@
  *
  * An upsert's *initial value* is the item that it starts from when it finds none. An *annotation* is a
  * companion property that records a value's type where JSON cannot.
+ *
+ * The region that wrote the loser last does this once the outcome is stable, and removes the loser in the
+ * same log entry. Deriving the id from the unique value would avoid the second item, but applications read
+ * the creation time from an ObjectId, and sort by it.
  */
 import { assert, cloneJson, doubleOf, stringifyJson } from '../base/index.ts';
 import {

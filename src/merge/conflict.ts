@@ -8,6 +8,16 @@
  *
  * With `contestsDeletes`, a write that loses to a concurrent delete is a conflict too. It is *buried*: like a
  * sibling it stays until a write covers it, and that write carries it.
+ *
+ * Deleting a conflict logs a `settle` operation that names the loser. The item remembers it until it is
+ * stable, so that a late write which carries the loser does not bring it back. A settled write can no longer
+ * win, although a region that has not heard of the `settle` may still patch it.
+ *
+ * Rejected:
+ * - Recording a loser when a region sees it lose: regions would record different conflicts.
+ * - Deriving the losers from a write's causal context: the receiver may have only the successors of the
+ *   writes that the origin saw.
+ * - A separate container for the conflicts feed: a write and its conflict would not be atomic.
  */
 import { compareDots, type Dot, type Origin, sameDot } from '../causality/index.ts';
 import { applyWrite, withdraw } from './apply-write.ts';

@@ -1,7 +1,7 @@
 /**
  * Two regions may upsert the same absent item at once, as in "add 1 to /n, starting from {n: 0}". As two
  * creates, one would lose. So an upsert that inserts is logged as a patch of its *initial value*, and the two
- * merge to {n: 2} (decision 052).
+ * merge to {n: 2}.
  *
  * Patches merge only if they have the same *base*, normally the dot of the write that they patch; they are
  * then a *lineage*. An absent item has no such write, so upserts use a *creation base*: a dot of origin 0,
@@ -10,6 +10,16 @@
  *
  * Each upsert begins an incarnation of its own. A *divisible* lineage keeps the edits of each incarnation as
  * a separate *part*, so that a delete can remove one and leave the others.
+ *
+ * This applies wherever patches merge by path (decision 050). The initial value is the `_id`, the filter's
+ * equalities and `$setOnInsert`. Treating it as a `$set` would lose the increments of a losing upsert. A
+ * lineage is divisible if its base is numbered 2^20 or higher. Upserts choose a lower base in an account with
+ * one write region, whose losing writes go to the conflicts feed, and entries of cluster version 1 have one
+ * too.
+ *
+ * With several regions, an inserting upsert logs its fields twice. An upsert over an expired item begins a
+ * new lineage, which wins over concurrent patches of the old one. Two such upserts compete if only one region
+ * has collected that item.
  */
 import { asBuffer, type JsonObject } from '../base/index.ts';
 import { type Dot, sameDot } from '../causality/index.ts';

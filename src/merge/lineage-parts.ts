@@ -1,6 +1,6 @@
 /**
  * A divisible lineage of upserts keeps its pending edits in *parts*, one for each incarnation, so that a
- * delete drops the edits of its incarnations and no others (decision 052).
+ * delete drops the edits of its incarnations and no others.
  *
  * No edit removes an edit of another part, and the counters of a part hold only what that part added.
  * `joinParts` applies both effects across parts. A head stays for as long as it has seen the initial value of
@@ -11,6 +11,12 @@
  *
  * A *lineage* is the patches that merge with each other, and its *heads* are the latest of them. An
  * *incarnation* is one life of the item, here begun by one upsert from its *initial value*.
+ *
+ * Once all initial values are stable, every later delete has seen them all, so garbage collection joins the
+ * parts.
+ *
+ * Rejected: keeping the increments that a delete had not seen would bring the deleted item back. Replaying
+ * the surviving patches would grow a counter by an entry for each increment while a region is away.
  */
 import type { Json } from '../base/index.ts';
 import { compareDots, type Dot, sameDot } from '../causality/index.ts';

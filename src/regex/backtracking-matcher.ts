@@ -3,8 +3,19 @@
  * back-references, or atomic or possessive parts. It runs the instructions that `Assembler` emits.
  *
  * Backtracking can take exponential time. So the matcher counts its steps, keeps every step short, yields at
- * regular intervals, and fails with an error once it exceeds its budget (decision 037). A *place* is an
- * offset into the text, in UTF-16 code units.
+ * regular intervals, and fails with an error once it exceeds its budget. A *place* is an offset into the
+ * text, in UTF-16 code units.
+ *
+ * A pattern such as `(?=.*happy)(?=.*zebra)` would scan the rest of the line from each character. So if a
+ * pattern or lookahead begins with a repeated character class and has no back-reference, the matcher reuses
+ * one result for a whole stretch of that class. Trying such a pattern only at the start of a line would be
+ * wrong: `(?=.*1)a` matches `ba1` at its second character.
+ *
+ * A recursion is a subroutine call. Its frame holds a copy of the registers, and stays until the matcher
+ * backtracks past the call.
+ *
+ * No library in wide use counts its steps or can pause. Conditionals, verbs, `\G` and `\C` are refused,
+ * because no query is known to need them.
  */
 import type { Steps } from '../base/index.ts';
 import { type BacktrackingPattern, type Instruction, NOWHERE } from './backtracking-program.ts';

@@ -6,8 +6,8 @@
  *
  * A *run* is an unbounded repetition of one character class, such as `.*`. `(?=.*x)` would scan the rest of
  * the line again from each of its characters. So where a run begins a pattern or a lookahead, the
- * instructions `recall`, `end`, `found` and `missed` memoize the places from which it matched or failed
- * (decision 037).
+ * instructions `recall`, `end`, `found` and `missed` memoize the places from which it matched or failed (see
+ * backtracking-matcher.ts).
  */
 
 import type { LookNode, PatternNode } from './pattern-node.ts';

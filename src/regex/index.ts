@@ -3,7 +3,7 @@
  *
  * Any client can send a PCRE pattern, and queries share one thread with every other request. JavaScript's own
  * engine backtracks and cannot be interrupted: `(a+)+$` on forty characters would stop the server. So this
- * module chooses one of three matchers (decisions 030 and 037):
+ * module chooses one of three matchers:
  * - `re2js`, a port of RE2 that the comments call "the library", takes linear time but cannot pause. It runs
  *   the searches whose worst case is short. `pcre-pattern.ts` translates patterns into its syntax.
  * - `nfa-search.ts` runs longer searches for the same patterns on a lazy DFA and an NFA, and yields as it
@@ -15,6 +15,14 @@
  *
  * SQL drives the matchers' generators (`Steps`) itself. The other languages use `compiled-pattern.ts`, which
  * runs them to their end under a budget. `substring-search.ts` is an `indexOf` that yields.
+ *
+ * Rejected:
+ * - A worker thread for long searches: expressions, filters and index scans are synchronous, each long text
+ *   would be copied, and a time limit would make answers depend on the machine's load.
+ * - Backtracking for all long searches: it would refuse some that a DFA answers in one pass.
+ * - Stepping the library's own automata: they are private, so any release may change them.
+ * - JavaScript's engine with a list of dangerous patterns: no such list is complete. V8's linear engine is
+ *   experimental, and cannot pause either.
  *
  * Read `regex.ts` first, then `nfa-search.ts`.
  */

@@ -3,6 +3,9 @@
  * here: a lazy DFA scans up to a match, and the NFA then finds its bounds and groups.
  *
  * A *place* is an offset in UTF-16 code units, and a *piece* is the work between two yields.
+ *
+ * A search for all matches may read the rest of the text again for each match, so the library runs it only if
+ * that worst case is short too.
  */
 import type { RE2JS } from 're2js';
 import type { Steps } from '../base/index.ts';

@@ -4,7 +4,7 @@ import type { Runtime } from '../runtime/index.ts';
 /** Long enough to connect and ask around the globe. After that, a region that is cut off writes anyway. */
 const CHECK_MS_MAX = 1_000;
 
-/** A region's wall clock, corrected by the clocks of the other regions: see decision 071. */
+/** A region's wall clock, corrected by the clocks of the other regions: see `PeerClocks`. */
 export class RegionClock {
   readonly peers: PeerClocks;
   /** The machine's runtime, with the corrected wall clock. */

@@ -1,3 +1,13 @@
+/**
+ * A region must never serve from a corrupt log, or from a disk that was restored from an older copy: it
+ * cannot tell which writes its store lacks. But several regions can share a process, and the operator needs a
+ * running server to wipe the damaged one. So such damage stops only that region. Only an operator wipes it,
+ * because that loses the writes that no other region has.
+ *
+ * A failed sync or assertion still ends the process, because the extent of the damage is unknown. So does a
+ * log of a newer format: the operator has started the wrong version. The scrubber only reports damage, which
+ * matters only once the region has to read that segment.
+ */
 import { DatabaseError } from '../errors/index.ts';
 import { LogDamagedError } from '../log/index.ts';
 import { DiskOutdatedError } from '../replication/index.ts';

@@ -16,6 +16,10 @@
  * - `consistency` has the commit point, the quorum set, the staleness bound and the read leases.
  * - `transport` has the frame format, flow control, bulk transfers and link fault injection.
  *
+ * Rejected: positions in the source's log would save a vector for each partition and session, but work with
+ * only one log engine, and a region that lost its disk has none. Always relaying all writes would send each
+ * entry over every link.
+ *
  * Read `replication.ts` first, then `transport/wire.ts` and `consistency/levels.ts`.
  */
 

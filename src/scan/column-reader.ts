@@ -8,6 +8,17 @@
  *
  * All costs are counted in postings. The reader gives up as soon as the projected cost exceeds that of the
  * items.
+ *
+ * Columns are rebuilt for each query, and take memory while it runs. The other APIs ask `scan` for them too,
+ * and apply their own filters and accumulators to the rows, so each language keeps one implementation of its
+ * type rules. They read items instead if the columns could exceed 48 MiB in a message between processes, and
+ * where an index says too little:
+ * - It stores equal array elements once, so it cannot show how many values a Gremlin vertex property has.
+ * - It does not show which CQL rows a range tombstone covers, so aggregates over tables with clustering
+ *   columns read rows. In an indexed table without them, a row with a TTL has one more entry: its first
+ *   expiry.
+ * - It has one entry for 0 and -0. MongoDB and CQL store the sign separately, and a SQL query that calls
+ *   `ATN2` reads items.
  */
 import { decodeValues, definedRange, type IndexedValue, OPAQUE, type ValueBlock } from '../index/index.ts';
 import type { Column, ColumnTable } from './columns.ts';

@@ -1,6 +1,9 @@
 /**
  * Runs scripts on worker threads, so that one which computes for seconds delays only the scripts queued
  * behind it.
+ *
+ * User-defined functions have a pool of their own. A procedure keeps its thread while its query calls
+ * functions, so a shared pool could deadlock.
  */
 import { DatabaseError } from '../errors/index.ts';
 import type { Cancel, Runtime, StartThread, Thread } from '../runtime/index.ts';

@@ -1,6 +1,6 @@
 /**
  * A restore into a running account fills each container in a hidden database, and then publishes all of them
- * in one step. So no client sees a container that lacks items (decision 145).
+ * in one step. So no client sees a container that lacks items.
  */
 import { DatabaseError } from '../../errors/index.ts';
 import { databaseRid, RID_NUMBER_MAX } from '../../resource/index.ts';

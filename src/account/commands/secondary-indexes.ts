@@ -1,5 +1,5 @@
 /**
- * The account's rules for global secondary indexes (decision 198).
+ * The account's rules for global secondary indexes.
  *
  * Such an index is a container of its own, which a background *builder* fills from the change feed of its
  * *source* container. The index names its source in `secondaryIndex`, and the source lists its indexes in

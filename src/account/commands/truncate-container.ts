@@ -16,8 +16,8 @@ import { allot, type Decision, find, stamp, step } from './decision.ts';
 import { findLive } from './former-names.ts';
 
 /**
- * Replaces a container by an empty one with the same definition, offer and scripts (decision 134). Logs and
- * stores know a container by its rid, so the regions drop the old data as for a deleted container.
+ * Replaces a container by an empty one with the same definition, offer and scripts. Logs and stores know a
+ * container by its rid, so the regions drop the old data as for a deleted container.
  */
 export function truncateContainer(
   view: AccountView,

@@ -1,4 +1,7 @@
-/** Which shards hold the containers that share their database's throughput; see decision 181. */
+/**
+ * Which shards hold the containers that share their database's throughput; see `share-protocol.ts` of
+ * `engine`.
+ */
 
 import { traitsOf } from '../../resource/index.ts';
 import type { AccountView } from '../account-view.ts';

@@ -1,6 +1,9 @@
 /**
- * Balancing by load and size (decision 183). Load comes first, then size, then the number of ranges: no move
- * for a later measure may upset an earlier one, so none is undone while the weights stay as they are.
+ * Balancing by load and size. Load comes first, then size, then the number of ranges: no move for a later
+ * measure may upset an earlier one, so none is undone while the weights stay as they are.
+ *
+ * A range must fit into three quarters of the gap between two shards, so the gap that it leaves is too small
+ * to move it back. It splits only if no move can help, and its load has several keys.
  */
 import type { AccountView } from '../account-view.ts';
 import { userContainers } from '../probe-container.ts';

@@ -1,6 +1,10 @@
 /**
  * One region orders all serial operations, which Cassandra calls lightweight transactions. With several write
- * regions, a successor begins only once it has the writes of its predecessors (decision 135).
+ * regions, a successor begins only once it has the writes of its predecessors.
+ *
+ * Any command that changes the first write region also names the new serial region, and lists its
+ * predecessors. The coordinator empties that list once each of them is offline, or knows of the change and
+ * has passed on its writes. The list is durable, so a serial region that restarts needs no other region.
  */
 import { DatabaseError } from '../../errors/index.ts';
 import { traitsOf } from '../../resource/index.ts';

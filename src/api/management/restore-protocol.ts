@@ -1,4 +1,4 @@
-/** The types of a restore into a running account; see decision 145. */
+/** The types of a restore into a running account; see `backup/live/live-restore.ts`. */
 import type { JsonObject } from '../../base/index.ts';
 import type { ErrorCode } from '../../errors/index.ts';
 import type {

@@ -1,8 +1,17 @@
 /**
- * Injected faults for single requests (decision 184).
+ * Injected faults for single requests.
  *
  * An API asks `isActive` for each request on items, and only then describes the request to `strike`. An
  * injected error is an ordinary DatabaseError, so it reaches the client as a real one would.
+ *
+ * The call comes after authentication and before any effect. The API also closes the connection; over HTTP it
+ * returns a marked response, which nodes and proxies pass on to the listener that holds the client's socket.
+ * Each node matches on its own copy of the rules, and asks the process that lists the faults to count a hit.
+ * A count that was divided among the nodes could leave none to the node that gets the request.
+ *
+ * Rejected: in the engine, one request can be many operations, some of which the API retries itself, and
+ * there is no connection. A proxy in front of the server would parse five protocols again, and clients follow
+ * the addresses that the server announces.
  */
 import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
 import type { CostApi, SlowLog } from '../../monitor/index.ts';

@@ -5,6 +5,13 @@
  * The server first *stages* the containers: it creates them hidden. This process then rebuilds the items in a
  * temporary folder, loads them in batches, and waits until the regions have them. At last the server
  * *publishes* all containers in one step. It discards staged containers that this process stops renewing.
+ *
+ * The items are written as new versions, so replication, shards and indexes treat them as any write. All APIs
+ * store items in one form, so only schemas need code of an API.
+ *
+ * Rejected: with the backup's location in the request, a caller could make the server read its files or reach
+ * other hosts. The backup's checkpoints cannot be installed as they are, because their versions name the
+ * origins and ranges of another moment.
  */
 import { tmpdir } from 'node:os';
 import type { ContainerRecord } from '../../account/index.ts';

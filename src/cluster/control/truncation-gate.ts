@@ -1,6 +1,6 @@
 /**
  * A leader that has not heard of a truncation would serve the old rows, and accept writes that are dropped
- * later. So, as in Cassandra, a truncation succeeds only if all replicas take part (decision 134).
+ * later. So, as in Cassandra, a truncation succeeds only if all replicas take part.
  */
 import {
   type AccountState,

@@ -1,8 +1,8 @@
 /**
- * A merged range has several partitions, but a numeric ETag has one count for all (decision 112). If a region
- * forgets the position behind that count, it must still tell whether the reader has missed versions that were
- * trimmed from the logs. A plain sum would not say that, since the reader may be far ahead in one partition
- * and behind in another. So the count includes only the writes that are older than every unread one.
+ * A merged range has several partitions, but a numeric ETag has one count for all. If a region forgets the
+ * position behind that count, it must still tell whether the reader has missed versions that were trimmed
+ * from the logs. A plain sum would not say that, since the reader may be far ahead in one partition and
+ * behind in another. So the count includes only the writes that are older than every unread one.
  */
 import type { Dot, HybridTime, VersionVector } from '../../causality/index.ts';
 import { lsnOf, type PartitionReader, peekEntry, readRetained } from '../../partition/index.ts';

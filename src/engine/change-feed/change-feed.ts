@@ -414,7 +414,7 @@ export class ChangeFeed {
     throw this.#damageIn(error);
   }
 
-  /** An unreadable log takes its region down, even if only a reader finds the damage (decision 072). */
+  /** An unreadable log takes its region down, even if only a reader finds the damage. */
   #damageIn(error: unknown): unknown {
     if (!(error instanceof LogDamagedError)) return error;
     this.#options.onFailed(error);

@@ -1,5 +1,5 @@
 /**
- * The spelling of a change feed ETag for the Java client and Spark (decision 112).
+ * The spelling of a change feed ETag for the Java client and Spark.
  *
  * They parse an ETag as a 64-bit integer: they subtract two to estimate a reader's lag, and compare one with
  * a session token's LSN to end a read. So the value must be a count of consumed writes. But each region's log
@@ -13,6 +13,13 @@
  * `step` encodes `secured`: see `securedAt`. For example, `"+00000100"` has five zeros, so source 0 and step
  * 2. Its reader has consumed the first 100 entries in the log of origin 1, and has not caught up. At least 96
  * of those writes are in every region.
+ *
+ * A tagged number is negative until the reader has caught up, so the client does not stop early. The tag
+ * cancels in a subtraction, or in the client's cast of the lag to 32 bits.
+ *
+ * Rejected: with the region in the high bits, the client would find the first ETag above its session token's
+ * LSN, and stop. A higher LSN in the session token would make it refuse, in direct mode, the responses of a
+ * region with a lower one. Other clients keep the version vector, which repeats nothing in another region.
  */
 
 export interface NumericEtag {

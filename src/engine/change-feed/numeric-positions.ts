@@ -1,7 +1,7 @@
 /**
- * Change feed positions as 64-bit numbers, for the Java client and Spark (decision 112). A position is really
- * a set of writes, and regions log the writes in different orders, so the number is their *count*.
- * numeric-etag.ts spells it, with a few more fields.
+ * Change feed positions as 64-bit numbers, for the Java client and Spark. A position is really a set of
+ * writes, and regions log the writes in different orders, so the number is their *count*. numeric-etag.ts
+ * spells it, with a few more fields.
  *
  * - In the region that issued it, the number is exact. It means the first `count` entries of that region's
  *   log; or, for any other set, it has a *tag* under which the region remembers the position.
@@ -11,6 +11,20 @@
  *
  * A range that was merged has several partitions, and its count is then a *sum*. A position's `footings` are
  * its pages that depended on writes which not every region has; see change-position.ts.
+ *
+ * A plain LSN, as Spark makes from an ETag, means the writes that are among the first `count` of every
+ * region's log. If it comes from a region that was then removed or wiped, it may skip as many changes as that
+ * region lost. The number has further costs:
+ * - While a region is down no write becomes secured, so a reader that changes regions repeats the writes
+ *   since the outage began.
+ * - A reader that sleeps through a split and the merge of the same halves starts from the beginning, because
+ *   the number could be that of either half.
+ * - In mode `all`, a reader that changes regions does not go back into the trimmed part of the log if it has
+ *   had as many writes as that part holds.
+ * - In that mode, the sum of a merged range leaves out the writes that are newer than the oldest unread one.
+ *   So a region that has forgotten the tag knows whether the reader has had every write beyond the retention
+ *   period. If not, or if a part of the range has since moved to another shard, it answers 400 in the trimmed
+ *   part.
  */
 import {
   type AccountState,

@@ -5,6 +5,10 @@
  * write made without knowledge of the conflict. A resolution is final, so the hub first waits for the regions
  * that made the conflicting writes. Each must report a version vector that covers all of these writes, and
  * the hub must have applied that vector. Any later write of such a region causally follows the conflict.
+ *
+ * The writes and the reports are fixed when the hub first sees them, so load cannot postpone the barrier. It
+ * restarts only when another region joins the rivals. Waiting until the loser is stable instead would let any
+ * absent region delay every decision.
  */
 import { type Dot, type Origin, VersionVector } from '../../causality/index.ts';
 

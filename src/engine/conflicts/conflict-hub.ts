@@ -7,6 +7,18 @@
  * still open in the same step in which it appends the entry. So an interrupted run leaves nothing, and a
  * finished run is not repeated. A conflict that the procedure cannot resolve is referred to the feed, also by
  * a log entry. Both wait for the regions that wrote the loser and its rivals: see conflict-barrier.ts.
+ *
+ * The hub is the first region by failover priority. It takes one loser at a time, oldest first. The
+ * membership epoch fences it: a command that puts another region first raises the epoch, and so does the loss
+ * of a disk. The new hub decides in a partition only when every member has reported in that epoch and it
+ * covers those reports, so it knows every earlier decision that any region knows.
+ *
+ * Rejected:
+ * - A majority lease for each partition: the directory already orders the regions, and an absent hub only
+ *   delays decisions.
+ * - Running the procedure in every region and keeping one outcome: clients would have built on the others.
+ * - Showing waiting losers in the feed: operators would decide what the procedure is about to decide.
+ * - Blocking writers while a run is repeated: clients would wait for seconds on a user's script.
  */
 import type { ContainerRecord } from '../../account/index.ts';
 import { type Origin, sameDot } from '../../causality/index.ts';

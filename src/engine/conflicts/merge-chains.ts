@@ -4,6 +4,8 @@
  * A procedure's write is concurrent with every write that other regions make before they receive it. So while
  * even a single client keeps writing, each run may cause the next conflict, whether its write loses to the
  * client's or beats it. The *depth* of a conflict is its position in such a chain, counted from 1.
+ *
+ * The hub counts chains in memory, so a restart resets them.
  */
 import { type Dot, type Origin, sameDot } from '../../causality/index.ts';
 import { contendersOf, contestedItems, type ItemKey, type PartitionReader } from '../../partition/index.ts';

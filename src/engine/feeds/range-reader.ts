@@ -5,7 +5,7 @@
  * A scan that runs out of time ends its page with a position. A sort or an aggregate may have no position
  * until it has read everything. If the request allows it (`maySuspend`), such work is suspended in memory
  * with its snapshots, and the client gets an empty page. Its next request resumes the work, which it finds by
- * a name in the continuation token (decision 185).
+ * a name in the continuation token.
  */
 import { createHash } from 'node:crypto';
 import type { Directory, PartitionRecord } from '../../account/index.ts';

@@ -1,3 +1,18 @@
+/**
+ * An aggregate, a sort or a ranking has no row until it has read all its items, which can take far longer
+ * than a request may. Its execution then waits here, with its snapshot, and uses no CPU until the client's
+ * next request. This is only a cache: a server that lacks the execution starts again at the token's position.
+ * The page that ends the scan carries its whole charge.
+ *
+ * The JavaScript client ends the groups of a plan at an empty page, so it gets the row `null`, which it
+ * passes over. Before 4.10.1 it also ends a ranking there, where no row is harmless, so the server holds that
+ * request.
+ *
+ * Rejected:
+ * - Partial aggregates on each page: only a client that follows a plan adds them up, and they help no sort.
+ * - Accumulators in the token: groups do not fit in 1 KB.
+ * - A longer timeout for queries: clients and proxies have their own.
+ */
 import { DatabaseError } from '../../errors/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 

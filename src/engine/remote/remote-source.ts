@@ -4,6 +4,8 @@
  *
  * To save round trips, a cursor is opened by its first `next`, and its closing is reported with the next
  * call. The last call, `close`, tells the shard how many request units of the page to charge to its budget.
+ *
+ * A charge whose `close` is lost is not paid.
  */
 import { coverageOfRules } from '../../partition/index.ts';
 import type {

@@ -1,4 +1,18 @@
-/** How one shard reads a snapshot of another shard's partition, for the length of one page. Decision 171. */
+/**
+ * How one shard reads a snapshot of another shard's partition, for the length of one page.
+ *
+ * A query that sorts, groups, ranks or deduplicates needs all ranges of its container. The shard of the first
+ * range runs the ordinary executor over local and remote snapshots, so rows, pages and tokens are those of
+ * one shard. Running the SDKs' query plans in the router would be a second executor, with other tokens and
+ * without subqueries. Other reads go shard by shard, and no token names a shard.
+ *
+ * A snapshot expires when it was not read or renewed for a whole operation timeout, and the page then starts
+ * again. In a transaction, each shard overlays its own earlier versions and staged writes. Aggregates run in
+ * all partitions at once, and only the partial groups travel, unless they are too large.
+ *
+ * Estimates are synchronous, so the planner scales the statistics of its first partition. A sorted query with
+ * a filter that no index answers sends all its candidates.
+ */
 
 import type { EpkRange } from '../../resource/index.ts';
 import type { IndexScope, ItemNumber, NearestRequest, QuerySource } from '../../scan/index.ts';

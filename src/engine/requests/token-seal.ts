@@ -1,3 +1,11 @@
+/**
+ * A client must not be able to alter a token, for example to raise the number of rows that TOP still allows.
+ * So the engine signs each token's position and scope, and `sql` trusts the bare positions inside it. A token
+ * without a signature is refused.
+ *
+ * The secret is random, and lies in the account directory. It does not derive from the account key, because
+ * the default key is public, and a new key would end every running query.
+ */
 import { createHmac, createSecretKey, type KeyObject, timingSafeEqual } from 'node:crypto';
 
 /** The length of the truncated HMAC. Forging one token takes 2^63 requests to a server on average. */

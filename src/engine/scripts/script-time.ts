@@ -1,4 +1,10 @@
-/** How much of an operation's time its scripts get, and which error a script's timeout becomes. */
+/**
+ * How much of an operation's time its scripts get, and which error a script's timeout becomes.
+ *
+ * All scripts of a request share one deadline. At the deadline a run fails, even if it is still waiting for a
+ * thread or for the host, and a transaction that has not begun to commit is rolled back. A merge procedure
+ * has no client, so its time begins when it gets a thread.
+ */
 import { DatabaseError } from '../../errors/index.ts';
 import { SCRIPT_LIMITS } from '../../script/index.ts';
 

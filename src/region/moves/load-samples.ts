@@ -1,3 +1,8 @@
+/**
+ * The balancer's samples live in its memory, because every shard would log every sample in the account
+ * directory. So a new balancer waits for three of its own. Load is counted in request units, and an operation
+ * over several ranges of a shard counts for its first.
+ */
 import { clusterVersionOf, type Directory, shardNumbers, type Weight, Weights } from '../../account/index.ts';
 import type { PartitionLoad } from '../../engine/index.ts';
 import type { Runtime } from '../../runtime/index.ts';

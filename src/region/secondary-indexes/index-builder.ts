@@ -1,11 +1,25 @@
 /**
- * Keeps one global secondary index (decision 198). Change feeds only name the items to look at, and a *pass*
- * looks at all of them: at first, and whenever a feed may have missed something.
+ * Keeps one global secondary index. Change feeds only name the items to look at, and a *pass* looks at all of
+ * them: at first, and whenever a feed may have missed something.
  *
  * The index is a container with one *row* for each item of its *source* container, under another partition
  * key. To *reconcile* an item is to read it and make its row agree. The builder's state (`IndexBuild`) holds
  * its positions in both containers' change feeds, and a *basis*: a text that changes with any event that
  * makes those positions untrustworthy.
+ *
+ * As an ordinary container, the index replicates, splits, moves and is backed up like any other. One builder
+ * writes it, beside its first partition in the write region or hub, which bounds its write rate. Reconciling
+ * twice or in another order is harmless, so the builder needs no transaction and no exact position: the
+ * account directory holds its last report, and a successor repeats the work since then. It follows the feeds
+ * during a pass, so that a long pass does not fall behind the log.
+ *
+ * Rejected:
+ * - Writing the row in the item's transaction: most writes would cross shards, and regions would resolve the
+ *   conflicts of item and row differently.
+ * - A builder in each region, with rows that do not replicate: partitions would need a second kind of log,
+ *   and regions would disagree on etags and continuations.
+ * - Deleting the row that a change's previous version names: after concurrent or lost writes, the index may
+ *   hold another version.
  */
 import { createHash } from 'node:crypto';
 import { type AccountState, type ContainerRecord, type IndexBuild, sourceOf } from '../../account/index.ts';

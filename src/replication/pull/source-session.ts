@@ -1,3 +1,8 @@
+/**
+ * The source's half of a pull session. Vectors only grow along a log, so the source finds where to start in a
+ * sparse index of (LSN, vector) pairs, and skips the entries that the puller's vector covers. A puller that
+ * is behind a trimmed log is seeded from a checkpoint instead (decision 140).
+ */
 import type { Origin, VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import { type PartitionTable, peekDot, type ReplicatedPartition } from '../../partition/index.ts';

@@ -4,6 +4,15 @@
  * This is Cassandra's data model. Each column value, and each element of a collection, is a *cell* with the
  * timestamp of its write, and the later timestamp wins. A deletion leaves a *tombstone*, which hides older
  * writes that arrive later, and is kept for a grace period.
+ *
+ * Merged patches cannot do that: of two concurrent creates one loses whole, with a counter's first
+ * increments. So every write, deletions included, is a put of the whole row. The visible item is the join of
+ * all siblings, and garbage collection replaces stable siblings by their join. A put names this rule by the
+ * conflict priority +Infinity, which no JSON number has, so partitions need no option for it.
+ *
+ * The item's id is the order-preserving encoding of the clustering key, so a slice is a key scan. Range
+ * tombstones live in one item for each logical partition, which every read and write of a clustered table
+ * consults.
  */
 import type { Json, JsonObject } from '../../base/index.ts';
 

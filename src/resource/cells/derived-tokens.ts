@@ -1,10 +1,13 @@
 /**
  * Rows of a table from before cluster version 2 store no `_token`. The indexer and the readers derive it from
- * the key columns, so that no row has to be written again (decision 195).
+ * the key columns, so that no row has to be written again.
  *
  * Cassandra orders partitions by their *token*, a hash of the partition key. A row's `_pk` is its partition
  * key as one string, and its `_token` is its *position* in the index that serves scans in token order: the
  * token, followed by digits that break ties.
+ *
+ * Writing `_token` into those rows would replay the change feed, and miss the rows of a region that is cut
+ * off.
  */
 import { endOfString, FieldExtractor, type Json, type JsonObject, spells } from '../../base/index.ts';
 import { containsKeyType, type KeyType, keyBytes, resolveKeyType, type UserType } from './key-bytes.ts';

@@ -1,9 +1,18 @@
 /**
- * Cassandra's token of a partition key, and the position in its table's token index (decision 195).
+ * Cassandra's token of a partition key, and the position in its table's token index.
  *
  * A *token* is the 64-bit hash by which Cassandra orders partitions. A *position* is a text that sorts in
  * that order: the token in hex, then digits that tell apart keys with one token. Each row stores its position
  * as `_token`, and its partition key as the string `_pk`.
+ *
+ * Drivers compute tokens themselves, and applications page by them. NoSQL clients compute the effective
+ * partition key themselves, and route by it. One order of the store cannot serve both, so a range index on
+ * `_token` gives the order of scans. That costs each row 36 bytes and an index entry.
+ *
+ * Rejected:
+ * - The token as the effective partition key: NoSQL clients would send reads to the wrong range.
+ * - The token as a prefix of `_pk`: the store orders by the hash of `_pk`, and programs know its values.
+ * - A composite index of token and id: it truncates long ids, so every page would sort the whole partition.
  */
 import { isAscii } from 'node:buffer';
 import { murmur3x64Hash128 } from '../../base/index.ts';

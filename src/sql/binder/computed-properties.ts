@@ -2,6 +2,13 @@
  * Computed properties: values that a container derives from its items and does not store. Before a query is
  * bound, each reference to one is replaced in the tree by its defining expression. `SELECT *` returns only
  * what is stored, including any stored property of the same name.
+ *
+ * So conditions, groups, joins and client plans need no knowledge of computed properties, and a definition
+ * that is only a path uses that path's index. Other computed values are not indexed. A container with such
+ * properties has its own cache of compiled queries. A definition must be deterministic, and read only one
+ * item.
+ *
+ * Adding the values to each item that is read would parse and serialize every item again.
  */
 import { finish, finishInTurns, type Steps, WeightedCache } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';

@@ -8,6 +8,20 @@
  * Expressions are pure, so every replay makes the same calls in the same order. Random values are journaled
  * too. A user-defined function without a cached result aborts the evaluation in the same way, and is called
  * during the pause.
+ *
+ * A call estimates its effort from the size of its operands, and a subquery counts the elements that it
+ * visits. Deferred work can defer its own parts, and has its own journal for them. The loop changes no page,
+ * set or group before the whole row is known. A row's expressions run once more for each deferred call, but
+ * the deferred work runs only once.
+ *
+ * A patch defers its condition likewise, which aborts the step that decides the write. The engine evaluates
+ * the condition and repeats the step, which uses the result if the item is unchanged. A batch is refused if
+ * it must defer a condition on an item that it has written itself, because each attempt gives that item a new
+ * version.
+ *
+ * Rejected: generators for every expression would slow the short rows, which are nearly all. A thread for
+ * queries would need copies of the rows, and one long query would still delay the others. Refusing large
+ * operands would refuse what Azure accepts.
  */
 
 import type { Steps } from '../../base/index.ts';

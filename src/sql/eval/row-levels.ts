@@ -4,6 +4,9 @@
  *
  * An expression may abort because its work is too long to do at once (it is *deferred*). The caller then does
  * that work and calls `next` again (a *replay*), so the cursor moves only after an evaluation has ended.
+ *
+ * One item can produce millions of rows, and a generator or promise for each would cost far more than this
+ * cursor.
  */
 import type { Value } from '../../scan/index.ts';
 import type { Frame } from '../binder/binder.ts';

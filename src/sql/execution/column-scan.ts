@@ -5,6 +5,18 @@
  * each property. From a row, a small stand-in item is built for the query's expressions. An index does not
  * hold the exact value of an array, an object or a long string. Such a row is *opaque*, and its item is
  * loaded.
+ *
+ * Loading an item costs about twenty times as much as reading a posting, but a posting with a unique value
+ * costs about half as much as an item. So a query gives up a column that turns out to cost more than the
+ * items, and loads all items if more than a quarter of the rows are opaque.
+ *
+ * A condition on one property can be tested on its index, once for each distinct value, even if no range
+ * answers it. That reads all postings of the path, which is wasteful if the page fills quickly. So the query
+ * reads items first, and switches only if few of them match.
+ *
+ * Rejected: counting each value's postings without columns serves only one grouping key without a condition.
+ * Summing in the order of values would round differently from a scan of the items. Evaluating on encoded
+ * values would need a second implementation of every operator.
  */
 import type { JsonObject } from '../../base/index.ts';
 import {

@@ -1,3 +1,18 @@
+/**
+ * A page may end anywhere, and the client may ask for the next one in another process or region, or after a
+ * split. So a continuation is only a position: the last item consumed, its sort values, and how many rows of
+ * a partly returned item the client has. The engine wraps it in a token that names key ranges, so the
+ * children of a split continue from their parent's position.
+ *
+ * DISTINCT and GROUP BY order their rows by the first item that produced each. A page computes all rows,
+ * unless carry-over.ts still has them, and returns those after the position.
+ *
+ * Rejected:
+ * - Counting rows: a delete between two pages would make the client miss another row.
+ * - Naming state in the server: a restart would lose it, and other regions would not have it.
+ * - Distinct or grouped rows in the token: a token has 1 KB.
+ * - Partial groups on each page: a client that queries a single partition key would see a group twice.
+ */
 import { ByteReader, ByteWriter } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { ItemNumber } from '../../scan/index.ts';

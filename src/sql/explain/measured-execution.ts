@@ -2,6 +2,14 @@
  * Measures a query's operators (filter, join, sort and so on) for its explanation. The executor has no
  * operator objects, only compiled closures. So this file wraps each closure, and each method of `Execution`
  * that handles items, to charge its time and rows to the operator that it stands for.
+ *
+ * An operator spends so little time on a row that reading the clock around it slows the query noticeably, and
+ * some clients ask for query metrics with every query. So only a page whose plan is requested runs here;
+ * query metrics time only the reads. Each moment is charged to the innermost operator, so the times add up.
+ * Counters that are always on would give no times, and sampling cannot describe a page of one millisecond.
+ *
+ * Once a page has been explained, V8 has seen two classes at the same call sites and optimizes them less
+ * well, until the next start. So a benchmark must ask for plans last.
  */
 import type { JsonObject, Steps } from '../../base/index.ts';
 import type { SourceItem } from '../../scan/index.ts';

@@ -1,3 +1,8 @@
+/**
+ * Records the reads of one page. A query may abandon an index that has too many entries, so code that tries
+ * an index says so (`PostingMeter.attempt`), and the reads of a failed attempt are marked as unused. A cursor
+ * that is closed early would not show that, because a full page closes its cursors early too.
+ */
 import type { ValueRange } from '../../scan/index.ts';
 import { OperatorTimes, type Timed } from './operator-times.ts';
 

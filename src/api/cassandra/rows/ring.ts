@@ -1,10 +1,18 @@
 /**
  * Cassandra scans a table in the order of its *token ring*: by a 64-bit hash of the partition key, the token.
- * Here a partition's *position* is a string that sorts as its token does (decision 195).
+ * Here a partition's *position* is a string that sorts as its token does.
  *
  * In a table with Cassandra's tokens, the position is `_token`, which each item stores or the reader derives.
  * In other tables the position is the engine's own hash, the effective partition key, and the token is its
  * first 64 bits.
+ *
+ * The index lists a partition's items in insertion order. A scan sorts those of a small partition; of a
+ * larger one it takes only the key, and reads the rows by key. Aggregates whose result does not depend on the
+ * order do not use the index. A paging state starts with its `_token`, and one without continues in the
+ * store's order.
+ *
+ * The token must follow from the stored partition key. So a type in the partition key of a table that stores
+ * tokens cannot gain a field, and 1.0 and 1.00 inside a frozen value name two partitions, as in Cassandra.
  */
 import type { Json } from '../../../base/index.ts';
 import {

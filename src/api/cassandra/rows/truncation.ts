@@ -1,6 +1,14 @@
 /**
- * TRUNCATE replaces the table's container by an empty one in one directory command (decision 134).
- * The statements and change feed readers that it interrupts continue on the new container.
+ * TRUNCATE replaces the table's container by an empty one in one directory command. The statements and change
+ * feed readers that it interrupts continue on the new container.
+ *
+ * So it needs the account directory. A log entry in each partition would not, but the entries of different
+ * shards would need a commit protocol, and every row would still be deleted one by one. At cluster version 1,
+ * TRUNCATE does delete the rows, in transactions.
+ *
+ * Drivers see no change, because the table's id comes from its name, and the schema version from the
+ * container's first rid. An interrupted logged batch may have committed in its other tables, so it repeats
+ * its timestamp and the keys of its list elements, and writes the same cells.
  */
 import type { AccountState, ContainerRecord } from '../../../account/index.ts';
 import {

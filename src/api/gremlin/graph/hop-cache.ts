@@ -1,7 +1,16 @@
 /**
  * Keeps the parsed neighbours of vertices between requests, so that a repeated hop such as `out()` needs no
  * index scan. All entries of a graph belong to one *version* of its container. Any write changes the version,
- * and so invalidates them all (decision 191).
+ * and so invalidates them all.
+ *
+ * The version is the log positions of the container's open partitions. A request reads it through the engine,
+ * so leases, commits and routing apply as to any read. It reads it again after the store, before it uses or
+ * fills the cache, and goes on without the cache if it has changed. So no traversal sees an older state after
+ * a newer one. There is no version while a write is in flight, while items can expire, or at
+ * BoundedStaleness, where another region may serve a single read.
+ *
+ * So replication, rollbacks, splits and moves need no code for the cache. Evicting single lists instead would
+ * need the old and the new version of every changed item on each node that serves Gremlin.
  */
 import { Edge, type Element, type Vertex } from '../language/values.ts';
 import { LIMITS } from '../limits.ts';

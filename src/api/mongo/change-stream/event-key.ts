@@ -2,6 +2,16 @@
  * An event key orders the events of all streams, and starts each resume token. It is hexadecimal: the event's
  * `clusterTime`, then its turn in its transaction, and its number among that transaction's writes to its
  * collection. So keys compare as strings.
+ *
+ * Clients compare a reply's `operationTime` with an event's `clusterTime`, and start streams at such times.
+ * MongoDB has one ordered log for that, and Orrery one for each partition and region. So a cluster time is
+ * the hybrid time of a log entry, followed by the origin of its region:
+ * - An entry takes one tick of the clock for each change, so the documents of an `insertMany` have different
+ *   times. The events of a transaction all show its first tick.
+ * - A write carries the latest time that its client or its node has seen, and the shard's clock passes that
+ *   time first, unless it is over a minute ahead. So successive writes have rising times across shards.
+ * - The catalog dates its changes in milliseconds and without a region, so their events and replies agree
+ *   only up to the origin.
  */
 import { type HybridTime, unixMs } from '../../../causality/index.ts';
 import { Timestamp } from '../bson/index.ts';

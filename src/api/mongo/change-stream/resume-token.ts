@@ -5,6 +5,9 @@
  *
  * Every event carries a token. So it omits the collections that its floor describes, and a position that is
  * still long is compressed.
+ *
+ * The position consists of version vectors. A time alone would miss the writes that a cut-off region made
+ * earlier, and a position stored on the server would need a replicated write to open a stream.
  */
 import { createHash } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';

@@ -6,6 +6,9 @@
  *
  * That time is the *floor*. A resume token lists only the collections that the floor does not describe, and a
  * resumed stream reads all others from the floor on.
+ *
+ * A shard answers with the time after its last logged write, or a minute ago if that is later, which holds
+ * after a restart too. So an idle shard holds the floor back by a minute.
  */
 import { clusterVersionOf, shardNumbers } from '../../../account/index.ts';
 import { VersionVector } from '../../../causality/index.ts';

@@ -1,7 +1,16 @@
 /**
  * In a cluster, every node that leads a shard runs this API, and a load balancer may send a client's
- * connections to any of them (decision 138). `RegionNodes` finds the node that owns a session or a cursor,
- * and sends messages to the region's other nodes.
+ * connections to any of them. `RegionNodes` finds the node that owns a session or a cursor, and sends
+ * messages to the region's other nodes.
+ *
+ * The node of a connection signs the client in and answers `hello`. A command without a session runs where it
+ * arrives, and any other on its session's node, so most take one more hop. `killOp`, `killSessions` and the
+ * diagnostics go to all nodes. With `--workers`, the first process runs all commands.
+ *
+ * Rejected:
+ * - Passing every connection to one node: it would run all of a region's filters, updates and pipelines.
+ * - The driver's `loadBalanced` mode: it pins connections, but has no replica set, and so no regions.
+ * - Sessions in the log: each statement and batch would need a write.
  */
 import type { AccountState } from '../../../account/index.ts';
 import { murmur3x86Hash32 } from '../../../base/index.ts';

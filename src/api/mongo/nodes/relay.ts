@@ -1,4 +1,4 @@
-/** Runs each command on the node that has its session or cursor (decision 138). */
+/** Runs each command on the node that has its session or cursor. */
 import {
   CODES,
   type Doc,

@@ -1,4 +1,22 @@
-/** One client connection in direct mode: many requests at a time, answered in any order. */
+/**
+ * One client connection in direct mode: many requests at a time, answered in any order.
+ *
+ * By default the .NET and Java clients ask an address feed for the replicas of a range, and send them binary
+ * frames (RNTBD) over TLS. A NoSQL listener recognizes the protocol by the first eight bytes after the
+ * handshake. Each frame becomes the request that a client in gateway mode would send, so access checks, rate
+ * limits, metrics and the relay between nodes exist once. The price is that response headers are made as text
+ * and parsed again.
+ *
+ * Every range has one replica, at the host and port by which the client asked for it, so moves and takeovers
+ * change no address. The address's path names the container and the range. Clients pick their session token
+ * by that range, so an outdated path gets 410, with the substatus:
+ * - 1000 if the container was created again;
+ * - 1002 if the range is gone and the request names it;
+ * - 1007 if the range is gone and the request has only a key.
+ *
+ * Rejected: a port of its own would need a second mapping in every container and firewall. The address of
+ * each shard's leader would save a hop, but clients would have to reach every node, and follow each move.
+ */
 import { DatabaseError, type ErrorCode } from '../../../errors/index.ts';
 import type {
   Cancel,

@@ -1,4 +1,11 @@
-/** Translates the handlers' HTTP responses into frames. */
+/**
+ * Translates the handlers' HTTP responses into frames.
+ *
+ * Clients in direct mode check consistency themselves, from each response's LSNs and session token. The
+ * engine has already enforced the level. So a response gives the partition's LSN as its own and as the
+ * quorum's, and names no read regions, and clients send no barrier requests. No number in its session token
+ * lies below that in the request's: after a merge, clients send numbers that no partition has.
+ */
 import { coveringToken } from '../../../causality/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { ACTIVITY_ID_AT, LENGTH_BYTES, PREFIX_BYTES, TYPE } from './frames.ts';
