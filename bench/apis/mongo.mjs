@@ -53,6 +53,14 @@ const BATCHES_FROM = count + 10_000_000;
 const BATCH_WRITES = {
   'insertMany of 1,000, per document': (orders, n) =>
     orders.insertMany(documentsFrom(BATCHES_FROM + n * BATCH, BATCH)),
+  'unordered insertMany, per document': (orders, n) =>
+    orders.insertMany(documentsFrom(2 * BATCHES_FROM + n * BATCH, BATCH), { ordered: false }),
+  'bulkWrite of 1,000 $set by _id, per document': (orders, n) =>
+    orders.bulkWrite(
+      Array.from({ length: BATCH }, (_, at) => ({
+        updateOne: { filter: { _id: scattered(n * BATCH + at) }, update: { $set: { total: n } } },
+      })),
+    ),
 };
 
 const targets = await startMongoTargets(load);

@@ -15,6 +15,7 @@ import type { Store, StoreBatch } from '../../store/index.ts';
 import type { DirtyItem } from '../cache/dirty-item.ts';
 import { encodePosition, encodeVector, type Position } from '../codec/record.ts';
 import { checkpointKey, heardKey, horizonKey, manifestKey, positionKey } from '../codec/store-key.ts';
+import type { GarbageCollector } from '../gc/garbage-collector.ts';
 import { encodeHorizon, type Horizon } from '../gc/horizon.ts';
 import { listChanged } from '../indexing/graph-directory.ts';
 import type { IndexCompactor } from '../indexing/index-compactor.ts';
@@ -58,6 +59,7 @@ export interface FlusherOptions {
   /** A flush starts when this many items are dirty. */
   readonly batchItems: number;
   readonly compactor: IndexCompactor;
+  readonly collector: Pick<GarbageCollector, 'collectDirty'>;
   /** Called when the store fails. The flusher then stops. */
   readonly onFailed: (reason: unknown) => void;
 }
@@ -289,6 +291,8 @@ export class Flusher {
   async #runBatch(turn: Turn): Promise<void> {
     // Yield first: `#start` may run in the middle of a write, when position and items do not match.
     await turn();
+    for (const partition of [...this.#waiting.keys()])
+      await this.#options.collector.collectDirty(partition, turn);
     if (this.#isStopped) return;
     const feeds: FlushBatch[] = [];
     for (const partition of this.#converting) this.#backlogOf(partition);

@@ -7,6 +7,9 @@
  * - It removes items that are hidden for good: they have expired, their logical partition was deleted, or
  *   they are *suppressed* because another item has won their unique value. That takes a log entry, so only
  *   one region does it for each item (`isOurs`).
+ *
+ * The flusher also has it drop the stable merge state of dirty items just before a batch. Otherwise an item
+ * would be flushed with that state, read back in the next round, and flushed again without it.
  */
 import { assert } from '../../base/index.ts';
 import type { Origin, VersionVector } from '../../causality/index.ts';
@@ -32,6 +35,8 @@ const PIECES_MAX = 20;
 const EXPIRIES_IN_ENTRY = 100;
 /** How many items the collector visits between two yields to the event loop. */
 const VISITS_IN_TURN = 256;
+/** The same in the flusher's short slices. */
+const DIRTY_VISITS_IN_TURN = 8;
 /** How many items it changes between two checks of backpressure: they use flush backlog that writers need. */
 const CHANGES_AT_ONCE = 256;
 
@@ -59,17 +64,18 @@ export interface GarbageCollectorOptions {
 export class GarbageCollector {
   readonly #options: GarbageCollectorOptions;
   readonly #duplicates = new DuplicateUpserts();
+  /** For the partitions that a round has visited. One that is still opening has no stable writes yet. */
+  readonly #stabilities = new WeakMap<FlushablePartition, Stability>();
 
   constructor(options: GarbageCollectorOptions) {
     this.#options = options;
   }
 
   /** Runs one round over the partitions. */
-  async collect(
-    partitions: readonly FlushablePartition[],
-    { stableIn, isOurs, members }: Stability,
-  ): Promise<void> {
+  async collect(partitions: readonly FlushablePartition[], stability: Stability): Promise<void> {
+    const { stableIn, isOurs, members } = stability;
     for (const partition of partitions) {
+      this.#stabilities.set(partition, stability);
       // The partition may have been dropped or split since the round began.
       if (partition.isEnded) continue;
       // A region that is still catching up must not write, and has nothing stable until it has caught up.
@@ -99,6 +105,22 @@ export class GarbageCollector {
     }
   }
 
+  /** Drops the stable merge state of a partition's dirty items. It adds nothing to the flush backlog. */
+  async collectDirty(partition: FlushablePartition, turn: () => Promise<void>): Promise<void> {
+    const stability = this.#stabilities.get(partition);
+    if (stability === undefined || partition.isEnded || partition.applied.unsettled === 0) return;
+    const horizon = { vector: stability.stableIn(partition), origins: stability.members() };
+    // Unless a write since the last flush is stable, little could be dropped.
+    if (partition.stored.position.vector.coversAll(horizon.vector)) return;
+    if (!partition.stored.horizon.isWithin(horizon.vector)) return;
+    partition.stored.horizon.hear(horizon);
+    for (const [visited, key] of collectibleDirtyKeys(partition).entries()) {
+      if (partition.isEnded) return;
+      if (partition.items.collect(key, horizon.vector)) partition.stored.horizon.reach(horizon);
+      if (visited % DIRTY_VISITS_IN_TURN === DIRTY_VISITS_IN_TURN - 1) await turn();
+    }
+  }
+
   /**
    * Removes expired items while `mayEnd` returns true. It is used where only a log entry hides an expired
    * item, so it waits neither for an unreachable region nor for the item to be flushed.
@@ -124,10 +146,7 @@ export class GarbageCollector {
       'I18: the region that collects has every stable write',
     );
     const isReady = ({ waitsFor }: Leftovers) => waitsFor === undefined || vector.covers(waitsFor);
-    const unstored = partition.items.dirty.keysWhere(
-      (dirty) => !dirty.isPacked && isCollectible(dirty.peek().state),
-    );
-    await this.#dropMergeStateOf(partition, unstored, horizon);
+    await this.#dropMergeStateOf(partition, collectibleDirtyKeys(partition), horizon);
     for await (const found of storedLeftovers(store, partition.number)) {
       const ready = found.filter(([, leftovers]) => isReady(leftovers)).map(([key]) => key);
       await this.#dropMergeStateOf(partition, ready, horizon);
@@ -236,6 +255,10 @@ export class GarbageCollector {
       place += group.length;
     }
   }
+}
+
+function collectibleDirtyKeys({ items }: FlushablePartition): ItemKey[] {
+  return items.dirty.keysWhere((dirty) => !dirty.isPacked && isCollectible(dirty.peek().state));
 }
 
 /** A region that may not write now tries again in the next round, and the other regions log notices too. */

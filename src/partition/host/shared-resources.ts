@@ -48,7 +48,7 @@ export function createSharedResources(options: PartitionHostOptions): SharedReso
     spareTime,
     onMerged: (partition) => flusher.markBehind(partition),
   });
-  const flusher: Flusher = new Flusher({ ...options, spareTime, batchItems, compactor });
+  const flusher: Flusher = new Flusher({ ...options, spareTime, batchItems, compactor, collector });
   return {
     options,
     cache: new ItemCache(cacheBytesMax * (1 - BLOCK_CACHE_SHARE)),

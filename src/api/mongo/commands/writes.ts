@@ -6,16 +6,24 @@ import type { Command, Commands, Operation } from '../operation.ts';
 import { compileProjection } from '../projection/index.ts';
 import { type Query, queryOf } from '../query/query.ts';
 import { compileUpdate, type Updater } from '../update/index.ts';
+import type { BlockRules } from '../write/blocks.ts';
 import { loadUpserts } from '../write/bulk-load.ts';
-import { InsertQueue, independenceOf } from '../write/independence.ts';
+import { InsertQueue, independenceOf, isPointStatement } from '../write/independence.ts';
 import { insert } from '../write/insert.ts';
 import { JointSearch } from '../write/joint-search.ts';
-import { upsert, writeMatches } from '../write/matches.ts';
+import { pointWriteOf, upsert, writeMatches } from '../write/matches.ts';
 import { earlierAttempt, RetryableStatement } from '../write/retry.ts';
 import { WriteBatch } from '../write/write-batch.ts';
 
 const UPDATE_FIELDS = ['q', 'u', 'upsert', 'multi', 'collation', 'arrayFilters', 'hint'];
 const DELETE_FIELDS = ['q', 'limit', 'collation', 'hint'];
+const BLOCK_STATEMENTS = 32;
+
+interface Updated {
+  readonly matched: number;
+  readonly modified: number;
+  readonly upsertedId?: MaybeValue;
+}
 
 function updaterOf(statement: Fields, field: string, { operation, options, matcher }: Query): Updater {
   const update = statement.value(field) ?? statement.missing(field);
@@ -46,18 +54,48 @@ function describeUpsert(before: Doc | undefined, after: Doc | undefined): Doc | 
   return before === undefined ? doc({ upserted: after?.get('_id') }) : undefined;
 }
 
+function updateBlocks(operation: Operation): BlockRules<Updated> {
+  // Another region may execute a retry again, and can undo that only in a commit of one statement.
+  const mayRepeat = operation.retry !== undefined && operation.services.engine.account.regions.length > 1;
+  return {
+    statementsMax: BLOCK_STATEMENTS,
+    isCandidate: (body) => isPointStatement(body) && !body.get('multi'),
+    prepare(body) {
+      if (mayRepeat && !isIdempotent(body.get('u'))) return undefined;
+      const statement = new Fields('update.updates', body);
+      const query = queryOf(operation, 'q', statement);
+      return pointWriteOf(query, updaterOf(statement, 'u', query));
+    },
+    resultOf: (effect) => ({
+      matched: Number(effect !== 'unmatched'),
+      modified: Number(effect === 'written'),
+    }),
+  };
+}
+
+function isIdempotent(update: MaybeValue): boolean {
+  const assigns = (name: string) => name === '$set' || name === '$unset' || !name.startsWith('$');
+  return isDoc(update) && [...update.keys()].every(assigns);
+}
+
+function deleteBlocks(operation: Operation): BlockRules<number> {
+  return {
+    statementsMax: BLOCK_STATEMENTS,
+    isCandidate: isPointStatement,
+    prepare: (body) => pointWriteOf(queryOf(operation, 'q', new Fields('delete.deletes', body)), 'delete'),
+    resultOf: (effect) => Number(effect === 'written'),
+  };
+}
+
 async function update(operation: Operation): Promise<Doc> {
-  const batch = new WriteBatch<{ matched: number; modified: number; upsertedId: MaybeValue }>(
-    operation,
-    'updates',
-  );
+  const batch = new WriteBatch<Updated>(operation, 'updates');
   for (const body of batch.statements) checkStatement('update.updates', body, UPDATE_FIELDS, 'u');
   for (const [position, upsertedId] of (await loadUpserts(operation, batch.statements)).entries())
     batch.results.set(position, { matched: 0, modified: 0, upsertedId });
   const inserts = batch.isOrdered ? undefined : new InsertQueue();
   const search = batch.isOrdered ? undefined : new JointSearch();
   const independence = (body: Doc) => independenceOf(operation, body);
-  await batch.run(async (body, position) => {
+  const execute = async (body: Doc, position: number): Promise<Updated> => {
     const statement = new Fields('update.updates', body);
     const query = queryOf(operation, 'q', statement);
     const updater = updaterOf(statement, 'u', query);
@@ -77,7 +115,8 @@ async function update(operation: Operation): Promise<Doc> {
     } finally {
       turn?.leave();
     }
-  }, independence);
+  };
+  await batch.run(execute, independence, updateBlocks(operation));
   let n = 0;
   let nModified = 0;
   const upserted: Doc[] = [];
@@ -95,7 +134,7 @@ async function remove(operation: Operation): Promise<Doc> {
   const batch = new WriteBatch<number>(operation, 'deletes');
   for (const body of batch.statements) checkStatement('delete.deletes', body, DELETE_FIELDS, 'limit');
   const independence = (body: Doc) => independenceOf(operation, body);
-  await batch.run(async (body, position) => {
+  const execute = async (body: Doc, position: number): Promise<number> => {
     const statement = new Fields('delete.deletes', body);
     const isMulti = statement.count('limit') === 0;
     const retry = isMulti ? undefined : RetryableStatement.of(operation, position);
@@ -103,7 +142,8 @@ async function remove(operation: Operation): Promise<Doc> {
       ({ matched }) => matched,
       (error: unknown) => earlierAttempt(error).writeCount,
     );
-  }, independence);
+  };
+  await batch.run(execute, independence, deleteBlocks(operation));
   return batch.reply(doc({ n: [...batch.results.values()].reduce((sum, count) => sum + count, 0) }));
 }
 

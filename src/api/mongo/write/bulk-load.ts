@@ -8,12 +8,11 @@
  * attempt did. A block has one record for all of its statements.
  */
 import { clusterVersionOf } from '../../../account/index.ts';
-import { DatabaseError } from '../../../errors/index.ts';
-import { type Doc, doc, isDoc, isNullish, keyOf, MongoError, type Value } from '../bson/index.ts';
+import { type Doc, doc, isDoc, isNullish, keyOf, type Value } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
-import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { compileUpdate } from '../update/index.ts';
+import { unlessUndecided, wasAttempted } from './blocks.ts';
 import { type Insertion, insertInto, putOf, withId } from './documents.ts';
 import { isEquality } from './independence.ts';
 import { upsertOperators } from './merge-edits.ts';
@@ -75,13 +74,6 @@ async function loadBlock(
   }
 }
 
-/** After an error that has written nothing, the statements meet it again by themselves, and report it. */
-function unlessUndecided(error: unknown): never[] {
-  const isRefusal = error instanceof MongoError || error instanceof DatabaseError;
-  if (!isRefusal || isEngineError(error, 'RequestTimeout')) throw error;
-  return [];
-}
-
 /** @throws AlreadyExecuted */
 async function insertAll(
   operation: Operation,
@@ -94,12 +86,8 @@ async function insertAll(
   const [first] = insertions;
   if (first === undefined) return [];
   const scope = collection.target(first.key, retry?.key);
-  if (retry !== undefined) {
-    // An earlier attempt may have run some of the statements one by one.
-    const statements = [block.map((_, at) => retry.key.statement + at)];
-    const search = () => engine.items.transactMany({ ...scope, others: [], statements }, () => undefined);
-    if ((await throughOverload(operation, search)).earlier !== undefined) return [];
-  }
+  // An earlier attempt may have run some of the statements one by one.
+  if (retry !== undefined && (await wasAttempted(operation, collection, retry, block.length))) return [];
   const ids = insertions.map(({ document }) => document.get('_id') as Value);
   const result = retry && encodeResult(doc({ [LOADED]: ids }), first.key.partitionKey);
   if (result !== undefined) insertions[0] = { ...first, change: { result, ...first.change } };

@@ -171,6 +171,19 @@ export function putOf(
   };
 }
 
+/** The engine's form of a decision on the document `current`, after validation. */
+export function changeOf(
+  operation: Operation,
+  collection: Collection,
+  decision: Decision,
+  current: Doc | undefined,
+): Change {
+  if (decision === 'expire') return { kind: 'delete', isExpiry: true };
+  if (typeof decision === 'string') return { kind: decision };
+  if ('idle' in decision) return { kind: 'keep', program: decision.idle };
+  return putOf(operation, collection, decision, current);
+}
+
 /** Options of `modifyDocument`. */
 export interface ModifyOptions {
   readonly retry?: RetryableStatement | undefined;
@@ -188,29 +201,26 @@ export async function modifyDocument(
 ): Promise<void> {
   const { transaction, services } = operation;
   let written: Doc | undefined;
-  const changeOf = (current: Doc | undefined): Change => {
+  const changeFor = (current: Doc | undefined): Change => {
     const decision = decide(current);
-    written = undefined;
-    if (decision === 'expire') return { kind: 'delete', isExpiry: true };
-    if (typeof decision === 'string') return { kind: decision };
-    if ('idle' in decision) return { kind: 'keep', program: decision.idle };
-    written = decision.document;
+    written = typeof decision === 'object' && 'document' in decision ? decision.document : undefined;
     if (
+      written !== undefined &&
       collection.shardKey !== undefined &&
       !samePartitionKey(collection.keyOf(written).partitionKey, key.partitionKey)
     )
       throw new MongoError('ImmutableField', `An update cannot change the shard key ${collection.shardKey}`);
-    return putOf(operation, collection, decision, current);
+    return changeOf(operation, collection, decision, current);
   };
   if (transaction !== undefined)
-    return transaction.modify(operation, { collection, key }, (current) => [changeOf(current), written]);
+    return transaction.modify(operation, { collection, key }, (current) => [changeFor(current), written]);
   try {
     const place = operation.stamped(collection, collection.target(key, retry?.key));
     const target = retry?.claim === undefined ? place : { ...place, claim: retry.claim };
     const head = await throughOverload(operation, () =>
       services.engine.items.modify(target, (item) => {
         const current = item && (decoder?.decode(item.body) ?? fromItemText(item.body.toString()));
-        const change = changeOf(current);
+        const change = changeFor(current);
         return retry?.withResult(change, key.partitionKey, current, written) ?? change;
       }),
     );

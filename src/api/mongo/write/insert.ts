@@ -1,6 +1,6 @@
 /**
  * Inserts a batch of documents with few disk syncs, in one of three ways:
- * - An unordered batch inserts its documents concurrently, each on its own.
+ * - An unordered batch commits blocks (blocks.ts), or else inserts its documents concurrently, one by one.
  * - An ordered batch commits *chunks* of consecutive documents, and stops at the first failure.
  * - An ordered batch for a sharded collection needs commits over several partitions (ordered-insert.ts).
  *
@@ -13,7 +13,9 @@ import { samePartitionKey } from '../../../resource/index.ts';
 import { type Doc, doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Operation } from '../operation.ts';
+import type { BlockRules, PointWrite } from './blocks.ts';
 import { asInserted, type Insertion, insertDocument, insertInto, putOf } from './documents.ts';
+import { duplicateKey } from './duplicate-key.ts';
 import { OrderedInsert } from './ordered-insert.ts';
 import { throughOverload } from './overload.ts';
 import { earlierAttempt, RetryableStatement, recordAttempt } from './retry.ts';
@@ -39,12 +41,24 @@ export async function insert(operation: Operation): Promise<Doc> {
   const { isOrdered, statements } = batch;
   const isSearched = operation.retry !== undefined && statements.some(isUnplaced);
   if (!isOrdered || statements.length === 1 || operation.transaction || isSearched)
-    await batch.run(insertOne, () => ({ kind: 'insert' }));
+    await batch.run(insertOne, () => ({ kind: 'insert' }), insertBlocks(operation));
   else if (collection.shardKey !== undefined) {
     const prepare = (given: Doc) => nextChunk(operation, collection, [given])[0] as Insertion;
     await new OrderedInsert(operation, collection, batch, prepare).run();
   } else await insertInChunks(operation, collection, batch);
   return batch.reply(doc({ n: batch.results.size }));
+}
+
+function insertBlocks(operation: Operation): BlockRules<void> {
+  const prepare = (given: Doc, collection: Collection): PointWrite => {
+    const document = asInserted(operation, given);
+    const decide: PointWrite['decide'] = (body) => {
+      if (body !== undefined) throw duplicateKey(collection, document);
+      return { effect: 'written', change: putOf(operation, collection, { document }) };
+    };
+    return { key: collection.keyOf(document), decide };
+  };
+  return { statementsMax: WRITES_AT_ONCE, isCandidate: () => true, prepare, resultOf: () => undefined };
 }
 
 /**

@@ -3,6 +3,7 @@ import { bsonSize, type Doc, MongoError } from '../bson/index.ts';
 import { isCommandError, isEngineError, toMongoError, writeError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { WRITE_BATCH_MAX } from '../wire/message.ts';
+import { type BlockRules, blocksOf, runBlock } from './blocks.ts';
 import type { Independence } from './independence.ts';
 
 /** Writes that start together share a group commit. */
@@ -55,11 +56,17 @@ export class WriteBatch<Result> {
     this.#errors.push(entry);
   }
 
-  /** Runs the unfinished statements. In an unordered batch, independent neighbours run concurrently. */
+  /**
+   * Runs the unfinished statements, in blocks where `rules` allow that. In an unordered batch, the other
+   * statements run concurrently with independent neighbours.
+   */
   async run(
     execute: (statement: Doc, position: number) => Promise<Result>,
     independenceOf: (statement: Doc) => Independence | undefined,
+    rules?: BlockRules<Result>,
   ): Promise<void> {
+    const blocks = rules && blocksOf(this.#operation, this.statements, rules);
+    let failedUntil = 0;
     const attempt = async (position: number, statement: Doc) => {
       try {
         this.results.set(position, await execute(statement, position));
@@ -71,7 +78,14 @@ export class WriteBatch<Result> {
     const keys = new Set<string>();
     let kind: string | undefined;
     for (const [position, statement] of this.statements.entries()) {
-      if (this.results.has(position)) continue;
+      const end = blocks?.get(position);
+      if (rules !== undefined && end !== undefined) {
+        await settleAll(running.splice(0));
+        keys.clear();
+        if (!(await this.#attemptBlock(position, end, rules))) failedUntil = end;
+        if (this.isStopped) return;
+      }
+      if (this.results.has(position) || position < failedUntil) continue;
       const own = this.isOrdered ? undefined : independenceOf(statement);
       // Neighbours of one kind with different keys run together. Any other statement waits for those first.
       const joins = own?.kind === kind && !(own?.key !== undefined && keys.has(own.key));
@@ -87,6 +101,21 @@ export class WriteBatch<Result> {
       if (this.isStopped) return;
     }
     if (running.length > 0) await settleAll(running);
+  }
+
+  /** False if the block's statements have failed. Otherwise those without a result must run one by one. */
+  async #attemptBlock(start: number, end: number, rules: BlockRules<Result>): Promise<boolean> {
+    const block = this.statements.slice(start, end);
+    if (block.some((_, at) => this.results.has(start + at))) return true;
+    if (start > 0) await this.#operation.pause();
+    try {
+      const results = await runBlock(this.#operation, block, start, rules);
+      for (const [at, result] of results.entries()) this.results.set(start + at, result);
+      return true;
+    } catch (error) {
+      for (let position = start; position < end && !this.isStopped; position++) this.fail(position, error);
+      return false;
+    }
   }
 
   /** Adds `writeErrors` to the command's counts. */

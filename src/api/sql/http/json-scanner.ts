@@ -1,3 +1,4 @@
+import { behindSpace, endOfValue, valueIn } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 
 /**
@@ -28,7 +29,7 @@ export class JsonScanner {
     this.#expect(OPEN_OBJECT);
     if (this.#accept(CLOSE_OBJECT)) return;
     do {
-      this.#skipSpace();
+      this.#position = behindSpace(this.#text, this.#position);
       if (this.#text[this.#position] !== QUOTE) throw malformed();
       const name = parseText(this.#value());
       this.#expect(COLON);
@@ -39,67 +40,24 @@ export class JsonScanner {
 
   /** @throws DatabaseError `BadRequest` when anything but space is left. */
   end(): void {
-    this.#skipSpace();
+    this.#position = behindSpace(this.#text, this.#position);
     if (this.#position < this.#text.length) throw malformed();
   }
 
   #value(): Buffer {
-    this.#skipSpace();
+    this.#position = behindSpace(this.#text, this.#position);
     const start = this.#position;
-    const first = this.#text[start];
-    if (first === QUOTE) this.#skipString();
-    else if (first === OPEN_OBJECT || first === OPEN_ARRAY) this.#skipNested();
-    else this.#skipScalar();
+    try {
+      this.#position = endOfValue(this.#text, start);
+    } catch (cause) {
+      throw malformed(cause);
+    }
     if (this.#position === start) throw malformed();
     return this.#text.subarray(start, this.#position);
   }
 
-  #skipString(): void {
-    const text = this.#text;
-    let position = this.#position + 1;
-    while (position < text.length && text[position] !== QUOTE)
-      position += text[position] === BACKSLASH ? 2 : 1;
-    if (position >= text.length) throw malformed();
-    this.#position = position + 1;
-  }
-
-  #skipNested(): void {
-    const text = this.#text;
-    let depth = 0;
-    do {
-      const byte = text[this.#position];
-      if (byte === undefined) throw malformed();
-      if (byte === QUOTE) {
-        this.#skipString();
-        continue;
-      }
-      if (byte === OPEN_OBJECT || byte === OPEN_ARRAY) depth++;
-      else if (byte === CLOSE_OBJECT || byte === CLOSE_ARRAY) depth--;
-      this.#position++;
-    } while (depth > 0);
-  }
-
-  #skipScalar(): void {
-    for (;;) {
-      const byte = this.#text[this.#position];
-      if (byte === undefined || byte <= SPACE) return;
-      if (byte === COMMA || byte === CLOSE_OBJECT || byte === CLOSE_ARRAY) return;
-      this.#position++;
-    }
-  }
-
-  #skipSpace(): void {
-    for (
-      let byte = this.#text[this.#position];
-      byte !== undefined && byte <= SPACE;
-      byte = this.#text[this.#position]
-    ) {
-      this.#position++;
-    }
-  }
-
   #accept(byte: number): boolean {
-    this.#skipSpace();
+    this.#position = behindSpace(this.#text, this.#position);
     if (this.#text[this.#position] !== byte) return false;
     this.#position++;
     return true;
@@ -111,10 +69,8 @@ export class JsonScanner {
 }
 
 const QUOTE = 0x22;
-const BACKSLASH = 0x5c;
 const COMMA = 0x2c;
 const COLON = 0x3a;
-const SPACE = 0x20;
 const OPEN_ARRAY = 0x5b;
 const CLOSE_ARRAY = 0x5d;
 const OPEN_OBJECT = 0x7b;
@@ -123,7 +79,7 @@ const CLOSE_OBJECT = 0x7d;
 /** The value of a piece of JSON text. @throws DatabaseError `BadRequest` when it is none. */
 export function parseText(text: Buffer): unknown {
   try {
-    return JSON.parse(text.toString());
+    return text[0] === QUOTE ? valueIn(text, 0, text.length) : JSON.parse(text.toString());
   } catch (cause) {
     throw malformed(cause);
   }

@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { PartitionHost } from '../../../../src/partition/index.ts';
+import { connectMongo, messageOf, replyOf } from '../../../kit/mongo-client.ts';
 import { openMongoRegions } from '../../../kit/mongo-regions.ts';
 import { watchScans } from '../../../kit/watched-scans.ts';
 
@@ -121,6 +122,55 @@ test.each([
   await index({ k: 1 });
   await bulk(updates);
   expect(await find('c')).toMatchObject([{ k: 1, n: 2 }]);
+});
+
+const { connection } = await regions.until(connectMongo(endpoint('A')));
+/** Unlike `run`, it returns a reply with write errors. */
+const attempt = async (command) => replyOf(await regions.until(connection.request(messageOf(command))));
+const byId = (count, u) => Array.from({ length: count }, (_, _id) => ({ q: { _id }, u }));
+const numbered = (count) => Array.from({ length: count }, (_, _id) => ({ _id, n: _id % 2 }));
+
+test.each([true, false])('writes by _id commit in blocks, up to a failure (ordered: %s)', async (ordered) => {
+  await run({ insert: 'c', documents: [{ _id: 'first' }] });
+  const { items } = endpoint('A').engine;
+  const spies = ['modify', 'transact'].map((name) => vi.spyOn(items, name));
+  const callsOf = async (command, reply) => {
+    for (const spy of spies) spy.mockClear();
+    expect(await attempt({ ...command, ordered })).toMatchObject(reply);
+    return spies.map(({ mock }) => mock.calls.length);
+  };
+  expect(await callsOf({ insert: 'c', documents: numbered(90) }, { n: 90 })).toEqual([0, 1]);
+  const set = { update: 'c', updates: byId(96, { $set: { n: 1 } }) };
+  expect(await callsOf(set, { n: 90, nModified: 45 })).toEqual([0, 3]);
+  await run({ update: 'c', updates: [{ q: { _id: 40 }, u: { n: 'text' } }] });
+  const n = ordered ? 40 : 89;
+  const add = { update: 'c', updates: byId(96, { $inc: { n: 1 } }) };
+  const calls = await callsOf(add, { n, nModified: n, writeErrors: [{ index: 40 }] });
+  expect(calls).toEqual(ordered ? [9, 2] : [32, 3]);
+  expect(await find('c', { filter: { n: 2 } })).toHaveLength(n);
+  const deletes = byId(96).map(({ q }) => ({ q, limit: 1 }));
+  expect(await callsOf({ delete: 'c', deletes }, { n: 90 })).toEqual([0, 3]);
+});
+
+test('an unordered insert reports each duplicate, and inserts the rest', async () => {
+  await index({ k: 1 }, { unique: true, sparse: true });
+  const documents = [...numbered(9), { _id: 3 }, { _id: 'a', k: 1 }, { _id: 'b', k: 1 }, {}];
+  const { n, writeErrors } = await attempt({ insert: 'c', documents, ordered: false });
+  expect([n, writeErrors.map(({ index }) => index)]).toEqual([11, [9, 11]]);
+});
+
+test.each([0, 1, 40])('a retry of blocks with a failure at %i repeats no increment', async (_id) => {
+  await run({ insert: 'c', documents: numbered(90) });
+  await run({ update: 'c', updates: [{ q: { _id }, u: { n: 'text' } }] });
+  const updates = byId(96, { $inc: { n: 2 } });
+  const command = { update: 'c', updates, ordered: false, lsid: { id: `block ${_id}` }, txnNumber: 1 };
+  expect(await attempt(command)).toMatchObject({ n: 89, nModified: 89 });
+  await run({ update: 'c', updates: [{ q: { _id }, u: { n: _id % 2 } }] });
+  await run({ killAllSessions: [], $db: 'admin' });
+  expect(await run(command)).toMatchObject({ n: 90, nModified: 90 });
+  expect(await find('c', { sort: { _id: 1 } })).toEqual(
+    numbered(90).map((one) => ({ ...one, n: one.n + 2 })),
+  );
 });
 
 test('a lookup by equality overlays only the dirty documents that have or had its value', async () => {

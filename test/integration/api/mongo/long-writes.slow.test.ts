@@ -28,9 +28,13 @@ test('an ordered insert into a sharded collection outlasts the default timeout',
   expect(await count()).toBe(1_600);
 });
 
+/** With an operator in its filter, a statement joins no block, and commits alone. */
+const alone = (id: number) => ({ _id: { $eq: id } });
+const deletes = (count: number) => ids(count).map((id) => ({ q: alone(id), limit: 1 }));
+
 test.each([
-  { update: 'c', updates: ids(4).map((_id) => ({ q: { _id }, u: { $set: { done: 1 } } })) },
-  { delete: 'c', deletes: ids(4).map((_id) => ({ q: { _id }, limit: 1 })) },
+  { update: 'c', updates: ids(4).map((id) => ({ q: alone(id), u: { $set: { done: 1 } } })) },
+  { delete: 'c', deletes: deletes(4) },
 ])('a batch of statements outlasts the default timeout: %#', async (command) => {
   await run({ insert: 'c', documents: withIds(...ids(4)) });
   slowCommits(25_000);
@@ -44,8 +48,6 @@ test('an update of many documents outlasts the default timeout', async () => {
   const updates = [{ q: {}, u: { $set: { done: 1 } }, multi: true }];
   expect((await run({ update: 'c', updates })).nModified).toBe(1100);
 });
-
-const deletes = (count: number) => ids(count).map((_id) => ({ q: { _id }, limit: 1 }));
 
 test('maxTimeMS ends a write that advances', async () => {
   await run({ insert: 'c', documents: withIds(...ids(9)) });
