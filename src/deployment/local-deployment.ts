@@ -12,7 +12,6 @@ import {
   type RegionStatus,
   SeedingWatch,
 } from '../api/management/index.ts';
-import { RequestFaults } from '../api/protocol/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { ListenerCounts, RecordedCosts, SlowOperation } from '../monitor/index.ts';
 import {
@@ -24,18 +23,10 @@ import {
   marksOn,
   openUndamaged,
 } from '../region/index.ts';
-import { LinkConditions } from '../replication/index.ts';
-import {
-  type AdjustableClocks,
-  createAdjustableClocks,
-  createLocalNetwork,
-  type HttpHandler,
-  type Network,
-  SpareTime,
-} from '../runtime/index.ts';
-import { createScriptPool, type ScriptRunner } from '../script/index.ts';
+import type { HttpHandler } from '../runtime/index.ts';
 import { AutomaticFailover } from './automatic-failover.ts';
 import { FaultRegistry } from './fault-registry.ts';
+import { ProcessSurroundings } from './process-surroundings.ts';
 import { RegionChanges, type RegionHosts } from './region-changes.ts';
 import { SERVER_TIMEOUT_MS, waitAtMost } from './start-timeout.ts';
 
@@ -72,22 +63,15 @@ export class LocalDeployment implements Deployment {
   readonly seeding: SeedingWatch;
   readonly #failover: AutomaticFailover;
   readonly #options: LocalDeploymentOptions;
-  readonly #network: Network;
   readonly #admission: AdmissionOptions;
-  readonly #links: LinkConditions;
-  readonly #requestFaults: RequestFaults;
+  readonly #surroundings: ProcessSurroundings;
   readonly #members = new Map<string, LocalRegion>();
-  readonly #clocks = new Map<string, AdjustableClocks>();
-  readonly #runner: ScriptRunner;
-  readonly #spareTime: SpareTime;
 
   constructor(options: LocalDeploymentOptions) {
     const { runtime, latencyMs, disk, directory } = options;
     this.#options = options;
     this.directory = directory;
     this.seeding = new SeedingWatch(directory, async (region) => [this.#members.get(region)?.fill()]);
-    this.#runner = createScriptPool({ runtime });
-    this.#spareTime = new SpareTime(runtime);
     const latest = (region: string) => this.#members.get(region)?.status();
     this.#admission = {
       runtime,
@@ -96,12 +80,9 @@ export class LocalDeployment implements Deployment {
       latest,
       ask: async (region) => latest(region),
     };
-    this.#links = new LinkConditions({ runtime, latencyMs });
-    this.#requestFaults = new RequestFaults({
-      runtime,
-      claim: async (id) => this.faults.claim(id) !== 'refused',
-    });
-    this.#network = createLocalNetwork(runtime);
+    const claim = async (id: string) => this.faults.claim(id) !== 'refused';
+    const surroundings = new ProcessSurroundings({ runtime, latencyMs, claim });
+    this.#surroundings = surroundings;
     for (const region of this.regions) this.#found(region);
     this.changes = new RegionChanges({ ...options, hosts: this.#hosts(), observer: this });
     this.#failover = new AutomaticFailover({
@@ -111,12 +92,12 @@ export class LocalDeployment implements Deployment {
       replace: (region, isLost) => this.changes.takeOffline(region, isLost),
     });
     this.faults = new FaultRegistry({
-      addLinkFault: async (fault, id) => void this.#links.add(fault, id),
-      removeLinkFault: async (id) => void this.#links.remove(id),
+      addLinkFault: async (fault, id) => void surroundings.links.add(fault, id),
+      removeLinkFault: async (id) => void surroundings.links.remove(id),
       pause: (region) => this.#member(region).pause(),
       resume: (region) => this.#member(region).resume(),
-      setClock: async (region, error) => this.#clocks.get(region)?.adjust(error),
-      setRequestRules: (rules) => this.#requestFaults.follow(rules),
+      setClock: async (region, error) => surroundings.clocks.get(region)?.adjust(error),
+      setRequestRules: (rules) => surroundings.requestFaults.follow(rules),
     });
   }
 
@@ -144,7 +125,7 @@ export class LocalDeployment implements Deployment {
         const member = this.#member(region);
         listeners?.retire(region);
         this.#members.delete(region);
-        this.#clocks.delete(region);
+        this.#surroundings.clocks.delete(region);
         await member.close();
         await this.faults.forget(region);
         await disk.removeTree(pathsOf(region).root);
@@ -153,35 +134,15 @@ export class LocalDeployment implements Deployment {
   }
 
   #found(region: string): LocalRegion {
-    const options = this.#options;
-    const clocks = createAdjustableClocks(options.runtime);
-    const place = {
-      ...this.#placeOf(region, this.#network),
-      runtime: clocks.runtime,
-      spareTime: this.#spareTime,
-      runner: this.#runner,
-      requestFaults: this.#requestFaults,
-      isRegionDown: (name: string) => this.#members.get(name)?.isServing === false,
-    };
-    const member = new LocalRegion({ ...options, ...place, paths: options.pathsOf(region) });
-    this.#clocks.set(region, clocks);
+    const member = new LocalRegion({
+      ...this.#options,
+      ...this.#surroundings.place(region),
+      paths: this.#options.pathsOf(region),
+      regionsInProcess: () => this.#members.size,
+      isRegionDown: (name) => this.#members.get(name)?.isServing === false,
+    });
     this.#members.set(region, member);
     return member;
-  }
-
-  #placeOf(region: string, base: Network) {
-    const addressesOf = (name: string) => ({
-      replication: `${name} replication`,
-      forwarding: `${name} forwarding`,
-    });
-    const regionAt = (address: string) => address.replace(/ (replication|forwarding)$/, '');
-    return {
-      region,
-      network: this.#links.network(region, base, regionAt),
-      listenAddresses: addressesOf(region),
-      addressesOf,
-      regionsInProcess: () => this.#members.size,
-    };
   }
 
   /**
@@ -293,7 +254,7 @@ export class LocalDeployment implements Deployment {
     this.changes.stop();
     this.#failover.stop();
     await Promise.all([...this.#members.values()].map((member) => member.close()));
-    this.#runner.close();
+    this.#surroundings.close();
   }
 
   #member(region: string): LocalRegion {

@@ -5,7 +5,7 @@
  * *withdrawn*, because a region that does not know that may still patch it. See register.ts for the state.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { doubleOf } from '../base/index.ts';
+import { assert, doubleOf } from '../base/index.ts';
 import { type Dot, sameDot } from '../causality/index.ts';
 import { INITIAL_VALUE } from '../resource/index.ts';
 import { valueInBody } from './body-value.ts';
@@ -120,6 +120,7 @@ function withoutLosers(state: ItemState, isStable: IsStable, isAgreed: boolean):
     return state;
   const left = without(siblings, loses);
   if (left === siblings) return state;
+  assert(left[0] === best, 'collection keeps the winner');
   return withoutStableMarks({ ...state, siblings: left }, isStable);
 }
 

@@ -217,7 +217,9 @@ const secondsOf = (time: number): number => Math.floor(unixMs(time) / 1000);
 
 /** @internal The join of all siblings, as one write that lists their dots like a merge of patches. */
 export function joinCells({ siblings }: ItemState): StoredPut {
-  const { dot, time, incarnation, priority } = siblings[0] as StoredPut;
+  const [best] = siblings;
+  assert(best !== undefined, 'only existing rows are joined');
+  const { dot, time, incarnation, priority } = best;
   const items = siblings.map(({ body }) => JSON.parse(asBuffer(body).toString()) as JsonObject);
   const { _rid: rid, _self: self } = items[0] as JsonObject;
   const row = items.map(decodeRow).reduce(joinRows);

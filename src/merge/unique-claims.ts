@@ -5,6 +5,8 @@
  * would diverge: if A loses to B on one key and B loses to C on another, a region that receives C last must
  * bring A back. So no claim is forgotten, and the result is a function of the set of claims.
  */
+
+import { assert } from '../base/index.ts';
 import { compareDots, VersionVector } from '../causality/index.ts';
 import { compareWinners } from './item-state.ts';
 import type { Acquisition, Put } from './operation.ts';
@@ -35,6 +37,7 @@ export function losingClaims(claims: readonly Claim[]): ReadonlySet<string> {
     if (values.some((value) => taken.has(value))) losing.add(key);
     else for (const value of values) taken.add(value);
   }
+  assert(losing.size < claims.length, 'the strongest claim wins');
   return losing;
 }
 

@@ -1,3 +1,4 @@
+import { assert } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 import type { Cancel, Runtime } from '../runtime/index.ts';
@@ -100,7 +101,9 @@ export class WritePacer {
       if (!takeCredit(lane)) return;
       goOn();
     }
-    if (lane.behind.size === 0) this.#lanes.delete(partition);
+    if (lane.behind.size > 0) return;
+    assert(lane.waiting.size === 0, 'no write waits while no region is behind');
+    this.#lanes.delete(partition);
   }
 }
 

@@ -12,7 +12,6 @@ import {
   demandIndexVersion,
   demandWriteRole,
   isHiddenDatabase,
-  type OfferRecord,
   rangeById,
   rangesOf,
   secondaryIndexFields,
@@ -32,11 +31,9 @@ import {
   type Model,
   migratedThroughput,
   normalizeContainer,
-  rangesNeeded,
   selfLink,
   type Throughput,
   throughputOfOffer,
-  throughputRate,
   traitsOf,
 } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
@@ -46,6 +43,7 @@ import type { ContainerPath, ContainerUsage } from '../messages.ts';
 import { computedPropertiesOf } from './container-handle.ts';
 import type { Containers } from './containers.ts';
 import { missingIndexes } from './missing-indexes.ts';
+import { findOffer, offerBody } from './offers.ts';
 import { ownerNotFound, type RegionPartitions } from './region-partitions.ts';
 import { type ProposalOptions, withUniqueKeys } from './unique-key-proposal.ts';
 
@@ -308,11 +306,11 @@ class AccountResources implements Resources {
   // --- offers ------------------------------------------------------------------------------------------
 
   listOffers(): JsonObject[] {
-    return Object.values(this.#state.offers).map((offer) => this.#offerBody(offer));
+    return Object.values(this.#state.offers).map((offer) => offerBody(this.#state, offer));
   }
 
   readOffer(rid: string): JsonObject {
-    return this.#offerBody(this.#offer(rid));
+    return offerBody(this.#state, findOffer(this.#state, rid));
   }
 
   async replaceOffer(
@@ -321,7 +319,7 @@ class AccountResources implements Resources {
     ifMatch?: string,
     migrateTo?: Throughput['kind'],
   ): Promise<JsonObject> {
-    const offer = this.#offer(rid);
+    const offer = findOffer(this.#state, rid);
     if (body._rid !== undefined && body._rid !== offer.rid) {
       throw new DatabaseError(
         'BadRequest',
@@ -334,51 +332,7 @@ class AccountResources implements Resources {
         : migratedThroughput(offer.throughput, migrateTo, offer.maxThroughputEverProvisioned);
     const timeMs = this.#runtime.nowMs();
     const record = await this.#execute({ kind: 'replaceOffer', rid: offer.rid, throughput, ifMatch, timeMs });
-    return this.#offerBody(record);
-  }
-
-  #offer(rid: string): OfferRecord {
-    const { offers } = this.#state;
-    const offer = Object.hasOwn(offers, rid)
-      ? offers[rid]
-      : Object.values(offers).find((one) => one.rid.toLowerCase() === rid.toLowerCase());
-    if (offer === undefined) throw new DatabaseError('NotFound', `The offer '${rid}' does not exist.`);
-    return offer;
-  }
-
-  #offerBody(offer: OfferRecord): JsonObject {
-    const { throughput, maxThroughputEverProvisioned } = offer;
-    const isAutoscale = throughput.kind === 'autoscale';
-    const content: JsonObject = {
-      // An idle autoscale resource runs at a tenth of its maximum.
-      offerThroughput: isAutoscale ? throughput.maxThroughput / 10 : throughput.throughput,
-      offerIsRUPerMinuteThroughputEnabled: false,
-      offerMinimumThroughputParameters: { maxThroughputEverProvisioned, maxConsumedStorageEverInKB: 0 },
-    };
-    if (isAutoscale) {
-      const { maxThroughput, incrementPercent } = throughput;
-      const upgrade =
-        incrementPercent === undefined
-          ? {}
-          : { autoUpgradePolicy: { throughputPolicy: { incrementPercent } } };
-      content.offerAutopilotSettings = { maxThroughput, ...upgrade };
-    }
-    const container = this.#state.containers[offer.resourceRid];
-    if (container !== undefined && rangesOf(container).length < rangesNeeded(throughputRate(throughput))) {
-      content.isOfferReplacePending = true;
-    }
-    return {
-      resource: selfLink(offer.resourceRid),
-      offerType: 'Invalid',
-      offerResourceId: offer.resourceRid,
-      offerVersion: 'V2',
-      content,
-      id: offer.rid,
-      _rid: offer.rid,
-      _self: selfLink(offer.rid),
-      _etag: offer.etag,
-      _ts: offer.ts,
-    };
+    return offerBody(this.#state, record);
   }
 }
 

@@ -14,12 +14,8 @@ import {
 import { extractPartitionKey, partitionKeyRange } from '../../resource/index.ts';
 import { SCRIPT_LIMITS, type ScriptOutcome, type ScriptRunner } from '../../script/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
-import {
-  type ScriptScope,
-  ScriptTransaction,
-  type ScriptTransactionOptions,
-  trimSlashes,
-} from '../scripts/script-transaction.ts';
+import { type ScriptScope, trimSlashes } from '../scripts/script-links.ts';
+import { ScriptTransaction, type ScriptTransactionOptions } from '../scripts/script-transaction.ts';
 
 export interface MergeOptions extends ScriptTransactionOptions {
   readonly directory: Directory;
@@ -78,7 +74,7 @@ export async function runMergeProcedure(
 ): Promise<MergeOutcome> {
   const { handle, key, loser, partition } = conflict;
   const transaction = new ScriptTransaction(options, scopeOf(conflict));
-  transaction.incoming = loser.body;
+  transaction.written.incoming = loser.body;
   transaction.logsDifferences = true;
   let outcome: ScriptOutcome;
   try {

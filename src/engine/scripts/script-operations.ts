@@ -55,8 +55,9 @@ import { ITEM_QUOTA, itemUsage } from '../requests/item-quota.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { scriptFailure } from './script-failure.ts';
 import { itemIn, withDigits } from './script-items.ts';
+import type { ScriptScope } from './script-links.ts';
 import { fairlyBlamed, scriptsEndAfterMs } from './script-time.ts';
-import { type ScriptScope, ScriptTransaction, type ScriptTransactionOptions } from './script-transaction.ts';
+import { ScriptTransaction, type ScriptTransactionOptions } from './script-transaction.ts';
 
 export interface ScriptOperationsOptions extends ScriptTransactionOptions {
   readonly runtime: Runtime;
@@ -135,7 +136,7 @@ export class ScriptOperations {
     const resolved = 'write' in triggered ? triggered : await this.#byId(scope, triggered);
     return this.#transact(scope, request, async (transaction, endMs) => {
       if (triggered.op !== 'delete')
-        transaction.incoming = 'write' in triggered ? triggered.write.body : triggered.body;
+        transaction.written.incoming = 'write' in triggered ? triggered.write.body : triggered.body;
       let requestBody = requestBodyOf(transaction, scope, resolved, body);
       const event = { kind: 'trigger', operationType: operationName(triggered.op), arguments: [] } as const;
       for (const script of triggers.pre) {
@@ -337,8 +338,8 @@ function requestBodyOf(
       : triggered.op === 'upsert' && transaction.get(itemKey(epk, String(body?.id)));
   if (!stored) return { ...body };
   const item = parse(stored.body);
-  if (transaction.incoming === undefined) return item;
-  const sent = parse(transaction.incoming);
+  if (transaction.written.incoming === undefined) return item;
+  const sent = parse(transaction.written.incoming);
   const system = { _rid: item._rid, _self: item._self, _etag: sent._etag, _ts: sent._ts };
   return { ...body, ...system } as JsonObject;
 }

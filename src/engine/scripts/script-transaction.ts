@@ -4,8 +4,7 @@
  * here.
  */
 
-import type { PartitionRecord } from '../../account/index.ts';
-import { asBuffer, isJsonObject, type Json, type JsonObject, stringifyJson } from '../../base/index.ts';
+import { asBuffer, isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
 import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
@@ -13,28 +12,16 @@ import {
   editsBetween,
   etagOf,
   type ItemKey,
-  itemKey,
-  type PartitionWriter,
   type SourceView,
   type StoredPut,
   type Transaction,
   type TransactionOutcome,
 } from '../../partition/index.ts';
-import {
-  type EffectivePartitionKey,
-  type EpkRange,
-  inheritedRid,
-  matchPartitionKey,
-  type PartitionKey,
-  parsePatch,
-  type ReadItem,
-  readItem,
-} from '../../resource/index.ts';
+import { parsePatch, type ReadItem } from '../../resource/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import type { QuerySource } from '../../scan/index.ts';
 import { type HostRequest, type HostResult, outOfTime, ThreadWaits } from '../../script/index.ts';
 import { beginEnvironment, compileQuery, executePage } from '../../sql/index.ts';
-import type { ContainerHandle } from '../catalog/container-handle.ts';
 import {
   decideCreate,
   decideDelete,
@@ -43,27 +30,17 @@ import {
   decideReplace,
   decideUpsert,
   type ItemDecision,
-  idOf,
   requireVisible,
   writeCharge,
 } from '../items/item-decision.ts';
-import { keyByRid } from '../items/item-rid.ts';
 import { ConditionPostponed, PatchCondition } from '../items/patch-condition.ts';
 import type { IndexingChoice, Preconditions } from '../messages.ts';
 import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import { type FunctionCallerOptions, functionCaller } from './function-caller.ts';
-import { hasLongNumber, itemIn, signZeros, withDigits } from './script-items.ts';
-
-/** The logical partition that a script works on. */
-export interface ScriptScope {
-  readonly handle: ContainerHandle;
-  readonly record: PartitionRecord;
-  readonly partition: PartitionWriter;
-  readonly key: PartitionKey;
-  readonly epk: EffectivePartitionKey;
-  readonly epkRange: EpkRange;
-}
+import { itemIn } from './script-items.ts';
+import { ScriptLinks, type ScriptScope } from './script-links.ts';
+import { WrittenItems } from './written-items.ts';
 
 export interface ScriptTransactionOptions extends FunctionCallerOptions {
   readonly runtime: Runtime;
@@ -71,8 +48,6 @@ export interface ScriptTransactionOptions extends FunctionCallerOptions {
   readonly seal: TokenSeal;
 }
 
-/** The bodies that one run may write, in bytes: they become one log entry. */
-const WRITTEN_BYTES_MAX = 4 << 20;
 const PAGE_SIZE = 100;
 const PAGE_SIZE_MAX = 1000;
 const PAGE_BYTES_MAX = 2 << 20;
@@ -96,18 +71,15 @@ const NO_PLACE = Buffer.alloc(0);
 export class ScriptTransaction {
   /** The time that the script, and the user-defined functions of its queries, have waited for threads. */
   readonly waits: ThreadWaits;
-  /** The item that the script was called for: the request body of a trigger, or the loser of a conflict. */
-  incoming: Uint8Array | undefined;
   /** Whether a replace is logged as a patch, so that it merges with the patches of other regions. */
   logsDifferences = false;
+  readonly written: WrittenItems;
   readonly #options: ScriptTransactionOptions;
+  readonly #links: ScriptLinks;
   readonly #scope: ScriptScope;
   readonly #transaction: Transaction;
-  /** Items that only this transaction knows, by their rid. */
-  readonly #created = new Map<string, ItemKey>();
   /** The script's own writes, with the etags that it saw. */
   readonly #seen = new Map<ItemKey, StoredPut>();
-  #writtenBytes = 0;
   #readBytes = 0;
   #charge = 0;
   #computed = 0;
@@ -120,6 +92,8 @@ export class ScriptTransaction {
     this.#scope = scope;
     this.waits = new ThreadWaits(options.runtime);
     this.#transaction = scope.partition.writes.begin(scope.epk);
+    this.#links = new ScriptLinks(scope);
+    this.written = new WrittenItems(scope, this.#transaction);
   }
 
   /** Request units so far. */
@@ -203,15 +177,15 @@ export class ScriptTransaction {
     switch (request.op) {
       case 'create':
       case 'upsert':
-        this.#checkOwnLink(request.link);
+        this.#links.checkOwn(request.link);
         return { resource: this.write(request.op, request.body, request.options) };
       case 'replace':
-        return { resource: this.replace(this.#keyOf(request.link), request.body, request.options) };
+        return { resource: this.replace(this.#links.keyOf(request.link), request.body, request.options) };
       case 'delete':
-        this.delete(this.#keyOf(request.link), request.options);
+        this.delete(this.#links.keyOf(request.link), request.options);
         return { resource: undefined };
       default:
-        return this.#read(this.#keyOf(request.link), request.options);
+        return this.#read(this.#links.keyOf(request.link), request.options);
     }
   }
 
@@ -230,7 +204,7 @@ export class ScriptTransaction {
   async #patch({ link, body, options }: HostRequest, endMs: number): Promise<Json | undefined> {
     const { runtime } = this.#options;
     const { handle } = this.#scope;
-    const key = this.#keyOf(link);
+    const key = this.#links.keyOf(link);
     const patch = parsePatch(body ?? null, handle.keyPaths);
     const condition =
       patch.condition === undefined ? undefined : new PatchCondition(patch.condition, handle, runtime);
@@ -238,7 +212,7 @@ export class ScriptTransaction {
     for (;;) {
       try {
         const decision = decide(this.get(key));
-        this.#countWritten(this.get(key)?.body.length ?? 0);
+        this.written.count(this.get(key)?.body.length ?? 0);
         return this.#apply(key, decision);
       } catch (error) {
         if (!(error instanceof ConditionPostponed)) throw error;
@@ -265,7 +239,9 @@ export class ScriptTransaction {
     const given = itemIn(body);
     const makesId = options.disableAutomaticIdGeneration !== true && !given.id;
     const { id, ...rest } = given;
-    const { item, key } = this.#item(makesId ? { id: this.#options.runtime.uuid(), ...rest } : given);
+    const { item, key } = this.written.itemOf(
+      makesId ? { id: this.#options.runtime.uuid(), ...rest } : given,
+    );
     const terms = conditionsIn(options);
     const decide = op === 'create' ? decideCreate(handle, item, terms) : decideUpsert(handle, item, terms);
     return this.#put(key, item, decide(this.get(key)));
@@ -281,7 +257,7 @@ export class ScriptTransaction {
   /** With another id, deletes the item and creates a new one. @throws DatabaseError as replaces do. */
   replace(key: ItemKey, body: Json | undefined, options: JsonObject): Json | undefined {
     const { handle } = this.#scope;
-    const { item, key: named } = this.#item(itemIn(body), key);
+    const { item, key: named } = this.written.itemOf(itemIn(body), key);
     const terms = conditionsIn(options);
     if (named === key) return this.#put(key, item, decideReplace(handle, item, terms)(this.get(key)));
     const old = this.get(key);
@@ -303,36 +279,6 @@ export class ScriptTransaction {
     this.#apply(key, decideDelete(conditionsIn(options))(this.get(key)));
   }
 
-  #item(body: JsonObject, replaces?: ItemKey): { readonly item: ReadItem; readonly key: ItemKey } {
-    const { handle, key, epk } = this.#scope;
-    signZeros(body, handle.keyPaths, key);
-    const item = readItem(
-      Buffer.from(stringifyJson(this.#withDigits(body, replaces))),
-      handle.wanted,
-      handle.idBytesMax,
-    );
-    matchPartitionKey(handle.record.definition.partitionKey, { named: key, item: item.members });
-    this.#countWritten(item.text.length);
-    return { item, key: itemKey(epk, idOf(item.members)) };
-  }
-
-  #countWritten(bytes: number): void {
-    this.#writtenBytes += bytes;
-    if (this.#writtenBytes > WRITTEN_BYTES_MAX) {
-      throw new DatabaseError('RequestEntityTooLarge', 'The script writes more than a transaction holds.');
-    }
-  }
-
-  /** The sandbox has only doubles. Numbers that a script did not change get their digits back. */
-  #withDigits(body: JsonObject, replaces: ItemKey | undefined): Json {
-    if (typeof body.id !== 'string' || !hasLongNumber(body)) return body;
-    const stored = this.get(replaces ?? itemKey(this.#scope.epk, body.id));
-    const originals = [this.incoming, stored?.body];
-    // Where both have the same double, the version that the script started from decides.
-    if (stored !== undefined && body._etag === etagOf(stored)) originals.reverse();
-    return withDigits(body, originals);
-  }
-
   #apply(key: ItemKey, { status, intent }: ItemDecision): Json | undefined {
     const oldBytes = this.get(key)?.body.length ?? 0;
     const put = this.#transaction.write(key, intent);
@@ -343,16 +289,14 @@ export class ScriptTransaction {
     }
     const resource = jsonOf(put);
     this.#seen.set(key, put);
-    this.#created.set(String(resource._rid), key);
-    const linkedRid = inheritedRid(put.body);
-    if (linkedRid !== undefined) this.#created.set(linkedRid, key);
+    this.#links.noteWritten(key, String(resource._rid), put);
     return resource;
   }
 
   async #query(request: HostRequest, endMs: number): Promise<HostResult> {
     const { runtime, openSource, seal } = this.#options;
     const { handle, partition, epkRange } = this.#scope;
-    this.#checkOwnLink(request.link);
+    this.#links.checkOwn(request.link);
     const spec = request.op === 'list' ? { text: 'SELECT * FROM c', parameters: [] } : specOf(request.query);
     const compiled = (handle.computed?.compile ?? compileQuery)(spec.text, spec.parameters);
     const { pageSize, continuation: token } = request.options;
@@ -389,38 +333,6 @@ export class ScriptTransaction {
       await source.close();
     }
   }
-
-  #checkOwnLink(link: Json | undefined): void {
-    if (typeof link === 'string' && this.#below(link) === '') return;
-    throw foreign(link);
-  }
-
-  /**
-   * The key of the item that a link names.
-   * @throws DatabaseError `BadRequest` if it names no item of this container.
-   */
-  #keyOf(link: Json | undefined): ItemKey {
-    const below = typeof link === 'string' ? this.#below(link) : undefined;
-    const name = below?.startsWith('docs/') ? below.slice(5) : '';
-    if (name === '') throw foreign(link);
-    return this.#created.get(name) ?? keyByRid(this.#scope, name) ?? itemKey(this.#scope.epk, name);
-  }
-
-  /** What the link names below this container, without slashes at its ends; undefined if elsewhere. */
-  #below(link: string): string | undefined {
-    const { handle } = this.#scope;
-    const trimmed = trimSlashes(link);
-    for (const owner of [trimSlashes(handle.selfLink), handle.path]) {
-      if (trimmed === owner) return '';
-      if (trimmed.startsWith(`${owner}/`)) return trimmed.slice(owner.length + 1);
-    }
-    return undefined;
-  }
-}
-
-/** The lookbehind keeps this linear: without it, each slash of a long run would start another search. */
-export function trimSlashes(link: string): string {
-  return link.replace(/^\/+|(?<!\/)\/+$/g, '');
 }
 
 function conditionsIn({ etag, indexAction }: JsonObject): Preconditions & IndexingChoice {
@@ -460,9 +372,4 @@ function specOf(query: Json | undefined): { text: string; parameters: { name: st
       return value === undefined ? [] : [{ name, value }];
     }),
   };
-}
-
-function foreign(link: Json | undefined): DatabaseError {
-  const text = typeof link === 'string' ? link : JSON.stringify(link);
-  return new DatabaseError('BadRequest', `The link '${text}' names nothing in the container of the script.`);
 }

@@ -7,6 +7,8 @@
  * base by the result of the oldest such steps, and drop them. A *run*, which is repeats of one update in one
  * step, must also have been closed by a stable write. See history.ts.
  */
+
+import { assert } from '../../base/index.ts';
 import type { Interpreters } from '../../resource/index.ts';
 import { collect } from '../collection.ts';
 import { dotsOf, EMPTY_ITEM, type ItemState } from '../item-state.ts';
@@ -86,6 +88,8 @@ function folded(history: UpdateHistory, visible: StoredPut | undefined, options:
   const { register, steps } = history;
   const count = isQuiet(register, options.isStable) ? foldableCount(history, options.isStable) : 0;
   if (count === 0) return history;
+  const last = steps[count - 1];
+  assert(last !== undefined && isFinal(last, options.isStable), 'only final steps are folded');
   const base =
     count === steps.length ? visible : replay(history, steps.slice(0, count), options.interpreters);
   const { conflicts, buried, settled, referred } = register;

@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts';
 import { VersionVector } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
 
@@ -92,6 +93,7 @@ export class CommitPositions {
   }
 
   #advance(lsn: Lsn): void {
+    assert(lsn > this.#lsn, 'the commit point only advances');
     this.#lsn = lsn;
     if (this.#waiters.length === 0) return;
     const waiting: Waiter[] = [];

@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 
 /** A read lease as its holder receives it. */
@@ -48,6 +49,7 @@ export class LeaseHolder {
   }
 
   #refresh(): void {
+    assert(this.#until.size <= this.#givers.length, 'leases are kept only from the current givers');
     let until = Number.POSITIVE_INFINITY;
     for (const giver of this.#givers) {
       until = Math.min(until, this.#until.get(giver) ?? Number.NEGATIVE_INFINITY);

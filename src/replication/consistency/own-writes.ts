@@ -1,3 +1,5 @@
+import { assert } from '../../base/index.ts';
+
 /** The most marks to keep. After merging, a month of continuous writes needs fewer than half as many. */
 const MARKS_MAX = 2_048;
 /** Merging marks overstates the age of a write by at most this fraction. */
@@ -66,6 +68,7 @@ export class OwnWrites {
     // This happens only after years, or with an unlucky pattern of write times.
     if (thinned.length >= MARKS_MAX && first !== undefined && second !== undefined)
       thinned.splice(0, 2, { n: second.n, atMs: first.atMs });
+    assert(thinned.length < MARKS_MAX, 'merging makes room for a mark');
     this.#marks = thinned;
   }
 
@@ -107,6 +110,7 @@ export class OwnWrites {
     let told = Math.max(before, this.#marks[place - 1]?.n ?? this.#unmarked);
     for (let mark = this.#marks[place]; mark !== undefined && told < until; mark = this.#marks[++place]) {
       const upTo = Math.min(until, mark.n);
+      assert(upTo > told, 'the marks are in the order of their writes');
       tell(mark.atMs, upTo - told);
       told = upTo;
     }

@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import { assumedMs, STRONG_LEASE_MS } from './lease-terms.ts';
 
@@ -123,6 +124,7 @@ export class Quorum {
     peer.isInStep ||= view.isInStep(origin);
     if (!peer.isInStep || view.holdsUp(origin, nowMs - SLOW_MS)) return 0;
     peer.untilMs = Math.max(peer.untilMs, nowMs + assumedMs(STRONG_LEASE_MS));
+    assert(this.waitedFor(nowMs).includes(origin), 'commits wait for every holder of a lease');
     return STRONG_LEASE_MS;
   }
 
@@ -135,10 +137,12 @@ export class Quorum {
       .filter((origin) => this.#peer(origin).untilMs < nowMs)
       .sort((a, b) => this.#peer(a).untilMs - this.#peer(b).untilMs);
     const leaving = expired.slice(0, Math.max(0, this.#set.length - least));
+    assert(leaving.length === 0 || this.#set.length - leaving.length >= least, 'a removal leaves a majority');
     for (const origin of leaving) this.#leaving.add(origin);
     const returning =
       leaving.length > 0 ? [] : this.#members.filter((one) => this.#mayReturn(one, nowMs, view));
     if (leaving.length === 0 && returning.length === 0) return undefined;
+    assert(leaving.length === 0 || returning.length === 0, 'a proposal either removes regions or adds them');
     for (const origin of returning) this.#returning.add(origin);
     const wanted = new Set([...this.#set.filter((origin) => !leaving.includes(origin)), ...returning]);
     return this.#members.filter((origin) => wanted.has(origin));

@@ -203,6 +203,7 @@ export class CausalBuffer<Owner> {
   }
 
   #deliver(bytes: Uint8Array, { dot }: EntryHead): void {
+    assert(dot.n === this.#frontier.get(dot.origin) + 1, "an origin's writes are delivered without a gap");
     this.#frontier.advance(dot.origin, dot.n);
     this.#ready.push(bytes);
   }
@@ -281,9 +282,11 @@ export class CausalBuffer<Owner> {
 
   #remove(origin: Origin, n: number, entry: Waiting<Owner>): void {
     const queue = this.#waiting.get(origin);
-    queue?.delete(n);
-    if (queue?.size === 0) this.#waiting.delete(origin);
+    assert(queue?.get(n) === entry, 'an entry leaves the buffer only once');
+    queue.delete(n);
+    if (queue.size === 0) this.#waiting.delete(origin);
     this.#waitingCount--;
+    assert(this.#waitingCount >= this.#waiting.size, 'every queue has a waiting entry');
     this.#waitingBytes -= entry.bytes.length;
     for (const owner of entry.owners) this.#block(owner, -entry.bytes.length);
   }

@@ -132,7 +132,7 @@ export class Feed {
   }
 
   #send(): void {
-    for (const frame of this.#session.takeFrames()) this.#options.channel.send(frame);
+    for (const frame of this.#session.outbox.takeFrames()) this.#options.channel.send(frame);
   }
 
   /** Reads and sends for as long as there is something to read and room to send it. */
@@ -190,7 +190,7 @@ export class Feed {
     }
     // Flush however the loop ended: the remaining entries may have been dropped with their partition.
     this.#sentAtMs = runtime.monotonicMs();
-    this.#session.flush(this.#sentAtMs);
+    this.#session.outbox.flush(this.#sentAtMs);
     this.#send();
   }
 

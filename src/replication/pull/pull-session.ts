@@ -59,6 +59,38 @@ export interface Question {
   readonly helpHops: number;
 }
 
+/** Notices a source that has fallen silent, and frames of entries that were lost with none after them. */
+class SourceWatch {
+  /** How many frames of entries the source says that it has sent. */
+  entryFramesAnnounced = 0;
+  #ticks = 0;
+  #silentTicks = 0;
+  #tailTicks = 0;
+  #arrivingBytes = 0;
+
+  hear(isEntries: boolean): void {
+    this.#silentTicks = 0;
+    if (isEntries) this.#tailTicks = 0;
+  }
+
+  /** @throws ProtocolError if the source is silent. */
+  tick(isLive: boolean, arrivingBytes: number): void {
+    // Answers queue behind a long frame. Timing out on that frame would repeat in every later session.
+    if (arrivingBytes > 0 && arrivingBytes !== this.#arrivingBytes) this.hear(true);
+    this.#arrivingBytes = arrivingBytes;
+    this.#ticks++;
+    this.#silentTicks++;
+    if (isLive && this.#silentTicks > SILENCE_TICKS) throw new ProtocolError('the source timed out');
+    if (!isLive && this.#ticks > WELCOME_TICKS) throw new ProtocolError('the source did not answer');
+  }
+
+  /** Call it once for each tick. @throws ProtocolError if announced frames do not arrive. */
+  checkTail(entryFrames: number): void {
+    if (entryFrames >= this.entryFramesAnnounced) this.#tailTicks = 0;
+    else if (++this.#tailTicks > TAIL_TICKS) throw new ProtocolError('the last entries were lost');
+  }
+}
+
 /**
  * The puller's half of one session. It requests entries, puts the arriving frames in order, and reports which
  * entries are durable. A session uses one channel. Any problem ends it with a ProtocolError, and the next
@@ -70,15 +102,11 @@ export class PullSession {
   readonly #options: PullSessionOptions;
   readonly #control = new FrameSequence();
   readonly #entries = new FrameSequence();
+  readonly #watch = new SourceWatch();
   #wants: readonly Origin[];
   #isLive = false;
   #outbox: Uint8Array[] = [];
   #sent = 0;
-  #entryFramesAnnounced = 0;
-  #tailTicks = 0;
-  #silentTicks = 0;
-  #arrivingBytes = 0;
-  #ticks = 0;
   #releasedBytes = 0;
   #receivedBytes = 0;
   #reportedBytes = 0;
@@ -128,11 +156,10 @@ export class PullSession {
 
   /** Takes a frame from the source. @throws ProtocolError when this session cannot go on. */
   handle(frame: Buffer): PullEvent[] {
-    this.#silentTicks = 0;
     const { isEntries, seq } = readFrameHead(frame);
+    this.#watch.hear(isEntries);
     const events: PullEvent[] = [];
     if (isEntries) {
-      this.#tailTicks = 0;
       for (const due of this.#entries.accept(seq, frame)) {
         const sections = decodeEntries(due);
         for (const { entries } of sections) for (const entry of entries) this.#receivedBytes += entry.length;
@@ -159,7 +186,7 @@ export class PullSession {
         events.push({ kind: 'unavailable', partition: message.partition });
         return;
       case 'answer':
-        this.#entryFramesAnnounced = message.entryFrames;
+        this.#watch.entryFramesAnnounced = message.entryFrames;
         events.push(message);
         return;
       case 'committed':
@@ -234,29 +261,15 @@ export class PullSession {
    * @throws ProtocolError if the source is silent or frames are lost.
    */
   tick(arrivingBytes = 0): void {
-    // Answers queue behind a long frame. Timing out on that frame would repeat in every later session.
-    if (arrivingBytes > 0 && arrivingBytes !== this.#arrivingBytes) {
-      this.#silentTicks = 0;
-      this.#tailTicks = 0;
-    }
-    this.#arrivingBytes = arrivingBytes;
-    this.#ticks++;
-    this.#silentTicks++;
-    if (this.#isLive && this.#silentTicks > SILENCE_TICKS) throw new ProtocolError('the source timed out');
-    if (!this.#isLive && this.#ticks > WELCOME_TICKS) throw new ProtocolError('the source did not answer');
+    this.#watch.tick(this.#isLive, arrivingBytes);
     this.#control.tick();
     this.#entries.tick();
-    this.#tickTail();
+    this.#watch.checkTail(this.#entries.delivered);
   }
 
   /** Sends a heartbeat, which also requests a lease. Call it at least every `ASK_TICKS` ticks. */
   ask(question: Question): void {
     this.#send({ kind: 'ask', ...question });
-  }
-
-  #tickTail(): void {
-    if (this.#entries.delivered >= this.#entryFramesAnnounced) this.#tailTicks = 0;
-    else if (++this.#tailTicks > TAIL_TICKS) throw new ProtocolError('the last entries were lost');
   }
 
   #send(message: Message): void {

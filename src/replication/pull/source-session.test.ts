@@ -108,8 +108,8 @@ function open(wants: readonly Origin[] = [2], { knownOf = new VersionVector() }:
       const log = table.logs.get(read.partition.number) ?? [];
       session.completeRead(read, log.slice(read.fromLsn - 1, read.fromLsn + 3), 0);
     }
-    session.flush(0);
-    return session.takeFrames().flatMap((frame) => (countEntries(frame) > 0 ? dotsOf(frame) : []));
+    session.outbox.flush(0);
+    return session.outbox.takeFrames().flatMap((frame) => (countEntries(frame) > 0 ? dotsOf(frame) : []));
   };
   return { table, session, hear, hello, subscribe, pump };
 }
@@ -134,8 +134,8 @@ test('a small window does not slow the source down over entries that the puller 
     const from = read.fromLsn - 1;
     session.completeRead(read, table.logs.get(1).slice(from, from + Math.ceil(read.bytesMax / 12_000)), 0);
   }
-  session.flush(0);
-  expect(session.entriesSent).toBe(1);
+  session.outbox.flush(0);
+  expect(session.outbox.entriesSent).toBe(1);
   expect(reads).toBeLessThan(15);
 });
 
@@ -162,7 +162,9 @@ describe('handshake', () => {
     const { session, hear, hello } = open();
     hear(hello);
     expect(session.peer).toEqual({ region: 'A', origin: 1 });
-    expect(session.takeFrames().map(decodeMessage)).toEqual([{ kind: 'welcome', region: 'B', origin: 2 }]);
+    expect(session.outbox.takeFrames().map(decodeMessage)).toEqual([
+      { kind: 'welcome', region: 'B', origin: 2 },
+    ]);
   });
 
   test.each([{ account: 'other' }, { epoch: 2 }, { region: 'X' }, { origin: 7 }])(
@@ -170,7 +172,7 @@ describe('handshake', () => {
     (stranger) => {
       const { session, hear, hello } = open();
       expect(() => hear({ ...hello, ...stranger } as Message)).toThrow(ProtocolError);
-      expect(session.takeFrames().map(decodeMessage)).toMatchObject([{ kind: 'refuse' }]);
+      expect(session.outbox.takeFrames().map(decodeMessage)).toMatchObject([{ kind: 'refuse' }]);
     },
   );
 
@@ -189,10 +191,10 @@ describe('outdated disks', () => {
     const { table, session, hear, hello, subscribe, pump } = open([2], { knownOf: had });
     table.append(1, 2, 1);
     hear(hello);
-    session.takeFrames();
+    session.outbox.takeFrames();
     expect(() => subscribe(1)).toThrow(ProtocolError);
     const known: Message = { kind: 'known', rows: [{ partition: 1, vector: had }] };
-    expect(session.takeFrames().map(decodeMessage)).toEqual([known]);
+    expect(session.outbox.takeFrames().map(decodeMessage)).toEqual([known]);
     expect(pump()).toEqual([]);
   });
 
@@ -307,10 +309,10 @@ describe('entries', () => {
     expect(first).toBeGreaterThan(10);
     expect(first).toBeLessThan(20);
     expect(session.isIdle).toBe(false);
-    hear({ kind: 'report', releasedBytes: session.unreleasedBytes, rows: [] });
+    hear({ kind: 'report', releasedBytes: session.outbox.window.unreleasedBytes, rows: [] });
     const second = pump().length;
     expect(second).toBeGreaterThan(first);
-    for (let total = session.entriesSent; total < 100; total = session.entriesSent) {
+    for (let total = session.outbox.entriesSent; total < 100; total = session.outbox.entriesSent) {
       hear({ kind: 'report', releasedBytes: releasedBy(table, total), rows: [] });
       pump();
     }
@@ -344,10 +346,10 @@ test('the vectors of wanted origins are sent once after each change', () => {
   hear(hello);
   subscribe(1);
   const told = (): unknown[] => {
-    session.takeFrames();
+    session.outbox.takeFrames();
     for (let tick = 0; tick < 4; tick++) session.tick(0);
     hear({ kind: 'ask', askedAtMs: 0, roundTripMs: -1, helpHops: 3 });
-    return session
+    return session.outbox
       .takeFrames()
       .map(decodeMessage)
       .flatMap((message) => (message.kind === 'rows' ? message.rows : []));

@@ -5,22 +5,20 @@
  */
 import type { Origin, VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
-import { type PartitionTable, peekDot, type ReplicatedPartition } from '../../partition/index.ts';
+import { peekDot, type ReplicatedPartition } from '../../partition/index.ts';
 import { FrameSequence, ProtocolError } from '../transport/frame-sequence.ts';
-import { SendWindow } from '../transport/send-window.ts';
 import {
   decodeMessage,
-  encodeEntries,
-  encodeMessage,
   type Message,
   type PositionRow,
-  type RelayedRow,
   readFrameHead,
   type SubscribedRow,
 } from '../transport/wire.ts';
 import { chunks, type Question, SILENCE_TICKS, type Told, WELCOME_TICKS } from './pull-session.ts';
-import { RelayedSteps, type Step } from './relayed-steps.ts';
+import type { Step } from './relayed-steps.ts';
+import { SourceOutbox } from './source-outbox.ts';
 import { Subscription } from './subscription.ts';
+import { type PositionSources, UnsentPositions } from './unsent-positions.ts';
 
 const READ_BYTES_MIN = 16 * 1024;
 const READ_BYTES_MAX = 1024 * 1024;
@@ -29,17 +27,14 @@ const STARVED_BYTES = 256 * 1024;
 /** Ticks between two `rows` messages. They serve garbage collection and lag figures, which are not urgent. */
 const ROWS_TICKS = 4;
 
-export interface SourceSessionOptions {
+export interface SourceSessionOptions extends PositionSources {
   readonly account: string;
   /** The membership epoch, as this region knows it. */
   readonly epoch: () => number;
   readonly self: { readonly region: string; readonly origin: Origin };
-  readonly table: PartitionTable;
   readonly isMember: (region: string, origin: Origin) => boolean;
   /** Answers a heartbeat with the wall clocks known here, and the length of the puller's lease, or 0. */
   readonly answer: (origin: Origin, question: Question) => Told;
-  /** The partition's commit point; undefined if commits are not tracked. */
-  readonly committedOf: (partition: PartitionNumber) => VersionVector | undefined;
   /** Called when this region's n-th write to a partition is being sent. */
   readonly onTold: (partition: PartitionNumber, n: number) => void;
   /** The writes that a puller has ever reported as durable. */
@@ -49,8 +44,6 @@ export interface SourceSessionOptions {
    * and the session must send nothing.
    */
   readonly onKnown: (partition: PartitionNumber, origin: Origin, known: VersionVector) => boolean;
-  /** Position of another region, if known. */
-  readonly rowOf: (partition: PartitionNumber, origin: Origin) => VersionVector | undefined;
 }
 
 /** A stretch of a partition's log that the session needs. */
@@ -66,7 +59,7 @@ export interface SourceRead {
  * the log when there is room to send them, so a slow puller costs no memory.
  *
  * Pure, except that it inspects the partitions: it reads no clock, opens no socket, awaits nothing. The shell
- * performs the reads that `nextRead` asks for, one at a time, and sends what `takeFrames` returns.
+ * performs the reads that `nextRead` asks for, one at a time, and sends the frames of `outbox`.
  *
  * The *source* is the region that sends log entries, and the *puller* the one that asks for them. The
  * *window* limits the bytes that the puller has not yet made durable. A *row* is one region's version vector
@@ -76,33 +69,24 @@ export interface SourceRead {
 export class SourceSession {
   /** The partitions that `nextRead` passes over, because their logs cannot be read at present. */
   readonly postponed = new Set<PartitionNumber>();
+  readonly outbox = new SourceOutbox();
   readonly #options: SourceSessionOptions;
+  readonly #positions: UnsentPositions;
   readonly #control = new FrameSequence();
-  readonly #window = new SendWindow();
   readonly #subscriptions = new Map<PartitionNumber, Subscription>();
   /** The partitions with entries to read, in round-robin order. */
   readonly #dirty = new Set<PartitionNumber>();
   /** Partitions whose next read may exceed the window: the puller cannot release anything without them. */
   readonly #starved = new Set<PartitionNumber>();
-  /** The partitions whose rows have changed since they were last sent. */
-  readonly #staleRows = new Set<PartitionNumber>();
-  readonly #steps = new RelayedSteps();
-  /** The partitions whose commit point has advanced since it was last sent. */
-  readonly #staleCommits = new Set<PartitionNumber>();
   /** The origins whose writes the puller requests from this region. */
   #wants: ReadonlySet<Origin> = new Set();
   #peer: { readonly region: string; readonly origin: Origin } | undefined;
-  #sections: { partition: PartitionNumber; entries: Uint8Array[] }[] = [];
-  #sectionBytes = 0;
-  #outbox: Uint8Array[] = [];
-  #controlFrames = 0;
-  #entryFrames = 0;
   #silentTicks = 0;
   #ticks = 0;
-  #entriesSent = 0;
 
   constructor(options: SourceSessionOptions) {
     this.#options = options;
+    this.#positions = new UnsentPositions(options);
   }
 
   /** The puller; undefined until its `hello` has arrived. */
@@ -110,23 +94,9 @@ export class SourceSession {
     return this.#peer;
   }
 
-  get unreleasedBytes(): number {
-    return this.#window.unreleasedBytes;
-  }
-
-  get entriesSent(): number {
-    return this.#entriesSent;
-  }
-
   /** Nothing to send, and the puller holds everything durably. */
   get isIdle(): boolean {
-    return this.#dirty.size === 0 && this.#sectionBytes === 0 && this.#window.unreleasedBytes === 0;
-  }
-
-  takeFrames(): Uint8Array[] {
-    const frames = this.#outbox;
-    if (frames.length > 0) this.#outbox = [];
-    return frames;
+    return this.#dirty.size === 0 && this.outbox.isIdle;
   }
 
   /**
@@ -155,7 +125,7 @@ export class SourceSession {
         for (const row of message.rows) this.#subscribe(row, this.#peer.origin);
         return message.rows;
       case 'unsubscribe':
-        for (const partition of message.partitions) this.#forget(partition);
+        for (const partition of message.partitions) this.markDropped(partition);
         return [];
       case 'want':
         this.#want(message.origins);
@@ -164,7 +134,7 @@ export class SourceSession {
         if (this.#dirty.has(message.partition)) this.#starved.add(message.partition);
         return [];
       case 'report':
-        this.#window.release(message.releasedBytes, nowMs);
+        this.outbox.window.release(message.releasedBytes, nowMs);
         for (const { partition, vector } of message.rows)
           this.#subscriptions.get(partition)?.report(vector, this.#options.table.get(partition));
         return message.rows;
@@ -173,7 +143,7 @@ export class SourceSession {
         // Send the commit point first: a lease promises that its holder has what is committed.
         this.sendCommitted();
         const { askedAtMs } = message;
-        this.#send({ kind: 'answer', askedAtMs, ...told, entryFrames: this.#entryFrames });
+        this.outbox.send({ kind: 'answer', askedAtMs, ...told, entryFrames: this.outbox.entryFrames });
         return [];
       }
       default:
@@ -189,30 +159,30 @@ export class SourceSession {
     if (!isMember(region, origin)) throw this.#refuse(`${region} (${origin}) is not a member of the account`);
     this.#peer = { region, origin };
     this.#wants = new Set(hello.wants);
-    this.#send({ kind: 'welcome', region: self.region, origin: self.origin });
+    this.outbox.send({ kind: 'welcome', region: self.region, origin: self.origin });
   }
 
   #refuse(reason: string): ProtocolError {
-    this.#send({ kind: 'refuse', reason });
+    this.outbox.send({ kind: 'refuse', reason });
     return new ProtocolError(`refused a puller: ${reason}`);
   }
 
   #subscribe({ partition, vector, known }: SubscribedRow, origin: Origin): void {
     const had = this.#options.knownOf(partition, origin);
     if (!vector.coversAll(had)) {
-      this.#send({ kind: 'known', rows: [{ partition, vector: had }] });
+      this.outbox.send({ kind: 'known', rows: [{ partition, vector: had }] });
       throw new ProtocolError('the pulling region has lost writes that it had confirmed');
     }
     this.#subscriptions.set(partition, new Subscription(vector, known));
     this.markOpened(partition);
   }
 
-  #forget(partition: PartitionNumber): void {
+  /** Ends the subscription to a partition. */
+  markDropped(partition: PartitionNumber): void {
     this.#subscriptions.delete(partition);
     this.#dirty.delete(partition);
     this.#starved.delete(partition);
-    this.#staleRows.delete(partition);
-    this.#staleCommits.delete(partition);
+    this.#positions.forget(partition);
   }
 
   #want(origins: readonly Origin[]): void {
@@ -221,14 +191,14 @@ export class SourceSession {
     if (origins.every((origin) => before.has(origin))) return;
     // Origins that were skipped so far are now requested, so reread from where the puller may lack entries.
     for (const [number, subscription] of this.#subscriptions) this.#restart(number, subscription);
-    this.#window.expand();
+    this.outbox.window.expand();
   }
 
   #restart(number: PartitionNumber, subscription: Subscription): void {
     const partition = this.#options.table.get(number);
     if (partition === undefined) return;
-    this.#staleRows.add(number);
-    this.#staleCommits.add(number);
+    this.#positions.noteRows(number);
+    this.#positions.noteCommit(number);
     if (subscription.rewind(partition) <= partition.tail()) this.#dirty.add(number);
   }
 
@@ -246,47 +216,31 @@ export class SourceSession {
     this.#restart(number, subscription);
   }
 
-  markDropped(number: PartitionNumber): void {
-    this.#forget(number);
-  }
-
   /** Call it when the partition's log has grown. */
   markDurable(number: PartitionNumber): void {
     const subscription = this.#subscriptions.get(number);
     const partition = this.#options.table.get(number);
     if (subscription?.nextLsn === undefined || partition === undefined) return;
-    this.#staleRows.add(number);
+    this.#positions.noteRows(number);
     // In a full mesh the puller gets most entries from other sources, so those are skipped unread.
-    if (this.#dirty.has(number) || this.#lacksWanted(subscription, partition)) this.#dirty.add(number);
+    if (this.#dirty.has(number) || subscription.lacksAny(this.#wants, partition)) this.#dirty.add(number);
     else subscription.nextLsn = partition.tail() + 1;
-  }
-
-  #lacksWanted({ sent }: Subscription, { vector }: ReplicatedPartition): boolean {
-    for (const origin of this.#wants) if (vector.get(origin) > sent.get(origin)) return true;
-    return false;
   }
 
   /** Records that `origin` has advanced in this partition, so that its position is relayed. */
   noteRow(number: PartitionNumber, origin: Origin, step: Step): void {
     if (!this.#wants.has(origin) || !this.#subscriptions.has(number)) return;
-    this.#staleRows.add(number);
-    this.#steps.note(number, origin, step);
+    this.#positions.noteStep(number, origin, step);
   }
 
   /** Records that the partition's commit point has advanced; `sendCommitted` tells the puller. */
   noteCommitted(number: PartitionNumber): void {
-    if (this.#subscriptions.has(number)) this.#staleCommits.add(number);
+    if (this.#subscriptions.has(number)) this.#positions.noteCommit(number);
   }
 
   sendCommitted(): void {
-    if (this.#staleCommits.size === 0) return;
-    const rows: PositionRow[] = [];
-    for (const partition of this.#staleCommits) {
-      const vector = this.#options.committedOf(partition);
-      if (vector !== undefined) rows.push({ partition, vector });
-    }
-    this.#staleCommits.clear();
-    for (const chunk of chunks(rows)) this.#send({ kind: 'committed', rows: chunk });
+    if (!this.#positions.hasCommits) return;
+    for (const rows of chunks(this.#positions.takeCommits())) this.outbox.send({ kind: 'committed', rows });
   }
 
   /** The number of entries that are not read yet, whether or not the puller wants them. */
@@ -309,7 +263,7 @@ export class SourceSession {
 
   /** What to read next; undefined when there is nothing, or no room to send it. */
   nextRead(): SourceRead | undefined {
-    const room = this.#window.room - this.#sectionBytes;
+    const { room } = this.outbox;
     for (const number of room > 0 ? this.#dirty : this.#starved) {
       if (this.postponed.has(number)) continue;
       const partition = this.#options.table.get(number);
@@ -326,7 +280,7 @@ export class SourceSession {
     return undefined;
   }
 
-  /** Takes the entries that were read. Full frames go to the outbox; the rest waits for `flush`. */
+  /** Takes the entries that were read. Full frames are ready at once; the rest waits for the outbox's `flush`. */
   completeRead(read: SourceRead, entries: readonly Uint8Array[], nowMs: number): void {
     const { number } = read.partition;
     const subscription = this.#subscriptions.get(number);
@@ -336,10 +290,10 @@ export class SourceSession {
     const { self, onTold } = this.#options;
     const isStarved = this.#starved.has(number);
     let done = 0;
+    let added = 0;
     let told = 0;
-    let section: Uint8Array[] | undefined;
     for (const bytes of entries) {
-      if (!isStarved && this.#window.room - this.#sectionBytes <= 0) break;
+      if (!isStarved && this.outbox.room <= 0) break;
       done++;
       const dot = peekDot(bytes);
       const isSkipped = !this.#wants.has(dot.origin) || subscription.sent.covers(dot);
@@ -348,25 +302,13 @@ export class SourceSession {
       subscription.sent.advance(dot.origin, dot.n);
       if (dot.origin === self.origin) told = dot.n;
       this.#starved.delete(number);
-      section ??= this.#openSection(number);
-      section.push(bytes);
-      this.#sectionBytes += bytes.length;
-      if (this.#sectionBytes >= this.#window.frameBytes) {
-        this.flush(nowMs);
-        section = undefined;
-      }
+      this.outbox.addEntry(number, bytes, added++ === 0, nowMs);
     }
     if (entries.length === 0) this.#starved.delete(number);
     if (told > 0) onTold(number, told);
     subscription.nextLsn += done;
     // A partition with more entries goes to the end of the queue.
     if (entries.length > 0 && subscription.nextLsn <= read.partition.tail()) this.#dirty.add(number);
-  }
-
-  #openSection(partition: PartitionNumber): Uint8Array[] {
-    const section = { partition, entries: [] };
-    this.#sections.push(section);
-    return section.entries;
   }
 
   /**
@@ -380,18 +322,8 @@ export class SourceSession {
       this.#restart(number, subscription);
       return;
     }
-    this.#forget(number);
-    this.#send({ kind: 'unavailable', partition: number });
-  }
-
-  /** Sends the batched entries as one frame. */
-  flush(nowMs: number): void {
-    if (this.#sections.length === 0) return;
-    for (const { entries } of this.#sections) this.#entriesSent += entries.length;
-    this.#outbox.push(encodeEntries(++this.#entryFrames, this.#sections));
-    this.#window.sendFrame(this.#sectionBytes, nowMs);
-    this.#sections = [];
-    this.#sectionBytes = 0;
+    this.markDropped(number);
+    this.outbox.send({ kind: 'unavailable', partition: number });
   }
 
   /**
@@ -404,29 +336,8 @@ export class SourceSession {
     const ticksMax = this.#peer === undefined ? WELCOME_TICKS : SILENCE_TICKS;
     if (++this.#silentTicks > ticksMax) throw new ProtocolError('the puller timed out');
     this.#control.tick();
-    if (this.#peer === undefined) return;
-    if (this.#ticks % ROWS_TICKS === 0) this.#sendRows(nowMs);
-  }
-
-  #sendRows(nowMs: number): void {
-    const { table, self, rowOf } = this.#options;
-    const rows: RelayedRow[] = [];
-    for (const partition of this.#staleRows) {
-      for (const origin of this.#wants) {
-        const vector = origin === self.origin ? table.get(partition)?.vector : rowOf(partition, origin);
-        if (vector === undefined) continue;
-        const steps = this.#steps.rows(partition, origin, nowMs);
-        rows.push(...steps);
-        if (steps.at(-1)?.vector.coversAll(vector) !== true)
-          rows.push({ partition, origin, vector, ageMs: 0 });
-      }
-    }
-    this.#steps.clear();
-    this.#staleRows.clear();
-    for (const chunk of chunks(rows)) this.#send({ kind: 'rows', rows: chunk });
-  }
-
-  #send(message: Message): void {
-    this.#outbox.push(encodeMessage(++this.#controlFrames, message));
+    if (this.#peer === undefined || this.#ticks % ROWS_TICKS !== 0) return;
+    for (const rows of chunks(this.#positions.takeRows(this.#wants, nowMs)))
+      this.outbox.send({ kind: 'rows', rows });
   }
 }

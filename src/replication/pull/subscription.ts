@@ -1,4 +1,4 @@
-import type { VersionVector } from '../../causality/index.ts';
+import type { Origin, VersionVector } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import type { ReplicatedPartition } from '../../partition/index.ts';
 
@@ -31,6 +31,12 @@ export class Subscription {
     if (this.#candidate !== undefined && !this.sent.coversAll(this.#candidate.vector)) return;
     this.#coveredLsn = this.#candidate?.lsn ?? 0;
     this.#candidate = { lsn: partition.tail(), vector: partition.vector.clone() };
+  }
+
+  /** Whether the partition has writes of these origins that the puller neither has nor was sent. */
+  lacksAny(origins: ReadonlySet<Origin>, { vector }: Source): boolean {
+    for (const origin of origins) if (vector.get(origin) > this.sent.get(origin)) return true;
+    return false;
   }
 
   /** Call it when the partition has opened, because a seed may have replaced its log. */

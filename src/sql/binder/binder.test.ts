@@ -5,7 +5,7 @@ test('a repeated error is recorded once, without scanning all earlier errors', (
   const binder = new Binder();
   let looks = 0;
   for (let i = 0; i < 2_000; i++) {
-    binder.report({
+    binder.faults.report({
       get code() {
         looks++;
         return 'SC2001';
@@ -18,5 +18,5 @@ test('a repeated error is recorded once, without scanning all earlier errors', (
   const errors = Array.from({ length: 1_000 }, (_, start) => {
     return { severity: 'Error', location: { start, end: 1_000 }, code: 'SC2001', message: 'unknown' };
   });
-  expect(() => binder.check()).toThrow(JSON.stringify({ errors }));
+  expect(() => binder.faults.check()).toThrow(JSON.stringify({ errors }));
 });

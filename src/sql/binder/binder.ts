@@ -15,8 +15,10 @@ import {
   type SelectItem,
   type SubqueryNode,
 } from '../syntax/syntax.ts';
-import { type Location, type QueryFault, queryErrors } from '../syntax/syntax-error.ts';
+import type { Location, QueryFault } from '../syntax/syntax-error.ts';
 import { type DocumentPath, pathOf } from './document-path.ts';
+import { FrameLayout, ITEM_SLOT } from './frame-layout.ts';
+import { QueryFaults } from './query-faults.ts';
 import type { TouchedPaths } from './touched-paths.ts';
 
 /** The state that evaluators read. Each execution has one frame, which is refilled for every row. */
@@ -31,8 +33,6 @@ export interface Frame {
 }
 
 export type Evaluator = (frame: Frame) => Value;
-
-export const ITEM_SLOT = 0;
 
 /** The expressions compiled between two yields: a fraction of a millisecond. */
 const EXPRESSIONS_PER_STEP = 128;
@@ -107,6 +107,8 @@ export type SubqueryCompiler = (node: SubqueryNode, binder: Binder) => Steps<Eva
 
 /** Gives aliases, parameters and aggregates their slots while the expressions of one query are compiled. */
 export class Binder {
+  readonly layout = new FrameLayout();
+  readonly faults = new QueryFaults();
   /** Counts compiled expressions, so that a caller that compiles many knows when to yield. */
   readonly steps = new StepCounter(EXPRESSIONS_PER_STEP);
   /** The calls compiled so far, except aggregates. A call that is compiled twice counts twice. */
@@ -127,12 +129,7 @@ export class Binder {
   readonly #prepared = new Map<Expression, Evaluator>();
   /** The cache of `sizeOf`, which is called for every node of a long expression. */
   #sizes: Map<Expression, number> | undefined;
-  /** The errors found so far, keyed by code and location. */
-  readonly #faults = new Map<string, QueryFault>();
-  readonly #parameters = new Map<string, number>();
   #scope = scopeIn(undefined);
-  #slotCount = ITEM_SLOT + 1;
-  #siteCount = 0;
 
   /** `subquerySteps` may be omitted only if the expressions contain no subquery. */
   constructor(subquerySteps?: SubqueryCompiler, isPiecemeal = false) {
@@ -148,61 +145,9 @@ export class Binder {
     this.#prepared.set(expression, evaluator);
   }
 
-  /**
-   * Records an error and lets compilation continue, so that further errors are found. The code compiled for
-   * the faulty node never runs, because `check` rejects the query. A duplicate of an error is dropped.
-   */
-  report(fault: QueryFault): void {
-    const key = `${fault.code} ${fault.location?.start}`;
-    if (!this.#faults.has(key)) this.#faults.set(key, fault);
-  }
-
-  /** Records a fatal error. @throws DatabaseError `BadRequest` with all errors so far. */
-  refuse(fault: QueryFault): never {
-    this.report(fault);
-    throw queryErrors([...this.#faults.values()]);
-  }
-
-  /** Call this before running compiled code. @throws DatabaseError `BadRequest` with all errors. */
-  check(): void {
-    if (this.#faults.size > 0) throw queryErrors([...this.#faults.values()]);
-  }
-
-  /** The names of all parameters seen, in slot order. */
-  get parameterNames(): string[] {
-    return [...this.#parameters.keys()];
-  }
-
-  /** The slot of each parameter, by name. */
-  get parameterSlots(): ReadonlyMap<string, number> {
-    return this.#parameters;
-  }
-
-  /** Slots that a frame needs. */
-  get slotCount(): number {
-    return this.#slotCount;
-  }
-
   /** Aggregates of the query being compiled, without those of its subqueries. */
   get aggregates(): readonly AggregateCall[] {
     return this.#scope.aggregates;
-  }
-
-  /** Allocates the id of a call site whose work may be deferred. `LongWork` keys its journal by it. */
-  newSite(): number {
-    return this.#siteCount++;
-  }
-
-  newSlot(): number {
-    return this.#slotCount++;
-  }
-
-  parameterSlot(name: string): number {
-    const known = this.#parameters.get(name);
-    if (known !== undefined) return known;
-    const slot = this.#parameters.size;
-    this.#parameters.set(name, slot);
-    return slot;
   }
 
   /** Runs `compile` in a new inner scope, and reports whether it used a name from an enclosing one. */
@@ -222,7 +167,7 @@ export class Binder {
     const { aliases } = this.#scope;
     if (aliases.has(name)) {
       const message = `The input set name or alias '${name}' is specified more than once in the FROM clause.`;
-      this.report({ code: 'SC2021', message, location });
+      this.faults.report({ code: 'SC2021', message, location });
     }
     aliases.set(name, slot);
   }
@@ -260,11 +205,11 @@ export class Binder {
     for (; scope !== undefined; scope = scope.outer) {
       const slot = scope.aliases.get(name);
       if (slot === undefined) continue;
-      if (scope.place === 'group') this.report(ungrouped(name, location));
+      if (scope.place === 'group') this.faults.report(ungrouped(name, location));
       this.#markCorrelated(scope);
       return slot;
     }
-    this.report({ code: 'SC2001', message: `Identifier '${name}' could not be resolved.`, location });
+    this.faults.report({ code: 'SC2001', message: `Identifier '${name}' could not be resolved.`, location });
     return ITEM_SLOT;
   }
 
@@ -272,7 +217,7 @@ export class Binder {
   checkGrouped(items: readonly SelectItem[]): void {
     if (this.#scope.place !== 'group') return;
     for (const { expression, location } of items) {
-      if (this.#isUngrouped(expression)) this.report(ungrouped(printExpression(expression), location));
+      if (this.#isUngrouped(expression)) this.faults.report(ungrouped(printExpression(expression), location));
     }
   }
 
@@ -310,7 +255,7 @@ export class Binder {
 
   /** Registers a GROUP BY expression, so that expressions compiled later can refer to it. */
   addGroupKey(expression: Expression, evaluate: Evaluator): GroupKey {
-    const slot = this.newSlot();
+    const slot = this.layout.newSlot();
     this.#scope.keys ??= { slots: new Map(), sizes: new Set() };
     this.#scope.keys.slots.set(printExpression(expression), slot);
     this.#scope.keys.sizes.add(this.sizeOf(expression));
@@ -355,15 +300,15 @@ export class Binder {
     if (aggregate === undefined) return undefined;
     const { place, aggregateSpan } = this.#scope;
     if (place === 'aggregate') {
-      this.refuse({ code: 'SC2101', message: NESTED_AGGREGATE, location: aggregateSpan ?? node.span });
+      this.faults.refuse({ code: 'SC2101', message: NESTED_AGGREGATE, location: aggregateSpan ?? node.span });
     }
     if (place !== 'group') {
       const message = `The aggregate function ${node.name} cannot be used outside the select list.`;
-      this.refuse({ code: 'SC2101', message, location: node.span });
+      this.faults.refuse({ code: 'SC2101', message, location: node.span });
     }
     if (node.operands.length !== 1) {
       const message = `The ${node.name} function requires 1 argument(s).`;
-      this.refuse({ code: 'SC2050', message, location: node.span });
+      this.faults.refuse({ code: 'SC2050', message, location: node.span });
     }
     const [operand] = node.operands;
     // An alias from FROM is never undefined.
@@ -372,7 +317,7 @@ export class Binder {
     const countsRows = aggregate.name === 'COUNT' && isDefined;
     const path = operand && pathOf(operand, { has: (name) => this.isItem(name) });
     assert(operand !== undefined, 'the number of operands was checked');
-    const slot = this.newSlot();
+    const slot = this.layout.newSlot();
     const { aggregates } = this.#scope;
     this.#scope.aggregateSpan = node.span;
     const evaluate = this.#at('aggregate', compileOperand);

@@ -24,7 +24,8 @@ import {
 } from '../syntax/syntax.ts';
 import { unsupported } from '../syntax/syntax-error.ts';
 import { checkValueDepth } from '../syntax/value-depth.ts';
-import { type Binder, type Evaluator, type Frame, type GroupKey, ITEM_SLOT } from './binder.ts';
+import type { Binder, Evaluator, Frame, GroupKey } from './binder.ts';
+import { ITEM_SLOT } from './frame-layout.ts';
 import { type TouchedPaths, withPath } from './touched-paths.ts';
 
 /** The minimum cost of producing a row, in the unit of `EFFORT_AT_ONCE`. */
@@ -65,7 +66,7 @@ export function* blockSteps(
   // `isAggregating` has walked the whole selection, which may be large.
   yield;
   const projection = yield* isGrouped ? binder.inGroup(selection) : selection();
-  const site = binder.newSite();
+  const site = binder.layout.newSite();
   const grouping = isGrouped ? { keys, aggregates: binder.aggregates, site } : undefined;
   const { isDistinct } = query;
   const effort = EFFORT_OF_ROW + effortOfExpressions(binder.steps.total - expressionsBefore);
@@ -77,10 +78,10 @@ function checkSelection({ selection, from, groupBy }: Query, binder: Binder): vo
   const { location } = selection;
   if (from !== undefined && from.length > 1) {
     const message = "'SELECT *' is only valid with a single input set.";
-    binder.report({ code: 'SC2042', message, location });
+    binder.faults.report({ code: 'SC2042', message, location });
   }
   if (groupBy !== undefined) {
-    binder.refuse({ code: 'SC2041', message: "'SELECT *' is not allowed with GROUP BY.", location });
+    binder.faults.refuse({ code: 'SC2041', message: "'SELECT *' is not allowed with GROUP BY.", location });
   }
 }
 
@@ -114,7 +115,7 @@ function* fromSteps(sources: readonly Source[], binder: Binder, readsItem: boole
       declare(alias, ITEM_SLOT, source, binder);
       continue;
     }
-    const slot = binder.newSlot();
+    const slot = binder.layout.newSlot();
     if (index === 0) starSlot = slot;
     const compiled = yield* sourceSteps(source, binder, isOutermost);
     declare(alias, slot, source, binder);
@@ -175,13 +176,13 @@ function* sourceSteps(source: Source, binder: Binder, isOutermost: boolean): Ste
     if (iterates) throw unsupported('IN over a query that groups or is DISTINCT');
     return block;
   }
-  const site = binder.newSite();
+  const site = binder.layout.newSite();
   const reader = rowReader(block);
   const rows = (frame: Frame) => arrayOf(valueOfRows(reader, site, frame, allRows));
   const all = iterates ? (frame: Frame) => elementsOf(rows(frame), frame) : rows;
   // The outermost source reads the item, so it is correlated even though it uses no outer name.
   if (isCorrelated || isOutermost || changingCalls(binder) > changing) return all;
-  const slot = binder.newSlot();
+  const slot = binder.layout.newSlot();
   // Cache the rows of an uncorrelated subquery in the frame, which lasts for one execution.
   return (frame) => {
     frame.slots[slot] ??= [...all(frame)] as Json[];
@@ -304,12 +305,12 @@ export function* subquerySteps(node: SubqueryNode, binder: Binder): Steps<Evalua
   const { result: block, isCorrelated } = yield* binder.nested(() =>
     blockSteps(node.query, binder, { readsItem: false }),
   );
-  const site = binder.newSite();
+  const site = binder.layout.newSite();
   const reader = rowReader(block);
   const collect = COLLECTORS[node.form];
   const evaluate = (frame: Frame) => valueOfRows(reader, site, frame, collect);
   if (isCorrelated || changingCalls(binder) > changing) return evaluate;
-  const slot = binder.newSlot();
+  const slot = binder.layout.newSlot();
   return (frame) => {
     frame.slots[slot] ??= [...oneOrNone(evaluate(frame))] as Json[];
     return elementOf(frame.slots[slot], 0);

@@ -34,11 +34,12 @@ import {
   type Query,
 } from '../syntax/syntax.ts';
 import { type CountClause, countError, queryError, unsupported } from '../syntax/syntax-error.ts';
-import { type AggregateCall, Binder, type Frame, ITEM_SLOT } from './binder.ts';
+import { type AggregateCall, Binder, type Frame } from './binder.ts';
 import { blockSteps, isGathering, isWholeItem, itemAliases, itemQuery, subquerySteps } from './block.ts';
 import { type ColumnPaths, columnPaths } from './column-paths.ts';
 import { CompiledTexts } from './compiled-texts.ts';
 import { pathOf } from './document-path.ts';
+import { ITEM_SLOT } from './frame-layout.ts';
 import { type OrderKey, orderPathOf, orderPaths } from './order-key.ts';
 import { parameterSize } from './parameters.ts';
 import { compileRanking, isScore, type Ranking } from './ranking.ts';
@@ -138,7 +139,7 @@ export function* compileSteps(text: string, parsed: Query): Steps<CompiledQuery>
   refuseUnsupported(tree);
   const binder = new Binder(subquerySteps, text.length > TEXT_AT_ONCE);
   const block = yield* blockSteps(tree, binder, { readsItem: true });
-  binder.check();
+  binder.faults.check();
   const expressionCount = binder.steps.total;
   yield;
   const { reader, readerTree } = readerOf(tree, block);
@@ -147,9 +148,9 @@ export function* compileSteps(text: string, parsed: Query): Steps<CompiledQuery>
   const itemNames = itemAliases(tree);
   const order = compileOrder(text, tree, itemNames, binder);
   const ranking = compileRanking(tree, binder);
-  binder.check();
+  binder.faults.check();
   for (const count of [tree.top, tree.offset, tree.limit]) {
-    if (count?.kind === 'parameter') binder.parameterSlot(count.name);
+    if (count?.kind === 'parameter') binder.layout.parameterSlot(count.name);
   }
   const { aggregates = [], keys = [] } = block.grouping ?? {};
   yield;
@@ -167,9 +168,9 @@ export function* compileSteps(text: string, parsed: Query): Steps<CompiledQuery>
     placeText: placeTextOf(text, tree),
     isPartOfOrder: isPartOfOrder(tree),
     tree,
-    parameterNames: binder.parameterNames,
-    parameterSlots: binder.parameterSlots,
-    slotCount: binder.slotCount,
+    parameterNames: binder.layout.parameterNames,
+    parameterSlots: binder.layout.parameterSlots,
+    slotCount: binder.layout.slotCount,
     readsItems,
     block,
     expressionCount,
@@ -247,7 +248,7 @@ function compileOrder(
   // Each score becomes a query of its own, which the client sends: see hybrid-plan.ts.
   if (isRanked) {
     const note = (node: Expression | Collection) => {
-      if (node.kind === 'parameter') binder.parameterSlot(node.name);
+      if (node.kind === 'parameter') binder.layout.parameterSlot(node.name);
       if (node.kind === 'call' && node.isUserDefined) binder.calls.userDefined++;
       // Compile it now, so that errors get their locations in this text and not in the rewritten query.
       if (node.kind === 'call' && isScore(node)) finish(expressionSteps(node, binder));

@@ -88,7 +88,7 @@ class KeyFinder {
   constructor(compiled: CompiledQuery, frame: Frame, definition: PartitionKeyDefinition) {
     this.#aliases = itemAliases(itemQuery(compiled.tree));
     this.#binder = new Binder();
-    for (const name of compiled.parameterNames) this.#binder.parameterSlot(name);
+    for (const name of compiled.parameterNames) this.#binder.layout.parameterSlot(name);
     this.#frame = frame;
     this.#components = new Map(
       definition.paths.map((path, index) => [JSON.stringify(splitPath(path)), index]),

@@ -22,7 +22,7 @@ export interface Block {
   /** Undefined if the query neither groups nor aggregates. */
   readonly grouping: Grouping | undefined;
   readonly isDistinct: boolean;
-  /** The call site for comparing and serializing rows: see `Binder.newSite`. */
+  /** The call site for comparing and serializing rows: see `FrameLayout.newSite`. */
   readonly site: number;
   readonly projection: Projection;
   /** The cost of producing one row, in the unit of `EFFORT_AT_ONCE`. */

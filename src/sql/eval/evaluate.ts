@@ -27,9 +27,10 @@ import {
   memberOf,
   type Value,
 } from '../../scan/index.ts';
-import { type Binder, type Evaluator, type Frame, ITEM_SLOT } from '../binder/binder.ts';
+import type { Binder, Evaluator, Frame } from '../binder/binder.ts';
 import { faultOfCall } from '../binder/call-faults.ts';
 import { pathOf } from '../binder/document-path.ts';
+import { ITEM_SLOT } from '../binder/frame-layout.ts';
 import { isLiteral } from '../binder/literal.ts';
 import { withPath } from '../binder/touched-paths.ts';
 import { lastPrepared } from '../functions/built-in-function.ts';
@@ -188,7 +189,7 @@ function compileNode(expression: Exclude<Expression, ConstantNode>, binder: Bind
   if (key !== undefined && !isLiteral(expression)) return (frame) => frame.slots[key];
   switch (expression.kind) {
     case 'parameter': {
-      const slot = binder.parameterSlot(expression.name);
+      const slot = binder.layout.parameterSlot(expression.name);
       return (frame) => frame.parameters[slot];
     }
     case 'name': {
@@ -208,7 +209,7 @@ function compileNode(expression: Exclude<Expression, ConstantNode>, binder: Bind
     case 'element':
       if (!isPlainIndex(expression.index)) {
         const message = "The specified query includes 'member indexer' which is currently not supported.";
-        binder.report({ code: 'SC2990', message, location: expression.span });
+        binder.faults.report({ code: 'SC2990', message, location: expression.span });
       }
       return compileElement(
         compileExpression(expression.object, binder),
@@ -358,7 +359,7 @@ function compileIn(node: InNode, binder: Binder): Evaluator {
     };
   }
   const items = node.items.map((item) => compileExpression(item, binder));
-  const site = binder.newSite();
+  const site = binder.layout.newSite();
   return (frame) => {
     const value = operand(frame);
     if (value === undefined) return undefined;
@@ -374,7 +375,7 @@ function compileLikeNode(node: LikeNode, binder: Binder): Evaluator {
   const operand = compileExpression(node.operand, binder);
   const pattern = compileExpression(node.pattern, binder);
   const prepare = lastPrepared((text: string) => compileLike(text, node.escape));
-  const site = binder.newSite();
+  const site = binder.layout.newSite();
   return (frame) => {
     const text = operand(frame);
     const patternText = pattern(frame);
@@ -401,7 +402,7 @@ function compileCall(node: CallNode, binder: Binder): Evaluator {
     binder.calls.userDefined++;
     const { name } = node;
     const operands = node.operands.map((operand) => compileExpression(operand, binder));
-    return userCallOf(name, operands, binder.newSite());
+    return userCallOf(name, operands, binder.layout.newSite());
   }
   const found = findFunction(node.name);
   const operands = node.operands.map((operand) => compileExpression(operand, binder));
@@ -411,13 +412,13 @@ function compileCall(node: CallNode, binder: Binder): Evaluator {
     // Expensive options are checked at run time instead, like those in parameters.
     return options === LATER ? undefined : options;
   });
-  if (fault !== undefined) binder.report(fault);
+  if (fault !== undefined) binder.faults.report(fault);
   if (found === undefined || fault !== undefined) return () => undefined;
   if (found.name === 'TOSTRING' && first?.kind === 'name' && isInfinite(first, binder))
     return () => first.name;
   binder.calls[found.volatility]++;
   const paths = node.operands.map((operand) => pathOf(operand, { has: (name) => binder.isItem(name) }));
-  const evaluator = callOf(found, operands, { paths }, binder.newSite());
+  const evaluator = callOf(found, operands, { paths }, binder.layout.newSite());
   // A call that is constant per execution is cached; one of literals alone is folded by the caller.
   return isLiteral(node, 'execution') && !isLiteral(node) ? onceInExecution(evaluator, binder) : evaluator;
 }

@@ -23,7 +23,7 @@ import { EFFORT_AT_ONCE } from './long-work.ts';
 
 /** Caches the value of a row-independent evaluator in the frame, which lasts for one execution. */
 export function onceInExecution(evaluator: Evaluator, binder: Binder): Evaluator {
-  const slot = binder.newSlot();
+  const slot = binder.layout.newSlot();
   return (frame) => {
     const known = frame.slots[slot];
     if (Array.isArray(known)) return known[0];

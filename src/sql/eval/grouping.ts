@@ -12,7 +12,7 @@ import { EFFORT_AT_ONCE } from './long-work.ts';
 export interface Grouping {
   readonly keys: readonly GroupKey[];
   readonly aggregates: readonly AggregateCall[];
-  /** The call site for comparing and measuring values: see `Binder.newSite`. */
+  /** The call site for comparing and measuring values: see `FrameLayout.newSite`. */
   readonly site: number;
 }
 

@@ -116,7 +116,7 @@ export function compileBetween(operand: Evaluator, low: Evaluator, high: Evaluat
 }
 
 function compileJoin(left: Evaluator, right: Evaluator, binder: Binder): Evaluator {
-  const site = binder.newSite();
+  const site = binder.layout.newSite();
   return (frame) => {
     const x = left(frame);
     const y = right(frame);
@@ -144,7 +144,7 @@ function noteComparison(a: Value, b: Value, { work }: Frame): void {
 }
 
 function compileEquals(left: Evaluator, right: Evaluator, binder: Binder): Evaluator {
-  const site = binder.newSite();
+  const site = binder.layout.newSite();
   return (frame) => {
     const a = left(frame);
     const b = right(frame);

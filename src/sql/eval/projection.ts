@@ -1,7 +1,8 @@
 import { childOf, isJsonObject, type Json, mapChildren, type Steps } from '../../base/index.ts';
 import { emptyObject } from '../../scan/index.ts';
-import { type Binder, type Evaluator, type Frame, ITEM_SLOT } from '../binder/binder.ts';
+import type { Binder, Evaluator, Frame } from '../binder/binder.ts';
 import { pathOf } from '../binder/document-path.ts';
+import { ITEM_SLOT } from '../binder/frame-layout.ts';
 import type { Expression, SelectItem, Selection } from '../syntax/syntax.ts';
 import { queryError } from '../syntax/syntax-error.ts';
 import { expressionSteps } from './evaluate.ts';
@@ -36,7 +37,7 @@ export function* projectionSteps(
   const isWholeItem =
     selection.kind === 'star' ? starSlot === ITEM_SLOT : isItem(selection.expression, itemNames);
   if (isWholeItem) binder.selectItem(touched);
-  const site = binder.newSite();
+  const site = binder.layout.newSite();
   if (!isWholeItem) return { isWholeItem, value, project: writerOf(value, site) };
   return {
     isWholeItem,
@@ -90,7 +91,7 @@ function* listSteps(
   binder.checkGrouped(items);
   const names = outputNames(items);
   const members: OutputMember[] = [];
-  const site = binder.newSite();
+  const site = binder.layout.newSite();
   for (const [index, { expression }] of items.entries()) {
     const { touched } = binder;
     const evaluate = yield* expressionSteps(expression, binder);

@@ -14,7 +14,7 @@ export function valueText(value: Value): string | undefined {
   return finish(jsonSteps(value));
 }
 
-/** Like `valueText`, but defers the work for a large value. `site`: see `Binder.newSite`. */
+/** Like `valueText`, but defers the work for a large value. `site`: see `FrameLayout.newSite`. */
 export function rowText(value: undefined, site: number, frame: Frame): undefined;
 export function rowText(value: Json, site: number, frame: Frame): string;
 export function rowText(value: Value, site: number, frame: Frame): string | undefined;

@@ -27,8 +27,8 @@ import {
   intersection,
   type Value,
 } from '../../scan/index.ts';
-import { ITEM_SLOT } from '../binder/binder.ts';
 import type { DocumentPath } from '../binder/document-path.ts';
+import { ITEM_SLOT } from '../binder/frame-layout.ts';
 import type { Block } from '../eval/compiled-block.ts';
 import { DistinctRows, type GatheredRows, Groups } from '../eval/grouping.ts';
 import { LATER } from '../eval/long-work.ts';

@@ -13,8 +13,9 @@
 import { finishInTurns, type JsonObject, type Steps } from '../../base/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import { type ItemNumber, PostingMeter, type QuerySource, type SourceItem } from '../../scan/index.ts';
-import { type Frame, ITEM_SLOT } from '../binder/binder.ts';
+import type { Frame } from '../binder/binder.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
+import { ITEM_SLOT } from '../binder/frame-layout.ts';
 import { DistinctRows } from '../eval/grouping.ts';
 import { LATER } from '../eval/long-work.ts';
 import { Carried, type CarryOver } from './carry-over.ts';

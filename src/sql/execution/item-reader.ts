@@ -14,8 +14,9 @@ import {
   type Steps,
 } from '../../base/index.ts';
 import type { SourceItem } from '../../scan/index.ts';
-import { type Frame, ITEM_SLOT } from '../binder/binder.ts';
+import type { Frame } from '../binder/binder.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
+import { ITEM_SLOT } from '../binder/frame-layout.ts';
 import type { TouchedPaths } from '../binder/touched-paths.ts';
 import type { Predicate } from '../eval/evaluate.ts';
 import { parseSteps, textSteps } from '../eval/long-json.ts';

@@ -2,10 +2,11 @@
 
 import { finish, type JsonObject, type Steps, WeightedCache } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
-import { Binder, type Frame, ITEM_SLOT } from '../binder/binder.ts';
+import { Binder, type Frame } from '../binder/binder.ts';
 import { itemAliases, subquerySteps } from '../binder/block.ts';
 import { type CompiledQuery, compileQuery, frameFor, windowOf } from '../binder/compiled-query.ts';
 import type { ComputedProperties } from '../binder/computed-properties.ts';
+import { ITEM_SLOT } from '../binder/frame-layout.ts';
 import { compareKeys } from '../binder/order-key.ts';
 import type { QueryEnvironment } from '../eval/environment.ts';
 import { compilePredicate, type Predicate } from '../eval/evaluate.ts';
@@ -153,6 +154,6 @@ function compileCondition(text: string, computed: ComputedProperties | undefined
   if (!isItem || joined !== undefined) throw unsupported('FROM with anything but the item');
   for (const name of itemAliases({ from })) binder.declare(name, ITEM_SLOT, { start: 0, end: 0 });
   const holds = where === undefined ? () => true : compilePredicate(where, binder);
-  binder.check();
-  return { holds, slotCount: binder.slotCount, length: text.length + insertedLength };
+  binder.faults.check();
+  return { holds, slotCount: binder.layout.slotCount, length: text.length + insertedLength };
 }

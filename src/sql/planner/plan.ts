@@ -57,9 +57,10 @@ import {
   type Value,
   type ValueRange,
 } from '../../scan/index.ts';
-import { type Evaluator, type Frame, ITEM_SLOT } from '../binder/binder.ts';
+import type { Evaluator, Frame } from '../binder/binder.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
 import { itemWith } from '../binder/document-path.ts';
+import { ITEM_SLOT } from '../binder/frame-layout.ts';
 import { type OrderKey, type OrderPath, orderPaths } from '../binder/order-key.ts';
 import { LATER, LongWork } from '../eval/long-work.ts';
 import { compositePart } from './composite-access.ts';

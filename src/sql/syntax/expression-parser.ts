@@ -2,56 +2,11 @@
 
 import { assert, finish, type Steps } from '../../base/index.ts';
 import type { NameParameters } from './name-parameters.ts';
-import {
-  type BinaryOperator,
-  type Expression,
-  type LogicalNode,
-  numberLiteral,
-  type Query,
-  type SubqueryNode,
-} from './syntax.ts';
+import { infixStrength, isBinaryOperator, STRENGTH } from './precedence.ts';
+import { type Expression, type LogicalNode, numberLiteral, type Query, type SubqueryNode } from './syntax.ts';
 import { queryError } from './syntax-error.ts';
 import type { TokenStream } from './token-stream.ts';
 import { acceptValue, type ValueRun } from './value-runs.ts';
-
-/**
- * Precedence levels for top-down operator precedence parsing (Pratt 1973); a higher one binds tighter. They
- * follow the dialect's reference grammar, where NOT is an ordinary unary operator: `NOT a = b` is `(NOT a) =
- * b`.
- */
-export const STRENGTH = {
-  conditional: 1,
-  coalesce: 2,
-  or: 3,
-  and: 4,
-  /** IN, BETWEEN, LIKE: their operands may be binary expressions, but they cannot be an operand of one. */
-  membership: 5,
-  unary: 15,
-  postfix: 16,
-} as const;
-
-export const BINARY_STRENGTH: Readonly<Record<BinaryOperator, number>> = {
-  '??': STRENGTH.coalesce,
-  '||': 6,
-  '|': 7,
-  '^': 8,
-  '&': 9,
-  '=': 10,
-  '!=': 10,
-  '<': 11,
-  '>': 11,
-  '<=': 11,
-  '>=': 11,
-  // Shifts are documented but missing from the grammar, so they bind as in other languages.
-  '<<': 12,
-  '>>': 12,
-  '>>>': 12,
-  '+': 13,
-  '-': 13,
-  '*': 14,
-  '/': 14,
-  '%': 14,
-};
 
 /** The lowest precedence of an operator inside a term of AND or OR. */
 const TERM_STRENGTH = { AND: STRENGTH.and + 1, OR: STRENGTH.or + 1 } as const;
@@ -73,10 +28,6 @@ const IN_VALUES_MAX = 16_000;
 const ARGUMENTS_MAX = 16_000;
 
 const SUBQUERY_WORDS = ['ARRAY', 'ALL', 'FIRST', 'LAST'] as const;
-
-function isBinaryOperator(text: string): text is BinaryOperator {
-  return Object.hasOwn(BINARY_STRENGTH, text);
-}
 
 /** A sequence of operators and operands, as far as it has been parsed. */
 interface Chain {
@@ -166,7 +117,7 @@ export class ExpressionParser {
    * it stops once the terms have `partsMax` nodes.
    */
   #extend(chain: Chain, strengthMin: number, partsMax = Number.POSITIVE_INFINITY): boolean {
-    const strength = this.#infixStrength();
+    const strength = infixStrength(this.#tokens);
     if (strength < strengthMin || strength > chain.strengthMax || strength === 0) return false;
     this.#count();
     const leftHeight = this.#height;
@@ -225,35 +176,6 @@ export class ExpressionParser {
 
   #tooDeep(): Error {
     return queryError('SC1001', 'Syntax error, the expression is nested too deeply.', this.#tokens.peek());
-  }
-
-  /** 0 when the next token is no infix operator. */
-  #infixStrength(): number {
-    const token = this.#tokens.peek();
-    if (token.kind === 'symbol') {
-      if (isBinaryOperator(token.text)) return BINARY_STRENGTH[token.text];
-      return token.text === '?' ? STRENGTH.conditional : 0;
-    }
-    if (token.kind !== 'keyword') return 0;
-    switch (token.text) {
-      case 'OR':
-        return STRENGTH.or;
-      case 'AND':
-        return STRENGTH.and;
-      case 'IN':
-      case 'BETWEEN':
-      case 'LIKE':
-        return STRENGTH.membership;
-      case 'NOT':
-        return this.#isNegatedMembership() ? STRENGTH.membership : 0;
-      default:
-        return 0;
-    }
-  }
-
-  #isNegatedMembership(): boolean {
-    const { text, kind } = this.#tokens.peek(1);
-    return kind === 'keyword' && (text === 'IN' || text === 'BETWEEN' || text === 'LIKE');
   }
 
   #parseInfix(left: Expression, strength: number, partsMax: number): Expression {

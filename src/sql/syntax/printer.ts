@@ -1,5 +1,5 @@
 import { unreachable } from '../../base/index.ts';
-import { BINARY_STRENGTH, STRENGTH } from './expression-parser.ts';
+import { BINARY_STRENGTH, STRENGTH } from './precedence.ts';
 import { isReservedWord } from './reserved-words.ts';
 import type { ConstantNode, CountNode, Expression, OrderItem, Query, Selection, Source } from './syntax.ts';
 

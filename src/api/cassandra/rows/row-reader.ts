@@ -9,16 +9,9 @@
  * Rows go to a visitor, without expired cells and without what range tombstones have deleted.
  */
 
-import { assert, type FieldExtractor } from '../../../base/index.ts';
+import { assert } from '../../../base/index.ts';
 import type { RequestContext, ScanRequest, ScanResult } from '../../../engine/index.ts';
-import {
-  type CellTime,
-  type Filter,
-  hasDeadCells,
-  metadataOf,
-  NEVER_DELETED,
-  rangeDeletionOf,
-} from '../../../resource/index.ts';
+import { type Filter, rangeDeletionOf } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
@@ -27,13 +20,12 @@ import { readContextOf } from './consistency.ts';
 import { afterPrefix, type ItemKey, type Slice, STATIC_ID } from './keys.ts';
 import type { Access, ReadOptions, RowAddress, Verdict } from './read-options.ts';
 import { checkPosition, type Placed, positionAfter, positionOf, type RingRange, wholeRing } from './ring.ts';
-import { columnExtractor, type LoadedItem, liveItem, parsedRow, parseItem } from './row.ts';
+import { type LoadedItem, liveItem, parsedRow, parseItem } from './row.ts';
+import { RowDecoder } from './row-decoder.ts';
 import { readSlices, SNAPSHOT_ROWS_MAX } from './slice-reader.ts';
 import { systemItems } from './system-rows.ts';
 import { BATCH_MAX, firstPartitions, lookUp, scanPage, scanTable } from './table-scan.ts';
 import { byToken, isOfSameSnapshot, SORTED_ROWS_MAX, splitPage } from './token-index.ts';
-
-type Load = (body: Buffer, sibling?: Placed) => LoadedItem;
 
 interface OpenPartition {
   readonly key: string;
@@ -81,10 +73,7 @@ class RowReader {
   /** The fewest rows to read of a partition's slices. */
   readonly #sliceRowsMin: number;
   #isTorn = false;
-  /** Decodes the columns of the `Screen`. */
-  #fields: FieldExtractor | undefined;
-  /** Set if the table's tokens are derived, and this read needs them. */
-  readonly #addToken: Table['addToken'];
+  readonly #decoder: RowDecoder;
 
   constructor(table: Table, request: Request, access: Access, options: ReadOptions, sliceRowsMin: number) {
     this.#sliceRowsMin = sliceRowsMin;
@@ -98,7 +87,7 @@ class RowReader {
       partitions === undefined
         ? !options.isUnordered || options.after !== undefined
         : ring.min !== '' || ring.max !== wholeRing(table).max;
-    this.#addToken = isPlaced ? table.addToken : undefined;
+    this.#decoder = new RowDecoder(table, request, options, isPlaced);
   }
 
   get #isStopped(): boolean {
@@ -202,53 +191,16 @@ class RowReader {
     const partition = this.#partition as OpenPartition;
     const { statics } = partition;
     const { visit, screen } = this.#options;
-    let live = this.#live(loaded, rangeDeletionOf(partition.staticItem, loaded.item.id));
+    let live = this.#decoder.live(loaded, rangeDeletionOf(partition.staticItem, loaded.item.id));
     if (live === undefined) return true;
     partition.hasRows = true;
     if (partition.position !== undefined && partition.position !== loaded.item._token) return true;
     if (live.kind === 'partial' && screen?.matches !== undefined) {
       if (!screen.matches({ kind: 'partial', item: live.item, statics })) return true;
-      live = this.#decode(live.body, live.item);
+      live = this.#decoder.decode(live.body, live.item);
     }
     this.#verdict = visit(statics === undefined ? live : { statics, ...live });
     return this.#verdict === 'next row';
-  }
-
-  /** The item with only its live cells; undefined if it has none. */
-  #live(loaded: LoadedItem, deletedAt: CellTime): LoadedItem | undefined {
-    const { nowSeconds } = this.#request;
-    if (loaded.kind === 'skimmed' && deletedAt === NEVER_DELETED) return loaded;
-    if (loaded.kind === 'partial' && !hasDeadCells(this.#table.stored, loaded.item, nowSeconds, deletedAt))
-      return metadataOf(loaded.item).empty ? undefined : loaded;
-    const whole = loaded.kind === 'parsed' ? loaded.item : parseItem(loaded.body);
-    const item = liveItem(this.#table, whole, nowSeconds, deletedAt);
-    return item && { kind: 'parsed', item };
-  }
-
-  #placed(body: Buffer): Buffer {
-    return this.#addToken === undefined ? body : this.#addToken(body);
-  }
-
-  /** Decodes all that the visitor needs. `sibling` is an item of the same partition. */
-  #decode(stored: Buffer, sibling?: Placed): LoadedItem {
-    const body = this.#placed(stored);
-    const skimmed = this.#options.transcoder?.skim(body, this.#request.nowSeconds, sibling);
-    return skimmed ?? { kind: 'parsed', item: parseItem(body) };
-  }
-
-  /** Returns a function that decodes these bodies, if possible only the columns of the `Screen`. */
-  #loaderOf(bodies: readonly Buffer[]): Load {
-    if (this.#request.session.isClosed) refuse('The connection has closed');
-    const { screen } = this.#options;
-    if (screen === undefined) return (body, sibling) => this.#decode(body, sibling);
-    this.#fields ??= columnExtractor(this.#table, screen.columns);
-    const fields = this.#fields;
-    if (this.#addToken === undefined) fields.expect(bodies);
-    return (stored) => {
-      const body = this.#placed(stored);
-      const item = fields.read(body) as ItemKey;
-      return item.id === STATIC_ID ? this.#decode(body) : { kind: 'partial', item, body };
-    };
   }
 
   /** Calls `take` with each item of a scan, until it returns false. See `scanTable` for the result. */
@@ -259,7 +211,7 @@ class RowReader {
     const itemCountMax = Math.min(BATCH_MAX, this.#options.expected());
     const scan = { path: this.#table.path, itemCountMax, ...scope, ...this.#context };
     return scanTable(this.#request, scan, (bodies) => {
-      const load = this.#loaderOf(bodies);
+      const load = this.#decoder.loaderOf(bodies);
       return bodies.every((body) => {
         const loaded = load(body);
         return take(loaded, body.length) && this.#spend(loaded.item);
@@ -294,9 +246,9 @@ class RowReader {
       slices,
       isReversed,
       count: Math.max(this.#sliceRowsMin, expected()),
-      open: (body) => this.#openPartition(key, body && parseItem(this.#placed(body)), position),
+      open: (body) => this.#openPartition(key, body && parseItem(this.#decoder.placed(body)), position),
       take: (bodies) => {
-        const load = this.#loaderOf(bodies);
+        const load = this.#decoder.loaderOf(bodies);
         return bodies.every((body) => {
           const loaded = load(body, sibling);
           if (!hasSpelledKeys) sibling = loaded.item;
@@ -316,7 +268,7 @@ class RowReader {
     if (this.#options.isReversed) keys.reverse();
     if (this.#table.clustering.length > 0) keys.unshift({ partitionKey, id: STATIC_ID });
     const bodies = await lookUp(this.#request, this.#table, this.#context, keys);
-    const items = bodies.map((body) => this.#decode(body));
+    const items = bodies.map((body) => this.#decoder.decode(body));
     this.#openPartition(key, items[0]?.item.id === STATIC_ID ? items[0].item : undefined, position);
     for (const item of items) this.#offer(item);
   }
@@ -370,7 +322,7 @@ class RowReader {
   async #list(range: RingRange, itemCountMax: number): Promise<Placed[] | undefined> {
     const scan = { ...byToken(this.#table, range), isDistinct: true, itemCountMax, ...this.#context };
     const { rows, isOrdered } = await scanPage(this.#request, scan);
-    const load = this.#loaderOf(rows);
+    const load = this.#decoder.loaderOf(rows);
     return isOrdered ? rows.map((body) => load(body).item) : undefined;
   }
 
@@ -382,7 +334,7 @@ class RowReader {
     const scan = { ...byToken(this.#table, range), itemCountMax, ...this.#context };
     let unread: Placed | undefined;
     const isIndexed = await scanTable(this.#request, scan, async (bodies, isLast) => {
-      const { partitions, rest } = splitPage(bodies, this.#loaderOf(bodies), isLast);
+      const { partitions, rest } = splitPage(bodies, this.#decoder.loaderOf(bodies), isLast);
       const statics = await this.#staticItemsOf(partitions.map(([{ item }]) => item._pk));
       for (const items of partitions) {
         if (this.#isStopped) return false;
@@ -441,7 +393,7 @@ class RowReader {
     if (this.#table.clustering.length === 0 || partitions.length === 0) return new Map();
     const keys = partitions.map((key) => ({ partitionKey: [key], id: STATIC_ID }));
     const bodies = await lookUp(this.#request, this.#table, this.#context, keys);
-    const items = bodies.map((body) => parseItem(this.#placed(body)));
+    const items = bodies.map((body) => parseItem(this.#decoder.placed(body)));
     return new Map(items.map((item) => [item._pk, item]));
   }
 

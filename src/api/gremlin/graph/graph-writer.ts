@@ -153,7 +153,7 @@ export class GraphWriter {
     graph.charge += result.charge;
     const text = String(result.body);
     const stored = parseWithLongs(text) as JsonObject;
-    const element = graph.remember(
+    const element = graph.known.remember(
       ends ? new Edge(stored, partitionKey, ...ends) : new Vertex(stored, partitionKey),
       text.length,
     );
@@ -203,7 +203,7 @@ export class GraphWriter {
       if (found.isStale) throw changedAfterRead(element);
       if (found.isGone) gone.add(element);
       if (change === KEEP && hasBirths && hasLocalMarks(element, head)) marked.add(element);
-      if (change === DELETE) this.#graph.forget(element.key);
+      if (change === DELETE) this.#graph.known.forget(element.key);
     };
     return this.#locks.hold({ purpose: 'write', path, keys: vertices.map(({ key }) => key) }, async () => {
       await this.each(
@@ -222,7 +222,7 @@ export class GraphWriter {
       await this.each(unmarked, (vertex) => this.#writeTombstone(vertex));
       await this.each(present, ifUnchanged(DELETE));
       for (const element of given) element.exists = false;
-      for (const { key } of gone) this.#graph.forget(key);
+      for (const { key } of gone) this.#graph.known.forget(key);
       return [...gone];
     });
   }
@@ -261,7 +261,7 @@ export class GraphWriter {
 
   async #delete(key: ItemKey): Promise<void> {
     await this.#modify(key, () => DELETE);
-    this.#graph.forget(elementKey(key.partitionKey, key.id));
+    this.#graph.known.forget(elementKey(key.partitionKey, key.id));
   }
 
   #readsHold(element: Element, current: JsonObject): boolean {

@@ -17,23 +17,22 @@ import { type Filter, type PartitionKey, samePartitionKey } from '../../../resou
 import { type RequestSteps, scanPages } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { Predicate } from '../language/predicate.ts';
-import { Edge, type Element, elementKey, Vertex } from '../language/values.ts';
+import { Edge, type Element, Vertex } from '../language/values.ts';
 import type { Budget } from '../traversal/budget.ts';
 import { GROWTH } from '../traversal/demand.ts';
 import { CacheAccess } from './cache-access.ts';
 import { type Condition, filtersOf, isLoose, pinnedPartitions, pinnedValues } from './conditions.ts';
+import { EarlyLookups } from './early-lookups.ts';
+import { type EdgeSource, edgesOfRows, READ_ITEMS } from './edge-ends.ts';
 import type { HopCache } from './hop-cache.ts';
-import { type ItemKey, isReborn, Layout } from './layout.ts';
+import { KnownElements } from './known-elements.ts';
+import { type ItemKey, Layout } from './layout.ts';
 import { fieldExtractor, partialElement } from './partial-elements.ts';
 import { ReadSet } from './read-set.ts';
 import type { ScanScheduler } from './scan-scheduler.ts';
 
 const PAGE_ITEMS = 1_000;
-/** Even items of the maximum size stay below the engine's limit for one `readMany`. */
-const READ_ITEMS = 120;
-const EXPECTED_IDS_MAX = 4;
 const FILTERS_KEPT = 8;
-const CACHE_BYTES = 4 * 2 ** 20;
 const IS_EDGE: Filter = { kind: 'equals', path: ['_isEdge'], value: true };
 const IS_VERTEX: Filter = { kind: 'missing', path: ['_isEdge'] };
 
@@ -53,6 +52,7 @@ export class Graph {
   /** Shared by the whole request, which has one `Graph` for each of its statements. */
   readonly steps: RequestSteps;
   readonly path: ContainerPath;
+  readonly known: KnownElements;
   /** The conditions of a `PartitionStrategy`, which every visible element meets. */
   readonly scope: Condition[] = [];
   /** What the traversal has read, to detect write conflicts. Empty unless `trackReads` was called. */
@@ -62,17 +62,12 @@ export class Graph {
   /** For the log of slow operations: the number of items loaded, and the filters of the first scans. */
   examined = 0;
   readonly filters: Filter[] = [];
-  /** Keeps one object per element for the whole request, so that a traversal sees its own updates. */
-  keepsIdentity = false;
   /** The cache of neighbours that requests share. Undefined unless `useCache` has switched it on. */
   hops: CacheAccess | undefined;
   onRead: ((operation: StoreOperation) => void) | undefined;
   readonly #budget: Budget;
   readonly #scans: ScanScheduler;
-  readonly #cache = new Map<string, Element>();
-  #cacheBytes = 0;
-  readonly #expectedIds: string[] = [];
-  readonly #early = new Map<string, ReturnType<ScanScheduler['findById']>>();
+  readonly #early: EarlyLookups;
 
   constructor(
     engine: Engine,
@@ -87,6 +82,8 @@ export class Graph {
     this.items = engine.items;
     this.path = path;
     this.#budget = budget;
+    this.known = new KnownElements(budget);
+    this.#early = new EarlyLookups(scans, path);
   }
 
   /**
@@ -100,7 +97,7 @@ export class Graph {
       const result = await this.steps.read(() => this.items.readMany(request));
       this.charge += result.charge;
       // Forget the elements read so far: they may be of an earlier version, and must not enter the cache.
-      if (!isRepeated) this.#clearElements();
+      if (!isRepeated) this.known.clear();
       return result;
     });
   }
@@ -143,7 +140,7 @@ export class Graph {
    */
   expectId(id: string): void {
     // Not with the hop cache: the scan could run before the version is read under which its result is cached.
-    if (this.hops === undefined && this.#expectedIds.length < EXPECTED_IDS_MAX) this.#expectedIds.push(id);
+    if (this.hops === undefined) this.#early.expect(id);
   }
 
   /**
@@ -152,16 +149,7 @@ export class Graph {
    */
   async findById(isEdge: boolean, id: string, mayBeEarly = false): Promise<Element[] | undefined> {
     const startMs = this.#budget.elapsedMs;
-    for (const expected of mayBeEarly ? this.#expectedIds.splice(0) : []) {
-      if (expected === id || this.#early.has(expected)) continue;
-      // If the shared scan fails, the lookup that began it reports the error.
-      this.#early.set(
-        expected,
-        this.#scans.findById(this.path, expected).catch(() => undefined),
-      );
-    }
-    const early = mayBeEarly ? this.#early.get(id) : undefined;
-    this.#early.delete(id);
+    const early = this.#early.take(id, mayBeEarly);
     const found = await (early ?? this.steps.read(() => this.#scans.findById(this.path, id)));
     if (found === undefined) return undefined;
     await this.#account(found, startMs, true);
@@ -203,7 +191,7 @@ export class Graph {
    */
   #screened(isEdge: boolean, rows: readonly Buffer[], own: readonly Condition[]): readonly Buffer[] {
     // The read set needs every tested element. And the request's own writes may have made an element match.
-    if (this.#tracksReads || this.keepsIdentity) return rows;
+    if (this.#tracksReads || this.known.keepsIdentity) return rows;
     const conditions = [...this.scope, ...own];
     if (!conditions.some((condition) => isLoose(condition, isEdge))) return rows;
     const fields = fieldExtractor(conditions.map(({ name }) => name));
@@ -235,7 +223,7 @@ export class Graph {
     for await (const page of this.#scan(terms, partitionKey, PAGE_ITEMS, { columns })) {
       extractor.expect(page.rows);
       if (page.table !== undefined) yield* mapScanPage(page, convert, parseWithLongs);
-      else if (this.keepsIdentity)
+      else if (this.known.keepsIdentity)
         yield (await this.#elements(false, page.rows)).filter((vertex) => this.meets(vertex, own));
       else yield page.rows.map((row) => convert(extractor.read(row))).filter((vertex) => vertex !== null);
     }
@@ -315,29 +303,6 @@ export class Graph {
     );
   }
 
-  /** Returns the request's object for this element: the one that it already has, or else `element`. */
-  remember<E extends Element>(element: E, bytes: number): E {
-    const known = this.#cache.get(element.key);
-    if (known?.exists && known.constructor === element.constructor) return known as E;
-    element.bytes = bytes;
-    this.#cacheBytes += bytes;
-    if (this.keepsIdentity) this.#budget.reserve(2 * bytes);
-    else if (this.#cacheBytes > CACHE_BYTES) this.#clearElements();
-    this.#cache.set(element.key, element);
-    return element;
-  }
-
-  #clearElements(): void {
-    this.#cache.clear();
-    this.#cacheBytes = 0;
-  }
-
-  forget(key: string): void {
-    const known = this.#cache.get(key);
-    if (known !== undefined) known.exists = false;
-    this.#cache.delete(key);
-  }
-
   async *#scan(
     terms: Filter[],
     partitionKey: PartitionKey | undefined,
@@ -382,78 +347,23 @@ export class Graph {
   }
 
   #elements(isEdge: boolean, rows: readonly Buffer[]): Element[] | Promise<Element[]> {
-    if (isEdge) return this.#edges(rows);
+    if (isEdge) {
+      const graph: EdgeSource = {
+        layout: this.layout,
+        known: this.known,
+        readVertices: (keys) => this.read(false, keys),
+        readRows: (keys) => this.#readRows(keys),
+        isVisible: (edge) => this.meets(edge, this.scope),
+      };
+      return edgesOfRows(graph, rows);
+    }
     const vertices: Vertex[] = [];
     for (const row of rows) {
       const item = parseWithLongs(row.toString()) as JsonObject;
       if (item._isEdge !== undefined) continue;
       const vertex = new Vertex(item, this.layout.partitionKeyOf(item));
-      if (this.meets(vertex, this.scope)) vertices.push(this.remember(vertex, row.length));
+      if (this.meets(vertex, this.scope)) vertices.push(this.known.remember(vertex, row.length));
     }
     return vertices;
-  }
-
-  /** Loads both ends of each edge, and skips an edge that lacks one: another region may have dropped it. */
-  async #edges(rows: readonly Buffer[]): Promise<Edge[]> {
-    const ends = new Map<string, Element | undefined>();
-    const missing: ItemKey[] = [];
-    const request = (end: ItemKey): string => {
-      const key = elementKey(end.partitionKey, end.id);
-      if (ends.has(key)) return key;
-      const cached = this.#cache.get(key);
-      ends.set(key, cached);
-      if (cached === undefined) missing.push(end);
-      return key;
-    };
-    const stored = rows.map((row) => {
-      const item = parseWithLongs(row.toString()) as JsonObject;
-      const partitionKey = this.layout.partitionKeyOf(item);
-      const endKeys = item._isEdge === true ? this.layout.endsOf(item, partitionKey).map(request) : [];
-      return { item, partitionKey, endKeys, bytes: row.length };
-    });
-    for (const vertex of await this.read(false, missing)) ends.set(vertex.key, vertex);
-    const edges: Edge[] = [];
-    const tombstones = new Map<string, ItemKey>();
-    for (const { item, partitionKey, endKeys, bytes } of stored) {
-      const [source, sink] = endKeys.map((key) => ends.get(key));
-      if (!(source instanceof Vertex && sink instanceof Vertex)) continue;
-      if (
-        isReborn(source, item._vertexRid, item._vertexMark) ||
-        isReborn(sink, item._sinkRid, item._sinkMark)
-      )
-        continue;
-      this.#noteReplacedEnd(source, item._vertexRid, tombstones);
-      this.#noteReplacedEnd(sink, item._sinkRid, tombstones);
-      const edge = new Edge(item, partitionKey, source, sink);
-      if (this.meets(edge, this.scope)) edges.push(this.keepsIdentity ? this.remember(edge, bytes) : edge);
-      edge.bytes = bytes;
-    }
-    return tombstones.size === 0 ? edges : this.#withoutDropped(edges, tombstones);
-  }
-
-  /**
-   * If the vertex has another rid than the edge recorded, notes the key of the tombstone to look up. Where
-   * `_birth` does not decide, only a tombstone proves that the vertex was dropped and created again. An
-   * import, or a concurrent create in two regions, also changes the rid, and then the edge must stay.
-   */
-  #noteReplacedEnd(end: Vertex, rid: unknown, tombstones: Map<string, ItemKey>): void {
-    if (typeof rid !== 'string' || rid === end.item._rid) return;
-    const { id, partitionKey } = this.layout.tombstoneOf(end, rid);
-    tombstones.set(rid, { id, partitionKey });
-  }
-
-  /**
-   * Removes the edges whose vertex has a tombstone. `tombstones` has the keys to look up, by the vertex's
-   * rid.
-   */
-  async #withoutDropped(edges: Edge[], tombstones: ReadonlyMap<string, ItemKey>): Promise<Edge[]> {
-    const found = new Set<unknown>();
-    const keys = [...tombstones.values()];
-    while (keys.length > 0) {
-      const { rows } = await this.#readRows(keys.splice(0, READ_ITEMS));
-      for (const row of rows) found.add(JSON.parse(row.toString()).id);
-    }
-    const isDropped = (rid: unknown): boolean => found.has(tombstones.get(String(rid))?.id);
-    return edges.filter(({ item }) => !isDropped(item._vertexRid) && !isDropped(item._sinkRid));
   }
 }

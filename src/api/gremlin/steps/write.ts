@@ -177,7 +177,7 @@ const property = define(
     }
     const stages = groups.map((calls) => assignmentsOf(calls, compiler));
     const isComputed = groups.length > 1 || !isConstant(step);
-    run.graph.keepsIdentity = true;
+    run.graph.known.keepsIdentity = true;
     return writing(run, async (batch, frame, input) => {
       // A computed value must see the earlier updates of the same element.
       for (const round of isComputed ? inRounds(batch) : [batch])
@@ -190,7 +190,7 @@ const property = define(
 const drop = define('', (_, { run }, { previous, isRoot }) => {
   checkWritable(run);
   const { writer, graph } = run;
-  if (!isRoot) graph.keepsIdentity = true;
+  if (!isRoot) graph.known.keepsIdentity = true;
   const operator = perBatch(async (batch) => {
     const values = batch.map(({ value }) =>
       value instanceof Element || value instanceof Property
@@ -267,7 +267,7 @@ const merge = modulated('(Map | Child | Null)?', ['option'], (step, compiler) =>
   /** The third argument of an `option()`. */
   const cardinalityOf = (option: string): string | undefined =>
     (modulatorsOf(step, 'option').findLast(([key]) => key === token(option))?.[2] as Token | undefined)?.name;
-  run.graph.keepsIdentity = true;
+  run.graph.known.keepsIdentity = true;
   const args = [...step.args, ...modulatorsOf(step, 'option').flat()];
   const isRepeatable = isSelfContained(args);
   const hasNestedWrites = uses(args, WRITING);

@@ -149,11 +149,7 @@ export class Catalog {
 
   /** Whether a transaction has created the database, and no collection in it is visible. */
   isHiddenDatabase(id: string): boolean {
-    return this.#databaseOf(id)?.model?.schema?.isImplicit === true && this.listAll(id).length === 0;
-  }
-
-  #databaseOf(id: string): DatabaseRecord | undefined {
-    return Object.values(this.#engine.account.databases).find((database) => database.id === id);
+    return databaseOf(this.#engine, id)?.model?.schema?.isImplicit === true && this.listAll(id).length === 0;
   }
 
   /** Returns false if the database exists. */
@@ -168,7 +164,7 @@ export class Catalog {
   async #addDatabase(id: string, throughput?: Throughput): Promise<boolean> {
     if (!/^[^/\\. "$*<>:|?#\0]{1,63}$/.test(id))
       throw new MongoError('InvalidNamespace', `Invalid database name: '${id}'`);
-    if (this.#databaseOf(id) !== undefined) return false;
+    if (databaseOf(this.#engine, id) !== undefined) return false;
     const model = { api: 'mongo', ...(this.#creator && { schema: { isImplicit: true } }) } as const;
     return succeeds(this.#engine.resources.createDatabase({ id }, throughput, model), 'Conflict');
   }
@@ -178,7 +174,7 @@ export class Catalog {
     const { resources } = this.#engine;
     if (this.isHiddenDatabase(id) && resources.listContainers(id).length === 0)
       await succeeds(
-        resources.deleteDatabase(id, this.#databaseOf(id)?.etag, true),
+        resources.deleteDatabase(id, databaseOf(this.#engine, id)?.etag, true),
         'NotFound',
         'PreconditionFailed',
       );
@@ -225,7 +221,7 @@ export class Catalog {
       const created = this.#holder(namespace);
       if (creation !== undefined && created?.creation?.owner === creation.owner)
         this.#creator?.onCreated(created);
-      if (created === undefined) this.#refuseOtherApi(database, id);
+      if (created === undefined) refuseOtherApi(this.#engine, database, id);
     }
     throw changedConcurrently(namespace);
   }
@@ -235,15 +231,6 @@ export class Catalog {
     const model = containerModelOf(schema, { ...options, clusterVersion: clusterVersionOf(account) });
     const present = options.current?.record.definition.model?.uniqueKeys;
     return withUniqueTables({ runtime: this.#runtime, account }, model, schema, present);
-  }
-
-  #refuseOtherApi(database: string, container: string): void {
-    const isTaken = () => this.#engine.resources.listContainers(database).some(({ id }) => id === container);
-    if (this.#databaseOf(database) !== undefined && isTaken())
-      throw new MongoError(
-        'NamespaceExists',
-        `${nameOf({ database, container })} is a container of another API`,
-      );
   }
 
   /** Changes a schema by compare-and-swap, so `change` may run more than once. */
@@ -304,7 +291,7 @@ export class Catalog {
         ),
       }));
       if (await succeeds(resources.renameContainer(record.rid, id, deleted), 'Conflict', 'NotFound')) return;
-      if (this.#holder(to) === undefined) this.#refuseOtherApi(database, id);
+      if (this.#holder(to) === undefined) refuseOtherApi(this.#engine, database, id);
     }
     throw changedConcurrently(to);
   }
@@ -353,13 +340,26 @@ export class Catalog {
     const { resources, account } = this.#engine;
     // Views go first, because the directory would keep them for change streams.
     for (const one of this.listAll(id)) if (one.view !== undefined) await this.drop(one);
-    const isOneStep = this.#databaseOf(id)?.model?.api === 'mongo' && clusterVersionOf(account) >= 2;
+    const isOneStep = databaseOf(this.#engine, id)?.model?.api === 'mongo' && clusterVersionOf(account) >= 2;
     if (isOneStep && (await succeeds(resources.dropMongoDatabase(id), 'NotFound', 'PreconditionFailed')))
       return;
     for (const collection of this.listAll(id)) await this.drop(collection);
-    if (this.#databaseOf(id)?.model?.api === 'mongo' && resources.listContainers(id).length === 0)
+    if (databaseOf(this.#engine, id)?.model?.api === 'mongo' && resources.listContainers(id).length === 0)
       await succeeds(resources.deleteDatabase(id), 'NotFound');
   }
+}
+
+function databaseOf(engine: Engine, id: string): DatabaseRecord | undefined {
+  return Object.values(engine.account.databases).find((database) => database.id === id);
+}
+
+function refuseOtherApi(engine: Engine, database: string, container: string): void {
+  const isTaken = () => engine.resources.listContainers(database).some(({ id }) => id === container);
+  if (databaseOf(engine, database) !== undefined && isTaken())
+    throw new MongoError(
+      'NamespaceExists',
+      `${nameOf({ database, container })} is a container of another API`,
+    );
 }
 
 function changedConcurrently(namespace: Namespace): MongoError {

@@ -6,9 +6,8 @@
  * drop or a rename is called an ending: it ends a name, and is delivered only after the writes that any
  * region made under that name.
  */
-import type { FormerName, PurgedName } from '../../../account/index.ts';
+import type { FormerName } from '../../../account/index.ts';
 import type { HybridTime } from '../../../causality/index.ts';
-import { NARROW_RANGES_MAX } from '../../../engine/index.ts';
 import { sleep } from '../../../runtime/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
@@ -17,23 +16,18 @@ import { historyOf } from '../catalog/definition-history.ts';
 import { collectionNameOf } from '../catalog/namespace.ts';
 import { Fields } from '../fields.ts';
 import type { Operation } from '../operation.ts';
-import { catalogTimestamp, timeOf } from '../session/cluster-time.ts';
+import { catalogTimestamp } from '../session/cluster-time.ts';
 import type { CursorSource } from '../session/cursor-source.ts';
 import { changeEvent, definitionEvent, eventHead, type Shown, type Subject } from './change-event.ts';
-import { CollectionFeed, type PageTimes, type Pending, precedes } from './collection-feed.ts';
+import { CollectionFeed, type Pending, precedes } from './collection-feed.ts';
+import type { PageTimes } from './collection-pages.ts';
 import { type EventKey, eventKey, firstKeyAt, keyAfter, timestampOfKey } from './event-key.ts';
-import {
-  forget,
-  ridsOf,
-  type StreamPosition,
-  type TokenHead,
-  TokenPacker,
-  type Watched,
-} from './resume-token.ts';
+import { forget, type StreamPosition, type TokenHead, TokenPacker, type Watched } from './resume-token.ts';
 import { ShardMarks } from './shard-marks.ts';
 import { StreamFloor } from './stream-floor.ts';
 import { StreamStages } from './stream-stages.ts';
-import { collectionsOf, inGroups, knownMsOf, type StreamStart, startOf, tokenHead } from './stream-start.ts';
+import { inGroups, type StreamStart, startOf, tokenHead } from './stream-start.ts';
+import { historyLost, WatchedFeeds } from './watched-feeds.ts';
 
 const STARTS = ['resumeAfter', 'startAfter', 'startAtOperationTime'];
 const OPTIONS = [
@@ -103,7 +97,7 @@ class ChangeStream implements CursorSource {
   readonly #operation: Operation;
   readonly #options: StreamOptions;
   readonly #position: StreamPosition;
-  readonly #feeds = new Map<string, CollectionFeed>();
+  readonly #feeds: WatchedFeeds;
   readonly #marks = new ShardMarks();
   readonly #packer = new TokenPacker();
   readonly #floor: StreamFloor;
@@ -127,49 +121,14 @@ class ChangeStream implements CursorSource {
     this.#key = key;
     this.#writeKey = key;
     this.#owesInvalidate = isEnding === true;
-    for (const rid of ridsOf(position)) this.#feeds.set(rid, new CollectionFeed(rid, position));
-    if (!this.#owesInvalidate) this.#follow();
-    operation.services.catalog.streams.add(this.#needs);
+    const { database, name, shown } = options;
+    this.#feeds = new WatchedFeeds(operation, { database, name, isExpanded: shown.isExpanded }, position);
+    if (!this.#owesInvalidate) this.#feeds.follow(this.#round + 1);
+    operation.services.catalog.streams.add(this.#feeds.needs);
   }
 
   async close(): Promise<void> {
-    this.#operation.services.catalog.streams.delete(this.#needs);
-  }
-
-  readonly #needs = (dropped: Collection): boolean => {
-    const feed = this.#feeds.get(dropped.record.rid);
-    return feed === undefined
-      ? this.#isOpenToOthers && this.#missedEndOf(dropped) < Infinity
-      : !feed.isExhausted;
-  };
-
-  /** Whether the stream may add a feed. A stream on one collection has only one feed at a time. */
-  get #isOpenToOthers(): boolean {
-    return this.#options.name === undefined || this.#feeds.size === 0;
-  }
-
-  get #knownMs(): number {
-    return knownMsOf(this.#position);
-  }
-
-  /** The next drop of a watched database that the stream has yet to report. */
-  get #droppedDatabase(): Pick<FormerName, 'id' | 'untilMs'> | undefined {
-    const { droppedDatabases, lastNameEndMs = 0 } = this.#operation.services.engine.account;
-    if (this.#options.name !== undefined || lastNameEndMs <= this.#knownMs) return undefined;
-    return droppedDatabases?.find((one) => this.#isMissed(one.id, one));
-  }
-
-  /** Whether the stream watches this name, and a drop or rename ended it after the stream's position. */
-  #isMissed(database: string, { id, untilMs }: Pick<FormerName, 'id' | 'untilMs'>): boolean {
-    const { database: watched = database, name } = this.#options;
-    return (
-      untilMs > this.#knownMs && watched === database && (name === undefined || name === collectionNameOf(id))
-    );
-  }
-
-  /** When the collection first lost a name for which `#isMissed` holds; Infinity if it never did. */
-  #missedEndOf({ path, record }: Collection): number {
-    return record.formerNames?.find((name) => this.#isMissed(path.database, name))?.untilMs ?? Infinity;
+    this.#operation.services.catalog.streams.delete(this.#feeds.needs);
   }
 
   resumeToken(): Doc {
@@ -184,12 +143,9 @@ class ChangeStream implements CursorSource {
     return token;
   }
 
-  readonly #collections = (): Collection[] =>
-    [...this.#feeds.values()].flatMap((feed) => feed.collection ?? []);
-
   /** Looks for a higher floor. A floor does not tell which changes of definitions were delivered. */
   shortenTokens(): Promise<void> | undefined {
-    return this.#options.shown.isExpanded ? undefined : this.#floor.ask(this.#collections);
+    return this.#options.shown.isExpanded ? undefined : this.#floor.ask(this.#feeds.collections);
   }
 
   async next(waitMs: number): Promise<Doc[] | undefined> {
@@ -215,10 +171,8 @@ class ChangeStream implements CursorSource {
   /** Moves the tokens' time on while there are no events, as tools that measure a stream's lag expect. */
   #idleUntil(time: HybridTime): void {
     const key = firstKeyAt(time + 1);
-    const isIdle = [...this.#feeds.values()].every(
-      (feed) => feed.needsRead && feed.emptyRound >= this.#round,
-    );
-    if (isIdle && !this.#hasEnding && key > this.#key) this.#key = key;
+    const isIdle = this.#feeds.all.every((feed) => feed.needsRead && feed.emptyRound >= this.#round);
+    if (isIdle && !this.#feeds.hasEnding && key > this.#key) this.#key = key;
   }
 
   /** Reads until some events can be delivered, or none is pending. */
@@ -226,61 +180,39 @@ class ChangeStream implements CursorSource {
     const operation = this.#operation;
     const { runtime } = operation.services;
     const endMs = runtime.monotonicMs() + Math.max(waitMs, STEP_MS_MIN);
-    const hasPending = (): boolean => [...this.#feeds.values()].some(({ next }) => next !== undefined);
+    const hasPending = (): boolean => this.#feeds.all.some(({ next }) => next !== undefined);
     const events: Doc[] = [];
     let gatherUntilMs: number | undefined;
     for (let isFirst = true; ; isFirst = false) {
-      this.#follow();
+      this.#feeds.follow(this.#round + 1);
       const round = ++this.#round;
       const isSingle = this.#options.name !== undefined && this.#feeds.size > 0;
-      const isWide = this.#isWide;
-      const waits = isFirst && isSingle && !isWide && !hasPending() && !this.#hasEnding;
-      const due = [...this.#feeds.values()].filter(({ needsRead }) => needsRead);
-      const times = { waitMs: waits ? waitMs : 0, fenceTime: this.#fenceTime };
+      const isWide = this.#feeds.isWide;
+      const waits = isFirst && isSingle && !isWide && !hasPending() && !this.#feeds.hasEnding;
+      const due = this.#feeds.all.filter(({ needsRead }) => needsRead);
+      const times = { waitMs: waits ? waitMs : 0, fenceTime: this.#feeds.fenceTime };
       if (isWide) await this.#readMarked(due, round, times);
       else await inGroups(due, (feed) => feed.read(operation, round, times));
       await operation.services.provisionals.reveal(this.#options.database);
-      this.#follow();
-      this.#floor.raise(this.#collections);
+      this.#feeds.follow(this.#round + 1);
+      this.#floor.raise(this.#feeds.collections);
       const awaitsRead = this.#merge(events);
       if (events.length > 0) {
         gatherUntilMs ??= runtime.monotonicMs() + GATHER_MS_MAX;
         // No `pause` here: a short `maxTimeMS` would end the stream although it has events.
-        if (awaitsRead && !this.#hasEnding && runtime.monotonicMs() <= gatherUntilMs) continue;
+        if (awaitsRead && !this.#feeds.hasEnding && runtime.monotonicMs() <= gatherUntilMs) continue;
         return events;
       }
-      const isStalled = [...this.#feeds.values()].some((feed) => feed.isStalled(round));
-      if (isStalled || (!hasPending() && !this.#hasEnding)) {
+      const isStalled = this.#feeds.all.some((feed) => feed.isStalled(round));
+      if (isStalled || (!hasPending() && !this.#feeds.hasEnding)) {
         const pollMs = isStalled ? STALL_POLL_MS : Math.max(POLL_MS, this.#marks.pollMs);
-        const isIdle = [...this.#feeds.values()].every(
-          (feed) => !feed.needsRead || feed.emptyRound === round,
-        );
+        const isIdle = this.#feeds.all.every((feed) => !feed.needsRead || feed.emptyRound === round);
         if (isStalled || (isFirst && !waits && isIdle)) await sleep(runtime, Math.min(waitMs, pollMs));
         return [];
       }
-      if (this.#hasEnding && runtime.monotonicMs() > endMs) return [];
+      if (this.#feeds.hasEnding && runtime.monotonicMs() > endMs) return [];
       await operation.pause();
     }
-  }
-
-  /**
-   * Whether the stream has so many ranges that it first asks the shards which collections have new writes.
-   */
-  get #isWide(): boolean {
-    let count = 0;
-    for (const { collection } of this.#feeds.values()) count += collection?.record.partitions.length ?? 0;
-    return count > NARROW_RANGES_MAX;
-  }
-
-  /**
-   * Each shard has its own clock. An empty read shows that no earlier write can follow the pending ones only
-   * if its shard's clock has passed this time.
-   */
-  get #fenceTime(): HybridTime | undefined {
-    if (this.#operation.services.engine.account.shards === undefined) return undefined;
-    const keys = [...this.#feeds.values()].flatMap(({ highestKey }) => highestKey || []);
-    const highest = keys.sort().at(-1);
-    return highest === undefined ? undefined : timeOf(timestampOfKey(highest));
   }
 
   /** Reads only the feeds whose collections have been written to since their last empty read. */
@@ -294,53 +226,6 @@ class ChangeStream implements CursorSource {
     await inGroups(written, (feed) => feed.read(this.#operation, round, times, markOf(feed)));
   }
 
-  get #hasEnding(): boolean {
-    if (this.#droppedDatabase !== undefined) return true;
-    return [...this.#feeds.values()].some(({ ending }) => ending !== undefined);
-  }
-
-  /** Brings the feeds up to date with the catalog. */
-  #follow(): void {
-    const { catalog, engine } = this.#operation.services;
-    const { lastNameEndMs = 0 } = engine.account;
-    const isBehind = lastNameEndMs > this.#knownMs;
-    if (this.#isOpenToOthers) {
-      const missed = isBehind ? this.#missedCollections() : [];
-      const found = [...missed, ...collectionsOf(this.#operation.services, this.#options)];
-      for (const { record } of this.#options.name === undefined ? found : found.slice(0, 1))
-        if (!this.#feeds.has(record.rid))
-          this.#feeds.set(record.rid, new CollectionFeed(record.rid, this.#position));
-    }
-    for (const feed of this.#feeds.values()) {
-      const collection = catalog.byRid(feed.rid) ?? catalog.dropped.get(feed.rid);
-      if (collection === undefined) feed.end(this.#purgedNamesOf(feed.rid), this.#round + 1);
-      else feed.follow(collection, this.#round + 1);
-    }
-    if (isBehind && !this.#hasEnding) this.#position.droppedMs = lastNameEndMs;
-  }
-
-  /**
-   * The names of a deleted collection that ended after the stream's position. Empty for a stream of expanded
-   * events, because the account does not keep a deleted collection's history.
-   */
-  #purgedNamesOf(rid: string): PurgedName[] {
-    const { names = [], forgottenMs = 0 } = this.#operation.services.engine.account.purged ?? {};
-    if (this.#options.shown.isExpanded || forgottenMs > this.#knownMs) return [];
-    return names.filter((name) => name.rid === rid && name.untilMs > this.#knownMs);
-  }
-
-  /** The collections that have lost a watched name since the stream's position, in that order. */
-  #missedCollections(): Collection[] {
-    const { catalog, engine } = this.#operation.services;
-    const { names = [], forgottenMs = 0 } = engine.account.purged ?? {};
-    const purged = names.find((one) => this.#isMissed(one.database, one) && !this.#feeds.has(one.rid));
-    if (purged !== undefined || forgottenMs > this.#knownMs)
-      throw historyLost(purged && collectionNameOf(purged.id));
-    return [...catalog.list(this.#options.database), ...catalog.dropped.values()]
-      .filter((one) => this.#missedEndOf(one) < Infinity)
-      .sort((a, b) => this.#missedEndOf(a) - this.#missedEndOf(b));
-  }
-
   /**
    * Appends pending changes to `events` in time order. A change is safe to deliver only when no earlier one
    * can follow: every other feed must have a later change pending, or have been read empty after this change
@@ -350,7 +235,7 @@ class ChangeStream implements CursorSource {
     const nowMs = this.#operation.services.runtime.nowMs();
     while (!this.#isInvalidated && events.length < EVENTS_MAX) {
       if (events.length * this.#tokenLength > TOKENS_LENGTH_MAX) break;
-      const feeds = [...this.#feeds.values()];
+      const feeds = this.#feeds.all;
       let first: { feed: CollectionFeed; pending: Pending } | undefined;
       for (const feed of feeds) {
         const pending = feed.next;
@@ -360,7 +245,7 @@ class ChangeStream implements CursorSource {
       const lost = feeds.find((feed) => feed.hasLostWrites(this.#round, nowMs));
       if (lost !== undefined && events.length === 0) throw historyLost(lost.name);
       if (lost !== undefined) break;
-      const dropped = this.#droppedDatabase;
+      const dropped = this.#feeds.droppedDatabase;
       if (dropped !== undefined && (first?.pending.timeMs ?? Infinity) > dropped.untilMs) {
         if (feeds.some(({ ending }) => (ending?.untilMs ?? Infinity) < dropped.untilMs)) break;
         // Another database may have earlier writes that were not read yet.
@@ -399,7 +284,7 @@ class ChangeStream implements CursorSource {
     // A rename is dated by the end of its old name, which orders it among the other events.
     const change = { ...pending.change, timeMs: pending.timeMs };
     if (change.type === 'drop') {
-      this.#feeds.delete(feed.rid);
+      this.#feeds.remove(feed.rid);
       const { catalog } = this.#operation.services;
       const replacement = [...catalog.list(feed.database), ...catalog.dropped.values()]
         .flatMap(historyOf)
@@ -408,7 +293,7 @@ class ChangeStream implements CursorSource {
       // A rename dropped this collection, so the rename is the event to report. Skip the earlier changes of
       // the renamed collection.
       if (watched !== undefined) this.#position.sinceMs = replacement.timeMs;
-      this.#follow();
+      this.#feeds.follow(this.#round + 1);
       return [];
     }
     if (change.type === 'rename')
@@ -452,11 +337,4 @@ class ChangeStream implements CursorSource {
 
 function catalogKey(timeMs: number): EventKey {
   return eventKey(catalogTimestamp(timeMs));
-}
-
-function historyLost(name: string | undefined): MongoError {
-  return new MongoError(
-    'ChangeStreamHistoryLost',
-    `The last changes of ${name ?? 'a collection'} before its drop or rename are not available`,
-  );
 }

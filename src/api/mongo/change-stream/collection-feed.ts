@@ -15,34 +15,25 @@
  */
 import { createHash } from 'node:crypto';
 import {
-  clusterVersionOf,
-  DROPPED_DATABASE,
   DROPPED_KEEP_MS_MAX,
   type FormerName,
   type Positions,
   type PurgedName,
   writesUnder,
 } from '../../../account/index.ts';
-import { type HybridTime, VersionVector } from '../../../causality/index.ts';
-import type { ChangeRequest, ChangeResult, ChangeStart } from '../../../engine/index.ts';
-import { DatabaseError } from '../../../errors/index.ts';
-import { sleep } from '../../../runtime/index.ts';
-import { doc, MongoError } from '../bson/index.ts';
+import { VersionVector } from '../../../causality/index.ts';
+import { doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { DefinitionChange } from '../catalog/definition-change.ts';
 import { creationOf, historyOf } from '../catalog/definition-history.ts';
 import { collectionNameOf } from '../catalog/namespace.ts';
-import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import type { ChangeRow } from './change-event.ts';
+import { batchFrom, type PageTimes, readPage } from './collection-pages.ts';
 import { type EventKey, firstKeyAt, unixMsOfKey } from './event-key.ts';
 import { keyCounter } from './feed-rows.ts';
-import { type Batch, batchOf, orderedBatch, rangeCountOf } from './ordered-batch.ts';
 import { forget, type StreamPosition, seenText } from './resume-token.ts';
 
-/** Allowance for skew: a write's timestamp may be earlier than its collection's creation time. */
-const CLOCK_SKEW_MS = 60_000;
-const NEWS_POLL_MS = 20;
 /** An idle collection is still read this often, so that its etag stays within the change feed's retention. */
 const QUIET_MS_MAX = 30_000;
 
@@ -65,8 +56,6 @@ export type Pending = { readonly timeMs: number; readonly round: number } & (
     }
 );
 
-export type PageTimes = Pick<ChangeRequest, 'waitMs' | 'fenceTime' | 'untilTime'>;
-
 type PendingWrite = Pending & { readonly kind: 'write' };
 type PendingDefinition = Pending & { readonly kind: 'definition' };
 
@@ -82,7 +71,7 @@ export class CollectionFeed {
   collection: Collection | undefined;
   /** The last round in which a read found nothing. */
   emptyRound = 0;
-  readonly #position: StreamPosition;
+  readonly position: StreamPosition;
   /** Whether the collection's data is deleted, which happens some time after its drop. */
   #isGone = false;
   /**
@@ -104,7 +93,7 @@ export class CollectionFeed {
 
   constructor(rid: string, position: StreamPosition) {
     this.rid = rid;
-    this.#position = position;
+    this.position = position;
   }
 
   get needsRead(): boolean {
@@ -133,7 +122,7 @@ export class CollectionFeed {
 
   /** Whether the collection is dropped, and the stream has read all its writes. */
   get isExhausted(): boolean {
-    if (this.#position.rewinds.has(this.rid)) return false;
+    if (this.position.rewinds.has(this.rid)) return false;
     const last = this.#definitions.at(-1);
     return last?.change.type === 'drop' && last.ended !== undefined && this.#hasRead(last.ended);
   }
@@ -165,7 +154,7 @@ export class CollectionFeed {
 
   /** Whether the stream has delivered every write that was made under the name. */
   #isDue(name: FormerName): boolean {
-    return this.#hasRead(name) && !this.#writes.some(({ row }) => this.#isUnder(name, row));
+    return this.#hasRead(name) && !this.#writes.some(({ row }) => isUnder(this.collection, name, row));
   }
 
   /**
@@ -174,7 +163,7 @@ export class CollectionFeed {
    * under the new name, delivers the rename, rewinds, and then skips those under the old name.
    */
   #passOver(): void {
-    const { etags, rewinds, renamed } = this.#position;
+    const { etags, rewinds, renamed } = this.position;
     // Skipping would store an etag, and a position with an etag means that the `create` event was delivered.
     if (this.#definitions[0]?.change.type === 'create') return;
     const untilMs = renamed.get(this.rid);
@@ -183,8 +172,9 @@ export class CollectionFeed {
     const ending =
       next?.change.type === 'rename' && next.ended?.awaited.length === 0 ? next.ended : undefined;
     for (let [write] = this.#writes; write?.row.metadata.entry !== undefined; [write] = this.#writes) {
-      if (former === undefined || !this.#isUnder(former, write.row)) {
-        if (ending === undefined || this.#isUnder(ending, write.row) || this.#isDue(ending)) return;
+      if (former === undefined || !isUnder(this.collection, former, write.row)) {
+        if (ending === undefined || isUnder(this.collection, ending, write.row) || this.#isDue(ending))
+          return;
         if (!rewinds.has(this.rid)) rewinds.set(this.rid, etags.get(this.rid) ?? '');
       }
       this.#pass(write);
@@ -193,13 +183,13 @@ export class CollectionFeed {
 
   #pass({ digest }: PendingWrite): void {
     this.#writes.shift();
-    this.#position.delivered.set(this.rid, digest);
+    this.position.delivered.set(this.rid, digest);
     if (this.#writes.length === 0) this.#endPage();
   }
 
   /** Moves the position back to the first write that was skipped before a rename, if any was. */
   #rewind(): void {
-    const { etags, seen, delivered, rewinds } = this.#position;
+    const { etags, seen, delivered, rewinds } = this.position;
     const etag = rewinds.get(this.rid);
     if (etag === undefined) return;
     for (const byRid of [etags, seen, delivered, rewinds]) byRid.delete(this.rid);
@@ -224,20 +214,9 @@ export class CollectionFeed {
   /** The name under which a write was made. Writes under two names may arrive out of order. */
   nameOf(row: ChangeRow): string | undefined {
     const follows = ({ change, ended }: PendingDefinition) =>
-      change.from !== undefined && (!ended || ended.awaited.length > 0 || this.#isUnder(ended, row));
+      change.from !== undefined &&
+      (!ended || ended.awaited.length > 0 || isUnder(this.collection, ended, row));
     return this.#definitions.find(follows)?.change.from ?? this.collection?.name;
-  }
-
-  #isUnder(name: FormerName, { metadata: { entry } }: ChangeRow): boolean {
-    if (entry === undefined) return true;
-    const { rangeId: id } = entry;
-    const descendant = this.collection?.record.partitions.find(
-      (one) => one.id === id || one.parents.includes(id),
-    );
-    const lineage = [...(descendant?.parents ?? []), descendant?.id];
-    return writesUnder(name, { id, parents: descendant?.parents.slice(0, lineage.indexOf(id)) ?? [] }).covers(
-      entry,
-    );
   }
 
   /** Whether the stream has read every write that was made under the name. */
@@ -262,7 +241,7 @@ export class CollectionFeed {
     if (this.#isGone) return;
     this.#isGone = true;
     const [first] = missed;
-    const seen = this.#seen === undefined ? this.#position.seen.get(this.rid) : seenText(this.#seen);
+    const seen = this.#seen === undefined ? this.position.seen.get(this.rid) : seenText(this.#seen);
     if (first?.writes === undefined || seenText(first.writes) !== seen || this.isExhausted) return;
     this.#purged = first;
     const ended = { ...first, writes: first.writes, writers: [], awaited: [] };
@@ -279,7 +258,7 @@ export class CollectionFeed {
     this.collection = collection;
     this.#judged = undefined;
     this.#quiet = undefined;
-    const { etags, defined, sinceMs = 0 } = this.#position;
+    const { etags, defined, sinceMs = 0 } = this.position;
     const creation = { type: 'create', timeMs: collection.createdMs, description: creationOf(collection) };
     const names = [...(collection.record.formerNames ?? [])];
     const pendingOf = (change: DefinitionChange, ended?: FormerName): PendingDefinition => ({
@@ -304,7 +283,7 @@ export class CollectionFeed {
 
   /** Advances the stream's position past `next`. */
   deliver(pending: Pending): void {
-    const { defined, renamed, droppedMs = 0 } = this.#position;
+    const { defined, renamed, droppedMs = 0 } = this.position;
     if (pending.kind === 'write') {
       this.#pass(pending);
       this.#passOver();
@@ -313,8 +292,8 @@ export class CollectionFeed {
     const { type, timeMs } = pending.change;
     this.#definitions.shift();
     defined.set(this.rid, type === 'create' ? 0 : timeMs);
-    if (pending.ended !== undefined) this.#position.droppedMs = Math.max(droppedMs, pending.ended.untilMs);
-    if (type === 'drop') forget(this.#position, this.rid);
+    if (pending.ended !== undefined) this.position.droppedMs = Math.max(droppedMs, pending.ended.untilMs);
+    if (type === 'drop') forget(this.position, this.rid);
     if (type === 'rename' && pending.ended !== undefined) {
       renamed.set(this.rid, pending.ended.untilMs);
       this.#rewind();
@@ -335,11 +314,11 @@ export class CollectionFeed {
   /** Reads the next batch of writes. `mark` is the collection's `ShardMarks` value from before this read. */
   async read(operation: Operation, round: number, times: PageTimes, mark?: number): Promise<void> {
     this.#quiet = undefined;
-    const page = await this.#page(operation, this.#position.etags.get(this.rid), times);
-    const batch = page && (await this.#batchFrom(operation, page));
+    const page = await readPage(this, operation, this.position.etags.get(this.rid), times);
+    const batch = page && (await batchFrom(this, operation, page));
     if (page === undefined || batch === undefined) return;
-    const resumedDigest = this.#position.delivered.get(this.rid);
-    const start = this.#position.starts.get(this.rid) ?? '';
+    const resumedDigest = this.position.delivered.get(this.rid);
+    const start = this.position.starts.get(this.rid) ?? '';
     const hash = createHash('sha1');
     const keyOf = keyCounter();
     for (const one of batch.rows) {
@@ -365,68 +344,29 @@ export class CollectionFeed {
     if (resumedDigest !== undefined || this.#definitions[0]?.change.type === 'create') return;
     this.#endPage();
     const isPastStart = !page.isModified && start <= firstKeyAt(operation.services.clock.now + 1);
-    if (isPastStart && !this.#position.rewinds.has(this.rid)) this.#position.starts.delete(this.rid);
+    if (isPastStart && !this.position.rewinds.has(this.rid)) this.position.starts.delete(this.rid);
     if (mark !== undefined && !page.isModified && this.#definitions.length === 0)
       this.#quiet = { mark, untilMs: operation.services.runtime.monotonicMs() + QUIET_MS_MAX };
   }
 
-  /** The page as a batch. Only the writes of several ranges need further reads to find their order. */
-  async #batchFrom(operation: Operation, page: ChangeResult): Promise<Batch | undefined> {
-    const { engine, runtime } = operation.services;
-    const first = batchOf(page);
-    if (page.rows.length === 0 || rangeCountOf(page) <= 1 || clusterVersionOf(engine.account) < 2)
-      return first;
-    const { etags, delivered } = this.#position;
-    // A resumed stream recognizes the events that it has delivered only if the batch has all of them.
-    const untilMs = delivered.has(this.rid) ? runtime.nowMs() : 0;
-    const read = (untilTime: HybridTime, etag = etags.get(this.rid)) =>
-      this.#page(operation, etag, { untilTime, fenceTime: untilTime });
-    return orderedBatch(first, (this.collection as Collection).record, read, untilMs);
-  }
-
   #endPage(): void {
-    this.#position.etags.set(this.rid, this.#etag);
-    this.#position.delivered.delete(this.rid);
-    if (this.#seen !== undefined) this.#position.seen.set(this.rid, seenText(this.#seen));
+    this.position.etags.set(this.rid, this.#etag);
+    this.position.delivered.delete(this.rid);
+    if (this.#seen !== undefined) this.position.seen.set(this.rid, seenText(this.#seen));
   }
+}
 
-  /** Undefined if the collection was dropped, renamed or deleted meanwhile. */
-  async #page(
-    operation: Operation,
-    etag: string | undefined,
-    times: PageTimes,
-  ): Promise<ChangeResult | undefined> {
-    const { engine, catalog, runtime } = operation.services;
-    const { createdMs } = this.collection as Collection;
-    const pathNow = () =>
-      catalog.dropped.has(this.rid)
-        ? { database: DROPPED_DATABASE.id, container: this.rid }
-        : catalog.byRid(this.rid)?.path;
-    const path = pathNow();
-    if (path === undefined) return undefined;
-    const { range, starts, sinceMs = 0 } = this.#position;
-    const key = starts.get(this.rid);
-    // An entry of the millisecond before can have changes whose ticks reach the key.
-    const ms = Math.max(key === undefined ? sinceMs : unixMsOfKey(key) - 1, createdMs - CLOCK_SKEW_MS);
-    const start: ChangeStart = etag === undefined ? { kind: 'time', ms } : { kind: 'etag', etag };
-    const request = {
-      path,
-      intendedContainerRid: this.rid,
-      start,
-      ...times,
-      ...(range && { epkRange: range }),
-    };
-    try {
-      const page = await engine.items.changes({ ...request, mode: 'all', withDetails: true, isWide: true });
-      operation.charge += page.charge;
-      return page;
-    } catch (error) {
-      if (pathNow()?.container !== path.container) return undefined;
-      // A shard and this node learn of a drop or rename at different times. Wait for them to agree.
-      if (isEngineError(error, 'OwnerNotFound', 'IntendedContainerMismatch'))
-        return void (await sleep(runtime, NEWS_POLL_MS));
-      const isLost = error instanceof DatabaseError && error.code === 'BadRequest';
-      throw isLost ? new MongoError('ChangeStreamHistoryLost', error.message) : error;
-    }
-  }
+/** Whether the write was made while the collection had this name. */
+function isUnder(
+  collection: Collection | undefined,
+  name: FormerName,
+  { metadata: { entry } }: ChangeRow,
+): boolean {
+  if (entry === undefined) return true;
+  const { rangeId: id } = entry;
+  const descendant = collection?.record.partitions.find((one) => one.id === id || one.parents.includes(id));
+  const lineage = [...(descendant?.parents ?? []), descendant?.id];
+  return writesUnder(name, { id, parents: descendant?.parents.slice(0, lineage.indexOf(id)) ?? [] }).covers(
+    entry,
+  );
 }

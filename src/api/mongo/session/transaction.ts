@@ -2,26 +2,10 @@
  * One MongoDB transaction, at snapshot isolation (decision 133). The shard keeps the snapshot, the *staged*
  * (uncommitted) writes and their locks, so that its indexes serve the transaction's queries.
  *
- * A commit has one *part* in each partition that it writes to. It also stores a *retry record*, from which a
- * repeated commit learns the outcome. There are three cases:
- * - All writes are in one shard, which commits what it has staged.
- * - The writes are in several shards, which commit in two phases.
- * - A *move* has taken the documents to another shard, which lacks the staged writes. They are sent again,
- *   and commit only if each document still has the *fingerprint* that the transaction saw.
- *
- * The error tells the driver what to do. After `WriteConflict` it runs the whole transaction again, so
- * that error must never follow a successful commit. After `HostUnreachable` it repeats only the commit, so
- * that error stands for an outcome that is not known yet.
+ * See commit-writes.ts for the ways in which it commits.
  */
 
 import { clusterVersionOf } from '../../../account/index.ts';
-import {
-  commitAcrossShards,
-  commitsAcrossShards,
-  isOverload,
-  type JointResult,
-  type PartitionScope,
-} from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Admission } from '../../protocol/index.ts';
 import { doc, fromItemText, MongoError } from '../bson/index.ts';
@@ -31,8 +15,9 @@ import type { Modification, OpenTransaction, Operation } from '../operation.ts';
 import { admissionOf, admitted } from '../patient-operation.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
-import { encodeResult, RetryableStatement } from '../write/retry.ts';
+import { encodeResult } from '../write/retry.ts';
 import { settleCommit } from './commit-outcome.ts';
+import { commitWrites } from './commit-writes.ts';
 import { Creations } from './creations.ts';
 import { Footprint, fingerprintOf, nameOf, type ShardReads, type Write } from './footprint.ts';
 import { TRANSACTION_LIFETIME_MS } from './provisionals.ts';
@@ -52,7 +37,6 @@ const BYTES_MAX = 128 << 20;
 /** A node of version 1 closes a channel at a frame of 64 MiB. */
 const VERSION_1_BYTES_MAX = 32 << 20;
 const REGION_BYTES_MAX = 256 << 20;
-const ONLY_SHARD: ReadonlySet<number> = new Set([0]);
 
 export class Transaction implements OpenTransaction {
   readonly creations: Creations;
@@ -240,7 +224,8 @@ export class Transaction implements OpenTransaction {
       const preparing = this.creations.prepare(this.hasWritten());
       if (preparing !== undefined) await preparing;
       mayHaveCommitted = true;
-      await this.#apply(operation);
+      const staged = { snapshot: this.#snapshot, footprint: this.#footprint, hasShards: this.#tracksReads };
+      await commitWrites({ ...staged, preparedMs: () => this.#preparedMs }, operation);
     } catch (error) {
       mayHaveCommitted &&= !isRefused(error);
       throw error;
@@ -269,80 +254,6 @@ export class Transaction implements OpenTransaction {
     } catch (error) {
       throw error instanceof DatabaseError ? skewedReads() : error;
     }
-  }
-
-  async #apply(operation: Operation): Promise<void> {
-    const [first] = this.#footprint.writes;
-    if (first === undefined) return;
-    const { engine } = operation.services;
-    const target = operation.stamped(
-      first.collection,
-      first.collection.target(first.key, RetryableStatement.of(operation, 0)?.key),
-    );
-    const shards = this.#tracksReads ? this.#footprint.shardsOfWrites(engine.account) : ONLY_SHARD;
-    try {
-      const { charge, parts } = await (shards.size > 1
-        ? this.#commitAcrossShards(operation, target)
-        : this.#commitInShard(operation, target));
-      this.#snapshot.end(shards);
-      operation.charge += charge;
-      for (const { scope, head } of parts) operation.recordWrite(scope, head);
-    } catch (error) {
-      // A collection was dropped or renamed, or another writer has locked one of the documents.
-      const isConflict =
-        isEngineError(error, 'OwnerNotFound', 'IntendedContainerMismatch') || isOverload(error);
-      throw isConflict ? writeConflict() : error;
-    }
-  }
-
-  #commitInShard(operation: Operation, first: PartitionScope): Promise<JointResult> {
-    const { engine } = operation.services;
-    const writeCount = this.#footprint.writes.length;
-    const request = { transaction: this.#snapshot.id, reads: [], writeCount, ...first };
-    return engine.items.commitTransaction(request).catch((error: unknown) => {
-      const isLost = isEngineError(error, 'PreconditionFailed');
-      if (!isLost || !this.#footprint.hasMoved(engine.account)) throw error;
-      return this.#commitAfterMove(operation, first);
-    });
-  }
-
-  async #commitAcrossShards(
-    { services: { engine } }: Operation,
-    first: PartitionScope,
-  ): Promise<JointResult> {
-    // A move has separated the documents.
-    if (!commitsAcrossShards(engine.account)) throw writeConflict();
-    const writes = this.#footprint.writes.map(({ collection, key }) => collection.target(key));
-    try {
-      const result = await commitAcrossShards(engine, { ...first, transaction: this.#snapshot.id, writes });
-      // `earlier` means that a previous attempt has committed. The repeated commit will find its retry
-      // record.
-      if (result.earlier === undefined) return result;
-      throw new MongoError('HostUnreachable', 'The transaction has committed before.');
-    } catch (error) {
-      // The shards find the outcome by themselves, and the driver asks for it by repeating the commit.
-      if (isEngineError(error, 'RequestTimeout'))
-        throw new MongoError('HostUnreachable', (error as Error).message);
-      const isTransient = isEngineError(error, 'ServiceUnavailable', 'PartitionKeyRangeGone', 'RetryWith');
-      throw isTransient ? writeConflict() : error;
-    }
-  }
-
-  /**
-   * Commits by replaying the writes on their new shard. `first` is the logical partition of the first write.
-   */
-  #commitAfterMove(
-    { services: { engine, runtime } }: Operation,
-    first: PartitionScope,
-  ): Promise<JointResult> {
-    const { places, body } = this.#footprint.replay();
-    const others = places.slice(1).map(({ collection, key }) => collection.target(key));
-    const requestedAtMs = runtime.monotonicMs();
-    const preparedAgoMs = requestedAtMs - this.#preparedMs;
-    return engine.items.transactMany(
-      { ...first, others, requestedAtMs, preparedAgoMs, reserver: this.#snapshot.id },
-      body,
-    );
   }
 
   #release(): void {

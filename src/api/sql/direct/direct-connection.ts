@@ -38,9 +38,9 @@ import {
   LENGTH_BYTES,
   PREFIX_BYTES,
 } from './frames.ts';
+import { GatheredOutput } from './gathered-output.ts';
 import { type ClientFacts, type DirectRequest, readGreeting, readRequest } from './requests.ts';
-import { type Asked, ResponseWriter } from './responses.ts';
-import { type Output, SerialOutput } from './serial-output.ts';
+import type { Asked } from './responses.ts';
 
 /** What the connections of a listener share. */
 interface Shared {
@@ -53,8 +53,6 @@ interface Shared {
 /** Clients have at most 30 requests in flight by default. At either limit, reading pauses until one ends. */
 const IN_FLIGHT_MAX = 128;
 const IN_FLIGHT_BYTES_MAX = 16 << 20;
-/** Gathered output beyond this size is flushed at once, which checks the socket for backpressure. */
-const GATHERED_BYTES_MAX = 64 << 10;
 /** A body up to this multiple of the limit is skipped and gets 413; a larger one is a bad frame. */
 const SKIP_FACTOR = 8;
 /** The period of the check for a stalled frame, which times out after one to two periods. */
@@ -105,8 +103,7 @@ class DirectConnection implements ConnectionHandler {
   readonly #connection: Connection;
   readonly #sink: RequestSink;
   readonly #input = new ByteQueue();
-  readonly #writer = new ResponseWriter();
-  #output: Output;
+  readonly #output: GatheredOutput;
   #client: ClientFacts | undefined;
   /** A request whose body has not arrived yet. */
   #pending: { readonly head: Buffer; readonly request: DirectRequest } | undefined;
@@ -114,11 +111,9 @@ class DirectConnection implements ConnectionHandler {
   #skipBytes = 0;
   #inFlight = 0;
   #inFlightBytes = 0;
-  #gatheredBytes = 0;
   #frames = 0;
   #cancelTimeout: Cancel | undefined;
   #isTurnPlanned = false;
-  #isOutputFull = false;
   #isPaused = false;
   #isClosed = false;
   /** Set during a shutdown. */
@@ -127,7 +122,7 @@ class DirectConnection implements ConnectionHandler {
   constructor(shared: Shared, connection: Connection, sink: RequestSink) {
     this.#shared = shared;
     this.#connection = connection;
-    this.#output = connection;
+    this.#output = new GatheredOutput(connection, () => this.#planTurn());
     this.#sink = sink;
   }
 
@@ -167,10 +162,10 @@ class DirectConnection implements ConnectionHandler {
   serveInput(): void {
     if (this.#isClosed) return;
     try {
-      while (this.#hasRoom && this.#readFrame()) if (this.#gatheredBytes > GATHERED_BYTES_MAX) this.#flush();
+      while (this.#hasRoom && this.#readFrame()) this.#output.flushIfLarge();
     } catch (error) {
       if (!(error instanceof FrameError)) throw error;
-      this.#flush();
+      this.#output.flush();
       this.#close();
     }
   }
@@ -179,7 +174,7 @@ class DirectConnection implements ConnectionHandler {
   sendOutput(): void {
     this.#isTurnPlanned = false;
     if (this.#isClosed) return;
-    this.#flush();
+    this.#output.flush();
     if (this.#onIdle !== undefined && this.#inFlight === 0) this.#close();
     else this.#regulate();
   }
@@ -187,7 +182,7 @@ class DirectConnection implements ConnectionHandler {
   get #hasRoom(): boolean {
     return (
       !this.#isClosed &&
-      !this.#isOutputFull &&
+      !this.#output.isFull &&
       this.#inFlight < IN_FLIGHT_MAX &&
       this.#inFlightBytes < IN_FLIGHT_BYTES_MAX
     );
@@ -242,12 +237,7 @@ class DirectConnection implements ConnectionHandler {
     const { host, port } = this.#connection;
     const userAgent = readGreeting(head);
     this.#client = { host: `${host}:${port}`, userAgent };
-    if (isFrom({ headers: { 'user-agent': userAgent } }, 'java')) {
-      // The Java client's decoder overwrites a response with whatever follows it in the same TLS record.
-      this.#output = new SerialOutput(this.#connection);
-      this.#writer.isForJava = true;
-    }
-    this.#writer.greet(head);
+    this.#output.greet(head, isFrom({ headers: { 'user-agent': userAgent } }, 'java'));
   }
 
   #readBody(head: Buffer, request: DirectRequest, length: number): boolean {
@@ -297,30 +287,17 @@ class DirectConnection implements ConnectionHandler {
 
   #answer(asked: Asked, response: HttpResponse): void {
     if (response.isDropped === true) {
-      this.#flush();
+      this.#output.flush();
       this.#close();
       return;
     }
-    this.#gatheredBytes += PREFIX_BYTES + (response.body?.length ?? 0);
-    if (!this.#writer.respond(asked, response))
+    if (!this.#output.respond(asked, response))
       this.#fail(asked, 'RequestEntityTooLarge', 'A response header is too long for direct mode.');
   }
 
   #fail(asked: Asked, code: ErrorCode, message: string): void {
     const request = { activityId: this.#shared.activityIds.next(), target: '' };
     this.#answer(asked, failureResponse(request, new DatabaseError(code, message)));
-  }
-
-  #flush(): void {
-    this.#gatheredBytes = 0;
-    let hasRoom = true;
-    for (const piece of this.#writer.take()) hasRoom = this.#output.write(piece);
-    if (hasRoom || this.#isOutputFull) return;
-    this.#isOutputFull = true;
-    void this.#output.drained().then(() => {
-      this.#isOutputFull = false;
-      this.#planTurn();
-    });
   }
 }
 
