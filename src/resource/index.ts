@@ -8,10 +8,9 @@
  * - `item-text.ts` and `json-check.ts` validate an item without parsing it, so it keeps the bytes that the
  *   client sent. The system properties are appended to that text.
  * - `partition-key.ts` extracts and checks keys, and `effective-key.ts` hashes them into the key space.
- * - `container-definition.ts` validates a container and its policies, and fills in the defaults.
+ * - `container` validates a container and its policies, and fills in the defaults.
  * - `rid.ts` and `etag.ts` have the formats of the system-assigned ids and versions.
- * - `item-patch.ts` applies a patch. `path-edit.ts` and `update-program.ts` are the two forms in which an
- *   update replicates.
+ * - `update` applies a patch, and has the two forms in which an update replicates: path edits and programs.
  * - `model.ts` and `filter.ts` are the data that the other APIs share with the engine, and `cells` has the
  *   CRDT of a Cassandra row.
  *
@@ -79,8 +78,28 @@ export {
   checkReplacement,
   containerBody,
   normalizeContainer,
-} from './container-definition.ts';
-export { historyMinutes, RESTORED_TTL_PATH, ttlPathOf } from './container-policies.ts';
+} from './container/container-definition.ts';
+export { historyMinutes, RESTORED_TTL_PATH, ttlPathOf } from './container/container-policies.ts';
+export type { FullTextLanguage } from './container/full-text-language.ts';
+export { ignoredSearchFields } from './container/ignored-search-fields.ts';
+export { KEYLESS_BODY, parsePartitionKeyDefinition } from './container/partition-key-definition.ts';
+export {
+  type SearchPolicies,
+  searchPolicies,
+  VECTOR_DATA_TYPES,
+  VECTOR_DISTANCE_FUNCTIONS,
+  type VectorDistanceFunction,
+  type VectorEmbedding,
+} from './container/search-policies.ts';
+export { checkContainerStrictly } from './container/strict-container.ts';
+export type { TextAnalysis } from './container/text-analysis.ts';
+export {
+  roundedUniqueText,
+  shortText,
+  type UniqueKeys,
+  uniqueKeysOf,
+  uniqueTexts,
+} from './container/unique-keys.ts';
 export {
   effectivePartitionKey,
   initialRangeCount,
@@ -101,9 +120,6 @@ export {
   type TextFilter,
   type ValueFilter,
 } from './filter.ts';
-export type { FullTextLanguage } from './full-text-language.ts';
-export { ignoredSearchFields } from './ignored-search-fields.ts';
-export { applyPatch, type Patch, parsePatch } from './item-patch.ts';
 export {
   checkTtl,
   etagWithin,
@@ -150,30 +166,6 @@ export {
   samePartitionKey,
   splitPath,
 } from './partition-key.ts';
-export { KEYLESS_BODY, parsePartitionKeyDefinition } from './partition-key-definition.ts';
-export { appendInstruction, openPatchWorkspace, programOfMerge, programOfPatch } from './patch-program.ts';
-export {
-  appendEdit,
-  assignedPaths,
-  canSetAt,
-  decodeInitialValue,
-  decodePath,
-  decodePathEdits,
-  decodePaths,
-  encodeInitialValue,
-  encodePath,
-  encodePathEdits,
-  encodePaths,
-  hasInitialValue,
-  INITIAL_VALUE,
-  type InitialValueEdit,
-  isAtOrAbove,
-  numberAt,
-  type PathEdit,
-  removeAt,
-  setAt,
-  valueAt,
-} from './path-edit.ts';
 export { checkItemId, checkResourceId, isWellFormed, MODEL_ID_BYTES_MAX } from './resource-id.ts';
 export {
   childRid,
@@ -199,16 +191,6 @@ export {
   type TriggerType,
 } from './script-definition.ts';
 export {
-  type SearchPolicies,
-  searchPolicies,
-  VECTOR_DATA_TYPES,
-  VECTOR_DISTANCE_FUNCTIONS,
-  type VectorDistanceFunction,
-  type VectorEmbedding,
-} from './search-policies.ts';
-export { checkContainerStrictly } from './strict-container.ts';
-export type { TextAnalysis } from './text-analysis.ts';
-export {
   checkThroughput,
   DEFAULT_THROUGHPUT,
   migratedThroughput,
@@ -227,7 +209,35 @@ export type {
   PartitionKeyDefinition,
   Throughput,
 } from './types.ts';
-export { roundedUniqueText, shortText, type UniqueKeys, uniqueKeysOf, uniqueTexts } from './unique-keys.ts';
+export { applyPatch, type Patch, parsePatch } from './update/item-patch.ts';
+export {
+  appendInstruction,
+  openPatchWorkspace,
+  programOfMerge,
+  programOfPatch,
+} from './update/patch-program.ts';
+export {
+  appendEdit,
+  assignedPaths,
+  canSetAt,
+  decodeInitialValue,
+  decodePath,
+  decodePathEdits,
+  decodePaths,
+  encodeInitialValue,
+  encodePath,
+  encodePathEdits,
+  encodePaths,
+  hasInitialValue,
+  INITIAL_VALUE,
+  type InitialValueEdit,
+  isAtOrAbove,
+  numberAt,
+  type PathEdit,
+  removeAt,
+  setAt,
+  valueAt,
+} from './update/path-edit.ts';
 export {
   addAmounts,
   decodeProgram,
@@ -241,4 +251,4 @@ export {
   negateAmount,
   type UpdateProgram,
   type Workspace,
-} from './update-program.ts';
+} from './update/update-program.ts';

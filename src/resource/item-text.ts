@@ -10,8 +10,8 @@ import {
 } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { checkJson, invalidContent, type MemberVisitor } from './json-check.ts';
-import { defineMember } from './path-edit.ts';
 import { checkItemId } from './resource-id.ts';
+import { defineMember } from './update/path-edit.ts';
 
 /**
  * Turns the bytes that a client sent into the bytes that are stored, without parsing or reserializing the

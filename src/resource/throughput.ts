@@ -1,7 +1,7 @@
 import { isJsonObject, type JsonObject } from '../base/index.ts';
 import { objectAt, refuse } from './body-shape.ts';
-import { valueAt } from './path-edit.ts';
 import type { Throughput } from './types.ts';
+import { valueAt } from './update/path-edit.ts';
 
 /** Request units per second. */
 export const DEFAULT_THROUGHPUT: Throughput = { kind: 'manual', throughput: 400 };

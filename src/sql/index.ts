@@ -9,7 +9,8 @@
  * - `syntax` parses the text into an immutable tree.
  * - `binder` resolves names, and has `eval` compile each expression into a closure. The result is cached.
  * - `planner` finds the parts of WHERE and ORDER BY that indexes can serve, as an `Access` of `scan`.
- * - `execution` loads the candidate items, evaluates the closures and fills one page.
+ * - `execution` loads the candidate items, evaluates the closures and fills one page. Its folders have the
+ *   strategies for `aggregate`, `ordered` and `ranked` queries.
  *
  * `functions` holds the built-in functions, and `explain` reports what an execution did. `client-plan` writes
  * the plans that clients follow to merge the rows of several partition key ranges.

@@ -25,8 +25,8 @@ import type { Posting, QuerySource } from '../../scan/index.ts';
 import { compileQuery } from '../binder/compiled-query.ts';
 import { NO_ENVIRONMENT } from '../eval/environment.ts';
 import { CarryOvers } from './carry-over.ts';
+import { KEYS_BYTES_MAX } from './ordered/resume-position.ts';
 import { evaluateOverResources } from './resource-query.ts';
-import { KEYS_BYTES_MAX } from './resume-position.ts';
 
 const pairs = new IndexedPairs();
 

@@ -30,17 +30,17 @@ import { MeasuredExecution } from '../explain/measured-execution.ts';
 import { withComposites } from '../planner/composite-access.ts';
 import { hasOneRowEach } from '../planner/one-row-each.ts';
 import { accessSteps, planOrder } from '../planner/plan.ts';
-import { executeGathering, groupItems } from './aggregate-execution.ts';
+import { executeGathering, groupItems } from './aggregate/aggregate-execution.ts';
 import { type ColumnScan, scanDistinctColumns } from './column-scan.ts';
 import { type Continuation, decodeContinuation, encodeContinuation } from './continuation.ts';
 import type { ExecuteOptions, PartialGroups, QueryPage } from './execute-options.ts';
 import { Execution } from './execution.ts';
 import { scanFirstValues } from './first-values.ts';
-import { executeFused } from './fused-execution.ts';
-import { executeOrdered } from './ordered-execution.ts';
-import { executeRanked } from './ranked-execution.ts';
-import { checkResumeFilter, resumePosition } from './resume-filter.ts';
-import { executeSorted } from './sorted-execution.ts';
+import { executeOrdered } from './ordered/ordered-execution.ts';
+import { checkResumeFilter, resumePosition } from './ordered/resume-filter.ts';
+import { executeSorted } from './ordered/sorted-execution.ts';
+import { executeFused } from './ranked/fused-execution.ts';
+import { executeRanked } from './ranked/ranked-execution.ts';
 
 /** The item numbers skipped at once for OFFSET. */
 const COUNT_CHUNK = 1_024;
