@@ -5,7 +5,7 @@ import type { ManagementFlags } from './control/account-term.ts';
 import type { CoordinatorLinkOptions } from './coordinator-link.ts';
 import type { LogGroups } from './logs/log-groups.ts';
 import type { Member } from './membership/member.ts';
-import type { ShardOptions, SharedRegionOptions } from './shard.ts';
+import type { ShardOptions, SharedRegionOptions } from './shard-options.ts';
 
 export interface AccountNodeOptions
   extends LogGroups,

@@ -2,12 +2,12 @@
  * Manages an account's regions from the *coordinator*, the node that leads the account's directory.
  *
  * The management API and the failover logic see regions through the `Deployment` interface. In a cluster, a
- * region is a set of nodes, and each of its *shards* (groups of partitions) has its own leader. So this class
- * asks every shard's leader for status, metrics or backups, and combines the answers.
+ * region is a set of nodes, and each of its *shards* (groups of partitions) has its own leader. So
+ * `readings` asks every shard's leader, and combines the answers.
  *
- * It also supplies the two waits of a change of regions. `#admit` waits until a region has caught up, and
- * `#fence` until a former write region can no longer write. A shard can fail over alone, so an account with
- * several has a further `ClusterDeployment` for each, whose `whole` is the account's.
+ * It also supplies the two waits of a change of regions. `admit` waits until a region has caught up, and
+ * `awaitFence` until a former write region can no longer write. A shard can fail over alone, so an account
+ * with several has a further `ClusterDeployment` for each, whose `whole` is the account's.
  */
 import { type Directory, findRegion, shardDirectory, shardLogOf, shardNumbers } from '../account/index.ts';
 import {
@@ -20,41 +20,22 @@ import {
   type RegionStatus,
   SeedingWatch,
 } from '../api/management/index.ts';
-import type { Logger } from '../base/index.ts';
-import {
-  AutomaticFailover,
-  combineStatus,
-  MetricsSum,
-  RegionChanges,
-  type RegionHosts,
-  SeedingSum,
-  ShardBackup,
-  waitAtMost,
-  withOrderedRanges,
-} from '../deployment/index.ts';
+import { assert, type Logger } from '../base/index.ts';
+import { AutomaticFailover, RegionChanges, type RegionHosts, waitAtMost } from '../deployment/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { ListenerCounts, RecordedCosts, SlowOperation } from '../monitor/index.ts';
 import { type AdmissionOptions, awaitAdmission } from '../region/index.ts';
-import { type Runtime, sleep } from '../runtime/index.ts';
+import { sleep } from '../runtime/index.ts';
 import { problemReporter, reasonOf } from './cluster-error.ts';
 import type { ClusterFaults } from './control/cluster-faults.ts';
+import { type ReadingsOptions, RegionReadings } from './control/region-readings.ts';
 import { streamOf } from './logs/log-home.ts';
 import { Loop } from './loop.ts';
-import type { LiveMembers } from './members.ts';
-import type { Member } from './membership/member.ts';
-import type { Peers } from './peers.ts';
 import { RELAY_TIMEOUT_MS } from './routing/client-router.ts';
-import { WRITE_FENCE_MS } from './write-lease.ts';
 
-export interface ClusterDeploymentOptions {
-  readonly runtime: Runtime;
+export interface ClusterDeploymentOptions extends ReadingsOptions {
   readonly logger: Logger;
-  readonly directory: Directory;
-  readonly members: LiveMembers;
-  readonly peers: Peers;
   readonly faults: ClusterFaults;
-  /** The latest moment at which a node of the region may have been granted the write lease. */
-  readonly grantedAtMs: (region: string) => number;
   readonly growth?: Growth | undefined;
   /** Whether the log of this stream has ever been opened. */
   readonly isBound?: ((stream: string) => boolean) | undefined;
@@ -79,12 +60,9 @@ export class ClusterDeployment implements Deployment {
   readonly growth: Growth | undefined;
   readonly faults: ClusterFaults;
   readonly seeding: SeedingWatch;
+  protected readonly readings: RegionReadings;
   readonly #options: ClusterDeploymentOptions;
   readonly #failover: AutomaticFailover;
-  readonly #latest = new Map<string, RegionStatus | undefined>();
-  readonly #metrics = new Map<string, MetricsSum>();
-  readonly #copies = new Map<string, SeedingSum>();
-  readonly #backup = new ShardBackup();
   readonly #shardChanges: RegionChanges[] = [];
   #handovers: Loop | undefined;
   #isResumed = false;
@@ -92,10 +70,11 @@ export class ClusterDeployment implements Deployment {
 
   constructor(options: ClusterDeploymentOptions) {
     this.#options = options;
+    this.readings = new RegionReadings(options);
     this.directory = options.directory;
     this.faults = options.faults;
     this.growth = options.growth;
-    this.seeding = new SeedingWatch(this.directory, (region) => this.#ask(region, 'fill'));
+    this.seeding = new SeedingWatch(this.directory, (region) => this.readings.ask(region, 'fill'));
     this.#followShards();
     if (options.whole === undefined) this.directory.onChange(() => this.#followShards());
     this.changes = new RegionChanges({
@@ -106,7 +85,7 @@ export class ClusterDeployment implements Deployment {
     });
     this.#failover = new AutomaticFailover({
       ...options,
-      status: (region) => (options.failsOverWhole ? this.status(region) : this.#anyStatus(region)),
+      status: (region) => (options.failsOverWhole ? this.status(region) : this.readings.anyStatus(region)),
       metrics: (region) => this.metrics(region),
       replace: (region, isLost) =>
         this.#scopeOfLoss(region).changes.takeOffline(
@@ -127,8 +106,11 @@ export class ClusterDeployment implements Deployment {
       join: (region) =>
         this.#options.whole === undefined && this.faults.isKilled(region)
           ? this.start(region)
-          : waitAtMost(this.#options.runtime, this.#admit(region)),
-      fence: (region) => this.#fence(region),
+          : waitAtMost(
+              this.#options.runtime,
+              admit(this.#options, this.readings, region, () => this.#isStopped),
+            ),
+      fence: (region) => this.readings.awaitFence(region),
       // Nodes follow the account: they open new logs for a new origin, and stop when their region is gone.
       clear: async () => undefined,
       dismiss: (region) => this.faults.forget(region),
@@ -144,18 +126,6 @@ export class ClusterDeployment implements Deployment {
 
   protected watchWriteRegion(): void {
     this.#failover.start();
-  }
-
-  /** For `awaitAdmission`: requests the region's status, and returns the previous one without waiting. */
-  protected latestStatus(region: string): RegionStatus | undefined {
-    void this.status(region);
-    return this.#latest.get(region);
-  }
-
-  /** Call it when the region's processes have ended: the counters of their successors start from zero. */
-  protected forgetReadings(region: string): void {
-    this.#latest.delete(region);
-    this.#metrics.delete(region);
   }
 
   /** Continues the changes that the previous coordinator left unfinished. */
@@ -175,7 +145,10 @@ export class ClusterDeployment implements Deployment {
       );
     }
     const changes = whole === undefined ? [this.changes.resume()] : [];
-    for (const work of [...changes, ...this.regions.map((region) => this.#admit(region))]) {
+    for (const work of [
+      ...changes,
+      ...this.regions.map((region) => admit(this.#options, this.readings, region, () => this.#isStopped)),
+    ]) {
       work.catch((error: unknown) => {
         if (!this.#isStopped) this.#options.logger.warn(`coordinator: ${reasonOf(error)}`);
       });
@@ -199,7 +172,7 @@ export class ClusterDeployment implements Deployment {
     await this.faults.start(region);
     let isWaiting = true;
     const serve = async () => {
-      await this.#admit(region);
+      await admit(this.#options, this.readings, region, () => this.#isStopped);
       while (isWaiting && !(await this.status(region))?.isServing) await sleep(runtime, POLL_MS);
     };
     await waitAtMost(runtime, serve()).finally(() => {
@@ -216,71 +189,50 @@ export class ClusterDeployment implements Deployment {
   }
 
   async collect(region: string): Promise<void> {
-    const outcomes = await this.#ask(region, 'collect', RELAY_TIMEOUT_MS);
+    const outcomes = await this.readings.ask(region, 'collect', RELAY_TIMEOUT_MS);
     if (!outcomes.every(Boolean))
       throw new DatabaseError('Conflict', `The region '${region}' is not running.`);
   }
 
-  async status(region: string): Promise<RegionStatus | undefined> {
-    const shards = await this.#ask(region, 'status');
-    const copies = this.#copies.get(region) ?? new SeedingSum();
-    this.#copies.set(region, copies);
-    const seeding = copies.update(shards);
-    const sum = combineStatus(shards);
-    const status = sum?.storage === undefined ? sum : { ...sum, storage: { ...sum.storage, seeding } };
-    this.#latest.set(region, status);
-    return status;
+  status(region: string): Promise<RegionStatus | undefined> {
+    return this.readings.status(region);
+  }
+
+  metrics(region: string): Promise<RegionMetrics | undefined> {
+    return this.readings.metrics(region);
+  }
+
+  backup(region: string, request: BackupRequest): Promise<Buffer | undefined> {
+    return this.readings.backup(region, request);
   }
 
   async hasRevision(region: string, revision: number): Promise<boolean> {
     const { peers } = this.#options;
-    return !(await this.#gather(region, (address) => peers.call(address, 'hasRevision', revision))).includes(
-      false,
-    );
-  }
-
-  async metrics(region: string): Promise<RegionMetrics | undefined> {
-    const sum = this.#metrics.get(region) ?? new MetricsSum();
-    this.#metrics.set(region, sum);
-    const total = sum.update(await this.#ask(region, 'metrics'), this.#options.runtime.nowMs());
-    return total && withOrderedRanges(total, this.directory.state);
+    return !(
+      await this.readings.gather(region, (address) => peers.call(address, 'hasRevision', revision))
+    ).includes(false);
   }
 
   takeUnserved(region: string): Promise<ListenerCounts[]> {
-    return this.#gather(region, (address) => this.#options.peers.call(address, 'takeUnserved', true));
+    return this.readings.gather(region, (address) => this.#options.peers.call(address, 'takeUnserved', true));
   }
 
   slowOperations(region: string): Promise<readonly SlowOperation[]> {
-    return this.#gather(region, (address) => this.#options.peers.call(address, 'slowOperations', undefined));
+    return this.readings.gather(region, (address) =>
+      this.#options.peers.call(address, 'slowOperations', undefined),
+    );
   }
 
   costs(region: string, mode: 'read' | 'reset'): Promise<(RecordedCosts | undefined)[]> {
     const { peers } = this.#options;
-    return this.#gather(region, (address) => peers.call(address, 'costs', mode).catch(() => undefined));
-  }
-
-  /** The answers of the region's live nodes. A node that fails adds nothing. */
-  async #gather<T>(region: string, ask: (address: string) => Promise<T | T[]>): Promise<T[]> {
-    const nodes = this.#options.members.live().filter((member) => member.region === region);
-    const answers = await Promise.all(nodes.map(({ address }) => ask(address).catch((): T[] => [])));
-    return answers.flat() as T[];
-  }
-
-  async backup(region: string, request: BackupRequest): Promise<Buffer | undefined> {
-    return this.#backup.serve(request, shardNumbers(this.directory.state), async (shard) => {
-      const leader = this.#leaderOf(region, shard);
-      return (
-        leader &&
-        this.#options.peers
-          .call(leader.address, 'backup', { shard, request }, RELAY_TIMEOUT_MS)
-          .catch(() => undefined)
-      );
-    });
+    return this.readings.gather(region, (address) =>
+      peers.call(address, 'costs', mode).catch(() => undefined),
+    );
   }
 
   /** The leader of the first shard routes the items. */
   async load(region: string, load: ItemLoad): Promise<LoadOutcome | undefined> {
-    const leader = this.#leaderOf(region, 0);
+    const leader = this.readings.leaderOf(region, 0);
     return (
       leader && this.#options.peers.call(leader.address, 'load', load, LOAD_TIMEOUT_MS).catch(() => undefined)
     );
@@ -297,6 +249,7 @@ export class ClusterDeployment implements Deployment {
     if (this.#isStopped) return;
     for (const retired of this.shards.splice(count)) retired.stop();
     this.#shardChanges.splice(count);
+    assert(this.#shardChanges.length === this.shards.length, 'each shard has its own changes of regions');
     for (let shard = this.shards.length; shard < count; shard++) {
       const directory = shardDirectory(this.directory, shard);
       const added = new ClusterDeployment({ ...this.#options, shard, whole: this, directory });
@@ -304,33 +257,6 @@ export class ClusterDeployment implements Deployment {
       this.#shardChanges.push(added.changes);
       if (this.#isResumed) added.resume();
     }
-  }
-
-  #leaderOf(region: string, shard: number): Member | undefined {
-    return this.#options.members.leaderOf(findRegion(this.directory.state, region)?.origin, shard);
-  }
-
-  async #ask<N extends 'status' | 'metrics' | 'fill' | 'collect'>(
-    region: string,
-    name: N,
-    timeoutMs?: number,
-  ) {
-    const { peers, shard: only } = this.#options;
-    const answers = (only === undefined ? shardNumbers(this.directory.state) : [only]).map((shard) => {
-      const leader = this.#leaderOf(region, shard);
-      return leader && peers.call(leader.address, name, shard, timeoutMs).catch(() => undefined);
-    });
-    return Promise.all(answers);
-  }
-
-  /** The status of any shard that the region serves: a region is not lost while it serves one. */
-  async #anyStatus(region: string): Promise<RegionStatus | undefined> {
-    const { state } = this.directory;
-    const origin = findRegion(state, region)?.origin ?? 0;
-    const all = await this.#ask(region, 'status');
-    return all.find(
-      (status, shard) => status?.isServing && state.shards?.[shard]?.phases[origin] === undefined,
-    );
   }
 
   /**
@@ -352,42 +278,35 @@ export class ClusterDeployment implements Deployment {
     const { whole } = this.#options;
     return whole?.regions[0] !== region || (await whole.#failover.lostWriter()) !== region;
   }
+}
 
-  /** Admits a region once it has caught up. Only one that is joining or was wiped has to wait. */
-  async #admit(region: string): Promise<void> {
-    const { whole } = this.#options;
-    if (whole !== undefined && findRegion(whole.directory.state, region)?.phase !== undefined) return;
-    const recordOf = (name: string) => findRegion(this.directory.state, name);
-    const isWiped = (name: string) => this.directory.state.wiped?.includes(name) === true;
-    const isBehind = (name: string) => recordOf(name)?.phase === 'joining' || isWiped(name);
-    // A wiped region catches up as a whole, once it is started.
-    if (isWiped(region) && (whole !== undefined || this.faults.isKilled(region))) return;
-    const admission: AdmissionOptions = {
-      ...this.#options,
-      marks: {
-        get: async (name) => (isBehind(name) ? undefined : recordOf(name)?.origin),
-        set: async () => undefined,
-      },
-      latest: (name) => this.latestStatus(name),
-      ask: (name) => this.status(name),
-    };
-    this.#latest.delete(region);
-    const origin = recordOf(region)?.origin;
-    const isSame = () => !this.#isStopped && recordOf(region)?.origin === origin;
-    await awaitAdmission(admission, region, () => isSame() && isBehind(region));
-    if (isSame() && isWiped(region) && !this.faults.isKilled(region))
-      await this.directory.execute({ kind: 'markWiped', region, isWiped: false });
-  }
-
-  /** Waits until the region has logged the current account, or its write lease must have ended. */
-  async #fence(region: string): Promise<void> {
-    const { runtime, grantedAtMs } = this.#options;
-    const { revision } = this.directory.state;
-    // Later grants name this revision or a newer one.
-    const deadlineMs = grantedAtMs(region) + WRITE_FENCE_MS;
-    while (runtime.monotonicMs() < deadlineMs) {
-      if (((await this.status(region))?.revision ?? -1) >= revision) return;
-      await sleep(runtime, POLL_MS);
-    }
-  }
+/** Admits a region once it has caught up. Only one that is joining or was wiped has to wait. */
+async function admit(
+  options: ClusterDeploymentOptions,
+  readings: RegionReadings,
+  region: string,
+  isStopped: () => boolean,
+): Promise<void> {
+  const { whole, directory, faults } = options;
+  if (whole !== undefined && findRegion(whole.directory.state, region)?.phase !== undefined) return;
+  const recordOf = (name: string) => findRegion(directory.state, name);
+  const isWiped = (name: string) => directory.state.wiped?.includes(name) === true;
+  const isBehind = (name: string) => recordOf(name)?.phase === 'joining' || isWiped(name);
+  // A wiped region catches up as a whole, once it is started.
+  if (isWiped(region) && (whole !== undefined || faults.isKilled(region))) return;
+  const admission: AdmissionOptions = {
+    ...options,
+    marks: {
+      get: async (name) => (isBehind(name) ? undefined : recordOf(name)?.origin),
+      set: async () => undefined,
+    },
+    latest: (name) => readings.latestStatus(name),
+    ask: (name) => readings.status(name),
+  };
+  readings.forgetStatus(region);
+  const origin = recordOf(region)?.origin;
+  const isSame = () => !isStopped() && recordOf(region)?.origin === origin;
+  await awaitAdmission(admission, region, () => isSame() && isBehind(region));
+  if (isSame() && isWiped(region) && !faults.isKilled(region))
+    await directory.execute({ kind: 'markWiped', region, isWiped: false });
 }

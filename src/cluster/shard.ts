@@ -22,70 +22,18 @@ import {
 } from '../account/index.ts';
 import type { RegionMetrics } from '../api/management/index.ts';
 import { AssertionError, assert } from '../base/index.ts';
-import type { Origin } from '../causality/index.ts';
 import { ShardRegion, withOwnRanges } from '../deployment/index.ts';
-import type { ShardTransport } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { createMemoryLog } from '../log/index.ts';
-import {
-  type LocalRegion,
-  type LocalRegionOptions,
-  type RegionAddresses,
-  regionDamage,
-  type StoreMemory,
-} from '../region/index.ts';
-import type { Store } from '../store/index.ts';
+import { type LocalRegion, type RegionAddresses, regionDamage } from '../region/index.ts';
 import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
 import { isMisplaced } from './logs/log-groups.ts';
-import { type Leadership, type LogHome, lend, TermHistory } from './logs/log-home.ts';
+import { type Leadership, lend, TermHistory } from './logs/log-home.ts';
 import { offload } from './logs/offloading.ts';
 import { Loop } from './loop.ts';
-import type { Members } from './members.ts';
-import type { NodeFaults } from './node-faults.ts';
-import type { NodeMemory } from './node-memory.ts';
-import type { Peers } from './peers.ts';
 import { isOutdated, readableAccount } from './release-gate.ts';
-import type { ShardPolicy } from './shard-policy.ts';
-import { Standby } from './standby.ts';
-import type { Supervision } from './supervision.ts';
-import type { WriteLease } from './write-lease.ts';
-
-/** What all shards of a node pass on to their regions. */
-export type SharedRegionOptions = Omit<
-  LocalRegionOptions,
-  'directory' | 'paths' | 'listenAddresses' | 'addressesOf' | 'onFatal'
->;
-
-export interface ShardOptions {
-  readonly shared: SharedRegionOptions;
-  readonly number: number;
-  readonly origin: Origin;
-  /** The node's address. */
-  readonly address: string;
-  /** The shard's folder on this node. */
-  readonly root: string;
-  /** The node's folder. */
-  readonly data: string;
-  readonly home: LogHome;
-  /** The node's copy of the account. */
-  readonly account: Directory;
-  readonly writeLease: Pick<WriteLease, 'isHeld'>;
-  readonly members: Members;
-  readonly peers: Peers;
-  readonly faults: NodeFaults;
-  readonly transport: ShardTransport;
-  /** Registers a new log with the coordinator. */
-  readonly bind: (identity: string) => Promise<void>;
-  readonly memory: NodeMemory;
-  readonly openStore: (path: string, memory: StoreMemory) => Promise<Store>;
-  /** Deletes a closed store, if it exists. */
-  readonly dropStore: (path: string) => Promise<void>;
-  readonly policy: ShardPolicy;
-  /** Set for a node that `orrery start` runs. */
-  readonly supervision?: Supervision;
-  /** An invariant is broken: the process must end. */
-  readonly onFatal: (reason: unknown) => void;
-}
+import type { ShardOptions } from './shard-options.ts';
+import { StandbySlot } from './standby-slot.ts';
 
 /** An open region over a log that this node leads. */
 export interface ShardTerm {
@@ -111,9 +59,7 @@ export class Shard {
   readonly #name: string;
   readonly #loop: Loop;
   readonly #terms = new TermHistory();
-  #standby: Standby | undefined;
-  /** The standby's store, until the region takes it. */
-  #warmStore: Store | undefined;
+  readonly #standby: StandbySlot;
   #term: ShardTerm | undefined;
   #endTerm: (failure?: unknown) => void = () => undefined;
   /** The last term ended in a failure. Until another node leads, this node's store still counts as warm. */
@@ -130,6 +76,7 @@ export class Shard {
   constructor(options: ShardOptions) {
     const { runtime, logger, region } = options.shared;
     this.#options = options;
+    this.#standby = new StandbySlot(options);
     this.log = shardLogOf(options.account.state, options.number);
     this.#name = `region ${region}, shard ${options.number}`;
     const pauseMs = () => (this.#isLed() ? LED_POLL_MS : POLL_MS);
@@ -151,7 +98,7 @@ export class Shard {
     const { home, address } = this.#options;
     if (!this.isHeld || !this.reachesLog) return false;
     const isLastLeader = this.#hasLostTerm && home.leader() === address;
-    return this.#term !== undefined || isLastLeader || this.#standby?.isWarm === true;
+    return this.#term !== undefined || isLastLeader || this.#standby.isWarm;
   }
 
   /** Whether this node leads or follows the shard. */
@@ -173,7 +120,7 @@ export class Shard {
   noteLeaders(): void {
     const wasLed = this.#wasLed;
     this.#wasLed = this.#isLed();
-    if (wasLed && !this.#wasLed && this.#standby !== undefined) this.#loop.wake();
+    if (wasLed && !this.#wasLed && this.#standby.isRunning) this.#loop.wake();
   }
 
   /** Flushes, and releases the log to the other nodes. */
@@ -192,7 +139,7 @@ export class Shard {
     this.#endTerm(failure);
     await this.#loop.stop();
     this.#options.home.close?.();
-    await this.#closeStandby();
+    await this.#standby.close();
   }
 
   #isLed(): boolean {
@@ -211,7 +158,7 @@ export class Shard {
     if (leadership === undefined) {
       const leader = members.leaderOf(origin, number);
       if (leader !== undefined && leader.address === this.#options.home.leader()) this.#isMisplaced = false;
-      if (this.isHeld) this.#standby ??= this.#createStandby();
+      if (this.isHeld) this.#standby.start();
       return;
     }
     try {
@@ -224,7 +171,7 @@ export class Shard {
       throw error;
     } finally {
       await leadership.log.close();
-      await this.#takeWarmStore()?.close();
+      await this.#standby.takeStore()?.close();
       this.#yieldUntilMs = runtime.monotonicMs() + YIELD_MS;
     }
   }
@@ -253,15 +200,9 @@ export class Shard {
     const { shared, root, dropStore } = this.#options;
     if (this.isHeld) shared.logger.info(`${this.#name}: other nodes hold it now; deleting the store`);
     this.#storeState = 'unknown';
-    await this.#closeStandby();
+    await this.#standby.close();
     await dropStore(`${root}/store`);
     this.#storeState = 'dropped';
-  }
-
-  async #closeStandby(): Promise<void> {
-    const standby = this.#standby;
-    this.#standby = undefined;
-    await (await standby?.stop())?.close();
   }
 
   /**
@@ -292,8 +233,7 @@ export class Shard {
       if (reason instanceof AssertionError) this.#options.onFatal(reason);
       endTerm(reason);
     });
-    this.#warmStore = await this.#standby?.stop();
-    this.#standby = undefined;
+    await this.#standby.handOver();
     await this.#options.shared.disk.makeDirectory(this.#options.root, 'owner');
     const account = await this.#openAccount(leadership);
     this.#isMisplaced = false;
@@ -344,7 +284,7 @@ export class Shard {
   #begin(term: ShardTerm): void {
     const { shared, members, supervision } = this.#options;
     assert(this.#term === undefined, 'a node leads a shard in one term at a time');
-    assert(this.#standby === undefined, 'the standby has handed over its store before a term begins');
+    assert(!this.#standby.isRunning, 'the standby has handed over its store before a term begins');
     const admitIfServing = () => {
       const { state } = term.account;
       const isBehind =
@@ -419,7 +359,7 @@ export class Shard {
         log: lend(leadership),
         blobs: leadership.blobs,
         watchSpace: leadership.watchSpace,
-        openStore: async () => this.#takeWarmStore() ?? openStore(paths.store, memory.store),
+        openStore: async () => this.#standby.takeStore() ?? openStore(paths.store, memory.store),
       },
       listenAddresses: shardAddresses(address, number),
       addressesOf: (region) => {
@@ -428,37 +368,6 @@ export class Shard {
       },
     });
     return shard;
-  }
-
-  #takeWarmStore(): Store | undefined {
-    const store = this.#warmStore;
-    this.#warmStore = undefined;
-    return store;
-  }
-
-  #createStandby(): Standby | undefined {
-    const { shared, number, origin, root, home, peers, openStore, dropStore, memory } = this.#options;
-    if (home.follow === undefined) return undefined;
-    return new Standby({
-      ...shared,
-      shard: number,
-      origin,
-      follow: home.follow,
-      memory,
-      async openStore(isDamaged) {
-        if (isDamaged) await dropStore(`${root}/store`);
-        return openStore(`${root}/store`, memory.store);
-      },
-      leaderHorizons: async () => {
-        const leader = home.leader();
-        return leader === undefined ? [] : peers.call(leader, 'horizons', number);
-      },
-      holdLog: async (applied) => {
-        const leader = home.leader();
-        const call = { shard: number, standby: this.#options.address, applied };
-        if (leader !== undefined) await peers.call(leader, 'holdLog', call);
-      },
-    });
   }
 }
 

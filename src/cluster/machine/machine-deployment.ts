@@ -69,7 +69,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     this.#admission = {
       ...options,
       marks: marksOn(options.disk, (region) => this.#rootOf(region)),
-      latest: (region) => this.latestStatus(region),
+      latest: (region) => this.readings.latestStatus(region),
       ask: (region) => this.status(region),
     };
   }
@@ -214,7 +214,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     const wanted = this.#portOf(region);
     if (wanted !== 0) this.#ports.set(region, wanted);
     this.#started.add(nodes);
-    this.forgetReadings(region);
+    this.readings.forget(region);
     try {
       await nodes.open();
       this.#damages.delete(region);
@@ -267,7 +267,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
   #drop(region: string): void {
     this.#supervisor.running.delete(region);
     void this.#supervisor.spread();
-    this.forgetReadings(region);
+    this.readings.forget(region);
   }
 
   /** Kills a region's remaining processes, and opens fallback listeners on its ports. */

@@ -10,8 +10,8 @@
  * (`contacts`) differs from the list: see `#isNeeded`. So a wrong list costs extra calls, but never overrides
  * what the node has seen itself.
  */
-import type { Logger } from '../../base/index.ts';
-import type { Cancel, Runtime } from '../../runtime/index.ts';
+import { assert, type Logger } from '../../base/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
 import { problemReporter } from '../cluster-error.ts';
 import { Loop } from '../loop.ts';
 import type { Peers } from '../peers.ts';
@@ -19,6 +19,7 @@ import { type Contact, type Contacts, isLive } from './contacts.ts';
 import { ListCopies } from './list-copies.ts';
 import type { Member } from './member.ts';
 import { type ListCall, type ListChanges, type ListReply, MemberList } from './member-list.ts';
+import { Timers } from './timers.ts';
 
 export interface GossipOptions {
   readonly runtime: Runtime;
@@ -60,12 +61,56 @@ const CONFIRM_MS = 500;
 /** How long a suspected node has to answer, before it is marked as slow or lost. */
 const PATIENCE_MS = { slow: 1_000, lost: 1_500 };
 
+/** Gives a node's record a new serial whenever it has changed. `life` tells the process from earlier ones. */
+class StampedRecord {
+  serial = 0;
+  readonly #life: string;
+  #last: { readonly text: string; readonly member: Member } | undefined;
+
+  constructor(life: string) {
+    this.#life = life;
+  }
+
+  stamp(record: Member, onChange: (member: Member) => void): Member {
+    const text = JSON.stringify(record);
+    if (this.#last?.text === text) return this.#last.member;
+    const member = { ...record, stamp: { life: this.#life, serial: ++this.serial } };
+    this.#last = { text, member };
+    onChange(member);
+    return member;
+  }
+}
+
+/** When a large cluster starts, its nodes wait for a registrar instead of connecting to each other. */
+class StartPhase {
+  /** While it is set, the node begins calls only to these addresses. */
+  #firstCalls: readonly string[] | undefined;
+  #isOver = false;
+
+  choose(contacts: Contacts, region: string): void {
+    const known = [...contacts.values()].map(({ member }) => member);
+    if (this.#isOver || known.length <= SMALL_CLUSTER_MAX) return;
+    const local = known.filter((member) => member.region === region).map(({ address }) => address);
+    this.#firstCalls = local.sort().slice(0, FIRST_CALLS);
+  }
+
+  mayCall(address: string): boolean {
+    return this.#firstCalls?.includes(address) ?? true;
+  }
+
+  end(): void {
+    this.#isOver = true;
+    this.#firstCalls = undefined;
+  }
+}
+
 export class Gossip {
   readonly #options: GossipOptions;
   readonly #copies: ListCopies;
   readonly #lines = new Map<string, Line>();
-  readonly #timers = new Set<Cancel>();
-  readonly #life: string;
+  readonly #timers: Timers;
+  readonly #own: StampedRecord;
+  readonly #start = new StartPhase();
   /** Set while this node is the registrar. */
   #list: MemberList | undefined;
   #candidacy: 'early' | 'ready' | 'retired' = 'early';
@@ -75,19 +120,15 @@ export class Gossip {
    */
   #registrar: Contact | undefined;
   #successor: Contact | undefined;
-  #own: { readonly text: string; readonly member: Member } | undefined;
-  #serial = 0;
   /** The serial of the newest record of this node that its registrar has. */
   #confirmedSerial = 0;
-  /** While it is set, the node begins calls only to these addresses. */
-  #firstCalls: readonly string[] | undefined;
-  #hasStarted = false;
   #isCollecting = false;
   #isStopped = false;
 
   constructor(options: GossipOptions) {
     this.#options = options;
-    this.#life = options.runtime.uuid().slice(-12);
+    this.#timers = new Timers(options.runtime);
+    this.#own = new StampedRecord(options.runtime.uuid().slice(-12));
     this.#copies = new ListCopies({
       ...options,
       pauseMs: (region) => this.#pauseMs(region),
@@ -112,13 +153,7 @@ export class Gossip {
 
   /** The node's record as others get it. */
   own(): Member {
-    const record = this.#options.self();
-    const text = JSON.stringify(record);
-    if (this.#own?.text === text) return this.#own.member;
-    const member = { ...record, stamp: { life: this.#life, serial: ++this.#serial } };
-    this.#own = { text, member };
-    this.#list?.put(member);
-    return member;
+    return this.#own.stamp(this.#options.self(), (changed) => this.#list?.put(changed));
   }
 
   /**
@@ -132,9 +167,13 @@ export class Gossip {
     if (added.length === 0) return;
     const registrar = added.find(({ member }) => member.region === region && member.registrar === 'acting');
     if (isFirst && registrar !== undefined) this.#copies.expect(registrar.member);
-    if (isFirst) this.#after(START_MS, () => this.#endStart());
+    if (isFirst)
+      this.#timers.after(START_MS, () => {
+        this.#start.end();
+        this.review();
+      });
     if (this.#list !== undefined) for (const contact of added) this.#call(contact);
-    this.#chooseFirstCalls();
+    this.#start.choose(contacts, region);
     this.review();
   }
 
@@ -166,7 +205,7 @@ export class Gossip {
     if (isUrgent) this.#spread();
     else if (this.#list !== undefined && !this.#isCollecting) {
       this.#isCollecting = true;
-      this.#after(COLLECT_MS, () => {
+      this.#timers.after(COLLECT_MS, () => {
         this.#isCollecting = false;
         this.#spread();
       });
@@ -180,8 +219,8 @@ export class Gossip {
       if (this.#isNeeded(contact) || this.#copies.isFrom(contact.member)) this.#call(contact);
     if (!this.isFollowing) return;
     this.own();
-    const serial = this.#serial;
-    this.#after(this.#copies.isOverdue(region) ? 0 : CONFIRM_MS, () => {
+    const { serial } = this.#own;
+    this.#timers.after(this.#copies.isOverdue(region) ? 0 : CONFIRM_MS, () => {
       if (this.#confirmedSerial >= serial || this.#list !== undefined) return;
       for (const contact of contacts.values()) if (isLive(contact)) this.#call(contact);
     });
@@ -195,7 +234,7 @@ export class Gossip {
     this.#call(contact);
     if (verdict === undefined) return;
     const { atMs, member } = contact;
-    this.#after(PATIENCE_MS[verdict], () => {
+    this.#timers.after(PATIENCE_MS[verdict], () => {
       const isSilent = contact.atMs === atMs && contact.member.stamp?.life === member.stamp?.life;
       if (isSilent) contacts.demote(contact, verdict);
     });
@@ -219,27 +258,12 @@ export class Gossip {
   stop(): void {
     this.#isStopped = true;
     this.#copies.stop();
-    for (const cancel of this.#timers) cancel();
+    this.#timers.stop();
     for (const { loop } of this.#lines.values()) void loop?.stop();
   }
 
-  /** When a large cluster starts, its nodes wait for a registrar instead of connecting to each other. */
-  #chooseFirstCalls(): void {
-    const { contacts, region } = this.#options;
-    const known = [...contacts.values()].map(({ member }) => member);
-    if (this.#hasStarted || known.length <= SMALL_CLUSTER_MAX) return;
-    const local = known.filter((member) => member.region === region).map(({ address }) => address);
-    this.#firstCalls = local.sort().slice(0, FIRST_CALLS);
-  }
-
-  #endStart(): void {
-    this.#hasStarted = true;
-    this.#firstCalls = undefined;
-    this.review();
-  }
-
   #awaitCandidacy(): void {
-    this.#after(CANDIDACY_MS, () => {
+    this.#timers.after(CANDIDACY_MS, () => {
       if (this.#candidacy !== 'early') return;
       if (!this.#options.hasAccount()) return this.#awaitCandidacy();
       this.#candidacy = 'ready';
@@ -274,6 +298,8 @@ export class Gossip {
 
   #promote(): void {
     const { runtime, logger, contacts } = this.#options;
+    assert(this.#list === undefined, 'a registrar keeps one list');
+    assert(this.#candidacy === 'ready', 'only a candidate becomes the registrar');
     const list = new MemberList(runtime.uuid().slice(-12));
     this.#list = list;
     logger.info('this node is the registrar of its region');
@@ -289,7 +315,7 @@ export class Gossip {
     if (isLive(contact) !== this.#copies.isListed(member.address)) return true;
     if (this.#list === undefined) {
       if (this.#copies.has(region)) return contact === this.#successor || this.#copies.awaits(member);
-      return this.#firstCalls?.includes(member.address) ?? true;
+      return this.#start.mayCall(member.address);
     }
     if (member.region === region) return true;
     return isLive(contact) ? member.registrar === 'acting' : !this.#copies.has(member.region);
@@ -342,7 +368,7 @@ export class Gossip {
     const { address } = contact.member;
     const list = this.#list;
     const own = this.own();
-    const serial = this.#serial;
+    const { serial } = this.#own;
     line.isDue = false;
     const changes = this.#changesFor(contact);
     let reply: ListReply;
@@ -368,14 +394,5 @@ export class Gossip {
 
   #pauseMs(region: string): number {
     return region === this.#options.region ? GOSSIP_MS : REMOTE_GOSSIP_MS;
-  }
-
-  #after(delayMs: number, task: () => void): void {
-    if (this.#isStopped) return;
-    const cancel = this.#options.runtime.after(delayMs, () => {
-      this.#timers.delete(cancel);
-      task();
-    });
-    this.#timers.add(cancel);
   }
 }

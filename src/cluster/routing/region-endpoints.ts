@@ -1,7 +1,7 @@
 import { type AccountState, findRegion, type RegionEndpoint } from '../../account/index.ts';
 import type { Members } from '../members.ts';
 import type { NodeFaults } from '../node-faults.ts';
-import type { SharedRegionOptions } from '../shard.ts';
+import type { SharedRegionOptions } from '../shard-options.ts';
 
 /** A region stays up for this long without a leader of its first shard, so that a standby can take over. */
 const TAKEOVER_MS = 10_000;

@@ -280,7 +280,7 @@ export class SourceSession {
     return undefined;
   }
 
-  /** Takes the entries that were read. Full frames are ready at once; the rest waits for the outbox's `flush`. */
+  /** Takes the entries that were read. Full frames are ready at once; the rest waits for `outbox.flush`. */
   completeRead(read: SourceRead, entries: readonly Uint8Array[], nowMs: number): void {
     const { number } = read.partition;
     const subscription = this.#subscriptions.get(number);

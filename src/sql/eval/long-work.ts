@@ -203,8 +203,8 @@ export class LongWork {
   }
 
   /**
-   * The value of a call at a site (`FrameLayout.newSite`). A cheap call runs `atOnce`; one whose `effort` exceeds
-   * `EFFORT_AT_ONCE` is deferred and runs the steps of `start`.
+   * The value of a call at a site (`FrameLayout.newSite`). A cheap call runs `atOnce`; one whose `effort`
+   * exceeds `EFFORT_AT_ONCE` is deferred and runs the steps of `start`.
    * @throws Postponed if this call, with the work before it, exceeds the time slice.
    */
   valueOf(site: number, effort: number, atOnce: () => Value, start: () => Steps<Value>): Value {

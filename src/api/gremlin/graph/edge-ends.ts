@@ -5,7 +5,7 @@
 import { type JsonObject, parseWithLongs } from '../../../base/index.ts';
 import { Edge, type Element, elementKey, Vertex } from '../language/values.ts';
 import type { KnownElements } from './known-elements.ts';
-import { type ItemKey, isReborn, Layout } from './layout.ts';
+import { type ItemKey, isReborn, type Layout } from './layout.ts';
 
 /** Even items of the maximum size stay below the engine's limit for one `readMany`. */
 export const READ_ITEMS = 120;

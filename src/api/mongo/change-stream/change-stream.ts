@@ -19,7 +19,7 @@ import type { Operation } from '../operation.ts';
 import { catalogTimestamp } from '../session/cluster-time.ts';
 import type { CursorSource } from '../session/cursor-source.ts';
 import { changeEvent, definitionEvent, eventHead, type Shown, type Subject } from './change-event.ts';
-import { CollectionFeed, type Pending, precedes } from './collection-feed.ts';
+import { type CollectionFeed, type Pending, precedes } from './collection-feed.ts';
 import type { PageTimes } from './collection-pages.ts';
 import { type EventKey, eventKey, firstKeyAt, keyAfter, timestampOfKey } from './event-key.ts';
 import { forget, type StreamPosition, type TokenHead, TokenPacker, type Watched } from './resume-token.ts';

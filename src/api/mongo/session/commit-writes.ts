@@ -23,8 +23,8 @@ import { MongoError } from '../bson/index.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { RetryableStatement } from '../write/retry.ts';
-import { Footprint } from './footprint.ts';
-import { Snapshot } from './snapshot.ts';
+import type { Footprint } from './footprint.ts';
+import type { Snapshot } from './snapshot.ts';
 import { writeConflict } from './transaction-errors.ts';
 
 const ONLY_SHARD: ReadonlySet<number> = new Set([0]);
