@@ -129,7 +129,7 @@ export const COMMANDS: readonly Command[] = [
   },
   {
     name: 'copy',
-    summary: 'Copy a NoSQL account, database or container between Orrery and Azure.',
+    summary: 'Copy an account, database or container between two servers, or to or from Azure.',
     usage: [
       ['orrery copy [DATABASE[/CONTAINER]] --from CONNECTION --to CONNECTION [--follow|--verify] [flags]'],
     ],

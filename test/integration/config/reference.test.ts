@@ -44,10 +44,20 @@ function row([name, option]) {
   return `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
 }
 
+/** A command that has this many flags in common with `start` names them, and omits their rows. */
+const COMMON_FLAGS_MIN = 5;
+const START_ROWS = new Set(
+  COMMANDS.filter(({ name }) => name === 'start').flatMap(({ options }) => Object.entries(options).map(row)),
+);
+
 function section({ name, summary, usage, options }) {
   const all = Object.entries(options);
   const sharesFlags = name !== 'status' && options.management === CLIENT_OPTIONS.management;
-  const rows = sharesFlags ? all.filter(([flag, option]) => option !== CLIENT_OPTIONS[flag]) : all;
+  const own = sharesFlags ? all.filter(([flag, option]) => option !== CLIENT_OPTIONS[flag]) : all;
+  const common = own.filter((entry) => name !== 'start' && START_ROWS.has(row(entry)));
+  const omitted = common.length >= COMMON_FLAGS_MIN ? common : [];
+  const rows = own.filter((entry) => !omitted.includes(entry));
+  const names = omitted.map(([flag]) => code(flagOf(flag))).join(', ');
   const width = Math.max(...usage.map(([form]) => form.length));
   const forms = usage.map(([form, meaning]) => (meaning ? `${form.padEnd(width)}  # ${meaning}` : form));
   return [
@@ -55,6 +65,7 @@ function section({ name, summary, usage, options }) {
     sharesFlags ? `${summary} It also takes the flags of [\`status\`](#orrery-status).` : summary,
     ['```text', ...forms, '```'].join('\n'),
     ['| Flag | Variable | Default | Meaning |', '|---|---|---|---|', ...rows.map(row)].join('\n'),
+    omitted.length > 0 ? `It also takes these flags of [\`start\`](#orrery-start): ${names}.` : [],
     NOTES[name] ?? [],
   ].flat();
 }
