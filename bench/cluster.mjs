@@ -1,23 +1,18 @@
 // Majority commit beside plain batched inserts into the same PostgreSQL cluster, and the CPU of a node.
 // Usage: node bench/cluster.mjs [OPERATIONS]. Needs what `orrery cluster up` needs, and a build.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import pg from 'pg';
 import { LogCandidate, loadLogEngine } from '../dist/log/index.js';
 import { createNodeRuntime } from '../dist/runtime/index.js';
+import { withClusters } from './lib/clusters.mjs';
 import { runLoad } from './lib/load.mjs';
 import { cpuSeconds, processTree } from './lib/process-figures.mjs';
 import { variedText } from './lib/requests.mjs';
 import { median } from './lib/statistics.mjs';
-import { makeContainer, makeDatabase } from './lib/wire.mjs';
 
 const count = Number(process.argv[2] ?? 8_000);
 const ROUNDS = 3;
+const SERVERS = ['leader', 'standby', 'primary'];
 /** As many as the load client has connections. */
 const IN_FLIGHT = 32;
 const ITEM = Buffer.from(variedText(1, 20));
@@ -27,40 +22,23 @@ const QUIET = { ms: 500, cores: 0.25, checksMax: 8 };
 /** A standby sees a write after the next heartbeat, and a leader indexes it within 2 s. */
 const LAG_MS = 2_000;
 
-const data = mkdtempSync(`${tmpdir()}/orrery-bench-`);
-const entry = fileURLToPath(new URL('../dist/cli/main.js', import.meta.url));
-const flags = ['--json', '--port=0', '--regions=A', '--lease=4000', `--data=${data}`, '--log-level=warn'];
-const up = spawn(process.execPath, [entry, 'cluster', 'up', ...flags], {
-  stdio: ['ignore', 'pipe', 'inherit'],
+await withClusters(async (clusters) => {
+  const direct = await connectDirectly(clusters[0].postgresUrl);
+  const cases = [
+    { name: 'plain inserts', cluster: clusters[0], run: () => repeat(direct.insert) },
+    { name: 'log appends', cluster: clusters[0], run: () => repeat(direct.append) },
+  ];
+  const requests = clusters.map(requestsTo);
+  for (const name of Object.keys(requests[0]))
+    for (const [at, cluster] of clusters.entries())
+      cases.push({ name: at === 0 ? name : `${name}, ${cluster.name}`, cluster, run: requests[at][name] });
+  await compare(cases).finally(direct.close);
 });
-const exited = once(up, 'exit');
-try {
-  const [line] = await Promise.race([once(createInterface(up.stdout), 'line'), exited]);
-  if (typeof line !== 'string') throw new Error('the cluster did not start');
-  await measure(JSON.parse(line));
-} finally {
-  up.kill();
-  await exited;
-  rmSync(data, { recursive: true, force: true });
-}
 
-async function measure({ processes, management }) {
-  const portOf = ({ endpoint }) => Number(new URL(endpoint).port);
-  const nodes = processes.filter(({ kind }) => kind === 'node');
-  await fetch(`${management}account`, { method: 'PATCH', body: '{"rateLimit":false}' });
-  await makeDatabase(portOf(nodes[0]));
-  const containerLink = await makeContainer(portOf(nodes[0]), 'items');
-  const shards = await (await fetch(`${management}shards`)).json();
-  const { shard } = shards.find(({ containers }) => containers.includes('bench/items'));
-  const [leader, standby] = nodes[0].shards.includes(shard) ? nodes : nodes.toReversed();
-  const primary = processes.find(({ role }) => role === 'primary');
-  const http = (node, scenario, more) =>
-    runLoad({ port: portOf(node), scenario, containerLink, items: ITEMS, count, ...more });
+function requestsTo({ leader, standby, containerLink }) {
+  const http = ({ port }, scenario, more) => runLoad({ port, scenario, containerLink, items: ITEMS, count, ...more });
   let from = ITEMS;
-  const direct = await connectDirectly(primary);
-  const cases = {
-    'plain inserts': () => repeat(direct.insert),
-    'log appends': () => repeat(direct.append),
+  return {
     creates() {
       from += count;
       return http(leader, 'createEach', { items: 'varied', from });
@@ -70,13 +48,10 @@ async function measure({ processes, management }) {
     reads: () => http(leader, 'read', { count: 2 * count }),
     'routed reads': () => http(standby, 'read', { count: 2 * count }),
   };
-  await compare({ leader, standby, primary }, cases).finally(direct.close);
 }
 
 /** Two ways to commit IN_FLIGHT items: as rows in one statement, and as appends to Orrery's log. */
-async function connectDirectly(primary) {
-  const kept = JSON.parse(readFileSync(`${data}/cluster.json`, 'utf8'));
-  const url = `postgres://postgres:${kept.password}@127.0.0.1:${kept[`port of ${primary.name}`]}/postgres`;
+async function connectDirectly(url) {
   const client = new pg.Client(url);
   await client.connect();
   await client.query('CREATE TABLE plain (id bigserial PRIMARY KEY, data bytea)');
@@ -121,11 +96,11 @@ async function untilQuiet(pids) {
 }
 
 /** Runs the cases in turns, and prints medians. Round 0 warms up. A write's CPU includes the later indexing. */
-async function compare(servers, cases) {
+async function compare(cases) {
   const samples = [];
   for (let round = 0; round <= ROUNDS; round++) {
-    for (const [name, run] of Object.entries(cases)) {
-      const trees = Object.values(servers).map(({ pid }) => processTree(pid));
+    for (const { name, cluster, run } of cases) {
+      const trees = SERVERS.map((server) => processTree(cluster[server].pid));
       const before = trees.map((pids) => pids.map((pid) => cpuSeconds([pid])));
       const { operations, perSecond } = await run();
       if (/creates|upserts/.test(name)) await untilQuiet(trees.flat());
@@ -137,8 +112,8 @@ async function compare(servers, cases) {
       if (round > 0) samples.push({ name, figures: [perSecond, ...cpuUs] });
     }
   }
-  const columns = ['per second', ...Object.keys(servers).map((name) => `${name} µs`)];
-  for (const name of Object.keys(cases)) {
+  const columns = ['per second', ...SERVERS.map((name) => `${name} µs`)];
+  for (const { name } of cases) {
     const own = samples.filter((sample) => sample.name === name);
     const cells = columns.map(
       (column, at) => `${Math.round(median(own.map(({ figures }) => figures[at])))} ${column}`,

@@ -10,6 +10,7 @@ import { LOAD_HEAD, loadRow, number, printTable, printTargets } from './lib/repo
 import { targets } from './lib/targets.mjs';
 import { measureApi } from './parts/apis.mjs';
 import { measureBookkeeping } from './parts/bookkeeping.mjs';
+import { measureClusterLatency } from './parts/cluster-latency.mjs';
 import { measureContainers } from './parts/containers.mjs';
 import { measureCreates } from './parts/creates.mjs';
 import { measureDisk } from './parts/disk.mjs';
@@ -75,10 +76,14 @@ const PARTS = {
   postgresQueriesMillion: (settings) => measurePostgresQueries(1_000_000, settings),
   mongo20000: (settings) => measureApi('mongo', sized(settings, 20_000), settings),
   mongo200000: (settings) => measureApi('mongo', sized(settings, 200_000), settings),
+  replicaSet: (settings) => measureApi('replicaSet', sized(settings, 20_000), settings),
   gridfs: (settings) => measureApi('gridfs', sized(settings, 20, 1), settings),
   table: (settings) => measureApi('table', 1_000, settings),
   cassandra: (settings) => measureApi('cassandra', sized(settings, 100_000), settings),
   gremlin: (settings) => measureApi('gremlin', sized(settings, 20_000), settings),
+  ycsbMongo: (settings) => measureApi('ycsbMongo', sized(settings, 20_000), settings),
+  ycsbCassandra: (settings) => measureApi('ycsbCassandra', sized(settings, 20_000), settings),
+  clusterLatency: (settings) => measureClusterLatency(settings),
   plans: () => measurePlans(),
   members: () => measureMembers(),
   vectors: (settings) => measureVectors(settings),
@@ -96,18 +101,22 @@ const RATIOS = [
   'postgresVectorQueries',
   'mongo20000',
   'mongo200000',
+  'replicaSet',
   'gridfs',
   'table',
   'cassandra',
   'gremlin',
+  'ycsbMongo',
+  'ycsbCassandra',
   'half1',
   'half3',
+  'clusterLatency',
 ];
 
 const LARGE = ['postgresQueries500000', 'mongo200000'];
 
 const HELP = `node main.mjs [--parts a,b] [--seconds N] [--quick] [--million] [--items N] [--out FILE]
-             [--scale FACTOR] [--postgres FOLDER] [--document FILE] [--with FILE]
+             [--scale FACTOR] [--postgres FOLDER] [--document FILE] [--with FILE] [--baseline CHECKOUT]
 
 --parts    only these, of: ${Object.keys(PARTS).join(', ')}
            "ratios" stands for all that results.md has
@@ -118,6 +127,7 @@ const HELP = `node main.mjs [--parts a,b] [--seconds N] [--quick] [--million] [-
 --items    items and vectors that queries are measured over, instead of 50,000
 --out      where the figures go as JSON (bench/results/latest.local.json)
 --postgres an installation of PostgreSQL with pgvector, instead of the one on PATH
+--baseline another built checkout, which the parts of "ratios" run in the same rounds
 --document where the comparisons go as a page
 --with     JSON of an earlier run on this machine, for parts that are not measured now`;
 
@@ -133,6 +143,7 @@ async function main() {
       out: { type: 'string' },
       postgres: { type: 'string' },
       document: { type: 'string' },
+      baseline: { type: 'string' },
       with: { type: 'string' },
       help: { type: 'boolean' },
     },
@@ -142,6 +153,8 @@ async function main() {
     return;
   }
   const parts = chooseParts(values);
+  // The scripts that parts fork read it too.
+  if (values.baseline !== undefined) process.env.BENCH_BASELINE = values.baseline;
   const settings = {
     scale: positive('scale', values.scale),
     ...(values.quick ? { containers: 200 } : {}),

@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { startCassandra } from '../../conformance/harness/cassandra-server.mjs';
-import { compareOperations, reportMemory, WARM_CALLS } from '../lib/api-bench.mjs';
+import { compareOperations, reportMemory, targetsOf, WARM_CALLS } from '../lib/api-bench.mjs';
 import { settled } from '../lib/process-figures.mjs';
-import { startOrrery } from '../lib/servers.mjs';
+import { disposeAll, startBuilds } from '../lib/servers.mjs';
 
 const { Client } = createRequire(new URL('../../conformance/harness/', import.meta.url))('cassandra-driver');
 const seconds = Number(process.argv[2] ?? 3);
@@ -66,12 +66,10 @@ async function warmUp(run, operations) {
   }
 }
 
-const [server, peer] = await Promise.all([startOrrery(), startCassandra()]);
+const [servers, peer] = await Promise.all([startBuilds(), startCassandra()]);
 try {
-  const targets = [
-    { name: 'Orrery', pid: server.pid, client: await load(server.apis.cassandra) },
-    { name: 'Cassandra', pid: peer.pid, client: await load(peer) },
-  ];
+  const theirs = { name: 'Cassandra', pid: peer.pid, client: await load(peer) };
+  const targets = await targetsOf(servers, ({ apis }) => load(apis.cassandra), theirs);
   for (const { client } of targets) await checkRows(client);
   const reads = {
     'point read': (run, n) => run('read', [keyOf(scattered(n)), scattered(n)]),
@@ -89,5 +87,5 @@ try {
   await reportMemory(targets);
 } finally {
   await Promise.all(drivers.map((driver) => driver.shutdown()));
-  await Promise.all([server.dispose(), peer.stop()]);
+  await Promise.all([disposeAll(servers), peer.stop()]);
 }

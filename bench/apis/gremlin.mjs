@@ -12,10 +12,10 @@ import {
   submit,
 } from '../../conformance/harness/gremlin.mjs';
 import { startGremlinServer } from '../../conformance/harness/tinkerpop.mjs';
-import { compareOperations, reportMemory, WARM_CALLS } from '../lib/api-bench.mjs';
+import { compareOperations, reportMemory, targetsOf, WARM_CALLS } from '../lib/api-bench.mjs';
 import { cpuSeconds, processTree, settled } from '../lib/process-figures.mjs';
 import { printComparison } from '../lib/ratios.mjs';
-import { startOrrery } from '../lib/servers.mjs';
+import { disposeAll, startBuilds } from '../lib/servers.mjs';
 import { call } from '../lib/wire.mjs';
 
 const { statics: __, scope, t } = gremlin.process;
@@ -60,21 +60,24 @@ async function loadPeople(g, vertices) {
 }
 
 /** Both servers get bytecode in GraphBinary, so that neither compiles a script. */
-async function compareReads(server, [seconds = 2, edges = 20_000]) {
+async function compareReads(servers, [seconds = 2, edges = 20_000]) {
   const vertices = Math.ceil(edges / DEGREE);
   const peer = await startGremlinServer();
-  await createGraph(`http://127.0.0.1:${server.port}`, 'bench', '/pk');
-  const remotes = [
-    new gremlin.driver.DriverRemoteConnection(server.apis.gremlin, {
-      authenticator: authenticatorFor('bench'),
-    }),
-    new gremlin.driver.DriverRemoteConnection(peer.url),
-  ];
-  const [ours, theirs] = remotes.map((one) =>
-    gremlin.process.AnonymousTraversalSource.traversal().withRemote(one),
-  );
-  for (const g of [ours, theirs]) await loadPeople(g, vertices);
-  await settled(server.pid);
+  const remotes = [];
+  const load = async (url, options) => {
+    remotes.push(new gremlin.driver.DriverRemoteConnection(url, options));
+    const g = gremlin.process.AnonymousTraversalSource.traversal().withRemote(remotes.at(-1));
+    await loadPeople(g, vertices);
+    return g;
+  };
+  const loadOurs = async ({ port, apis }) => {
+    await createGraph(`http://127.0.0.1:${port}`, 'bench', '/pk');
+    return load(apis.gremlin, { authenticator: authenticatorFor('bench') });
+  };
+  const theirs = await load(peer.url);
+  const targets = await targetsOf(servers, loadOurs, { name: 'Gremlin Server', pid: peer.pid, client: theirs });
+  const ours = targets[0].client;
+  await Promise.all(servers.map(({ pid }) => settled(pid)));
   const person = (g, n) => g.V(`v${(n * 37) % vertices}`);
   const twoHops = (g, n) => person(g, n).out().out().values('name').toList();
   const fourHops = (g, n) => person(g, n).out().out().out().out().dedup().count().toList();
@@ -100,10 +103,6 @@ async function compareReads(server, [seconds = 2, edges = 20_000]) {
   };
   for (const [name, read] of Object.entries(reads))
     assert.deepEqual((await read(ours, 7)).sort(), (await read(theirs, 7)).sort(), name);
-  const targets = [
-    { name: 'Orrery', pid: server.pid, client: ours },
-    { name: 'Gremlin Server', pid: peer.pid, client: theirs },
-  ];
   // The JVM compiles late, and `compareOperations` warms only the first server by count.
   for (const { client } of targets) {
     for (let n = 0; n < 2 * WARM_CALLS; n += 50)
@@ -205,10 +204,10 @@ async function compareAdding(server, callers = 32) {
 }
 
 const args = process.argv.slice(2);
-const server = await startOrrery();
+const servers = await startBuilds();
 try {
-  if (args[0] === 'add-edge') await compareAdding(server, ...args.slice(1).map(Number));
-  else await compareReads(server, args.map(Number));
+  if (args[0] === 'add-edge') await compareAdding(servers[0], ...args.slice(1).map(Number));
+  else await compareReads(servers, args.map(Number));
 } finally {
-  await server.dispose();
+  await disposeAll(servers);
 }

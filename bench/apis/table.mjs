@@ -1,8 +1,8 @@
 // The Table API beside Azurite: `node bench/apis/table.mjs [SECONDS]`. Orrery is durable, Azurite in memory.
 
-import { withTableTargets } from '../../conformance/harness/table-servers.mjs';
-import { compareOperations, reportMemory, WARM_CALLS } from '../lib/api-bench.mjs';
-import { startOrrery } from '../lib/servers.mjs';
+import { tableClient, withTableTargets } from '../../conformance/harness/table-servers.mjs';
+import { compareOperations, reportMemory, targetsOf, WARM_CALLS } from '../lib/api-bench.mjs';
+import { disposeAll, startBuilds } from '../lib/servers.mjs';
 
 const ENTITIES = 1_000;
 /** Each partition and each group has 50 entities. */
@@ -25,7 +25,14 @@ async function succeed(sending) {
 const insert = (send, n) => succeed(send('POST', '/bench', entity(n), { prefer: 'return-no-content' }));
 const query = (send, filter) => succeed(send('GET', `/bench()?$filter=${filter}`));
 
-await withTableTargets(startOrrery, async (targets) => {
+function clientOf({ apis }) {
+  const [, key, endpoint] = /AccountKey=(.*);TableEndpoint=(.*);/.exec(apis.table);
+  return tableClient(endpoint, key);
+}
+
+const servers = await startBuilds();
+await withTableTargets(() => servers[0], async ([, azurite]) => {
+  const targets = await targetsOf(servers, clientOf, azurite);
   for (const { client } of targets) {
     await succeed(client('POST', '/Tables', { TableName: 'bench' }));
     for (let n = 0; n < ENTITIES; n += 25)
@@ -45,3 +52,4 @@ await withTableTargets(startOrrery, async (targets) => {
   await compareOperations(title, targets, writes, { ...settings, isWrite: true });
   await reportMemory(targets);
 });
+await disposeAll(servers.slice(1));

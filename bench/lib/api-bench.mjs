@@ -28,12 +28,12 @@ async function runTurn(next, callers, goesOn) {
 /** For each target, the CPU and the operations of each round. Turns are short, as a machine's speed drifts. */
 async function measureInRounds(targets, operation, { seconds, callers, countMin = 0, units = 1, isWrite }) {
   const turnMs = ((isWrite ? WRITE_TURNS : 1) * seconds * 1_000) / ROUNDS;
-  const sides = targets.map(({ pid, client }) => {
+  const sides = targets.map(({ pid, client, isBaseline }) => {
     let sent = 0;
-    return { pid, next: () => operation(client, sent++), cpuUs: cpuMeter(pid), rounds: [] };
+    return { pid, client, isBaseline, next: () => operation(client, sent++), cpuUs: cpuMeter(pid), rounds: [] };
   });
-  for (const [at, { next }] of sides.entries()) {
-    const calls = at === 0 ? countMin : 0;
+  for (const [at, { next, isBaseline }] of sides.entries()) {
+    const calls = at === 0 || isBaseline ? countMin : 0;
     const warmMs = (seconds * 1_000) / ROUNDS;
     const isCold = (ms, count) => ms < 2 * warmMs || (count < calls && ms < WARM_TURNS_MAX * warmMs);
     await runTurn(next, callers, isCold);
@@ -44,6 +44,7 @@ async function measureInRounds(targets, operation, { seconds, callers, countMin 
     for (const side of sides) side.rounds.push({ cpuUs: 0, count: 0 });
     for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
       side.rounds[round].count = units * (await runTurn(side.next, callers, (ms) => ms < turnMs));
+      side.rounds[round].p99Ms = side.client.lastP99Ms;
       // A server also pays for the flushes and compactions that it runs during another server's turn.
       for (const other of sides) {
         const cpuUs = other.cpuUs();
@@ -74,15 +75,30 @@ async function tellParent(message) {
   if (process.send) await new Promise((resolve) => process.send(message, resolve));
 }
 
+/** The targets of a comparison: the first of `servers`, the `peers`, then the baseline. `clientOf` may load data. */
+export async function targetsOf(servers, clientOf, ...peers) {
+  const targets = [];
+  for (const server of servers) {
+    const { name, pid, isBaseline } = server;
+    targets.push({ name, pid, isBaseline, client: await clientOf(server) });
+  }
+  return [targets[0], ...peers, ...targets.slice(1)];
+}
+
 /**
- * Measures each of `operations`, `{ name: (client, n) => promise }`, against Orrery, a peer and perhaps a bare
- * server, `[{ name, pid, client }]`. Each gets `seconds` over all rounds, or one call a round if that is 0, and a
- * call counts as `units` operations. Prints the rows, returns them, and sends them to the parent of a forked script.
+ * Measures each of `operations`, `{ name: (client, n) => promise }`, against Orrery, a peer, and perhaps a bare
+ * server and a baseline, `[{ name, pid, client, isBaseline }]`. Each gets `seconds` over all rounds, or one call a
+ * round if that is 0, and a call counts as `units` operations. A client that measures latency leaves it in `lastP99Ms`.
+ * Prints the rows, returns them, and sends them to the parent of a forked script.
  */
 export async function compareOperations(title, targets, operations, { callers = 32, ...settings }) {
   const rows = [];
-  for (const [name, operation] of Object.entries(operations))
-    rows.push({ name, callers, rounds: await measureInRounds(targets, operation, { callers, ...settings }) });
+  for (const [name, operation] of Object.entries(operations)) {
+    const rounds = await measureInRounds(targets, operation, { callers, ...settings });
+    const last = targets.at(-1);
+    const baseline = last.isBaseline ? { name: last.name, rounds: rounds.pop() } : undefined;
+    rows.push({ name, callers: settings.threads ?? callers, rounds, baseline });
+  }
   printComparison(`${title}, beside ${targets[1].name}`, rows);
   await tellParent({ rows });
   return rows;

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 /** Ticks of /proc/PID/stat; 100 on every Linux that Node.js supports. */
 const TICKS_PER_SECOND = 100;
 
-/** `pid` and all its living descendants. */
+/** `pid`, which may be a list, and all its living descendants. */
 export function processTree(pid) {
   const children = new Map();
   for (const name of readdirSync('/proc')) {
@@ -12,7 +12,7 @@ export function processTree(pid) {
     const parent = statFields(name)?.[1];
     if (parent !== undefined) children.set(parent, [...(children.get(parent) ?? []), Number(name)]);
   }
-  const tree = [pid];
+  const tree = [pid].flat();
   for (const one of tree) tree.push(...(children.get(String(one)) ?? []));
   return tree;
 }

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { connect } from 'node:net';
-import { join } from 'node:path';
+import { basename, join, resolve as resolvePath } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePorts } from '../../conformance/harness/ports.mjs';
 import { makeDataFolder, startProcess, startServer } from '../../conformance/harness/program.mjs';
@@ -12,7 +12,6 @@ const PACKAGE = JSON.parse(readFileSync(new URL('../../package.json', import.met
 /** The server runs with the flags of Node.js that `npm start` gives it. */
 export const NODE_FLAGS = PACKAGE.scripts.start.split(' ').filter((word) => word.startsWith('--'));
 const CHECKOUT = fileURLToPath(new URL('../../', import.meta.url));
-const PROBE = fileURLToPath(new URL('./turn-probe.mjs', import.meta.url));
 const TARGETS = fileURLToPath(new URL('../targets/', import.meta.url));
 const START_MS_MAX = 120_000;
 const ALL_REGIONS = ['West US', 'North Europe', 'Southeast Asia'];
@@ -88,25 +87,46 @@ export function startPeer({ heapMb } = {}) {
 }
 
 /**
- * Durable, in a fresh folder unless `data` names an old one. `isProbed`: turns of its event loop are told.
+ * Durable, in a fresh folder unless `data` names an old one. The server first imports the URL `probe`.
  * The server's `apis` has the connection strings of the ready line.
  */
 export async function startOrrery({
   regions = 1,
   data,
   flags = [],
-  isProbed = false,
+  probe,
   checkout = CHECKOUT,
 } = {}) {
   const folder = data ?? (await makeDataFolder());
   const request = {
     data: folder,
     flags: ['--regions', ALL_REGIONS.slice(0, regions).join(','), ...flags],
-    entry: [...NODE_FLAGS, ...(isProbed ? ['--import', PROBE] : []), join(checkout, 'dist/cli/launch.cjs')],
-    hasIpc: isProbed,
+    entry: [...NODE_FLAGS, ...(probe ? ['--import', probe] : []), join(checkout, 'dist/cli/launch.cjs')],
+    hasIpc: probe !== undefined,
     msMax: START_MS_MAX,
   };
   return timeStart((port) => startServer({ ...request, port }), folder);
+}
+
+/** This checkout, and the built one in BENCH_BASELINE if that is set, each as `{ name, checkout, isBaseline }`. */
+export function builds() {
+  const own = { name: 'Orrery', checkout: CHECKOUT, isBaseline: false };
+  const folder = process.env.BENCH_BASELINE;
+  if (!folder) return [own];
+  const checkout = resolvePath(folder);
+  return [own, { name: basename(checkout), checkout, isBaseline: true }];
+}
+
+/** A server of each of the `builds`, with that build's fields. */
+export async function startBuilds(options) {
+  const servers = [];
+  for (const build of builds())
+    servers.push(Object.assign(await startOrrery({ ...options, checkout: build.checkout }), build));
+  return servers;
+}
+
+export function disposeAll(servers) {
+  return Promise.all(servers.map((server) => server.dispose()));
 }
 
 function startTarget(argvOf, data) {

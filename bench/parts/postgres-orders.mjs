@@ -1,12 +1,12 @@
 // An application's queries of the NoSQL API beside PostgreSQL, which has an index for each indexed condition.
 import assert from 'node:assert/strict';
-import { compareOperations, reportMemory, WARM_CALLS } from '../lib/api-bench.mjs';
+import { compareOperations, reportMemory, targetsOf, WARM_CALLS } from '../lib/api-bench.mjs';
 import { orderOf, scatteredIn, TENANTS } from '../lib/orders.mjs';
 import { Postgres } from '../lib/postgres.mjs';
 import { settled } from '../lib/process-figures.mjs';
 import { number } from '../lib/report.mjs';
 import { idOf, keyOf } from '../lib/requests.mjs';
-import { startOrrery } from '../lib/servers.mjs';
+import { disposeAll, startBuilds } from '../lib/servers.mjs';
 import { SqlClient } from '../lib/sql-client.mjs';
 import { makeContainer, makeDatabase } from '../lib/wire.mjs';
 import { NO_POSTGRES } from './postgres-queries.mjs';
@@ -57,17 +57,13 @@ function queriesOver(count) {
 export async function measurePostgresOrders(count, { seconds, postgres: installed }) {
   const [title, peer] = [`SQL, ${number(count, 0)} orders`, 'PostgreSQL'];
   if (installed === undefined) return { title, peer, skipped: NO_POSTGRES };
-  const [server, postgres] = await Promise.all([startOrrery(), Postgres.start(installed)]);
+  const [servers, postgres] = await Promise.all([startBuilds(), Postgres.start(installed)]);
   try {
-    const client = await load(server, postgres, count);
-    const targets = [
-      {
-        name: 'Orrery',
-        pid: server.pid,
-        client: ([sql], value) => client.send(client.queryRequest(sql, value)),
-      },
-      { name: peer, pid: postgres.pid, client: ([, sql], value) => postgres.query(sql, [value]) },
-    ];
+    const clients = await load(servers, postgres, count);
+    const client = clients.get(servers[0]);
+    const senderTo = (server) => ([sql], value) => clients.get(server).send(client.queryRequest(sql, value));
+    const peerTarget = { name: peer, pid: postgres.pid, client: ([, sql], value) => postgres.query(sql, [value]) };
+    const targets = await targetsOf(servers, senderTo, peerTarget);
     const rows = [];
     for (const [queries, countMin] of queriesOver(count)) {
       const operations = {};
@@ -81,25 +77,32 @@ export async function measurePostgresOrders(count, { seconds, postgres: installe
     }
     return { title, peer, rows, ...(await reportMemory(targets)) };
   } finally {
-    await Promise.all([server.dispose(), postgres.dispose()]);
+    await Promise.all([disposeAll(servers), postgres.dispose()]);
   }
 }
 
 const idsOf = (items) => items.map(({ id }) => id).sort();
 
-async function load({ port, pid }, postgres, count) {
-  await makeDatabase(port);
-  const client = new SqlClient(port, await makeContainer(port, 'orders', { indexingPolicy: POLICY }));
+/** Returns a client for each server. */
+async function load(servers, postgres, count) {
   const textOf = (n) => JSON.stringify({ id: idOf(n), pk: keyOf(n), ...orderOf(n, count) });
-  let next = 0;
-  const create = async () => {
-    for (let n = next++; n < count; n = next++) await client.send(client.writeRequest(n, textOf(n), false));
+  const clients = new Map();
+  const fill = async (server) => {
+    const { port } = server;
+    await makeDatabase(port);
+    const client = new SqlClient(port, await makeContainer(port, 'orders', { indexingPolicy: POLICY }));
+    clients.set(server, client);
+    let next = 0;
+    const create = async () => {
+      for (let n = next++; n < count; n = next++) await client.send(client.writeRequest(n, textOf(n), false));
+    };
+    await Promise.all(Array.from({ length: 32 }, create));
   };
   const indexes = INDEXES.map((columns) => `(${columns})`);
   await Promise.all([
-    ...Array.from({ length: 32 }, create),
+    ...servers.map(fill),
     postgres.load({ type: 'jsonb', count, rowOf: (n) => [idOf(n), textOf(n)], indexes }),
   ]);
-  await settled(pid);
-  return client;
+  await Promise.all(servers.map(({ pid }) => settled(pid)));
+  return clients;
 }

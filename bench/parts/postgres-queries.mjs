@@ -1,12 +1,12 @@
 // Orrery's NoSQL API beside PostgreSQL, which holds the same items as jsonb.
 import assert from 'node:assert/strict';
-import { compareOperations, reportMemory, WARM_CALLS } from '../lib/api-bench.mjs';
+import { compareOperations, reportMemory, targetsOf, WARM_CALLS } from '../lib/api-bench.mjs';
 import { runLoad } from '../lib/load.mjs';
 import { Postgres } from '../lib/postgres.mjs';
 import { settled } from '../lib/process-figures.mjs';
 import { number } from '../lib/report.mjs';
 import { idOf, variedText } from '../lib/requests.mjs';
-import { startBare, startOrrery } from '../lib/servers.mjs';
+import { disposeAll, startBare, startBuilds } from '../lib/servers.mjs';
 import { SqlClient } from '../lib/sql-client.mjs';
 import { makeContainer, makeDatabase } from '../lib/wire.mjs';
 import { INDEXES, warmUp, workload } from './postgres-workload.mjs';
@@ -23,17 +23,19 @@ export async function measurePostgresQueries(items, { seconds, postgres: install
   const peer = 'PostgreSQL';
   if (installed === undefined) return { title, peer, skipped: NO_POSTGRES };
   const postgres = await Postgres.start(installed);
-  const server = await startOrrery({ regions });
+  const servers = await startBuilds({ regions });
   const bare = withBare ? await startBare() : undefined;
   try {
-    const client = await load(server, postgres, items);
-    const over = (name, pid, sql) => ({ name, pid, client: ([request]) => sql.send(request) });
+    const containerLink = await load(servers, postgres, items);
+    const client = new SqlClient(servers[0].port, containerLink);
+    const senderTo = ({ port }) => {
+      const sql = new SqlClient(port, containerLink);
+      return ([request]) => sql.send(request);
+    };
     const { pid, checkpoint } = postgres;
-    const targets = [
-      over('Orrery', server.pid, client),
-      { name: peer, pid, checkpoint, client: ([, ...statement]) => postgres.query(...statement) },
-    ];
-    const controls = bare ? [over('bare', bare.pid, new SqlClient(bare.port, ''))] : [];
+    const theirs = { name: peer, pid, checkpoint, client: ([, ...statement]) => postgres.query(...statement) };
+    const targets = await targetsOf(servers, senderTo, theirs);
+    const controls = bare ? [{ name: 'bare', pid: bare.pid, client: senderTo(bare) }] : [];
     for (const operation of warmUp(client, items))
       await Promise.all(targets.map((target) => target.client(operation)));
     const rows = [];
@@ -45,26 +47,31 @@ export async function measurePostgresQueries(items, { seconds, postgres: install
         assertSameRows(name, await client.rows(request), await postgres.query(...statement));
         measured[name] = (send, n) => send(operation(n + 1));
       }
-      const all = callers === 1 ? targets : [...targets, ...controls];
+      const all = callers === 1 ? targets : targets.toSpliced(2, 0, ...controls);
       const settings = { seconds, callers, isWrite, countMin: WARM_CALLS };
       rows.push(...(await compareOperations(title, all, measured, settings)));
     }
     return { title, peer, rows, ...(await reportMemory(targets)) };
   } finally {
-    await Promise.all([server.dispose(), postgres.dispose(), bare?.dispose()]);
+    await Promise.all([disposeAll(servers), postgres.dispose(), bare?.dispose()]);
   }
 }
 
-async function load({ port, pid }, postgres, count) {
-  await makeDatabase(port);
-  const containerLink = await makeContainer(port, 'queries');
+/** Returns the link of the container, which is the same in all servers. */
+async function load(servers, postgres, count) {
   const groups = Math.floor(count / PER_GROUP);
-  await Promise.all([
-    runLoad({ port, containerLink, groups, scenario: 'createEach', items: 'varied', count }),
+  const fill = async ({ port }) => {
+    await makeDatabase(port);
+    const containerLink = await makeContainer(port, 'queries');
+    await runLoad({ port, containerLink, groups, scenario: 'createEach', items: 'varied', count });
+    return containerLink;
+  };
+  const [link] = await Promise.all([
+    ...servers.map(fill),
     postgres.load({ type: 'jsonb', count, rowOf: (n) => [idOf(n), variedText(n, groups)], indexes: INDEXES }),
   ]);
-  await settled(pid);
-  return new SqlClient(port, containerLink);
+  await Promise.all(servers.map(({ pid }) => settled(pid)));
+  return link;
 }
 
 /** Compares whole items by id and filler, and other rows by all their values, in any order. */

@@ -5,6 +5,7 @@ import { DIMENSIONS, vectorOf } from '../lib/requests.mjs';
 import { startOrrery } from '../lib/servers.mjs';
 import { call, callWhole, makeContainer, makeDatabase } from '../lib/wire.mjs';
 
+const PROBE = new URL('../lib/turn-probe.mjs', import.meta.url).href;
 const ITEMS = 50_000;
 /** Each meets a query for the first time, when code is slowest; the machine's own pauses hit one of them. */
 const SERVERS = 3;
@@ -276,7 +277,7 @@ export async function measureTurns({ turnsOnly: only = '', turnsGroups: groups =
   const turns = {};
   for (let place = 0; place < SERVERS; place++) {
     touchMemory();
-    const server = await startOrrery({ regions: 1, isProbed: true });
+    const server = await startOrrery({ regions: 1, probe: PROBE });
     await makeDatabase(server.port);
     for (const group of groups) await GROUPS[group](new Bench(server, turns, only));
     await server.dispose();

@@ -1,12 +1,12 @@
 // The ten nearest of many vectors: by the graph that is built of them, by a bare loop over all, and by PostgreSQL.
-import { compareOperations, reportMemory } from '../lib/api-bench.mjs';
+import { compareOperations, reportMemory, targetsOf } from '../lib/api-bench.mjs';
 import { runLoad } from '../lib/load.mjs';
 import { nearestOfAll, vectorTable } from '../lib/nearest.mjs';
 import { Postgres } from '../lib/postgres.mjs';
 import { settled } from '../lib/process-figures.mjs';
 import { number } from '../lib/report.mjs';
 import { DIMENSIONS, idOf, vectorOf } from '../lib/requests.mjs';
-import { startBareVectors, startOrrery } from '../lib/servers.mjs';
+import { disposeAll, startBareVectors, startBuilds, startOrrery } from '../lib/servers.mjs';
 import { SqlClient } from '../lib/sql-client.mjs';
 import { makeContainer, makeDatabase } from '../lib/wire.mjs';
 import { NO_POSTGRES } from './postgres-queries.mjs';
@@ -82,22 +82,24 @@ export async function measurePostgresVectorQueries({ seconds, vectors = VECTORS,
   const [title, peer] = [`Vectors, ${number(vectors, 0)} of ${DIMENSIONS} dimensions`, 'pgvector'];
   if (installed === undefined) return { title, peer, skipped: NO_POSTGRES };
   const postgres = await Postgres.start(installed, [`hnsw.ef_search=${10 * NEAREST}`]);
-  const server = await startOrrery();
+  const servers = await startBuilds();
   try {
     if ((await postgres.query("SELECT 1 FROM pg_available_extensions WHERE name = 'vector'")).length === 0)
       return { title, peer, skipped: 'this PostgreSQL lacks pgvector' };
-    const [{ client, recall }] = await Promise.all([
-      loadVectors(server, vectors),
+    const [loaded] = await Promise.all([
+      Promise.all(servers.map((server) => loadVectors(server, vectors))),
       loadPgvector(postgres, vectors),
     ]);
+    const [{ recall }] = loaded;
     const probes = Array.from({ length: PROBES }, (_, search) => soughtVector(vectors, search));
     const askPeer = (probe) =>
       postgres.query(`SELECT id FROM items ORDER BY doc <=> $1 LIMIT ${NEAREST}`, [JSON.stringify(probe)]);
     const peerRecall = await recallOf(vectors, async (search) => (await askPeer(probes[search])).flat());
-    const targets = [
-      { name: 'Orrery', pid: server.pid, client: (probe) => client.send(client.queryRequest(SQL, probe)) },
-      { name: peer, pid: postgres.pid, client: askPeer },
-    ];
+    const senderTo = (server) => {
+      const { client } = loaded[servers.indexOf(server)];
+      return (probe) => client.send(client.queryRequest(SQL, probe));
+    };
+    const targets = await targetsOf(servers, senderTo, { name: peer, pid: postgres.pid, client: askPeer });
     const operations = { 'ten nearest': (send, n) => send(probes[n % PROBES]) };
     const rows = await compareOperations(title, targets, operations, {
       seconds,
@@ -108,7 +110,7 @@ export async function measurePostgresVectorQueries({ seconds, vectors = VECTORS,
     const memory = await reportMemory(targets);
     return { title, peer, rows, peakMb: memory.peakMb, note: [note, memory.note] };
   } finally {
-    await Promise.all([server.dispose(), postgres.dispose()]);
+    await Promise.all([disposeAll(servers), postgres.dispose()]);
   }
 }
 
