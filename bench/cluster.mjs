@@ -36,7 +36,8 @@ await withClusters(async (clusters) => {
 });
 
 function requestsTo({ leader, standby, containerLink }) {
-  const http = ({ port }, scenario, more) => runLoad({ port, scenario, containerLink, items: ITEMS, count, ...more });
+  const http = ({ port }, scenario, more) =>
+    runLoad({ port, scenario, containerLink, items: ITEMS, count, ...more });
   let from = ITEMS;
   return {
     creates() {

@@ -10,7 +10,7 @@ import { MixedLoad } from './turns/mixed-load.mjs';
 const [minutes = '10', checkout] = process.argv.slice(2);
 const seconds = 60 * Number(minutes);
 if (!(seconds > 0)) throw new Error(`MINUTES must be a positive number, not ${minutes}`);
-const RATES = { read: 500, upsert: 100 };
+const RATES = { read: 300, upsert: 50 };
 const CAUSES_SHOWN = 25;
 
 /**
@@ -65,7 +65,7 @@ try {
   const load = await MixedLoad.start(server);
   const short = Math.min(30, seconds / 8);
   await measurePoints(load, load.scans, short / 3);
-  await settled(server.pid, Math.min(7, short / 4));
+  await settled(server.pid, Math.min(7, short / 2));
   const rows = [['nothing', ...(await measurePoints(load, [], short))]];
   rows.push(['two scans', ...(await measurePoints(load, load.scans, short))]);
   load.done.clear();

@@ -74,14 +74,17 @@ class Ycsb {
 async function loadCassandra({ contactPoint, localDataCenter, username, password }) {
   const credentials = username && { username, password };
   const driver = new Client({ contactPoints: [contactPoint], localDataCenter, credentials });
-  await driver.execute("CREATE KEYSPACE test WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
+  await driver.execute(
+    "CREATE KEYSPACE test WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+  );
   await driver.shutdown();
   const connection = { 'cassandra.username': username, 'cassandra.password': password };
   return Ycsb.load('cassandra', { 'cassandra.cluster': contactPoint, ...connection });
 }
 
 const TARGETS = {
-  mongodb: () => startMongoTargets((_, uri) => Ycsb.load('mongodb', { 'mongodb.url': `${uri}&w=1&journal=true` })),
+  mongodb: () =>
+    startMongoTargets((_, uri) => Ycsb.load('mongodb', { 'mongodb.url': `${uri}&w=1&journal=true` })),
   async cassandra() {
     const [servers, peer] = await Promise.all([startBuilds(), startCassandra()]);
     const theirs = { name: 'Cassandra', pid: peer.pid, client: await loadCassandra(peer) };
@@ -101,7 +104,12 @@ for (const driver of process.argv.length > 4 ? process.argv.slice(4) : Object.ke
     if (workload.scan && driver === 'cassandra') continue;
     const isWrite = workload.read !== 1;
     const settings = { seconds: 0, callers: 1, threads: THREADS, units: countOf(workload), isWrite };
-    await compareOperations(`YCSB, ${records} records`, targets, { [name]: (ycsb) => ycsb.run(workload) }, settings);
+    await compareOperations(
+      `YCSB, ${records} records`,
+      targets,
+      { [name]: (ycsb) => ycsb.run(workload) },
+      settings,
+    );
   }
   await reportMemory(targets);
 }

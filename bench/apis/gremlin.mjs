@@ -75,7 +75,11 @@ async function compareReads(servers, [seconds = 2, edges = 20_000]) {
     return load(apis.gremlin, { authenticator: authenticatorFor('bench') });
   };
   const theirs = await load(peer.url);
-  const targets = await targetsOf(servers, loadOurs, { name: 'Gremlin Server', pid: peer.pid, client: theirs });
+  const targets = await targetsOf(servers, loadOurs, {
+    name: 'Gremlin Server',
+    pid: peer.pid,
+    client: theirs,
+  });
   const ours = targets[0].client;
   await Promise.all(servers.map(({ pid }) => settled(pid)));
   const person = (g, n) => g.V(`v${(n * 37) % vertices}`);

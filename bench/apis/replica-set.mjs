@@ -18,7 +18,8 @@ const documentsFrom = (first, length) => Array.from({ length }, (_, at) => docum
 async function load(db) {
   const orders = db.collection('orders');
   await orders.createIndex({ tenant: 1, at: -1 });
-  for (let n = 0; n < count; n += BATCH) await orders.insertMany(documentsFrom(n, Math.min(BATCH, count - n)));
+  for (let n = 0; n < count; n += BATCH)
+    await orders.insertMany(documentsFrom(n, Math.min(BATCH, count - n)));
   return orders;
 }
 

@@ -31,25 +31,28 @@ function clientOf({ apis }) {
 }
 
 const servers = await startBuilds();
-await withTableTargets(() => servers[0], async ([, azurite]) => {
-  const targets = await targetsOf(servers, clientOf, azurite);
-  for (const { client } of targets) {
-    await succeed(client('POST', '/Tables', { TableName: 'bench' }));
-    for (let n = 0; n < ENTITIES; n += 25)
-      await Promise.all(Array.from({ length: 25 }, (_, at) => insert(client, n + at)));
-  }
-  const reads = {
-    'point read': (send, n) => succeed(send('GET', address(n))),
-    'partition of 50': (send, n) => query(send, `PartitionKey eq 'p${n % PARTITIONS}'`),
-    'filter, 50 of 1,000': (send, n) => query(send, `group eq ${n % PARTITIONS}`),
-  };
-  const writes = {
-    merge: (send, n) => succeed(send('PATCH', address(n), { price: n + 0.25 })),
-    insert: (send, n) => insert(send, ENTITIES + n),
-  };
-  const [title, settings] = ['Table, 1 KB, 32 connections', { seconds: Number(process.argv[2] ?? 3) }];
-  await compareOperations(title, targets, reads, { ...settings, countMin: WARM_CALLS });
-  await compareOperations(title, targets, writes, { ...settings, isWrite: true });
-  await reportMemory(targets);
-});
+await withTableTargets(
+  () => servers[0],
+  async ([, azurite]) => {
+    const targets = await targetsOf(servers, clientOf, azurite);
+    for (const { client } of targets) {
+      await succeed(client('POST', '/Tables', { TableName: 'bench' }));
+      for (let n = 0; n < ENTITIES; n += 25)
+        await Promise.all(Array.from({ length: 25 }, (_, at) => insert(client, n + at)));
+    }
+    const reads = {
+      'point read': (send, n) => succeed(send('GET', address(n))),
+      'partition of 50': (send, n) => query(send, `PartitionKey eq 'p${n % PARTITIONS}'`),
+      'filter, 50 of 1,000': (send, n) => query(send, `group eq ${n % PARTITIONS}`),
+    };
+    const writes = {
+      merge: (send, n) => succeed(send('PATCH', address(n), { price: n + 0.25 })),
+      insert: (send, n) => insert(send, ENTITIES + n),
+    };
+    const [title, settings] = ['Table, 1 KB, 32 connections', { seconds: Number(process.argv[2] ?? 3) }];
+    await compareOperations(title, targets, reads, { ...settings, countMin: WARM_CALLS });
+    await compareOperations(title, targets, writes, { ...settings, isWrite: true });
+    await reportMemory(targets);
+  },
+);
 await disposeAll(servers.slice(1));

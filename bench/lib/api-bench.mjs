@@ -30,7 +30,14 @@ async function measureInRounds(targets, operation, { seconds, callers, countMin 
   const turnMs = ((isWrite ? WRITE_TURNS : 1) * seconds * 1_000) / ROUNDS;
   const sides = targets.map(({ pid, client, isBaseline }) => {
     let sent = 0;
-    return { pid, client, isBaseline, next: () => operation(client, sent++), cpuUs: cpuMeter(pid), rounds: [] };
+    return {
+      pid,
+      client,
+      isBaseline,
+      next: () => operation(client, sent++),
+      cpuUs: cpuMeter(pid),
+      rounds: [],
+    };
   });
   for (const [at, { next, isBaseline }] of sides.entries()) {
     const calls = at === 0 || isBaseline ? countMin : 0;

@@ -16,7 +16,14 @@ export async function withClusters(work) {
   try {
     for (const build of builds()) {
       const data = mkdtempSync(`${tmpdir()}/orrery-bench-`);
-      const flags = ['--json', '--port=0', '--regions=A', '--lease=4000', `--data=${data}`, '--log-level=warn'];
+      const flags = [
+        '--json',
+        '--port=0',
+        '--regions=A',
+        '--lease=4000',
+        `--data=${data}`,
+        '--log-level=warn',
+      ];
       const argv = [`${build.checkout}/dist/cli/main.js`, 'cluster', 'up', ...flags];
       const up = spawn(process.execPath, argv, { stdio: ['ignore', 'pipe', 'inherit'] });
       const exited = once(up, 'exit');

@@ -8,7 +8,8 @@ import { ROUNDS, spreadOf } from './statistics.mjs';
 export async function compareLatencies([server, ...earlier], control, run) {
   const sides = [server, control, ...earlier].map((target) => ({ target, rounds: [] }));
   for (let round = 0; round < ROUNDS; round++)
-    for (const { target, rounds } of round % 2 === 0 ? sides : sides.toReversed()) rounds.push(await run(target));
+    for (const { target, rounds } of round % 2 === 0 ? sides : sides.toReversed())
+      rounds.push(await run(target));
   const [ours, theirs, baseline] = sides.map(({ target, rounds }) => ({
     name: target.name,
     p50Ms: spreadOf(rounds.map(({ p50Ms }) => p50Ms)),

@@ -13,7 +13,11 @@ async function startMembers(count) {
   if (count === 1) return [await startMongod()];
   const clients = [];
   while (clients.length < count) clients.push(await startMongod('--replSet', 'bench'));
-  const members = clients.map(({ uri }, _id) => ({ _id, host: new URL(uri).host, priority: _id === 0 ? 1 : 0 }));
+  const members = clients.map(({ uri }, _id) => ({
+    _id,
+    host: new URL(uri).host,
+    priority: _id === 0 ? 1 : 0,
+  }));
   await clients[0].db('admin').command({ replSetInitiate: { _id: 'bench', members } });
   for (const [at, client] of clients.entries())
     while (!(await client.db('admin').command({ hello: 1 }))[at === 0 ? 'isWritablePrimary' : 'secondary'])

@@ -9,7 +9,10 @@ const SUMMARY_HEAD = ['Workload', 'Peer', 'Geometric mean', 'Cheaper in', 'Best'
 /** By title, the peer and the parts of a table of latencies. */
 const LATENCIES = {
   'Latency at half load, beside a bare durable server': ['Bare', ['half1', 'half3']],
-  'Latency of a cluster at half load, beside PostgreSQL with a synchronous standby': ['PostgreSQL', ['clusterLatency']],
+  'Latency of a cluster at half load, beside PostgreSQL with a synchronous standby': [
+    'PostgreSQL',
+    ['clusterLatency'],
+  ],
 };
 
 const sum = (values) => values.reduce((total, value) => total + value, 0);
@@ -94,7 +97,10 @@ function latencyTables(results) {
       [`${peer} P50`, ({ control }) => msText(control.p50Ms)],
       ['Orrery P99', ({ ours }) => msText(ours.p99Ms)],
       [`${peer} P99`, ({ control }) => msText(control.p99Ms)],
-      [`P99 of ${rows.find((row) => row.baseline)?.baseline.name}`, ({ baseline }) => msText(baseline?.p99Ms)],
+      [
+        `P99 of ${rows.find((row) => row.baseline)?.baseline.name}`,
+        ({ baseline }) => msText(baseline?.p99Ms),
+      ],
       ['Peak MB', ({ part }) => number(part.peakMb, 0)],
     ];
     return [[title, ...tableWith(columns, rows)]];
@@ -133,7 +139,8 @@ export function ratiosDocument(results, parts) {
     ),
   ];
   const method = "In milliseconds. All servers get random arrivals at half of Orrery's highest rate.";
-  for (const [title, ...cells] of latencyTables(results)) paragraphs.push(`## ${title}`, method, table(...cells));
+  for (const [title, ...cells] of latencyTables(results))
+    paragraphs.push(`## ${title}`, method, table(...cells));
   return `${paragraphs.join('\n\n')}\n`;
 }
 

@@ -90,13 +90,7 @@ export function startPeer({ heapMb } = {}) {
  * Durable, in a fresh folder unless `data` names an old one. The server first imports the URL `probe`.
  * The server's `apis` has the connection strings of the ready line.
  */
-export async function startOrrery({
-  regions = 1,
-  data,
-  flags = [],
-  probe,
-  checkout = CHECKOUT,
-} = {}) {
+export async function startOrrery({ regions = 1, data, flags = [], probe, checkout = CHECKOUT } = {}) {
   const folder = data ?? (await makeDataFolder());
   const request = {
     data: folder,

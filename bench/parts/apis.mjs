@@ -6,13 +6,30 @@ import { number } from '../lib/report.mjs';
 
 const APIS = {
   mongo: { title: 'MongoDB, # documents', peer: 'mongod', program: 'mongod' },
-  replicaSet: { title: 'MongoDB, # documents, 3 regions', peer: 'replica set of 3', program: 'mongod', script: 'apis/replica-set' },
+  replicaSet: {
+    title: 'MongoDB, # documents, 3 regions',
+    peer: 'replica set of 3',
+    program: 'mongod',
+    script: 'apis/replica-set',
+  },
   gridfs: { title: 'GridFS, files of # MiB', peer: 'mongod', program: 'mongod' },
   table: { title: 'Table, # entities', peer: 'Azurite', program: 'azurite-table' },
   cassandra: { title: 'Cassandra, # rows', peer: 'Cassandra', program: 'mvn' },
   gremlin: { title: 'Gremlin, # edges', peer: 'Gremlin Server', program: 'mvn' },
-  ycsbMongo: { title: 'YCSB on MongoDB, # records', peer: 'mongod', program: 'go-ycsb', script: 'ycsb', driver: 'mongodb' },
-  ycsbCassandra: { title: 'YCSB on Cassandra, # records', peer: 'Cassandra', program: 'go-ycsb', script: 'ycsb', driver: 'cassandra' },
+  ycsbMongo: {
+    title: 'YCSB on MongoDB, # records',
+    peer: 'mongod',
+    program: 'go-ycsb',
+    script: 'ycsb',
+    driver: 'mongodb',
+  },
+  ycsbCassandra: {
+    title: 'YCSB on Cassandra, # records',
+    peer: 'Cassandra',
+    program: 'go-ycsb',
+    script: 'ycsb',
+    driver: 'cassandra',
+  },
 };
 
 /** A comparison; see `lib/ratios.mjs`. */

@@ -14,7 +14,8 @@ import { percentile } from '../lib/statistics.mjs';
 const ITEMS = 1_000;
 const CONNECTIONS = 32;
 const GROUPS = 20;
-const UPSERT = 'INSERT INTO plain VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET doc = excluded.doc RETURNING doc';
+const UPSERT =
+  'INSERT INTO plain VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET doc = excluded.doc RETURNING doc';
 const READ = 'SELECT doc FROM plain WHERE id = $1';
 
 const textOf = (n) => variedText(n % ITEMS, GROUPS).replace('customer', `buyer ${n}`);
@@ -51,6 +52,7 @@ async function peakOf(send, seconds) {
 /** As `openLoop` of the load client: arrivals are random, and the wait for a free connection counts. */
 async function runAtRate(send, rate, seconds) {
   const [random, due, latencies, calls] = [seededRandom(1), [], [], []];
+  const gapMs = () => (-Math.log(1 - random()) * 1_000) / rate;
   let [busy, sent] = [0, 0];
   const call = async () => {
     for (busy++; due.length > 0; ) {
@@ -62,8 +64,7 @@ async function runAtRate(send, rate, seconds) {
   };
   const endMs = performance.now() + seconds * 1_000;
   for (let nextMs = performance.now(); nextMs < endMs; await sleep(1)) {
-    for (const nowMs = performance.now(); nextMs <= nowMs; nextMs -= (Math.log(1 - random()) * 1_000) / rate)
-      due.push(nowMs);
+    for (const nowMs = performance.now(); nextMs <= nowMs; nextMs += gapMs()) due.push(nowMs);
     while (due.length > 0 && busy < CONNECTIONS) calls.push(call());
   }
   await Promise.all(calls);
@@ -78,7 +79,12 @@ export function measureClusterLatency({ seconds }) {
   }
   return withClusters(async (clusters) => {
     const types = { getTypeParser: () => (text) => text };
-    const pool = new pg.Pool({ connectionString: clusters[0].postgresUrl, types, max: CONNECTIONS, idleTimeoutMillis: 0 });
+    const pool = new pg.Pool({
+      connectionString: clusters[0].postgresUrl,
+      types,
+      max: CONNECTIONS,
+      idleTimeoutMillis: 0,
+    });
     try {
       const [sides, plain] = [clusters.map(sideOf), await plainSide(pool)];
       const figures = { regions: 1 };

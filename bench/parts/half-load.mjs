@@ -25,7 +25,10 @@ export async function measureHalfLoad(regions, { seconds }) {
       for (const server of servers) peaks.push(await run(server, { scenario, warmupSeconds: seconds }));
       const job = { scenario, rate: peaks[0].perSecond / 2, warmupSeconds: seconds / 8 };
       await run(bare, { ...job, seconds: seconds / 2 });
-      figures[scenario] = { rate: job.rate, ...(await compareLatencies(servers, bare, (side) => run(side, job))) };
+      figures[scenario] = {
+        rate: job.rate,
+        ...(await compareLatencies(servers, bare, (side) => run(side, job))),
+      };
     }
     return { ...figures, ...servers[0].memory() };
   } finally {

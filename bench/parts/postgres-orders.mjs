@@ -61,8 +61,15 @@ export async function measurePostgresOrders(count, { seconds, postgres: installe
   try {
     const clients = await load(servers, postgres, count);
     const client = clients.get(servers[0]);
-    const senderTo = (server) => ([sql], value) => clients.get(server).send(client.queryRequest(sql, value));
-    const peerTarget = { name: peer, pid: postgres.pid, client: ([, sql], value) => postgres.query(sql, [value]) };
+    const senderTo =
+      (server) =>
+      ([sql], value) =>
+        clients.get(server).send(client.queryRequest(sql, value));
+    const peerTarget = {
+      name: peer,
+      pid: postgres.pid,
+      client: ([, sql], value) => postgres.query(sql, [value]),
+    };
     const targets = await targetsOf(servers, senderTo, peerTarget);
     const rows = [];
     for (const [queries, countMin] of queriesOver(count)) {

@@ -33,7 +33,12 @@ export async function measurePostgresQueries(items, { seconds, postgres: install
       return ([request]) => sql.send(request);
     };
     const { pid, checkpoint } = postgres;
-    const theirs = { name: peer, pid, checkpoint, client: ([, ...statement]) => postgres.query(...statement) };
+    const theirs = {
+      name: peer,
+      pid,
+      checkpoint,
+      client: ([, ...statement]) => postgres.query(...statement),
+    };
     const targets = await targetsOf(servers, senderTo, theirs);
     const controls = bare ? [{ name: 'bare', pid: bare.pid, client: senderTo(bare) }] : [];
     for (const operation of warmUp(client, items))

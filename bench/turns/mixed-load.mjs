@@ -9,7 +9,7 @@ import { makeContainer, makeDatabase } from '../lib/wire.mjs';
 const ITEMS = 10_000;
 const POINT_ITEMS = 1_000;
 const BATCH = 1_000;
-const BATCH_PAUSE_MS = 2_000;
+const BATCH_PAUSE_MS = 5_000;
 /** A collection is dropped after so many batches, so that a long run does not grow. */
 const BATCHES_KEPT = 10;
 const CUT_MS = 8_000;

@@ -6,7 +6,7 @@ import { PerformanceObserver } from 'node:perf_hooks';
 import { isMainThread } from 'node:worker_threads';
 import { groupByCause, LONG_MS } from './causes.mjs';
 
-const SAMPLE_US = 400;
+const SAMPLE_US = 700;
 /** Reading the thread's CPU after every short turn would keep the loop from looking idle. */
 const UNREAD_MS_MAX = 0.1;
 
