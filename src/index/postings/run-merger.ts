@@ -21,6 +21,8 @@ import { hasRemovals, numberIn, type SignedNumber } from './signed-numbers.ts';
 const PART_NUMBERS = 2_048;
 /** The fixed cost of an entry, in postings. */
 const POSTINGS_PER_ENTRY = 8;
+/** A long term costs as much again for each so many bytes, which are compared and copied. */
+const BYTES_LIKE_AN_ENTRY = 64;
 
 /** The merger's position in one run. */
 interface Head {
@@ -88,7 +90,8 @@ export class RunMerger {
     for (let done = 0; done < postings && this.#lacking.length === 0; ) {
       const head = this.#front[0];
       if (head === undefined) break;
-      done += POSTINGS_PER_ENTRY + this.#take(head, this.#front[1]);
+      const weight = 1 + Math.floor(head.entry.term.length / BYTES_LIKE_AN_ENTRY);
+      done += weight * POSTINGS_PER_ENTRY + this.#take(head, this.#front[1]);
       if (head.place < head.entry.count) this.#sink(head);
       else this.#advance(head);
     }

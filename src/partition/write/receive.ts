@@ -15,8 +15,8 @@ import { repeatOf, undoRepeat } from './repeated-writes.ts';
 import { applyKeepingVersion, threatensVersion } from './rewrites.ts';
 import type { Rollback } from './rollback.ts';
 
-/** Thousands of entries arrive at once after a network partition. This many take a few milliseconds. */
-const RECEIVED_AT_ONCE = 256;
+/** Thousands of entries arrive at once after a network partition. This many take about half a millisecond. */
+const RECEIVED_AT_ONCE = 32;
 
 interface Receiver extends PartitionWriter, Pick<FlushablePartition, 'replay'> {
   readonly stored: FlushablePartition['stored'];

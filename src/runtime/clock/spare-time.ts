@@ -28,7 +28,7 @@ interface Waiter {
  * writing to the disk, at the same moment. See decision 123.
  */
 export class SpareTime {
-  readonly #runtime: Pick<Runtime, 'soon' | 'monotonicMs'>;
+  readonly #runtime: Pick<Runtime, 'soon' | 'monotonicMs' | 'slices'>;
   /** The oldest job first. */
   readonly #waiting: Waiter[] = [];
   #jobs = 0;
@@ -37,7 +37,7 @@ export class SpareTime {
   /** The time that jobs have claimed and not yet received. */
   #owedMs = 0;
 
-  constructor(runtime: Pick<Runtime, 'soon' | 'monotonicMs'>) {
+  constructor(runtime: Pick<Runtime, 'soon' | 'monotonicMs' | 'slices'>) {
     this.#runtime = runtime;
   }
 
@@ -60,6 +60,7 @@ export class SpareTime {
           beganMs = this.#sinceMs;
           endMs = beganMs + sliceMs;
           hadMs += sliceMs;
+          this.#runtime.slices?.discount(sliceMs);
           resolve();
         };
         this.#wait({ job, claim, goOn });

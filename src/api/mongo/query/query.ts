@@ -28,6 +28,8 @@ const FIRST_PAGE_ITEMS = 128;
 const PAGE_ITEMS_MAX = 1024;
 /** How many documents are decoded and matched before the query yields to other clients. */
 const SLICE_ITEMS = 128;
+/** Rows decoded between two pauses. */
+const PIECE_ITEMS = 32;
 /** What a value from a column counts toward the memory of a cursor. */
 const COLUMN_VALUE_BYTES = 32;
 
@@ -320,7 +322,14 @@ export class Query {
    */
   async *#match(pages: AsyncIterable<readonly Buffer[]>, paths?: Iterable<string>): AsyncIterable<Doc[]> {
     const matcher = this.#rowMatcher(paths);
-    for await (const rows of pages) yield this.#matching(rows, matcher, (document) => document);
+    for await (const rows of pages) {
+      const batch: Doc[] = [];
+      for (let at = 0; at < rows.length; at += PIECE_ITEMS) {
+        if (at > 0) await this.operation.pause();
+        batch.push(...this.#matching(rows.slice(at, at + PIECE_ITEMS), matcher, (document) => document));
+      }
+      yield batch;
+    }
   }
 
   #rowMatcher(paths?: Iterable<string>): RowMatcher {
