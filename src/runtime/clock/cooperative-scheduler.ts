@@ -1,5 +1,4 @@
-import type { Runtime } from '../runtime.ts';
-import { type Resume, SliceQueue } from './slice-queue.ts';
+import { type Loop, type Resume, SliceQueue } from './slice-queue.ts';
 
 /** How long a task runs before it first yields to the event loop. Most requests end within it. */
 const FIRST_SLICE_MS = 0.5;
@@ -11,15 +10,15 @@ const AT_ONCE = Promise.resolve();
 /**
  * Time-slices long tasks, so that the process's other work keeps running. A task checks in after each small
  * piece of work, a fraction of a millisecond, and usually continues at once. The tasks that have yielded wait
- * in the process's `SliceQueue`, so many long tasks delay other work no more than one does.
+ * in a `SliceQueue`, so many long tasks delay other work no more than one does.
  */
 export class CooperativeScheduler {
-  readonly #runtime: Pick<Runtime, 'monotonicMs'>;
+  readonly #runtime: Loop;
   readonly #slices: SliceQueue;
   /** The tasks that have yielded, in the order in which they resume. */
   readonly #waiting: Resume[] = [];
 
-  constructor(runtime: Pick<Runtime, 'soon' | 'monotonicMs' | 'slices'>) {
+  constructor(runtime: Loop) {
     this.#runtime = runtime;
     this.#slices = runtime.slices ?? new SliceQueue(runtime);
   }

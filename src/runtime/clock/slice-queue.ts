@@ -7,10 +7,12 @@
  * clients make.
  */
 
-/** The part of a `Runtime` that the queue uses. */
-interface Loop {
+/** The part of a `Runtime` that schedulers use. */
+export interface Loop {
   soon(task: () => void): void;
   monotonicMs(): number;
+  /** The queue that all schedulers share. Without it, each has its own. */
+  readonly slices?: SliceQueue | undefined;
 }
 
 const SLICE_MS_MIN = 0.3;

@@ -1,4 +1,4 @@
-import type { Runtime } from '../runtime.ts';
+import type { Loop } from './slice-queue.ts';
 
 /** The normal length of a slice, and so the delay for a request that arrives just after one starts. */
 const SLICE_MS = 0.2;
@@ -28,7 +28,7 @@ interface Waiter {
  * writing to the disk, at the same moment. See decision 123.
  */
 export class SpareTime {
-  readonly #runtime: Pick<Runtime, 'soon' | 'monotonicMs' | 'slices'>;
+  readonly #runtime: Loop;
   /** The oldest job first. */
   readonly #waiting: Waiter[] = [];
   #jobs = 0;
@@ -37,7 +37,7 @@ export class SpareTime {
   /** The time that jobs have claimed and not yet received. */
   #owedMs = 0;
 
-  constructor(runtime: Pick<Runtime, 'soon' | 'monotonicMs' | 'slices'>) {
+  constructor(runtime: Loop) {
     this.#runtime = runtime;
   }
 
