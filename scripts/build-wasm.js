@@ -4,7 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import loadWabt from 'wabt';
 
-const KERNELS = ['src/index/vector/distance', 'src/base/fields/search'];
+const KERNELS = ['src/index/vector/distance', 'src/base/fields/search', 'src/base/checksums/fold'];
 
 const wabt = await loadWabt();
 for (const kernel of KERNELS) {

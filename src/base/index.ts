@@ -20,7 +20,7 @@ export { BloomFilter } from './bloom-filter.ts';
 export { ByteReader, ByteWriter } from './byte-codec.ts';
 export { ByteSlabs } from './byte-slabs.ts';
 export { asBuffer, compareBytes, copyBytes, latin1Bytes, prefixEnd, writeShortAscii } from './bytes.ts';
-export { crc32c, maskedCrc32c } from './crc32c.ts';
+export { crc32, crc32c, maskedCrc32c } from './checksums/crc.ts';
 export {
   childOf,
   cloneJson,

@@ -2,7 +2,7 @@
  * A blob as a sequence of checksummed blocks: length u32, CRC-32 u32, payload. The checksum also covers the
  * block's offset and length, so a misplaced block and a run of zeros are both detected.
  */
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../base/index.ts';
 import type { BlobStore } from './blob-store.ts';
 
 export const BLOCK_HEADER_BYTES = 8;
@@ -17,7 +17,7 @@ export class BlobDamagedError extends Error {
 }
 
 function checksum(offset: number, payload: Uint8Array): number {
-  return crc32(payload, crc32(`${offset}:${payload.length}`));
+  return crc32(payload, crc32(Buffer.from(`${offset}:${payload.length}`)));
 }
 
 /** The block that holds `payload` at `offset` of a blob. */

@@ -1,4 +1,4 @@
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../base/index.ts';
 
 /**
  * The on-disk format of frames and groups. All integers are big-endian.
@@ -9,8 +9,8 @@ import { crc32 } from 'node:zlib';
  *           group's number.
  *
  * The CRC covers the rest of the frame and is seeded per segment, so a frame that lands in another file is
- * never valid there. `length` counts the bytes after it. A length of 0 ends a segment, whose unused space is
- * filled with zeros.
+ * never valid there. `length` counts the bytes after it. A segment's unused space holds zeros, or what
+ * an earlier segment left in the file.
  *
  * A group is one write and one sync, and the next group is written only after that sync. So an invalid group
  * is *torn*, and was never acknowledged, if no group follows it. It is *damaged* if one does.

@@ -4,18 +4,23 @@
  * A stored value is therefore never empty, which matters: classic-level 3.0.0 leaks 32 bytes for each empty
  * value that is put.
  */
-import { crc32 } from 'node:zlib';
-import { crc32c } from '../base/index.ts';
+import { crc32, crc32c } from '../base/index.ts';
 import { StoreDamagedError } from './store.ts';
 
 const CHECKSUM_BYTES = 4;
 const EMPTY = Buffer.alloc(0);
-const SCRATCH = Buffer.allocUnsafeSlow(64 << 10);
+/** Any item of the NoSQL API fits. Pages that no value has reached take no memory. */
+const SCRATCH = Buffer.allocUnsafeSlow((2 << 20) + (64 << 10));
+/** Views of the scratch buffer by length. Most records are short, and a view costs more than their copy. */
+const SHORT_VIEWS = Array.from({ length: 64 }, (_, length) => SCRATCH.subarray(0, length));
 
 /** The result is valid only until the next call: the engine copies it at once. */
 export function toStored(key: Uint8Array, value: Uint8Array): Buffer {
   const length = value.length + CHECKSUM_BYTES;
-  const stored = length <= SCRATCH.length ? SCRATCH.subarray(0, length) : Buffer.allocUnsafe(length);
+  const stored =
+    length > SCRATCH.length
+      ? Buffer.allocUnsafe(length)
+      : (SHORT_VIEWS[length] ?? SCRATCH.subarray(0, length));
   stored.set(value);
   stored.writeUInt32LE(checksum(key, value), value.length);
   return stored;
@@ -30,8 +35,6 @@ export function fromStored(key: Uint8Array, stored: Buffer): Buffer {
   return value;
 }
 
-/** Keys are short, so JavaScript sums them faster than a call into zlib would. */
 function checksum(key: Uint8Array, value: Uint8Array): number {
-  const ofKey = crc32c(key);
-  return value.length === 0 ? ofKey : crc32(value, ofKey);
+  return crc32(value, crc32c(key));
 }

@@ -9,7 +9,7 @@
  * and Bloom filters. LevelDB does not verify the blocks' checksums when it reads them.
  */
 import { basename } from 'node:path';
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../base/index.ts';
 import { BlockingFile, type FileStatus } from '../runtime/index.ts';
 import {
   type BlockHandle,
@@ -24,7 +24,8 @@ import { TableIndex } from './table-index.ts';
 import { LINK_SUFFIX } from './table-verification.ts';
 
 const TRUST_MS = 1000;
-const SCRATCH = Buffer.allocUnsafeSlow(256 << 10);
+/** A block holds at least one record, and any item of the NoSQL API fits. */
+const SCRATCH = Buffer.allocUnsafeSlow((2 << 20) + (64 << 10));
 
 interface Metadata {
   readonly index: TableIndex;
