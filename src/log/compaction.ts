@@ -22,8 +22,8 @@ import {
   markOf,
   seedOf,
   segmentPath,
+  UNFINISHED,
 } from './segment-header.ts';
-import { UNFINISHED } from './segment-supply.ts';
 import type { StreamReader } from './stream-reader.ts';
 import { composeGroup, type StreamWriter } from './stream-writer.ts';
 

@@ -19,6 +19,7 @@ import type { SealedSegment } from './sealed-segment.ts';
 import { SegmentFiles } from './segment-files.ts';
 import { markOf, segmentNumber, segmentPath } from './segment-header.ts';
 import { removeUnfinished, SegmentSupply } from './segment-supply.ts';
+import { SpareSegments } from './spare-segments.ts';
 import { StreamReader } from './stream-reader.ts';
 import { type ActiveSegment, activate, nextSegmentBytes, StreamWriter } from './stream-writer.ts';
 import { TailCache } from './tail-cache.ts';
@@ -36,6 +37,8 @@ export interface FileLogOptions {
   readonly tailCacheBytes?: number;
   /** While this is true, new segments are small, so that they leave the remaining space to deletions. */
   readonly isDiskFull?: () => boolean;
+  /** While this is true, a busy log reuses the files of discarded segments. See spare-segments.ts. */
+  readonly hasRoomForSpares?: () => boolean;
 }
 
 export interface FileLog extends Log {
@@ -92,6 +95,7 @@ interface Parts {
   readonly unlock: () => Promise<void>;
   readonly table: PartitionTable;
   readonly supply: SegmentSupply;
+  readonly spares: SpareSegments;
   readonly sealed: SealedSegment[];
   readonly active: ActiveSegment;
 }
@@ -102,6 +106,7 @@ class SegmentLog implements FileLog {
   readonly #unlock: () => Promise<void>;
   readonly #table: PartitionTable;
   readonly #supply: SegmentSupply;
+  readonly #spares: SpareSegments;
   readonly #files: SegmentFiles;
   readonly #writer: StreamWriter;
   readonly #reader: StreamReader;
@@ -115,10 +120,11 @@ class SegmentLog implements FileLog {
     const { disk, directory, runtime, segmentBytes = SEGMENT_BYTES } = options;
     const recovered = await recover({ disk, directory });
     const logId = recovered?.logId ?? Buffer.concat([markOf(runtime.uuid()), markOf(runtime.uuid())]);
-    const supply = new SegmentSupply({ disk, directory, runtime, logId, isDiskFull: options.isDiskFull });
+    const spares = new SpareSegments(disk, runtime, options.hasRoomForSpares);
+    const supply = new SegmentSupply({ ...options, logId, spares });
     const active = recovered?.active ?? activate(await supply.take(1, nextSegmentBytes(0, segmentBytes)), 0);
     const { table = new PartitionTable(), sealed = [] } = recovered ?? {};
-    const log = new SegmentLog({ options, unlock, table, supply, sealed, active });
+    const log = new SegmentLog({ options, unlock, table, supply, spares, sealed, active });
     // A crash may have come between a trim and the deletion of the segments that it freed.
     log.#collect().catch(() => undefined);
     return log;
@@ -130,6 +136,7 @@ class SegmentLog implements FileLog {
     this.#unlock = parts.unlock;
     this.#table = table;
     this.#supply = supply;
+    this.#spares = parts.spares;
     this.#files = new SegmentFiles(options.disk, options.directory);
     this.#scrub = new Scrub(this.#files, options.runtime);
     const cache = new TailCache(options.tailCacheBytes ?? TAIL_CACHE_BYTES);
@@ -264,7 +271,6 @@ class SegmentLog implements FileLog {
   }
 
   async #discard(segment: SealedSegment): Promise<void> {
-    const { disk, directory } = this.#options;
     // Its footer may still be being written.
     await this.#writer.settled();
     if (!this.#commits.isOpen) return;
@@ -272,6 +278,6 @@ class SegmentLog implements FileLog {
     await this.#commits.write({ kind: FrameKind.discard, partition: 0, lsn: segment.number });
     this.#reader.forget(segment);
     // If the removal fails, the next recovery removes the file.
-    await disk.remove(segmentPath(directory, segment.number)).catch(() => undefined);
+    await this.#spares.retire(segmentPath(this.#options.directory, segment.number)).catch(() => undefined);
   }
 }

@@ -93,6 +93,9 @@ export function markOf(uuid: string): Buffer {
   return Buffer.from(digits.slice(0, 8) + digits.slice(24), 'hex');
 }
 
+/** Ends the name of a file that is not a segment yet, or no longer. */
+export const UNFINISHED = '.new';
+
 export function segmentName(number: number): string {
   return `${String(number).padStart(12, '0')}.segment`;
 }

@@ -8,8 +8,10 @@ import {
   seedOf,
   segmentName,
   segmentPath,
+  UNFINISHED,
 } from './segment-header.ts';
 import { writeZeros } from './segment-scan.ts';
+import type { SpareSegments } from './spare-segments.ts';
 
 /**
  * The bytes zeroed and synced in one step, and the pause between steps. A disk serializes syncs, so an append
@@ -19,9 +21,9 @@ const STEP_BYTES = 256 << 10;
 const REST_MS = 4;
 /** The step size once a writer is waiting, and the smallest segment that such a writer gets. */
 const URGENT_STEP_BYTES = 4 << 20;
-export const UNFINISHED = '.new';
+const WARMING_BYTES = 1 << 20;
 
-/** A segment with a durable header, a durable name, and zeros where its groups will go. */
+/** A segment with a durable header, a durable name, and zeros or a spare's bytes where its groups will go. */
 export interface NewSegment {
   readonly header: SegmentHeader;
   readonly file: DiskFile;
@@ -49,6 +51,7 @@ export class SegmentSupply {
   readonly #runtime: Pick<Runtime, 'uuid' | 'after'>;
   readonly #logId: Buffer;
   readonly #isDiskFull: (() => boolean) | undefined;
+  readonly #spares: SpareSegments;
   #next: Preparation | undefined;
   #isClosed = false;
 
@@ -57,6 +60,7 @@ export class SegmentSupply {
     directory: string;
     runtime: Pick<Runtime, 'uuid' | 'after'>;
     logId: Buffer;
+    spares: SpareSegments;
     isDiskFull?: (() => boolean) | undefined;
   }) {
     this.#isDiskFull = parts.isDiskFull;
@@ -64,6 +68,7 @@ export class SegmentSupply {
     this.#directory = parts.directory;
     this.#runtime = parts.runtime;
     this.#logId = parts.logId;
+    this.#spares = parts.spares;
   }
 
   /** Starts creating segment `number` in the background, unless that has begun. */
@@ -93,12 +98,14 @@ export class SegmentSupply {
     hurry(preparation);
     const segment = await preparation.segment;
     this.#next = undefined;
+    if (number > 1) this.#spares.noteFilled();
     return segment;
   }
 
-  /** Deletes the prepared segment, if it was not taken. */
+  /** Deletes the prepared segment, if it was not taken, and the spares. */
   async close(): Promise<void> {
     this.#isClosed = true;
+    await this.#spares.clear();
     const preparation = this.#next;
     if (preparation === undefined) return;
     hurry(preparation);
@@ -112,12 +119,14 @@ export class SegmentSupply {
     const path = segmentPath(this.#directory, preparation.number);
     const unfinished = path + UNFINISHED;
     await this.#disk.remove(unfinished);
-    const file = await this.#disk.open(unfinished, 'create');
+    const isSpare = await this.#spares.moveTo(unfinished);
+    const file = await this.#disk.open(unfinished, isSpare ? 'write' : 'create');
     try {
       const mark = markOf(this.#runtime.uuid());
       const header = { number: preparation.number, mark, seed: seedOf(mark), logId: this.#logId };
       await file.write(0, [encodeSegmentHeader(header)]);
-      const capacity = await this.#fill(file, preparation);
+      const allocated = isSpare ? await adoptSpare(file, preparation) : DATA_START;
+      const capacity = await this.#fill(file, allocated, preparation);
       // Rename last, so that a file with a segment's name is always complete.
       await this.#disk.rename(unfinished, path);
       await this.#disk.syncDirectory(this.#directory);
@@ -129,8 +138,9 @@ export class SegmentSupply {
     }
   }
 
-  async #fill(file: DiskFile, preparation: Preparation): Promise<number> {
-    let end = DATA_START;
+  /** Extends the file with zeros from `start` on, syncs it, and returns its size. */
+  async #fill(file: DiskFile, start: number, preparation: Preparation): Promise<number> {
+    let end = start;
     for (;;) {
       const isShort = this.#isDiskFull?.() === true;
       const step = preparation.isUrgent && !isShort ? URGENT_STEP_BYTES : STEP_BYTES;
@@ -155,12 +165,24 @@ export class SegmentSupply {
   }
 }
 
+/**
+ * Cuts a spare to the wanted size, and returns its size. Reads it into the page cache, because an append to
+ * part of an uncached page would wait for the disk to read that page.
+ */
+async function adoptSpare(file: DiskFile, preparation: Preparation): Promise<number> {
+  const size = Math.max(DATA_START, Math.min(await file.size(), preparation.bytes));
+  await file.truncate(size);
+  for (let at = DATA_START; at < size && !preparation.isUrgent; at += WARMING_BYTES)
+    await file.read(at, Math.min(WARMING_BYTES, size - at));
+  return size;
+}
+
 function hurry(preparation: Preparation): void {
   preparation.isUrgent = true;
   preparation.wake?.();
 }
 
-/** Removes segments that were still being created when the process ended. */
+/** Removes the spares, and segments that were still being created when the process ended. */
 export async function removeUnfinished(
   disk: Disk,
   directory: string,

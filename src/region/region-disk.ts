@@ -16,6 +16,8 @@ const CHECKPOINT_BYTES = 16 << 20;
 const BUSY_LOG_BYTES = 64 << 20;
 /** Trimming frees whole segments, and two are allocated ahead. */
 const SEGMENT_BYTES_MAX = 64 << 20;
+/** On a disk with less room, a log frees its trimmed segments at once. */
+const SPARES_ROOM_BYTES = 1 << 30;
 /** With a larger write buffer, a store rewrites its first level less often. Below the minimum, it stalls. */
 const WRITE_BUFFER_BYTES = 48 << 20;
 const WRITE_BUFFER_BYTES_MIN = 16 << 20;
@@ -81,6 +83,7 @@ export async function openRegionLog(options: RegionLogOptions): Promise<FileLog>
     runtime,
     disk: retryWhenFull(disk, () => space()?.awaitRetry()),
     isDiskFull: () => space()?.isFull === true,
+    hasRoomForSpares: () => space()?.hasRoomFor(SPARES_ROOM_BYTES) === true,
     directory,
     segmentBytes: Math.min(settings?.checkpointBytes ?? CHECKPOINT_BYTES, SEGMENT_BYTES_MAX),
   });

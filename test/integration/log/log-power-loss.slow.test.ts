@@ -81,7 +81,14 @@ function fileMachine(story: Story, wrap: (disk: Disk) => Disk = (disk) => disk):
   return {
     open: (runtime) => {
       const mounted = wrap(disk.mount(runtime));
-      return openFileLog({ disk: mounted, directory: '/log', runtime, segmentBytes, tailCacheBytes: 20_000 });
+      return openFileLog({
+        disk: mounted,
+        directory: '/log',
+        runtime,
+        segmentBytes,
+        tailCacheBytes: 20_000,
+        hasRoomForSpares: () => true,
+      });
     },
     failSync: (skip) => disk.failNext({ operation: 'sync', code: 'EIO', skip }),
     die: (death) => {

@@ -92,6 +92,7 @@ class DiskMedium implements Medium {
       runtime: machine,
       segmentBytes: SEGMENT_BYTES,
       tailCacheBytes: TAIL_CACHE_BYTES,
+      hasRoomForSpares: () => true,
     });
     return { log, store: createMemoryStore({ state: this.#store, runtime: machine }) };
   }
