@@ -1,7 +1,14 @@
-// Disk use under overwrites, the CPU that checkpoints add, and seeding beside a plain copy over loopback.
+// Disk use and written bytes under overwrites, the CPU that checkpoints add, and seeding beside a plain copy.
 // Usage: node bench/storage.mjs [ITEMS] [OVERWRITES]
 import { once } from 'node:events';
-import { createReadStream, createWriteStream, readdirSync, statSync } from 'node:fs';
+import {
+  createReadStream,
+  createWriteStream,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -25,6 +32,9 @@ function folderMb(folder) {
   );
 }
 
+/** The bytes that a process has sent towards the disk, as the kernel counts them. */
+const writtenBytes = (pid) => Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))[1]);
+
 async function overwrite(title, flags) {
   const server = await startOrrery({ flags });
   await makeDatabase(server.port);
@@ -35,14 +45,16 @@ async function overwrite(title, flags) {
     peakMb = Math.max(peakMb, folderMb(`${server.data}/regions`));
   }, 200);
   const cpuBefore = cpuSeconds([server.pid]);
+  const writtenBefore = writtenBytes(server.pid);
   await runLoad({ ...job, scenario: 'upsert', count });
   await sleep(3000);
   clearInterval(timer);
   const cpuUs = ((cpuSeconds([server.pid]) - cpuBefore) * 1e6) / count;
   const liveMb = (await manage(server, '/replication'))[0].bytes / 1e6;
+  const amplification = (writtenBytes(server.pid) - writtenBefore) / ((liveMb * 1e6 * count) / items);
   console.log(
     `${title}: ${cpuUs.toFixed(0)} µs an upsert, ${liveMb.toFixed(1)} MB live, ` +
-      `at most ${peakMb.toFixed(0)} MB on disk`,
+      `at most ${peakMb.toFixed(0)} MB on disk, ${amplification.toFixed(1)} bytes written for each item byte`,
   );
   return { server, liveMb };
 }
@@ -72,9 +84,10 @@ try {
     while ((await manage(server, '/regions')).some(({ status }) => status !== 'online')) await sleep(50);
   });
   console.log(`peak memory of both regions: ${server.memory().peakMb.toFixed(0)} MB`);
-  const folder = `${server.data}/regions/Seeded/checkpoints`;
+  // The copy moves as many bytes as the items have, although a seed is compressed.
+  writeFileSync(`${server.data}/items`, Buffer.alloc(Math.round(liveMb * 1e6), 'item'), { flush: true });
   await timed('plain copy', liveMb, process.pid, () =>
-    copyOverLoopback(`${folder}/${readdirSync(folder)[0]}`, `${server.data}/copy`),
+    copyOverLoopback(`${server.data}/items`, `${server.data}/copy`),
   );
 } finally {
   await server.dispose();

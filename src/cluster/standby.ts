@@ -151,7 +151,7 @@ export class Standby {
     this.#isStoreDamaged = false;
     const blobs = log.blobs('.checkpoint');
     // The leader reports and replaces a damaged checkpoint.
-    const checkpoints = blobs && new CheckpointCatalog(blobs, () => undefined);
+    const checkpoints = blobs && new CheckpointCatalog(blobs, () => undefined, runtime.compression);
     await checkpoints?.load();
     const host = new PartitionHost({
       cacheBytesMax: memory.standbyCacheBytes,

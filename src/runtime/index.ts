@@ -13,7 +13,7 @@
  * - `net` has framed channels, RPC, TCP and WebSocket listeners, and the limits on clients before sign-in.
  * - `http` has the HTTP server with its fast path, and the HTTP clients. `tls` issues and serves
  *   certificates.
- * - `process` starts child processes, worker threads and WebAssembly.
+ * - `process` starts child processes, worker threads and WebAssembly, and compresses in the thread pool.
  *
  * Read `runtime.ts` first, then `disk/disk.ts` and `net/network.ts`.
  */
@@ -57,6 +57,7 @@ export { listenTcp, listenTcpProxy, type TcpListener, type TcpProxy } from './ne
 export { createTlsNetwork, type MutualTls, NODE_TLS_NAME } from './net/tls-network.ts';
 export { createNodeRuntime, sleepInBackground } from './node-runtime.ts';
 export { type Child, onParentGone, readFirstInputLine, startChild } from './process/child-process.ts';
+export { BLOCKING_COMPRESSION, type Compression } from './process/compression.ts';
 export { keepHeapFloor } from './process/heap-floor.ts';
 export {
   commandLineOf,

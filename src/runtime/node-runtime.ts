@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loopBusyMs } from './clock/loop-watch.ts';
+import { POOLED_COMPRESSION } from './process/compression.ts';
 import type { Cancel, Runtime } from './runtime.ts';
 
 /** setTimeout treats any longer delay as 1 ms. */
@@ -33,6 +34,7 @@ export function createNodeRuntime(): Runtime {
     uuid: () => randomUUID(),
     after,
     busyMs: loopBusyMs,
+    compression: POOLED_COMPRESSION,
     soon: (task) => {
       setImmediate(task);
     },

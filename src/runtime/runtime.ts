@@ -1,3 +1,5 @@
+import type { Compression } from './process/compression.ts';
+
 /** Cancels a scheduled task. Calling it again, or after the task ran, has no effect. */
 export type Cancel = () => void;
 
@@ -20,6 +22,8 @@ export interface Runtime {
   soon(task: () => void): void;
   /** An estimate of how long other work has kept the process from reading the input that it handles now. */
   busyMs?(): number;
+  /** Compresses on other threads. Without it, callers use `BLOCKING_COMPRESSION`. */
+  readonly compression?: Compression | undefined;
 }
 
 /** Resolves no sooner than `delayMs` from now. */

@@ -8,6 +8,7 @@ import {
   type PartitionNumber,
   verifyBlocks,
 } from '../../log/index.ts';
+import { BLOCKING_COMPRESSION, type Compression } from '../../runtime/index.ts';
 import { Checkpoint } from './checkpoint-file.ts';
 
 /**
@@ -49,6 +50,7 @@ export type LoadListener = (partition: PartitionNumber, itemBytes: number) => vo
 /** The finished checkpoints and seeds of one node. */
 export class CheckpointCatalog {
   readonly blobs: BlobStore;
+  readonly compression: Compression;
   readonly onLoading: LoadListener | undefined;
   /** Seeds are installed one at a time, because the children of a split share their parent's. */
   readonly installations = new SerialQueue();
@@ -58,7 +60,13 @@ export class CheckpointCatalog {
   /** Obsolete blobs whose deletion failed. */
   readonly #leftovers = new Set<string>();
 
-  constructor(blobs: BlobStore, onDamage: (damage: BlobDamagedError) => void, onLoading?: LoadListener) {
+  constructor(
+    blobs: BlobStore,
+    onDamage: (damage: BlobDamagedError) => void,
+    compression: Compression = BLOCKING_COMPRESSION,
+    onLoading?: LoadListener,
+  ) {
+    this.compression = compression;
     this.blobs = blobs;
     this.onLoading = onLoading;
     this.#onDamage = onDamage;
@@ -78,7 +86,7 @@ export class CheckpointCatalog {
 
   async #add(name: string): Promise<void> {
     try {
-      const checkpoint = await Checkpoint.open(this.blobs, name);
+      const checkpoint = await Checkpoint.open(this.blobs, name, this.compression);
       const all = [...(this.#byPartition.get(ownerOf(name)) ?? []), checkpoint];
       all.sort((a, b) => a.position.lsn - b.position.lsn || a.createdMs - b.createdMs);
       this.#byPartition.set(ownerOf(name), all);

@@ -1,12 +1,13 @@
 /**
  * A checkpoint holds the store records of one partition at one LSN. It is a blob of checksummed blocks:
  *
- *   chunks    records in key order, each a key (without the partition number) and a value
+ *   chunks    records in key order, each a key (without the partition number) and a value;
+ *             in format 2, each chunk is packed as chunk-packing.ts describes
  *   index     the first key and the offset of each chunk
  *   manifest  see `encodeManifest`
  *   trailer   format u16, offset of the manifest u48
  *
- * Trimmed logs and backups depend on checkpoints, so every later release must read this format, including
+ * Trimmed logs and backups depend on checkpoints, so every later release must read both formats, including
  * the encodings of the records. Only index records may be ignored; see `storeFormat`.
  */
 import { ByteReader, ByteWriter } from '../../base/index.ts';
@@ -21,15 +22,25 @@ import {
   readBlock,
   readBlocks,
 } from '../../log/index.ts';
+import { BLOCKING_COMPRESSION, type Compression } from '../../runtime/index.ts';
 import { decodePosition, encodePosition, type Position } from '../codec/record.ts';
+import { PLAIN, packChunk, unpackChunk } from './chunk-packing.ts';
 
-const FORMAT = 1;
+const PLAIN_FORMAT = 1;
+const PACKED_FORMAT = 2;
 const TRAILER_BYTES = 8;
 const CHUNK_BYTES = 512 << 10;
 /** The partition number that begins every store key. */
 const PREFIX_BYTES = 4;
 
 export type StoreRecord = readonly [key: Buffer, value: Buffer];
+
+/** The records of one chunk. */
+export interface LoadedChunk {
+  readonly records: StoreRecord[];
+  /** How much of the checkpoint has been read with them, from 0 to 1. */
+  readonly share: number;
+}
 
 export interface CheckpointManifest {
   /** The partition whose records these are. Its descendants can load their part of them. */
@@ -43,35 +54,77 @@ export interface CheckpointManifest {
   readonly storeFormat: number;
 }
 
-/** Writes the records, which come in key order, and syncs the blob. */
+/**
+ * Writes the records, which come in key order, and syncs the blob. With `compression` it writes format 2,
+ * which nodes below cluster version 2 cannot read.
+ */
 export async function writeCheckpointFile(
   blobs: BlobStore,
   name: string,
   manifest: CheckpointManifest,
   records: AsyncIterable<readonly StoreRecord[]>,
+  compression?: Compression,
 ): Promise<void> {
   const blob = new BlobWriter(blobs, name);
   const index = new ByteWriter(256);
-  let chunk = new ByteWriter(4096);
-  for await (const batch of records) {
-    for (const [key, value] of batch) {
-      const suffix = key.subarray(PREFIX_BYTES);
-      if (chunk.length === 0) index.bytes(suffix).uint(blob.size);
-      chunk.bytes(suffix).bytes(value);
-      if (chunk.length < CHUNK_BYTES) continue;
-      await blob.appendBlock(chunk.take());
-      chunk = new ByteWriter(CHUNK_BYTES + (CHUNK_BYTES >> 3));
+  const append = async (firstKey: Buffer, chunk: Buffer) => {
+    index.bytes(firstKey).uint(blob.size);
+    await blob.appendBlock(compression === undefined ? chunk : await packChunk(chunk, compression));
+  };
+  // One chunk is compressed and written while the next is gathered.
+  let appending: Promise<void> | undefined;
+  try {
+    for await (const { firstKey, chunk } of gatherChunks(records, compression !== undefined)) {
+      await appending;
+      appending = append(firstKey, chunk);
+      appending.catch(() => undefined);
     }
+  } finally {
+    // Also after a failure, since a late write would bring back the blob that the caller deletes.
+    await appending;
   }
-  if (chunk.length > 0) await blob.appendBlock(chunk.take());
   const indexOffset = blob.size;
   await blob.appendBlock(index.take());
   const trailer = Buffer.alloc(TRAILER_BYTES);
-  trailer.writeUInt16BE(FORMAT, 0);
+  trailer.writeUInt16BE(compression === undefined ? PLAIN_FORMAT : PACKED_FORMAT, 0);
   trailer.writeUIntBE(blob.size, 2, 6);
   await blob.appendBlock(encodeManifest(manifest, indexOffset));
   await blob.appendBlock(trailer);
   await blob.sync();
+}
+
+/** Two buffers take turns, so a chunk stays valid until the caller asks for the one after the next. */
+async function* gatherChunks(
+  records: AsyncIterable<readonly StoreRecord[]>,
+  isPacked: boolean,
+): AsyncGenerator<{ readonly firstKey: Buffer; readonly chunk: Buffer }> {
+  let [chunk, other] = [new ByteWriter(4096), new ByteWriter(0)];
+  let firstKey: Buffer | undefined;
+  for await (const batch of records) {
+    for (const [key, value] of batch) {
+      const suffix = key.subarray(PREFIX_BYTES);
+      if (firstKey === undefined && isPacked) chunk.u8(PLAIN);
+      firstKey ??= suffix;
+      chunk.bytes(suffix).bytes(value);
+      if (chunk.length < CHUNK_BYTES) continue;
+      yield { firstKey, chunk: chunk.take() };
+      [chunk, other] = [other.clear(), chunk];
+      firstKey = undefined;
+    }
+  }
+  if (firstKey !== undefined) yield { firstKey, chunk: chunk.take() };
+}
+
+function recordsIn(chunk: Buffer, partition: PartitionNumber): StoreRecord[] {
+  const records: StoreRecord[] = [];
+  for (const reader = new ByteReader(chunk); reader.remaining > 0; ) {
+    const suffix = reader.bytes();
+    const key = Buffer.allocUnsafe(PREFIX_BYTES + suffix.length);
+    key.writeUInt32BE(partition, 0);
+    key.set(suffix, PREFIX_BYTES);
+    records.push([key, reader.bytes()]);
+  }
+  return records;
 }
 
 function encodeManifest(manifest: CheckpointManifest, indexOffset: number): Buffer {
@@ -84,6 +137,7 @@ function encodeManifest(manifest: CheckpointManifest, indexOffset: number): Buff
 /** A checkpoint that is open for reading. Every read verifies checksums and may throw BlobDamagedError. */
 export class Checkpoint implements CheckpointManifest {
   readonly name: string;
+  /** The size of the blob, which may be far below that of its records. */
   readonly sizeBytes: number;
   readonly source: PartitionNumber;
   readonly storeFormat: number;
@@ -91,23 +145,39 @@ export class Checkpoint implements CheckpointManifest {
   readonly position: Position;
   readonly horizon: VersionVector;
   readonly #blobs: BlobStore;
+  /** Undefined for format 1. */
+  readonly #compression: Compression | undefined;
   readonly #indexOffset: number;
   #index: { readonly firstKey: Uint8Array; readonly offset: number }[] | undefined;
 
   /** Reads only the manifest. @throws BlobDamagedError, LogVersionError */
-  static async open(blobs: BlobStore, name: string): Promise<Checkpoint> {
+  static async open(
+    blobs: BlobStore,
+    name: string,
+    compression: Compression = BLOCKING_COMPRESSION,
+  ): Promise<Checkpoint> {
     const size = await blobs.size(name);
     const trailer = await readBlock(blobs, name, Math.max(0, size - BLOCK_HEADER_BYTES - TRAILER_BYTES));
     if (trailer.length !== TRAILER_BYTES) throw new BlobDamagedError(`${name} has no trailer`);
     const format = trailer.readUInt16BE(0);
-    if (format > FORMAT) throw new LogVersionError(name, format, FORMAT);
-    return new Checkpoint(blobs, name, size, await readBlock(blobs, name, trailer.readUIntBE(2, 6)));
+    if (format > PACKED_FORMAT) throw new LogVersionError(name, format, PACKED_FORMAT);
+    const manifest = await readBlock(blobs, name, trailer.readUIntBE(2, 6));
+    return new Checkpoint(
+      { blobs, name, size },
+      manifest,
+      format === PACKED_FORMAT ? compression : undefined,
+    );
   }
 
-  private constructor(blobs: BlobStore, name: string, sizeBytes: number, manifest: Buffer) {
-    this.#blobs = blobs;
-    this.name = name;
-    this.sizeBytes = sizeBytes;
+  private constructor(
+    blob: { readonly blobs: BlobStore; readonly name: string; readonly size: number },
+    manifest: Buffer,
+    compression: Compression | undefined,
+  ) {
+    this.#blobs = blob.blobs;
+    this.#compression = compression;
+    this.name = blob.name;
+    this.sizeBytes = blob.size;
     const reader = new ByteReader(manifest);
     this.#indexOffset = reader.uint();
     this.source = reader.uint();
@@ -118,17 +188,21 @@ export class Checkpoint implements CheckpointManifest {
   }
 
   /** All records, chunk by chunk, with the keys that they have in `partition`. */
-  async *chunks(partition: PartitionNumber): AsyncGenerator<StoreRecord[]> {
-    for await (const chunk of readBlocks(this.#blobs, this.name, this.#indexOffset)) {
-      const records: StoreRecord[] = [];
-      for (const reader = new ByteReader(chunk); reader.remaining > 0; ) {
-        const suffix = reader.bytes();
-        const key = Buffer.allocUnsafe(PREFIX_BYTES + suffix.length);
-        key.writeUInt32BE(partition, 0);
-        key.set(suffix, PREFIX_BYTES);
-        records.push([key, reader.bytes()]);
-      }
-      yield records;
+  async *chunks(partition: PartitionNumber): AsyncGenerator<LoadedChunk> {
+    const blocks = readBlocks(this.#blobs, this.name, this.#indexOffset);
+    let readBytes = 0;
+    const read = async () => {
+      const { done, value } = await blocks.next();
+      if (done) return undefined;
+      readBytes += BLOCK_HEADER_BYTES + value.length;
+      return { share: readBytes / this.#indexOffset, bytes: await this.#unpack(value) };
+    };
+    // One chunk is read and decompressed while the caller works on the one before.
+    for (let chunk = await read(); chunk !== undefined; ) {
+      const reading = read();
+      reading.catch(() => undefined);
+      yield { records: recordsIn(chunk.bytes, partition), share: chunk.share };
+      chunk = await reading;
     }
   }
 
@@ -138,12 +212,16 @@ export class Checkpoint implements CheckpointManifest {
     this.#index ??= await this.#readIndex();
     const chunk = this.#index.findLast(({ firstKey }) => suffix.compare(firstKey) >= 0);
     if (chunk === undefined) return undefined;
-    const reader = new ByteReader(await readBlock(this.#blobs, this.name, chunk.offset));
+    const reader = new ByteReader(await this.#unpack(await readBlock(this.#blobs, this.name, chunk.offset)));
     while (reader.remaining > 0) {
       const [found, value] = [reader.bytes(), reader.bytes()];
       if (suffix.equals(found)) return Buffer.from(value);
     }
     return undefined;
+  }
+
+  #unpack(chunk: Buffer): Buffer | Promise<Buffer> {
+    return this.#compression === undefined ? chunk : unpackChunk(chunk, this.#compression);
   }
 
   async #readIndex() {

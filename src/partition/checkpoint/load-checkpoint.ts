@@ -54,16 +54,13 @@ export async function loadCheckpoint(
   const isExactCopy = checkpoint.source === number && checkpoint.storeFormat === STORE_FORMAT;
   const reindexer = isExactCopy ? undefined : new Reindexer(target);
   let writing: Promise<void> | undefined;
-  let readBytes = 0;
-  for await (const records of checkpoint.chunks(number)) {
+  for await (const { records, share } of checkpoint.chunks(number)) {
     const kept = records.filter(([key]) => kindOf(key) !== 'm');
     const writes = (await reindexer?.convert(kept)) ?? kept.map(([key, value]) => ({ key, value }));
     // The store writes one chunk while the next is read.
     await writing;
     writing = store.write(writes);
     writing.catch(() => undefined);
-    for (const [, value] of records) readBytes += value.length;
-    const share = readBytes / checkpoint.sizeBytes;
     onLoading?.(number, reindexer?.counts.itemBytes ?? share * checkpoint.position.itemBytes);
     await turn();
   }

@@ -18,6 +18,12 @@ export type CopyRequest =
   | { readonly kind: 'entries'; readonly fromLsn: Lsn }
   | { readonly kind: 'checkpoint'; readonly name: string; readonly offset: number };
 
+interface CopiedCheckpoint extends ListedCheckpoint {
+  readonly lsn: Lsn;
+  /** Undefined from a node of cluster version 1, whose checkpoints are not compressed. */
+  readonly itemBytes?: number;
+}
+
 /** The state of the source, and the requested bytes. */
 export interface CopyResponse {
   readonly head: Lsn;
@@ -25,7 +31,7 @@ export interface CopyResponse {
   /** How many of the writes every region has. */
   readonly stableWrites: number;
   /** Oldest first. */
-  readonly checkpoints: readonly (ListedCheckpoint & { readonly lsn: Lsn })[];
+  readonly checkpoints: readonly CopiedCheckpoint[];
   readonly pieces: readonly Uint8Array[];
   /** Only if asked for. */
   readonly fences?: FenceCopy;
@@ -57,7 +63,12 @@ export async function serveCopy(
     stableWrites: [...stableIn(partition).entries()].reduce((sum, [, writes]) => sum + writes, 0),
     checkpoints: history
       .checkpoints()
-      .map(({ name, sizeBytes, position }) => ({ name, sizeBytes, lsn: position.lsn })),
+      .map(({ name, sizeBytes, position }) => ({
+        name,
+        sizeBytes,
+        lsn: position.lsn,
+        itemBytes: position.itemBytes,
+      })),
   };
   if (request.kind === 'fences') return { ...state, pieces: [], fences: attempts.copy() };
   if (request.kind === 'checkpoint')
@@ -122,12 +133,14 @@ export class PartitionCopy {
     return response;
   }
 
-  async #copyCheckpoint({ name, sizeBytes }: ListedCheckpoint): Promise<void> {
+  async #copyCheckpoint({ name, sizeBytes, itemBytes = 0 }: CopiedCheckpoint): Promise<void> {
     const { blobs, catalog, space } = this.#context;
     const published = renamedCheckpoint(name, { partition: this.#number });
     if (catalog.find(published) === undefined) {
       // The store will need about as much again.
-      if (space?.hasRoomFor(2 * sizeBytes) === false) throw new CopyFailedError('the disk has no room');
+      // The disk needs room for the checkpoint, and for the store that is loaded from it.
+      if (space?.hasRoomFor(sizeBytes + Math.max(sizeBytes, itemBytes)) === false)
+        throw new CopyFailedError('the disk has no room');
       const download = renamedCheckpoint(published, { stage: 'writing' });
       const read = async (offset: number) =>
         Buffer.concat((await this.#ask({ kind: 'checkpoint', name, offset })).pieces);

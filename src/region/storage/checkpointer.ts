@@ -1,3 +1,4 @@
+import { clusterVersionOf } from '../../account/index.ts';
 import { SerialQueue } from '../../base/index.ts';
 import { type FlushablePartition, writeCheckpoint } from '../../partition/index.ts';
 import { CooperativeScheduler } from '../../runtime/index.ts';
@@ -7,6 +8,8 @@ import type { StorageContext } from './storage-options.ts';
 const QUIET_TICKS = 5;
 /** A round waits for more log only on a disk with room for this many times as much. */
 const ROOM_FACTOR = 16;
+/** The cluster version from which every node reads compressed checkpoints. */
+const COMPRESSING_VERSION = 2;
 
 /**
  * Decides when checkpoints are written. All partitions share the log's segments, so one idle partition could
@@ -144,7 +147,14 @@ export class Checkpointer {
         const stable = stableIn(partition);
         partition.history.log.markTail();
         await host.flush(partition);
-        await writeCheckpoint({ ...this.#context, partition, stable, turn: this.#scheduler.begin() });
+        const compresses = clusterVersionOf(this.#context.directory.state) >= COMPRESSING_VERSION;
+        await writeCheckpoint({
+          ...this.#context,
+          partition,
+          stable,
+          compresses,
+          turn: this.#scheduler.begin(),
+        });
       } catch (error) {
         if (!partition.isEnded) throw error;
       }
@@ -158,7 +168,7 @@ export class Checkpointer {
   }
 }
 
-/** Keys and indexes take about half as much again as the items. */
+/** Keys and indexes take about half as much again as the items. Compression may save nothing. */
 function sizeOf({ applied }: FlushablePartition): number {
   return 1.5 * applied.itemBytes;
 }

@@ -99,8 +99,11 @@ export class RegionStorage {
       this.#warn(`the checkpoint ${message}; the region skips and replaces it`);
       this.#hasLostCheckpoint = true;
     };
-    this.#catalog = new CheckpointCatalog(storage.blobs, onDamage, (partition, itemBytes) =>
-      storage.tally?.noteLoaded(partition, itemBytes),
+    this.#catalog = new CheckpointCatalog(
+      storage.blobs,
+      onDamage,
+      options.runtime.compression,
+      (partition, itemBytes) => storage.tally?.noteLoaded(partition, itemBytes),
     );
     this.#hold = new BackupHold(options.runtime, storage.blobs);
     this.skews = new SkewHistory(storage.blobs);

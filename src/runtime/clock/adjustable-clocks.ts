@@ -27,6 +27,7 @@ export function createAdjustableClocks(base: Runtime): AdjustableClocks {
       after: (delayMs, task) => base.after(delayMs / rate, task),
       soon: (task) => base.soon(task),
       busyMs: () => base.busyMs?.() ?? 0,
+      compression: base.compression,
     },
     adjust(error) {
       since = { baseMs: base.monotonicMs(), shownMs: monotonicMs() };

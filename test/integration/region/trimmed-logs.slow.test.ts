@@ -1,6 +1,10 @@
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
+import { namesOfVersion } from '../../../src/account/index.ts';
+import { PathIndexer } from '../../../src/index/path-indexer.ts';
 import { createFileBlobStore } from '../../../src/log/index.ts';
+import { SeedsReadyError } from '../../../src/region/storage/seeder.ts';
 import { PATH, RegionDeployment, type RegionDeploymentOptions } from '../../kit/region-deployment.ts';
+import { watchBuilding } from '../../kit/watched-building.ts';
 import { SimulatedDisk } from '../../simulation/environment/simulated-disk.ts';
 
 const KEY = { path: PATH, partitionKey: ['p'] };
@@ -124,6 +128,67 @@ test('lost checkpoints are written again from the store', async () => {
     ]);
     await deployment.run(5_000);
   }
+});
+
+/** The formats in the trailers of a region's checkpoints. */
+function formatsIn(region) {
+  const paths = disks[region].paths().filter((path) => path.endsWith('.checkpoint'));
+  return [...new Set(paths.map((path) => disks[region].contents(path).subarray(-8).readUInt16BE(0)))];
+}
+
+test('checkpoints are compressed only from cluster version 2 on, and a store is rebuilt from either', async () => {
+  await open({});
+  const value = 'text '.repeat(1_000);
+  await write('A', 'x', value);
+  const sizes = [];
+  for (const version of [1, 2]) {
+    deployment.directory.state.features = namesOfVersion(version);
+    for (let round = 0; round < 3; round++) {
+      await write('A', 'x', value);
+      await churn();
+    }
+    expect(formatsIn('A')).toEqual([version]);
+    sizes.push(deployment.region('A').storage.status().checkpointBytes);
+    deployment.crash('A');
+    deployment.loseStore('A');
+    await deployment.start('A');
+    expect(await deployment.until(deployment.read('A', 'x', { consistency: 'Eventual' }))).toBe(value);
+  }
+  expect(sizes[1]).toBeLessThan(sizes[0] / 2);
+});
+
+test('a seed brings the index along: the new region parses and indexes no item', async () => {
+  await open({});
+  for (let n = 0; n < 40; n++) await write('A', `item ${n}`, [`built ${n}`]);
+  for (let round = 0; round < 4; round++) await churn();
+  await deployment.until(
+    Promise.all(Array.from({ length: 200 }, (_, n) => deployment.write('A', 'filler', n))),
+  );
+  await deployment.run(10_000);
+  expect(trimmed('A')).toBeGreaterThan(40);
+  deployment.crash('B');
+  delete disks.B;
+  await deployment.wipe('B');
+  const termsOf = vi.spyOn(PathIndexer.prototype, 'termsOf');
+  const { built } = await watchBuilding(async () => {
+    await deployment.start('B');
+    await deployment.run(10_000);
+    expect(deployment.failures.splice(0)).toEqual([expect.any(SeedsReadyError)]);
+    deployment.crash('B');
+    await deployment.start('B');
+    await deployment.run(10_000);
+  });
+  const indexed = termsOf.mock.calls.filter(([text]) => text.includes('built'));
+  expect([built, indexed]).toEqual([[], []]);
+  expect(await deployment.until(deployment.read('B', 'item 7', { consistency: 'Eventual' }))).toEqual([
+    'built 7',
+  ]);
+  // The spy does see the items that are indexed.
+  termsOf.mockClear();
+  await write('A', 'later', ['built 40']);
+  await deployment.run(60_000);
+  expect(termsOf.mock.calls.filter(([text]) => text.includes('built'))).toHaveLength(2);
+  termsOf.mockRestore();
 });
 
 test('a backup does not begin while a trimmed log has no checkpoint', async () => {
