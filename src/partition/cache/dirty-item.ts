@@ -16,7 +16,7 @@ import { PackedItem, settledPut } from './packed-item.ts';
 const LOOKUP_ITEMS_MIN = 32;
 /** If the lookup finds more dirty items than this, the scan visits all of them instead. */
 const LOOKUP_RESULTS_MAX = 256;
-/** Bytes of items that one call of `updateLookup` parses before its caller yields. */
+/** Bytes of items that one call of `updateLookup` searches before its caller yields. */
 const LOOKUP_BYTES_PER_TURN = 256 * 1024;
 
 /**
@@ -165,7 +165,10 @@ export class DirtyItems {
         (item) => item?.visible?.body ?? [],
       );
       for (const body of bodies) bytes += body.length;
-      lookup.enter(key, bodies.map(parseBody));
+      lookup.enter(
+        key,
+        bodies.map((body) => lookup.read(asBuffer(body))),
+      );
     }
     return true;
   }

@@ -1,4 +1,4 @@
-import { isNested, type Json, plainScalar } from '../../base/index.ts';
+import { FieldExtractor, isNested, type Json, type JsonObject, plainScalar } from '../../base/index.ts';
 import type { Filter, FilterPath, FilterValue } from '../../resource/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 
@@ -40,6 +40,7 @@ export class DirtyLookup {
   readonly stale = new Set<ItemKey>();
   readonly #fields = new Map<string, KeysByValue>();
   readonly #entries = new Map<ItemKey, (readonly [KeysByValue, FilterValue])[]>();
+  #extractor = new FieldExtractor([]);
 
   /** Starts to track the conditions' fields, up to `FIELDS_MAX`. True if all items must be entered again. */
   watch(conditions: readonly FieldValues[]): boolean {
@@ -47,7 +48,14 @@ export class DirtyLookup {
     for (const { field } of conditions)
       if (!this.#fields.has(field) && this.#fields.size < FIELDS_MAX) this.#fields.set(field, new Map());
     this.isUsed = true;
-    return this.#fields.size > before;
+    if (this.#fields.size === before) return false;
+    this.#extractor = new FieldExtractor(Array.from(this.#fields.keys(), (field) => [field]));
+    return true;
+  }
+
+  /** Decodes only the tracked fields of an item, for `enter`. */
+  read(body: Buffer): JsonObject {
+    return this.#extractor.read(body);
   }
 
   /** `versions`: every version of the item that memory or the store may show. */

@@ -32,6 +32,7 @@ const METADATA = Buffer.from('"_cql":{');
 const MARKER = Buffer.from('"marker":');
 const EMPTY = Buffer.from('"empty":');
 const FIRST_EXPIRY = Buffer.from('"firstExpiry":');
+const BLOB = Buffer.from('"0x');
 const KEY = Buffer.from('{"key":');
 const VALUE = Buffer.from(',"value":');
 
@@ -148,6 +149,8 @@ function writeCell(type: CqlType, body: Buffer, from: number, to: number): void 
   const { kind } = type;
   if (body[from] === QUOTE && (kind === 'text' || kind === 'ascii') && !hasBackslash(body, from, to))
     out.int(to - from - 2).copy(body, from + 1, to - 1);
+  else if (kind === 'blob' && spells(body, from, BLOB))
+    out.int((to - 1 - from - BLOB.length) >> 1).hex(body, from + BLOB.length, to - 1);
   else if (body[from] !== BRACKET || type.scalar !== undefined || kind === 'vector')
     writeValue(out, type, valueIn(body, from, to));
   else {

@@ -130,6 +130,20 @@ export class Writer {
     return this;
   }
 
+  /** The bytes that the hexadecimal digits in part of a buffer spell, without a length prefix. */
+  hex(source: Buffer, from: number, to: number): this {
+    const count = (to - from) >> 1;
+    const start = this.#reserve(count);
+    const data = this.#data;
+    for (let place = 0, at = from; place < count; place++, at += 2) {
+      const digits = ((source[at] as number) << 8) | (source[at + 1] as number);
+      // A digit's value is in its low four bits, plus 9 for a letter, which has bit 6 set.
+      const values = (digits & 0x0f0f) + 9 * ((digits >> 6) & 0x0101);
+      data[start + place] = (values >> 4) | values;
+    }
+    return this;
+  }
+
   vint(value: bigint): this {
     const extra = Math.min(8, Math.ceil(value.toString(2).length / 7) - 1);
     const prefix = BigInt((0xff00 >> extra) & 0xff) << BigInt(8 * extra);

@@ -250,7 +250,7 @@ class Transcoder {
     const notes = ahead >= 0 && text[ahead] === BRACKET ? ahead : -1;
     this.#at = start;
     out.length = to;
-    let type = this.#value(depth, selection, notes);
+    let type = text[start] === QUOTE ? this.#string(from) : this.#value(depth, selection, notes);
     if (type === UNUSUAL) return false;
     const end = type === RARE ? endOfValue(text, start) : this.#at;
     const note = this.#annotationAt(from, start, end);
@@ -322,7 +322,7 @@ class Transcoder {
     const text = this.#text;
     const from = this.#at;
     const initial = text[from] as number;
-    if (initial === QUOTE) return this.#string();
+    if (initial === QUOTE) return this.#string(-1);
     if (initial === BRACE || initial === BRACKET) {
       if (depth >= STORED_DEPTH_MAX) return UNUSUAL;
       return initial === BRACE
@@ -340,7 +340,8 @@ class Transcoder {
     return TYPE_CODES.bool;
   }
 
-  #string(): number {
+  /** `member` is where the member with this value starts, or -1 for an element of an array. */
+  #string(member: number): number {
     const text = this.#text;
     const from = this.#at + 1;
     const { bytes, length: start } = out;
@@ -350,14 +351,14 @@ class Transcoder {
     for (; byte !== QUOTE && byte !== BACKSLASH && at - from < SHORT_BYTES; byte = text[++at] as number)
       bytes[to++] = byte;
     out.length = to;
-    this.#at = byte === QUOTE ? at + 1 : this.#restOfString(at, start);
+    this.#at = byte === QUOTE ? at + 1 : this.#restOfString(at, start, member);
     out.byte(0);
     out.view.setInt32(start, out.length - start - 4, true);
     return TYPE_CODES.string;
   }
 
   /** Copies the string from `from` on, or writes it again at `start` if it has an escape. Returns its end. */
-  #restOfString(from: number, start: number): number {
+  #restOfString(from: number, start: number, member: number): number {
     const text = this.#text;
     if (this.#backslash < from) {
       const found = text.indexOf(BACKSLASH, from);
@@ -365,7 +366,9 @@ class Transcoder {
     }
     const quote = text.indexOf(QUOTE, from);
     if (quote < this.#backslash) {
-      out.copy(text, from, quote);
+      const note = member < 0 ? -1 : this.#annotationAt(member, this.#at, quote + 1);
+      // `#retyped` decodes binary data from the item, over whatever is copied here.
+      if (note < 0 || subtypeAt(text, note) < 0) out.copy(text, from, quote);
       return quote + 1;
     }
     const end = endOfString(text, this.#at);
