@@ -22,7 +22,7 @@ declare const WebAssembly:
     }
   | undefined;
 
-/** The exponents of a multiple of a CRC's polynomial, falling. The first is at most 252, and the last is 0. */
+/** The exponents of a multiple of a CRC's polynomial, falling from at most 252 to 0. */
 export type SparseMultiple = readonly [number, number, number, number, number, number];
 
 /** For shorter messages, folding saves less than the CRC of its result costs. */

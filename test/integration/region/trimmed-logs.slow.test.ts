@@ -1,8 +1,8 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { namesOfVersion } from '../../../src/account/index.ts';
-import { PathIndexer } from '../../../src/index/path-indexer.ts';
+import { compileIndexingPolicy } from '../../../src/index/index.ts';
 import { createFileBlobStore } from '../../../src/log/index.ts';
-import { SeedsReadyError } from '../../../src/region/storage/seeder.ts';
+import { normalizeContainer } from '../../../src/resource/index.ts';
 import { PATH, RegionDeployment, type RegionDeploymentOptions } from '../../kit/region-deployment.ts';
 import { watchBuilding } from '../../kit/watched-building.ts';
 import { SimulatedDisk } from '../../simulation/environment/simulated-disk.ts';
@@ -169,11 +169,12 @@ test('a seed brings the index along: the new region parses and indexes no item',
   deployment.crash('B');
   delete disks.B;
   await deployment.wipe('B');
-  const termsOf = vi.spyOn(PathIndexer.prototype, 'termsOf');
+  const { indexingPolicy } = normalizeContainer({ id: 'c', partitionKey: { paths: ['/pk'], kind: 'Hash' } });
+  const termsOf = vi.spyOn(Object.getPrototypeOf(compileIndexingPolicy(indexingPolicy)), 'termsOf');
   const { built } = await watchBuilding(async () => {
     await deployment.start('B');
     await deployment.run(10_000);
-    expect(deployment.failures.splice(0)).toEqual([expect.any(SeedsReadyError)]);
+    expect(deployment.failures.splice(0)).toMatchObject([{ name: 'SeedsReadyError' }]);
     deployment.crash('B');
     await deployment.start('B');
     await deployment.run(10_000);
