@@ -22,6 +22,7 @@ import type {
 export class JoinedSource implements QuerySource {
   readonly state: string;
   readonly indexer: Pick<Indexer, 'coverage' | 'composites'>;
+  readonly meanItemBytes: number;
   readonly #sources: readonly QuerySource[];
   readonly #isConcurrent: boolean;
 
@@ -33,6 +34,7 @@ export class JoinedSource implements QuerySource {
     this.#isConcurrent = isConcurrent;
     this.state = sources.map(({ state }) => state).join(' ');
     this.indexer = commonIndexer(sources.map(({ indexer }) => indexer));
+    this.meanItemBytes = sources.reduce((most, { meanItemBytes = 0 }) => Math.max(most, meanItemBytes), 0);
   }
 
   scanIndex(scan: Parameters<QuerySource['scanIndex']>[0]): PostingCursor {

@@ -26,6 +26,7 @@ export interface Band {
 export class ShiftedSource implements QuerySource {
   readonly state: string;
   readonly indexer: QuerySource['indexer'];
+  readonly meanItemBytes: number | undefined;
   readonly #source: QuerySource;
   readonly #band: Band;
 
@@ -35,6 +36,7 @@ export class ShiftedSource implements QuerySource {
     this.#band = band;
     this.state = source.state;
     this.indexer = source.indexer;
+    this.meanItemBytes = source.meanItemBytes;
   }
 
   scanIndex(scan: Parameters<QuerySource['scanIndex']>[0]): PostingCursor {

@@ -76,6 +76,8 @@ export interface NumberCursor {
 export interface QuerySource {
   /** Which paths are indexed, and which of them completely. */
   readonly indexer: Pick<Indexer, 'coverage' | 'composites'>;
+  /** The mean size of the items, if known. A reader sizes its first `load` by it. */
+  readonly meanItemBytes?: number | undefined;
   /** Postings of one indexed path, starting after `after` when given (in the direction of the scan). */
   scanIndex(scan: IndexScan): PostingCursor;
   /**

@@ -14,6 +14,7 @@ export function convertedSource(
   return {
     indexer,
     state: source.state,
+    meanItemBytes: source.meanItemBytes,
     scanIndex: (scan) => source.scanIndex(scan),
     scanIndexNumbers: (scan) => source.scanIndexNumbers(scan),
     scanValues: (scan) => source.scanValues(scan),

@@ -159,7 +159,10 @@ export class OrderedScan {
       : scan;
   }
 
-  async *#loaded(numbers: readonly ItemNumber[], size = this.#page.batchSize): AsyncGenerator<SourceItem[]> {
+  async *#loaded(
+    numbers: readonly ItemNumber[],
+    size = this.#page.loadSize(this.#scope.source),
+  ): AsyncGenerator<SourceItem[]> {
     for (let from = 0; from < numbers.length; from += size) {
       const items = await this.#scope.source.load(numbers.slice(from, from + size));
       yield items.filter((item) => item !== undefined);

@@ -5,7 +5,13 @@
  */
 import { FieldExtractor, type Json } from '../../base/index.ts';
 import type { Filter } from '../../resource/index.ts';
-import { type ColumnTable, filterPaths, filterPredicate, PostingMeter } from '../../scan/index.ts';
+import {
+  type ColumnTable,
+  filterPaths,
+  filterPredicate,
+  PostingMeter,
+  type QuerySource,
+} from '../../scan/index.ts';
 import type { ColumnRequest, ScanRequest } from '../model-operations.ts';
 import { scanCharge } from '../requests/charge.ts';
 import type { Pace } from '../requests/pace.ts';
@@ -69,6 +75,11 @@ export class ScanPage {
   /** One more than fits, to learn whether a next page exists; grows as the filter rejects items. */
   get batchSize(): number {
     return Math.min(BATCH_SIZE_MAX, this.room + 1 + Math.max(0, this.examinedCount - this.count));
+  }
+
+  /** `batchSize`, but no more items of `source` than are likely to fill a page's bytes. */
+  loadSize({ meanItemBytes = 0 }: Pick<QuerySource, 'meanItemBytes'>): number {
+    return Math.min(this.batchSize, Math.ceil(PAGE_BYTES / Math.max(1, meanItemBytes)) + 1);
   }
 
   /** The most that an empty page takes; undefined if the scan has a filter, or only counts. */

@@ -112,7 +112,7 @@ export async function* itemsOf(
   { source }: CandidateScope,
   page: ScanPage,
 ): AsyncGenerator<SourceItem[]> {
-  for await (const numbers of numbersOf(candidates, () => page.batchSize)) {
+  for await (const numbers of numbersOf(candidates, () => page.loadSize(source))) {
     const countBefore = page.count;
     yield (await source.load(numbers)).filter((item) => item !== undefined);
     candidates.observe?.(numbers.length, page.count - countBefore);

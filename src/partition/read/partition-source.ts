@@ -165,6 +165,7 @@ class PartitionSource implements QuerySource {
   readonly #snapshot: StoreSnapshot;
   readonly #documents: DocumentLoader;
   readonly lsn: Lsn;
+  readonly meanItemBytes: number;
   /** A rollback changes items without changing the LSN. */
   readonly #fenceGeneration: number;
   readonly #blocks: BlockCache;
@@ -206,6 +207,7 @@ class PartitionSource implements QuerySource {
     this.#snapshot = store.snapshot();
     this.#documents = new DocumentLoader(partition, this.#snapshot);
     this.lsn = partition.applied.lsn;
+    this.meanItemBytes = partition.applied.itemBytes / Math.max(1, partition.applied.itemCount);
     this.#fenceGeneration = partition.applied.fenceGeneration;
     const expired = partition.deletions.inForce.map(({ numbers }) => numbers);
     if (partition.expiry.hides) expired.push(partition.stored.due.copy());

@@ -13,6 +13,7 @@ export interface ExecutionState {
   /** The current row and the parameters, which compiled expressions read. */
   readonly frame: Frame;
   readonly options: ExecuteOptions;
+  readonly source: { readonly meanItemBytes?: number | undefined };
   readonly page: PageRows;
   readonly rows: { readonly isDistinct: boolean };
   /** Set while DISTINCT reads the items of earlier pages again, only to learn their rows. */

@@ -62,10 +62,11 @@ export class Pacing {
       Math.floor(compiled.expressionCount / EXPRESSIONS_LIKE_AN_ITEM);
   }
 
-  /** How many items to load next: fewer if the previous ones were large. */
+  /** How many items to load next: fewer if the previous ones were large, or at first those of the source. */
   nextChunk(isExact: boolean): number {
-    const { compiled } = this.#execution;
-    const meanBytes = this.retrievedBytes / Math.max(1, this.retrievedCount);
+    const { compiled, source } = this.#execution;
+    const meanBytes =
+      this.retrievedCount === 0 ? (source.meanItemBytes ?? 0) : this.retrievedBytes / this.retrievedCount;
     const bytesMax = compiled.callsFunctions ? KEPT_BYTES_MAX : CHUNK_BYTES_MAX;
     const affordable = Math.max(1, Math.floor(bytesMax / Math.max(1, meanBytes)));
     const isCounted = isExact && compiled.reader.levels.length === 0 && !this.#execution.rows.isDistinct;

@@ -16,6 +16,7 @@ import type { QueryTrace, Read } from './query-trace.ts';
 /** Wraps a source, and records the size and duration of each read in a trace. */
 export class MeteredSource implements QuerySource {
   readonly indexer: QuerySource['indexer'];
+  readonly meanItemBytes: number | undefined;
   readonly state: string;
   readonly nearest?: NonNullable<QuerySource['nearest']>;
   readonly apart?: readonly QuerySource[];
@@ -24,6 +25,7 @@ export class MeteredSource implements QuerySource {
 
   constructor(source: QuerySource, trace: QueryTrace) {
     this.indexer = source.indexer;
+    this.meanItemBytes = source.meanItemBytes;
     this.state = source.state;
     this.#source = source;
     this.#trace = trace;

@@ -1,9 +1,9 @@
 /** Counts the work that a batch does for each of its items, from the request until the store has them. */
 import { expect, test, vi } from 'vitest';
-import { PathIndexer } from '../../../src/index/path-indexer.ts';
+import { compileIndexRules } from '../../../src/index/index.ts';
 import * as entries from '../../../src/partition/codec/entry.ts';
 import { kindOf } from '../../../src/partition/codec/store-key.ts';
-import * as jsonCheck from '../../../src/resource/json-check.ts';
+import * as resource from '../../../src/resource/index.ts';
 import { EngineDeployment } from '../../kit/engine-deployment.ts';
 import { createMemoryStore } from '../../kit/memory-store.ts';
 import { openMongoRegions } from '../../kit/mongo-regions.ts';
@@ -18,8 +18,8 @@ const three = await openMongoRegions();
 async function workPerItem(items: number, act: () => Promise<unknown>) {
   const store = Object.getPrototypeOf(createMemoryStore());
   const spies = {
-    validations: vi.spyOn(jsonCheck, 'checkJson'),
-    indexings: vi.spyOn(PathIndexer.prototype, 'termsOf'),
+    validations: vi.spyOn(resource, 'readItem'),
+    indexings: vi.spyOn(Object.getPrototypeOf(compileIndexRules('[["/*"],[]]')), 'termsOf'),
     encodedEntries: vi.spyOn(entries, 'encodeEntry'),
     storeReads: vi.spyOn(store, 'get'),
   };
