@@ -24,6 +24,7 @@ export class RegionClock {
       uuid: () => base.uuid(),
       after: (delayMs, task) => base.after(delayMs, task),
       soon: (task) => base.soon(task),
+      slices: base.slices,
     };
     this.hybrid = new HybridClock(this.runtime, undefined, onAhead);
   }

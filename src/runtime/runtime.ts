@@ -1,3 +1,4 @@
+import type { SliceQueue } from './clock/slice-queue.ts';
 import type { Compression } from './process/compression.ts';
 
 /** Cancels a scheduled task. Calling it again, or after the task ran, has no effect. */
@@ -20,6 +21,8 @@ export interface Runtime {
   after(delayMs: number, task: () => void): Cancel;
   /** Runs `task` once, after the events already queued, so that their work can be batched. */
   soon(task: () => void): void;
+  /** Shares the event loop among the long tasks of the process. Without it, each scheduler has its own. */
+  readonly slices?: SliceQueue | undefined;
   /** An estimate of how long other work has kept the process from reading the input that it handles now. */
   busyMs?(): number;
   /** Compresses on other threads. Without it, callers use `BLOCKING_COMPRESSION`. */

@@ -22,6 +22,7 @@ export function createAdjustableClocks(base: Runtime): AdjustableClocks {
           ? base.nowMs() + skewMs
           : Math.floor(base.nowMs() + monotonicMs() - base.monotonicMs() + skewMs),
       monotonicMs,
+      slices: base.slices,
       random: () => base.random(),
       uuid: () => base.uuid(),
       after: (delayMs, task) => base.after(delayMs / rate, task),
