@@ -61,14 +61,12 @@ export async function serveCopy(
     head: history.log.head(),
     tail: partition.tail(),
     stableWrites: [...stableIn(partition).entries()].reduce((sum, [, writes]) => sum + writes, 0),
-    checkpoints: history
-      .checkpoints()
-      .map(({ name, sizeBytes, position }) => ({
-        name,
-        sizeBytes,
-        lsn: position.lsn,
-        itemBytes: position.itemBytes,
-      })),
+    checkpoints: history.checkpoints().map(({ name, sizeBytes, position }) => ({
+      name,
+      sizeBytes,
+      lsn: position.lsn,
+      itemBytes: position.itemBytes,
+    })),
   };
   if (request.kind === 'fences') return { ...state, pieces: [], fences: attempts.copy() };
   if (request.kind === 'checkpoint')
