@@ -28,6 +28,19 @@ const aged = (swarm: Swarm): Swarm => ({
   faults: new Map([...swarm.faults, ['oldDisk', 3_000], ['crash', 8_000]]),
 });
 
+/** An older disk's region writes items that others have deleted, and whose tombstones they have collected. */
+const agedAndDeleting = (swarm: Swarm): Swarm => ({
+  ...swarm,
+  account: 'multi',
+  conflicts: 'lastWriter',
+  uniqueValues: 0,
+  defaultTtl: undefined,
+  checkpointBytes: 0,
+  ordeal: undefined,
+  mix: { ...swarm.mix, delete: Math.max(...Object.values(swarm.mix)) / 2 },
+  faults: new Map([['oldDisk', 2_000]]),
+});
+
 /** How often a mark that is not stable is passed by, where its age counts. */
 const COLLECTIONS = 10;
 
@@ -374,7 +387,7 @@ describe('in delivery and membership', () => {
 
   test('nobody remembers what others had, and views take in what they have forgotten too much for', async () => {
     plantForgetfulness({ takesIn: true });
-    await expectFound('I1 equal vectors, equal state', {}, aged, SCALES.small);
+    await expectFound('I1 equal vectors, equal state', {}, agedAndDeleting, SCALES.small);
   });
 
   test('nobody remembers what others had: nothing is found, for views are made anew', async () => {
@@ -383,7 +396,7 @@ describe('in delivery and membership', () => {
     const seed = knownSeed(
       'nobody remembers what others had, and views take in what they have forgotten too much for',
     );
-    await expectNothingFound([seed, 0, 1].slice(0, runs(3)), aged, SCALES.small);
+    await expectNothingFound([seed, 0, 1].slice(0, runs(3)), agedAndDeleting, SCALES.small);
   });
 
   test('increments are overwritten', async () => {
