@@ -22,6 +22,7 @@ export interface EngineDeploymentOptions {
   readonly multipleWriteRegions?: boolean;
   /** 50 unless given. */
   readonly sessionTimeoutMs?: number;
+  readonly operationTimeoutMs?: number;
   /** How long the regions' logs take to make something durable; 0 unless given. */
   readonly syncMs?: number;
   /** Takes place in a region each time that one of its scripts asks for something, before the answer. */
@@ -58,6 +59,7 @@ export class EngineDeployment {
           directory,
           network,
           sessionTimeoutMs: options.sessionTimeoutMs ?? 50,
+          operationTimeoutMs: options.operationTimeoutMs ?? 5_000,
           syncMs: options.syncMs ?? 0,
           settings: options.settings,
           beforeAnswer: options.beforeAnswer ?? (() => undefined),
@@ -117,6 +119,7 @@ interface RegionParts {
   readonly directory: Directory;
   readonly network: Network;
   readonly sessionTimeoutMs: number;
+  readonly operationTimeoutMs: number;
   readonly syncMs: number;
   readonly beforeAnswer: (region: string) => Promise<void> | void;
 }
@@ -182,7 +185,7 @@ export class EngineRegion {
       sessionTimeoutMs,
       sessionDeadlineMs: sessionTimeoutMs + 300,
       backpressureTimeoutMs: 5_000,
-      operationTimeoutMs: 5_000,
+      operationTimeoutMs: given.operationTimeoutMs,
     });
     this.#forget = directory.onChange((_, previous, change) => {
       for (const rid of change.containers?.removed ?? []) {

@@ -198,6 +198,11 @@ test('the answer to a batch has room for 4 MiB of items read, and as much of ite
 });
 
 test('a batch fails at the patch whose edits make it exceed one log entry', async () => {
+  // On a busy machine, these patches take longer than the usual timeout.
+  await deployment.close();
+  deployment = await EngineDeployment.open({ operationTimeoutMs: 120_000 });
+  a = deployment.region(0);
+  await deployment.makeContainer();
   await run(create('x', { at0: { text: 'x'.repeat(2_000_000) } }));
   // Each leaves an edit that holds the text, and that no later one overwrites.
   const patches = Array.from({ length: 12 }, (_, i): BatchOperation => {

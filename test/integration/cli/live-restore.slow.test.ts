@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { restoreIntoAccount, signBackupRequest } from '../../../src/backup/index.ts';
@@ -10,13 +11,15 @@ import { KEY, run, scratchFolders, serve } from '../server/managed-server.ts';
 const folder = scratchFolders();
 const disk = createNodeDisk();
 const headers = { 'x-ms-documentdb-partitionkey': '["p"]' };
+/** 20,000 characters, which a checkpoint can compress by a quarter at most. */
+const noise = (seed) => createHash('shake256', { outputLength: 15_000 }).update(seed).digest('base64');
 
 test("a restore reads and sends bytes by its container's size, not by the account's", async () => {
   const server = await serve('--ephemeral', '--regions=A', '--apis=sql', '--checkpoint-bytes=65536');
   for (const [id, count] of Object.entries({ small: 5, large: 200 })) {
     await server.client.makeContainer(id, 'c');
     for (let n = 0; n < count; n++) {
-      const body = { id: `${n}`, pk: 'p', text: 'x'.repeat(20_000) };
+      const body = { id: `${n}`, pk: 'p', text: noise(`${id}${n}`) };
       await server.client.ask('POST', `/dbs/${id}/colls/c/docs`, { headers, body });
     }
   }
