@@ -10,16 +10,19 @@ const SLOW_ENTRY_MS = 25;
 let deployment: RegionDeployment;
 let written = 0;
 
-/** B needs `entryMs` for each entry that it appends to its log. */
+/** B needs `entryMs` for each entry that it appends to its log, and takes one append at a time. */
 async function open(entryMs: number, options = {}) {
   written = 0;
   deployment = await RegionDeployment.open({
     regions: ['A', 'B'],
     ...options,
     interpose: ({ log, directory }, region, machine) => {
+      let busyUntilMs = 0;
       const append = async (partition, tail, entries) => {
         const appending = log.append(partition, tail, entries);
-        await sleep(machine, entryMs * entries.length);
+        const nowMs = machine.monotonicMs();
+        busyUntilMs = Math.max(busyUntilMs, nowMs) + entryMs * entries.length;
+        await sleep(machine, busyUntilMs - nowMs);
         return appending;
       };
       return { directory, log: region === 'B' ? wrapped(log, { append }) : log };

@@ -1,4 +1,5 @@
 /** A cluster with `--objects`. The seeds of cluster-faults.slow.test.ts mix these faults with the others. */
+import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { openEmbeddedDirectory } from '../../../src/account/index.ts';
 import {
@@ -20,6 +21,9 @@ import { bytesIn, keysIn } from './simulated-rows.ts';
 const IDS = Array.from({ length: 16 }, (_, index) => `item-${index}`);
 const ONE_REGION = { regions: ['A'], nodes: ['A1', 'A2'] };
 const ignore = () => undefined;
+/** Text that a checkpoint can hardly compress. */
+const noise = (seed: string, length: number) =>
+  createHash('shake256', { outputLength: length }).update(seed).digest('base64').slice(0, length);
 
 class World {
   readonly cluster: SimulatedCluster;
@@ -67,9 +71,10 @@ class World {
   /** Overwrites every item. Each write must be acknowledged. */
   async write(rounds = 1, padBytes = 700): Promise<void> {
     for (let round = 0; round < rounds; round++) {
-      const item = { value: ++this.value, pad: 'x'.repeat(padBytes) };
+      const value = ++this.value;
+      const itemOf = (id: string) => ({ id, value, pad: noise(`${id} ${value}`, padBytes) });
       const client = this.cluster.client(this.leader);
-      for (const status of await Promise.all(IDS.map((id) => client.upsert({ id, ...item }))))
+      for (const status of await Promise.all(IDS.map((id) => client.upsert(itemOf(id)))))
         expect([200, 201]).toContain(status);
       await this.cluster.sleep(1_000);
     }

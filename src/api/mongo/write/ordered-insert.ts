@@ -159,7 +159,9 @@ export class OrderedInsert {
   /** Inserts all of the window's documents or none, unless it finds what an earlier attempt has inserted. */
   async #commit(window: Window): Promise<void> {
     const [operation, collection] = [this.#operation, this.#collection];
-    const { items } = operation.services.engine;
+    const { engine, plainEngine = engine } = operation.services;
+    // `#recover` deals with the rate limit, except at the start of the command in one shard.
+    const { items } = window.shards.size === 1 && this.#batch.results.size === 0 ? engine : plainEngine;
     const { scope, parts } = this.#scopeOf(window);
     let positions = window.entries.map(({ position }) => position);
     const result = scope.retry && encodePositions(positions);
