@@ -1,6 +1,6 @@
 /**
  * The users and permissions of a restored database. They get new rids, so no resource token from before the
- * restore is valid: whoever lost a permission after the restored moment regains nothing without a new token.
+ * restore is valid: a user whose permission was deleted after the restored moment needs a new token.
  */
 import { type AccountState, accessOf, type DatabaseRecord } from '../../account/index.ts';
 import type { RestoredUser } from '../../api/management/index.ts';
