@@ -1,5 +1,5 @@
 /** The program of a node that `orrery start` runs: one shard of one region, on the server's files. */
-import { connectDirectory, type Directory, findRegion } from '../../account/index.ts';
+import { connectDirectory, type Directory, findRegion, servingRegions } from '../../account/index.ts';
 import { createHttpRefusal, directMode } from '../../api/sql/index.ts';
 import { assert, type Logger } from '../../base/index.ts';
 import { environment } from '../../config/index.ts';
@@ -86,11 +86,25 @@ class ChildNode {
     const node = await AccountNode.open(this.#nodeOptions(network, address, account));
     this.#node = node;
     node.seat.faults.apply(faults);
+    this.#endGlobalMongoOnHandover(account);
     await node.listen({
       brief: (briefing) => this.#follow(node, briefing),
       listen: (order) => this.#listen(node, order).catch((error: unknown) => this.#failureOf(error)),
       endGlobalMongo: () => this.#global?.dropStale('mongo'),
       stop: () => this.#stop(node).finally(() => process.exit(0)),
+    });
+  }
+
+  /**
+   * The supervisor's `endGlobalMongo` arrives later than the change of the account. In between, this region
+   * would refuse a write, and then close the driver's monitor during the write's only retry.
+   */
+  #endGlobalMongoOnHandover(account: Directory): void {
+    const isFirst = () => servingRegions(account.state)[0]?.name === this.#launch.region;
+    let wasFirst = isFirst();
+    account.onChange(() => {
+      if (wasFirst && !isFirst()) this.#global?.dropStale('mongo');
+      wasFirst = isFirst();
     });
   }
 
