@@ -45,6 +45,8 @@ export interface Resources {
     ifMatch?: string,
     model?: ContainerModel,
   ): Promise<JsonObject>;
+  /** From now on, the time to live of the container's items counts from their `_ts`; see `isRestored`. */
+  acceptCopies(path: ContainerPath): Promise<void>;
   /** Gives a container another id, and deletes the containers `deletedRids` in the same step. */
   renameContainer(rid: string, id: string, deletedRids: readonly string[]): Promise<void>;
   /** Replaces a container by an empty one with a new rid. Needs cluster version 2. */

@@ -73,7 +73,7 @@ export interface PutChange extends Write {
   readonly isUnindexed?: boolean | undefined;
   /** The change feed's details call the write a patch, although it has no edits. */
   readonly isUpdate?: boolean | undefined;
-  /** `body` is a complete item from a backup, and keeps its `_ts`. Only for a staged container. */
+  /** `body` comes from a backup or another account, and keeps the `_ts` with which it ends. */
   readonly isRestored?: boolean | undefined;
 }
 

@@ -80,6 +80,8 @@ export interface ContainerDefinition {
   readonly indexedBy?: readonly { readonly id: string; readonly rid: string }[];
   /** The Unix millisecond as of which a restore has filled the container. Those items keep their `_ts`. */
   readonly restoredAtMs?: number;
+  /** `orrery copy` has written items that keep the `_ts` of their source. */
+  readonly holdsCopies?: true;
 }
 
 /** Request units per second, provisioned by hand or scaled between a tenth and all of `maxThroughput`. */

@@ -351,7 +351,7 @@ test('--follow carries expiry times and deletes, also under another partition ke
   for (const run of runs) await expect.poll(() => run.stdout + run.stderr, WAIT).toContain('caught up');
   const items = async () => (await target.client.ask('GET', docs)).json.Documents;
   const copied = (await items()).find(({ id }) => id === 'old');
-  expect(Math.abs(copied._ts + copied.ttl - (old._ts + 1000))).toBeLessThanOrEqual(2);
+  expect([copied._ts, copied.ttl]).toEqual([old._ts, undefined]);
   await put('moves', 'a', 'Rome');
   await source.client.ask('DELETE', `${docs}/goes`, { headers: keyHeader('a') });
   await source.say('mongo', 'm', '{"delete":"any","deletes":[{"q":{"_id":"a"},"limit":1}]}');
@@ -368,6 +368,53 @@ test('--follow carries expiry times and deletes, also under another partition ke
     .poll(() => runs[0].stderr, WAIT)
     .toContain('another item has the same id under the new partition key');
   expect((await items()).find(({ id }) => id === 'old').pk).toBe('a');
+});
+
+test('a copied item expires with its source, and a later write renews it in full', async () => {
+  const docs = '/dbs/aging/colls/items/docs';
+  await source.client.ask('POST', '/dbs', { body: { id: 'aging' } });
+  const container = { id: 'items', partitionKey: { paths: ['/pk'] }, defaultTtl: 1000 };
+  await source.client.ask('POST', '/dbs/aging/colls', { body: container });
+  const headers = { ...keyHeader('a'), 'x-ms-documentdb-is-upsert': 'true' };
+  // These items were last written 900 seconds ago.
+  const _ts = Math.floor(Date.now() / 1000) - 900;
+  const rows = ['left', 'renewed'].map((id) => JSON.stringify({ id, pk: 'a', _ts }));
+  const body = { database: 'aging', container: 'items', items: 'write', rows: [...rows, '{"id":"x"}'] };
+  const written = await source.client.ask('POST', '/_statements/nosql', { body });
+  expect(written.json.rows.map(({ statusCode }) => statusCode)).toEqual([201, 201, 400]);
+  expect(await copy('aging')).toMatchObject({ code: 0 });
+  expect(await copy('aging', '--verify')).toMatchObject({ code: 0 });
+  const items = async () => (await target.client.ask('GET', docs)).json.Documents;
+  const renewed = (await items()).find(({ id }) => id === 'renewed');
+  expect([renewed._ts, renewed.ttl]).toEqual([_ts, undefined]);
+  await target.client.ask('POST', docs, { body: renewed, headers });
+  await target.client.ask('PUT', '/dbs/aging/colls/items', { body: { ...container, defaultTtl: 800 } });
+  await expect.poll(async () => (await items()).map(({ id }) => id), WAIT).toEqual(['renewed']);
+});
+
+test('for a target that cannot keep _ts, the copy shortens ttl, and says so', async () => {
+  const docs = '/dbs/hosted/colls/items/docs';
+  await source.client.ask('POST', '/dbs', { body: { id: 'hosted' } });
+  const container = { id: 'items', partitionKey: { paths: ['/id'] }, defaultTtl: 1000 };
+  await source.client.ask('POST', '/dbs/hosted/colls', { body: container });
+  const _ts = Math.floor(Date.now() / 1000) - 900;
+  const rows = [JSON.stringify({ id: 'a', _ts })];
+  await source.client.ask('POST', '/_statements/nosql', {
+    body: { database: 'hosted', container: 'items', items: 'write', rows },
+  });
+  const gateway = createServer((incoming, outgoing) => {
+    const { url, method, headers } = incoming;
+    if (url.includes('_statements')) return outgoing.writeHead(400).end();
+    const forward = (reply) => reply.pipe(outgoing.writeHead(reply.statusCode, reply.headers));
+    incoming.pipe(request(new URL(url, target.endpoint), { method, headers }, forward));
+  });
+  await once(gateway.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => gateway.close().closeAllConnections());
+  const to = connectionTo(`http://127.0.0.1:${gateway.address().port}`);
+  const run = await orrery('copy', ['hosted', '--from', connectionTo(source.endpoint), '--to', to]);
+  expect(run.stderr).toContain('which later writes keep');
+  const [copied] = (await target.client.ask('GET', docs)).json.Documents;
+  expect(Math.abs(copied._ts + copied.ttl - (_ts + 1000))).toBeLessThanOrEqual(5);
 });
 
 test('the stored forms of earlier releases find their API without flags', async () => {

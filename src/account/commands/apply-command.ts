@@ -326,11 +326,12 @@ function replaceContainer(state: AccountState, command: Of<'replaceContainer'>):
   checkMatch(old, command.ifMatch);
   // Inherited here and not by the caller, whose copy of the model may be stale.
   const model = command.definition.model ?? old.definition.model;
-  const { indexedBy, restoredAtMs } = old.definition;
+  const { indexedBy, restoredAtMs, holdsCopies } = old.definition;
   const given = {
     ...command.definition,
     ...(indexedBy && { indexedBy }),
     ...(restoredAtMs && { restoredAtMs }),
+    ...(holdsCopies && { holdsCopies }),
   };
   const definition = model === undefined ? inheriting(state, given) : { ...given, model };
   checkReplacement(old.definition, definition);

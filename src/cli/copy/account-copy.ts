@@ -236,8 +236,10 @@ export class AccountCopy {
         state,
         note: (message) => note(`${name}: ${message}`),
       });
-    if (schema !== undefined) {
-      await schema.refresh();
+    const copies = new ApiContainer(this.#context.target, 'nosql', place);
+    const expiry = await this.#expiryOf(pair, target, api, copies);
+    if (schema !== undefined || expiry === 'timestamps') {
+      await schema?.refresh();
       target = await readResource(this.#context.target, link);
       state.pair = pairOf(source, target);
     }
@@ -246,9 +248,12 @@ export class AccountCopy {
       definition: parsePartitionKeyDefinition(Object(target.partitionKey)),
       sourceDefinition: parsePartitionKeyDefinition(Object(source.partitionKey)),
       isRekeyed: !hasSameKey(source, target),
-      through: through && schema && { container: through, fields: schema.fields },
+      through:
+        expiry === 'timestamps'
+          ? { container: copies }
+          : through && schema && { container: through, fields: schema.fields },
       rowSchema: api === 'cassandra' ? schema : undefined,
-      lifetimes: this.#lifetimesOf(pair, target, api),
+      expiry,
       // A Cassandra row carries its own tombstones.
       followsDeletes: api !== 'cassandra' && (this.#options.isContinued || state.deletes !== undefined),
     });
@@ -302,22 +307,26 @@ export class AccountCopy {
     return readResource(sides.target, link);
   }
 
-  #lifetimesOf(
+  async #expiryOf(
     { name, source }: Pair,
     target: Resource,
     api: OtherApi | undefined,
-  ): ContainerPlan['lifetimes'] {
+    copies: ApiContainer<'nosql'>,
+  ): Promise<ContainerPlan['expiry']> {
     const [from, to] = [source.defaultTtl, target.defaultTtl];
     const { restartTtl } = this.#options;
     if (api === 'cassandra') {
       if (restartTtl) this.#sides.note(`in ${name}, cells keep their expiry times in spite of --restart-ttl`);
       return undefined;
     }
-    if (typeof to !== 'number') return undefined;
+    // With a `ttlPropertyPath`, each item holds the start of its time to live.
+    if (typeof to !== 'number' || target.ttlPropertyPath) return undefined;
     if (restartTtl || typeof from !== 'number') {
       this.#sides.note(`in ${name}, the time to live of an item starts again when it is copied`);
       return undefined;
     }
+    // Only an Orrery server accepts this request, and only with a key.
+    if (api === undefined && (await copies.send('write')).status === 200) return 'timestamps';
     // The other APIs keep that time beside the item, so their next write restores the full time to live.
     const lasts =
       api === undefined ? ', which later writes keep unless they change it; see --restart-ttl' : '';

@@ -12,7 +12,7 @@ import { type KeyRange, keyText, readRanges } from '../data/partition-keys.ts';
 import { backOff, Refusal, type SqlClient, type SqlResponse } from '../data/sql-client.ts';
 import { printable } from '../terminal.ts';
 import { DeleteFeed } from './delete-feed.ts';
-import { type Lifetimes, withExpiry } from './expiry.ts';
+import { type Expiry, withExpiry } from './expiry.ts';
 import { type ItemWrite, PageReader } from './feed-page.ts';
 import { cutAtRanges, type Outcome, PAGE_ITEMS, pageHeaders, TURN_MS } from './feed-position.ts';
 import { Rekeying } from './rekeying.ts';
@@ -41,12 +41,12 @@ export interface ContainerPlan {
   readonly sourceDefinition: PartitionKeyDefinition;
   /** The two definitions have different paths. */
   readonly isRekeyed: boolean;
-  /** Unless the container is for NoSQL or Gremlin. */
+  /** Undefined if the items go to the target in bulk requests. */
   readonly through: WriterOptions<Write>['through'];
   /** Of a Cassandra table. It is read after each page, so that it knows every column of the page's rows. */
   readonly rowSchema: SchemaCopy | undefined;
-  /** Undefined if the items keep their `ttl`. */
-  readonly lifetimes: Lifetimes | undefined;
+  /** Undefined if the items go as they are. */
+  readonly expiry: Expiry | undefined;
   readonly followsDeletes: boolean;
   readonly state: ContainerState;
 }
@@ -164,10 +164,10 @@ export class ContainerCopy {
 
   /** `response` brought the items, and its date is the source's time. */
   async #write(items: readonly ItemWrite[], response: SqlResponse): Promise<void> {
-    const { lifetimes, rowSchema } = this.#plan;
+    const { expiry, rowSchema } = this.#plan;
     if (rowSchema !== undefined && items.length > 0) await rowSchema.refresh();
     const nowMs = Date.parse(response.headers.date ?? '') || Date.now();
-    const writes = lifetimes ? items.map((item) => withExpiry(item, lifetimes, nowMs)) : items;
+    const writes = expiry ? items.map((item) => withExpiry(item, expiry, nowMs)) : items;
     return (this.#rekeying ?? this.#writer).write(writes);
   }
 

@@ -133,11 +133,12 @@ async function digester(
   }
   const definition = parsePartitionKeyDefinition(Object(from.partitionKey));
   const keyOf = keyReader(definition);
-  return async function* (client, { defaultTtl }) {
+  return async function* (client, { defaultTtl, ttlPropertyPath }) {
     for await (const page of readingAhead(client.pages({ method: 'GET', path: `${link}/docs` })))
       yield rowsOfPage(page).map((text) => {
         const item = parseExact(text) as JsonObject;
-        const expiry = restartTtl ? Number.NaN : Number(item._ts) + lifetimeOf(item.ttl, defaultTtl);
+        const expiry =
+          restartTtl || ttlPropertyPath ? Number.NaN : Number(item._ts) + lifetimeOf(item.ttl, defaultTtl);
         const identity = `'${item.id}' with the partition key ${keyText(definition, keyOf(item))}`;
         for (const name of SYSTEM_PROPERTIES) delete item[name];
         if (Number.isFinite(expiry)) delete item.ttl;

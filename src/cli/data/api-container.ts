@@ -32,12 +32,12 @@ export interface ContainerName {
   readonly container: string;
 }
 
-export class ApiContainer {
-  readonly api: OtherApi;
+export class ApiContainer<Api extends OtherApi | 'nosql' = OtherApi> {
+  readonly api: Api;
   readonly #client: SqlClient;
   readonly #name: ContainerName;
 
-  constructor(client: SqlClient, api: OtherApi, { database, container }: ContainerName) {
+  constructor(client: SqlClient, api: Api, { database, container }: ContainerName) {
     this.api = api;
     this.#client = client;
     this.#name = { database, container };
@@ -52,7 +52,10 @@ export class ApiContainer {
   async #demand<Row>(items: string, fields?: object): Promise<{ rows: Row[]; continuation?: string }> {
     const response = await this.send(items, fields);
     if (response.status === 200) return JSON.parse(response.text);
-    throw new Refusal(response.status, `${API_NAMES[this.api]} API: ${describeRefusal(response)}`);
+    throw new Refusal(
+      response.status,
+      `${{ ...API_NAMES, nosql: 'NoSQL' }[this.api]} API: ${describeRefusal(response)}`,
+    );
   }
 
   async describe(): Promise<Description> {

@@ -46,7 +46,9 @@ export interface WriterOptions<T extends Write> {
   readonly definition: PartitionKeyDefinition;
   readonly operationType: 'Create' | 'Upsert' | 'Delete';
   /** Takes the writes in place of the NoSQL API, with these further fields in each request. */
-  readonly through?: { readonly container: ApiContainer; readonly fields?: object } | undefined;
+  readonly through?:
+    | { readonly container: Pick<ApiContainer, 'send'> & { readonly api: string }; readonly fields?: object }
+    | undefined;
   /** Called once for each write, with the result of its last attempt. */
   readonly onResult: (write: T, result: WriteResult) => void;
 }

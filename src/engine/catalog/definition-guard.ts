@@ -32,6 +32,7 @@ export function guardDefinitions(engine: Engine): Engine {
       deleteContainer: guard((...all) => resources.deleteContainer(...all)),
       replaceOffer: guard((...all) => resources.replaceOffer(...all)),
       truncateContainer: (path) => resources.truncateContainer(path),
+      acceptCopies: (path) => resources.acceptCopies(path),
       keepDropped: (rid) => resources.keepDropped(rid),
       listDatabases: () => resources.listDatabases(),
       readDatabase: (database) => resources.readDatabase(database),

@@ -233,6 +233,19 @@ class AccountResources implements Resources {
     });
   }
 
+  async acceptCopies(path: ContainerPath): Promise<void> {
+    const { rid, etag: ifMatch, definition: old } = this.#containers.container(path);
+    if (old.holdsCopies) return;
+    const definition = { ...old, holdsCopies: true } as const;
+    await this.#execute({
+      kind: 'replaceContainer',
+      rid,
+      definition,
+      ifMatch,
+      timeMs: this.#runtime.nowMs(),
+    });
+  }
+
   async renameContainer(rid: string, id: string, deletedRids: readonly string[]): Promise<void> {
     const timeMs = this.#runtime.nowMs();
     await this.#execute({ kind: 'renameContainer', rid, id, deletedRids, timeMs });

@@ -201,15 +201,19 @@ export function putIntent(
   };
 }
 
-/** The write of an item from a backup: it keeps its time, and is indexed if it was. */
+const ENDS_WITH_TIMESTAMP = /,"_ts":\d{1,10}\}$/;
+
+/** The write of an item from a backup or another account: it keeps its time, and is indexed if it was. */
 export function restoredIntent(
   { record }: ContainerHandle,
   intent: PutIntent,
   { body, isUnindexed }: { readonly body: Buffer; readonly isUnindexed: boolean | undefined },
 ): PutIntent {
-  if (etagWithin(body) === undefined)
-    throw new DatabaseError('BadRequest', 'A restored item must end with its system properties.');
-  const keepTime = traitsOf(record.definition.model).showsEtagTime ? withVersionOf : withTimestampOf;
+  const { showsEtagTime } = traitsOf(record.definition.model);
+  const tail = body.subarray(-32).toString('latin1');
+  if (showsEtagTime ? etagWithin(body) === undefined : !ENDS_WITH_TIMESTAMP.test(tail))
+    throw new DatabaseError('BadRequest', 'A restored or copied item must end with the time of its write.');
+  const keepTime = showsEtagTime ? withVersionOf : withTimestampOf;
   const render: PutIntent['render'] = (stamp) => keepTime(intent.render(stamp), body);
   return { ...intent, render, isUnindexed: isUnindexed || undefined };
 }

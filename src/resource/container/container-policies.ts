@@ -150,12 +150,12 @@ export function historyMinutes({
 }
 
 /** The property from which the time to live of items counts; undefined for their last write. */
-export function ttlPathOf({ others, restoredAtMs }: ContainerDefinition): string | undefined {
+export function ttlPathOf({ others, restoredAtMs, holdsCopies }: ContainerDefinition): string | undefined {
   if (typeof others.ttlPropertyPath === 'string') return others.ttlPropertyPath;
-  return restoredAtMs === undefined ? undefined : RESTORED_TTL_PATH;
+  return restoredAtMs !== undefined || holdsCopies ? RESTORED_TTL_PATH : undefined;
 }
 
-/** Stands for an item's last write, which for a restored item is the one in its `_ts`. No user's path. */
+/** Stands for an item's last write, which for a restored or copied item is the one in its `_ts`. No user's path. */
 export const RESTORED_TTL_PATH = '_ts';
 
 function checkChangeFeed(value: Json): void {

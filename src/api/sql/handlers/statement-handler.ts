@@ -6,6 +6,7 @@ import { type Statement, StatementError, StatementWriteError, type Transfer } fr
 import type { Exchange } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { commonHeaders } from '../http/response.ts';
+import { writeCopiedItems } from './copied-items.ts';
 
 const ACTIONS = ['describe', 'create', 'read', 'write'] as const;
 const ROWS_MAX = 1000;
@@ -17,7 +18,9 @@ export async function handleStatement(exchange: Exchange): Promise<HttpResponse>
   if (request.method !== 'POST') throw methodNotAllowed(request);
   try {
     const statement = readStatement(route.id, request.body, isReadOnly);
-    const result = await run(route.id, statement).catch((error: unknown) => {
+    const running =
+      route.id === 'nosql' ? writeCopiedItems(exchange.service.engine, statement) : run(route.id, statement);
+    const result = await running.catch((error: unknown) => {
       // An API's decoder trusts its own layout, but here the client supplies the item.
       const isExpected = error instanceof StatementError || error instanceof DatabaseError;
       if (isExpected || !statement.isStored) throw error;
