@@ -24,8 +24,8 @@ import {
 import { sleep } from '../../runtime/index.ts';
 import type { SupervisedRegions, SupervisedRegionsOptions } from '../../server/index.ts';
 import { ClusterDeployment } from '../cluster-deployment.ts';
-import { FallbackListeners } from './fallback-listeners.ts';
 import type { RegionNodes } from './region-nodes.ts';
+import { RegionPorts } from './region-ports.ts';
 import { Supervisor } from './supervisor.ts';
 
 /** How long a region may take to confirm that it has stopped writing, before it is killed. */
@@ -41,14 +41,10 @@ const CRASH_LOOP_MS = 60_000;
 export class MachineDeployment extends ClusterDeployment implements SupervisedRegions {
   readonly #options: SupervisedRegionsOptions;
   readonly #supervisor: Supervisor;
-  readonly #fallbacks: FallbackListeners;
+  readonly #ports: RegionPorts;
   readonly #admission: AdmissionOptions;
   /** Every start of a region whose processes may still run. */
   readonly #started = new Set<RegionNodes>();
-  /** The starts whose nodes have confirmed their admission. */
-  readonly #serving = new WeakSet<RegionNodes>();
-  /** A region keeps the port of its NoSQL API while it is down. */
-  readonly #ports = new Map<string, number>();
   /** The damage that was found on the disks of the regions that could not open. */
   readonly #damages = new Map<string, string>();
   /** Each region is started, killed and wiped by one caller at a time. */
@@ -65,7 +61,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     super({ ...options, peers, faults, grantedAtMs, members: supervisor, failsOverWhole: true });
     this.#options = options;
     this.#supervisor = supervisor;
-    this.#fallbacks = new FallbackListeners(options);
+    this.#ports = new RegionPorts(options, (region) => !supervisor.running.has(region) && !this.#isClosing);
     this.#admission = {
       ...options,
       marks: marksOn(options.disk, (region) => this.#rootOf(region)),
@@ -115,15 +111,17 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
   }
 
   places(): { readonly name: string; readonly port: number }[] {
-    return this.regions.map((name) => ({ name, port: this.#portOf(name) })).filter(({ port }) => port !== 0);
+    return this.regions
+      .map((name) => ({ name, port: this.#ports.of(name) }))
+      .filter(({ port }) => port !== 0);
   }
 
   foremostPort(): number | undefined {
     const first = servingRegions(this.directory.state).find(({ name }) => {
       const nodes = this.#supervisor.running.get(name);
-      return nodes !== undefined && this.#serving.has(nodes) && !nodes.isPaused;
+      return nodes?.isServing === true && !nodes.isPaused;
     });
-    return first && this.#ports.get(first.name);
+    return first && this.#ports.of(first.name);
   }
 
   endGlobalMongo(region: string): boolean {
@@ -135,12 +133,12 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
 
   unservedAt(port: number | undefined): UnservedRequests {
     const region = this.places().find((place) => place.port === port)?.name;
-    return this.#fallbacks.unservedOf(region ?? this.regions[0] ?? '');
+    return this.#ports.fallbacks.unservedOf(region ?? this.regions[0] ?? '');
   }
 
   override async takeUnserved(region: string): Promise<ListenerCounts[]> {
     const ofNodes = await super.takeUnserved(region);
-    return [this.#fallbacks.unservedOf(region).take(), ...ofNodes];
+    return [this.#ports.fallbacks.unservedOf(region).take(), ...ofNodes];
   }
 
   override kill(region: string): Promise<void> {
@@ -179,7 +177,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
   async close(): Promise<void> {
     this.#isClosing = true;
     this.stop();
-    await this.#fallbacks.close();
+    await this.#ports.fallbacks.close();
     // A paused process could not flush.
     await this.faults.clear();
     await Promise.all([...this.#supervisor.running.values()].map((nodes) => nodes.stop()));
@@ -211,17 +209,17 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     if (this.#isClosing) throw new DatabaseError('ServiceUnavailable', 'The server is stopping.');
     const { apisOf, onListening } = this.#options;
     const nodes = this.#supervisor.createNodes(region);
-    const wanted = this.#portOf(region);
-    if (wanted !== 0) this.#ports.set(region, wanted);
+    const wanted = this.#ports.of(region);
+    this.#ports.keep(region, wanted);
     this.#started.add(nodes);
     this.readings.forget(region);
     try {
       await nodes.open();
       this.#damages.delete(region);
       // The fallback sends clients elsewhere for as long as the region cannot answer.
-      await this.#fallbacks.release(wanted);
+      await this.#ports.fallbacks.release(wanted);
       const { port, apiPorts, globalApiPorts } = await nodes.listen({ port: wanted, apis: apisOf(region) });
-      this.#ports.set(region, port);
+      this.#ports.keep(region, port);
       onListening(region, apiPorts, globalApiPorts);
       this.#supervisor.add(nodes, { name: region, port, apiPorts });
     } catch (error) {
@@ -239,7 +237,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     nodes.isAdmitted = true;
     await nodes.brief();
     if (!isWanted()) return;
-    this.#serving.add(nodes);
+    nodes.isServing = true;
     // A pause fault that is still active also applies to the restarted processes.
     if (this.faults.isPaused(region)) nodes.pause();
     void this.#supervisor.spread();
@@ -252,7 +250,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     const { runtime, logger } = this.#options;
     const sinceMs = runtime.monotonicMs() - (this.#restartedAtMs.get(region) ?? Number.NEGATIVE_INFINITY);
     // A region that ends before it has served, or because of its disk, would end again.
-    const restarts = this.#serving.has(nodes) && !nodes.hasDamagedDisk && sinceMs >= CRASH_LOOP_MS;
+    const restarts = nodes.isServing && !nodes.hasDamagedDisk && sinceMs >= CRASH_LOOP_MS;
     const next = restarts ? 'restarting it' : 'POST /faults/start starts it again';
     logger.error(`region ${region}: its process ended (${how}); ${next}`);
     this.#inTurn(region, () => this.#bury(region, nodes)).catch(() => undefined);
@@ -274,13 +272,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
   async #bury(region: string, nodes: RegionNodes): Promise<void> {
     await nodes.kill();
     this.#started.delete(nodes);
-    await this.#turnAway(region);
-  }
-
-  async #turnAway(region: string): Promise<void> {
-    const port = this.#ports.get(region);
-    if (port === undefined || this.#supervisor.running.has(region) || this.#isClosing) return;
-    await this.#fallbacks.open(region, port, this.#options.apisOf(region));
+    await this.#ports.turnAway(region);
   }
 
   /** Kills a region that does not confirm the current account in time. */
@@ -300,7 +292,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
       await this.kill(region).catch(() => undefined);
     }
     // No region writes meanwhile, so a slow start or a taken port must not hold up the failover.
-    this.#inTurn(region, () => this.#turnAway(region)).catch(() => undefined);
+    this.#inTurn(region, () => this.#ports.turnAway(region)).catch(() => undefined);
   }
 
   async #dismiss(region: string): Promise<void> {
@@ -310,8 +302,8 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     if (running.has(region)) await this.kill(region).catch(() => undefined);
     await this.faults.forget(region);
     await disk.removeTree(this.#rootOf(region));
-    await this.#inTurn(region, () => this.#turnAway(region));
-    this.#ports.delete(region);
+    await this.#inTurn(region, () => this.#ports.turnAway(region));
+    this.#ports.forget(region);
     this.#supervisor.forget(region);
     this.#damages.delete(region);
   }
@@ -320,11 +312,6 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     const turns = this.#turns.get(region) ?? new SerialQueue();
     this.#turns.set(region, turns);
     return turns.take(work);
-  }
-
-  /** 0 for any free one. */
-  #portOf(region: string): number {
-    return this.#ports.get(region) ?? this.#options.portOf(region);
   }
 
   #rootOf(region: string): string {

@@ -42,6 +42,8 @@ export class RegionNodes {
   readonly ended: Promise<string>;
   /** Whether the next briefing lets the nodes answer clients. */
   isAdmitted = false;
+  /** The nodes have confirmed their admission. */
+  isServing = false;
   /** Whether a node has ended because of its disk. */
   hasDamagedDisk = false;
   readonly #options: RegionNodesOptions;
