@@ -77,6 +77,7 @@ export { cellTimeOf, decodeRow, encodeRow, jsonInteger, metadataOf } from './cel
 export {
   checkReplacement,
   containerBody,
+  lastingFields,
   normalizeContainer,
 } from './container/container-definition.ts';
 export { historyMinutes, RESTORED_TTL_PATH, ttlPathOf } from './container/container-policies.ts';

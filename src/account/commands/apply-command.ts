@@ -8,6 +8,7 @@ import {
   DEFAULT_THROUGHPUT,
   databaseRid,
   initialRanges,
+  lastingFields,
   offerRid,
   RID_NUMBER_MAX,
   rangesNeeded,
@@ -326,13 +327,7 @@ function replaceContainer(state: AccountState, command: Of<'replaceContainer'>):
   checkMatch(old, command.ifMatch);
   // Inherited here and not by the caller, whose copy of the model may be stale.
   const model = command.definition.model ?? old.definition.model;
-  const { indexedBy, restoredAtMs, holdsCopies } = old.definition;
-  const given = {
-    ...command.definition,
-    ...(indexedBy && { indexedBy }),
-    ...(restoredAtMs && { restoredAtMs }),
-    ...(holdsCopies && { holdsCopies }),
-  };
+  const given = { ...command.definition, ...lastingFields(old.definition) };
   const definition = model === undefined ? inheriting(state, given) : { ...given, model };
   checkReplacement(old.definition, definition);
   const result: ContainerRecord = { ...old, ...stamp(state, command), definition };

@@ -179,7 +179,7 @@ class AccountResources implements Resources {
     const { rid: databaseRid } = this.#owner(database);
     const definition = normalizeContainer(body, {
       model,
-      encryptionKeyIds: this.#keyIds(databaseRid),
+      encryptionKeyIds: keyIdsOf(this.#state, databaseRid),
       allowMissingKey: model !== undefined,
     });
     if (definition.secondaryIndex !== undefined) {
@@ -212,7 +212,7 @@ class AccountResources implements Resources {
     const old = this.#containers.container(path);
     const definition = normalizeContainer(body, {
       model,
-      encryptionKeyIds: this.#keyIds(old.databaseRid),
+      encryptionKeyIds: keyIdsOf(this.#state, old.databaseRid),
       previous: old.definition,
     });
     checkReplacement(old.definition, definition);
@@ -306,10 +306,6 @@ class AccountResources implements Resources {
     return { itemCount, itemBytes, indexPercent };
   }
 
-  #keyIds(databaseRid: string): ReadonlySet<string> {
-    return new Set(accessOf(this.#state, databaseRid, 'clientencryptionkeys').map(({ id }) => id));
-  }
-
   #owner(database: string): DatabaseRecord {
     const record = this.#directory.findDatabase(database);
     if (record === undefined || isHiddenDatabase(record.rid)) throw ownerNotFound();
@@ -368,4 +364,8 @@ function containerResource(record: ContainerRecord, nowMs: number): JsonObject {
     _udfs: 'udfs/',
     _conflicts: 'conflicts/',
   };
+}
+
+function keyIdsOf(state: AccountState, databaseRid: string): ReadonlySet<string> {
+  return new Set(accessOf(state, databaseRid, 'clientencryptionkeys').map(({ id }) => id));
 }

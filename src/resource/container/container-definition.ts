@@ -125,6 +125,16 @@ export function containerBody(definition: ContainerDefinition): JsonObject {
   };
 }
 
+/** The fields of a definition that no client sets, and that therefore outlast a replacement. */
+export function lastingFields(old: ContainerDefinition): Partial<ContainerDefinition> {
+  const { indexedBy, restoredAtMs, holdsCopies } = old;
+  return {
+    ...(indexedBy && { indexedBy }),
+    ...(restoredAtMs && { restoredAtMs }),
+    ...(holdsCopies && { holdsCopies }),
+  };
+}
+
 /**
  * Checks that a replacement changes only what may change.
  * @throws DatabaseError `BadRequest` naming the first immutable part that differs.

@@ -155,7 +155,7 @@ export function ttlPathOf({ others, restoredAtMs, holdsCopies }: ContainerDefini
   return restoredAtMs !== undefined || holdsCopies ? RESTORED_TTL_PATH : undefined;
 }
 
-/** Stands for an item's last write, which for a restored or copied item is the one in its `_ts`. No user's path. */
+/** Stands for an item's last write: for a restored or copied item, the one in its `_ts`. No user's path. */
 export const RESTORED_TTL_PATH = '_ts';
 
 function checkChangeFeed(value: Json): void {
