@@ -1,7 +1,6 @@
 /**
- * What the regions of one process share in place of machines: an in-memory network, threads for scripts, and
- * the event loop's spare time. Injected faults act here: on the links, on each region's clocks, and on single
- * requests.
+ * What the regions of one process share in place of machines: an in-memory network, and threads for scripts.
+ * Injected faults act here: on the links, on each region's clocks, and on single requests.
  */
 import { RequestFaults } from '../api/protocol/index.ts';
 import type { LocalRegionOptions, RegionAddresses } from '../region/index.ts';
@@ -11,7 +10,6 @@ import {
   createAdjustableClocks,
   createLocalNetwork,
   type Network,
-  SpareTime,
 } from '../runtime/index.ts';
 import { createScriptPool, type ScriptRunner } from '../script/index.ts';
 
@@ -31,12 +29,10 @@ export class ProcessSurroundings {
   readonly #runtime: SurroundingsOptions['runtime'];
   readonly #network: Network;
   readonly #runner: ScriptRunner;
-  readonly #spareTime: SpareTime;
 
   constructor({ runtime, latencyMs, claim }: SurroundingsOptions) {
     this.#runtime = runtime;
     this.#runner = createScriptPool({ runtime });
-    this.#spareTime = new SpareTime(runtime);
     this.links = new LinkConditions({ runtime, latencyMs });
     this.requestFaults = new RequestFaults({ runtime, claim });
     this.#network = createLocalNetwork(runtime);
@@ -52,7 +48,6 @@ export class ProcessSurroundings {
       listenAddresses: addressesOf(region),
       addressesOf,
       runtime: clocks.runtime,
-      spareTime: this.#spareTime,
       runner: this.#runner,
       requestFaults: this.requestFaults,
     };

@@ -4,7 +4,7 @@ import type { AccountKeys, ClientOrigin } from '../api/sql/index.ts';
 import type { Logger } from '../base/index.ts';
 import type { UnservedRequests } from '../engine/index.ts';
 import type { SlowLog } from '../monitor/index.ts';
-import type { Disk, Network, Runtime, SpareTime } from '../runtime/index.ts';
+import type { Disk, Network, Runtime } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
 import type { ApiAddressOf } from './region-apis.ts';
 import type { Region } from './region-interface.ts';
@@ -26,8 +26,6 @@ export interface LocalRegionOptions
   /** The engine for the APIs, where the region's own has only one of several shards. */
   readonly route?: (region: Region, onFault: (error: unknown) => void) => Region['engine'];
   readonly runtime: Runtime;
-  /** Shared by the regions of a process; see PartitionHostOptions. */
-  readonly spareTime?: SpareTime;
   readonly disk: Disk;
   readonly network: Network;
   readonly directory: Directory;

@@ -3,7 +3,7 @@ import type { Directory } from '../account/index.ts';
 import type { Settings } from '../base/index.ts';
 import type { Engine, OtherShards, RefusalLog, SharedBudgets } from '../engine/index.ts';
 import type { Log } from '../log/index.ts';
-import type { Network, Runtime, SpareTime } from '../runtime/index.ts';
+import type { Network, Runtime } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
 import type { Store } from '../store/index.ts';
 import type { MoveLinks } from './moves/shard-moves.ts';
@@ -47,8 +47,6 @@ export interface RegionOptions {
   readonly leases?: { demandWrite(): void; mayVouch(): boolean };
   /** Reports non-fatal problems to the operator. */
   readonly warn?: (line: string) => void;
-  /** See PartitionHostOptions. */
-  readonly spareTime?: SpareTime | undefined;
   /** Called on a fatal failure: the region must be closed and reopened. */
   readonly onFailed: (reason: unknown) => void;
 }

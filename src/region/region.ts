@@ -117,10 +117,9 @@ class RegionNode implements Region {
   }
 
   #createHost(): PartitionHost {
-    const { log, store, directory, spareTime, onFailed, memory = MEMORY_DEFAULT } = this.#options;
+    const { log, store, directory, onFailed, memory = MEMORY_DEFAULT } = this.#options;
     return new PartitionHost({
       runtime: this.runtime,
-      spareTime,
       log,
       store,
       clock: this.#clock.hybrid,

@@ -7,8 +7,8 @@
  * `HttpHandler` for clients. This module has the Node.js implementations. The simulator supplies its own, and
  * replays a whole deployment from one seed.
  *
- * - `clock` shares the event loop: `CooperativeScheduler` slices long requests, and `SpareTime` runs
- *   background work in the time that requests leave idle.
+ * - `clock` shares the event loop: `CooperativeScheduler` runs long requests and background jobs in short
+ *   slices, after the waiting requests.
  * - `disk` has durable files, locks, spill files and the handling of a full disk.
  * - `net` has framed channels, RPC, TCP and WebSocket listeners, and the limits on clients before sign-in.
  * - `http` has the HTTP server with its fast path, and the HTTP clients. `tls` issues and serves
@@ -20,7 +20,8 @@
 
 export { type AdjustableClocks, createAdjustableClocks } from './clock/adjustable-clocks.ts';
 export { CooperativeScheduler } from './clock/cooperative-scheduler.ts';
-export { CLAIM_AWAITED, SpareTime } from './clock/spare-time.ts';
+export { SliceQueue } from './clock/slice-queue.ts';
+export { CLAIM_AWAITED } from './clock/waiting-tasks.ts';
 export { BlockingFile, type FileStatus, watchFile } from './disk/blocking-file.ts';
 export type { Disk, DiskFile } from './disk/disk.ts';
 export { folderBytes } from './disk/folder-size.ts';

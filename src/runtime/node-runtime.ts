@@ -1,17 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { SLICES, soon } from './clock/immediates.ts';
 import { loopBusyMs } from './clock/loop-watch.ts';
-import { SliceQueue } from './clock/slice-queue.ts';
 import { POOLED_COMPRESSION } from './process/compression.ts';
 import type { Cancel, Runtime } from './runtime.ts';
 
 /** setTimeout treats any longer delay as 1 ms. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
-
-const SLICES = new SliceQueue({
-  soon: (task) => void setImmediate(task),
-  monotonicMs: () => performance.now(),
-});
 
 /** Waits in real time without keeping the process running. Rejects when `signal` aborts. */
 export function sleepInBackground(ms: number, signal: AbortSignal): Promise<void> {
@@ -42,8 +37,6 @@ export function createNodeRuntime(): Runtime {
     slices: SLICES,
     busyMs: loopBusyMs,
     compression: POOLED_COMPRESSION,
-    soon: (task) => {
-      setImmediate(task);
-    },
+    soon,
   };
 }

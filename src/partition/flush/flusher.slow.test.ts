@@ -12,13 +12,26 @@ const PIECES = 2 * (ITEMS / 4);
 async function openBusy(item = {}) {
   const real = createNodeRuntime();
   let turns = 0;
+  let isTurnCounted = false;
+  const work = { ms: 0 };
   let begin = () => {};
   const runtime: Runtime = {
     ...real,
-    monotonicMs: () => turns,
+    slices: undefined,
+    // A piece of work lies between two readings, and four fill a slice.
+    monotonicMs: () => {
+      work.ms += 1 / 16;
+      return turns + work.ms;
+    },
     soon: (task) =>
       real.soon(() => {
-        turns++;
+        if (!isTurnCounted) {
+          turns++;
+          isTurnCounted = true;
+          real.soon(() => {
+            isTurnCounted = false;
+          });
+        }
         task();
       }),
     after: (_delayMs, task) => {
@@ -33,7 +46,7 @@ async function openBusy(item = {}) {
     return partition.write(itemKey('AA', `i${i}`), () => intent);
   });
   await Promise.all(writes);
-  return { host, partition, turns: () => turns, begin: () => begin() };
+  return { host, partition, work, turns: () => turns, begin: () => begin() };
 }
 
 test('a background flush skips most turns of a busy event loop', async () => {
@@ -52,7 +65,7 @@ test.each([false, true])('an awaited flush runs at full speed; begun before: %s'
 });
 
 test('items with thousands of terms are indexed one in each turn', async () => {
-  const { host, partition, turns } = await openBusy({
+  const { host, partition, work, turns } = await openBusy({
     words: Array.from({ length: 1_500 }, (_, i) => `w${i}`),
   });
   const seen = new Set<number>();
@@ -60,6 +73,7 @@ test('items with thousands of terms are indexed one in each turn', async () => {
     const view = dirty.view.bind(dirty);
     dirty.view = () => {
       seen.add(turns());
+      work.ms += 1;
       return view();
     };
   }

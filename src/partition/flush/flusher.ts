@@ -8,26 +8,16 @@
  * position atomically. Writers wait (*backpressure*) while too many bytes are dirty.
  */
 
-import { isDeepStrictEqual } from 'node:util';
-import { type Indexer, PostingGatherer } from '../../index/index.ts';
-import { CLAIM_AWAITED, type Runtime, type SpareTime } from '../../runtime/index.ts';
-import type { Store, StoreBatch } from '../../store/index.ts';
-import type { DirtyItem } from '../cache/dirty-item.ts';
-import { encodePosition, encodeVector, type Position } from '../codec/record.ts';
-import { checkpointKey, heardKey, horizonKey, manifestKey, positionKey } from '../codec/store-key.ts';
+import { CLAIM_AWAITED, type CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
+import type { Store } from '../../store/index.ts';
+import type { Position } from '../codec/record.ts';
 import type { GarbageCollector } from '../gc/garbage-collector.ts';
-import { encodeHorizon, type Horizon } from '../gc/horizon.ts';
-import { listChanged } from '../indexing/graph-directory.ts';
 import type { IndexCompactor } from '../indexing/index-compactor.ts';
-import { convertSome, indexerOf, indexersByNumber, needsConversion } from '../indexing/index-conversion.ts';
-import { encodeManifest, type IndexRules, type IndexRun } from '../indexing/index-runs.ts';
-import { type SavedGraph, writeGraph } from '../indexing/stored-vectors.ts';
+import { needsConversion } from '../indexing/index-conversion.ts';
 import type { DirtyKind, FlushablePartition } from '../partition-interfaces.ts';
 import type { PartitionReader } from '../partition-reader.ts';
-import { LinkChanges } from '../read/inherited-links.ts';
-import type { RetryChanges } from '../write/retry-table.ts';
-import { type ClaimChanges, writeClaims } from '../write/unique-index.ts';
-import { RUN_POSTINGS, writeRun, writeViews } from './view-writes.ts';
+import { BatchWriter, type FlushBatch, takeBatch } from './batch-writer.ts';
+import { ScanBackpressure } from './scan-backpressure.ts';
 
 /** A flush starts when the first dirty item has waited this long. Rewrites in that time are flushed once. */
 const BATCH_DELAY_MS = 2_000;
@@ -35,24 +25,22 @@ const BATCH_DELAY_MS = 2_000;
 const BATCH_BYTES = 6 << 20;
 /** The bytes that a dirty item costs in addition to its body, mostly for its index terms. */
 const ITEM_OVERHEAD_BYTES = 3000;
-/** How many items the flusher turns into store writes between two chances to yield. */
+/** How many items the flusher marks as stored between two chances to yield. */
 const PIECE_ITEMS = 4;
-/** The same limit in postings, for items whose texts have thousands of words. */
-const PIECE_POSTINGS = 256;
 /**
  * New items are seldom rewritten soon, so waiting gains nothing, and a large batch delays the log's next
  * sync. They are flushed at this interval, once they make up this share of a full batch.
  */
 const CREATED_EVERY_MS = 100;
 const CREATED_SHARE_MIN = 1 / 4;
-/** The flusher's claim on the event loop (see SpareTime) when the next batch fills during the current one. */
+/** The flusher's claim on the event loop when the next batch fills during the current one. */
 const CLAIM_BEHIND = 0.25;
-/** After `scans` scans that each visit at least `dirtyItemsMin` dirty items, scans wait for a flush. */
-const SCAN_BACKPRESSURE = { scans: 16, dirtyItemsMin: 256, waitMsMax: 1_000 };
+/** Its claim during an index build, which then gets half the time that the scans beside it get. */
+const CLAIM_CONVERTING = 0.5;
 
 export interface FlusherOptions {
   readonly runtime: Runtime;
-  readonly spareTime: SpareTime;
+  readonly scheduler: CooperativeScheduler;
   readonly store: Store;
   /** Writes wait while more than this many bytes are not yet in the store. */
   readonly dirtyBytesMax: number | (() => number);
@@ -64,32 +52,16 @@ export interface FlusherOptions {
   readonly onFailed: (reason: unknown) => void;
 }
 
-type Turn = () => Promise<void>;
-
 /** The dirty items of one partition that wait for the next batch. */
 interface Backlog {
   items: number;
   bytes: number;
 }
 
-interface FlushBatch {
-  readonly partition: FlushablePartition;
-  readonly position: Position;
-  /** The partition's indexer when the batch was taken. */
-  readonly indexer: Indexer;
-  readonly changes: readonly DirtyItem[];
-  /** Undefined when the container has no unique keys. */
-  readonly claims: ClaimChanges | undefined;
-  readonly retries: RetryChanges | undefined;
-  /** Undefined if the store already has the current horizon. */
-  readonly horizon: Horizon | undefined;
-  readonly graphs: readonly SavedGraph[];
-}
-
 export class Flusher {
   readonly #options: FlusherOptions;
-  /** Empty between index runs. */
-  readonly #postings = new PostingGatherer();
+  readonly #writer: BatchWriter;
+  readonly #scans: ScanBackpressure;
   #waiting = new Map<FlushablePartition, Backlog>();
   /** Partitions whose index is being converted to a new policy. Each batch converts some more items. */
   readonly #converting = new Set<FlushablePartition>();
@@ -105,13 +77,15 @@ export class Flusher {
   /** Whether a caller is waiting for the running batch to end. */
   #isAwaited = false;
   #backpressureWaiters: (() => void)[] = [];
-  /** Scans over many dirty items since the last batch, or the last wait for one. */
-  #costlyScans = 0;
-  #scanWait: Promise<void> | undefined;
   #isStopped = false;
 
   constructor(options: FlusherOptions) {
     this.#options = options;
+    this.#writer = new BatchWriter(options.store);
+    this.#scans = new ScanBackpressure(options.runtime, () => {
+      this.#start();
+      return this.batchEnd();
+    });
   }
 
   /** Bytes that only the log and memory hold. */
@@ -201,22 +175,9 @@ export class Flusher {
     });
   }
 
-  /**
-   * Counts a scan of `partition`; undefined if it may begin at once. Without the wait, concurrent scans would
-   * take all the time that the flusher needs to make them cheap.
-   */
+  /** Counts a scan of `partition`; undefined if it may begin at once. */
   scanBackpressure(partition: PartitionReader): Promise<void> | undefined {
-    const { scans, dirtyItemsMin, waitMsMax } = SCAN_BACKPRESSURE;
-    if (partition.items.dirty.size < dirtyItemsMin || ++this.#costlyScans <= scans) return undefined;
-    this.#scanWait ??= new Promise<void>((resolve) => {
-      const cancel = this.#options.runtime.after(waitMsMax, resolve);
-      this.#start();
-      void this.batchEnd().finally(cancel).then(resolve);
-    }).then(() => {
-      this.#scanWait = undefined;
-      this.#costlyScans = 0;
-    });
-    return this.#scanWait;
+    return this.#scans.admit(partition.items.dirty.size);
   }
 
   /**
@@ -260,7 +221,7 @@ export class Flusher {
     if (this.#isStopped || this.#running !== undefined) return;
     if (this.#waiting.size === 0 && this.#converting.size === 0) return;
     this.#isAwaited = false;
-    this.#running = this.#runBatch(this.#options.spareTime.begin(() => this.#claim()))
+    this.#running = this.#runBatch(this.#options.scheduler.beginInBackground(() => this.#claim()))
       .catch((error: unknown) => {
         this.#isStopped = true;
         this.#options.onFailed(error);
@@ -268,18 +229,18 @@ export class Flusher {
       .finally(() => {
         this.#running = undefined;
         this.#flushingBytes = 0;
-        this.#costlyScans = 0;
+        this.#scans.noteFlushed();
         this.#releaseBackpressure();
         this.#schedule();
       });
   }
 
-  /** The flusher's claim on the event loop; near zero while idle time is enough to keep up. See SpareTime. */
+  /** The flusher's claim on the event loop; near zero while idle time is enough to keep up. */
   #claim(): number {
     if (this.#isAwaited || this.#backpressureWaiters.length > 0) return CLAIM_AWAITED;
     const batches = Math.max(this.#waitingItems / this.#options.batchItems, this.#waitingBytes / BATCH_BYTES);
-    const batchesBehind = batches + (this.#converting.size > 0 ? 1 : 0);
-    return Math.min(CLAIM_AWAITED, CLAIM_BEHIND * batchesBehind ** 2);
+    if (this.#converting.size === 0) return Math.min(CLAIM_AWAITED, CLAIM_BEHIND * batches ** 2);
+    return Math.min(CLAIM_AWAITED, Math.max(CLAIM_CONVERTING, CLAIM_BEHIND * (batches + 1) ** 2));
   }
 
   #releaseBackpressure(): void {
@@ -288,7 +249,7 @@ export class Flusher {
     for (const wake of waiters) wake();
   }
 
-  async #runBatch(turn: Turn): Promise<void> {
+  async #runBatch(turn: () => Promise<void>): Promise<void> {
     // Yield first: `#start` may run in the middle of a write, when position and items do not match.
     await turn();
     for (const partition of [...this.#waiting.keys()])
@@ -309,7 +270,7 @@ export class Flusher {
       const { partition, position } = feed;
       // A position must be durable in the log before the store may claim it.
       if (!(await isSettled(partition, position))) continue;
-      await this.#writePartition(feed, batch, turn);
+      await this.#writer.write(feed, batch, turn);
       done.push(feed);
     }
     if (this.#isStopped) {
@@ -333,92 +294,10 @@ export class Flusher {
       for (const item of changes) {
         partition.stored.due.flushed(item);
         partition.items.flushed(item);
-        if (++notified % PIECE_ITEMS === 0) await turn();
+        if (notified++ % PIECE_ITEMS === 0) await turn();
       }
     }
   }
-
-  async #writePartition(
-    { partition, position, changes, indexer, claims, retries, horizon, graphs }: FlushBatch,
-    batch: StoreBatch,
-    turn: Turn,
-  ): Promise<void> {
-    const { number } = partition;
-    const { index } = partition.stored;
-    const added: IndexRun[] = [];
-    listInDirectories({ partition, changes, indexer }, this.#options.store, batch);
-    const rules = await this.#convert(partition, indexer, added, batch, turn);
-    const indexerAt = indexersByNumber(rules, indexer);
-    const expiry = partition.expiry.isIndexed ? partition.expiry.basis : undefined;
-    const postings = this.#postings;
-    const links = new LinkChanges();
-    let [itemsBefore, postingsBefore] = [0, 0];
-    for (let place = 0; place < changes.length; place++) {
-      const change = changes[place] as DirtyItem;
-      const indexing = { indexerOf: indexerAt, expiry, postings, links };
-      writeViews(number, { before: change.stored, after: change.view() }, indexing, batch);
-      if (postings.size >= RUN_POSTINGS) {
-        added.push(await this.#writeRun(partition, postings, batch, turn));
-        postingsBefore = 0;
-      }
-      const items = place + 1 - itemsBefore;
-      if (items < PIECE_ITEMS && postings.size - postingsBefore < PIECE_POSTINGS) continue;
-      await turn();
-      [itemsBefore, postingsBefore] = [place + 1, postings.size];
-    }
-    if (!postings.isEmpty) added.push(await this.#writeRun(partition, postings, batch, turn));
-    if (added.length > 0 || index.hasFinished || !isDeepStrictEqual(rules, index.committed.rules)) {
-      batch.set(manifestKey(number), encodeManifest(index.propose(added, rules)));
-    }
-    for (const { lsn, vector } of partition.durable.positions.after(partition.stored.position.lsn)) {
-      batch.set(checkpointKey(number, lsn), encodeVector(vector));
-    }
-    links.write(number, batch);
-    for (const graph of graphs) writeGraph(number, graph, this.#options.store, batch);
-    if (claims !== undefined) writeClaims(number, claims, batch);
-    if (retries !== undefined) await partition.retries.write(retries, position.time, batch);
-    if (horizon !== undefined) batch.set(horizonKey(number), encodeHorizon(horizon));
-    const { heard } = partition.stored.horizon;
-    if (heard !== undefined) batch.set(heardKey(number), encodeHorizon(heard));
-    batch.set(positionKey(number), encodePosition(position));
-  }
-
-  async #convert(
-    partition: FlushablePartition,
-    indexer: Indexer,
-    added: IndexRun[],
-    batch: StoreBatch,
-    turn: Turn,
-  ): Promise<IndexRules> {
-    const { rules: known } = partition.stored.index.committed;
-    if (known !== undefined && known.conversion === undefined && known.rules === indexer.rules) return known;
-    const postings = this.#postings;
-    const rules = await convertSome(partition, indexer, this.#options.store, { postings, batch }, turn);
-    if (!postings.isEmpty) added.push(await this.#writeRun(partition, postings, batch, turn));
-    return rules;
-  }
-
-  #writeRun(
-    { number, stored: { index } }: FlushablePartition,
-    postings: PostingGatherer,
-    batch: StoreBatch,
-    turn: Turn,
-  ): Promise<IndexRun> {
-    return writeRun({ number, id: index.takeId() }, postings, batch, turn);
-  }
-}
-
-/** Only the vector indexes of the stored rules can have a saved graph. */
-function listInDirectories(
-  { partition, changes, indexer }: Pick<FlushBatch, 'partition' | 'changes' | 'indexer'>,
-  store: Store,
-  batch: StoreBatch,
-): void {
-  const numbersOf = () =>
-    changes.flatMap(({ number, stored }) => number ?? stored?.visible?.incarnation ?? []);
-  const { rules } = partition.stored.index.committed;
-  for (const rule of indexerOf(rules?.rules ?? indexer.rules, indexer).vectors)
-    listChanged({ partition: partition.number, rule, store }, numbersOf, batch);
 }
 
 /**
@@ -431,17 +310,4 @@ async function isSettled(partition: FlushablePartition, position: Position): Pro
   } catch {
     return false;
   }
-}
-
-/** Captures everything of one partition that the store lacks at this moment. */
-function takeBatch(partition: FlushablePartition): FlushBatch {
-  const changes = partition.items.dirty.feed();
-  const position = partition.applied.copy();
-  const claims = partition.items.unique?.takeChanges();
-  const retries = partition.retries.takeChanges();
-  const { indexer } = partition.indexes;
-  const { horizon } = partition.stored;
-  partition.stored.index.firstRules ??= indexer.rules;
-  const graphs = partition.indexes.vectors?.takeGraphs() ?? [];
-  return { partition, position, changes, claims, retries, indexer, horizon: horizon.unfed, graphs };
 }

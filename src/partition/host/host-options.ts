@@ -2,7 +2,7 @@ import type { HybridClock, Origin } from '../../causality/index.ts';
 import type { Indexer } from '../../index/index.ts';
 import type { Log, PartitionNumber } from '../../log/index.ts';
 import type { Interpreters, ModelUniqueKey, UniqueKeys } from '../../resource/index.ts';
-import type { Runtime, SpareTime } from '../../runtime/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
 import type { Store } from '../../store/index.ts';
 import type { CheckpointCatalog } from '../checkpoint/checkpoint-catalog.ts';
 import type { Change } from '../codec/entry.ts';
@@ -15,8 +15,6 @@ export interface PartitionHostOptions
   extends Pick<GarbageCollectorOptions, 'mayExpire'>,
     Partial<ExpiryOptions> {
   readonly runtime: Runtime;
-  /** Passed by hosts that share an event loop. Default: the host creates its own. */
-  readonly spareTime?: SpareTime | undefined;
   readonly log: Log;
   readonly store: Store;
   /** Undefined where the log is never trimmed. */

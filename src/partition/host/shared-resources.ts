@@ -1,7 +1,7 @@
 /** What the partitions of a host share, and how a partition is built on it. */
 import { WeightedCache } from '../../base/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import { CooperativeScheduler, SpareTime } from '../../runtime/index.ts';
+import { CooperativeScheduler } from '../../runtime/index.ts';
 import { ItemCache } from '../cache/item-cache.ts';
 import { PartitionHistory } from '../checkpoint/partition-history.ts';
 import { recoverViews } from '../checkpoint/recover-views.ts';
@@ -39,16 +39,17 @@ export interface SharedResources {
 }
 
 export function createSharedResources(options: PartitionHostOptions): SharedResources {
-  const { runtime, cacheBytesMax, spareTime = new SpareTime(runtime), batchItems = BATCH_ITEMS } = options;
-  const turn = new CooperativeScheduler(runtime).begin();
+  const { runtime, cacheBytesMax, batchItems = BATCH_ITEMS } = options;
+  const scheduler = new CooperativeScheduler(runtime);
+  const turn = scheduler.begin();
   const backpressure = (): Promise<void> | undefined => flusher.backpressure(BACKGROUND_SHARE);
   const collector = new GarbageCollector({ ...options, turn, backpressure });
   const compactor = new IndexCompactor({
     ...options,
-    spareTime,
+    scheduler,
     onMerged: (partition) => flusher.markBehind(partition),
   });
-  const flusher: Flusher = new Flusher({ ...options, spareTime, batchItems, compactor, collector });
+  const flusher: Flusher = new Flusher({ ...options, scheduler, batchItems, compactor, collector });
   return {
     options,
     cache: new ItemCache(cacheBytesMax * (1 - BLOCK_CACHE_SHARE)),

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { MemoryStoreState } from '../../../test/kit/memory-store.ts';
 import { EVERYTHING, makeFolder, PartitionNode } from '../../../test/kit/partition-node.ts';
 import { allRange, equalRange, pathId, rangeAbove, typeRange } from '../../index/index.ts';
-import { createNodeRuntime, SpareTime } from '../../runtime/index.ts';
+import { CooperativeScheduler, createNodeRuntime, SliceQueue } from '../../runtime/index.ts';
 import type { Store } from '../../store/index.ts';
 import { itemKey } from '../codec/item-key.ts';
 import { blockKey, kindEnd } from '../codec/store-key.ts';
@@ -154,12 +154,13 @@ describe('the runs of an index', () => {
         busyMs += 1;
         task();
       });
-    const spareTime = new SpareTime({ soon, monotonicMs: () => busyMs });
+    const slices = new SliceQueue({ soon, monotonicMs: () => busyMs });
+    const busy = { ...runtime, slices };
     let isOver = false;
     const anotherRegion = (async () => {
-      for (const turn = spareTime.begin(); !isOver; ) await turn();
+      for (const turn = new CooperativeScheduler(busy).beginInBackground(); !isOver; ) await turn();
     })();
-    const { host, partition } = await PartitionNode.open({ number: NUMBER, host: { spareTime } });
+    const { host, partition } = await PartitionNode.open({ number: NUMBER, host: { runtime: busy } });
     const body = Buffer.from(JSON.stringify({ v: [...Array(500).keys()] }));
     const intent = { kind: 'put' as const, priority: undefined, render: () => body };
     for (let run = 0; run < 8; run++) {
@@ -170,7 +171,8 @@ describe('the runs of an index', () => {
     await new Promise<void>((resolve) => runtime.soon(resolve));
     const beforeMs = busyMs;
     await host.abandon();
-    expect(busyMs - beforeMs).toBeLessThan(100);
+    // The other region's job may first use up its 256 slices. At background pace each would take 5 ms.
+    expect(busyMs - beforeMs).toBeLessThan(800);
     isOver = true;
     await anotherRegion;
   });

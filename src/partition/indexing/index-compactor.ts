@@ -9,7 +9,7 @@
 import { assert } from '../../base/index.ts';
 import { encodeFences, RunBuilder, RunMerger } from '../../index/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import { CLAIM_AWAITED, type SpareTime } from '../../runtime/index.ts';
+import { CLAIM_AWAITED, type CooperativeScheduler } from '../../runtime/index.ts';
 import type { Store, StoreBatch } from '../../store/index.ts';
 import { blockKey, fencesKey } from '../codec/store-key.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
@@ -32,13 +32,15 @@ const RUNS_URGENT = 64;
 const BATCH_BYTES = 1 << 20;
 /** Blocks deleted in one batch. */
 const CLEARED_AT_ONCE = 512;
+/** Blocks deleted between two chances to yield. */
+const PIECE_BLOCKS = 32;
 /** Blocks of one run that are read at a time. */
 const BLOCKS_AHEAD = 16;
 
 type HasRoomFor = (bytes: number) => boolean;
 
 export interface IndexCompactorOptions {
-  readonly spareTime: SpareTime;
+  readonly scheduler: CooperativeScheduler;
   readonly store: Store;
   /** Whether the disk can spare this many bytes. Default: always. */
   readonly hasRoomFor?: HasRoomFor;
@@ -128,21 +130,29 @@ export class IndexCompactor {
     return this.#isStopped || partition.isEnded;
   }
 
-  /** See SpareTime. A cancelled merge needs a turn to notice that, while `stop` or `leave` waits for it. */
+  /** A cancelled merge needs a turn to notice that, while `stop` or `leave` waits for it. */
   #claim(partition: FlushablePartition): number {
     if (this.#isOver(partition)) return CLAIM_AWAITED;
     return (partition.stored.index.committed.runs.length / RUNS_URGENT) ** 3;
   }
 
+  #beginJob(partition: FlushablePartition): () => Promise<void> {
+    return this.#options.scheduler.beginInBackground(() => this.#claim(partition));
+  }
+
   async #clear(partition: FlushablePartition, runs: readonly IndexRun[]): Promise<void> {
     const { store } = this.#options;
     const { number } = partition;
+    const turn = this.#beginJob(partition);
     for (const { id, blockCount } of runs) {
       for (let from = 0; from < blockCount; from += CLEARED_AT_ONCE) {
         if (this.#isOver(partition)) return;
         const batch = store.batch();
         const to = Math.min(blockCount, from + CLEARED_AT_ONCE);
-        for (let place = from; place < to; place++) batch.set(blockKey(number, id, place), undefined);
+        for (let place = from; place < to; place++) {
+          if (place % PIECE_BLOCKS === 0) await turn();
+          batch.set(blockKey(number, id, place), undefined);
+        }
         if (to === blockCount && blockCount > 1) batch.set(fencesKey(number, id), undefined);
         await batch.commit();
       }
@@ -167,7 +177,7 @@ export class IndexCompactor {
   async #merge(partition: FlushablePartition): Promise<void> {
     const { number } = partition;
     const { index } = partition.stored;
-    const { store, spareTime, hasRoomFor } = this.#options;
+    const { store, hasRoomFor } = this.#options;
     await this.#sweep(partition);
     // A flush may have marked the partition due again, but the previous merge must reach the manifest first.
     if (index.isMerging || this.#isOver(partition)) return;
@@ -179,13 +189,13 @@ export class IndexCompactor {
     const blockCounts = replaced.map(({ blockCount }) => blockCount);
     const merger = new RunMerger(blockCounts, writer.builder, isOldest);
     const sources = replaced.map((run) => blocksOf(store, number, run));
-    const turn = spareTime.begin(() => this.#claim(partition));
+    const turn = this.#beginJob(partition);
     while (!merger.isDone) {
       const { lacks } = merger;
       if (lacks === undefined) {
+        await turn();
         merger.work(PIECE_POSTINGS);
         if (writer.isFull) await writer.flush();
-        await turn();
       } else merger.supply((await sources[lacks]?.next())?.value as Buffer);
       if (this.#isOver(partition)) return await writer.abandon();
     }

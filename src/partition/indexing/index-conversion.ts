@@ -21,8 +21,7 @@ const ITEMS_PER_BATCH = 1_024;
 const POSTINGS_PER_BATCH = 32_768;
 /** Items read at once. */
 const READ_ITEMS = 64;
-/** Items converted between two yields. The terms of each are computed twice. */
-const SLICE_ITEMS = 8;
+const OTHER_INDEXERS_MAX = 4;
 
 /** Whether any part of the index follows other rules than those of the partition's indexer. */
 export function needsConversion(partition: PartitionReader): boolean {
@@ -44,9 +43,18 @@ export function conversionPercent(partition: PartitionReader): number {
   return Math.min(99, Math.floor((100 * conversion.items) / Math.max(1, partition.applied.itemCount)));
 }
 
+/** By a partition's own indexer, the others of its conversion. Each query and each batch needs them again. */
+const otherIndexers = new WeakMap<Indexer, Map<string, Indexer>>();
+
 /** The indexer for `rules`. Reuses `own` if it has those rules. */
 export function indexerOf(rules: string, own: Indexer): Indexer {
-  return rules === own.rules ? own : compileRules(rules);
+  if (rules === own.rules) return own;
+  const others = otherIndexers.get(own) ?? new Map<string, Indexer>();
+  // Containers without an index share one indexer, so the map needs a limit.
+  if (others.size > OTHER_INDEXERS_MAX) others.clear();
+  const indexer = others.get(rules) ?? compileRules(rules);
+  otherIndexers.set(own, others.set(rules, indexer));
+  return indexer;
 }
 
 /**
@@ -77,9 +85,8 @@ export async function convertSome(
     for (const rule of begun) await deleteLeftoverCodes(number, rule, snapshot, batch);
     for (let read = 0; read < ITEMS_PER_BATCH && postings.size < POSTINGS_PER_BATCH; read += READ_ITEMS) {
       const pairs = await cursor.next(READ_ITEMS);
-      for (let place = 0; place < pairs.length; place++) {
-        if ((place + 1) % SLICE_ITEMS === 0) await turn();
-        const [key, value] = pairs[place] as (typeof pairs)[number];
+      for (const [key, value] of pairs) {
+        await turn();
         upTo = trailingNumber(key);
         const { put } = decodeDocument(value, upTo);
         if (put.isUnindexed === true) continue;

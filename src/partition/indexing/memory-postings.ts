@@ -8,8 +8,8 @@ import { ALL_TERM } from './index-runs.ts';
 /**
  * Items visited between two yields. One whose terms must be computed counts as `UNKNOWN_TERMS_COST` items.
  */
-const ITEMS_PER_TURN = 512;
-const UNKNOWN_TERMS_COST = 64;
+const ITEMS_PER_TURN = 256;
+const UNKNOWN_TERMS_COST = 128;
 /**
  * After this many scans of one path, its postings are sorted once: a list of values may scan it 1,000 times.
  */

@@ -1,102 +1,165 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { CooperativeScheduler } from './cooperative-scheduler.ts';
 import { SliceQueue } from './slice-queue.ts';
 
-/** A process whose clock moves only when the test moves it, and whose events run one by one. */
-function standing() {
-  const events: (() => void)[] = [];
-  const process = {
-    ms: 0,
-    monotonicMs: () => process.ms,
-    soon: (task: () => void) => void events.push(task),
-    /** Lets promises settle, then runs the waiting tasks. Returns false if there are none. */
-    async event(onEvent: () => void): Promise<boolean> {
-      await new Promise((resolve) => setImmediate(resolve));
-      const due = events.splice(0);
-      if (due.length > 0) onEvent();
-      for (const task of due) {
-        task();
-        await new Promise((resolve) => setImmediate(resolve));
-      }
-      return due.length > 0;
-    },
-  };
-  return process;
-}
+const settle = () => new Promise((resolve) => setImmediate(resolve));
 
-async function work(turns: CooperativeScheduler, pieces: number, onPiece: () => void): Promise<void> {
-  const turn = turns.begin();
-  for (let piece = 0; piece < pieces; piece++) {
-    onPiece();
-    await turn();
+/** A manually driven event loop. Its trace has a letter for each piece of work, and a word for each turn. */
+class Loop {
+  ms = 1;
+  hasQueuedWork = false;
+  #due: (() => void)[] = [];
+  #trace = '';
+  #clock = { monotonicMs: () => this.ms, soon: (task: () => void) => void this.#due.push(task) };
+  #runtime = { ...this.#clock, slices: new SliceQueue(this.#clock, () => this.hasQueuedWork) };
+
+  scheduler() {
+    return new CooperativeScheduler(this.#runtime);
+  }
+
+  async work(turn: () => Promise<void>, name: string, pieces: number, msOfPiece: number) {
+    for (let piece = 0; piece < pieces; piece++) {
+      await turn();
+      this.#trace += name;
+      this.ms += msOfPiece;
+    }
+  }
+
+  task(name: string, pieces: number, msOfPiece: number, scheduler = this.scheduler()) {
+    return this.work(scheduler.begin(), name, pieces, msOfPiece);
+  }
+
+  job(name: string, pieces: number, msOfPiece: number, claim = 0) {
+    const turn = this.scheduler().beginInBackground(() => claim);
+    return this.work(turn, name, pieces, msOfPiece);
+  }
+
+  /** Runs until nothing waits. The first word is the work before the first turn; no work shows as a dot. */
+  async run(requestsMs: number | ((turn: number) => number) = 0): Promise<string[]> {
+    await settle();
+    for (const words: string[] = []; ; ) {
+      words.push(this.#trace || '.');
+      this.#trace = '';
+      if (this.#due.length === 0) return words;
+      this.ms += typeof requestsMs === 'number' ? requestsMs : requestsMs(words.length);
+      for (const task of this.#due.splice(0)) {
+        task();
+        await settle();
+      }
+    }
   }
 }
 
-/** Pieces done in each event. */
-async function pieces(
-  process: ReturnType<typeof standing>,
-  count: number,
-  msOfPiece: number,
-  otherMs = (_event: number) => 0,
-) {
-  const perEvent = [0];
-  const all = work(new CooperativeScheduler(process), count, () => {
-    perEvent.push((perEvent.pop() as number) + 1);
-    process.ms += msOfPiece;
+const count = (words: string[], name: string) => words.join('').split(name).length - 1;
+
+describe('a foreground task', () => {
+  test('yields when a short slice is over', async () => {
+    const loop = new Loop();
+    void loop.task('a', 9, 0.125);
+    expect(await loop.run()).toEqual(['aaaa', 'aa', 'aa', 'a']);
   });
-  const between = () => {
-    perEvent.push(0);
-    process.ms += otherMs(perEvent.length);
-  };
-  while (await process.event(between));
-  await all;
-  return perEvent;
-}
 
-test('beside light work, a long job yields when a short slice is over', async () => {
-  expect(await pieces(standing(), 11, 0.125)).toEqual([4, 3, 3, 1]);
+  test('yields after a fixed number of pieces if the clock stands still', async () => {
+    const loop = new Loop();
+    void loop.task('a', 40, 0);
+    expect((await loop.run()).map(({ length }) => length)).toEqual([15, 16, 9]);
+  });
+
+  test('gets no longer slices after one long pause', async () => {
+    const loop = new Loop();
+    void loop.task('a', 7, 0.25);
+    expect(await loop.run((turn) => (turn === 2 ? 50 : 0))).toEqual(['aa', 'a', 'a', 'a', 'a', 'a']);
+  });
+
+  test('gets slices that grow with the time that requests take', async () => {
+    const loop = new Loop();
+    void loop.task('a', 800, 0.5);
+    expect((await loop.run(10)).slice(-5, -1).map(({ length }) => length)).toEqual([8, 8, 8, 8]);
+  });
+
+  test('lets queued work go first, until its claim is due', async () => {
+    const loop = new Loop();
+    loop.hasQueuedWork = true;
+    void loop.task('a', 4, 0.25);
+    expect((await loop.run(0.125)).join('')).toBe('aa...a...a');
+  });
+
+  test('gains no time by beginning other tasks', async () => {
+    const loop = new Loop();
+    const turn = loop.scheduler().begin();
+    const pages = async () => {
+      await loop.work(turn, 'a', 5, 0.125);
+      for (let page = 0; page < 6; page++) await loop.task('p', 1, 0.125);
+    };
+    void pages();
+    expect(await loop.run()).toEqual(['aaaa', 'ap', 'pp', 'pp', 'p']);
+  });
+
+  test('takes turns with the tasks of other schedulers, one slice in each turn', async () => {
+    const loop = new Loop();
+    const scans = loop.scheduler();
+    for (const name of 'ab') void loop.task(name, 3, 1, scans);
+    void loop.task('r', 3, 1);
+    expect(await loop.run()).toEqual(['abr', 'a', 'r', 'b', 'r', 'a', 'b']);
+  });
 });
 
-test('one long pause does not lengthen the slices', async () => {
-  expect(await pieces(standing(), 9, 0.25, (event) => (event === 3 ? 50 : 0))).toEqual([2, 2, 2, 2, 1]);
-});
+describe('a background job', () => {
+  test('uses each turn of an idle loop, for a short slice', async () => {
+    const loop = new Loop();
+    void loop.job('a', 7, 0.1);
+    expect(await loop.run(0.01)).toEqual(['.', 'aaa', 'aaa', 'a']);
+  });
 
-test('under sustained load, slices grow with the time that requests take', async () => {
-  const perEvent = await pieces(standing(), 800, 0.5, () => 10);
-  expect(perEvent.slice(-5, -1)).toEqual([8, 8, 8, 8]);
-});
+  test('yields after a fixed number of pieces if the clock stands still', async () => {
+    const loop = new Loop();
+    void loop.job('a', 9, 0);
+    expect(await loop.run()).toEqual(['.', 'aaaa', 'aaaa', 'a']);
+  });
 
-test('the schedulers of a process take turns, with one slice in each event', async () => {
-  const process = standing();
-  const runtime = { ...process, slices: new SliceQueue(process) };
-  const [scans, replica] = [new CooperativeScheduler(runtime), new CooperativeScheduler(runtime)];
-  const events: string[] = [''];
-  const all = Object.entries({ a: scans, b: scans, r: replica }).map(([name, turns]) =>
-    work(turns, 3, () => {
-      events.push(events.pop() + name);
-      process.ms += 1;
-    }),
+  test('that claims no share runs rarely in a busy loop, but still ends', async () => {
+    const loop = new Loop();
+    void loop.job('a', 2, 0.25);
+    expect((await loop.run(0.7)).join('')).toMatch(/^\.{8}a\.{6,7}a$/);
+  });
+
+  test('gets the share that it or a job behind it claims, in slices of at most 1 ms', async () => {
+    const loop = new Loop();
+    void loop.job('a', 400, 0.25);
+    void loop.job('b', 1, 0.25, 2);
+    const words = await loop.run(2);
+    expect(Math.max(...words.map(({ length }) => length))).toBe(4);
+  });
+
+  test.each([
+    [0, 0.05],
+    [0.25, 0.25],
+    [2, 2],
+  ])(
+    'with the claim %d gets %d slices for each of a scan, and never in the same turn',
+    async (claim, ratio) => {
+      const loop = new Loop();
+      void loop.task('s', 200, 0.25);
+      void loop.job('j', 200, 0.25, claim);
+      const words = (await loop.run()).slice(1, 190);
+      expect(words.filter(({ length }) => length > 1)).toEqual([]);
+      expect(count(words, 'j') / count(words, 's') / ratio).toBeCloseTo(1, 0);
+    },
   );
-  while (await process.event(() => events.push('')));
-  await Promise.all(all);
-  expect(events).toEqual(['abr', 'a', 'r', 'b', 'r', 'a', '', 'b', '', '']);
-});
 
-test('a long job yields after a fixed number of steps if the clock stands still', async () => {
-  expect(await pieces(standing(), 40, 0)).toEqual([16, 16, 8]);
-});
+  test('does not starve a scan under load, nor a scan it', async () => {
+    const loop = new Loop();
+    void loop.task('s', 2_000, 0.25);
+    void loop.job('j', 2_000, 0.25, 0.5);
+    const word = (await loop.run(4.5))[60];
+    expect([count([word], 's'), count([word], 'j')]).toEqual([5, 4]);
+  });
 
-test('of several long jobs, only one resumes in each event', async () => {
-  const process = standing();
-  const turns = new CooperativeScheduler(process);
-  const events: string[] = [''];
-  const all = ['a', 'b', 'c'].map((name) =>
-    work(turns, 2, () => {
-      events.push(events.pop() + name);
-      process.ms += 5;
-    }),
-  );
-  while (await process.event(() => events.push('')));
-  await Promise.all(all);
-  expect(events).toEqual(['abc', 'a', 'b', 'c', '', '', '']);
+  test('ends before the next begins, but a long one lets those behind it pass', async () => {
+    const loop = new Loop();
+    void loop.job('a', 400, 0.25);
+    void loop.job('b', 3, 0.25);
+    void loop.job('c', 2, 0.25);
+    expect((await loop.run()).join('')).toMatch(/^\.a{256}bbbcca+$/);
+  });
 });

@@ -1,45 +1,62 @@
-import { type Loop, type Resume, SliceQueue } from './slice-queue.ts';
+import { type Loop, SliceQueue } from './slice-queue.ts';
+import type { Lane } from './waiting-tasks.ts';
 
-/** How long a task runs before it first yields to the event loop. Most requests end within it. */
+/** How long a foreground task runs before it first yields to the event loop. Most requests end within it. */
 const FIRST_SLICE_MS = 0.5;
-/** A task also yields after this many checks, whatever the clock says. */
-const ASKED_MAX = 16;
+/** If the clock stands still, as a simulated one does, a slice ends after this many pieces of work. */
+const STILL_PIECES = { foreground: 16, background: 4 };
 
 const AT_ONCE = Promise.resolve();
 
 /**
- * Time-slices long tasks, so that the process's other work keeps running. A task checks in after each small
- * piece of work, a fraction of a millisecond, and usually continues at once. The tasks that have yielded wait
- * in a `SliceQueue`, so many long tasks delay other work no more than one does.
+ * Time-slices long tasks, so that the process's other work keeps running. A task awaits its *turn* function
+ * before each small piece of work, a tenth of a millisecond or less, and usually continues at once.
+ *
+ * All turn functions of a process ask the same slice, so a task gains no time by calling into another module
+ * that has its own. A task that wakes from I/O has no slice, and waits for the next at its first turn.
  */
 export class CooperativeScheduler {
-  readonly #runtime: Loop;
   readonly #slices: SliceQueue;
-  /** The tasks that have yielded, in the order in which they resume. */
-  readonly #waiting: Resume[] = [];
+  readonly #lane: Lane = [];
 
   constructor(runtime: Loop) {
-    this.#runtime = runtime;
     this.#slices = runtime.slices ?? new SliceQueue(runtime);
   }
 
-  /**
-   * Starts a task. It awaits the returned function after each piece, which yields if its slice is used up.
-   */
+  /** Starts a task for which a caller or another region waits, and returns its turn function. */
   begin(): () => Promise<void> {
-    const runtime = this.#runtime;
-    let endMs = runtime.monotonicMs() + FIRST_SLICE_MS;
-    let asked = 0;
+    const slices = this.#slices;
+    const ownEndMs = slices.endMs ?? slices.nowMs() + FIRST_SLICE_MS;
+    return turnOf(slices, STILL_PIECES.foreground, ownEndMs, () => slices.lanes.wait(this.#lane));
+  }
+
+  /**
+   * Starts a job that runs in the time that all other work leaves idle. Its first turn always yields. `claim`
+   * returns how many milliseconds the job needs now for each millisecond of other work.
+   */
+  beginInBackground(claim: () => number = () => 0): () => Promise<void> {
+    const slices = this.#slices;
+    const job = slices.jobs.begin(claim);
+    const wait = () => slices.jobs.wait(job);
+    const turn = turnOf(slices, STILL_PIECES.background, Number.NEGATIVE_INFINITY, wait);
+    let isFirst = true;
     return () => {
-      if (++asked < ASKED_MAX && runtime.monotonicMs() < endMs) return AT_ONCE;
-      return new Promise((resolve) => {
-        const resume = (sliceMs: number) => {
-          endMs = runtime.monotonicMs() + sliceMs;
-          asked = 0;
-          resolve();
-        };
-        this.#slices.wait(this.#waiting, resume);
-      });
+      if (!isFirst) return turn();
+      isFirst = false;
+      return wait();
     };
   }
+}
+
+function turnOf(slices: SliceQueue, stillPieces: number, ownEndMs: number, wait: () => Promise<void>) {
+  let askedMs = Number.NaN;
+  let pieces = 0;
+  return (): Promise<void> => {
+    const nowMs = slices.nowMs();
+    pieces = nowMs === askedMs ? pieces + 1 : 1;
+    askedMs = nowMs;
+    if (pieces < stillPieces && nowMs < (slices.endMs ?? ownEndMs)) return AT_ONCE;
+    pieces = 0;
+    return wait();
+  };
 }

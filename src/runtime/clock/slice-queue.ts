@@ -1,11 +1,14 @@
 /**
  * Decides which long task runs next, and for how long. See decision 123.
  *
- * Beside light work, one short slice runs in each turn of the event loop, however many tasks wait. A request
- * therefore waits for one slice at most. Under sustained load, slices grow with the time that requests take
- * of a turn, so that long tasks keep their share: a lagging region must apply more writes in a turn than
- * clients make.
+ * Beside light work, at most one short slice runs in a turn of the event loop, however many tasks wait, and
+ * none runs while other work is queued behind it. A request therefore waits for one slice at most.
+ *
+ * So that no task starves, each has a *claim*: the time that it gets for each millisecond of other work.
+ * Under sustained load, slices grow to meet the claims: a lagging region must apply more writes in a turn
+ * than clients make.
  */
+import { BackgroundJobs, Lanes, type Waiting } from './waiting-tasks.ts';
 
 /** The part of a `Runtime` that schedulers use. */
 export interface Loop {
@@ -15,83 +18,149 @@ export interface Loop {
   readonly slices?: SliceQueue | undefined;
 }
 
-const SLICE_MS_MIN = 0.3;
-const SLICE_MS_MAX = 8;
-/** Other work that takes less than this of a turn is light. */
-const LIGHT_MS = 2;
+/** The normal length of a slice, and so the delay for a request that arrives just after one starts. */
+const SLICE_MS = 0.25;
+/** Other work that takes less than this of a turn counts as none, so background jobs may run. */
+const IDLE_MS = 0.04;
 /**
- * The slices' time for each further millisecond of other work. On a busy machine that time includes the wait
- * for a core, which grows with the slices, so a share of 1 would make them ever longer.
+ * Other work lengthens a class's slices only by what it takes beyond `lightMs` of a turn. Longer slices let
+ * more requests gather, which lengthens them again, so the class with the higher claims has the lower limit.
  */
-const SHARE = 0.5;
+const GROWTH = { foreground: { lightMs: 2, sliceMsMax: 8 }, background: { lightMs: 0.75, sliceMsMax: 1 } };
 /** The weight of the latest turn in the mean time of other work. */
 const WEIGHT = 1 / 8;
 /** A turn counts for at most this many means, so that one garbage collection does not lengthen the slices. */
 const OUTLIER_FACTOR = 4;
 
-/** Resumes a task, which should yield again after `sliceMs`. */
-export type Resume = (sliceMs: number) => void;
+/** The time that one class of tasks is due. */
+class Account {
+  readonly waiting: Waiting;
+  readonly #growth: typeof GROWTH.foreground;
+  #claim = 0;
+  /** Claimed and not yet received. */
+  #owedMs = 0;
+  /** What is left of the class's time in this turn. Beside light work it is less than a slice. */
+  #leftMs = 0;
+
+  constructor(waiting: Waiting, growth: typeof GROWTH.foreground) {
+    this.waiting = waiting;
+    this.#growth = growth;
+  }
+
+  get hasTimeLeft(): boolean {
+    return this.waiting.count > 0 && this.#leftMs > SLICE_MS;
+  }
+
+  get isDue(): boolean {
+    return this.hasTimeLeft || (this.waiting.count > 0 && this.#owedMs >= SLICE_MS);
+  }
+
+  get sliceMs(): number {
+    return Math.max(SLICE_MS, this.#leftMs);
+  }
+
+  beginTurn(meanOtherMs: number): void {
+    this.#claim = this.waiting.claim();
+    const { lightMs, sliceMsMax } = this.#growth;
+    this.#leftMs = Math.min(sliceMsMax, this.#claim * (meanOtherMs - lightMs));
+  }
+
+  /** The limit keeps one long turn from being followed by many slices in a row. */
+  earn(otherMs: number): void {
+    this.#owedMs = Math.min(2 * SLICE_MS, this.#owedMs + this.#claim * otherMs);
+  }
+
+  spend(ms: number): void {
+    this.#owedMs = Math.max(0, this.#owedMs - ms);
+    this.#leftMs -= ms;
+  }
+}
 
 export class SliceQueue {
-  readonly #runtime: Loop;
-  /** A *lane* holds the waiting tasks of one scheduler. Lanes take turns, so many scans starve no replica. */
-  readonly #lanes: Resume[][] = [];
-  /** The mean time of other work in a turn. */
-  #otherMs = 0;
-  /** When other work last took over. */
+  readonly lanes = new Lanes(() => this.#onWaiting());
+  readonly jobs = new BackgroundJobs(() => this.#onWaiting());
+  readonly #loop: Loop;
+  readonly #hasQueuedWork: () => boolean;
+  readonly #foreground = new Account(this.lanes, GROWTH.foreground);
+  readonly #background = new Account(this.jobs, GROWTH.background);
+  /** The account that had the last slice is second. */
+  #order: readonly [Account, Account] = [this.#foreground, this.#background];
+  #meanOtherMs = 0;
+  /** When the open slice began, or else when other work took over. */
   #sinceMs = 0;
-  #isSliceOpen = false;
-  /** When this turn's first slice began; undefined before it. */
-  #beganMs: number | undefined;
+  /** When the open slice ends; undefined between slices. */
+  #endMs: number | undefined;
   /** The calls of `#step` that this turn has left. Promises settle between two, so a slice ends there. */
   #steps = 0;
+  #isFirstStep = false;
 
-  constructor(runtime: Loop) {
-    this.#runtime = runtime;
+  /** `hasQueuedWork` tells whether tasks of `Runtime.soon` are waiting, other than those of this queue. */
+  constructor(loop: Loop, hasQueuedWork = () => false) {
+    this.#loop = loop;
+    this.#hasQueuedWork = hasQueuedWork;
   }
 
-  /** Adds a task that yields to its scheduler's lane. */
-  wait(lane: Resume[], resume: Resume): void {
-    if (this.#isSliceOpen || this.#lanes.length === 0) this.#sinceMs = this.#runtime.monotonicMs();
-    this.#isSliceOpen = false;
-    if (lane.push(resume) === 1) this.#lanes.push(lane);
+  /** The clock of the slices. A region's own clock may be skewed. */
+  nowMs(): number {
+    return this.#loop.monotonicMs();
+  }
+
+  /** When the open slice ends. It covers all that the resumed task calls. Undefined between slices. */
+  get endMs(): number | undefined {
+    return this.#endMs;
+  }
+
+  #onWaiting(): void {
+    if (this.#steps > 0) return;
+    this.#sinceMs = this.nowMs();
     this.#plan();
-  }
-
-  /** Notes background work outside the queue, which must not lengthen the slices as requests do. */
-  discount(ms: number): void {
-    this.#sinceMs += ms;
-  }
-
-  get #budgetMs(): number {
-    return SHARE * (this.#otherMs - LIGHT_MS);
   }
 
   #plan(): void {
-    if (this.#steps > 0 || this.#lanes.length === 0) return;
-    this.#beganMs = undefined;
-    // The lane of the running task may be missing yet.
-    this.#steps = this.#budgetMs > SLICE_MS_MIN ? this.#lanes.length + 1 : 1;
-    for (let step = 0; step < this.#steps; step++) this.#runtime.soon(this.#step);
+    const count = this.lanes.count + this.jobs.count;
+    if (count === 0) return;
+    // Under load, a task that stops for I/O leaves the rest of the turn's time to the next.
+    this.#steps = 1 + (this.#meanOtherMs > GROWTH.background.lightMs ? count : 1);
+    this.#isFirstStep = true;
+    for (let step = 0; step < this.#steps; step++) this.#loop.soon(this.#step);
   }
 
   readonly #step = (): void => {
-    const nowMs = this.#runtime.monotonicMs();
-    const isFirst = this.#beganMs === undefined;
-    if (isFirst) {
-      const mostMs = OUTLIER_FACTOR * Math.max(SLICE_MS_MIN, this.#otherMs);
-      this.#otherMs += WEIGHT * (Math.min(mostMs, Math.max(0, nowMs - this.#sinceMs)) - this.#otherMs);
-    }
-    this.#beganMs ??= nowMs;
-    const leftMs = this.#budgetMs - (nowMs - this.#beganMs);
-    const lane = isFirst || leftMs > SLICE_MS_MIN ? this.#lanes.shift() : undefined;
-    if (lane !== undefined) {
-      this.#sinceMs = nowMs;
-      this.#isSliceOpen = true;
-      lane.shift()?.(Math.min(SLICE_MS_MAX, Math.max(SLICE_MS_MIN, leftMs)));
-      if (lane.length > 0) this.#lanes.push(lane);
-    }
-    this.#steps--;
-    this.#plan();
+    const nowMs = this.nowMs();
+    const elapsedMs = nowMs - this.#sinceMs;
+    this.#sinceMs = nowMs;
+    if (this.#endMs !== undefined) this.#close(elapsedMs);
+    const next = this.#isFirstStep ? this.#beginTurn(elapsedMs) : this.#order.find((one) => one.hasTimeLeft);
+    if (--this.#steps === 0) this.#plan();
+    else if (next !== undefined) this.#open(next, nowMs);
   };
+
+  /** Returns the account that gets the first slice of this turn, if any does. */
+  #beginTurn(otherMs: number): Account | undefined {
+    this.#isFirstStep = false;
+    const mostMs = OUTLIER_FACTOR * Math.max(SLICE_MS, this.#meanOtherMs);
+    this.#meanOtherMs += WEIGHT * (Math.min(mostMs, otherMs) - this.#meanOtherMs);
+    for (const account of this.#order) {
+      account.beginTurn(this.#meanOtherMs);
+      account.earn(otherMs);
+    }
+    const due = this.#order.find((one) => one.isDue);
+    if (due !== undefined || this.#hasQueuedWork()) return due;
+    if (this.lanes.count > 0) return this.#foreground;
+    return otherMs < IDLE_MS ? this.#background : undefined;
+  }
+
+  #open(account: Account, nowMs: number): void {
+    const [first, second] = this.#order;
+    if (account === first) this.#order = [second, first];
+    this.#endMs = nowMs + account.sliceMs;
+    account.waiting.resumeNext(account.sliceMs);
+  }
+
+  #close(ms: number): void {
+    const [other, ran] = this.#order;
+    this.#endMs = undefined;
+    ran.spend(ms);
+    other.earn(ms);
+  }
 }

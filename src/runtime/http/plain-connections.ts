@@ -7,6 +7,7 @@
  * all unanswered bytes. So the fast path rejects nothing, and implements none of HTTP's difficult parts.
  */
 import type { Socket } from 'node:net';
+import { soon } from '../clock/immediates.ts';
 import { type AnonymousConnection, anonymousOf, LARGE_REQUEST_BYTES } from '../net/anonymous-connections.ts';
 import { clientAddress } from '../net/proxy-protocol.ts';
 import { handleAnonymous } from './anonymous-requests.ts';
@@ -54,7 +55,7 @@ export class PlainConnections {
    */
   readonly #afterReads = (task: () => void): void => {
     if (this.#tasks.push(task) > 1) return;
-    setImmediate(() => {
+    soon(() => {
       const tasks = this.#tasks;
       this.#tasks = [];
       for (const each of tasks) each();
