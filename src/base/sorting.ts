@@ -1,45 +1,55 @@
 /** Merge sorts that yield, for lists that are too long to sort without blocking the event loop. */
 import { finishInTurns, type Steps } from './steps.ts';
 
-/** Elements sorted or merged between two chances to yield. */
+/** Elements sorted or merged between two chances to yield, if a comparison is cheap. */
 const SLICE = 512;
 /** The same limit for plain numbers, which are much cheaper to compare. */
-const NUMBERS_SLICE = 8_192;
+const NUMBERS_SLICE = 4_096;
 
 /** A stable sort that awaits `turn` between slices, to yield to the event loop. */
 export function sortInTurns<T>(
   list: T[],
   compare: (a: T, b: T) => number,
   turn: () => Promise<void>,
+  slice = SLICE,
 ): Promise<T[]> {
-  return finishInTurns(sortSteps(list, compare), turn);
+  return finishInTurns(sortSteps(list, compare, slice), turn);
 }
 
 /** The same sort as a generator of steps. */
-export function* sortSteps<T>(list: T[], compare: (a: T, b: T) => number): Steps<T[]> {
-  if (list.length <= SLICE) return list.sort(compare);
+export function* sortSteps<T>(list: T[], compare: (a: T, b: T) => number, slice = SLICE): Steps<T[]> {
+  if (list.length <= slice) return list.sort(compare);
   let runs: T[][] = [];
-  for (let from = 0; from < list.length; from += SLICE) {
-    runs.push(list.slice(from, from + SLICE).sort(compare));
+  for (let from = 0; from < list.length; from += slice) {
+    runs.push(list.slice(from, from + slice).sort(compare));
     yield;
   }
   while (runs.length > 1) {
     const merged: T[][] = [];
     for (let i = 0; i < runs.length; i += 2) {
       const [a, b] = [runs[i] as T[], runs[i + 1]];
-      merged.push(b === undefined ? a : yield* mergeSteps(a, b, compare));
+      merged.push(b === undefined ? a : yield* mergeSteps(a, b, compare, slice));
     }
     runs = merged;
   }
   return runs[0] ?? [];
 }
 
-function* mergeSteps<T>(a: readonly T[], b: readonly T[], compare: (a: T, b: T) => number): Steps<T[]> {
+function* mergeSteps<T>(
+  a: readonly T[],
+  b: readonly T[],
+  compare: (a: T, b: T) => number,
+  slice: number,
+): Steps<T[]> {
+  if (compare(a.at(-1) as T, b[0] as T) <= 0) {
+    yield;
+    return a.concat(b);
+  }
   const merged: T[] = [];
   for (let i = 0, j = 0; i < a.length || j < b.length; ) {
     const takesFirst = j >= b.length || (i < a.length && compare(a[i] as T, b[j] as T) <= 0);
     merged.push(takesFirst ? (a[i++] as T) : (b[j++] as T));
-    if (merged.length % SLICE === 0) yield;
+    if (merged.length % slice === 0) yield;
   }
   return merged;
 }

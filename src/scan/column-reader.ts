@@ -57,7 +57,7 @@ const VALUE_BYTES = 24;
 /** Columns gain nothing if more than one item in this many must be loaded anyway. */
 const OPAQUE_SHARE = 4;
 const LIST_CHUNK = 1_024;
-const ROWS_PER_TURN = 65_536;
+const ROWS_PER_TURN = 16_384;
 
 /** Whether the paths are indexed, and their columns fit in memory and cost less than `rows` items. */
 function areColumnsWorthwhile(source: QuerySource, paths: Paths, rows: number): boolean {

@@ -3,7 +3,7 @@ import type { ScanAccess } from './access.ts';
 import type { ItemNumber, NumberCursor, QuerySource } from './source.ts';
 
 /** The sorted numbers processed between two yields. */
-const NUMBERS_PER_TURN = 32_768;
+const NUMBERS_PER_TURN = 16_384;
 
 /** Item numbers in rising order, each once. Always close it. */
 export type NumberStream = NumberCursor;

@@ -1,7 +1,7 @@
 import { sortInTurns } from '../base/index.ts';
 
-/** The postings, or item numbers, read between two yields. */
-const POSTINGS_PER_TURN = 512;
+/** The postings, or item numbers, read between two chances to yield. Long values cost a microsecond each. */
+const POSTINGS_PER_TURN = 128;
 /** The cost of a seek, in postings: it opens every run of the index at that position. */
 const SCAN_POSTINGS = 256;
 

@@ -9,7 +9,7 @@
  * A *replaced* table is one that a compaction has copied. It still counts until it has been verified whole.
  */
 import { compareBytes } from '../base/index.ts';
-import type { Runtime } from '../runtime/index.ts';
+import { CooperativeScheduler, type Runtime } from '../runtime/index.ts';
 import { StoreDamagedError } from './store.ts';
 import type { TableFile } from './table-file.ts';
 import { filterHash, firstWhere } from './table-index.ts';
@@ -17,8 +17,8 @@ import type { Run, TableSet } from './table-set.ts';
 
 /** A table that is younger than this is still in the page cache as LevelDB wrote it. */
 const REFRESH_MS = 1;
-/** How long verification may block the event loop before it yields. */
-const TURN_MS = 2;
+/** Keys whose blocks are verified already, between two chances to yield. */
+const KEYS_PER_TURN = 16;
 /** An iterator's seek and look-ahead can touch this many blocks that give it no record. */
 const MARGIN_BLOCKS = 3;
 
@@ -41,11 +41,13 @@ const UNLIMITED: Reach = { records: Number.POSITIVE_INFINITY, bytes: Number.POSI
 export class ReadVerifier {
   readonly #tables: TableSet;
   readonly #runtime: Pick<Runtime, 'monotonicMs' | 'soon'>;
+  readonly #scheduler: CooperativeScheduler;
   #refreshedMs = Number.NEGATIVE_INFINITY;
 
   constructor(tables: TableSet, runtime: Pick<Runtime, 'monotonicMs' | 'soon'>) {
     this.#tables = tables;
     this.#runtime = runtime;
+    this.#scheduler = new CooperativeScheduler(runtime);
   }
 
   /** Runs a lookup of `key`. */
@@ -62,8 +64,10 @@ export class ReadVerifier {
   async getMany<T>(keys: readonly Uint8Array[], read: () => Promise<T>): Promise<T> {
     const sources: TableFile[] = [];
     let nowMs = this.#begin();
-    for (const key of keys) {
-      if (this.#verifyKey(key, nowMs, sources) && this.#isTurnOver(nowMs)) nowMs = await this.#nextTurn();
+    const turn = this.#scheduler.begin();
+    for (const [place, key] of keys.entries()) {
+      const isPiece = this.#verifyKey(key, nowMs, sources) || (place + 1) % KEYS_PER_TURN === 0;
+      if (isPiece) nowMs = await this.#beginAfter(turn);
     }
     const values = await read();
     for (const table of sources) table.verifyIfChanged();
@@ -73,6 +77,7 @@ export class ReadVerifier {
   /** Verifies what an iterator reads over `span`, or as far as it gets with `reach`. */
   async verifySpan(span: KeySpan, reach = UNLIMITED): Promise<void> {
     let nowMs = this.#begin();
+    const turn = this.#scheduler.begin();
     const { low, high, reverse } = span;
     for (const run of this.#tables.runs) {
       let blocks = -MARGIN_BLOCKS;
@@ -89,7 +94,7 @@ export class ReadVerifier {
         for (let step = 0; step <= last - first && isInReach(); step++) {
           const block = reverse ? last - step : first + step;
           if (++blocks > 0) bytes += index.handle(block).length;
-          if (table.verifyBlock(block) && this.#isTurnOver(nowMs)) nowMs = await this.#nextTurn();
+          if (table.verifyBlock(block)) nowMs = await this.#beginAfter(turn);
         }
       }
     }
@@ -137,12 +142,8 @@ export class ReadVerifier {
     return nowMs;
   }
 
-  #isTurnOver(startMs: number): boolean {
-    return this.#runtime.monotonicMs() - startMs >= TURN_MS;
-  }
-
-  async #nextTurn(): Promise<number> {
-    await new Promise<void>((resolve) => this.#runtime.soon(resolve));
+  async #beginAfter(turn: () => Promise<void>): Promise<number> {
+    await turn();
     return this.#begin();
   }
 }

@@ -5,7 +5,14 @@
  * a filter or an index hides a record or uncovers an older version, and only the block checksum shows that.
  */
 import { basename, join } from 'node:path';
-import type { Cancel, Disk, DiskFile, Runtime } from '../runtime/index.ts';
+import {
+  type Cancel,
+  CooperativeScheduler,
+  createNodeRuntime,
+  type Disk,
+  type DiskFile,
+  type Runtime,
+} from '../runtime/index.ts';
 import {
   type BlockHandle,
   FOOTER_BYTES,
@@ -147,8 +154,10 @@ async function verifyTable(file: DiskFile, size: number, pause?: () => Promise<v
     }
     return buffered.subarray(offset - start, offset - start + length);
   };
+  const turn = new CooperativeScheduler(createNodeRuntime()).begin();
   const readVerified = async (handle: BlockHandle) => {
     const block = await read(handle);
+    await turn();
     if (isIntact(block)) return block;
     throw new StoreDamagedError(`the block at offset ${handle.offset} does not match its checksum`);
   };

@@ -15,10 +15,10 @@ import { type Fences, RunBuilder } from './posting-run.ts';
 import { compareSigned, type SignedNumber } from './signed-numbers.ts';
 import { TermTable } from './term-table.ts';
 
-/** The postings encoded between two yields. */
+/** The postings encoded, or the terms grouped, between two chances to yield. */
 const POSTINGS_PER_TURN = 512;
-/** Up to this many terms of one path are sorted without yielding. */
-const SORTED_AT_ONCE = 4_096;
+/** The fixed cost of encoding a term, in postings. */
+const POSTINGS_PER_TERM = 8;
 
 /**
  * Collects the postings of a batch of changes, and builds a run from them. A batch lives long enough for its
@@ -100,15 +100,14 @@ export class PostingGatherer {
     const { terms } = this.#table;
     const compare = (a: number, b: number) => terms.compare(a, b);
     let sinceTurn = 0;
-    for (const some of this.#termsByPath()) {
+    for (const some of await this.#termsByPath(turn)) {
       await turn();
-      const sorted =
-        some.length > SORTED_AT_ONCE ? await sortInTurns(some, compare, turn) : some.sort(compare);
+      const sorted = await sortInTurns(some, compare, turn);
       for (let place = 0; place < sorted.length; place++) {
         const term = sorted[place] as number;
         const count = this.#listNumbers(term);
         builder.add(terms.bytesOf(term), this.#list, count);
-        sinceTurn += count;
+        sinceTurn += POSTINGS_PER_TERM + count;
         if (sinceTurn < POSTINGS_PER_TURN) continue;
         sinceTurn = 0;
         await turn();
@@ -122,10 +121,11 @@ export class PostingGatherer {
   }
 
   /** Groups the term numbers by ascending path. Each group is smaller to sort, and often already in order. */
-  #termsByPath(): number[][] {
+  async #termsByPath(turn: () => Promise<void>): Promise<number[][]> {
     const { terms } = this.#table;
     const byPath: number[][] = [];
     for (let term = 0; term < terms.count; term++) {
+      if (term % POSTINGS_PER_TURN === 0) await turn();
       const from = terms.startOf(term);
       const path = this.#paths.numberOf(terms, from, Math.min(from + PATH_ID_BYTES, terms.startOf(term + 1)));
       if (path === byPath.length) byPath.push([term]);

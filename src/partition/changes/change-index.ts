@@ -12,7 +12,7 @@ import { ByteReader, ByteWriter, sortInTurns } from '../../base/index.ts';
 import { type Dot, type HybridTime, type Origin, VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { ItemOperation } from '../../merge/index.ts';
-import { type Store, type StoreSnapshot, type StoreWrite, scanBatches } from '../../store/index.ts';
+import { type Store, type StoreBatch, type StoreSnapshot, scanBatches } from '../../store/index.ts';
 import { candidateOf } from '../cache/item-cache.ts';
 import type { Checkpoint } from '../checkpoint/checkpoint-file.ts';
 import { decodeEntry, peekEntry } from '../codec/entry.ts';
@@ -29,8 +29,11 @@ const BODY_OFFSET = 6;
 const DOT_BYTES = 8;
 /** Repeated writes to an item cost one update for each window of this many items. */
 const WINDOW_ITEMS = 65_536;
+/** Items updated with one batch of the store, and items that are looked up at once. */
 const BATCH_ITEMS = 1024;
-const ITEMS_PER_TURN = 64;
+const LOOKUP_ITEMS = 128;
+/** Items, or entries of the log, between two chances to yield. */
+const ITEMS_PER_TURN = 8;
 const PRESENT = Uint8Array.of(1);
 
 function keyIn(partition: PartitionNumber, section: number, text = ''): Buffer {
@@ -104,15 +107,17 @@ export async function extendChangeIndex(extension: Extension): Promise<void> {
   const markKey = keyIn(partition.number, Section.mark);
   let time = timeInMark(store.get(markKey));
   for await (const entries of partition.history.log.scan(lsn + 1, last)) {
-    for (const entry of entries) time = Math.max(time, noteEntry(entry, partition, window));
+    for (const [place, entry] of entries.entries()) {
+      if (place % ITEMS_PER_TURN === 0) await turn();
+      time = Math.max(time, noteEntry(entry, partition, window));
+    }
     lsn += entries.length;
-    await turn();
     partition.demandOpen();
     if (window.size < WINDOW_ITEMS && lsn < last) continue;
     // In key order, neighbouring lookups share a block of the store.
     const keys = await sortInTurns([...window.keys()], (a, b) => (a < b ? -1 : 1), turn);
     for (let from = 0; from < keys.length; from += BATCH_ITEMS)
-      await updateItems(extension, keys.slice(from, from + BATCH_ITEMS), window);
+      await updateBatch(extension, keys.slice(from, from + BATCH_ITEMS), window);
     window.clear();
     await store.write([{ key: markKey, value: new ByteWriter(16).uint(lsn).f64(time).take() }]);
   }
@@ -139,16 +144,31 @@ function vectorIn(stored: Buffer | undefined): VersionVector {
   return stored === undefined ? new VersionVector() : VersionVector.decode(new ByteReader(stored));
 }
 
+async function updateBatch(extension: Extension, keys: readonly ItemKey[], window: Window): Promise<void> {
+  const batch = extension.store.batch();
+  try {
+    for (let from = 0; from < keys.length; from += LOOKUP_ITEMS)
+      await updateItems(extension, keys.slice(from, from + LOOKUP_ITEMS), window, batch);
+    extension.partition.demandOpen();
+  } catch (error) {
+    await batch.abandon();
+    throw error;
+  }
+  await batch.commit();
+}
+
 async function updateItems(
   { store, partition, turn }: Extension,
   keys: readonly ItemKey[],
   window: Window,
+  batch: StoreBatch,
 ): Promise<void> {
   const { number } = partition;
+  await turn();
   const itemKeys = keys.map((key) => keyIn(number, Section.item, key));
   const stored = await store.getMany(itemKeys);
-  const batch: StoreWrite[] = [];
   for (const [place, key] of keys.entries()) {
+    if (place % ITEMS_PER_TURN === 0) await turn();
     const itemKey = itemKeys[place] as Buffer;
     const vector = vectorIn(stored[place]);
     let mayBeDeleted = false;
@@ -156,16 +176,13 @@ async function updateItems(
       mayBeDeleted ||= write.mayDelete;
       const previous = { origin: write.origin, n: vector.get(write.origin) };
       if (previous.n >= write.n) continue;
-      if (previous.n > 0) batch.push({ key: writeKey(itemKey, previous), value: undefined });
-      batch.push({ key: writeKey(itemKey, write), value: new ByteWriter(8).f64(write.time).take() });
+      if (previous.n > 0) batch.set(writeKey(itemKey, previous), undefined);
+      batch.set(writeKey(itemKey, write), new ByteWriter(8).f64(write.time).take());
       vector.advance(write.origin, write.n);
     }
-    batch.push({ key: itemKey, value: encodeVector(vector) });
-    if (mayBeDeleted) batch.push({ key: keyIn(number, Section.deleted, key), value: PRESENT });
-    if (place % ITEMS_PER_TURN === 0) await turn();
+    batch.set(itemKey, encodeVector(vector));
+    if (mayBeDeleted) batch.set(keyIn(number, Section.deleted, key), PRESENT);
   }
-  partition.demandOpen();
-  await store.write(batch);
 }
 
 /** Until its writes are stable, a concurrent write or a rollback can bring a deleted item back. */
@@ -177,12 +194,12 @@ async function dropDeleted({ store, partition, snapshot, stable, turn }: Extensi
     for await (const records of scanBatches(index, range)) {
       const obsolete: Buffer[] = [];
       for (const [marker] of records) {
+        await turn();
         const key = marker.toString('utf8', BODY_OFFSET);
         const itemKey = keyIn(number, Section.item, key);
         const vector = vectorIn(index.get(itemKey));
         if (!stable.coversAll(vector)) continue;
         obsolete.push(marker);
-        await turn();
         if (candidateOf(loadItem(snapshot, number, key)) !== undefined) continue;
         obsolete.push(itemKey);
         for (const [origin, n] of vector.entries()) obsolete.push(writeKey(itemKey, { origin, n }));

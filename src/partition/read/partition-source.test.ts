@@ -23,6 +23,8 @@ test('a query over dirty items finds them all, and yields to other work', async 
   let turns = 0;
   const runtime: Runtime = {
     ...real,
+    slices: undefined,
+    monotonicMs: () => 0,
     soon: (task) => {
       turns++;
       real.soon(task);

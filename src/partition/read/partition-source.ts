@@ -2,16 +2,7 @@
  * The `QuerySource` of a partition: a store snapshot, overlaid with the items that were dirty at that moment.
  * A dirty item hides the stored version under its old number, and appears under its new number.
  */
-import { isDeepStrictEqual } from 'node:util';
-import { asBuffer } from '../../base/index.ts';
-import {
-  ARRAY_ELEMENT,
-  definedRange,
-  type Indexer,
-  type PackedTerms,
-  type TermText,
-  typeRange,
-} from '../../index/index.ts';
+import { ARRAY_ELEMENT, type Indexer, type PackedTerms } from '../../index/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
 import type { EpkRange, Filter, FilterPath } from '../../resource/index.ts';
@@ -32,50 +23,34 @@ import type {
 import type { Store, StoreSnapshot } from '../../store/index.ts';
 import { type DirtyItem, termsOf } from '../cache/dirty-item.ts';
 import { impliedValues } from '../cache/dirty-lookup.ts';
-import { documentKey, kindEnd, manifestKey, trailingNumber } from '../codec/store-key.ts';
+import { documentKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
 import { StoredDocument } from '../codec/stored-document.ts';
 import { endedBy } from '../deletion/key-deletions.ts';
 import { type KeyListing, listNumbers } from '../deletion/key-numbers.ts';
 import { commonCoverage } from '../indexing/index-conversion.ts';
-import { type BlockCache, IndexReader } from '../indexing/index-reader.ts';
-import {
-  ALL_RANGE,
-  ALL_TERM,
-  decodeManifest,
-  keyBound,
-  type Manifest,
-  unindexedBound,
-} from '../indexing/index-runs.ts';
-import { MemoryPostings } from '../indexing/memory-postings.ts';
-import { MissingItems } from '../indexing/missing-items.ts';
-import type { VectorViews } from '../indexing/vector-views.ts';
+import type { BlockCache } from '../indexing/index-reader.ts';
+import { ALL_RANGE, ALL_TERM, keyBound, unindexedBound } from '../indexing/index-runs.ts';
 import type { PartitionReader } from '../partition-reader.ts';
 import type { TransactionOverlay } from '../write/transaction.ts';
 import { DocumentLoader } from './document-loader.ts';
 import { FullScan } from './full-scan.ts';
-import { snapshotCodes } from './snapshot-codes.ts';
+import { compareNumbers, SnapshotIndex, termRange } from './snapshot-index.ts';
+import { SnapshotVectors } from './snapshot-vectors.ts';
 import {
   ConvertedCursor,
-  comparePostings,
-  countOf,
   HiddenNumbers,
-  IndexPostings,
   inRange,
   KeyedNumbers,
   MergedCursor,
   type Passing,
   StoredNumbers,
-  StoredPostings,
-  StoredValues,
-  type TermPosting,
 } from './source-cursors.ts';
 import { UnstoredItem } from './unstored-item.ts';
 
 /** The most items that a scan of numbers keeps for the load that is likely to follow. */
 const MET_MAX = 1024;
-/** Dirty items visited between two yields: a millisecond or two if all are packed. */
-const ITEMS_PER_TURN = 1024;
-const UNDEFINED = typeRange('undefined').from;
+/** Dirty items visited between two chances to yield: a fraction of a millisecond if all are packed. */
+const ITEMS_PER_TURN = 192;
 
 /** Options for what a source shows, in addition to the committed and indexed items. */
 export interface SourceView {
@@ -166,22 +141,14 @@ class PartitionSource implements QuerySource {
   readonly #documents: DocumentLoader;
   readonly lsn: Lsn;
   readonly meanItemBytes: number;
-  /** A rollback changes items without changing the LSN. */
-  readonly #fenceGeneration: number;
-  readonly #blocks: BlockCache;
-  /** The manifests that the snapshot may hold: one, or two if a flush was running when it was taken. */
-  readonly #manifests: readonly [Manifest, ...Manifest[]];
+  readonly state: string;
   readonly indexer: ReturnType<typeof commonCoverage>;
-  #index: IndexReader | undefined;
-  #vectors: VectorViews | undefined;
-  #search: { readonly ticket: string | undefined; readonly answer: Promise<Nearest | undefined> } | undefined;
-  /** A vector index that is being loaded from this snapshot. */
-  #loading: Promise<unknown> | undefined;
+  readonly #index: SnapshotIndex;
+  readonly #vectors: SnapshotVectors;
   /** Dirty items that are visible, by number. */
   readonly #dirty = new Map<ItemNumber, UnstoredItem>();
   /** Dirty items that would be visible if they had not expired. */
   readonly #expired = new Map<ItemNumber, UnstoredItem>();
-  readonly #postings: MemoryPostings;
   /** The numbers whose stored version is outdated or expired. */
   readonly #hidden: HiddenNumbers;
   readonly #passing: Passing;
@@ -200,27 +167,31 @@ class PartitionSource implements QuerySource {
   ) {
     this.#withUnindexed = view.withUnindexed === true;
     this.#number = partition.number;
-    this.#blocks = blocks;
-    this.#postings = new MemoryPostings(this.#dirty, turn);
     const { committed, pending } = partition.stored.index;
-    this.#manifests = pending === undefined ? [committed] : [committed, pending];
+    const manifests = pending === undefined ? ([committed] as const) : ([committed, pending] as const);
     this.#snapshot = store.snapshot();
     this.#documents = new DocumentLoader(partition, this.#snapshot);
     this.lsn = partition.applied.lsn;
     this.meanItemBytes = partition.applied.itemBytes / Math.max(1, partition.applied.itemCount);
-    this.#fenceGeneration = partition.applied.fenceGeneration;
+    // A rollback changes items without changing the LSN.
+    const { fenceGeneration } = partition.applied;
+    this.state = `${this.#number} ${fenceGeneration} ${this.lsn}${this.#withUnindexed ? ' all' : ''}`;
     const expired = partition.deletions.inForce.map(({ numbers }) => numbers);
     if (partition.expiry.hides) expired.push(partition.stored.due.copy());
     this.#hidden = new HiddenNumbers(view.withExpired === true ? [] : expired);
     this.#passing = { hidden: this.#hidden, turn };
-    this.#vectors = partition.indexes.vectors;
+    const [number, snapshot, dirty, hidden] = [this.#number, this.#snapshot, this.#dirty, this.#hidden];
+    this.#index = new SnapshotIndex({ number, snapshot, manifests, blocks, dirty, passing: this.#passing });
+    const parts = { number, lsn: this.lsn, snapshot, hidden, unstored: [dirty, this.#expired] };
+    this.#vectors = new SnapshotVectors(partition.indexes.vectors, parts);
     const { indexer } = partition.indexes;
-    this.indexer = commonCoverage(this.#manifests, indexer);
+    this.indexer = commonCoverage(manifests, indexer);
   }
 
   /** A later flush evicts the outdated versions that `load` caches, but one that has begun does not. */
   allowOutdated({ isFeeding }: { readonly isFeeding: boolean }): void {
     this.#mayShowOutdated = true;
+    this.#vectors.forgo();
     this.#documents.fillsCache = !isFeeding;
   }
 
@@ -249,7 +220,7 @@ class PartitionSource implements QuerySource {
 
   lay({ hidden, shown }: TransactionOverlay, indexer: Indexer): void {
     // Vector views are shared, so they lack a transaction's writes and must not receive them.
-    if (hidden.length > 0 || shown.length > 0) this.#vectors = undefined;
+    if (hidden.length > 0 || shown.length > 0) this.#vectors.forgo();
     for (const number of hidden) {
       this.#hidden.add(number);
       this.#dirty.delete(number);
@@ -265,82 +236,20 @@ class PartitionSource implements QuerySource {
     return isUnindexed === true && !this.#withUnindexed;
   }
 
-  get #reader(): IndexReader {
-    this.#index ??= new IndexReader(this.#number, this.#snapshot, this.#manifest(), this.#blocks);
-    return this.#index;
-  }
-
-  /** The manifest that the snapshot has. */
-  #manifest(): Manifest {
-    const [committed, pending] = this.#manifests;
-    if (pending === undefined) return committed;
-    const stored = this.#snapshot.get(manifestKey(this.#number));
-    return stored !== undefined && decodeManifest(stored).version === pending.version ? pending : committed;
-  }
-
-  get state(): string {
-    return `${this.#number} ${this.#fenceGeneration} ${this.lsn}${this.#withUnindexed ? ' all' : ''}`;
-  }
-
   scanIndex(scan: IndexScan): PostingCursor {
-    if (scan.withMissing !== true || UNDEFINED.compare(scan.range.from) < 0) return this.#scanPostings(scan);
-    const { pathId, reverse = false, after } = scan;
-    const defined = { pathId, reverse, range: { from: definedRange().from, to: scan.range.to } };
-    if (after?.value.equals(UNDEFINED)) {
-      const missing = this.#scanMissing(scan, after.number);
-      return reverse ? missing : concatenated(missing, this.#scanPostings(defined));
-    }
-    const postings = this.#scanPostings({ ...scan, ...defined });
-    if (reverse) return concatenated(postings, this.#scanMissing(scan));
-    return after === undefined ? concatenated(this.#scanMissing(scan), postings) : postings;
-  }
-
-  #scanMissing({ pathId, reverse = false }: IndexScan, after?: ItemNumber): PostingCursor {
-    const defined = termRange({ pathId, range: definedRange() });
-    const compare = (a: ItemNumber, b: ItemNumber) => (reverse ? b - a : a - b);
-    const isAhead = (number: ItemNumber) => after === undefined || compare(number, after) > 0;
-    const added = async () => (await this.#postings.missing(defined)).filter(isAhead).sort(compare);
-    const stored = new MissingItems(this.#reader, { defined, reverse, after }, this.#passing);
-    const numbers = new MergedCursor(stored, added, compare);
-    return {
-      next: async (count) => (await numbers.next(count)).map((number) => ({ value: UNDEFINED, number })),
-      close: () => numbers.close(),
-    };
-  }
-
-  #scanPostings(scan: IndexScan): PostingCursor {
-    const reverse = scan.reverse === true;
-    const range = termRange(scan);
-    const after = positionAfter(scan);
-    const added = () => this.#postings.scan({ after, reverse, ...range });
-    const parts = this.#reader.scan({ reverse, ...range, ...(after === undefined ? {} : { after }) });
-    const postings = new StoredPostings(parts, this.#passing);
-    const compare = reverse ? (a: TermPosting, b: TermPosting) => comparePostings(b, a) : comparePostings;
-    return new IndexPostings(new MergedCursor(postings, added, compare), scan.pathId.length);
+    return this.#index.scan(scan);
   }
 
   scanIndexNumbers(scan: IndexScope & { after?: Posting }): NumberCursor {
-    const range = termRange(scan);
-    const after = positionAfter(scan);
-    const parts = this.#reader.scan(after === undefined ? range : { ...range, after });
-    const stored = new StoredNumbers(parts, this.#passing);
-    if (this.#dirty.size === 0) return stored;
-    // The merge orders by number, which is also the order of the postings if the scan has a single value.
-    const added = async () => numbersOf(await this.#postings.scan({ ...range, after }));
-    return new MergedCursor(stored, added, compareNumbers);
+    return this.#index.scanNumbers(scan);
   }
 
   scanValues(scan: IndexScope): ValueCursor {
-    const range = termRange(scan);
-    const added = () => this.#postings.scan(range);
-    return new StoredValues((builder) => this.#reader.scanBlocks(range, builder), this.#passing, added);
+    return this.#index.scanValues(scan);
   }
 
-  async count(scope?: IndexScope): Promise<number> {
-    const range = scope === undefined ? ALL_RANGE : termRange(scope);
-    const stored = await countOf(this.#reader, range, this.#passing);
-    if (scope === undefined) return stored + this.#dirty.size;
-    return stored + (await this.#postings.scan(termRange(scope))).length;
+  count(scope?: IndexScope): Promise<number> {
+    return this.#index.count(scope);
   }
 
   estimate(scope: IndexScope | { readonly epkRange: EpkRange } | undefined): Estimate {
@@ -351,7 +260,7 @@ class PartitionSource implements QuerySource {
           ? { from: keyBound(scope.epkRange.min), to: keyBound(scope.epkRange.max) }
           : termRange(scope);
     }
-    return this.#reader.estimate(range.from, range.to);
+    return this.#index.reader.estimate(range.from, range.to);
   }
 
   scanNumbers(scan: { epkRange?: EpkRange; after?: ItemNumber; isBare?: boolean }): NumberCursor {
@@ -368,12 +277,12 @@ class PartitionSource implements QuerySource {
     if (epkRange !== undefined) {
       const bounds = this.#withUnindexed ? [keyBound, unindexedBound] : [keyBound];
       const scans = bounds.map((bound) =>
-        this.#reader.scan({ from: bound(epkRange.min), to: bound(epkRange.max) }),
+        this.#index.reader.scan({ from: bound(epkRange.min), to: bound(epkRange.max) }),
       );
       return new KeyedNumbers(scans, epkRange, after, this.#passing);
     }
     if (this.#withUnindexed || (isBare !== true && this.#mayShowOutdated)) return this.#allNumbers(after);
-    const parts = this.#reader.scan({ ...ALL_RANGE, after: { term: ALL_TERM, number: after } });
+    const parts = this.#index.reader.scan({ ...ALL_RANGE, after: { term: ALL_TERM, number: after } });
     const listed = new StoredNumbers(parts, this.#passing);
     if (isBare === true) return listed;
     const areCached = (numbers: readonly ItemNumber[]) => this.#documents.areCached(numbers);
@@ -391,7 +300,7 @@ class PartitionSource implements QuerySource {
   #meet(key: Buffer, value: Buffer): ItemNumber | undefined {
     const number = trailingNumber(key);
     if (this.#hidden.has(number)) return undefined;
-    const item = this.#sourceItem(number, value);
+    const item = this.#unlessLeftOut(StoredDocument.of(number, value));
     if (item === undefined) return undefined;
     if (!this.#withUnindexed && !this.#mayShowOutdated) this.#documents.offer(item);
     // A caller that scans without loading must not fill the memory with the items that it passes.
@@ -400,21 +309,8 @@ class PartitionSource implements QuerySource {
     return number;
   }
 
-  async nearest(request: NearestRequest): Promise<Nearest | undefined> {
-    const rule = this.indexer.vectors?.find(({ path }) => isDeepStrictEqual(path, request.path));
-    if (rule?.codec.kind.dimensions !== request.vector.length || this.#mayShowOutdated) return undefined;
-    if (this.#vectors === undefined) return undefined;
-    const codes = snapshotCodes(rule, {
-      ...{ number: this.#number, lsn: this.lsn, snapshot: this.#snapshot, hidden: this.#hidden },
-      unstored: [this.#dirty, this.#expired],
-      keepFor: (work) => {
-        this.#loading = Promise.allSettled([this.#loading, work]);
-      },
-    });
-    const { ticket } = request;
-    if (ticket === undefined || this.#search?.ticket !== ticket)
-      this.#search = { ticket, answer: this.#vectors.nearest(codes, rule, request) };
-    return ticket === undefined ? this.#search.answer : this.#vectors.briefly(this.#search.answer);
+  nearest(request: NearestRequest): Promise<Nearest | undefined> {
+    return this.#vectors.nearest(this.indexer.vectors ?? [], request);
   }
 
   async load(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]> {
@@ -426,22 +322,12 @@ class PartitionSource implements QuerySource {
     return stored.map((document, place) => (document ? this.#unlessLeftOut(document) : known[place]));
   }
 
-  #sourceItem(number: ItemNumber, value: Buffer): StoredDocument | undefined {
-    return this.#unlessLeftOut(StoredDocument.of(number, value));
-  }
-
   #unlessLeftOut(document: StoredDocument): StoredDocument | undefined {
     return this.#isLeftOut(document.layout) ? undefined : document;
   }
 
   close(): Promise<void> {
-    const close = async () => {
-      // The query does not wait for a load. A store that fails to close a snapshot reports that by itself.
-      if (this.#loading === undefined) await this.#snapshot.close();
-      else this.#loading.then(() => this.#snapshot.close()).catch(() => undefined);
-    };
-    // A pending search still reads the snapshot.
-    return this.#search?.answer.then(close, close) ?? close();
+    return this.#vectors.closeSnapshot();
   }
 }
 
@@ -454,41 +340,4 @@ function overlaidTermsOf(put: StoredPut, indexer: Indexer): PackedTerms {
   const terms = termsOf(put, indexer);
   overlaidTerms.set(put, { indexer, terms });
   return terms;
-}
-
-function numbersOf(postings: readonly TermPosting[]): ItemNumber[] {
-  return postings.map(({ number }) => number);
-}
-
-/** Reads `second` only when `first` has ended. */
-function concatenated(first: PostingCursor, second: PostingCursor): PostingCursor {
-  let hasFirstEnded = false;
-  return {
-    async next(count) {
-      const postings = hasFirstEnded ? [] : await first.next(count);
-      hasFirstEnded ||= postings.length < count;
-      return hasFirstEnded ? postings.concat(await second.next(count - postings.length)) : postings;
-    },
-    async close() {
-      await first.close();
-      await second.close();
-    },
-  };
-}
-
-function termRange({ pathId, range }: IndexScope) {
-  const path = textOf(pathId);
-  return { path, from: path + textOf(range.from), to: path + textOf(range.to) };
-}
-
-function positionAfter({ pathId, after }: IndexScope & { after?: Posting }): TermPosting | undefined {
-  return after && { term: textOf(pathId) + textOf(after.value), number: after.number };
-}
-
-function textOf(bytes: Uint8Array): TermText {
-  return asBuffer(bytes).toString('latin1');
-}
-
-function compareNumbers(a: number, b: number): number {
-  return a - b;
 }

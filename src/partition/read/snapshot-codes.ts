@@ -14,7 +14,7 @@ import type { VectorSource } from '../indexing/vector-source.ts';
 import type { HiddenNumbers } from './source-cursors.ts';
 import type { UnstoredItem } from './unstored-item.ts';
 
-interface SnapshotParts {
+export interface SnapshotParts {
   readonly number: PartitionNumber;
   readonly lsn: Lsn;
   readonly snapshot: StoreSnapshot;

@@ -19,6 +19,8 @@ import type { NumberSet } from './number-set.ts';
 
 /** Postings read between two chances to yield: a fraction of a millisecond. */
 const POSTINGS_PER_TURN = 1_024;
+/** Finding the next term in all runs costs as much as this many postings. */
+const POSTINGS_PER_TERM = 8;
 
 /** `RunMerger` counts a value as several postings; without this factor, distinct values make tiny blocks. */
 const MERGE_WORK_PER_POSTING = 4;
@@ -191,8 +193,7 @@ export class StoredPostings implements Cursor<TermPosting> {
         assert(number >= 0, 'a run removes only postings that an older run added');
         if (!this.#hidden.has(number)) found.push({ term, number });
       }
-      // Count each term too, because most terms have few items.
-      sinceTurn += 1 + to - this.#place;
+      sinceTurn += POSTINGS_PER_TERM + to - this.#place;
       this.#place = to;
       if (to === numbers.length) this.#part = undefined;
     }
@@ -274,7 +275,7 @@ export class KeyedNumbers implements Cursor<ItemNumber> {
           await scan.pending;
           continue;
         }
-        sinceTurn += part.numbers.length;
+        sinceTurn += POSTINGS_PER_TERM + part.numbers.length;
         if (sinceTurn > POSTINGS_PER_TURN) {
           sinceTurn = 0;
           await this.#turn();
@@ -344,7 +345,7 @@ export class StoredNumbers implements Cursor<ItemNumber> {
         assert(number >= 0, 'a run removes only postings that an older run added');
         if (hidden.isEmpty || !hidden.has(number)) found.push(number);
       }
-      sinceTurn += 1 + to - this.#place;
+      sinceTurn += POSTINGS_PER_TERM + to - this.#place;
       this.#place = to;
     }
     return found;

@@ -7,14 +7,14 @@
  */
 import type { Origin } from '../../causality/index.ts';
 import { LogDamagedError, ObjectOutageError, type PartitionNumber } from '../../log/index.ts';
-import type { Channel, Runtime } from '../../runtime/index.ts';
+import { type Channel, CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import { ProtocolError } from '../transport/frame-sequence.ts';
 import { answerTransfer, isTransferFrame, type TransferHandler } from '../transport/transfer.ts';
 import type { PositionRow } from '../transport/wire.ts';
 import { SourceSession, type SourceSessionOptions } from './source-session.ts';
 
-/** Bytes read from logs between two yields to the event loop. */
-const TURN_BYTES = 1024 * 1024;
+/** Bytes read from logs between two chances to yield. The entries of a few writes never wait for a slice. */
+const TURN_BYTES = 32 * 1024;
 /**
  * Entries that arrive within this time after a frame are batched into the next one. A lone write is sent at
  * once; under load, one frame and one sync of the puller's log serve many writes.
@@ -43,6 +43,7 @@ export interface FeedOptions extends SourceSessionOptions {
 export class Feed {
   readonly #options: FeedOptions;
   readonly #session: SourceSession;
+  readonly #scheduler: CooperativeScheduler;
   #isPumping = false;
   #isCommitMessageDue = false;
   #isGathering = false;
@@ -54,6 +55,7 @@ export class Feed {
   constructor(options: FeedOptions) {
     this.#options = options;
     this.#session = new SourceSession(options);
+    this.#scheduler = new CooperativeScheduler(options.runtime);
     this.#heardAtMs = options.runtime.monotonicMs();
     options.channel.onClose(() => this.end());
     options.channel.onFrame((frame) => this.#handle(frame));
@@ -169,6 +171,7 @@ export class Feed {
 
   async #pumpAll(): Promise<void> {
     const { runtime } = this.#options;
+    const turn = this.#scheduler.begin();
     let turnBytes = 0;
     for (let read = this.#session.nextRead(); read !== undefined; read = this.#session.nextRead()) {
       let entries: Uint8Array[];
@@ -179,14 +182,14 @@ export class Feed {
         this.#failRead(read, error);
         continue;
       }
+      for (const entry of entries) turnBytes += entry.length;
+      if (turnBytes >= TURN_BYTES) {
+        turnBytes = 0;
+        await turn();
+      }
       if (this.#isClosed) return;
       this.#session.completeRead(read, entries, runtime.monotonicMs());
       this.#send();
-      for (const entry of entries) turnBytes += entry.length;
-      if (turnBytes < TURN_BYTES) continue;
-      turnBytes = 0;
-      await new Promise<void>((resolve) => runtime.soon(resolve));
-      if (this.#isClosed) return;
     }
     // Flush however the loop ended: the remaining entries may have been dropped with their partition.
     this.#sentAtMs = runtime.monotonicMs();

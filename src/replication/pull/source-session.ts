@@ -21,6 +21,8 @@ import { Subscription } from './subscription.ts';
 import { type PositionSources, UnsentPositions } from './unsent-positions.ts';
 
 const READ_BYTES_MIN = 16 * 1024;
+/** Checking and framing what one read brings takes a fraction of a millisecond, and cannot yield. */
+const SENT_BYTES_MAX = 256 * 1024;
 const READ_BYTES_MAX = 1024 * 1024;
 /** What a starved partition may get beyond the window. */
 const STARVED_BYTES = 256 * 1024;
@@ -269,7 +271,8 @@ export class SourceSession {
       const partition = this.#options.table.get(number);
       const { nextLsn: fromLsn, skippedBytes = 0 } = this.#subscriptions.get(number) ?? {};
       if (partition !== undefined && fromLsn !== undefined && fromLsn <= partition.tail()) {
-        const bytes = this.#starved.has(number) ? STARVED_BYTES : Math.max(READ_BYTES_MIN, room);
+        const fitting = Math.min(SENT_BYTES_MAX, Math.max(READ_BYTES_MIN, room));
+        const bytes = this.#starved.has(number) ? STARVED_BYTES : fitting;
         // Skipped entries take no room, so reads double while they skip. A read takes a turn of the event
         // loop, and under load small reads would pass fewer entries than the writers add.
         return { partition, fromLsn, bytesMax: Math.min(READ_BYTES_MAX, bytes + skippedBytes) };

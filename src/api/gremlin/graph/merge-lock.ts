@@ -7,7 +7,7 @@ import { type ContainerPath, commitsAcrossShards, isOverload } from '../../../en
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Cancel } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
-import { type Budget, WORK_PER_SLICE } from '../traversal/budget.ts';
+import { type Budget, WORK_PER_UNIT } from '../traversal/budget.ts';
 
 const RENEW_MS = 2_000;
 const LOST = Symbol('the shard has lost the lock');
@@ -36,7 +36,7 @@ export async function holdMergeLock<T>(
       if (error !== LOST) throw error;
     });
     if (outcome !== undefined) return outcome.result;
-    await options.budget.spend(WORK_PER_SLICE);
+    await options.budget.spend(WORK_PER_UNIT);
   }
 }
 

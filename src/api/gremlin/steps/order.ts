@@ -6,7 +6,7 @@ import { compare } from '../language/compare.ts';
 import { isLocal, type Step, token } from '../language/syntax.ts';
 import { typed } from '../language/typed-number.ts';
 import { numberOf, Path, Token, unfold, type Value, ValueMap } from '../language/values.ts';
-import { WORK_PER_SLICE } from '../traversal/budget.ts';
+import { WORK_PER_UNIT } from '../traversal/budget.ts';
 import { boundsOf, ReadAhead } from '../traversal/demand.ts';
 import {
   type Batch,
@@ -154,7 +154,7 @@ function sorting(columns: Projection[], signs: number[], wanted = Infinity): Ope
       for (const key of row.keys) holding.add(key ?? null);
       rows.push(row);
     };
-    const sorted = () => sortInTurns(rows, compareRows, async () => budget.spend(WORK_PER_SLICE));
+    const sorted = () => sortInTurns(rows, compareRows, async () => budget.spend(WORK_PER_UNIT));
     try {
       for await (const batch of input) {
         for (const [at, keys] of (await projectRows(columns, batch, frame)).entries())

@@ -1,11 +1,13 @@
 /** The deadline, the memory limit and the time slices of one request. */
-import type { Runtime } from '../../../runtime/index.ts';
+import { CooperativeScheduler, type Runtime } from '../../../runtime/index.ts';
 import { fail } from '../errors.ts';
 import { Edge, Property, plainValue, type Value, weigh } from '../language/values.ts';
 import { LIMITS } from '../limits.ts';
 
-/** Work is counted in bytes handled. After this much, a traversal lets other requests run. */
-export const WORK_PER_SLICE = 2 ** 20;
+/** Work is counted in bytes handled. This much takes about a millisecond, and costs a request unit. */
+export const WORK_PER_UNIT = 2 ** 20;
+/** The work between two chances to yield. */
+export const WORK_PER_TURN = WORK_PER_UNIT / 16;
 /** The estimated heap cost of a traverser, and the least work that one counts for. */
 export const TRAVERSER_BYTES = 200;
 
@@ -22,8 +24,11 @@ export class Budget {
   readonly #runtime: Runtime;
   readonly #pool: MemoryPool;
   readonly #startMs: number;
+  /** Begun at the first chance to yield, which most traversals do not reach. */
+  #turn: (() => Promise<void>) | undefined;
   #work = 0;
-  #slices = 0;
+  #sinceTurn = 0;
+  #units = 0;
   #isTimeoutRequested = false;
   #bytes = 0;
   #requestBytes = 0;
@@ -53,24 +58,29 @@ export class Budget {
     return this.#checkDeadline();
   }
 
-  /** The request units of the work so far: one for each time slice. */
+  /** The request units of the work so far. */
   get computed(): number {
-    return this.#slices;
+    return this.#units;
   }
 
   addWork(work: number): void {
     this.#work += work;
+    this.#sinceTurn += work;
   }
 
   /**
-   * Counts work and checks the deadline. After a time slice, returns a promise that yields to other requests.
+   * Counts work and checks the deadline. After a piece of work, returns a promise that may yield.
    */
   spend(work: number): Promise<void> | undefined {
-    this.#work += work;
-    if (this.#work < WORK_PER_SLICE) return this.#checkDeadline();
-    this.#slices += Math.floor(this.#work / WORK_PER_SLICE);
-    this.#work = 0;
-    return new Promise<void>((resolve) => this.#runtime.soon(resolve)).then(() => this.#checkDeadline());
+    this.addWork(work);
+    if (this.#work >= WORK_PER_UNIT) {
+      this.#units += Math.floor(this.#work / WORK_PER_UNIT);
+      this.#work = 0;
+    }
+    if (this.#sinceTurn < WORK_PER_TURN) return this.#checkDeadline();
+    this.#sinceTurn = 0;
+    this.#turn ??= new CooperativeScheduler(this.#runtime).begin();
+    return this.#turn().then(() => this.#checkDeadline());
   }
 
   #checkDeadline(): undefined {
@@ -87,7 +97,7 @@ export class Budget {
     if (this.#bytes + bytes > LIMITS.traversalBytes)
       fail('memory', `A traversal may hold ${LIMITS.traversalBytes} bytes.`);
     if (bytes > 0 && this.#pool.bytes + bytes > LIMITS.regionBytes) this.#pool.reclaim?.();
-    if (bytes > 0 && this.#bytes + bytes > WORK_PER_SLICE && this.#pool.bytes + bytes > LIMITS.regionBytes)
+    if (bytes > 0 && this.#bytes + bytes > WORK_PER_UNIT && this.#pool.bytes + bytes > LIMITS.regionBytes)
       fail('memory', `The running traversals of a region may hold ${LIMITS.regionBytes} bytes together.`);
     this.#bytes += bytes;
     this.#pool.bytes += bytes;

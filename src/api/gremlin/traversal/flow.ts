@@ -11,7 +11,7 @@ import type { Graph } from '../graph/graph.ts';
 import type { GraphWriter } from '../graph/graph-writer.ts';
 import type { Locks } from '../graph/locks.ts';
 import { checkValueSize, type Value, weigh } from '../language/values.ts';
-import { type Budget, type Holding, TRAVERSER_BYTES, WORK_PER_SLICE } from './budget.ts';
+import { type Budget, type Holding, TRAVERSER_BYTES, WORK_PER_TURN } from './budget.ts';
 import { Demand, GROWTH } from './demand.ts';
 import type { SideEffects } from './side-effects.ts';
 import type { Traverser } from './traverser.ts';
@@ -88,7 +88,7 @@ export async function* paced(input: Flow, budget: Budget, ration?: Ration): Flow
     if (batch.length === 0) await budget.spend(TRAVERSER_BYTES);
     for (let start = 0, end = 0; start < batch.length; start = end) {
       let work = 0;
-      while (end < batch.length && end - start < size && work < WORK_PER_SLICE) {
+      while (end < batch.length && end - start < size && work < WORK_PER_TURN) {
         const { value, path, sack } = batch[end++] as Traverser;
         const bytes = weigh(value) + weigh(sack) + (path?.bytes ?? 0);
         checkValueSize(bytes);

@@ -5,7 +5,7 @@ import type { Connection } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { ERROR_KINDS, GremlinError } from '../errors.ts';
 import { plainValue, weigh } from '../language/values.ts';
-import { TRAVERSER_BYTES, WORK_PER_SLICE } from '../traversal/budget.ts';
+import { TRAVERSER_BYTES, WORK_PER_UNIT } from '../traversal/budget.ts';
 import type { Execution, Results } from '../traversal/execution.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 import { driverOf } from './driver.ts';
@@ -93,7 +93,7 @@ export class Reply {
     for await (const batch of flow) {
       for (const traverser of batch) {
         for (let copies = asTraversers ? 1 : traverser.bulk; copies > 0; copies--) {
-          if (rows.length >= batchSize || bytes > WORK_PER_SLICE) {
+          if (rows.length >= batchSize || bytes > WORK_PER_UNIT) {
             if (!this.send(206, { page: takePage() }))
               await this.#drained(budget.timeoutMs - budget.elapsedMs);
             await budget.spend(bytes + 5_000);

@@ -7,6 +7,10 @@ import { type Batches, type PipelineContext, requireDiskUse, stageBytesMax } fro
 
 /** Rows between two pauses. */
 const SLICE_ROWS = 128;
+/** Rows that get their keys between two pauses. */
+const KEYED_ROWS = 32;
+/** Sorting or merging `SLICE_ROWS` is charged as this share of a batch. */
+const SORTED_BATCHES = 1 / 8;
 
 type Run = readonly Block[];
 
@@ -57,6 +61,7 @@ export class Sorter {
       for (const document of batch) {
         const adding = this.add([keyOf(document), document]);
         if (adding !== undefined) await adding;
+        if (this.count % KEYED_ROWS === 0) await this.#context.pause(0);
       }
     }
   }
@@ -97,7 +102,8 @@ export class Sorter {
     this.#rows = await sortInTurns(
       this.#rows,
       (a, b) => this.#compare(a[0], b[0]),
-      () => this.#context.pause(),
+      () => this.#context.pause(SORTED_BATCHES),
+      SLICE_ROWS,
     );
     if (this.#rows.length < this.#limit) return;
     for (const dropped of this.#rows.splice(this.#limit)) this.#bytes -= heapSize(dropped);

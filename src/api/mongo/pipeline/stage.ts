@@ -21,8 +21,11 @@ export interface Target {
 
 /** What a pipeline needs from the server. */
 export interface PipelineContext extends Context {
-  /** Called between pieces of work: yields to other clients when due, and throws after a timeout. */
-  pause(): Promise<void>;
+  /**
+   * Called between pieces of work: yields to other clients when due, and throws after a timeout. The piece is
+   * charged as this many `batches` of documents, by default one.
+   */
+  pause(batches?: number): Promise<void>;
   /** Reads a superset of the collection's documents that match `filter`. The caller filters them again. */
   read(collection: string, filter: Doc, database?: string, narrowing?: Narrowing): Batches;
   /** Runs a `$vectorSearch` or `$search` on a collection. */

@@ -28,12 +28,17 @@ const FIRST_PAGE_ITEMS = 128;
 const PAGE_ITEMS_MAX = 1024;
 /** How many documents are decoded and matched before the query yields to other clients. */
 const SLICE_ITEMS = 128;
-/** Rows decoded between two pauses. */
-const PIECE_ITEMS = 32;
+/** Rows matched between two pauses. Building a document costs several times as much as rejecting a row. */
+const PIECE_ITEMS = { rejected: 32, built: 8 };
 /** What a value from a column counts toward the memory of a cursor. */
 const COLUMN_VALUE_BYTES = 32;
 
 type ScanOptions = Pick<ScanRequest, 'filter' | 'order' | 'countOnly' | 'columns' | 'nearest'>;
+
+/** Maps a matching document and its stored row to what the caller needs of it. */
+type Keep<T> = (document: Doc, row: Buffer) => T;
+
+const itself: Keep<Doc> = (document) => document;
 
 /** Reads the documents that match a filter. A missing collection has none. */
 export class Query {
@@ -107,11 +112,11 @@ export class Query {
   async *partial<T>(
     paths: Iterable<string>,
     pages: AsyncIterable<IndexPage> | undefined,
-    keep: (document: Doc, row: Buffer) => T,
+    keep: Keep<T>,
   ): AsyncIterable<T[]> {
     const matcher = this.#rowMatcher(paths);
     for await (const rows of pages ? this.#sliced(pages) : this.#rows(FIRST_PAGE_ITEMS, {}))
-      yield this.#matching(rows, matcher, keep);
+      yield await this.#inPieces(rows, matcher, keep);
   }
 
   /** Decodes rows that are known to match into result documents. */
@@ -192,7 +197,7 @@ export class Query {
 
   /** The result of a plan that has a key. */
   async readByKey(): Promise<Doc[]> {
-    return this.#matching(await this.#rowsByKey(), this.#rowMatcher(), (document) => document);
+    return this.#matching(await this.#rowsByKey(), this.#rowMatcher(), itself);
   }
 
   /** Counts without loading documents if there is no filter, or the bounds of an index decide it. */
@@ -323,13 +328,21 @@ export class Query {
   async *#match(pages: AsyncIterable<readonly Buffer[]>, paths?: Iterable<string>): AsyncIterable<Doc[]> {
     const matcher = this.#rowMatcher(paths);
     for await (const rows of pages) {
-      const batch: Doc[] = [];
-      for (let at = 0; at < rows.length; at += PIECE_ITEMS) {
-        if (at > 0) await this.operation.pause();
-        batch.push(...this.#matching(rows.slice(at, at + PIECE_ITEMS), matcher, (document) => document));
-      }
-      yield batch;
+      const isShort = rows.length <= PIECE_ITEMS.built;
+      yield isShort ? this.#matching(rows, matcher, itself) : await this.#inPieces(rows, matcher, itself);
     }
+  }
+
+  async #inPieces<T>(rows: readonly Buffer[], matcher: RowMatcher, keep: Keep<T>): Promise<T[]> {
+    const kept: T[] = [];
+    for (let at = 0, length = PIECE_ITEMS.rejected / 2; at < rows.length; ) {
+      const found = this.#matching(rows.slice(at, at + length), matcher, keep);
+      kept.push(...found);
+      at += length;
+      length = matcher.buildsWhole && 2 * found.length > length ? PIECE_ITEMS.built : PIECE_ITEMS.rejected;
+      await this.operation.pause();
+    }
+    return kept;
   }
 
   #rowMatcher(paths?: Iterable<string>): RowMatcher {
@@ -346,7 +359,7 @@ export class Query {
     return new RowMatcher(matcher, tested && topFieldsOf(tested), kept);
   }
 
-  #matching<T>(rows: readonly Buffer[], matcher: RowMatcher, keep: (document: Doc, row: Buffer) => T): T[] {
+  #matching<T>(rows: readonly Buffer[], matcher: RowMatcher, keep: Keep<T>): T[] {
     const { operation, collection } = this;
     const kept: T[] = [];
     matcher.match(rows, (document, row) => {

@@ -55,6 +55,8 @@ export function decoderOf(fields: TopFields): RowDecoder {
 }
 
 export class RowMatcher {
+  /** Whether it decodes all fields of a match. */
+  readonly buildsWhole: boolean;
   readonly #matcher: Pick<Matcher, 'test'>;
   readonly #tested: RowDecoder;
   /** Undefined if the tested document has all that the caller reads. */
@@ -66,6 +68,7 @@ export class RowMatcher {
    */
   constructor(matcher: Pick<Matcher, 'test'>, tested: TopFields, kept: TopFields) {
     this.#matcher = matcher;
+    this.buildsWhole = kept === undefined;
     const isOneStep = tested === undefined || tested.size === 0;
     this.#tested = decoderOf(isOneStep ? kept : tested);
     const isEnough = isOneStep || (kept !== undefined && [...kept].every((field) => tested.has(field)));

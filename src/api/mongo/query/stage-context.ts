@@ -11,8 +11,8 @@ export function stageContext(operation: Operation, context: Context): PipelineCo
   const { spillFolder, stageBytesMax } = operation.services;
   return {
     ...context,
-    pause() {
-      operation.work.computed += CHARGE_PER_PAUSE;
+    pause(batches = 1) {
+      operation.work.computed += batches * CHARGE_PER_PAUSE;
       return operation.pause();
     },
     noteProgress: () => operation.noteProgress(),
