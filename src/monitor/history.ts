@@ -1,3 +1,4 @@
+import { finish, type Steps } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import { METRICS, type MetricName, oneOf } from './catalogue.ts';
@@ -57,10 +58,10 @@ export class History {
   }
 
   /** `provisional` values are still growing. They are not stored, and count only until the next call. */
-  add(samples: Samples, provisional: Samples = new Map()): void {
+  *add(samples: Samples, provisional: Samples = new Map()): Steps<void> {
     const atMs = Math.floor(this.#runtime.nowMs());
-    for (const tier of this.#tiers) tier.add(atMs, samples);
     this.#provisional = { atMs, samples: provisional };
+    for (const tier of this.#tiers) yield* tier.add(atMs, samples);
   }
 
   /** The span from `lengthMs` ago up to and including now. */
@@ -71,6 +72,11 @@ export class History {
 
   /** Uses the finest resolution that covers the span. @throws DatabaseError for an unknown dimension. */
   query(name: MetricName, query: MetricQuery): Series[] {
+    return finish(this.querySteps(name, query));
+  }
+
+  /** Like `query`, but yields after each interval. */
+  *querySteps(name: MetricName, query: MetricQuery): Steps<Series[]> {
     const { fromMs, toMs, stepMs } = query;
     const tier = this.#tiers.find((one) => one.covers(name, fromMs, this.#runtime.nowMs())) ?? this.#coarsest;
     const included = matchers(name, query.dimensions);
@@ -97,6 +103,7 @@ export class History {
         }
         found.set(key, { labels, whole: merge(whole, summary), points });
       }
+      yield;
     }
     return [...found.values()];
   }

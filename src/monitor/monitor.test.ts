@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { PATH, RegionDeployment } from '../../test/kit/region-deployment.ts';
 import { SimulatedDisk } from '../../test/simulation/environment/simulated-disk.ts';
-import { Histogram, loggerOf } from '../base/index.ts';
+import { finish, Histogram, loggerOf } from '../base/index.ts';
 import { replaceFile } from '../runtime/index.ts';
 import { parseAlertRule } from './alert-rule.ts';
 import { Files } from './files.ts';
@@ -90,7 +90,7 @@ test('the staleness curve follows the link, and falls during a cut', async () =>
 
 test('the lag shows an outage that ends between two samples', async () => {
   const { world, write, monitor } = await open();
-  await monitor.refresh();
+  await world.until(monitor.refresh());
   world.isolate('B');
   await write(1);
   await world.run(3000);
@@ -130,8 +130,10 @@ test('the history is bounded, evicts details before SLAs, and skips a damaged fi
   const history = new History(clock);
   for (nowMs = DAY_MS; nowMs < 80 * DAY_MS; nowMs += DAY_MS) {
     const detail = [['A', 'd', 'c'.repeat(200_000)], summaryOf(1)];
-    history.add(
-      new Map(Object.entries({ RegionUp: [[['A'], summaryOf(100)]], ThrottledRequests: [detail] })),
+    finish(
+      history.add(
+        new Map(Object.entries({ RegionUp: [[['A'], summaryOf(100)]], ThrottledRequests: [detail] })),
+      ),
     );
     if (nowMs % (40 * DAY_MS) === 39 * DAY_MS) await world.until(history.save(files));
   }
@@ -153,7 +155,7 @@ test('the wide buckets of a released history merge with fine ones', async () => 
   await world.until(history.load(files));
   const histogram = new Histogram([], { isFine: true });
   histogram.add(31, 10);
-  history.add(new Map([['LatencyP99', [[['A', 'read'], histogramSummary(histogram.snapshot())]]]]));
+  finish(history.add(new Map([['LatencyP99', [[['A', 'read'], histogramSummary(histogram.snapshot())]]]])));
   const [{ whole }] = history.query('LatencyP99', history.last(HOUR_MS));
   expect([10, 50, 99].map((percent) => percentile(whole, percent))).toEqual([0, 31, 490]);
   expect([0, 200, 500].map((ms) => countUpTo(whole, ms))).toEqual([2, 12, 20]);

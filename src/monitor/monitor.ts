@@ -1,7 +1,13 @@
 import { type AccountState, type Directory, isRateLimited, servingRegions } from '../account/index.ts';
-import { type Logger, SerialQueue, type Settings } from '../base/index.ts';
+import { finishInTurns, type Logger, SerialQueue, type Settings } from '../base/index.ts';
 import type { UnservedCounts } from '../engine/index.ts';
-import { type Cancel, type PostWebhook, postWebhook, type Runtime } from '../runtime/index.ts';
+import {
+  type Cancel,
+  CooperativeScheduler,
+  type PostWebhook,
+  postWebhook,
+  type Runtime,
+} from '../runtime/index.ts';
 import { Alerts } from './alerts.ts';
 import { Backups } from './backups.ts';
 import { type AccountEvent, EVENTS_MAX, Events } from './events.ts';
@@ -162,14 +168,16 @@ export class Monitor {
   }
 
   async #sample(isHealthCheck: boolean): Promise<void> {
-    const { deployment } = this.#options;
+    const { deployment, runtime } = this.#options;
+    const turn = new CooperativeScheduler(runtime).begin();
     const answers = await Promise.all(
       deployment.regions.map((region) =>
         Promise.all([region, deployment.metrics(region), deployment.takeUnserved(region)]),
       ),
     );
     const readings = answers.flatMap(([, reading]) => reading ?? []);
-    const sampler = new Sampler(this.state);
+    const { state } = this;
+    const sampler = new Sampler(state);
     if (isHealthCheck) {
       sampler.addHealth(readings);
       for (const { name } of servingRegions(this.state))
@@ -191,12 +199,13 @@ export class Monitor {
       }
     }
     for (const reading of readings) {
+      await turn();
       sampler.addRegion(reading, this.#baselineOf(reading));
       this.#readings.set(reading.region, reading);
     }
     const samples = new Map([...sampler.finish(this.#sampledState), ...this.backups.samples]);
-    this.history.add(samples, overdueWrites(this.readings));
-    this.#sampledState = this.state;
+    this.#sampledState = state;
+    await finishInTurns(this.history.add(samples, overdueWrites(this.readings)), turn);
     await this.backups.addDefaultRule();
   }
 

@@ -1,3 +1,4 @@
+import type { Steps } from '../base/index.ts';
 import { METRIC_NAMES, METRICS, type MetricName } from './catalogue.ts';
 import type { Documents } from './files.ts';
 import { merge, type Summary } from './summary.ts';
@@ -29,7 +30,7 @@ export class Tier {
     this.retentionMs = retentionMs;
   }
 
-  add(nowMs: number, samples: Samples): void {
+  *add(nowMs: number, samples: Samples): Steps<void> {
     const startMs = nowMs - (nowMs % this.stepMs);
     if (!this.#intervals.has(startMs)) this.#evict(startMs);
     const interval = this.#intervals.get(startMs) ?? {};
@@ -40,6 +41,7 @@ export class Tier {
         merged.set(key, [labels, merge(merged.get(key)?.[1], summary)]);
       }
       interval[name] = JSON.stringify([...merged.values()]);
+      yield;
     }
     this.#intervals.set(startMs, interval);
     this.#dirtyFiles.add(this.#fileOf(startMs));

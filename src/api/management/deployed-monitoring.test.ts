@@ -1,15 +1,22 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { finish } from '../../base/index.ts';
 import { metricFamilies } from './metrics-text.ts';
+
+function* stepsOf(value) {
+  yield;
+  return value;
+}
 
 const monitor = {
   state: { regions: [] },
-  history: { last: () => ({}), query: () => [] },
+  history: { last: () => ({}), querySteps: () => stepsOf([]) },
   backups: {},
   alerts: { rules: [] },
 };
-const exported = metricFamilies([], [], { monitor, hasStandardNames: true }).flatMap(({ name, type }) =>
-  type === 'histogram' ? ['bucket', 'sum', 'count'].map((suffix) => `${name}_${suffix}`) : name,
+const exported = finish(metricFamilies([], [], { monitor, hasStandardNames: true })).flatMap(
+  ({ name, type }) =>
+    type === 'histogram' ? ['bucket', 'sum', 'count'].map((suffix) => `${name}_${suffix}`) : name,
 );
 
 test.each(['grafana-dashboard.json', 'prometheus-rules.yml'])('each metric that %s names exists', (file) => {

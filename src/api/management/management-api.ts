@@ -9,10 +9,16 @@ import {
   servingRegions,
   userContainers,
 } from '../../account/index.ts';
-import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+import { finishInTurns, isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Monitor, oneOf } from '../../monitor/index.ts';
-import { type HttpHandler, type HttpRequest, type HttpResponse, sleep } from '../../runtime/index.ts';
+import {
+  CooperativeScheduler,
+  type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
+  sleep,
+} from '../../runtime/index.ts';
 import type { RestoreOrders } from '../protocol/index.ts';
 import { accountBody, accountCommands } from './account-body.ts';
 import { type BackupEndpoint, backupRoute } from './backup-route.ts';
@@ -357,7 +363,8 @@ function queryOf({ target }: HttpRequest): URLSearchParams {
 
 async function metrics(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
   const names = oneOf(['classic', 'standard'], queryOf(request).get('names') ?? 'classic', 'naming');
-  const body = metricsText(await readMetrics(options, names));
+  const text = metricsText(await readMetrics(options, names));
+  const body = await finishInTurns(text, new CooperativeScheduler(options.runtime).begin());
   return { status: 200, headers: ['content-type', 'text/plain; version=0.0.4; charset=utf-8'], body };
 }
 

@@ -1,8 +1,9 @@
 import { describe, expect, test } from 'vitest';
+import { finish } from '../../base/index.ts';
 import type { RegionMetrics } from './deployment.ts';
 import { metricFamilies, metricsText as textOf } from './metrics-text.ts';
 
-const metricsText = (...args) => textOf(metricFamilies(...args));
+const metricsText = (...args) => finish(textOf(finish(metricFamilies(...args))));
 
 const latencyMs = { bounds: [1, 10], counts: [3, 0, 1], sum: 40 };
 

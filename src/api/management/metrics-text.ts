@@ -1,6 +1,6 @@
 /** The regions' metrics as families of samples, and in Prometheus's text format. */
 
-import type { HistogramSnapshot } from '../../base/index.ts';
+import { finishInTurns, type HistogramSnapshot, type Steps } from '../../base/index.ts';
 import { DISCARD_CAUSES, isReadOperation } from '../../engine/index.ts';
 import {
   aggregate,
@@ -11,6 +11,7 @@ import {
   type Monitor,
   namesOf,
 } from '../../monitor/index.ts';
+import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import type { Deployment, PeerMetrics, RegionMetrics } from './deployment.ts';
 import type { SeedingFigures, SeedingRow } from './seeding-watch.ts';
 import type { ObjectsStatus } from './storage-protocol.ts';
@@ -49,42 +50,48 @@ interface MetricsOptions {
   readonly hasStandardNames?: boolean;
 }
 
+interface MetricsSource {
+  readonly runtime: Runtime;
+  readonly deployment: Deployment;
+  readonly monitor?: Monitor | undefined;
+}
+
 /** The account's metrics now, for `/metrics` and for OTLP. */
 export async function readMetrics(
-  { deployment, monitor }: { readonly deployment: Deployment; readonly monitor?: Monitor | undefined },
+  { runtime, deployment, monitor }: MetricsSource,
   names: 'classic' | 'standard',
 ): Promise<MetricFamily[]> {
   const reading = Promise.all(deployment.regions.map((region) => deployment.metrics(region)));
   const [found, seeding] = await Promise.all([reading, deployment.seeding?.rows(), monitor?.refresh()]);
-  return metricFamilies(
+  const families = metricFamilies(
     deployment.regions,
     found.filter((one) => one !== undefined),
     { monitor, seeding, hasStandardNames: names === 'standard' },
   );
+  return finishInTurns(families, new CooperativeScheduler(runtime).begin());
 }
 
 /** `regions` lists all regions of the account. Those without metrics in `found` are down. */
-export function metricFamilies(
+export function* metricFamilies(
   regions: readonly string[],
   found: readonly RegionMetrics[],
   { monitor, seeding = [], hasStandardNames = false }: MetricsOptions = {},
-): MetricFamily[] {
+): Steps<MetricFamily[]> {
   const page = new Page(hasStandardNames);
   page.family('orrery_region_up', 'gauge', 'Whether the region runs and answers.');
   for (const region of regions) {
     page.sample({ region }, found.some((metrics) => metrics.region === region) ? 1 : 0);
   }
   addRequests(page, found, monitor);
-  addOperations(page, found);
-  addReplication(page, found);
-  addVisibility(page, found);
-  addLevels(page, found);
-  addLogs(page, found);
+  for (const add of [addOperations, addReplication, addVisibility, addLevels, addLogs]) {
+    yield;
+    add(page, found);
+  }
   addSeeding(page, seeding);
   addMemory(page, found);
   if (monitor !== undefined) addDiscards(page, found, monitor);
   if (monitor !== undefined) addBackups(page, monitor);
-  if (monitor !== undefined) addSlas(page, monitor);
+  if (monitor !== undefined) yield* addSlas(page, monitor);
   return page.families;
 }
 
@@ -109,11 +116,11 @@ function addBackups(page: Page, { backups: { status } }: Monitor): void {
   if (status !== undefined) page.sample({}, status.ageLimitMs / 1000);
 }
 
-function addSlas(page: Page, { history, alerts }: Monitor): void {
+function* addSlas(page: Page, { history, alerts }: Monitor): Steps<void> {
   for (const [family, metric] of SLA_FAMILIES) {
     const { dimensions, description, unit } = METRICS[metric];
     page.family(family, 'gauge', `${description} Over the last five minutes.`);
-    const series = history.query(metric, { ...history.last(SLA_WINDOW_MS), splitBy: dimensions });
+    const series = yield* history.querySteps(metric, { ...history.last(SLA_WINDOW_MS), splitBy: dimensions });
     for (const { labels, whole } of series) {
       const named = dimensions.map((dimension, index) => [LABEL_OF_DIMENSION[dimension], labels[index]]);
       const value = aggregate(metric, whole) ?? Number.NaN;
@@ -346,15 +353,18 @@ class Page {
   }
 }
 
-export function metricsText(families: readonly MetricFamily[]): string {
-  const lines = families.flatMap(({ name, type, help, samples }) => [
-    `# HELP ${name} ${help}`,
-    `# TYPE ${name} ${type}`,
-    ...samples.flatMap(({ labels, value }) =>
-      typeof value === 'number' ? line(name, labels, value) : histogramLines(name, labels, value),
-    ),
-  ]);
-  return `${lines.join('\n')}\n`;
+export function* metricsText(families: readonly MetricFamily[]): Steps<string> {
+  let text = '';
+  for (const { name, type, help, samples } of families) {
+    text += `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
+    for (const { labels, value } of samples) {
+      const lines =
+        typeof value === 'number' ? [line(name, labels, value)] : histogramLines(name, labels, value);
+      text += `${lines.join('\n')}\n`;
+      yield;
+    }
+  }
+  return text;
 }
 
 function histogramLines(name: string, labels: Labels, { bounds, counts, sum }: HistogramSnapshot): string[] {
