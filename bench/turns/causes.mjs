@@ -70,11 +70,21 @@ function cursorOver(entries, timeOf) {
   };
 }
 
+/** Splits each turn's CPU into `collectedMs` of garbage collection and `workMs`. */
+export function withoutCollections(turns, collections) {
+  const collectionsIn = cursorOver(collections, ({ startTime }) => startTime);
+  return turns.map((turn) => {
+    const pausedMs = collectionsIn(turn).reduce((sum, { duration }) => sum + duration, 0);
+    const collectedMs = turn.cpuMs * Math.min(1, pausedMs / turn.busyMs);
+    return { ...turn, collectedMs, workMs: turn.cpuMs - collectedMs };
+  });
+}
+
 /**
  * For each cause `{ cause, within, count, longestMs, totalMs, ownMs }`. A turn's cause is the outermost frame with
- * the most samples, and `ownMs` is the most that it took of one turn. Garbage collection is taken out of each turn.
+ * the most samples, and `ownMs` is the most that it took of one turn.
  */
-export function groupByCause(turns, collections, profile) {
+export function groupByCause(turns, profile) {
   const stacks = stacksOf(profile);
   let atUs = profile.startTime;
   const samples = profile.samples.map((id, at) => {
@@ -82,7 +92,6 @@ export function groupByCause(turns, collections, profile) {
     return { ms: atUs / 1_000, stack: stacks.get(id) };
   });
   const samplesIn = cursorOver(samples, ({ ms }) => ms);
-  const collectionsIn = cursorOver(collections, ({ startTime }) => startTime);
   const groups = new Map();
   const add = (cause, ms, own, sampled) => {
     if (ms <= LONG_MS) return;
@@ -95,15 +104,13 @@ export function groupByCause(turns, collections, profile) {
     group.own.push(...own);
   };
   for (const turn of turns) {
-    const pausedMs = collectionsIn(turn).reduce((sum, { duration }) => sum + duration, 0);
-    const collectedMs = turn.cpuMs * Math.min(1, pausedMs / turn.busyMs);
     const busy = samplesIn(turn).flatMap(({ stack }) => (stack[0] === '(idle)' ? [] : [stack]));
     const working = busy.filter(([frame]) => frame !== COLLECTION);
     // The sampler also meets a thread that waits for its sockets, so this frame alone proves nothing.
     const named = working.filter(([frame]) => frame !== '(program)');
     const own = commonest(named, 0);
-    add(COLLECTION, collectedMs, [], 0);
-    add(own[0]?.[0] ?? '(no sample)', turn.cpuMs - collectedMs, own, named.length);
+    add(COLLECTION, turn.collectedMs, [], 0);
+    add(own[0]?.[0] ?? '(no sample)', turn.workMs, own, named.length);
   }
   return [...groups].map(([cause, { own, ...figures }]) => {
     return { cause, within: hottest(own), ...figures };

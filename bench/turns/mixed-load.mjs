@@ -39,6 +39,9 @@ export class MixedLoad {
     await makeDatabase(port);
     load.points = { port, containerLink: await makeContainer(port, 'points'), items: POINT_ITEMS };
     await runLoad({ ...load.points, scenario: 'create', count: POINT_ITEMS });
+    // At the measured rates, V8 would take minutes to compile the point operations.
+    for (const scenario of ['read', 'upsert'])
+      await runLoad({ ...load.points, scenario, warmupSeconds: 0, seconds: 2 });
     const containerLink = await makeContainer(port, 'scanned');
     await runLoad({ port, containerLink, scenario: 'createEach', items: 'varied', count: ITEMS });
     load.sql = new SqlClient(port, containerLink);

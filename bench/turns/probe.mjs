@@ -1,10 +1,10 @@
-// Loaded into a server before its own code. Between the messages `begin` and `end` it notes the long turns of the
-// event loop and takes a CPU profile, and it answers `end` with the turns by cause.
+// Loaded into a server before its own code. From the message `watch` or `profile` until the next it notes the long
+// turns of the event loop, and answers with their lengths. After `profile` it also names their causes.
 import { openSync, readSync } from 'node:fs';
 import { Session } from 'node:inspector/promises';
 import { PerformanceObserver } from 'node:perf_hooks';
 import { isMainThread } from 'node:worker_threads';
-import { groupByCause, LONG_MS } from './causes.mjs';
+import { groupByCause, LONG_MS, withoutCollections } from './causes.mjs';
 
 const SAMPLE_US = 700;
 /** Reading the thread's CPU after every short turn would keep the loop from looking idle. */
@@ -49,12 +49,23 @@ function watchTurns() {
   };
 }
 
-async function begin() {
+/** Returns a function that stops the profiler, and gives the profile. */
+async function startProfiler() {
   const session = new Session();
   session.connect();
   await session.post('Profiler.enable');
   await session.post('Profiler.setSamplingInterval', { interval: SAMPLE_US });
   await session.post('Profiler.start');
+  return async () => {
+    const { profile } = await session.post('Profiler.stop');
+    // The profile counts on the monotonic clock, and `performance` from the start of the process.
+    profile.startTime -= Number(process.hrtime.bigint()) / 1_000 - performance.now() * 1_000;
+    return profile;
+  };
+}
+
+async function begin(message) {
+  const stopProfiler = message === 'profile' ? await startProfiler() : undefined;
   const collections = [];
   const observer = new PerformanceObserver((list) => collections.push(...list.getEntries()));
   observer.observe({ entryTypes: ['gc'] });
@@ -62,10 +73,10 @@ async function begin() {
   process.once('message', async () => {
     const { count, long } = endWatch();
     observer.disconnect();
-    const { profile } = await session.post('Profiler.stop');
-    // The profile counts on the monotonic clock, and `performance` from the start of the process.
-    profile.startTime -= Number(process.hrtime.bigint()) / 1_000 - performance.now() * 1_000;
-    process.send({ count, causes: groupByCause(long, collections, profile) });
+    const turns = withoutCollections(long, collections);
+    const causes = stopProfiler && groupByCause(turns, await stopProfiler());
+    process.once('message', begin);
+    process.send({ count, lengthsMs: turns.map(({ workMs }) => workMs), causes });
   });
   process.send({});
 }
