@@ -8,6 +8,8 @@ import type { StorageContext } from './storage-options.ts';
 const QUIET_TICKS = 5;
 /** A round waits for more log only on a disk with room for this many times as much. */
 const ROOM_FACTOR = 16;
+/** Replaying a write costs about as much as loading this many bytes of a checkpoint. */
+const REPLAY_BYTES = 16 << 10;
 /** The cluster version from which every node reads compressed checkpoints. */
 const COMPRESSING_VERSION = 2;
 
@@ -84,7 +86,7 @@ export class Checkpointer {
     if (this.#growth < checkpointBytes) return;
     const changed = partitions.filter((partition) => this.#hasChanged(partition));
     const busyBytes = this.#busyBytes();
-    const cost = this.#cost(changed) + busyBytes;
+    const cost = this.#cost(changed) + busyBytes + this.#largeValueBytes(changed);
     if (this.#growth < cost) return;
     this.#deferredBytes = busyBytes;
     // A disk that the log has filled gets its space back only through a round.
@@ -110,9 +112,32 @@ export class Checkpointer {
    * rounds.
    */
   #busyBytes(): number {
-    const { busyLogBytes = 0, shares, space } = this.#context;
-    if (this.#quietTicks >= QUIET_TICKS || space?.hasRoomFor(ROOM_FACTOR * busyLogBytes) === false) return 0;
+    const { busyLogBytes = 0, shares } = this.#context;
+    if (this.#quietTicks >= QUIET_TICKS || !this.#mayWait()) return 0;
     return busyLogBytes / Math.max(1, shares?.() ?? 1);
+  }
+
+  /**
+   * The part of the log that holds large values which are new since the last checkpoints. A round waits for
+   * that much more, because copying them would neither free space nor speed up a rebuild. The items that
+   * exist now bound it, so it falls again when they are deleted.
+   */
+  #largeValueBytes(partitions: readonly FlushablePartition[]): number {
+    if (!this.#mayWait()) return 0;
+    let bytes = 0;
+    for (const { applied, history } of partitions) {
+      const { lsn = 0, itemCount = 0, itemBytes = 0 } = history.checkpoints().at(-1)?.position ?? {};
+      // One entry can insert many items.
+      const writes = Math.max(applied.lsn - lsn, applied.itemCount - itemCount);
+      bytes += Math.max(0, applied.itemBytes - itemBytes - writes * REPLAY_BYTES);
+    }
+    return bytes;
+  }
+
+  /** Whether a round may wait for more log than it costs. */
+  #mayWait(): boolean {
+    const { busyLogBytes = 0, space } = this.#context;
+    return busyLogBytes > 0 && space?.hasRoomFor(ROOM_FACTOR * busyLogBytes) !== false;
   }
 
   /** The log is trimmed to the older of two checkpoints, so an idle partition needs two at its tail. */

@@ -12,7 +12,10 @@ export interface StorageOptions {
   readonly blobs: BlobStore;
   /** The least growth of the log between two rounds of checkpoints. */
   readonly checkpointBytes: number;
-  /** How much more the logs of all shards may grow between two rounds while writes go on. Default 0. */
+  /**
+   * How much more the logs of all shards may grow between two rounds while writes go on. With 0, the default,
+   * large new values do not postpone a round either.
+   */
   readonly busyLogBytes?: number;
   /** The most log that all shards together keep for absent regions and backups, if not the default. */
   readonly logKeepBytes?: number | undefined;

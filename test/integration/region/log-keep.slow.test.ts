@@ -335,6 +335,27 @@ test('steady writes pay for fewer checkpoints with a busy allowance, and a pause
   expect(lazy.kept).toBeLessThanOrEqual(eager.kept);
 });
 
+test('new large values start no round of checkpoints, but their overwrites do', async () => {
+  let checkpoints = 0;
+  const wrapBlobs = (blobs) => ({
+    ...blobs,
+    rename(from, to) {
+      if (to.endsWith('.checkpoint')) checkpoints++;
+      return blobs.rename(from, to);
+    },
+  });
+  await open({ regions: ['A'], wrapBlobs, storage: { checkpointBytes: 300_000, busyLogBytes: 1 } });
+  const writeAll = async (letter) => {
+    for (let id = 0; id < 10; id++) await write('A', `large ${id}`, letter.repeat(200_000));
+    await run(10_000);
+  };
+  await writeAll('a');
+  expect(checkpoints).toBe(0);
+  for (const letter of 'bcd') await writeAll(letter);
+  expect(checkpoints).toBeGreaterThan(1);
+  expect(kept('A')).toBeLessThanOrEqual(20);
+});
+
 /** Leaves B empty, with a seed that it has yet to install. */
 async function copySeedToEmptyRegion() {
   deployment.isolate('B');
