@@ -28,7 +28,7 @@ export interface FileLogOptions {
   readonly disk: Disk;
   /** Created if it is missing. It must hold nothing but this log. */
   readonly directory: string;
-  readonly runtime: Pick<Runtime, 'soon' | 'after' | 'uuid'>;
+  readonly runtime: Pick<Runtime, 'soon' | 'after' | 'uuid' | 'monotonicMs' | 'slices'>;
   /**
    * The size of a segment, the unit that trimming frees. Default 64 MiB; a larger append gets a larger one.
    */
@@ -37,7 +37,10 @@ export interface FileLogOptions {
   readonly tailCacheBytes?: number;
   /** While this is true, new segments are small, so that they leave the remaining space to deletions. */
   readonly isDiskFull?: () => boolean;
-  /** While this is true, a busy log reuses the files of discarded segments. See spare-segments.ts. */
+  /**
+   * While this is true, a busy log reuses the files of discarded segments (spare-segments.ts), and does not
+   * allocate the space for large groups ahead.
+   */
   readonly hasRoomForSpares?: () => boolean;
 }
 
@@ -149,7 +152,7 @@ class SegmentLog implements FileLog {
       active,
       onSealFailed: (reason) => this.#commits.fail(reason),
     });
-    this.#reader = new StreamReader({ files: this.#files, cache, segments: this.#writer });
+    this.#reader = new StreamReader({ ...options, files: this.#files, cache, segments: this.#writer });
     this.#commits = new GroupCommit(table, options.runtime, {
       commit: (records) => this.#writer.commit(records),
       onNote: ({ kind, lsn }) => {

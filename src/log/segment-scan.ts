@@ -11,7 +11,8 @@ import type { DiskFile } from '../runtime/index.ts';
 import { FRAME_HEADER_BYTES, GROUP_HEADER_BYTES, isBodySound, readGroupHeader } from './frame.ts';
 import { DATA_START, type SegmentHeader } from './segment-header.ts';
 
-const WINDOW_BYTES = 1 << 20;
+/** One turn of the event loop verifies a window, also for the scrub and for compaction. */
+const WINDOW_BYTES = 256 << 10;
 const ZEROS = Buffer.alloc(WINDOW_BYTES);
 
 /** A file read front to back through one buffer. */

@@ -22,6 +22,8 @@ const REST_MS = 4;
 /** The step size once a writer is waiting, and the smallest segment that such a writer gets. */
 const URGENT_STEP_BYTES = 4 << 20;
 const WARMING_BYTES = 1 << 20;
+/** The size of a segment without zeros. It is small, because small groups may follow the large ones. */
+const UNFILLED_BYTES = 8 << 20;
 
 /** A segment with a durable header, a durable name, and zeros or a spare's bytes where its groups will go. */
 export interface NewSegment {
@@ -34,6 +36,7 @@ export interface NewSegment {
 interface Preparation {
   readonly number: number;
   readonly bytes: number;
+  readonly isFilled: boolean;
   /** Set once a writer is waiting: the fill stops pausing, and ends early. */
   isUrgent: boolean;
   /** Cuts the pause between two steps short. */
@@ -43,7 +46,8 @@ interface Preparation {
 
 /**
  * Preallocates segments. A file that is already filled with zeros takes appends 1.4 to 1.6 times as fast,
- * because a sync then need not write the inode as well.
+ * because a sync then need not write the inode as well. Large groups gain nothing from that, and would have
+ * their bytes written twice, so on a disk with room their segments stay sparse.
  */
 export class SegmentSupply {
   readonly #disk: Disk;
@@ -51,6 +55,7 @@ export class SegmentSupply {
   readonly #runtime: Pick<Runtime, 'uuid' | 'after'>;
   readonly #logId: Buffer;
   readonly #isDiskFull: (() => boolean) | undefined;
+  readonly #hasRoom: (() => boolean) | undefined;
   readonly #spares: SpareSegments;
   #next: Preparation | undefined;
   #isClosed = false;
@@ -62,7 +67,9 @@ export class SegmentSupply {
     logId: Buffer;
     spares: SpareSegments;
     isDiskFull?: (() => boolean) | undefined;
+    hasRoomForSpares?: (() => boolean) | undefined;
   }) {
+    this.#hasRoom = parts.hasRoomForSpares;
     this.#isDiskFull = parts.isDiskFull;
     this.#disk = parts.disk;
     this.#directory = parts.directory;
@@ -72,11 +79,12 @@ export class SegmentSupply {
   }
 
   /** Starts creating segment `number` in the background, unless that has begun. */
-  prepare(number: number, bytes: number): void {
+  prepare(number: number, bytes: number, hasLargeGroups = false): void {
     if (this.#next !== undefined || this.#isClosed) return;
     const preparation: Preparation = {
       number,
       bytes,
+      isFilled: !hasLargeGroups || this.#hasRoom?.() !== true,
       isUrgent: false,
       wake: undefined,
       segment: Promise.resolve().then(() => this.#make(preparation)),
@@ -126,7 +134,9 @@ export class SegmentSupply {
       const header = { number: preparation.number, mark, seed: seedOf(mark), logId: this.#logId };
       await file.write(0, [encodeSegmentHeader(header)]);
       const allocated = isSpare ? await adoptSpare(file, preparation) : DATA_START;
-      const capacity = await this.#fill(file, allocated, preparation);
+      const capacity = preparation.isFilled
+        ? await this.#fill(file, allocated, preparation)
+        : await extendSparsely(file, Math.max(allocated, Math.min(preparation.bytes, UNFILLED_BYTES)));
       // Rename last, so that a file with a segment's name is always complete.
       await this.#disk.rename(unfinished, path);
       await this.#disk.syncDirectory(this.#directory);
@@ -174,6 +184,13 @@ async function adoptSpare(file: DiskFile, preparation: Preparation): Promise<num
   await file.truncate(size);
   for (let at = DATA_START; at < size && !preparation.isUrgent; at += WARMING_BYTES)
     await file.read(at, Math.min(WARMING_BYTES, size - at));
+  return size;
+}
+
+/** Gives the file its size without writing to it, syncs it, and returns that size. */
+async function extendSparsely(file: DiskFile, size: number): Promise<number> {
+  await file.truncate(size);
+  await file.sync();
   return size;
 }
 

@@ -13,7 +13,7 @@ const entry = (lsn) => Buffer.alloc(ENTRY_BYTES, `entry ${lsn};`);
 const spares = (disk) => disk.paths().filter((path) => path.endsWith('.new'));
 
 /** `onStep` runs after each call that changes the disk, with the bytes that it wrote. */
-async function open(disk, { hasRoom = true, onStep = () => undefined } = {}) {
+async function open(disk, { hasRoom = true, onStep = () => undefined, segmentBytes = 65_000 } = {}) {
   const expiries = [];
   const after = (ms, task) => {
     if (ms !== BUSY_MS) return node.after(0, task);
@@ -41,7 +41,7 @@ async function open(disk, { hasRoom = true, onStep = () => undefined } = {}) {
     }),
     directory: '/log',
     runtime: { ...node, after },
-    segmentBytes: 65_000,
+    segmentBytes,
     tailCacheBytes: 0,
     hasRoomForSpares: () => hasRoom,
   });
@@ -78,6 +78,26 @@ test.each([
   expect(writtenBytes / (300 * ENTRY_BYTES)).toBeLessThan(most);
   await expectEntries(log);
   await log.close();
+});
+
+test.each([
+  [true, 1],
+  [false, 2],
+])('with room %s, large groups are written %i times, and survive a power loss', async (hasRoom, times) => {
+  let writtenBytes = 0;
+  const onStep = (bytes) => {
+    writtenBytes += bytes;
+  };
+  const disk = new SimulatedDisk({ random: () => 0.5 });
+  const { log } = await open(disk, { hasRoom, onStep, segmentBytes: 1 << 20 });
+  const entries = Array.from({ length: 42 }, (_, at) => Buffer.alloc(200_000, `entry ${at};`));
+  for (const [tail, bytes] of entries.entries()) await log.append(1, tail, [bytes]);
+  expect(Math.floor(writtenBytes / (42 * 200_000))).toBe(times);
+  disk.powerLoss();
+  const { log: reopened } = await open(disk);
+  const read = await reopened.read(1, 1, 1 << 30);
+  expect(Buffer.concat(read).equals(Buffer.concat(entries))).toBe(true);
+  await reopened.close();
 });
 
 test('spares are deleted when the log is no longer busy, when it closes, and after a crash', async () => {

@@ -10,6 +10,7 @@
  */
 import { crc32 } from 'node:zlib';
 import { WeightedCache } from '../base/index.ts';
+import { CooperativeScheduler, type Runtime } from '../runtime/index.ts';
 import {
   FRAME_HEADER_BYTES,
   FrameKind,
@@ -36,6 +37,8 @@ const GAP_BYTES_MAX = 32 << 10;
 /** The most chunks that one `read` asks the disk for at once. */
 const CHUNKS_AHEAD_MAX = 64;
 const POINTS_CACHE_BYTES = 8 << 20;
+/** A read asks the scheduler whether to yield each time it has verified this many bytes from the disk. */
+const PIECE_BYTES = 64 << 10;
 
 /** A segment as readers see it, whether sealed or active. */
 interface ReadableSegment {
@@ -67,6 +70,10 @@ interface ReadBatch {
   readonly entries: Uint8Array[];
   bytes: number;
   next: Lsn;
+  /** The value of `bytes` at which the current piece began. */
+  pieceStart: number;
+  /** Yields to the event loop. Undefined until the first piece is done, which most reads never reach. */
+  turn: (() => Promise<void>) | undefined;
 }
 
 /** Reads one partition's entries from the stream that all partitions share. */
@@ -74,6 +81,7 @@ export class StreamReader {
   readonly #files: SegmentFiles;
   readonly #cache: TailCache;
   readonly #segments: Pick<StreamWriter, 'sealed' | 'active'>;
+  readonly #scheduler: CooperativeScheduler;
   readonly #points = new WeightedCache<SealedSegment, Buffer>(POINTS_CACHE_BYTES);
   #replacing: Promise<unknown> | undefined;
   #replacements = 0;
@@ -82,7 +90,9 @@ export class StreamReader {
     files: SegmentFiles;
     cache: TailCache;
     segments: Pick<StreamWriter, 'sealed' | 'active'>;
+    runtime: Pick<Runtime, 'soon' | 'monotonicMs' | 'slices'>;
   }) {
+    this.#scheduler = new CooperativeScheduler(parts.runtime);
     this.#files = parts.files;
     this.#cache = parts.cache;
     this.#segments = parts.segments;
@@ -95,7 +105,15 @@ export class StreamReader {
     bytesMax: number,
     tail: Lsn = state.tail,
   ): Promise<Uint8Array[]> {
-    const harvest: ReadBatch = { state, bytesMax, entries: [], bytes: 0, next: fromLsn };
+    const harvest: ReadBatch = {
+      state,
+      bytesMax,
+      entries: [],
+      bytes: 0,
+      next: fromLsn,
+      pieceStart: 0,
+      turn: undefined,
+    };
     while (harvest.next <= tail && isHungry(harvest)) {
       const replacements = this.#replacements;
       try {
@@ -212,6 +230,12 @@ export class StreamReader {
         chunk = await reading;
       }
       needed = takeEntries(place, cursor, chunk, harvest, last);
+      while (needed === PAUSED) {
+        harvest.pieceStart = harvest.bytes;
+        harvest.turn ??= this.#scheduler.begin();
+        await harvest.turn();
+        needed = takeEntries(place, cursor, chunk, harvest, last);
+      }
       if (needed === DONE) return;
       for (const start of ahead.keys()) {
         if (start >= cursor.offset) break;
@@ -318,10 +342,11 @@ class Cursor {
 
 const DONE = 0;
 const DAMAGED = -1;
+const PAUSED = -2;
 
 /**
- * Walks the frames of a chunk and adds the partition's entries to `harvest`. Returns DONE, DAMAGED, or the
- * number of bytes from the cursor that it needs to continue.
+ * Walks the frames of a chunk and adds the partition's entries to `harvest`. Returns DONE, DAMAGED, PAUSED
+ * after a piece of a chunk from the disk, or the number of bytes from the cursor that it needs to continue.
  */
 function takeEntries(
   place: ReadableSegment,
@@ -333,6 +358,7 @@ function takeEntries(
   const { buffer, start } = chunk;
   const partition = harvest.state.number;
   while (harvest.next <= last && isHungry(harvest)) {
+    if (!chunk.isCached && harvest.bytes - harvest.pieceStart >= PIECE_BYTES) return PAUSED;
     const position = cursor.offset - start;
     if (position + FRAME_HEADER_BYTES > buffer.length) return FRAME_HEADER_BYTES;
     const end = frameEnd(buffer, position);

@@ -30,6 +30,8 @@ export interface ActiveSegment {
 }
 
 const FIRST_SEGMENT_BYTES = 4 << 20;
+/** From this mean size on, writing a group takes longer than the inode's part in its sync. */
+const LARGE_GROUP_BYTES = 128 << 10;
 
 /** The size of the segment after one of `bytes`. Logs start small, so that an idle one takes little space. */
 export function nextSegmentBytes(bytes: number, segmentBytes: number): number {
@@ -109,7 +111,8 @@ export class StreamWriter {
     if (footer !== undefined) this.#seal(full, footer);
     if (active.end > active.capacity / 2) {
       const next = nextSegmentBytes(active.capacity, this.#segmentBytes);
-      this.#supply.prepare(active.header.number + 1, next);
+      const hasLargeGroups = active.end >= (number + 1 - active.firstGroup) * LARGE_GROUP_BYTES;
+      this.#supply.prepare(active.header.number + 1, next, hasLargeGroups);
     }
   }
 
