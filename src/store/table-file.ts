@@ -34,8 +34,6 @@ interface Metadata {
   readonly tailChecksum: number;
   /** By block: the period in which it was last verified, or 0. */
   readonly periods: Uint32Array;
-  /** By verified block: its CRC-32, which zlib computes faster than JavaScript does LevelDB's CRC-32C. */
-  readonly checksums: Uint32Array;
 }
 
 /** Lets the owner of many tables limit their descriptors and memory. */
@@ -153,12 +151,9 @@ export class TableFile {
   }
 
   #verifyBlock(file: BlockingFile, block: number): void {
-    const { index, periods, checksums } = this.#metadata ?? this.#load(file);
+    const { index, periods } = this.#metadata ?? this.#load(file);
     const handle = index.handle(block);
-    const bytes = this.#read(file, handle);
-    const checksum = crc32(bytes);
-    if (periods[block] === 0 ? !isIntact(bytes) : checksum !== checksums[block]) throw mismatch(handle);
-    checksums[block] = checksum;
+    if (!isIntact(this.#read(file, handle))) throw mismatch(handle);
     periods[block] = this.#period;
   }
 
@@ -182,7 +177,6 @@ export class TableFile {
       tail,
       tailChecksum: crc32(this.#read(file, tail)),
       periods: new Uint32Array(index.blockCount),
-      checksums: new Uint32Array(index.blockCount),
     };
     this.#listener.onLoaded(this);
     return this.#metadata;

@@ -23,9 +23,10 @@ import {
 } from './level-format.ts';
 import { StoreDamagedError } from './store.ts';
 
-const READ_BYTES = 256 << 10;
+/** One turn of the event loop verifies the blocks of one read. */
+const READ_BYTES = 128 << 10;
 /** The pause before each read of a scrub, which limits it to 4 MiB a second. */
-const SCRUB_PAUSE_MS = 64;
+const SCRUB_PAUSE_MS = 32;
 /** The pause before each pass of a scrub. */
 const SCRUB_INTERVAL_MS = 60_000;
 

@@ -1,11 +1,14 @@
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
+import { createMemoryStore, MemoryStoreState } from '../../../test/kit/memory-store.ts';
+import { wrapped } from '../../../test/kit/wrapped.ts';
 import { SimulatedDisk } from '../../../test/simulation/environment/simulated-disk.ts';
 import { VersionVector } from '../../causality/index.ts';
 import { BlobDamagedError, createFileBlobStore } from '../../log/index.ts';
 import { createNodeRuntime } from '../../runtime/index.ts';
 import { START } from '../codec/record.ts';
 import { Checkpoint, writeCheckpointFile } from './checkpoint-file.ts';
+import { loadCheckpoint } from './load-checkpoint.ts';
 
 const runtime = createNodeRuntime();
 const MANIFEST = { source: 7, position: START, horizon: new VersionVector(), createdMs: 1, storeFormat: 11 };
@@ -41,7 +44,7 @@ test.each([
   expect(checkpoint.sizeBytes / (COUNT * 10_000)).toBeGreaterThan(least);
   expect(checkpoint.sizeBytes / (COUNT * 10_000)).toBeLessThan(most);
   const chunks = await chunksOf(checkpoint);
-  const records = chunks.flatMap((chunk) => chunk.records);
+  const records = chunks.flatMap((chunk) => [...chunk.records]);
   expect(records.map(([key, value], n) => key.equals(keyOf(n)) && value.equals(valueAt(n)))).toEqual(
     Array(COUNT).fill(true),
   );
@@ -49,6 +52,26 @@ test.each([
   expect([shares.length, shares.at(-1), shares]).toEqual([4, 1, shares.toSorted((a, b) => a - b)]);
   for (const n of [0, 52, 53, 199]) expect((await checkpoint.get(keyOf(n)))?.equals(valueAt(n))).toBe(true);
   expect(await checkpoint.get(keyOf(COUNT))).toBeUndefined();
+});
+
+test('a load copies the records unparsed and in key order, and may yield after every 32', async () => {
+  // No value is a valid item record, and there is no indexer.
+  const { checkpoint } = await write(() => Buffer.of(0xff), runtime.compression);
+  const memory = createMemoryStore({ state: new MemoryStoreState() });
+  const slices = [[]];
+  const batch = () => {
+    const real = memory.batch();
+    const set = (key, value) => {
+      if (key[4] === keyOf(0)[4]) slices.at(-1).push(key[5]);
+      real.set(key, value);
+    };
+    return { ...real, set };
+  };
+  const turn = async () => void slices.push([]);
+  await loadCheckpoint(checkpoint, { store: wrapped(memory, { batch }), number: 7, turn });
+  expect(slices.flat()).toEqual(Array.from({ length: COUNT }, (_, n) => n));
+  expect(Math.max(...slices.map(({ length }) => length))).toBe(32);
+  expect(memory.get(keyOf(COUNT - 1))).toEqual(Buffer.of(0xff));
 });
 
 test('only a sample of binary data is compressed', async () => {

@@ -37,7 +37,8 @@ export type StoreRecord = readonly [key: Buffer, value: Buffer];
 
 /** The records of one chunk. */
 export interface LoadedChunk {
-  readonly records: StoreRecord[];
+  /** Decoded one by one, and so readable once. A chunk can have tens of thousands. */
+  readonly records: Iterable<StoreRecord>;
   /** How much of the checkpoint has been read with them, from 0 to 1. */
   readonly share: number;
 }
@@ -115,16 +116,14 @@ async function* gatherChunks(
   if (firstKey !== undefined) yield { firstKey, chunk: chunk.take() };
 }
 
-function recordsIn(chunk: Buffer, partition: PartitionNumber): StoreRecord[] {
-  const records: StoreRecord[] = [];
+function* recordsIn(chunk: Buffer, partition: PartitionNumber): Generator<StoreRecord> {
   for (const reader = new ByteReader(chunk); reader.remaining > 0; ) {
     const suffix = reader.bytes();
     const key = Buffer.allocUnsafe(PREFIX_BYTES + suffix.length);
     key.writeUInt32BE(partition, 0);
     key.set(suffix, PREFIX_BYTES);
-    records.push([key, reader.bytes()]);
+    yield [key, reader.bytes()];
   }
-  return records;
 }
 
 function encodeManifest(manifest: CheckpointManifest, indexOffset: number): Buffer {

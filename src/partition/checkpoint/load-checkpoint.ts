@@ -7,7 +7,7 @@
 import { type Indexer, PostingGatherer } from '../../index/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
-import type { Store, StoreBatch, StoreWrite } from '../../store/index.ts';
+import type { Store, StoreBatch } from '../../store/index.ts';
 import { indexedItemKey } from '../changes/change-index.ts';
 import { decodeDocument, encodePosition } from '../codec/record.ts';
 import {
@@ -37,7 +37,7 @@ export interface LoadTarget {
   readonly turn: () => Promise<void>;
 }
 
-const RECORDS_PER_TURN = 64;
+const RECORDS_PER_TURN = 32;
 
 /**
  * Replaces a partition's views by a checkpoint. The position is written last, so an interrupted load is
@@ -55,19 +55,51 @@ export async function loadCheckpoint(
   const reindexer = isExactCopy ? undefined : new Reindexer(target);
   let writing: Promise<void> | undefined;
   for await (const { records, share } of checkpoint.chunks(number)) {
-    const kept = records.filter(([key]) => kindOf(key) !== 'm');
-    const writes = (await reindexer?.convert(kept)) ?? kept.map(([key, value]) => ({ key, value }));
-    // The store writes one chunk while the next is read.
-    await writing;
-    writing = store.write(writes);
+    // The store writes one chunk while the next is gathered.
+    const batch = await gather(store, async (next) => {
+      await copyRecords(records, next, reindexer, turn);
+      await writing;
+    });
+    writing = batch.commit();
     writing.catch(() => undefined);
     onLoading?.(number, reindexer?.counts.itemBytes ?? share * checkpoint.position.itemBytes);
-    await turn();
   }
   await writing;
   const value = encodePosition({ ...checkpoint.position, ...reindexer?.counts });
-  await store.write([...((await reindexer?.finish()) ?? []), { key: positionKey(number), value }]);
+  const last = await gather(store, async (batch) => {
+    await reindexer?.finish(batch);
+    batch.set(positionKey(number), value);
+  });
+  await last.commit();
   onLoading?.(number, (reindexer?.counts ?? checkpoint.position).itemBytes);
+}
+
+/** Returns a batch that is ready to commit, or abandons it if `fill` fails. */
+async function gather(store: Store, fill: (batch: StoreBatch) => Promise<void>): Promise<StoreBatch> {
+  const batch = store.batch();
+  try {
+    await fill(batch);
+    return batch;
+  } catch (error) {
+    await batch.abandon();
+    throw error;
+  }
+}
+
+async function copyRecords(
+  records: Iterable<StoreRecord>,
+  batch: StoreBatch,
+  reindexer: Reindexer | undefined,
+  turn: () => Promise<void>,
+): Promise<void> {
+  // Indexing an item costs as much as copying several records.
+  const recordsPerTurn = reindexer === undefined ? RECORDS_PER_TURN : RECORDS_PER_TURN / 4;
+  let count = 0;
+  for (const [key, value] of records) {
+    if (kindOf(key) !== 'm' && reindexer?.accept(key, value, batch) !== false) batch.set(key, value);
+    if (reindexer?.isRunFull) await reindexer.endRun(batch);
+    if (++count % recordsPerTurn === 0) await turn();
+  }
 }
 
 /** Selects the records of one key range, and builds their index. */
@@ -76,35 +108,27 @@ class Reindexer {
   readonly #target: LoadTarget;
   readonly #postings = new PostingGatherer();
   readonly #runs: IndexRun[] = [];
-  readonly #writes: StoreWrite[] = [];
-  readonly #batch: Pick<StoreBatch, 'set'> = {
-    set: (key, value) => void this.#writes.push({ key, value: value && Buffer.from(value) }),
-  };
 
   constructor(target: LoadTarget) {
     this.#target = target;
   }
 
-  async convert(records: readonly StoreRecord[]): Promise<StoreWrite[]> {
-    for (const [place, [key, value]] of records.entries()) {
-      if (this.#accept(key, value)) this.#writes.push({ key, value });
-      if (this.#postings.size >= RUN_POSTINGS) await this.#endRun();
-      if (place % RECORDS_PER_TURN === 0) await this.#target.turn();
-    }
-    return this.#writes.splice(0);
+  get isRunFull(): boolean {
+    return this.#postings.size >= RUN_POSTINGS;
   }
 
-  async finish(): Promise<StoreWrite[]> {
+  async finish(batch: StoreBatch): Promise<void> {
     const { number, indexer } = this.#target;
-    if (!this.#postings.isEmpty) await this.#endRun();
+    if (!this.#postings.isEmpty) await this.endRun(batch);
     const manifest = { version: 1, runs: this.#runs, rules: { rules: indexer.rules } };
-    return [...this.#writes, { key: manifestKey(number), value: encodeManifest(manifest) }];
+    batch.set(manifestKey(number), encodeManifest(manifest));
   }
 
-  #accept(key: Buffer, value: Buffer): boolean {
+  /** Whether the partition keeps the record. Indexes it if it is an item. */
+  accept(key: Buffer, value: Buffer, batch: StoreBatch): boolean {
     switch (kindOf(key)) {
       case 'd':
-        return this.#acceptDocument(key, value);
+        return this.#acceptDocument(key, value, batch);
       case 'u': {
         const isHeld = this.#holds(keyText(key));
         if (isHeld) this.counts.unsettled += 1;
@@ -131,14 +155,14 @@ class Reindexer {
     }
   }
 
-  #acceptDocument(storeKey: Buffer, value: Buffer): boolean {
+  #acceptDocument(storeKey: Buffer, value: Buffer, batch: StoreBatch): boolean {
     const { key, put } = decodeDocument(value, trailingNumber(storeKey));
     if (!this.#holds(key)) return false;
     this.counts.itemCount += 1;
     this.counts.itemBytes += put.body.length;
     const { number, indexer } = this.#target;
     addPostings(key, put, indexer, this.#postings);
-    if (put.isUnindexed !== true) writeCodes(number, indexer.vectors, put, this.#batch);
+    if (put.isUnindexed !== true) writeCodes(number, indexer.vectors, put, batch);
     return true;
   }
 
@@ -148,8 +172,8 @@ class Reindexer {
     return range === undefined || key === undefined || holds(range, key);
   }
 
-  async #endRun(): Promise<void> {
+  async endRun(batch: StoreBatch): Promise<void> {
     const { number, turn } = this.#target;
-    this.#runs.push(await writeRun({ number, id: this.#runs.length }, this.#postings, this.#batch, turn));
+    this.#runs.push(await writeRun({ number, id: this.#runs.length }, this.#postings, batch, turn));
   }
 }

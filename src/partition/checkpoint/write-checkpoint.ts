@@ -88,9 +88,10 @@ async function* recordsOf(
   try {
     for (const section of sections) {
       for await (const records of section) {
+        // Reading the batch and copying it are two slices.
+        await turn();
         partition.demandOpen();
         yield records;
-        await turn();
       }
     }
   } finally {
