@@ -1,5 +1,5 @@
-// Disk use and written bytes under overwrites, the CPU that checkpoints add, and seeding beside a plain copy.
-// Usage: node bench/storage.mjs [ITEMS] [OVERWRITES]
+// Disk use and written bytes under overwrites, and seeding beside a plain copy.
+// Usage: node bench/storage.mjs [ITEMS] [OVERWRITES] [CHECKOUT]
 import { once } from 'node:events';
 import {
   createReadStream,
@@ -17,7 +17,7 @@ import { cpuSeconds } from './lib/process-figures.mjs';
 import { startOrrery } from './lib/servers.mjs';
 import { makeContainer, makeDatabase } from './lib/wire.mjs';
 
-const [items = 50_000, count = 200_000] = process.argv.slice(2).map(Number);
+const [items = 50_000, count = 200_000] = process.argv.slice(2, 4).map(Number);
 const manage = async (server, path, init) =>
   (await fetch(`http://127.0.0.1:${server.managementPort}${path}`, init)).json();
 
@@ -32,11 +32,18 @@ function folderMb(folder) {
   );
 }
 
-/** The bytes that a process has sent towards the disk, as the kernel counts them. */
-const writtenBytes = (pid) => Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))[1]);
+/**
+ * The bytes that the folder's device has taken from all processes. The kernel's count for one process would
+ * not do: it charges a small append with the whole folio of the page cache, which can have 256 KiB.
+ */
+function writtenBytes(folder) {
+  const { dev } = statSync(folder);
+  const name = `${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}`;
+  return 512 * Number(readFileSync(`/sys/dev/block/${name}/stat`, 'utf8').trim().split(/\s+/)[6]);
+}
 
-async function overwrite(title, flags) {
-  const server = await startOrrery({ flags });
+async function overwrite() {
+  const server = await startOrrery({ checkout: process.argv[4] });
   await makeDatabase(server.port);
   const job = { port: server.port, containerLink: await makeContainer(server.port, 'items'), items };
   await runLoad({ ...job, scenario: 'create', count: items });
@@ -45,15 +52,15 @@ async function overwrite(title, flags) {
     peakMb = Math.max(peakMb, folderMb(`${server.data}/regions`));
   }, 200);
   const cpuBefore = cpuSeconds([server.pid]);
-  const writtenBefore = writtenBytes(server.pid);
+  const writtenBefore = writtenBytes(server.data);
   await runLoad({ ...job, scenario: 'upsert', count });
   await sleep(3000);
   clearInterval(timer);
   const cpuUs = ((cpuSeconds([server.pid]) - cpuBefore) * 1e6) / count;
   const liveMb = (await manage(server, '/replication'))[0].bytes / 1e6;
-  const amplification = (writtenBytes(server.pid) - writtenBefore) / ((liveMb * 1e6 * count) / items);
+  const amplification = (writtenBytes(server.data) - writtenBefore) / ((liveMb * 1e6 * count) / items);
   console.log(
-    `${title}: ${cpuUs.toFixed(0)} µs an upsert, ${liveMb.toFixed(1)} MB live, ` +
+    `overwrites: ${cpuUs.toFixed(0)} µs an upsert, ${liveMb.toFixed(1)} MB live, ` +
       `at most ${peakMb.toFixed(0)} MB on disk, ${amplification.toFixed(1)} bytes written for each item byte`,
   );
   return { server, liveMb };
@@ -76,14 +83,16 @@ async function copyOverLoopback(from, to) {
   listener.close();
 }
 
-await (await overwrite('without checkpoints', ['--checkpoint-bytes', String(2 ** 39)])).server.dispose();
-const { server, liveMb } = await overwrite('with checkpoints', []);
+async function seed(server, region) {
+  await manage(server, '/regions/add', { method: 'POST', body: JSON.stringify({ region }) });
+  while ((await manage(server, '/regions')).some(({ status }) => status !== 'online')) await sleep(50);
+}
+
+const { server, liveMb } = await overwrite();
 try {
-  await timed('seeding', liveMb, server.pid, async () => {
-    await manage(server, '/regions/add', { method: 'POST', body: '{"region":"Seeded"}' });
-    while ((await manage(server, '/regions')).some(({ status }) => status !== 'online')) await sleep(50);
-  });
-  console.log(`peak memory of both regions: ${server.memory().peakMb.toFixed(0)} MB`);
+  await timed('seeding', liveMb, server.pid, () => seed(server, 'First'));
+  await timed('seeding from a current checkpoint', liveMb, server.pid, () => seed(server, 'Second'));
+  console.log(`peak memory of all regions: ${server.memory().peakMb.toFixed(0)} MB`);
   // The copy moves as many bytes as the items have, although a seed is compressed.
   writeFileSync(`${server.data}/items`, Buffer.alloc(Math.round(liveMb * 1e6), 'item'), { flush: true });
   await timed('plain copy', liveMb, process.pid, () =>
