@@ -54,12 +54,22 @@ export interface Item {
 interface Write {
   /** Stored for `PartitionScope.retry`. The last result of a transaction counts. */
   readonly result?: Buffer | undefined;
+  /**
+   * Gives this write a retry record of its own, with its `result`, as this statement of the command. A
+   * transaction sets it in all of its writes or in none, and writes each item once. Needs cluster version 2.
+   */
+  readonly statement?: number | undefined;
 }
 
 export interface PutChange extends Write {
   readonly kind: 'put';
   /** The whole new item as JSON text, with its id and partition key. System properties are ignored. */
   readonly body: Buffer;
+  /**
+   * The API has generated `body`, and vouches for it: valid and within the limits, with the right id and
+   * partition key, and without `ttl` or system properties. The engine then does not read it.
+   */
+  readonly isWellFormed?: boolean | undefined;
   /** The edits that turn the current item into `body`; concurrent edits merge by field. */
   readonly edits?: readonly PathEdit[] | undefined;
   /**
@@ -104,6 +114,8 @@ export interface PartitionScope extends RequestContext {
   readonly isIndexBuilder?: boolean;
   /** Makes a write idempotent: once an operation with this key has written, a second has no effect. */
   readonly retry?: RetryKey | undefined;
+  /** For each logical partition, the statements whose retry records count in place of that of `retry`. */
+  readonly statements?: readonly (readonly number[])[] | undefined;
   /**
    * For a commit: how long before `requestedAtMs` its transaction last used the partition. A shard that
    * has been opened since may have lost a fence, and refuses the commit with `PreconditionFailed`.
@@ -154,6 +166,12 @@ export interface ItemTransaction {
    * effect: the callback may catch the error and commit its other writes.
    */
   write(id: string, change: Change): Item | undefined;
+  /**
+   * Calls `listener` once the shard has applied the writes in memory, before they are durable. It is for a
+   * caller that then writes again: the log keeps the order, and waits briefly so that both share a sync.
+   * Absent if the shard is in another process.
+   */
+  whenApplied?(listener: () => void): void;
 }
 
 /** Reads from an open transaction's snapshot; see `TransactionOperations`. Not for scans in key order. */

@@ -21,8 +21,6 @@ export interface JointScope extends PartitionScope {
   readonly others: readonly LogicalPartition[];
   /** The shard in which the caller expects them all. If one has moved, it gets `PartitionKeyRangeGone`. */
   readonly shard?: number;
-  /** For each logical partition, the statements whose retry records count in place of that of `retry`. */
-  readonly statements?: readonly (readonly number[])[] | undefined;
   /** An open transaction whose locks do not block the writes. The commit releases them. */
   readonly reserver?: string;
   /**

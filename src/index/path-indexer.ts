@@ -22,10 +22,11 @@ import {
   valueIn,
 } from '../base/index.ts';
 import { type CompositeIndex, compositeValue, PLACES_BYTES_MAX, placesOf } from './composite.ts';
+import { NameTable, quotedName } from './name-table.ts';
 import { ARRAY_ELEMENT, PATH_ID_BYTES, type PathSegment, SORT_KEYS } from './path-id.ts';
 import type { PathRules } from './path-rules.ts';
 import { type Coverage, type PathNode, PathTree, type WordIndex } from './path-tree.ts';
-import { memberReader, type SortedIndex } from './sorted/sorted-index.ts';
+import { memberNamesOf, memberReader, type SortedIndex } from './sorted/sorted-index.ts';
 import { cellsOf, EARTH_GRID } from './spatial/cells.ts';
 import { EARTH } from './spatial/earth.ts';
 import { PLANE } from './spatial/plane.ts';
@@ -62,6 +63,9 @@ export class PathIndexer {
   readonly composites: readonly CompositeIndex[];
   readonly sorted: readonly SortedIndex[];
   readonly #readMembers: (text: Buffer) => JsonObject;
+  /** The top-level properties that the sorted indexes read, and their values in the walk's item. */
+  readonly #memberNames: NameTable<string> | undefined;
+  #members: JsonObject = {};
   readonly #compositeFields: FieldExtractor | undefined;
   readonly #pathRules: PathRules;
   #tree: PathTree;
@@ -87,6 +91,8 @@ export class PathIndexer {
     this.#compositeFields = paths.length > 0 ? new FieldExtractor(paths) : undefined;
     this.#pathRules = parts.rules;
     this.#tree = this.#newTree();
+    const names = memberNamesOf(parts.sorted);
+    this.#memberNames = names.size > 0 ? new NameTable(names) : undefined;
   }
 
   #newTree(): PathTree {
@@ -102,10 +108,13 @@ export class PathIndexer {
 
   termsOf(text: Buffer): TermList {
     this.#walk(text, true);
-    // Among duplicate names only the last one counts. Re-serializing the item removes the others.
-    if (this.#hasGivenUp) this.#walk(Buffer.from(JSON.stringify(JSON.parse(text.toString()))), false);
+    if (this.#hasGivenUp) {
+      // Among duplicate names only the last one counts. Re-serializing the item removes the others.
+      this.#walk(Buffer.from(JSON.stringify(JSON.parse(text.toString()))), false);
+      this.#members = this.#readMembers(text);
+    }
     if (this.#compositeFields) addComposites(this.composites, this.#compositeFields.read(text));
-    if (this.sorted.length > 0) addSorted(this.sorted, this.#readMembers(text));
+    if (this.sorted.length > 0) addSorted(this.sorted, this.#members);
     if (this.#tree.hasTwins) dropRepeatedTerms();
     return terms;
   }
@@ -114,6 +123,7 @@ export class PathIndexer {
     if (this.#tree.isFull) this.#tree = this.#newTree();
     this.#isWary = isWary;
     this.#hasGivenUp = false;
+    if (this.#memberNames !== undefined) this.#members = {};
     terms.clear();
     const objectsBefore = this.#objects;
     this.#enterObject(this.#tree.root, text, behindSpace(text, 0), false);
@@ -147,21 +157,25 @@ export class PathIndexer {
     const object = ++this.#objects;
     let previous: PathNode | undefined;
     let at = behindSpace(text, from + 1);
+    const memberNames = node === this.#tree.root ? this.#memberNames : undefined;
     while (text[at] === QUOTE) {
       const nameTo = endOfString(text, at);
       let child = previous === undefined ? node.first : previous.next;
-      if (child?.quoted === undefined || !spells(text, at, child.quoted))
+      if (node.fixed !== undefined) child = node.fixed.at(text, at, nameTo);
+      else if (child?.quoted === undefined || !spells(text, at, child.quoted))
         child = this.#memberOf(node, previous, valueIn(text, at, nameTo) as string);
+      const member = memberNames?.at(text, at, nameTo);
       // Skip the colon.
-      at = behindSpace(text, behindSpace(text, nameTo) + 1);
-      if (child === undefined) at = endOfValue(text, at);
+      const valueFrom = behindSpace(text, behindSpace(text, nameTo) + 1);
+      if (child === undefined) at = endOfValue(text, valueFrom);
       else {
         // A full tree does not keep new nodes, so it cannot detect duplicate names.
         if (this.#isWary && (child.seenIn === object || this.#tree.isFull)) return this.#giveUp(text);
         child.seenIn = object;
         previous = child;
-        at = this.#enter(child, text, at, isBelowArray);
+        at = this.#enter(child, text, valueFrom, isBelowArray);
       }
+      if (member !== undefined && !this.#hasGivenUp) this.#members[member] = valueIn(text, valueFrom, at);
       at = behindSpace(text, at);
       if (text[at] === COMMA) at = behindSpace(text, at + 1);
     }
@@ -192,16 +206,11 @@ export class PathIndexer {
     const child = node.children.get(name);
     if (child === undefined) return this.#tree.learn(node, name);
     if (this.#tree.isFull) return child;
-    child.quoted ??= ownBytes(JSON.stringify(name));
+    child.quoted ??= quotedName(name);
     if (previous === undefined) node.first = child;
     else previous.next = child;
     return child;
   }
-}
-
-/** Not from Buffer's pool: a long-lived buffer would pin the pool's slab of short-lived neighbours. */
-function ownBytes(text: string): Buffer {
-  return Buffer.alloc(Buffer.byteLength(text), text);
 }
 
 function dropRepeatedTerms(): void {

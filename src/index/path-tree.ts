@@ -2,6 +2,7 @@
  * A policy's rules as a tree of paths. The tree also learns a node for every other path that items have, so
  * that in the steady state no path is hashed or matched against the rules.
  */
+import { NameTable } from './name-table.ts';
 import {
   ARRAY_ELEMENT,
   childPathId,
@@ -66,6 +67,8 @@ export interface PathNode {
   /** How a geometry at this path is indexed; undefined when it is not. */
   readonly cells: { readonly id: Buffer; readonly grid: CellGrid; readonly checks: boolean } | undefined;
   readonly children: Map<string, PathNode>;
+  /** The same children, unless the node `inherits` and so may learn more. */
+  readonly fixed: NameTable<PathNode> | undefined;
   element: PathNode | undefined;
   /** The property's name as JSON usually spells it, with quotes; undefined until a lookup finds the node. */
   quoted: Buffer | undefined;
@@ -167,6 +170,7 @@ export class PathTree {
         checks: rules.checksGeometry,
       },
       children,
+      fixed: inherits ? undefined : new NameTable(children),
       element,
       quoted: undefined,
       first: undefined,
@@ -189,6 +193,7 @@ export class PathTree {
       words: undefined,
       cells: undefined,
       children: new Map(),
+      fixed: undefined,
       element: undefined,
       quoted: undefined,
       first: undefined,

@@ -189,8 +189,8 @@ class SegmentLog implements FileLog {
     return this.#commits.append(partition, expectedTail, entries);
   }
 
-  atomically<T>(work: () => T): T {
-    return this.#commits.atomically(work);
+  atomically<T>(work: () => T, mayWait?: () => boolean): T {
+    return this.#commits.atomically(work, mayWait);
   }
 
   onDurable(listener: (partitions: readonly PartitionNumber[]) => void): () => void {

@@ -9,6 +9,8 @@ import type { PartitionTable } from './partition-table.ts';
 
 /** Larger groups would not raise throughput, and would make their first append wait for the last. */
 const GROUP_BYTES_MAX = 1 << 20;
+/** How long records that may wait do so. Readers of their items wait too. */
+const LINGER_MS = 4;
 
 /** A record that is queued or being written. */
 interface Work {
@@ -18,6 +20,7 @@ interface Work {
   readonly reject: (reason: unknown) => void;
   /** Set if this record must be in the same group as the previous one. */
   isJoined?: true;
+  mayWait?: true;
 }
 
 /** The engine that makes groups durable. */
@@ -40,7 +43,7 @@ export interface GroupTarget {
 export class GroupCommit {
   readonly failed: Promise<unknown>;
   readonly #table: PartitionTable;
-  readonly #runtime: Pick<Runtime, 'soon'>;
+  readonly #runtime: Pick<Runtime, 'soon' | 'after'>;
   readonly #target: GroupTarget;
   readonly #listeners = new Set<(partitions: readonly PartitionNumber[]) => void>();
   #declareFailed: (reason: unknown) => void = () => undefined;
@@ -51,8 +54,10 @@ export class GroupCommit {
   /** Resolves when no group is being written. */
   #written: Promise<void> = Promise.resolve();
   #groups = 0;
+  /** Makes `#linger` look at the queue again. */
+  #wake: (() => void) | undefined;
 
-  constructor(table: PartitionTable, runtime: Pick<Runtime, 'soon'>, target: GroupTarget) {
+  constructor(table: PartitionTable, runtime: Pick<Runtime, 'soon' | 'after'>, target: GroupTarget) {
     this.#table = table;
     this.#runtime = runtime;
     this.#target = target;
@@ -86,12 +91,13 @@ export class GroupCommit {
   }
 
   /** See Log.atomically. */
-  atomically<T>(work: () => T): T {
+  atomically<T>(work: () => T, mayWait?: () => boolean): T {
     const start = this.#queue.length;
     try {
       return work();
     } finally {
       for (const queued of this.#queue.slice(start + 1)) queued.isJoined = true;
+      if (mayWait?.()) for (const queued of this.#queue.slice(start)) queued.mayWait = true;
     }
   }
 
@@ -141,6 +147,7 @@ export class GroupCommit {
     this.#failure ??= { reason };
     this.#declareFailed(reason);
     for (const work of this.#queue.splice(0)) work.reject(reason);
+    this.#wake?.();
   }
 
   /**
@@ -163,6 +170,7 @@ export class GroupCommit {
 
   #enqueue(work: Work): void {
     this.#queue.push(work);
+    this.#wake?.();
     if (this.#isWriting) return;
     this.#isWriting = true;
     this.#written = new Promise((resolve) => {
@@ -172,7 +180,9 @@ export class GroupCommit {
 
   async #writeGroups(): Promise<void> {
     while (this.#queue.length > 0) {
+      if (this.#mayWait) await this.#linger();
       const group = this.#takeGroup();
+      if (group.length === 0) break;
       try {
         await this.#target.commit(group.map((work) => work.record));
         // Another write to the same disk, such as a footer, may have failed meanwhile.
@@ -187,6 +197,25 @@ export class GroupCommit {
       await new Promise<void>((resolve) => this.#runtime.soon(resolve));
     }
     this.#isWriting = false;
+  }
+
+  get #mayWait(): boolean {
+    return this.#queue.length > 0 && this.#queue.every(({ mayWait }) => mayWait);
+  }
+
+  /** Resolves when a record cannot wait, the time is up, or the log has failed. */
+  async #linger(): Promise<void> {
+    let isDue = false;
+    const cancel = this.#runtime.after(LINGER_MS, () => {
+      isDue = true;
+      this.#wake?.();
+    });
+    while (!isDue && this.#mayWait)
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+    this.#wake = undefined;
+    cancel();
   }
 
   #takeGroup(): Work[] {

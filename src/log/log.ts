@@ -71,8 +71,11 @@ export interface Log {
    * retried fsync can report success for pages that the first one lost.
    */
   append(partition: PartitionNumber, expectedTail: Lsn, entries: readonly Uint8Array[]): Promise<Lsn>;
-  /** The appends that `work` makes before it returns, to any partitions, become durable all or none. */
-  atomically<T>(work: () => T): T;
+  /**
+   * The appends that `work` makes before it returns, to any partitions, become durable all or none.
+   * If `mayWait` is true afterwards, they wait a few milliseconds to share a sync with the next append.
+   */
+  atomically<T>(work: () => T, mayWait?: () => boolean): T;
   /**
    * Reads durable entries in order from `fromLsn`: up to about `bytesMax` bytes, but at least one entry if
    * any exists; empty at the tail. Rejects with RangeError if `fromLsn` is below the head, and with

@@ -185,8 +185,8 @@ class ShelvedLog implements MemoryLog {
     return found;
   }
 
-  atomically<T>(work: () => T): T {
-    return this.#commits.atomically(work);
+  atomically<T>(work: () => T, mayWait?: () => boolean): T {
+    return this.#commits.atomically(work, mayWait);
   }
 
   onDurable(listener: (partitions: readonly PartitionNumber[]) => void): () => void {

@@ -253,7 +253,7 @@ beforeEach(() => {
       random: () => 0.5,
       uuid: () => '6a6e1d9c-0f52-4a36-9d3b-0123456789ab',
       after: () => () => undefined,
-      soon: () => undefined,
+      soon: (task) => void setImmediate(task),
     },
     keys: () => keys,
     endpoints: ({ secure, host }) => [

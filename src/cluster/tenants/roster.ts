@@ -54,7 +54,7 @@ export function tenantLog(log: Log, instanceId: string): Log {
     startAt: (partition, lsn) => log.startAt(outer(partition), lsn),
     drop: (partition) => log.drop(outer(partition)),
     partitions: () => inner(log.partitions()),
-    atomically: (work) => log.atomically(work),
+    atomically: (work, mayWait) => log.atomically(work, mayWait),
     onDurable: (listener) => log.onDurable((all) => listener(inner(all))),
     close: async () => undefined,
   };

@@ -51,6 +51,8 @@ function itemOf(put: StoredPut | undefined): Item | undefined {
 }
 
 export class ModelTransaction implements ItemTransaction {
+  /** Whoever commits the transaction calls this, once its writes are applied. */
+  onApplied: (() => void) | undefined;
   readonly #handle: ContainerHandle;
   readonly #scope: Scope;
   readonly #inner: Transaction;
@@ -93,6 +95,10 @@ export class ModelTransaction implements ItemTransaction {
     return { containerRid: this.#handle.record.rid, transaction: this.#inner };
   }
 
+  whenApplied(listener: () => void): void {
+    this.onApplied = listener;
+  }
+
   get(id: string): Item | undefined {
     const put = this.#inner.get(itemKey(this.#inner.epk, id));
     if (!this.#charges.has(id)) this.#charges.set(id, readCharge(put?.body.length ?? 0));
@@ -106,24 +112,27 @@ export class ModelTransaction implements ItemTransaction {
     const status = statusOf(change, old !== undefined);
     if (change.kind === 'keep' && change.program !== undefined)
       logIdleUpdate(this.#inner, key, change.program);
-    if (status === 304) return itemOf(this.#inner.get(key));
+    if (status === 304 || change.kind === 'keep') return itemOf(this.#inner.get(key));
+    const { retry } = this.#scope;
+    const isOwnRecord = retry !== undefined && change.statement !== undefined;
     const put = this.#inner.write(
       key,
       change.kind === 'put'
         ? this.#intentOf(id, change, old && inheritedRid(old.body))
-        : { kind: 'delete', isExpiry: change.kind === 'delete' && change.isExpiry },
+        : { kind: 'delete', isExpiry: change.isExpiry },
+      isOwnRecord ? { statement: change.statement, result: change.result ?? NO_RESULT } : undefined,
     );
     this.#charges.set(id, writeCharge(status, old?.body.length ?? 0, put?.body.length ?? 0));
     this.#onStep?.({ itemKey: key, ...stepOf(change, status), body: put?.body ?? NO_RESULT });
-    if (this.#scope.retry !== undefined && change.kind !== 'keep') {
-      const { session, sequence, statement } = this.#scope.retry;
+    if (retry !== undefined) {
+      const { session, sequence, statement } = retry;
       const { writeCount = 0, result = NO_RESULT } = this.#inner.retry ?? {};
       this.#inner.retry = {
         session,
         sequence,
         statement,
         writeCount: writeCount + 1,
-        result: change.result ?? result,
+        result: isOwnRecord ? result : (change.result ?? result),
       };
     }
     return itemOf(put);
@@ -131,15 +140,13 @@ export class ModelTransaction implements ItemTransaction {
 
   #intentOf(
     id: string,
-    { body, edits, program, ttl, isUnindexed, isUpdate, isRestored }: PutChange,
+    { body, edits, program, ttl, isUnindexed, isUpdate, isRestored, isWellFormed }: PutChange,
     linkedRid: string | undefined,
   ): PutIntent {
-    const item = readReplacement(
-      this.#handle,
-      body,
-      { id, partitionKey: this.#scope.partitionKey },
-      this.#limits,
-    );
+    const item =
+      isWellFormed && this.#handle.priorityPath === undefined
+        ? { members: { id }, text: body }
+        : readReplacement(this.#handle, body, { id, partitionKey: this.#scope.partitionKey }, this.#limits);
     // In other data models `ttl` may be an ordinary field, so an invalid value is no error.
     const fresh = putIntent(this.#handle, item, {}, linkedRid, 'unchecked');
     const intent = isRestored ? restoredIntent(this.#handle, fresh, { body, isUnindexed }) : fresh;

@@ -1,6 +1,7 @@
 /** `modify` and `transact`: callback and commit run in one synchronous step, so no lock is needed. */
 import type { Directory } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import type { EarlierOutcome, PartitionWriter, RetryKey } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
@@ -65,7 +66,7 @@ export function transact(
     );
     const head = (charge: number) => headOf(directory.state, handle, record, partition, charge);
     containers.requireOpen(handle, record, partition);
-    const earlier = scope.retry && partition.retries.find(scope.retry);
+    const earlier = scope.retry && findEarlier(partition, scope.retry, scope.statements?.[0])?.earlier;
     if (earlier !== undefined) {
       await partition.settled(partition.applied.lsn);
       return { ...head(LOOKUP_CHARGE), lastTime: partition.applied.time, earlier };
@@ -74,7 +75,12 @@ export function transact(
     partition.writes.follow(scope.afterTime);
     const transaction = new ModelTransaction(handle, scope, partition.writes.begin(epk));
     try {
-      const running = transaction.run(body, attempts.reservations);
+      const { lsn } = partition.applied;
+      const running = partition.history.log.atomically(
+        () => transaction.run(body, attempts.reservations),
+        () => transaction.onApplied !== undefined,
+      );
+      if (partition.applied.lsn > lsn) transaction.onApplied?.();
       // The entry is applied by now, and no other has followed it yet.
       const lastTime = partition.applied.time;
       await running;
@@ -83,6 +89,19 @@ export function transact(
       throw ResultError.withHead(error, head(LOOKUP_CHARGE));
     }
   });
+}
+
+/** The first of the statements of a command that has a retry record in the partition. */
+export function findEarlier(
+  { retries }: PartitionWriter,
+  { session, sequence, statement: own }: RetryKey,
+  statements: readonly number[] = [own],
+): { earlier: EarlierOutcome; earlierStatement: number } | undefined {
+  for (const statement of statements) {
+    const earlier = retries.find({ session, sequence, statement });
+    if (earlier !== undefined) return { earlier, earlierStatement: statement };
+  }
+  return undefined;
 }
 
 /**

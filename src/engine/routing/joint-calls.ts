@@ -30,6 +30,7 @@ export async function routeJoint(
       all.map((_, part) => ({
         get: (id) => whole.get(`${part} ${id}`),
         write: (id, change) => whole.write(`${part} ${id}`, change),
+        ...(whole.whenApplied && { whenApplied: (listener) => whole.whenApplied?.(listener) }),
       })),
     ),
   );

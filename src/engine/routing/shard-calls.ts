@@ -70,6 +70,7 @@ function asOne(parts: readonly ItemTransaction[]): ItemTransaction {
   return {
     get: (name) => partOf(name).get(idOf(name)),
     write: (name, change) => partOf(name).write(idOf(name), change),
+    whenApplied: (listener) => parts[0]?.whenApplied?.(listener),
   };
 }
 

@@ -16,7 +16,7 @@ import { headOf } from '../consistency/request-gate.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import type { ItemTransaction } from '../model-operations.ts';
 import { ModelTransaction } from '../models/model-transaction.ts';
-import { type ModelWritesOptions, requireUnfenced } from '../models/model-writes.ts';
+import { findEarlier, type ModelWritesOptions, requireUnfenced } from '../models/model-writes.ts';
 import type { Claimant } from '../models/reservations.ts';
 import { LOOKUP_CHARGE, roundCharge } from '../requests/charge.ts';
 import { overloaded } from '../requests/overload.ts';
@@ -65,7 +65,7 @@ export function transactMany(
       return { parts, ...headAt(places[0] as Place, charge) };
     };
     for (const { handle, record, partition } of physical) containers.requireOpen(handle, record, partition);
-    const earlier = findEarlier(scope, places, physical);
+    const earlier = findEarlierInAny(scope, places, physical);
     if (earlier !== undefined) {
       await Promise.all(physical.map(({ partition }) => partition.settled(partition.applied.lsn)));
       return { ...resultOf(LOOKUP_CHARGE), ...earlier };
@@ -90,7 +90,12 @@ export function transactMany(
       const claimants = parts.map(({ claimant }) => claimant);
       if (reservations.blocks(claimants, reserver)) await reservations.refuse(claimants, reserver);
       if (physical.length > 1) options.prepared.demandInOrder(physical.map(({ partition }) => partition));
-      const committing = end({ joint, places, claimants });
+      const lsns = physical.map(({ partition }) => partition.applied.lsn);
+      const committing = physical[0]?.partition.history.log.atomically(
+        () => end({ joint, places, claimants }),
+        () => parts[0]?.onApplied !== undefined,
+      );
+      if (physical.some(({ partition }, at) => partition.applied.lsn !== lsns[at])) parts[0]?.onApplied?.();
       const lastTimes = timesNow();
       await committing;
       if (reserver !== undefined) reservations.end(reserver);
@@ -105,17 +110,16 @@ export function transactMany(
   });
 }
 
-function findEarlier(
+function findEarlierInAny(
   { retry, statements }: JointScope,
   places: readonly Place[],
   physical: readonly Place[],
 ): Pick<JointResult, 'earlier' | 'earlierStatement'> | undefined {
   if (retry === undefined) return undefined;
-  for (const [at, { partition }] of (statements === undefined ? physical : places).entries())
-    for (const statement of statements?.[at] ?? [retry.statement]) {
-      const earlier = partition.retries.find({ session: retry.session, sequence: retry.sequence, statement });
-      if (earlier !== undefined) return { earlier, earlierStatement: statement };
-    }
+  for (const [at, { partition }] of (statements === undefined ? physical : places).entries()) {
+    const found = findEarlier(partition, retry, statements?.[at]);
+    if (found !== undefined) return found;
+  }
   return undefined;
 }
 

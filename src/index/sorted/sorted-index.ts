@@ -3,7 +3,7 @@
  * followed by a zero byte. A descending part has all its bits flipped.
  */
 import { createHash } from 'node:crypto';
-import { behindSpace, endOfString, endOfValue, type JsonObject, spells, valueIn } from '../../base/index.ts';
+import { behindSpace, endOfString, endOfValue, type JsonObject, valueIn } from '../../base/index.ts';
 import {
   ANNOTATION,
   type KeyCondition,
@@ -12,6 +12,7 @@ import {
   SYSTEM_PROPERTIES,
   systemTailOf,
 } from '../../resource/index.ts';
+import { NameTable } from '../name-table.ts';
 import { pathId, SORT_KEYS } from '../path-id.ts';
 import { type CollationKeys, collationKeys } from './collation-keys.ts';
 import { EqualityKeys } from './equality-keys.ts';
@@ -36,7 +37,6 @@ export const IRREGULAR = TRAITS.unordered | TRAITS.unknown;
 const KEY_BYTES_MAX = 960;
 const PART_BYTES_MAX = 480;
 const QUOTE = 0x22;
-const BACKSLASH = 0x5c;
 const COMPILED_MAX = 4_096;
 
 export class SortedIndex {
@@ -200,19 +200,15 @@ export function sortedIndex(definition: SortedIndexDefinition | string): SortedI
   return index;
 }
 
+/** The top-level properties that the indexes read. */
+export function memberNamesOf(indexes: readonly SortedIndex[]): ReadonlyMap<string, string> {
+  return new Map(indexes.flatMap((index) => index.members).map((name) => [name, name]));
+}
+
 /** Parses only those top-level properties of an item that the indexes read. */
 export function memberReader(indexes: readonly SortedIndex[]): (text: Buffer) => JsonObject {
-  const names = new Set(indexes.flatMap((index) => index.members));
-  const byLength = new Map<number, { readonly name: string; readonly quoted: Buffer }[]>();
-  for (const name of names) {
-    const quoted = Buffer.from(JSON.stringify(name));
-    byLength.set(quoted.length, [...(byLength.get(quoted.length) ?? []), { name, quoted }]);
-  }
-  const nameAt = (text: Buffer, from: number, to: number): string | undefined => {
-    for (const { name, quoted } of byLength.get(to - from) ?? []) if (spells(text, from, quoted)) return name;
-    for (let at = from; at < to; at++) if (text[at] === BACKSLASH) return valueIn(text, from, to) as string;
-    return undefined;
-  };
+  const names = memberNamesOf(indexes);
+  const table = new NameTable(names);
   const readsSystem = SYSTEM_PROPERTIES.some((name) => names.has(name));
   return (text) => {
     const item: JsonObject = {};
@@ -221,8 +217,8 @@ export function memberReader(indexes: readonly SortedIndex[]): (text: Buffer) =>
       const nameEnd = endOfString(text, at);
       const start = behindSpace(text, behindSpace(text, nameEnd) + 1);
       const end = endOfValue(text, start);
-      const name = nameAt(text, at, nameEnd);
-      if (name !== undefined && names.has(name)) item[name] = valueIn(text, start, end);
+      const name = table.at(text, at, nameEnd);
+      if (name !== undefined) item[name] = valueIn(text, start, end);
       at = behindSpace(text, behindSpace(text, end) + 1);
     }
     return item;

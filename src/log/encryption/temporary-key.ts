@@ -57,7 +57,7 @@ export class TemporaryKey {
       startAt: (partition, lsn) => log.startAt(partition, lsn),
       drop: (partition) => log.drop(partition),
       partitions: () => log.partitions(),
-      atomically: (work) => log.atomically(work),
+      atomically: (work, mayWait) => log.atomically(work, mayWait),
       onDurable: (listener) => log.onDurable(listener),
       close: () => log.close(),
     };

@@ -103,8 +103,8 @@ export class RemoteLog extends StreamView implements Log {
     await this.#purging;
   }
 
-  atomically<T>(work: () => T): T {
-    return this.#commits.atomically(work);
+  atomically<T>(work: () => T, mayWait?: () => boolean): T {
+    return this.#commits.atomically(work, mayWait);
   }
 
   onDurable(listener: (partitions: readonly PartitionNumber[]) => void): () => void {

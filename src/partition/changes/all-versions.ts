@@ -212,7 +212,8 @@ class AllVersions implements ChangeScan {
     const first = new Map(own.toReversed().map((one) => [one.key, one]));
     const last = new Map(own.map((one) => [one.key, one]));
     const steps = stepsOf(entry);
-    const commit = entry.retry;
+    // Statements with retry records of their own share the entry, but are no transaction.
+    const commit = entry.changes.some(({ statement }) => statement !== undefined) ? undefined : entry.retry;
     const stepped = new Set(steps.map(({ key }) => key));
     for (const one of own) if (!stepped.has(one.key)) this.told.push({ ...one, commit });
     const rewritten = new Set(steps.flatMap(({ key, isPatch }) => (isPatch ? [] : key)));

@@ -12,7 +12,12 @@ import {
 import { decodePathEdits, encodePathEdits } from '../../resource/index.ts';
 import { decodeJointRecord, encodeJointRecord, type JointRecord } from './joint-record.ts';
 import { decodeExtension, encodeExtension, hasExtension } from './put-extension.ts';
-import { decodeRetryRecord, encodeRetryRecord, type RetryRecord } from './retry-record.ts';
+import {
+  decodeRetryRecord,
+  encodeRetryRecord,
+  type RetryRecord,
+  type StatementRecord,
+} from './retry-record.ts';
 import { decodeTwoPhaseRecord, encodeTwoPhaseRecord, type TwoPhaseRecord } from './two-phase-record.ts';
 
 /**
@@ -32,7 +37,8 @@ import { decodeTwoPhaseRecord, encodeTwoPhaseRecord, type TwoPhaseRecord } from 
  * - settle or refer: count, (origin, n) of each conflict
  *
  * Cluster version 2 adds two kinds: a revocable expiry, which has no fields, and a put whose fields begin
- * with an extension (see put-extension.ts).
+ * with an extension (see put-extension.ts). It also lets a change of a transaction have a retry record of its
+ * own: 128 is added to its kind, and its fields follow the statement's number and result.
  *
  * Format 1 had no patches, time to live, transactions or expiries; it is read like format 2.
  * Format 3 is used only by containers that keep a history of their items. After the time, it has for each
@@ -60,6 +66,8 @@ type EntryLinks = Pick<Entry, 'joint' | 'twoPhase'>;
 export interface Change {
   readonly itemKey: string;
   readonly operation: ItemOperation;
+  /** If any change of an entry has this, the entry's `retry` only names the command. */
+  readonly statement?: StatementRecord;
 }
 
 /** The part of an entry that can be read without decoding its changes. */
@@ -86,6 +94,7 @@ const KIND_EXPIRY = 5;
 const KIND_REFER = 6;
 const KIND_EXTENDED_PUT = 7;
 const KIND_REVOCABLE_EXPIRY = 8;
+const WITH_STATEMENT = 128;
 const FLAG_PRIORITY = 1;
 const FLAG_PATCH = 2;
 const FLAG_TTL = 4;
@@ -108,16 +117,17 @@ const KINDS = {
 
 /** Buffer's own pool holds only six entries of a kilobyte, and a new pool costs more than they do. */
 const entries = new ByteSlabs();
+const NO_BODY = new Uint8Array();
 
 export function encodeEntry({ changes, replaced, retry, joint, twoPhase }: Entry): Buffer {
   const [first] = changes;
   assert(first !== undefined, 'an entry changes something');
   const { operation, itemKey } = first;
-  const isSingle = changes.length === 1;
-  const headBytes = 96 + (retry === undefined ? 0 : 16 + retry.session.length + retry.result.length);
-  const writer = new ByteWriter(
-    isSingle ? entries.take(headBytes + itemKey.length + sizeOf(operation)) : 4096,
-  );
+  const isSingle = changes.length === 1 && first.statement === undefined;
+  let bytes = 64 + (retry === undefined ? 0 : 16 + retry.session.length + retry.result.length);
+  for (const one of changes)
+    bytes += 32 + one.itemKey.length + sizeOf(one.operation) + (one.statement?.result.length ?? 0);
+  const writer = new ByteWriter(entries.take(bytes));
   const parts =
     (retry === undefined ? 0 : PART_RETRY) |
     (joint === undefined ? 0 : PART_JOINT) |
@@ -136,16 +146,43 @@ export function encodeEntry({ changes, replaced, retry, joint, twoPhase }: Entry
   if (isSingle) {
     writer.string(itemKey);
     encodeFields(writer, operation);
-    return writer.take();
+    return writer.raw(bodyOf(operation)).take();
   }
   writer.uint(changes.length);
   for (const change of changes) {
     assert(change.operation.dot.n === operation.dot.n, 'the changes of a transaction are one write');
-    const fields = new ByteWriter(sizeOf(change.operation) + 32);
-    encodeFields(fields, change.operation);
-    writer.u8(kindOf(change.operation)).string(change.itemKey).bytes(fields.take());
+    encodeChange(writer, change);
   }
   return writer.take();
+}
+
+function encodeChange(writer: ByteWriter, { itemKey, operation, statement }: Change): void {
+  const fields = new ByteWriter(64);
+  if (statement !== undefined) fields.uint(statement.statement).bytes(statement.result);
+  encodeFields(fields, operation);
+  const body = bodyOf(operation);
+  writer.u8(kindOf(operation) + (statement === undefined ? 0 : WITH_STATEMENT)).string(itemKey);
+  writer
+    .uint(fields.length + body.length)
+    .raw(fields.take())
+    .raw(body);
+}
+
+function bodyOf(operation: ItemOperation): Uint8Array {
+  return operation.kind === 'put' ? operation.body : NO_BODY;
+}
+
+/** The entry's retry records, each with the change that its statement made, or the first of them. */
+export function retryRecordsOf({ changes, retry }: Entry): { record: RetryRecord; change: Change }[] {
+  if (retry === undefined) return [];
+  const { session, sequence } = retry;
+  const records = [];
+  for (const change of changes) {
+    if (change.statement === undefined) continue;
+    const { statement, result } = change.statement;
+    records.push({ record: { session, sequence, statement, writeCount: 1, result }, change });
+  }
+  return records.length > 0 ? records : [{ record: retry, change: changes[0] as Change }];
 }
 
 function encodeReplaced(writer: ByteWriter, replaced: readonly (Dot | undefined)[]): void {
@@ -171,11 +208,13 @@ function kindOf(operation: ItemOperation): number {
 }
 
 function sizeOf(operation: ItemOperation): number {
-  if (operation.kind === 'put') return operation.body.length + (operation.update === undefined ? 0 : 128);
+  if (operation.kind === 'put')
+    return operation.body.length + ((operation.update ?? operation.patch) === undefined ? 0 : 128);
   if (operation.kind === 'expire') return 0;
   return 16 * (operation.kind === 'delete' ? operation.incarnations : operation.conflicts).length;
 }
 
+/** All fields but the body of a put. */
 function encodeFields(writer: ByteWriter, operation: ItemOperation): void {
   if (operation.kind === 'expire') {
     if (operation.losers !== undefined) encodeLosers(writer, operation.losers);
@@ -193,7 +232,7 @@ function encodeFields(writer: ByteWriter, operation: ItemOperation): void {
     for (const { origin, n } of operation.conflicts) writer.uint(origin).uint(n);
     return;
   }
-  const { incarnation, priority, ttl, patch, keeps, losers, body } = operation;
+  const { incarnation, priority, ttl, patch, keeps, losers } = operation;
   const flags =
     (priority === undefined ? 0 : FLAG_PRIORITY) |
     (patch === undefined ? 0 : FLAG_PATCH) |
@@ -212,7 +251,6 @@ function encodeFields(writer: ByteWriter, operation: ItemOperation): void {
     encodePathEdits(writer, patch.edits);
   }
   if (losers !== undefined) encodeLosers(writer, losers);
-  writer.raw(body);
 }
 
 /** @throws LogDamagedError when the bytes are not an entry, or of an unknown format. */
@@ -245,6 +283,18 @@ export function peekLinks(bytes: Uint8Array): EntryLinks {
   if (bytes[0] !== FORMAT_WITH_PARTS) return NO_LINKS;
   try {
     return readHead(new ByteReader(bytes));
+  } catch (error) {
+    throw damaged(error);
+  }
+}
+
+/** The number of an entry's changes. @throws LogDamagedError as `peekEntry`. */
+export function peekChangeCount(bytes: Uint8Array): number {
+  if (bytes[1] !== KIND_TRANSACTION) return 1;
+  try {
+    const reader = new ByteReader(bytes);
+    readHead(reader);
+    return reader.uint();
   } catch (error) {
     throw damaged(error);
   }
@@ -309,7 +359,12 @@ function readEntry(bytes: Uint8Array): Entry {
   for (let left = reader.uint(); left > 0; left--) {
     const each = reader.u8();
     const itemKey = reader.string();
-    changes.push({ itemKey, operation: decodeFields(new ByteReader(reader.bytes()), each, head) });
+    const fields = new ByteReader(reader.bytes());
+    if (each < WITH_STATEMENT) changes.push({ itemKey, operation: decodeFields(fields, each, head) });
+    else {
+      const statement = { statement: fields.uint(), result: fields.bytes() };
+      changes.push({ itemKey, operation: decodeFields(fields, each - WITH_STATEMENT, head), statement });
+    }
   }
   return entryOf(changes, parts);
 }

@@ -17,6 +17,9 @@ export interface RetryRecord extends RetryKey {
   readonly result: Uint8Array;
 }
 
+/** In an entry that holds several statements of one command: the rest of one statement's retry record. */
+export type StatementRecord = Pick<RetryRecord, 'statement' | 'result'>;
+
 export function encodeRetryRecord(writer: ByteWriter, record: RetryRecord): void {
   writer.string(record.session).uint(record.sequence).uint(record.statement);
   writer.uint(record.writeCount).bytes(record.result);

@@ -165,7 +165,7 @@ function entryOf(
   const { partition, share, drafted } = written;
   const { replaced } = recorded(changes, partition);
   // A split gives the record to the child that holds the first change.
-  const retry = drafted[0]?.transaction.retry;
+  const retry = drafted.find(({ transaction }) => transaction.retry !== undefined)?.transaction.retry;
   const encode = (steps: readonly WriteStep[]) =>
     encodeEntry({ changes, replaced, retry, joint: { parts, steps }, twoPhase });
   const bytes = encode(stepsToLog(share.steps));

@@ -161,8 +161,8 @@ export class PartitionLog {
   }
 
   /** See Log.atomically. It covers the logs of all partitions of the shard. */
-  atomically<T>(work: () => T): T {
-    return this.#log.atomically(work);
+  atomically<T>(work: () => T, mayWait?: () => boolean): T {
+    return this.#log.atomically(work, mayWait);
   }
 
   /** See Log.append, except that the result is unspecified. Call it only after `settle`. */

@@ -241,10 +241,16 @@ function acquisitionIn(
 
 /** A transaction's effect, as changes of one entry. */
 export function draftedChanges(head: EntryStamp, drafts: readonly ItemDraft[], items: Items): Change[] {
-  return drafts.flatMap((draft) => {
-    const operations = draftedOperations(head, draft, items.lookup(draft.key), items);
-    return operations.map((operation) => ({ itemKey: draft.key, operation }));
-  });
+  const changes: Change[] = [];
+  for (const draft of drafts) {
+    const { key: itemKey, statement } = draft;
+    const operations = draftedOperations(head, draft, items.lookup(itemKey), items);
+    for (const operation of operations) {
+      const isRecorded = statement !== undefined && operation === operations.at(-1);
+      changes.push(isRecorded ? { itemKey, operation, statement } : { itemKey, operation });
+    }
+  }
+  return changes;
 }
 
 /** Changes without an effect, at which the all-versions feed reports whether these items are visible. */

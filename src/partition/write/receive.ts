@@ -8,15 +8,18 @@
  * (repeated-writes.ts).
  */
 import type { Lsn } from '../../log/index.ts';
+import { peekChangeCount } from '../codec/entry.ts';
 import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import { type Delivery, deliverable } from './delivery.ts';
-import { repeatOf, undoRepeat } from './repeated-writes.ts';
+import { repeatsOf, undoRepeat } from './repeated-writes.ts';
 import { applyKeepingVersion, threatensVersion } from './rewrites.ts';
 import type { Rollback } from './rollback.ts';
 
 /** Thousands of entries arrive at once after a network partition. This many take about half a millisecond. */
-const RECEIVED_AT_ONCE = 32;
+const ENTRIES_AT_ONCE = 32;
+/** An entry with several changes is applied whole. A piece ends once such entries have this many changes. */
+const JOINED_CHANGES_AT_ONCE = 8;
 
 interface Receiver extends PartitionWriter, Pick<FlushablePartition, 'replay'> {
   readonly stored: FlushablePartition['stored'];
@@ -33,18 +36,35 @@ export async function receive(
   partition.demandOpen();
   let durable: Promise<void> | undefined;
   let basedOn: Lsn = 0;
-  for (let from = 0; from < entries.length; from += RECEIVED_AT_ONCE) {
+  for (let from = 0; from < entries.length; ) {
     if (from > 0) await turn();
-    const some = entries.slice(from, from + RECEIVED_AT_ONCE);
+    const some = pieceAt(entries, from);
+    from += some.length;
     for (let wait = obstacleOf(partition, some); wait !== undefined; wait = obstacleOf(partition, some))
       await wait;
     const fresh = admit(partition, some);
     // A duplicate of an entry may arrive while the entry itself is not durable yet.
     if (fresh.length < some.length) basedOn = partition.applied.lsn;
-    durable = apply(partition, fresh) ?? durable;
+    const hasMore = from < entries.length;
+    durable =
+      partition.history.log.atomically(
+        () => apply(partition, fresh),
+        () => hasMore,
+      ) ?? durable;
   }
   await durable;
   await partition.settled(basedOn);
+}
+
+/** The entries from `from` on that are applied between two chances to yield. */
+function pieceAt(entries: readonly Uint8Array[], from: number): Uint8Array[] {
+  const limit = Math.min(entries.length, from + ENTRIES_AT_ONCE);
+  let end = from;
+  for (let joined = 0; end < limit && joined < JOINED_CHANGES_AT_ONCE; end++) {
+    const count = peekChangeCount(entries[end] as Uint8Array);
+    if (count > 1) joined += count;
+  }
+  return entries.slice(from, end);
 }
 
 /** See `PartitionTable.receiveTogether`. The caller has waited for backpressure. */
@@ -90,14 +110,14 @@ function apply(partition: Receiver, fresh: readonly Delivery[]): Promise<void> |
   let start = 0;
   for (const [at, entry] of fresh.entries()) {
     const isThreat = threatensVersion(entry);
-    if (!isThreat && repeatOf(partition, entry) === undefined) continue;
+    if (!isThreat && repeatsOf(partition, entry).length === 0) continue;
     commit(fresh.slice(start, at));
     start = at + 1;
     // Both corrections need the item as it is just before this entry.
-    const repeat = repeatOf(partition, entry);
+    const repeats = repeatsOf(partition, entry);
     if (isThreat) applyKeepingVersion(partition, entry, () => commit([entry]));
     else commit([entry]);
-    if (repeat !== undefined) undoRepeat(partition, repeat);
+    for (const repeat of repeats) undoRepeat(partition, repeat);
   }
   commit(fresh.slice(start));
   return durable;

@@ -7,8 +7,14 @@
  * by its retry record, and logs "subtract 1".
  */
 import type { Dot } from '../../causality/index.ts';
-import { type ItemState, type Put, withoutIncrementsOf, withoutRepeat } from '../../merge/index.ts';
-import type { Entry } from '../codec/entry.ts';
+import {
+  type ItemOperation,
+  type ItemState,
+  type Put,
+  withoutIncrementsOf,
+  withoutRepeat,
+} from '../../merge/index.ts';
+import { type Entry, retryRecordsOf } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
 import { correctionIntent } from './correction-intent.ts';
@@ -26,13 +32,24 @@ interface Repeat {
 }
 
 /** Call it before the partition applies `entry`. */
-export function repeatOf(partition: Host, { changes, retry }: Entry): Repeat | undefined {
-  const [change] = changes;
-  if (retry === undefined || changes.length > 1 || change?.operation.kind !== 'put') return undefined;
-  const put = change.operation;
-  const own = (put.patch ?? put.update) && partition.retries.repeatOf(retry, change);
-  const before = own && partition.lookup(change.itemKey)?.state;
-  return own && before && { key: change.itemKey, put, own, before };
+export function repeatsOf(partition: Host, entry: Entry): Repeat[] {
+  const { changes } = entry;
+  const repeats: Repeat[] = [];
+  if (!changes.some(({ operation }) => isPartial(operation))) return repeats;
+  for (const { record, change } of retryRecordsOf(entry)) {
+    const { itemKey: key, operation: put, statement } = change;
+    const own = isPartial(put) && partition.retries.repeatOf(record, change);
+    // Only a statement that has made a single change can be undone.
+    if (!own || changes.some((one) => one !== change && (statement === undefined || one.itemKey === key)))
+      continue;
+    const before = partition.lookup(key)?.state;
+    if (before !== undefined) repeats.push({ key, put, own, before });
+  }
+  return repeats;
+}
+
+function isPartial(operation: ItemOperation): operation is Put {
+  return operation.kind === 'put' && (operation.patch ?? operation.update) !== undefined;
 }
 
 /** Call it in the step that applies and logs the entry, so that no reader here sees both counted. */

@@ -10,7 +10,7 @@ import type { Lsn } from '../../log/index.ts';
 import type { ItemOperation, StoredPut } from '../../merge/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import type { PartitionItems } from '../cache/partition-items.ts';
-import type { Entry } from '../codec/entry.ts';
+import { type Entry, retryRecordsOf } from '../codec/entry.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import { isWholeKey } from '../codec/key-deletion-record.ts';
 import type { PartitionOptions } from '../partition-options.ts';
@@ -72,7 +72,9 @@ export class Sequencer {
       else this.applyChange(itemKey, this.#items.lookup(itemKey), operation);
     }
     this.#items.judge();
-    if (retry !== undefined && this.#host.holds(first.itemKey)) this.#host.retries.add(retry, first);
+    if (retry !== undefined)
+      for (const { record, change } of retryRecordsOf({ changes, retry }))
+        if (this.#host.holds(change.itemKey)) this.#host.retries.add(record, change);
     if (twoPhase !== undefined) this.#host.prepared.apply(twoPhase, dot);
   }
 

@@ -30,11 +30,12 @@ import {
 } from '../../resource/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
-import type { RetryRecord } from '../codec/retry-record.ts';
+import type { RetryRecord, StatementRecord } from '../codec/retry-record.ts';
 import type { KeyDeletions } from '../deletion/key-deletions.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
 import type { Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
 import type { KeyWatch, KeyWatches } from './key-watches.ts';
+import { TakenValues } from './taken-values.ts';
 import type { UniqueIndex, UniqueValue } from './unique-index.ts';
 
 /** The position and stamp that a transaction would get if it committed now. */
@@ -67,6 +68,7 @@ export interface ItemDraft {
   readonly update: UpdateIntent | undefined;
   /** The decision on the item's conflicts, if any. */
   readonly verdict: Verdict | undefined;
+  readonly statement?: StatementRecord | undefined;
 }
 
 /** The partition, as transactions see it. */
@@ -117,8 +119,7 @@ interface Touched {
   edits: readonly PathEdit[] | undefined;
   update: JoinedUpdate | undefined;
   verdict: Verdict | undefined;
-  /** The unique values that the transaction's last write of the item has taken. */
-  values: readonly UniqueValue[] | undefined;
+  statement: StatementRecord | undefined;
 }
 
 type JoinedUpdate = UpdateIntent & { readonly program: { readonly instructions: Instruction[] } };
@@ -139,8 +140,7 @@ export class Transaction {
   allowsDuplicates = false;
   readonly #host: TransactionHost;
   readonly #touched = new Map<ItemKey, Touched>();
-  /** The unique values of the items that this transaction has written. */
-  readonly #ownValues = new Map<UniqueValue, ItemKey>();
+  #values: TakenValues | undefined;
   #commitPoint: CommitPoint;
   /** The total size of the current bodies of the items that this transaction has written. */
   #writtenBytes = 0;
@@ -162,10 +162,11 @@ export class Transaction {
 
   /**
    * Writes an item, or creates it if `get` returned none. Returns the version that the transaction now sees,
-   * whose etag and time are final only if the partition takes no other write before the commit.
+   * whose etag and time are final only if the partition takes no other write before the commit. With
+   * `statement`, the write gets a retry record of its own.
    * @throws DatabaseError `RequestEntityTooLarge` if the transaction's writes exceed the size of an entry.
    */
-  write(key: ItemKey, given: Intent): StoredPut | undefined {
+  write(key: ItemKey, given: Intent, statement?: StatementRecord): StoredPut | undefined {
     assert(!this.#isOver, 'a transaction takes no write after its commit or rollback');
     const touched = this.#touch(key);
     // A patch on top of an update that was written whole is still an update to change streams.
@@ -173,9 +174,10 @@ export class Transaction {
     const intent: Intent = staysUpdate ? { ...given, isUpdate: true } : given;
     if (intent.kind === 'delete') {
       assert(touched.shown !== undefined, 'only a visible item is deleted');
-      this.#giveValuesBack(touched);
+      this.#values?.release(key);
+      touched.statement = statement;
       this.#writtenBytes -= writtenBytes(touched);
-      if (touched.created === undefined) this.#endOld(touched, intent.isExpiry === true);
+      if (touched.created === undefined) endOld(touched, intent.isExpiry === true);
       touched.created = undefined;
       touched.intent = undefined;
       touched.edits = undefined;
@@ -187,10 +189,10 @@ export class Transaction {
     // A write that rewrites a large item, such as a merge of upserts, needs an entry that holds it.
     if ((touched.initial?.body.length ?? 0) > ENTRY_BYTES_MAX / 4) this.entryBytesMax = LARGE_ENTRY_BYTES_MAX;
     const created = isCreation ? this.#host.takeNumber() : touched.created;
-    const put = this.#render(touched, created, intent);
+    const put = rendered(this.#commitPoint, created ?? touched.initial?.incarnation, intent);
     const bytes = this.#writtenBytes + put.body.length - writtenBytes(touched);
     if (bytes > this.entryBytesMax) throw tooLarge();
-    this.#takeValues(key, put, touched);
+    this.#takeValues(key, put);
     this.#writtenBytes = bytes;
     // Patches of one item are concatenated. If there is a full write among them, the result is a full write.
     const isPatch =
@@ -202,6 +204,7 @@ export class Transaction {
     touched.update = joinedUpdate(touched, intent.update);
     touched.intent = intent;
     touched.shown = put;
+    touched.statement = statement;
     return put;
   }
 
@@ -227,10 +230,10 @@ export class Transaction {
   taken(keys: Iterable<ItemKey> = this.#touched.keys()): string[] {
     const taken: string[] = [];
     for (const key of keys) {
-      const { intent, endsOld, values = [] } = this.#touch(key);
+      const { intent, endsOld } = this.#touch(key);
       if (intent === undefined && !endsOld) continue;
       taken.push(key);
-      for (const value of values) taken.push(value);
+      for (const value of this.#values?.of(key) ?? []) taken.push(value);
     }
     return taken;
   }
@@ -247,12 +250,7 @@ export class Transaction {
 
   /** Removes a suppressed item, which `get` does not return. */
   endSuppressed(key: ItemKey): void {
-    this.#endOld(this.#touch(key), true);
-  }
-
-  #endOld(touched: Touched, isExpiry: boolean): void {
-    touched.endsOld = true;
-    touched.isExpiry = isExpiry;
+    endOld(this.#touch(key), true);
   }
 
   /** Hands conflicts of an item to the conflicts feed for manual resolution. */
@@ -277,67 +275,18 @@ export class Transaction {
         edits: undefined,
         update: undefined,
         verdict: undefined,
-        values: undefined,
+        statement: undefined,
       };
       this.#touched.set(key, touched);
     }
     return touched;
   }
 
-  #render({ initial }: Touched, created: Incarnation | undefined, intent: PutIntent): StoredPut {
-    const { stamp } = this.#commitPoint;
-    const incarnation = created ?? initial?.incarnation;
-    assert(incarnation !== undefined, 'a replaced item exists');
-    const body = intent.render({
-      origin: stamp.origin,
-      n: stamp.n,
-      time: stamp.time,
-      partition: stamp.partition,
-      incarnation,
-    });
-    const { priority, ttl } = intent;
-    const dot = { origin: stamp.origin, n: stamp.n };
-    const put = { dot, time: stamp.time, incarnation, priority, ttl, body };
-    return isUnmarked(intent) ? put : Object.assign(put, marksOf(intent));
-  }
-
-  /**
-   * Takes the unique values of a put, and releases those that the item had earlier in this transaction.
-   * @throws DatabaseError `Conflict`, without any effect, if another item has one of the values.
-   */
-  #takeValues(key: ItemKey, put: StoredPut, touched: Touched): void {
+  #takeValues(key: ItemKey, put: StoredPut): void {
     const { unique } = this.#host;
     if (unique === undefined) return;
-    const values = unique.valuesOf(key, put.body);
-    for (const value of values) {
-      const holder = this.#holderOf(value, unique) ?? key;
-      if (holder !== key && !this.allowsDuplicates && !unique.tolerates(value, key))
-        throw unique.violation(
-          value,
-          holder,
-          put.body,
-          (one) => (this.#holderOf(one, unique) ?? key) !== key,
-        );
-    }
-    this.#giveValuesBack(touched);
-    touched.values = values;
-    for (const value of values) this.#ownValues.set(value, key);
-  }
-
-  #giveValuesBack(touched: Touched): void {
-    for (const value of touched.values ?? []) this.#ownValues.delete(value);
-    touched.values = undefined;
-  }
-
-  /** The visible item that has the value in this transaction's view; undefined if the value is free. */
-  #holderOf(value: UniqueValue, unique: UniqueIndex): ItemKey | undefined {
-    const own = this.#ownValues.get(value);
-    if (own !== undefined) return own;
-    return unique.claimants(value).find((other) => {
-      const touched = this.#touch(other);
-      // If this transaction had written the item with this value, `#ownValues` would have it.
-      return touched.shown !== undefined && touched.intent === undefined;
-    });
+    this.#values ??= new TakenValues(unique, (other) => isUnchanged(this.#touch(other)));
+    this.#values.take(key, put.body, this.allowsDuplicates);
   }
 
   /**
@@ -371,9 +320,20 @@ export class Transaction {
   #outcome(): Pick<TransactionOutcome, 'puts'> & { readonly drafts: readonly ItemDraft[] } {
     const drafts: ItemDraft[] = [];
     const puts = new Map<ItemKey, StoredPut | undefined>();
-    for (const [key, { before, endsOld, isExpiry, intent, shown, edits, update, verdict }] of this.#touched) {
+    for (const [key, touched] of this.#touched) {
+      const { before, endsOld, isExpiry, intent, shown, edits, update, verdict, statement } = touched;
       if (intent === undefined && !endsOld && verdict === undefined) continue;
-      drafts.push({ key, before, endsOld, isExpiry, put: intent && shown, edits, update, verdict });
+      drafts.push({
+        key,
+        before,
+        endsOld,
+        isExpiry,
+        put: intent && shown,
+        edits,
+        update,
+        verdict,
+        statement,
+      });
       if (intent !== undefined || endsOld) puts.set(key, shown);
     }
     return { drafts, puts };
@@ -408,7 +368,11 @@ export class Transaction {
   #renderAgain(): boolean {
     for (const [key, touched] of this.#touched) {
       if (touched.intent === undefined) continue;
-      touched.shown = this.#render(touched, touched.created, touched.intent);
+      touched.shown = rendered(
+        this.#commitPoint,
+        touched.created ?? touched.initial?.incarnation,
+        touched.intent,
+      );
       const { unique } = this.#host;
       const values = unique?.valuesOf(key, touched.shown.body) ?? [];
       if (unique !== undefined && values.some((value) => this.#isTaken(value, unique))) return false;
@@ -424,7 +388,7 @@ export class Transaction {
   #isTaken(value: UniqueValue, unique: UniqueIndex): boolean {
     return unique.claimants(value).some((key) => {
       const touched = this.#touched.get(key);
-      if (touched !== undefined) return touched.shown !== undefined && touched.intent === undefined;
+      if (touched !== undefined) return isUnchanged(touched);
       return this.#host.shown(this.#host.lookup(key)) !== undefined;
     });
   }
@@ -451,6 +415,28 @@ export class Transaction {
     for (const { before } of this.#touched.values()) last = Math.max(last, before?.lsn ?? 0);
     await this.#host.settled(last);
   }
+}
+
+function isUnchanged({ shown, intent }: Touched): boolean {
+  return shown !== undefined && intent === undefined;
+}
+
+function endOld(touched: Touched, isExpiry: boolean): void {
+  touched.endsOld = true;
+  touched.isExpiry = isExpiry;
+}
+
+function rendered(
+  { stamp }: CommitPoint,
+  incarnation: Incarnation | undefined,
+  intent: PutIntent,
+): StoredPut {
+  assert(incarnation !== undefined, 'a replaced item exists');
+  const { origin, n, time, partition } = stamp;
+  const body = intent.render({ origin, n, time, partition, incarnation });
+  const { priority, ttl } = intent;
+  const put = { dot: { origin, n }, time, incarnation, priority, ttl, body };
+  return isUnmarked(intent) ? put : Object.assign(put, marksOf(intent));
 }
 
 function joinedEdits(first: readonly PathEdit[] = [], more: readonly PathEdit[] = []): readonly PathEdit[] {

@@ -3,6 +3,8 @@ import { expect, test, vi } from 'vitest';
 import { compileIndexRules } from '../../../src/index/index.ts';
 import * as entries from '../../../src/partition/codec/entry.ts';
 import { kindOf } from '../../../src/partition/codec/store-key.ts';
+import { DurableLog } from '../../../src/partition/write/durable-log.ts';
+import { Sequencer } from '../../../src/partition/write/sequencer.ts';
 import * as resource from '../../../src/resource/index.ts';
 import { EngineDeployment } from '../../kit/engine-deployment.ts';
 import { createMemoryStore } from '../../kit/memory-store.ts';
@@ -38,9 +40,9 @@ async function workPerItem(items: number, act: () => Promise<unknown>) {
 }
 
 const documents = Array.from({ length: ITEMS }, (_, _id) => ({ _id, n: _id, text: TEXT }));
-const mongoWork = ({ run, regions }, command) =>
+const mongoWork = ({ run, regions }, ...commands) =>
   workPerItem(ITEMS, async () => {
-    expect(await run(command)).toMatchObject({ n: ITEMS });
+    for (const command of commands) expect(await run(command)).toMatchObject({ n: ITEMS / commands.length });
     await regions.run(10_000);
   });
 
@@ -53,7 +55,7 @@ async function prepare({ run, regions }) {
   }
 }
 
-const INSERT = { validations: 1, indexings: 1, parses: 0, encodedEntries: 0, storeReads: 0, storeWrites: 2 };
+const INSERT = { validations: 0, indexings: 1, parses: 0, encodedEntries: 0, storeReads: 0, storeWrites: 2 };
 
 test.each([true, false])(
   'insertMany builds no objects, and shares entries (ordered: %s)',
@@ -63,17 +65,42 @@ test.each([true, false])(
   },
 );
 
+test('the blocks of an insertMany share their syncs', async () => {
+  await prepare(one);
+  const groups = vi.spyOn(DurableLog.prototype, 'reach');
+  await one.run({ insert: 'c', documents });
+  expect(new Set(groups.mock.calls.flat()).size).toBeLessThanOrEqual(ITEMS / 64);
+});
+
 test('a replica only indexes and stores what the origin has validated and encoded', async () => {
   await prepare(three);
   const work = await mongoWork(three, { insert: 'c', documents });
   expect(work).toEqual({ ...INSERT, indexings: 3, storeWrites: 6 });
 });
 
+test('retryable increments share entries, which a replica applies one at a time', async () => {
+  await three.run({ insert: 'c', documents });
+  await three.regions.run(10_000);
+  const [encode, commit] = [vi.spyOn(entries, 'encodeEntry'), vi.spyOn(Sequencer.prototype, 'commit')];
+  const updates = documents.map(({ _id }) => ({ q: { _id }, u: { $inc: { n: 1 } } }));
+  await three.run({ update: 'c', updates, lsid: { id: 1 }, txnNumber: 1 });
+  await three.regions.run(10_000);
+  expect(encode).toHaveBeenCalledTimes(ITEMS / 8);
+  const applied = commit.mock.calls.map(([some]) => some.flatMap(({ changes }) => changes).length);
+  expect(applied).toEqual(Array(2 * (ITEMS / 8)).fill(8));
+});
+
 test.each([true, false])('bulkWrite parses and flushes a document once (ordered: %s)', async (ordered) => {
   await prepare(one);
   await mongoWork(one, { insert: 'c', documents });
   const updates = documents.map(({ _id }) => ({ q: { _id }, u: { $inc: { n: 1 } } }));
-  const work = await mongoWork(one, { update: 'c', updates, ordered });
+  // Simulated CPUs are so fast that a flush would find a whole long command in flight, and store it twice.
+  const commands = Array.from({ length: ITEMS / 32 }, (_, n) => ({
+    update: 'c',
+    updates: updates.slice(32 * n, 32 * (n + 1)),
+    ordered,
+  }));
+  const work = await mongoWork(one, ...commands);
   expect(work).toEqual({ ...INSERT, indexings: 2, parses: 1, storeReads: 1, storeWrites: 1 });
 });
 
@@ -92,5 +119,5 @@ test('a NoSQL bulk builds no objects of its items', async () => {
     await deployment.region(0).host.drain();
   });
   await deployment.close();
-  expect(work).toEqual({ ...INSERT, encodedEntries: 1 });
+  expect(work).toEqual({ ...INSERT, validations: 1, encodedEntries: 1 });
 });

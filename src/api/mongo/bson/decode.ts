@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { asBuffer, spells } from '../../../base/index.ts';
+import { asBuffer, type Steps, spells } from '../../../base/index.ts';
 import { textWithStrays } from '../../../index/index.ts';
 import { Decimal128 } from './decimal128.ts';
 import { fail } from './mongo-error.ts';
@@ -29,6 +29,8 @@ export const DEPTH_MAX = 200;
 /** Up to this length, a loop builds ASCII text faster than a native call. */
 const SHORT_TEXT = 12;
 const DOLLAR = 0x24;
+/** Decoding this many bytes of a batch takes about a tenth of a millisecond. */
+export const STEP_BYTES = 4 << 10;
 
 const invalid = (why: string): never => fail('InvalidBSON', `Invalid BSON: ${why}`);
 
@@ -50,11 +52,17 @@ export function decodeDocument(
 type Receive = (bytes: Buffer, offset: number, budget: DecodeBudget) => Doc | undefined;
 
 /**
- * Decodes a command or one of its statements. Each element of its array `documents` is first offered to
- * `receive`. Of two fields with one name the last counts, except in an inserted or replacing document.
+ * Decodes a command, and yields within its long arrays. Each element of its array `documents` is first
+ * offered to `receive`. Of two fields with one name the last counts, except in an inserted or replacing
+ * document.
  */
-export function decodeCommand(bytes: Buffer, budget: DecodeBudget, receive?: Receive): Doc {
-  return new Decoder(bytes, 0, budget, receive, false).fields<Doc>(new Map(), 0);
+export function decodeCommand(bytes: Buffer, budget: DecodeBudget, receive: Receive): Steps<Doc> {
+  return new Decoder(bytes, 0, budget, receive, false).command();
+}
+
+/** Decodes one statement of a command, by the same rule for repeated names. */
+export function decodeStatement(bytes: Buffer, budget: DecodeBudget): Doc {
+  return new Decoder(bytes, 0, budget, undefined, false).fields<Doc>(new Map(), 0);
 }
 
 /** Decodes only the first top-level field of this name, of the document at `offset`. */
@@ -133,24 +141,62 @@ class Decoder {
   }
 
   fields<T extends Doc | Value[]>(into: T, depth: number): T {
+    const last = this.#open(depth);
+    while (this.#at < last) this.#field(into, depth);
+    this.#close(last);
+    return into;
+  }
+
+  *command(): Steps<Doc> {
+    const command: Doc = new Map();
+    const last = this.#open(0);
+    for (let stepEnd = STEP_BYTES; this.#at < last; ) {
+      if (this.#bytes[this.#at] !== TYPE_CODES.array) {
+        this.#field(command, 0);
+        continue;
+      }
+      this.#at++;
+      const [name, values] = [this.#cstring(), [] as Value[]];
+      this.#isReceiving = this.#keepsRepeats = name === 'documents';
+      const lastOfArray = this.#open(1);
+      while (this.#at < lastOfArray) {
+        if (this.#at >= stepEnd) {
+          stepEnd = this.#at + STEP_BYTES;
+          yield;
+        }
+        this.#field(values, 1);
+      }
+      this.#close(lastOfArray);
+      this.#isReceiving = this.#keepsRepeats = false;
+      command.set(name, values);
+    }
+    this.#close(last);
+    return command;
+  }
+
+  /** Enters a document or array, and returns the offset of its terminator. */
+  #open(depth: number): number {
     if (depth > DEPTH_MAX) fail('Overflow', `BSON is nested deeper than ${DEPTH_MAX} levels`);
     if (this.#budget.containers-- === 0) fail('Overflow', 'A message has too many documents and arrays');
     const last = this.#at + this.#int32() - 1;
     if (this.#bytes[last] !== 0) invalid('a document has no terminator');
-    while (this.#at < last) {
-      const type = this.#bytes[this.#at++] as number;
-      const name = this.#cstring();
-      if (depth === 0) this.#isReceiving = type === TYPE_CODES.array && name === 'documents';
-      const isOutside = !this.#keepsRepeats;
-      if (isOutside && depth <= 2) this.#keepsRepeats = this.#holdsDocuments(type, name);
-      const value = this.value(type, depth + 1);
-      this.#keepsRepeats = !isOutside;
-      if (Array.isArray(into)) into.push(value);
-      else if (isOutside || !into.has(name) || name === '_id') into.set(name, value);
-      else into.set(repeatedName(name, into.size), value);
-    }
+    return last;
+  }
+
+  #close(last: number): void {
     if (this.#at++ !== last) invalid('a document has the wrong length');
-    return into;
+  }
+
+  #field(into: Doc | Value[], depth: number): void {
+    const type = this.#bytes[this.#at++] as number;
+    const name = this.#cstring();
+    const isOutside = !this.#keepsRepeats;
+    if (isOutside && depth <= 2) this.#keepsRepeats = this.#holdsDocuments(type, name);
+    const value = this.value(type, depth + 1);
+    this.#keepsRepeats = !isOutside;
+    if (Array.isArray(into)) into.push(value);
+    else if (isOutside || !into.has(name) || name === '_id') into.set(name, value);
+    else into.set(repeatedName(name, into.size), value);
   }
 
   /** Whether the next value is the documents of an insert, or a replacement. */

@@ -6,7 +6,14 @@ export { byteLengthOf } from '../../../index/index.ts';
 export { Collation, expandCollation, parseCollation, reversesAccents } from './collation.ts';
 export { compareStrings, compareValues, isIdentical, keyOf, rankOf } from './compare.ts';
 export { Decimal128, type Rounding } from './decimal128.ts';
-export { DEPTH_MAX, type DecodeBudget, decodeCommand, decodeDocument } from './decode.ts';
+export {
+  DEPTH_MAX,
+  type DecodeBudget,
+  decodeCommand,
+  decodeDocument,
+  decodeStatement,
+  STEP_BYTES,
+} from './decode.ts';
 export { receiveDocument } from './document-transcoder.ts';
 export { bsonSize, encodeDocument, heapSize } from './encode.ts';
 export { parseExtendedJson, show, toExtendedJson, toFileText, toTypedText } from './extended-json.ts';

@@ -1,29 +1,32 @@
 /** `insert`, `update`, `delete` and `findAndModify`. */
 
-import { type Doc, doc, isDoc, type MaybeValue, MongoError } from '../bson/index.ts';
+import { type Doc, doc, isDoc, MongoError } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
 import type { Command, Commands, Operation } from '../operation.ts';
 import { compileProjection } from '../projection/index.ts';
 import { type Query, queryOf } from '../query/query.ts';
 import { compileUpdate, type Updater } from '../update/index.ts';
 import type { BlockRules } from '../write/blocks.ts';
-import { loadUpserts } from '../write/bulk-load.ts';
-import { InsertQueue, independenceOf, isPointStatement } from '../write/independence.ts';
+import { InsertQueue, independenceOf } from '../write/independence.ts';
 import { insert } from '../write/insert.ts';
 import { JointSearch } from '../write/joint-search.ts';
-import { pointWriteOf, upsert, writeMatches } from '../write/matches.ts';
+import { upsert, writeMatches } from '../write/matches.ts';
+import {
+  type Counts,
+  describeUpsert,
+  guardOf,
+  guessOf,
+  namesDocument,
+  pointWriteOf,
+} from '../write/point-writes.ts';
 import { earlierAttempt, RetryableStatement } from '../write/retry.ts';
-import { WriteBatch } from '../write/write-batch.ts';
+import { WRITES_AT_ONCE, WriteBatch } from '../write/write-batch.ts';
 
 const UPDATE_FIELDS = ['q', 'u', 'upsert', 'multi', 'collation', 'arrayFilters', 'hint'];
 const DELETE_FIELDS = ['q', 'limit', 'collation', 'hint'];
-const BLOCK_STATEMENTS = 32;
-
-interface Updated {
-  readonly matched: number;
-  readonly modified: number;
-  readonly upsertedId?: MaybeValue;
-}
+const BLOCK_STATEMENTS = { local: 8, remote: 32 };
+/** In a smaller batch, guessing that upserts have no match is not worth its cost if they have one. */
+const GUESSES_MIN = 16;
 
 function updaterOf(statement: Fields, field: string, { operation, options, matcher }: Query): Updater {
   const update = statement.value(field) ?? statement.missing(field);
@@ -50,52 +53,61 @@ function checkStatement(name: string, body: Doc, fields: string[], required: str
   statement.documents('arrayFilters');
 }
 
-function describeUpsert(before: Doc | undefined, after: Doc | undefined): Doc | undefined {
-  return before === undefined ? doc({ upserted: after?.get('_id') }) : undefined;
+async function checkStatements(
+  operation: Operation,
+  { statements }: WriteBatch<Counts>,
+  check: (body: Doc) => void,
+): Promise<void> {
+  for (const [at, body] of statements.entries()) {
+    if (at > 0 && at % WRITES_AT_ONCE === 0) await operation.pause();
+    check(body);
+  }
 }
 
-function updateBlocks(operation: Operation): BlockRules<Updated> {
-  // Another region may execute a retry again, and can undo that only in a commit of one statement.
-  const mayRepeat = operation.retry !== undefined && operation.services.engine.account.regions.length > 1;
+function updateBlocks(operation: Operation, { statements }: WriteBatch<Counts>): BlockRules<Counts> {
+  let mayGuess = statements.length >= GUESSES_MIN;
+  const onMiss = () => {
+    mayGuess = false;
+  };
   return {
     statementsMax: BLOCK_STATEMENTS,
-    isCandidate: (body) => isPointStatement(body) && !body.get('multi'),
-    prepare(body) {
-      if (mayRepeat && !isIdempotent(body.get('u'))) return undefined;
+    isCandidate: (body, collection) =>
+      !body.get('multi') &&
+      (namesDocument(body, collection) || (mayGuess && guardOf(body, collection) !== undefined)),
+    prepare(body, collection) {
       const statement = new Fields('update.updates', body);
       const query = queryOf(operation, 'q', statement);
-      return pointWriteOf(query, updaterOf(statement, 'u', query));
+      if (query.collection?.record.rid !== collection.record.rid) return undefined;
+      const updater = updaterOf(statement, 'u', query);
+      if (query.plan?.key !== undefined) return pointWriteOf(query, updater, statement.flag('upsert'));
+      const guard = mayGuess ? guardOf(body, collection) : undefined;
+      return guard && guessOf(query, updater, guard, onMiss);
     },
-    resultOf: (effect) => ({
-      matched: Number(effect !== 'unmatched'),
-      modified: Number(effect === 'written'),
-    }),
   };
 }
 
-function isIdempotent(update: MaybeValue): boolean {
-  const assigns = (name: string) => name === '$set' || name === '$unset' || !name.startsWith('$');
-  return isDoc(update) && [...update.keys()].every(assigns);
-}
-
-function deleteBlocks(operation: Operation): BlockRules<number> {
+function deleteBlocks(operation: Operation): BlockRules<Counts> {
   return {
     statementsMax: BLOCK_STATEMENTS,
-    isCandidate: isPointStatement,
-    prepare: (body) => pointWriteOf(queryOf(operation, 'q', new Fields('delete.deletes', body)), 'delete'),
-    resultOf: (effect) => Number(effect === 'written'),
+    isCandidate: namesDocument,
+    prepare(body, collection) {
+      const query = queryOf(operation, 'q', new Fields('delete.deletes', body));
+      return query.collection?.record.rid === collection.record.rid
+        ? pointWriteOf(query, 'delete')
+        : undefined;
+    },
   };
 }
 
 async function update(operation: Operation): Promise<Doc> {
-  const batch = new WriteBatch<Updated>(operation, 'updates');
-  for (const body of batch.statements) checkStatement('update.updates', body, UPDATE_FIELDS, 'u');
-  for (const [position, upsertedId] of (await loadUpserts(operation, batch.statements)).entries())
-    batch.results.set(position, { matched: 0, modified: 0, upsertedId });
+  const batch = new WriteBatch<Counts>(operation, 'updates');
+  await checkStatements(operation, batch, (body) =>
+    checkStatement('update.updates', body, UPDATE_FIELDS, 'u'),
+  );
   const inserts = batch.isOrdered ? undefined : new InsertQueue();
   const search = batch.isOrdered ? undefined : new JointSearch();
   const independence = (body: Doc) => independenceOf(operation, body);
-  const execute = async (body: Doc, position: number): Promise<Updated> => {
+  const execute = async (body: Doc, position: number): Promise<Counts> => {
     const statement = new Fields('update.updates', body);
     const query = queryOf(operation, 'q', statement);
     const updater = updaterOf(statement, 'u', query);
@@ -116,7 +128,7 @@ async function update(operation: Operation): Promise<Doc> {
       turn?.leave();
     }
   };
-  await batch.run(execute, independence, updateBlocks(operation));
+  await batch.run(execute, independence, updateBlocks(operation, batch));
   let n = 0;
   let nModified = 0;
   const upserted: Doc[] = [];
@@ -131,20 +143,23 @@ async function update(operation: Operation): Promise<Doc> {
 }
 
 async function remove(operation: Operation): Promise<Doc> {
-  const batch = new WriteBatch<number>(operation, 'deletes');
-  for (const body of batch.statements) checkStatement('delete.deletes', body, DELETE_FIELDS, 'limit');
+  const batch = new WriteBatch<Counts>(operation, 'deletes');
+  await checkStatements(operation, batch, (body) =>
+    checkStatement('delete.deletes', body, DELETE_FIELDS, 'limit'),
+  );
   const independence = (body: Doc) => independenceOf(operation, body);
-  const execute = async (body: Doc, position: number): Promise<number> => {
+  const execute = async (body: Doc, position: number): Promise<Counts> => {
     const statement = new Fields('delete.deletes', body);
     const isMulti = statement.count('limit') === 0;
     const retry = isMulti ? undefined : RetryableStatement.of(operation, position);
-    return writeMatches(queryOf(operation, 'q', statement), 'delete', { isMulti, retry }).then(
+    const deleted = await writeMatches(queryOf(operation, 'q', statement), 'delete', { isMulti, retry }).then(
       ({ matched }) => matched,
       (error: unknown) => earlierAttempt(error).writeCount,
     );
+    return { matched: deleted, modified: deleted };
   };
   await batch.run(execute, independence, deleteBlocks(operation));
-  return batch.reply(doc({ n: [...batch.results.values()].reduce((sum, count) => sum + count, 0) }));
+  return batch.reply(doc({ n: [...batch.results.values()].reduce((sum, { matched }) => sum + matched, 0) }));
 }
 
 async function findAndModify(operation: Operation): Promise<Doc> {

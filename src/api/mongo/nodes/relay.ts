@@ -19,7 +19,7 @@ import { countsOf, ownOperations } from '../commands/operations.ts';
 import { errorReply } from '../error-reply.ts';
 import type { Services } from '../operation.ts';
 import { forgetUses, usesOf } from '../query/index-usage.ts';
-import { readCommand } from '../wire/message.ts';
+import { readCommandInTurns } from '../wire/message.ts';
 import type { NodeMessage } from './region-nodes.ts';
 
 /** A command, and the payload of the OP_MSG that it came in. */
@@ -184,7 +184,7 @@ export async function answerNode(services: Services, message: NodeMessage): Prom
   switch (message.kind) {
     case 'run': {
       const { client, payload } = message;
-      const command = readCommand({ payload, isLegacy: false });
+      const command = await readCommandInTurns({ payload, isLegacy: false }, services.scheduler);
       const reply = await runInSession({ services, client, command, payload });
       const { lastRequest } = client;
       const answer =

@@ -1,15 +1,18 @@
 /** Framing of the MongoDB wire protocol: OP_MSG, OP_COMPRESSED, and OP_QUERY for the handshake. */
 import { deflateSync, inflateSync } from 'node:zlib';
-import { crc32c } from '../../../base/index.ts';
+import { crc32c, finish, finishInTurns, StepCounter, type Steps } from '../../../base/index.ts';
+import type { CooperativeScheduler } from '../../../runtime/index.ts';
 import {
   type DecodeBudget,
   type Doc,
   decodeCommand,
   decodeDocument,
+  decodeStatement,
   encodeDocument,
   isDoc,
   MongoError,
   receiveDocument,
+  STEP_BYTES,
 } from '../bson/index.ts';
 
 export const HEADER_BYTES = 16;
@@ -108,8 +111,21 @@ function sliceAt(bytes: Buffer, at: number, sizeMax = COMMAND_BYTES_MAX): Buffer
   return bytes.subarray(at, at + size);
 }
 
+type Encoded = Pick<Frame, 'payload' | 'isLegacy'>;
+
 /** Decodes a request's command, with its document sequences as array fields. */
-export function readCommand({ payload, isLegacy }: Pick<Frame, 'payload' | 'isLegacy'>): Doc {
+export function readCommand(frame: Encoded): Doc {
+  return finish(commandOf(frame));
+}
+
+/** Like `readCommand`, but decodes a long message in slices. */
+export function readCommandInTurns(frame: Encoded, scheduler: CooperativeScheduler): Doc | Promise<Doc> {
+  return frame.payload.length <= STEP_BYTES
+    ? readCommand(frame)
+    : finishInTurns(commandOf(frame), scheduler.begin());
+}
+
+function* commandOf({ payload, isLegacy }: Encoded): Steps<Doc> {
   if (isLegacy) return readLegacyCommand(payload);
   const budget = { containers: CONTAINERS_MAX };
   let command: Doc | undefined;
@@ -117,8 +133,8 @@ export function readCommand({ payload, isLegacy }: Pick<Frame, 'payload' | 'isLe
   for (let at = 0; at < payload.length; ) {
     const kind = payload[at];
     const section = sliceAt(payload, at + 1, kind === 1 ? MESSAGE_BYTES_MAX : COMMAND_BYTES_MAX);
-    if (kind === 0 && command === undefined) command = decodeCommand(section, budget, receiveDocument);
-    else if (kind === 1 && sequences.length < 2) sequences.push(readSequence(section, budget));
+    if (kind === 0 && command === undefined) command = yield* decodeCommand(section, budget, receiveDocument);
+    else if (kind === 1 && sequences.length < 2) sequences.push(yield* readSequence(section, budget));
     else throw malformed('unexpected section');
     at += 1 + section.length;
   }
@@ -130,19 +146,22 @@ export function readCommand({ payload, isLegacy }: Pick<Frame, 'payload' | 'isLe
   return command;
 }
 
-function readSequence(section: Buffer, budget: DecodeBudget): [string, Doc[]] {
+function* readSequence(section: Buffer, budget: DecodeBudget): Steps<[string, Doc[]]> {
   const nameEnd = section.indexOf(0, 4);
   if (nameEnd < 0) throw malformed('unterminated sequence name');
   const name = section.toString('utf8', 4, nameEnd);
   const documents: Doc[] = [];
+  const decoded = new StepCounter(STEP_BYTES);
   for (let at = nameEnd + 1; at < section.length; ) {
+    if (decoded.isDue()) yield;
     const bytes = sliceAt(section, at);
     const document =
       name === 'documents'
         ? (receiveDocument(bytes, 0, budget) ?? decodeDocument(bytes, 0, budget))
-        : decodeCommand(bytes, budget);
+        : decodeStatement(bytes, budget);
     if (documents.push(document) > WRITE_BATCH_MAX) throw malformed('too many documents');
     at += bytes.length;
+    decoded.add(bytes.length);
   }
   return [name, documents];
 }

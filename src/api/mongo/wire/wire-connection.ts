@@ -12,6 +12,7 @@ import {
   HEADER_BYTES,
   MESSAGE_BYTES_MAX,
   readCommand,
+  readCommandInTurns,
   readFrame,
   writeReply,
 } from './message.ts';
@@ -159,16 +160,17 @@ export class WireConnection implements ConnectionHandler {
     return this.#connection.write(bytes);
   }
 
-  #run(frame: Frame): Doc | Promise<Reply> {
+  async #run(frame: Frame): Promise<Reply> {
     this.#services.activity.network.numRequests++;
     try {
-      const command = readCommand(frame);
+      const reading = readCommandInTurns(frame, this.#services.scheduler);
+      const command = reading instanceof Promise ? await reading : reading;
       this.#hasSeenPrimary ||= !isSecondary(this.#services);
       if (frame.wantsReply && command.has('txnNumber')) this.#unanswered = { frame, command };
       const request = { services: this.#services, client: this.#client, command, payload: frame.payload };
       const { faults } = this.#services;
-      if (!faults?.isActive) return runCommand(request);
-      return runUnderFaults(faults, request, () => {
+      if (!faults?.isActive) return await runCommand(request);
+      return await runUnderFaults(faults, request, () => {
         this.#isReplyLost = true;
       });
     } catch (error) {

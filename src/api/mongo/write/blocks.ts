@@ -1,163 +1,301 @@
 /**
- * Commits neighbouring statements of a batch together, as a *block*, if each names one document by its `_id`.
- * They then share one request to the engine, one log entry, one retry record and one disk sync.
+ * Commits neighbouring statements of a batch together, as a *block*, if each names its document (decision
+ * 132). They share one request to the engine and one log entry.
  *
- * A block is all or nothing. If a statement is refused, the block writes nothing, and the batch runs its
- * statements one by one, which reports the errors. The bounds of blocks depend only on the statements, so a
- * driver's retry of the command looks for the same blocks.
+ * A block runs in one turn of the event loop, here and in every other region, so it is small. The next block
+ * starts once the shard has applied this one, and many share a disk sync. A shard in another process answers
+ * only after its sync, so its blocks are larger.
+ *
+ * Each statement gets the result, the error and the retry record that it would get alone. Wherever a block
+ * cannot promise that, as when it meets the record of an earlier attempt, its statements run alone.
  */
-import { clusterVersionOf } from '../../../account/index.ts';
-import type { Change, ItemTransaction } from '../../../engine/index.ts';
+import { shardOf } from '../../../account/index.ts';
+import type { Change, ItemTransaction, JointResult, Retried } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { Binary, type Doc, doc, MongoError } from '../bson/index.ts';
-import { type Collection, type DocumentKey, UNSHARDED } from '../catalog/collection.ts';
+import { type Doc, MongoError } from '../bson/index.ts';
+import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
+import { partitionOfKey } from '../session/placement.ts';
+import { asDuplicateKey } from './duplicate-key.ts';
 import { throughOverload } from './overload.ts';
-import { AlreadyExecuted, encodeResult, RetryableStatement, recordAttempt } from './retry.ts';
+import { encodeResult } from './retry.ts';
 
-/** For fewer statements, a block saves less than its search for an earlier attempt costs. */
-const STATEMENTS_MIN = 4;
-const BLOCK_BYTES = 1 << 20;
-/** In a block's retry record: one byte for each statement, its index in `EFFECTS`. */
-const BLOCK = 'block';
-const EFFECTS = ['unmatched', 'unchanged', 'written'] as const;
+/** A block ends with the document that takes it past this size. */
+const BYTES_MAX = { local: 32 << 10, remote: 1 << 20 };
+/** Each log entry of a commit names all of its other ranges. */
+const RANGES_MAX = 64;
 
-export type Effect = (typeof EFFECTS)[number];
+/** What a statement does to its document. */
+export interface Effect<Result> {
+  readonly change: Change;
+  readonly result: Result;
+  /** The document that `change` puts. */
+  readonly document?: Doc | undefined;
+  /** What a retry of the statement needs to know. */
+  readonly recorded?: Doc | undefined;
+}
 
 /** One statement, ready to run in a block. */
-export interface PointWrite {
+export interface PointWrite<Result> {
   readonly key: DocumentKey;
-  /** `body` is the stored document, if there is one. */
-  decide(body: Buffer | undefined): { readonly effect: Effect; readonly change: Change };
+  /**
+   * `body` is the stored document, if there is one. Returns undefined if the statement has to run alone, and
+   * throws the statement's error.
+   */
+  decide(body: Buffer | undefined): Effect<Result> | undefined;
+  /** If it has this, a failure says nothing about the statement, which runs alone. */
+  readonly onMiss?: () => void;
 }
 
 /** How the statements of one command join blocks. */
 export interface BlockRules<Result> {
-  /** A block runs without yielding to other requests, so its size follows the cost of a statement. */
-  readonly statementsMax: number;
-  /** Whether the statement may be in a block. It must depend on the statement alone. */
-  isCandidate(statement: Doc): boolean;
-  /** Undefined if the statement has to run alone after all. */
-  prepare(statement: Doc, collection: Collection): PointWrite | undefined;
-  resultOf(effect: Effect): Result;
+  /** By where the shard is. A local block should take less than half a millisecond. */
+  readonly statementsMax: { readonly local: number; readonly remote: number };
+  /** A cheap test of whether `prepare` is likely to succeed. */
+  isCandidate(statement: Doc, collection: Collection): boolean;
+  /** Undefined if the statement has to run alone after all. It may also throw the statement's error. */
+  prepare(statement: Doc, collection: Collection): PointWrite<Result> | undefined;
 }
 
-/** The positions of the blocks: by its first, the one after its last. */
-export function blocksOf<Result>(
-  operation: Operation,
-  statements: readonly Doc[],
-  { isCandidate, statementsMax }: BlockRules<Result>,
-): ReadonlyMap<number, number> | undefined {
-  if (statements.length < STATEMENTS_MIN || operation.transaction !== undefined) return undefined;
-  // A node of cluster version 1 would take a block's retry record for that of its first statement.
-  if (clusterVersionOf(operation.services.engine.account) < 2) return undefined;
-  const ends = new Map<number, number>();
-  for (let start = 0, end = 0; start < statements.length; start = end = Math.max(end, start + 1)) {
-    const limit = Math.min(statements.length, start + statementsMax);
-    while (end < limit && isCandidate(statements[end] as Doc)) end++;
-    if (end - start >= STATEMENTS_MIN) ends.set(start, end);
-  }
-  return ends;
+export type Outcome<Result> = { readonly result: Result } | { readonly error: unknown };
+
+/** Consecutive statements of a batch. */
+export interface Window<Result> {
+  readonly operation: Operation;
+  readonly collection: Collection;
+  readonly rules: BlockRules<Result>;
+  readonly isOrdered: boolean;
+  /** Gets the outcomes by position. A statement that is left without one has had no effect. */
+  readonly outcomes: Map<number, Outcome<Result>>;
 }
 
-/**
- * Runs the block that begins at the position `start`, or finds that an earlier attempt has. Returns no result
- * if the statements have to run one by one. If it throws, the block may have taken effect.
- */
-export async function runBlock<Result>(
-  operation: Operation,
-  block: readonly Doc[],
-  start: number,
-  rules: BlockRules<Result>,
-): Promise<Result[]> {
-  const collection = operation.services.catalog.findAny(operation.namespace);
-  if (collection === undefined || collection.view || collection.shardKey !== undefined) return [];
-  const retry = RetryableStatement.of(operation, start);
-  try {
-    if (retry !== undefined && (await wasAttempted(operation, collection, retry, block.length))) {
-      await retry.requireFirstAttempt(collection);
-      return [];
+export interface Placed<Result> {
+  readonly position: number;
+  readonly write: PointWrite<Result>;
+  /** The number of the document's partition. */
+  readonly range: number;
+  readonly shard: number;
+}
+
+/** What one run of a block's callback has done with its leading statements. */
+interface Progress<Result> {
+  readonly outcomes: readonly Outcome<Result>[];
+  /** Whether the lane ends here. */
+  readonly isLast: boolean;
+}
+
+const NO_PROGRESS: Progress<never> = { outcomes: [], isLast: true };
+
+/** The shards whose last block of a collection ran in another process. */
+const remoteShards = new WeakMap<Collection, Set<number>>();
+
+/** @throws DatabaseError for an invalid shard key value. */
+export function placed<Result>(
+  { operation, collection }: Window<Result>,
+  position: number,
+  write: PointWrite<Result>,
+): Placed<Result> {
+  const record = operation.services.engine.account.containers[collection.record.rid] ?? collection.record;
+  const partition = partitionOfKey(record, write.key.partitionKey);
+  return { position, write, range: partition.number, shard: shardOf(record, partition) };
+}
+
+/** Runs the statements in one lane for each shard. In an ordered batch, the lanes follow each other. */
+export async function runBlocks<Result>(
+  window: Window<Result>,
+  statements: readonly Placed<Result>[],
+): Promise<void> {
+  const { isOrdered } = window;
+  const lanes: Lane<Result>[] = [];
+  // A block within one range needs only one entry. The sort keeps the order of the writes to each document.
+  for (const one of isOrdered ? statements : statements.toSorted((a, b) => a.range - b.range)) {
+    let lane = isOrdered ? lanes.at(-1) : lanes.find(({ shard }) => shard === one.shard);
+    if (lane?.shard !== one.shard) {
+      lane = new Lane(window, one.shard);
+      lanes.push(lane);
     }
-    const effects = await commit(operation, collection, block, { rules, retry }).catch(unlessUndecided);
-    return effects.map(rules.resultOf);
-  } catch (error) {
-    if (!(error instanceof AlreadyExecuted)) throw error;
-    const recorded = error.result.get(BLOCK);
-    const bytes = recorded instanceof Binary ? [...recorded.bytes] : [];
-    return bytes.map((byte) => rules.resultOf(EFFECTS[byte] as Effect));
+    lane.statements.push(one);
+  }
+  if (isOrdered) {
+    for (const lane of lanes) if (!(await lane.run())) return;
+    return;
+  }
+  const runs = lanes.map((lane) => lane.run());
+  // A retry must know what every lane has written, so an error waits for all of them.
+  await Promise.allSettled(runs);
+  await Promise.all(runs);
+}
+
+/** The blocks that go to one shard, whose log keeps their order. */
+class Lane<Result> {
+  readonly shard: number;
+  readonly statements: Placed<Result>[] = [];
+  readonly #window: Window<Result>;
+  readonly #remoteShards: Set<number>;
+  /** They never reject. */
+  readonly #requests: Promise<void>[] = [];
+  #runningRequests = 0;
+  #hasFailed = false;
+
+  constructor(window: Window<Result>, shard: number) {
+    this.#window = window;
+    this.shard = shard;
+    this.#remoteShards = remoteShards.get(window.collection) ?? new Set();
+    remoteShards.set(window.collection, this.#remoteShards);
+  }
+
+  /** Resolves when its writes are durable, with whether an ordered batch may go on. */
+  async run(): Promise<boolean> {
+    const { operation, collection } = this.#window;
+    try {
+      for (let at = 0; at < this.statements.length; ) {
+        await operation.pause();
+        if (operation.services.catalog.isParked(collection.path)) return false;
+        const { outcomes, isLast } = await this.#commit(at);
+        if (isLast) return false;
+        at += outcomes.length;
+      }
+    } finally {
+      await Promise.all(this.#requests);
+    }
+    return !this.#hasFailed;
+  }
+
+  /** A block writes each document once, so that change streams report every statement. */
+  #blockAt(start: number): Placed<Result>[] {
+    const { rules, isOrdered } = this.#window;
+    const size = rules.statementsMax[this.#remoteShards.has(this.shard) ? 'remote' : 'local'];
+    const block = this.statements.slice(start, start + size);
+    const [ids, ranges] = [new Set<string>(), new Set<number>()];
+    const end = block.findIndex(
+      ({ write, range }, at) =>
+        ids.add(write.key.id).size === at || ranges.add(range).size > (isOrdered ? RANGES_MAX : 1),
+    );
+    return end < 0 ? block : block.slice(0, end);
+  }
+
+  /** Resolves when the request ends, or, if another block follows, once the shard has applied this one. */
+  #commit(start: number): Promise<Progress<Result>> {
+    const block = this.#blockAt(start);
+    return new Promise((resolve) => {
+      let progress: Progress<Result> = NO_PROGRESS;
+      let isApplied = false;
+      const body = (parts: readonly ItemTransaction[]): void => {
+        progress = this.#writeAll(block, parts);
+        if (progress.isLast || start + progress.outcomes.length === this.statements.length) return;
+        parts[0]?.whenApplied?.(() => {
+          isApplied = true;
+          resolve(progress);
+        });
+      };
+      const end = (ending: Progress<Result>): void => {
+        for (const [at, outcome] of ending.outcomes.entries())
+          this.#window.outcomes.set((block[at] as Placed<Result>).position, outcome);
+        this.#runningRequests--;
+        resolve(ending);
+      };
+      this.#runningRequests++;
+      const request = this.#send(block, body).then(
+        ({ earlier }) => end(earlier === undefined ? progress : NO_PROGRESS),
+        (error: unknown) => {
+          this.#hasFailed = true;
+          const unknown = isApplied ? progress.outcomes : isRefusal(error) ? [] : block;
+          end({ outcomes: unknown.map(() => ({ error })), isLast: true });
+        },
+      );
+      this.#requests.push(request);
+    });
+  }
+
+  /** `body` gets the transaction of each statement. */
+  async #send(
+    block: readonly Placed<Result>[],
+    body: (parts: readonly ItemTransaction[]) => void,
+  ): Promise<Retried> {
+    const { operation, collection } = this.#window;
+    const { items } = operation.services.engine;
+    const { position: statement, write } = block[0] as Placed<Result>;
+    const retry = operation.retry && { statement, ...operation.retry };
+    const first = operation.stamped(collection, collection.target(write.key, retry));
+    let head: Retried | JointResult;
+    if (collection.shardKey === undefined) {
+      const scope = { statements: retry && [block.map(({ position }) => position)], ...first };
+      head = await throughOverload(operation, () =>
+        items.transact(scope, (all) => body(block.map(() => all))),
+      );
+    } else {
+      const { keys, statements, indexes } = logicalPartitionsOf(block);
+      const others = keys.slice(1).map((key) => collection.target(key));
+      const scope = { others, statements: retry && statements, shard: this.shard, ...first };
+      head = await throughOverload(operation, () =>
+        items.transactMany(scope, (parts) => body(indexes.map((index) => parts[index] as ItemTransaction))),
+      );
+    }
+    if ('parts' in head) for (const part of head.parts) operation.recordWrite(part.scope, part.head);
+    operation.recordWrite(first, head);
+    return head;
+  }
+
+  #writeAll(block: readonly Placed<Result>[], parts: readonly ItemTransaction[]): Progress<Result> {
+    const { rules, isOrdered } = this.#window;
+    const place = parts[0]?.whenApplied === undefined ? 'remote' : 'local';
+    if (place === 'remote') this.#remoteShards.add(this.shard);
+    else this.#remoteShards.delete(this.shard);
+    // After a change of leader, this block could outlive an earlier one.
+    if (this.#hasFailed || (place === 'remote' && this.#runningRequests > 1)) return NO_PROGRESS;
+    const outcomes: Outcome<Result>[] = [];
+    let bytes = 0;
+    for (const [at, statement] of block.entries()) {
+      if (at === rules.statementsMax[place] || bytes > BYTES_MAX[place]) break;
+      const items = parts[at] as ItemTransaction;
+      const body = items.get(statement.write.key.id)?.body;
+      let effect: Effect<Result> | undefined;
+      try {
+        effect = statement.write.decide(body);
+        if (effect === undefined) return { outcomes, isLast: true };
+        items.write(statement.write.key.id, this.#recorded(statement, effect));
+        outcomes.push(effect);
+      } catch (error) {
+        statement.write.onMiss?.();
+        if (statement.write.onMiss !== undefined) return { outcomes, isLast: true };
+        outcomes.push({ error: this.#errorOf(error, effect?.document) });
+        if (isOrdered) return { outcomes, isLast: true };
+      }
+      bytes += Math.max(body?.length ?? 0, effect?.change.kind === 'put' ? effect.change.body.length : 0);
+    }
+    return { outcomes, isLast: false };
+  }
+
+  #recorded({ position, write }: Placed<Result>, { change, recorded }: Effect<Result>): Change {
+    if (this.#window.operation.retry === undefined || change.kind === 'keep') return change;
+    return { statement: position, result: encodeResult(recorded, write.key.partitionKey), ...change };
+  }
+
+  #errorOf(error: unknown, document: Doc | undefined): unknown {
+    const { operation, collection } = this.#window;
+    return asDuplicateKey(error, operation.services.catalog.findAny(collection.path) ?? collection, document);
   }
 }
 
-/** Whether an earlier attempt has left the retry record of any of `count` statements, from `retry` on. */
-export async function wasAttempted(
-  operation: Operation,
-  collection: Collection,
-  retry: RetryableStatement,
-  count: number,
-): Promise<boolean> {
-  const scope = collection.target({ partitionKey: UNSHARDED, id: '~' }, retry.key);
-  const statements = [Array.from({ length: count }, (_, at) => retry.key.statement + at)];
-  const { items } = operation.services.engine;
-  const search = () => items.transactMany({ ...scope, others: [], statements }, () => undefined);
-  return (await throughOverload(operation, search)).earlier !== undefined;
+/** A key and the statements of each logical partition, and for each statement the index of its own. */
+function logicalPartitionsOf(block: readonly Placed<unknown>[]) {
+  const byValue = new Map<unknown, number>();
+  const keys: DocumentKey[] = [];
+  const statements: number[][] = [];
+  const indexes = block.map(({ position, write: { key } }) => {
+    const index = byValue.get(key.partitionKey[0]) ?? keys.push(key) - 1;
+    byValue.set(key.partitionKey[0], index);
+    statements[index] ??= [];
+    statements[index].push(position);
+    return index;
+  });
+  return { keys, statements, indexes };
 }
 
-/** After an error that has written nothing, the statements meet it again by themselves, and report it. */
-export function unlessUndecided(error: unknown): never[] {
-  const isRefusal = error instanceof MongoError || error instanceof DatabaseError;
-  if (!isRefusal || isEngineError(error, 'RequestTimeout')) throw error;
-  return [];
-}
-
-/** @throws AlreadyExecuted */
-async function commit<Result>(
-  operation: Operation,
-  collection: Collection,
-  block: readonly Doc[],
-  { rules, retry }: { readonly rules: BlockRules<Result>; readonly retry: RetryableStatement | undefined },
-): Promise<Effect[]> {
-  const { catalog, engine } = operation.services;
-  if (catalog.isParked(collection.path)) return [];
-  // Each document is written once, so that change streams report every statement.
-  const writes = new Map<string, PointWrite>();
-  for (const statement of block) {
-    const write = rules.prepare(statement, collection);
-    if (write === undefined || writes.has(write.key.id)) return [];
-    writes.set(write.key.id, write);
-  }
-  const scope = collection.target({ partitionKey: UNSHARDED, id: '~' }, retry?.key);
-  let effects: Effect[] = [];
-  const head = await throughOverload(operation, () =>
-    engine.items.transact(operation.stamped(collection, scope), (items) => {
-      effects = writeAll(items, [...writes.values()], retry !== undefined);
-    }),
+/** Whether a request that has failed with this error has written nothing. */
+function isRefusal(error: unknown): boolean {
+  return (
+    (error instanceof MongoError || error instanceof DatabaseError) && !isEngineError(error, 'RequestTimeout')
   );
-  recordAttempt(operation, scope, head);
-  return effects;
-}
-
-/** Writes nothing, and returns no effect, if the documents are too large to gain from a block. */
-function writeAll(items: ItemTransaction, writes: readonly PointWrite[], isRetryable: boolean): Effect[] {
-  const decisions: ReturnType<PointWrite['decide']>[] = [];
-  let bytes = 0;
-  for (const write of writes) {
-    const body = items.get(write.key.id)?.body;
-    const decision = write.decide(body);
-    bytes += decision.change.kind === 'put' ? decision.change.body.length : (body?.length ?? 0);
-    if (bytes > BLOCK_BYTES) return [];
-    decisions.push(decision);
-  }
-  const effects = decisions.map(({ effect }) => effect);
-  const recorded = new Binary(Buffer.from(effects.map((effect) => EFFECTS.indexOf(effect))), 0);
-  let result = isRetryable ? encodeResult(doc({ [BLOCK]: recorded }), UNSHARDED) : undefined;
-  for (const [at, { change }] of decisions.entries()) {
-    const { id } = (writes[at] as PointWrite).key;
-    if (result === undefined || change.kind === 'keep') items.write(id, change);
-    else {
-      items.write(id, { result, ...change });
-      result = undefined;
-    }
-  }
-  return effects;
 }

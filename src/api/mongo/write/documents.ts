@@ -164,6 +164,7 @@ export function putOf(
   return {
     kind: 'put',
     body,
+    isWellFormed: true,
     edits: hasEdits ? storedEdits(edits) : undefined,
     program: hasEdits ? program : undefined,
     ttl,

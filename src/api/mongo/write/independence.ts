@@ -16,17 +16,13 @@ const isScalar = (value: Value): boolean =>
 export const isEquality = (filter: Doc): boolean =>
   [...filter].every(([field, value]) => !field.startsWith('$') && isScalar(value));
 
-/** Whether a statement of `update` or `delete` names an existing document by its `_id`. */
-export function isPointStatement(statement: Doc): boolean {
-  const filter = statement.get('q') as Doc;
-  return filter.has('_id') && !isDoc(filter.get('_id')) && !statement.get('upsert');
-}
+export const namesId = (filter: Doc): boolean => filter.has('_id') && !isDoc(filter.get('_id'));
 
 /** For a statement of `update` or `delete`. Undefined if it must run alone. */
 export function independenceOf(operation: Operation, statement: Doc): Independence | undefined {
   const filter = statement.get('q') as Doc;
   // Writes by `_id` reach each document in the order of the batch.
-  if (isPointStatement(statement)) return { kind: 'point' };
+  if (namesId(filter) && !statement.get('upsert')) return { kind: 'point' };
   const fields = [...filter.keys()];
   const isSingle =
     !statement.get('multi') && (operation.name === 'update' || Boolean(statement.get('limit')));

@@ -1,14 +1,13 @@
 /** Updates and deletes: find candidates, then test the filter again inside each atomic write. */
 
 import { RequestSteps } from '../../protocol/index.ts';
-import { CODES, checkStorable, type Doc, fromItemText, MongoError } from '../bson/index.ts';
+import { CODES, checkStorable, type Doc, MongoError } from '../bson/index.ts';
 import type { DocumentKey } from '../catalog/collection.ts';
 import { ordered, sliced } from '../query/ordering.ts';
 import { Query } from '../query/query.ts';
 import { decoderOf } from '../query/row-matcher.ts';
 import type { Updater } from '../update/index.ts';
-import type { PointWrite } from './blocks.ts';
-import { changeOf, type Decision, insertDocument, modifyDocument, withId } from './documents.ts';
+import { type Decision, insertDocument, modifyDocument, withId } from './documents.ts';
 import type { InsertTurn } from './independence.ts';
 import type { JointSearch } from './joint-search.ts';
 import { upsertOperators } from './merge-edits.ts';
@@ -78,27 +77,11 @@ export async function writeMatches(
   return outcome;
 }
 
-function decisionOf({ operation }: Query, update: ReturnType<Updater['apply']>): Decision {
+export function decisionOf({ operation }: Query, update: ReturnType<Updater['apply']>): Decision {
   const { edits, isUpdate } = update;
   const program = operation.services.engine.account.multipleWriteRegions ? update.program?.() : undefined;
   if (!update.isModified) return { idle: program };
   return { document: checkStorable(update.doc), edits, program, isUpdate };
-}
-
-/** `writeMatches` as a statement of a block; undefined unless the filter names one document. */
-export function pointWriteOf(query: Query, updater: Updater | 'delete'): PointWrite | undefined {
-  const { operation, collection, matcher, plan } = query;
-  if (collection === undefined || plan?.key === undefined) return undefined;
-  const decoder = updater === 'delete' ? decoderOf(query.testedFields) : undefined;
-  const decide: PointWrite['decide'] = (body) => {
-    const current = body && (decoder?.decode(body) ?? fromItemText(body.toString()));
-    if (current === undefined || !matcher.test(current))
-      return { effect: 'unmatched', change: { kind: 'keep' } };
-    const decision = updater === 'delete' ? updater : decisionOf(query, updater.apply(current));
-    const change = changeOf(operation, collection, decision, current);
-    return { effect: change.kind === 'keep' ? 'unchanged' : 'written', change };
-  };
-  return { key: plan.key, decide };
 }
 
 /** `write` resolves with whether the document still matched. */

@@ -2,7 +2,7 @@
  * An ordered insert into a sharded collection (decision 139). No document may be inserted after one that
  * fails, yet the documents go to different shards, and inserting them one at a time is slow. So it commits a
  * window of documents atomically. If a window is refused, it tries smaller ones, until the failing document
- * stands alone.
+ * stands alone. At cluster version 1, which has no blocks, it serves every collection.
  */
 import { shardOf } from '../../../account/index.ts';
 import {

@@ -1,9 +1,12 @@
+import { clusterVersionOf } from '../../../account/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
 import { PartialWriteError } from '../../protocol/index.ts';
 import { bsonSize, type Doc, MongoError } from '../bson/index.ts';
+import type { Collection } from '../catalog/collection.ts';
 import { isCommandError, isEngineError, toMongoError, writeError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { WRITE_BATCH_MAX } from '../wire/message.ts';
-import { type BlockRules, blocksOf, runBlock } from './blocks.ts';
+import { type BlockRules, type Outcome, type Placed, placed, runBlocks } from './blocks.ts';
 import type { Independence } from './independence.ts';
 
 /** Writes that start together share a group commit. */
@@ -21,7 +24,8 @@ export class WriteBatch<Result> {
   readonly results: Map<number, Result>;
   readonly isOrdered: boolean;
   readonly #operation: Operation;
-  readonly #errors: Doc[] = [];
+  /** By position. */
+  readonly #errors = new Map<number, Doc>();
   #errorBytes = 0;
   /** Set if this region stopped taking writes during the batch. */
   #stepDown: MongoError | undefined;
@@ -36,7 +40,13 @@ export class WriteBatch<Result> {
   }
 
   get isStopped(): boolean {
-    return this.isOrdered && this.#errors.length > 0;
+    return this.isOrdered && this.#errors.size > 0;
+  }
+
+  /** A node of cluster version 1 could not read the log entry of a block. */
+  get mayUseBlocks(): boolean {
+    const { transaction, services } = this.#operation;
+    return this.statements.length > 1 && !transaction && clusterVersionOf(services.engine.account) >= 2;
   }
 
   /** Records a statement's error, or throws it if it concerns the whole command. */
@@ -53,7 +63,7 @@ export class WriteBatch<Result> {
       this.#errorBytes < ERROR_BYTES_MAX ? error : new MongoError(error.code, ''),
     );
     this.#errorBytes += bsonSize(entry);
-    this.#errors.push(entry);
+    this.#errors.set(position, entry);
   }
 
   /**
@@ -65,8 +75,7 @@ export class WriteBatch<Result> {
     independenceOf: (statement: Doc) => Independence | undefined,
     rules?: BlockRules<Result>,
   ): Promise<void> {
-    const blocks = rules && blocksOf(this.#operation, this.statements, rules);
-    let failedUntil = 0;
+    let aloneUntil = this.mayUseBlocks ? 0 : Infinity;
     const attempt = async (position: number, statement: Doc) => {
       try {
         this.results.set(position, await execute(statement, position));
@@ -78,14 +87,14 @@ export class WriteBatch<Result> {
     const keys = new Set<string>();
     let kind: string | undefined;
     for (const [position, statement] of this.statements.entries()) {
-      const end = blocks?.get(position);
-      if (rules !== undefined && end !== undefined) {
+      const collection = rules && position >= aloneUntil ? this.#beginsBlock(position, rules) : undefined;
+      if (rules !== undefined && collection !== undefined) {
         await settleAll(running.splice(0));
         keys.clear();
-        if (!(await this.#attemptBlock(position, end, rules))) failedUntil = end;
+        aloneUntil = await this.#runWindow(position, collection, rules);
         if (this.isStopped) return;
       }
-      if (this.results.has(position) || position < failedUntil) continue;
+      if (this.results.has(position) || this.#errors.has(position)) continue;
       const own = this.isOrdered ? undefined : independenceOf(statement);
       // Neighbours of one kind with different keys run together. Any other statement waits for those first.
       const joins = own?.kind === kind && !(own?.key !== undefined && keys.has(own.key));
@@ -103,31 +112,69 @@ export class WriteBatch<Result> {
     if (running.length > 0) await settleAll(running);
   }
 
-  /** False if the block's statements have failed. Otherwise those without a result must run one by one. */
-  async #attemptBlock(start: number, end: number, rules: BlockRules<Result>): Promise<boolean> {
-    const block = this.statements.slice(start, end);
-    if (block.some((_, at) => this.results.has(start + at))) return true;
-    if (start > 0) await this.#operation.pause();
-    try {
-      const results = await runBlock(this.#operation, block, start, rules);
-      for (const [at, result] of results.entries()) this.results.set(start + at, result);
-      return true;
-    } catch (error) {
-      for (let position = start; position < end && !this.isStopped; position++) this.fail(position, error);
-      return false;
+  /** The collection, if the statements at `position` and after it can probably share a block. */
+  #beginsBlock(position: number, rules: BlockRules<Result>): Collection | undefined {
+    const collection = this.#operation.services.catalog.findAny(this.#operation.namespace);
+    if (collection === undefined || collection.view !== undefined) return undefined;
+    return [position, position + 1].every((at) => this.#isCandidate(at, collection, rules))
+      ? collection
+      : undefined;
+  }
+
+  #isCandidate(position: number, collection: Collection, rules: BlockRules<Result>): boolean {
+    const statement = this.statements[position];
+    return statement !== undefined && !this.results.has(position) && rules.isCandidate(statement, collection);
+  }
+
+  /** Runs statements from `start` on in blocks. Returns the position before which the others run alone. */
+  async #runWindow(start: number, collection: Collection, rules: BlockRules<Result>): Promise<number> {
+    const [operation, limit] = [this.#operation, start + WRITES_AT_ONCE];
+    const outcomes = new Map<number, Outcome<Result>>();
+    const window = { operation, collection, rules, isOrdered: this.isOrdered, outcomes };
+    const prepared: Placed<Result>[] = [];
+    for (let at = start; at < limit && this.#isCandidate(at, collection, rules); at++) {
+      if (prepared.length % (2 * rules.statementsMax.local) === 0) await operation.pause();
+      const one = unlessInvalid(() => {
+        const write = rules.prepare(this.statements[at] as Doc, collection);
+        return write && placed(window, at, write);
+      });
+      if (one === undefined) break;
+      prepared.push(one);
     }
+    // The statements that follow are probably alike, and trying each would keep them from running together.
+    if (prepared.length === 0) return limit;
+    try {
+      await runBlocks(window, prepared);
+    } finally {
+      for (const [at, outcome] of outcomes) if ('result' in outcome) this.results.set(at, outcome.result);
+    }
+    for (const { position } of prepared) {
+      const outcome = outcomes.get(position);
+      if (outcome !== undefined && 'error' in outcome && !this.isStopped) this.fail(position, outcome.error);
+    }
+    return start + prepared.length;
   }
 
   /** Adds `writeErrors` to the command's counts. */
   reply(counts: Doc): Doc {
-    if (this.#errors.length === 0) return counts;
+    if (this.#errors.size === 0) return counts;
     // Fail the whole command only if nothing was written: a driver retries it on the next primary, which
     // could repeat finished statements.
     if (this.#stepDown !== undefined && this.results.size === 0) throw this.#stepDown;
     return counts.set(
       'writeErrors',
-      this.#errors.sort((a, b) => Number(a.get('index')) - Number(b.get('index'))),
+      [...this.#errors.values()].sort((a, b) => Number(a.get('index')) - Number(b.get('index'))),
     );
+  }
+}
+
+/** An invalid statement runs alone, and meets its error again. */
+function unlessInvalid<T>(prepare: () => T): T | undefined {
+  try {
+    return prepare();
+  } catch (error) {
+    if (error instanceof MongoError || error instanceof DatabaseError) return undefined;
+    throw error;
   }
 }
 

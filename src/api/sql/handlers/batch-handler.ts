@@ -40,6 +40,13 @@ type Outcome =
   /** Not tried, since an earlier operation failed. */
   | 'skipped';
 
+/** What the operations of one request share. */
+interface Bulk {
+  readonly exchange: Exchange;
+  readonly scope: RequestContext & Pick<ItemWrite, 'path'>;
+  readonly room: ResponseBudget;
+}
+
 export function isBatch(request: HttpRequest): boolean {
   return isSet(request, 'x-ms-cosmos-is-batch-request');
 }
@@ -47,38 +54,36 @@ export function isBatch(request: HttpRequest): boolean {
 export function handleBatch(exchange: Exchange): Promise<HttpResponse> {
   const { request } = exchange;
   if (isSet(request, 'x-ms-cosmos-batch-atomic')) return handleAtomicBatch(exchange);
-  checkRouting(exchange);
+  const bulk = { exchange, scope: scopeOf(exchange), room: new ResponseBudget() };
   const operations = parseBatch(request.body);
   const goesOn = isSet(request, 'x-ms-cosmos-batch-continue-on-error');
-  const done = goesOn ? runTogether(exchange, operations) : runUntilFailure(exchange, operations);
+  const done = goesOn ? runTogether(bulk, operations) : runUntilFailure(bulk, operations);
   return done.then((outcomes) => bulkResponse(exchange, operations, outcomes));
 }
 
 /** @throws DatabaseError when the container or the range that the client has in its cache is gone. */
-function checkRouting({ request, route, service }: Exchange): void {
+function scopeOf({ request, route, service, startedMs }: Exchange): Bulk['scope'] {
   const rangeId = rangeIdOf(request);
-  const record = service.engine.resources.containerOf(containerPath(route));
-  const context: Mutable<RequestContext> = {};
-  addContext(request, context);
-  checkIntendedContainer({ record }, context);
-  if (rangeId === undefined || record.partitions.some((one) => listedIdOf(one) === rangeId)) return;
+  const scope: Mutable<Bulk['scope']> = { path: containerPath(route), requestedAtMs: startedMs };
+  const record = service.engine.resources.containerOf(scope.path);
+  addContext(request, scope);
+  checkIntendedContainer({ record }, scope);
+  if (rangeId === undefined || record.partitions.some((one) => listedIdOf(one) === rangeId)) return scope;
   throw new DatabaseError('PartitionKeyRangeGone', `The partition key range '${rangeId}' is gone.`);
 }
 
-/** Bytes of items that are started between two chances to yield: usually about a millisecond of work. */
-const BYTES_PER_TURN = 32_768;
+/** Bytes of items that are started between two chances to yield: a fraction of a millisecond of work. */
+const BYTES_PER_TURN = 8_192;
+/** An operation without a body costs about as much as this many bytes. */
+const OPERATION_BYTES = 1_024;
 
 /**
  * Runs the operations concurrently, so that they share group commits; otherwise a hundred creates would take
  * a hundred syncs. Operations on the same item keep their order. The loop yields to the event loop, since an
  * item with thousands of words takes milliseconds.
  */
-async function runTogether(
-  exchange: Exchange,
-  operations: readonly BatchOperation[],
-): Promise<readonly Outcome[]> {
-  const turn = new CooperativeScheduler(exchange.service.runtime).begin();
-  const room = new ResponseBudget();
+async function runTogether(bulk: Bulk, operations: readonly BatchOperation[]): Promise<readonly Outcome[]> {
+  const turn = new CooperativeScheduler(bulk.exchange.service.runtime).begin();
   const last = new Map<string, Promise<Outcome>>();
   const outcomes: Promise<Outcome>[] = [];
   let bytes = 0;
@@ -86,15 +91,12 @@ async function runTogether(
   for (const [place, operation] of operations.entries()) {
     const item = items[place];
     const before = item === undefined ? undefined : last.get(item);
-    const outcome =
-      before === undefined
-        ? run(exchange, operation, room)
-        : before.then(() => run(exchange, operation, room));
+    const outcome = before === undefined ? run(bulk, operation) : before.then(() => run(bulk, operation));
     // Avoids an unhandled rejection while the loop yields. `Promise.all` below reports the failure.
     outcome.catch(() => undefined);
     if (item !== undefined) last.set(item, outcome);
     outcomes.push(outcome);
-    bytes += operation.resourceBody.length;
+    bytes += OPERATION_BYTES + operation.resourceBody.length;
     if (bytes < BYTES_PER_TURN) continue;
     bytes = 0;
     await turn();
@@ -127,14 +129,13 @@ function keyName(operation: BatchOperation): string | undefined {
 }
 
 async function runUntilFailure(
-  exchange: Exchange,
+  bulk: Bulk,
   operations: readonly BatchOperation[],
 ): Promise<readonly Outcome[]> {
   const outcomes: Outcome[] = [];
-  const room = new ResponseBudget();
   let hasFailed = false;
   for (const operation of operations) {
-    const outcome: Outcome = hasFailed ? 'skipped' : await run(exchange, operation, room);
+    const outcome: Outcome = hasFailed ? 'skipped' : await run(bulk, operation);
     hasFailed ||= typeof outcome === 'object' && 'error' in outcome;
     outcomes.push(outcome);
   }
@@ -142,9 +143,10 @@ async function runUntilFailure(
 }
 
 /** Returns a DatabaseError as the outcome, and rejects only for an internal error. */
-async function run(exchange: Exchange, operation: BatchOperation, room: ResponseBudget): Promise<Outcome> {
+async function run(bulk: Bulk, operation: BatchOperation): Promise<Outcome> {
+  const { room } = bulk;
   try {
-    const answer = await perform(exchange, operation);
+    const answer = await perform(bulk, operation);
     if (operation.type === 'Read') return { answer: room.forRead(answer) };
     return { answer: operation.type === 'Patch' ? room.forPatch(answer) : answer };
   } catch (error) {
@@ -153,39 +155,19 @@ async function run(exchange: Exchange, operation: BatchOperation, room: Response
   }
 }
 
-function perform(exchange: Exchange, operation: BatchOperation): Promise<ItemResult> | ItemResult {
+function perform({ exchange, scope }: Bulk, operation: BatchOperation): Promise<ItemResult> | ItemResult {
   const { items } = exchange.service.engine;
-  const { type, resourceBody } = operation;
-  if (type === 'Create') return items.create(writeOf(exchange, operation));
-  if (type === 'Upsert') return items.upsert(writeOf(exchange, operation));
-  const target = targetOf(exchange, operation);
+  const { type, id, resourceBody: body } = operation;
+  const partitionKey = keyOf(operation) ?? partitionKeyOf(exchange.request);
+  if (type === 'Create' || type === 'Upsert') {
+    const write: ItemWrite = { partitionKey, body, ...scope, ...optionsOf(operation) };
+    return type === 'Create' ? items.create(write) : items.upsert(write);
+  }
+  if (id === undefined) throw new DatabaseError('BadRequest', `The ${type} operation lacks an id.`);
+  const target: ItemTarget = { partitionKey, id, ...scope, ...optionsOf(operation) };
   if (type === 'Read') return items.read(target);
   if (type === 'Delete') return items.delete(target);
-  return type === 'Replace' ? items.replace(target, resourceBody) : items.patch(target, resourceBody);
-}
-
-function writeOf({ request, route, startedMs }: Exchange, operation: BatchOperation): ItemWrite {
-  const write: Mutable<ItemWrite> = {
-    path: containerPath(route),
-    partitionKey: keyOf(operation) ?? partitionKeyOf(request),
-    body: operation.resourceBody,
-    requestedAtMs: startedMs,
-  };
-  addContext(request, write);
-  return Object.assign(write, optionsOf(operation));
-}
-
-function targetOf({ request, route, startedMs }: Exchange, operation: BatchOperation): ItemTarget {
-  if (operation.id === undefined)
-    throw new DatabaseError('BadRequest', `The ${operation.type} operation lacks an id.`);
-  const target: Mutable<ItemTarget> = {
-    path: containerPath(route),
-    id: operation.id,
-    partitionKey: keyOf(operation) ?? partitionKeyOf(request),
-    requestedAtMs: startedMs,
-  };
-  addContext(request, target);
-  return Object.assign(target, optionsOf(operation));
+  return type === 'Replace' ? items.replace(target, body) : items.patch(target, body);
 }
 
 function keyOf({ partitionKey }: BatchOperation): PartitionKey | undefined {

@@ -2,7 +2,7 @@ import type { IndexingChoice, Preconditions } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { TEXT_LENGTH_MAX, toJsonText } from '../encodings/binary-json.ts';
 import { decodeOperations, isHybridRow, type OperationRow } from '../encodings/hybrid-row.ts';
-import { JsonScanner, parseText } from './json-scanner.ts';
+import { JsonScanner } from './json-scanner.ts';
 
 const OPERATION_TYPES = ['Create', 'Upsert', 'Read', 'Delete', 'Replace', 'Patch'] as const;
 export type BatchOperationType = (typeof OPERATION_TYPES)[number];
@@ -39,34 +39,34 @@ export function parseBatch(body: Buffer): BatchOperation[] {
     for (const row of decodeOperations(body)) add(row);
   } else {
     const scanner = new JsonScanner(body);
-    scanner.elements((element) => add(parseOperation(element)));
+    scanner.elements(() => add(parseOperation(scanner)));
     scanner.end();
   }
   return operations;
 }
 
-function parseOperation(text: Buffer): OperationRow {
+function parseOperation(scanner: JsonScanner): OperationRow {
   const members: Record<string, string> = {};
-  let resourceBody: Buffer = NO_BODY;
-  new JsonScanner(text).members((name, value) => {
+  let item: ReturnType<JsonScanner['item']> | undefined;
+  scanner.members((name) => {
     // Clients differ in the case of names.
     const key = name.toLowerCase();
     if (key === 'resourcebody') {
-      resourceBody = value;
+      item = scanner.item();
       return;
     }
-    const parsed = parseText(value);
+    const parsed = scanner.value();
     if (typeof parsed === 'string' || parsed === true) members[key] = String(parsed);
   });
   return {
     type: members.operationtype ?? '',
-    id: members.id,
+    id: members.id ?? item?.id,
     partitionKey: members.partitionkey,
     ifMatch: members.ifmatch,
     ifNoneMatch: members.ifnonematch,
     indexingDirective: members.indexingdirective,
     isMinimal: members.minimalreturnpreference === 'true',
-    resourceBody,
+    resourceBody: item?.text ?? NO_BODY,
   };
 }
 
@@ -85,15 +85,10 @@ export function optionsOf({
 }
 
 function idWithin(item: Buffer): string | undefined {
-  if (item.length === 0 || item[0] !== 0x7b) return undefined;
-  let id: unknown;
   try {
-    new JsonScanner(item).members((name, value) => {
-      if (name === 'id') id = parseText(value);
-    });
+    return item.length === 0 ? undefined : new JsonScanner(item).item().id;
   } catch {
     // The engine refuses the malformed item, and the other operations of a bulk request proceed.
     return undefined;
   }
-  return typeof id === 'string' ? id : undefined;
 }

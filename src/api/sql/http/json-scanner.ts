@@ -15,27 +15,51 @@ export class JsonScanner {
     this.#position = 0;
   }
 
-  /** Calls `visit` with each element's text. @throws DatabaseError `BadRequest` when this is no array. */
-  elements(visit: (element: Buffer) => void): void {
+  /** Calls `read` for each element, which it must consume. @throws DatabaseError `BadRequest` if no array. */
+  elements(read: () => void): void {
     this.#expect(OPEN_ARRAY);
     if (this.#accept(CLOSE_ARRAY)) return;
-    do visit(this.#value());
+    do read();
     while (this.#accept(COMMA));
     this.#expect(CLOSE_ARRAY);
   }
 
-  /** Calls `visit` with each member's name and text. @throws DatabaseError `BadRequest` as `elements`. */
-  members(visit: (name: string, value: Buffer) => void): void {
+  /** Calls `read` for each member, whose value it must consume. @throws DatabaseError as `elements`. */
+  members(read: (name: string) => void): void {
     this.#expect(OPEN_OBJECT);
     if (this.#accept(CLOSE_OBJECT)) return;
     do {
-      this.#position = behindSpace(this.#text, this.#position);
-      if (this.#text[this.#position] !== QUOTE) throw malformed();
-      const name = parseText(this.#value());
+      const from = this.#skip();
+      if (this.#text[from] !== QUOTE) throw malformed();
+      const name = this.#parsed(from);
       this.#expect(COLON);
-      visit(String(name), this.#value());
+      read(String(name));
     } while (this.#accept(COMMA));
     this.#expect(CLOSE_OBJECT);
+  }
+
+  /** Consumes a value. @throws DatabaseError `BadRequest` when it is not JSON. */
+  value(): unknown {
+    return this.#parsed(this.#skip());
+  }
+
+  /** Consumes an item in one pass. A malformed item has no `id`, and fails only its own operation. */
+  item(): { readonly text: Buffer; readonly id: string | undefined } {
+    const from = behindSpace(this.#text, this.#position);
+    let id: unknown;
+    try {
+      if (this.#text[from] !== OPEN_OBJECT) this.#skip();
+      else
+        this.members((name) => {
+          if (name === 'id') id = this.value();
+          else this.#skip();
+        });
+    } catch {
+      id = undefined;
+      this.#position = from;
+      this.#skip();
+    }
+    return { text: this.#text.subarray(from, this.#position), id: typeof id === 'string' ? id : undefined };
   }
 
   /** @throws DatabaseError `BadRequest` when anything but space is left. */
@@ -44,7 +68,8 @@ export class JsonScanner {
     if (this.#position < this.#text.length) throw malformed();
   }
 
-  #value(): Buffer {
+  /** Consumes a value, and returns where it starts. */
+  #skip(): number {
     this.#position = behindSpace(this.#text, this.#position);
     const start = this.#position;
     try {
@@ -53,7 +78,17 @@ export class JsonScanner {
       throw malformed(cause);
     }
     if (this.#position === start) throw malformed();
-    return this.#text.subarray(start, this.#position);
+    return start;
+  }
+
+  /** The value that starts at `from` and has just been consumed. */
+  #parsed(from: number): unknown {
+    const [text, to] = [this.#text, this.#position];
+    try {
+      return text[from] === QUOTE ? valueIn(text, from, to) : JSON.parse(text.toString('utf8', from, to));
+    } catch (cause) {
+      throw malformed(cause);
+    }
   }
 
   #accept(byte: number): boolean {
@@ -75,15 +110,6 @@ const OPEN_ARRAY = 0x5b;
 const CLOSE_ARRAY = 0x5d;
 const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
-
-/** The value of a piece of JSON text. @throws DatabaseError `BadRequest` when it is none. */
-export function parseText(text: Buffer): unknown {
-  try {
-    return text[0] === QUOTE ? valueIn(text, 0, text.length) : JSON.parse(text.toString());
-  } catch (cause) {
-    throw malformed(cause);
-  }
-}
 
 function malformed(cause?: unknown): DatabaseError {
   return new DatabaseError('BadRequest', 'The input content is invalid: it is not well-formed JSON.', {

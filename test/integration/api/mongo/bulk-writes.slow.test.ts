@@ -12,7 +12,7 @@ const index = (key, more = {}) =>
 
 test('unordered upserts of different documents run together, and load no other document', async () => {
   await index({ k: 1, score: -1 });
-  await index({ k: 1, v: -1 }, { unique: true, sparse: true });
+  await index({ k: 1, v: -1 }, { sparse: true });
   const { items } = endpoint('A').engine;
   const modify = items.modify.bind(items);
   let [running, most] = [0, 0];
@@ -62,7 +62,7 @@ test.each([true, false])(
     const spies = ['scan', 'modify', 'transact'].map((name) => vi.spyOn(items, name).mockClear());
     const load = (updates) => run({ update: 'c', updates, ordered });
     const { upserted } = await load(sets('a', 1));
-    expect(spies.map(({ mock }) => mock.calls.length)).toEqual([0, 0, 3]);
+    expect(spies.map(({ mock }) => mock.calls.length)).toEqual([0, 0, 600 / 8]);
     const stored = await find('c', { filter: { k: 'a' }, sort: { v: 1 } });
     expect(upserted).toEqual(stored.map(({ _id, v }) => ({ index: v, _id })));
     expect(await load(sets('b', 2))).toMatchObject({ n: 600, nModified: 1 });
@@ -139,18 +139,48 @@ test.each([true, false])('writes by _id commit in blocks, up to a failure (order
     expect(await attempt({ ...command, ordered })).toMatchObject(reply);
     return spies.map(({ mock }) => mock.calls.length);
   };
-  expect(await callsOf({ insert: 'c', documents: numbered(90) }, { n: 90 })).toEqual([0, 1]);
+  expect(await callsOf({ insert: 'c', documents: numbered(90) }, { n: 90 })).toEqual([0, 6]);
   const set = { update: 'c', updates: byId(96, { $set: { n: 1 } }) };
-  expect(await callsOf(set, { n: 90, nModified: 45 })).toEqual([0, 3]);
+  expect(await callsOf(set, { n: 90, nModified: 45 })).toEqual([0, 12]);
   await run({ update: 'c', updates: [{ q: { _id: 40 }, u: { n: 'text' } }] });
   const n = ordered ? 40 : 89;
   const add = { update: 'c', updates: byId(96, { $inc: { n: 1 } }) };
   const calls = await callsOf(add, { n, nModified: n, writeErrors: [{ index: 40 }] });
-  expect(calls).toEqual(ordered ? [9, 2] : [32, 3]);
+  expect(calls).toEqual([0, ordered ? 6 : 12]);
   expect(await find('c', { filter: { n: 2 } })).toHaveLength(n);
   const deletes = byId(96).map(({ q }) => ({ q, limit: 1 }));
-  expect(await callsOf({ delete: 'c', deletes }, { n: 90 })).toEqual([0, 3]);
+  expect(await callsOf({ delete: 'c', deletes }, { n: 90 })).toEqual([0, 12]);
 });
+
+test.each([true, false])(
+  'a sharded collection takes blocks of upserts too (ordered: %s)',
+  async (ordered) => {
+    await run({ customAction: 'CreateCollection', collection: 'c', shardKey: 'k', offerThroughput: 30_000 });
+    await run({ insert: 'c', documents: [{ _id: 7, k: 7, n: 1 }] });
+    const { cursor } = await run({ aggregate: 'c', pipeline: [{ $changeStream: {} }], cursor: {} });
+    const modify = vi.spyOn(endpoint('A').engine.items, 'modify');
+    const updates = Array.from({ length: 40 }, (_, _id) => upsert({ _id, k: _id }, { $inc: { n: 1 } }));
+    const reply = await run({
+      update: 'c',
+      updates,
+      ordered,
+      lsid: { id: `sharded ${ordered}` },
+      txnNumber: 1,
+    });
+    expect([reply.n, reply.nModified, reply.upserted.length, modify.mock.calls.length]).toEqual([
+      40, 1, 39, 0,
+    ]);
+    const events = [];
+    while (events.length < 40) {
+      const getMore = { $numberLong: `${cursor.id.$numberLong ?? cursor.id}` };
+      events.push(...(await run({ getMore, collection: 'c' })).cursor.nextBatch);
+    }
+    expect(events.filter(({ txnNumber }) => txnNumber !== undefined)).toEqual([]);
+    const moving = [updates[1], upsert({ _id: 2, k: 2 }, { $set: { k: 3 } })];
+    const refused = await attempt({ update: 'c', updates: moving, ordered });
+    expect(refused).toMatchObject({ n: 1, writeErrors: [{ index: 1, code: 66 }] });
+  },
+);
 
 test('an unordered insert reports each duplicate, and inserts the rest', async () => {
   await index({ k: 1 }, { unique: true, sparse: true });

@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { connectMongo } from '../../../kit/mongo-client.ts';
 
@@ -67,6 +67,8 @@ const COMMANDS = [
   { findAndModify: 'c', query: { replaced: true }, remove: true },
   { delete: 'c', deletes: [{ q: { state: 'new' }, limit: 1 }] },
   { delete: 'c', deletes: [{ q: { k: 99 }, limit: 1 }], writeConcern: { w: 2 } },
+  update(...[60, 61, 60, 62].map((_id) => ({ q: { _id, k: _id }, u: INC, upsert: true }))),
+  { delete: 'c', deletes: [59, 61, 62].map((_id) => ({ q: { _id, k: _id }, limit: 1 })), ordered: false },
 ].map((command, id) => ({ ...command, lsid: { id }, txnNumber: 5 }));
 
 describe.each(['unsharded', 'sharded'])('in a collection that is %s', (kind) => {
@@ -98,7 +100,7 @@ describe.each(['unsharded', 'sharded'])('in a collection that is %s', (kind) => 
 test('a bulk write that a planned failover interrupts is finished by its retry', async () => {
   const { client, run } = await open();
   await run(COMMANDS[0]);
-  const bulk = { ...update(...Array(400).fill({ q: { _id: 1 }, u: INC })), lsid: { id: 1 }, txnNumber: 1 };
+  const bulk = { ...update(...Array(400).fill({ q: { k: 0 }, u: INC })), lsid: { id: 1 }, txnNumber: 1 };
   const attempt = client.run(bulk).catch((error) => error);
   await deployment.regions.run(20);
   const second = await EVENTS['a planned failover']();
@@ -106,6 +108,22 @@ test('a bulk write that a planned failover interrupts is finished by its retry',
   expect((await second.all())[0].n).toBeGreaterThan(0);
   expect(await second.run(bulk)).toMatchObject({ n: 400, nModified: 400 });
   expect(await second.all()).toMatchObject([{ n: 400 }]);
+});
+
+test('a crash leaves a prefix of an ordered insert, and its retry inserts the rest', async () => {
+  const { client, run } = await open();
+  await run({ create: 'c' });
+  const ids = Array.from({ length: 1500 }, (_, _id) => ({ _id }));
+  const bulk = { insert: 'c', documents: ids, lsid: { id: 1 }, txnNumber: 1 };
+  client.run(bulk).catch(() => undefined);
+  const transact = vi.spyOn(deployment.endpoint('A').engine.items, 'transact');
+  while (transact.mock.calls.length < 20) await deployment.regions.run(1);
+  const second = await restart(0);
+  const kept = await second.all();
+  expect([kept.length > 0, kept.length < ids.length]).toEqual([true, true]);
+  expect(kept).toEqual(ids.slice(0, kept.length));
+  expect(await second.run(bulk)).toEqual({ n: ids.length, ok: 1 });
+  expect(await second.all()).toEqual(ids);
 });
 
 test('a write that a forced failover at Strong cancelled is executed by its retry', async () => {
@@ -291,6 +309,17 @@ describe.each([
       const repeated = [change(u, 2), change(u, 1, 'new')];
       const story = { earlier: [change(u, 1)], repeated, later: [change(u, 3), change(u, 4)] };
       expect(await play(story)).toEqual([{ _id: 1, n: 5, in: { half: 2.5 }, l: [1, 1, 1, 1, 1] }]);
+    });
+
+    test('counts once in a block of statements', async () => {
+      const ids = [1, 2, 3, 4, 5];
+      const block = (txnNumber, some = ids) => ({
+        ...change(INC, txnNumber),
+        updates: some.map((_id) => ({ q: { _id }, u: INC, upsert: true })),
+      });
+      const story = { earlier: [block(1, [1, 2])], repeated: [block(2)], later: [block(3)] };
+      const found = (await play(story)).toSorted((a, b) => a._id - b._id);
+      expect(found).toEqual(ids.map((_id) => ({ _id, n: _id <= 2 ? 3 : 2 })));
     });
 
     test('counts once if it inserted the document', async () => {
