@@ -71,6 +71,13 @@ describe('a foreground task', () => {
     expect(await loop.run((turn) => (turn === 2 ? 50 : 0))).toEqual(['aa', 'a', 'a', 'a', 'a', 'a']);
   });
 
+  test('gets longer slices while nothing else wants the loop', async () => {
+    const loop = new Loop();
+    void loop.task('a', 50, 0.25);
+    const words = await loop.run((turn) => (turn === 36 ? 0.125 : 0));
+    expect(words.slice(31, 38)).toEqual(['a', 'a', 'aaa', 'aaa', 'aaa', 'a', 'a']);
+  });
+
   test('gets slices that grow with the time that requests take', async () => {
     const loop = new Loop();
     void loop.task('a', 800, 0.5);
@@ -160,6 +167,6 @@ describe('a background job', () => {
     void loop.job('a', 400, 0.25);
     void loop.job('b', 3, 0.25);
     void loop.job('c', 2, 0.25);
-    expect((await loop.run()).join('')).toMatch(/^\.a{256}bbbcca+$/);
+    expect((await loop.run()).join('')).toMatch(/^\.a{256,258}bbbcca+$/);
   });
 });

@@ -20,6 +20,11 @@ export interface Loop {
 
 /** The normal length of a slice, and so the delay for a request that arrives just after one starts. */
 const SLICE_MS = 0.25;
+/**
+ * A turn of the loop costs up to a tenth of such a slice. So one class gets slices of `sliceMs` after `turns`
+ * in a row in which other work took less than `otherMs` and the other class did not wait.
+ */
+const QUIET = { turns: 32, otherMs: 0.1, sliceMs: 0.75 };
 /** Other work that takes less than this of a turn counts as none, so background jobs may run. */
 const IDLE_MS = 0.04;
 /**
@@ -55,8 +60,8 @@ class Account {
     return this.hasTimeLeft || (this.waiting.count > 0 && this.#owedMs >= SLICE_MS);
   }
 
-  get sliceMs(): number {
-    return Math.max(SLICE_MS, this.#leftMs);
+  get leftMs(): number {
+    return this.#leftMs;
   }
 
   beginTurn(meanOtherMs: number): void {
@@ -86,6 +91,7 @@ export class SliceQueue {
   /** The account that had the last slice is second. */
   #order: readonly [Account, Account] = [this.#foreground, this.#background];
   #meanOtherMs = 0;
+  #quietTurns = 0;
   /** When the open slice began, or else when other work took over. */
   #sinceMs = 0;
   /** When the open slice ends; undefined between slices. */
@@ -140,6 +146,8 @@ export class SliceQueue {
     this.#isFirstStep = false;
     const mostMs = OUTLIER_FACTOR * Math.max(SLICE_MS, this.#meanOtherMs);
     this.#meanOtherMs += WEIGHT * (Math.min(mostMs, otherMs) - this.#meanOtherMs);
+    const isShared = this.#hasQueuedWork() || (this.lanes.count > 0 && this.jobs.count > 0);
+    this.#quietTurns = isShared || otherMs >= QUIET.otherMs ? 0 : this.#quietTurns + 1;
     for (const account of this.#order) {
       account.beginTurn(this.#meanOtherMs);
       account.earn(otherMs);
@@ -153,8 +161,9 @@ export class SliceQueue {
   #open(account: Account, nowMs: number): void {
     const [first, second] = this.#order;
     if (account === first) this.#order = [second, first];
-    this.#endMs = nowMs + account.sliceMs;
-    account.waiting.resumeNext(account.sliceMs);
+    const sliceMs = Math.max(account.leftMs, this.#quietTurns > QUIET.turns ? QUIET.sliceMs : SLICE_MS);
+    this.#endMs = nowMs + sliceMs;
+    account.waiting.resumeNext(sliceMs);
   }
 
   #close(ms: number): void {
