@@ -81,10 +81,10 @@ test('an isolated region does not expire a document that the primary renewed', a
 test('a batch that cannot be retried reports where a failover stopped it', async () => {
   await run({ insert: 'c', documents: [{ _id: 7 }] });
   const items = regions.items('A');
-  const modify = items.modify.bind(items);
-  vi.spyOn(items, 'modify')
-    .mockRejectedValue(new DatabaseError('WriteForbidden', 'stepped down'))
-    .mockImplementationOnce(modify);
+  const transact = items.transact.bind(items);
+  const refusal = new DatabaseError('WriteForbidden', 'stepped down');
+  vi.spyOn(items, 'transact').mockRejectedValue(refusal).mockImplementationOnce(transact);
+  vi.spyOn(items, 'modify').mockRejectedValue(refusal);
   const updates = Array(2).fill({ q: { _id: 7 }, u: { $inc: { n: 1 } } });
   const attempt = (txnNumber) => run({ update: 'c', updates, lsid: { id: 3 }, txnNumber });
   await expect(attempt(undefined)).rejects.toMatchObject({ index: 1, code: 10107 });
