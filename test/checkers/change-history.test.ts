@@ -19,6 +19,7 @@ function problems(shown: readonly (string | ShownPage)[], final: string | undefi
     {
       isLost: ({ version }) => version === 'lost',
       versionOf: (name) => VERSIONS[name],
+      isMerged: ({ text }) => text === '{merged}',
       last: new Map([
         [1, written],
         [2, 1],
@@ -38,6 +39,12 @@ test('whoever ends with the item as it is was told enough', () => {
   expect(problems(['lost'], 'first')).toBe(1);
   expect(problems(['first', 'lost'], 'second')).toBe(1);
   expect(problems(['second', 'first'], 'first', 1)).toBe(0);
+});
+
+test('a merged item under the name of an older write is new, but only once', () => {
+  const merged = { changes: [{ key: 'k', version: 'first', text: '{merged}' }] };
+  expect(problems(['first', 'second', merged], 'merged')).toBe(0);
+  expect(problems([merged, 'second', merged], 'merged')).toBe(1);
 });
 
 test('what was given up with its region is new when that comes back, and nothing else is', () => {

@@ -23,6 +23,11 @@ export interface ChangeFacts {
   readonly isLost: IsLost;
   /** Undefined for a write that nobody can tell any more, or that has no name of its own. */
   readonly versionOf: (name: string) => Version | undefined;
+  /**
+   * Whether a merge has made the text. It then bears the name of an older write if the newest update was
+   * dropped in its turn, and yet is a new version.
+   */
+  readonly isMerged?: (change: ShownChange) => boolean;
   /** What every region has in the end; writes beyond were lost with a region. */
   readonly last: Vector;
   /** The text of each item that is there in the end. */
@@ -36,17 +41,20 @@ export interface ChangeFacts {
  */
 export function checkChanges(
   pages: readonly ShownPage[],
-  { isLost, versionOf, last, final }: ChangeFacts,
+  { isLost, versionOf, isMerged, last, final }: ChangeFacts,
 ): string[] {
   const problems: string[] = [];
   const newest = new Map<string, ShownChange>();
   const binding = new Map<string, Version>();
+  const texts = new Set<string>();
   for (const { changes, there } of pages) {
     if (there !== undefined)
       for (const [key, version] of binding) if (!covers(there, version)) binding.delete(key);
     for (const change of changes) {
       const { key, version } = change;
-      const [older, newer] = [versionOf(version), binding.get(key)];
+      const isNew = isMerged?.(change) === true && !texts.has(change.text);
+      texts.add(change.text);
+      const [older, newer] = [versionOf(version), isNew ? undefined : binding.get(key)];
       // What a region took with it gives back what it had replaced.
       if (older !== undefined && newer !== undefined && covers(newer.context, older) && covers(last, newer))
         problems.push(`${key}: ${version} is shown after ${newest.get(key)?.version}, which replaced it`);

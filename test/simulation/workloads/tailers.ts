@@ -238,7 +238,9 @@ export class Tailers {
         changes: changes.filter(isHere),
         there: countedOn && new Map(countedOn.get(number)?.entries()),
       }));
-      return checkChanges(pages, { isLost, versionOf, last: new Map(vector.entries()), final });
+      const written = this.#textsIn(number);
+      const isMerged = ({ text }: ShownChange) => !written.has(text);
+      return checkChanges(pages, { isLost, versionOf, isMerged, last: new Map(vector.entries()), final });
     });
   }
 
@@ -288,6 +290,13 @@ export class Tailers {
       if (version !== '') return !values.has(version);
       return !ends.kept.has(key) || ends.lost.has(key) || untold.has(change);
     };
+  }
+
+  #textsIn(number: number): Set<string> {
+    const texts = new Set<string>();
+    for (const { operation } of this.#options.ledger.changes(number))
+      if (operation.kind === 'put') texts.add(Buffer.from(operation.body).toString());
+    return texts;
   }
 
   #versionsIn(number: number): Map<string, Version> {
