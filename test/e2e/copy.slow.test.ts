@@ -187,7 +187,9 @@ test('a refusal says why, changes nothing and prints no key', async () => {
 
 test('after kill -9 a copy resumes, unless its target was replaced', async () => {
   await source.client.makeContainer('big', 'items', 10_000);
-  await source.load('big/items', numbered(2500));
+  // Throttling reorders an import, and item 1500 must not be in the feed's first page.
+  await source.load('big/items', numbered(1000));
+  await source.load('big/items', numbered(2500).slice(1000));
   const state = join(folder, 'big.json');
   const to = await gatewayTo(target);
   const isSaved = () => existsSync(state) && readFileSync(state, 'utf8').includes('etag');
