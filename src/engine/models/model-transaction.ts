@@ -51,7 +51,7 @@ function itemOf(put: StoredPut | undefined): Item | undefined {
 }
 
 export class ModelTransaction implements ItemTransaction {
-  /** Whoever commits the transaction calls this, once its writes are applied. */
+  /** `transact` and `transactMany` call this once the partition has applied the writes. */
   onApplied: (() => void) | undefined;
   readonly #handle: ContainerHandle;
   readonly #scope: Scope;
