@@ -392,6 +392,23 @@ test('a copied item expires with its source, and a later write renews it in full
   await expect.poll(async () => (await items()).map(({ id }) => id), WAIT).toEqual(['renewed']);
 });
 
+test('an item whose time to live counts from a property is copied as it is', async () => {
+  const docs = '/dbs/dated/colls/items/docs';
+  await source.client.ask('POST', '/dbs', { body: { id: 'dated' } });
+  await source.client.ask('POST', '/dbs/dated/colls', {
+    body: { id: 'items', partitionKey: { paths: ['/id'] }, defaultTtl: 1000, ttlPropertyPath: '/at' },
+  });
+  const at = Math.floor(Date.now() / 1000) - 400;
+  const rows = [JSON.stringify({ id: 'a', at, _ts: at })];
+  await source.client.ask('POST', '/_statements/nosql', {
+    body: { database: 'dated', container: 'items', items: 'write', rows },
+  });
+  expect(await copy('dated')).toMatchObject({ code: 0 });
+  expect(await copy('dated', '--verify')).toMatchObject({ code: 0 });
+  const [copied] = (await target.client.ask('GET', docs)).json.Documents;
+  expect([copied.at, copied.ttl, copied._ts > at]).toEqual([at, undefined, true]);
+});
+
 test('for a target that cannot keep _ts, the copy shortens ttl, and says so', async () => {
   const docs = '/dbs/hosted/colls/items/docs';
   await source.client.ask('POST', '/dbs', { body: { id: 'hosted' } });
