@@ -35,10 +35,11 @@ export function ExplorerPage({ topology, overview }: { topology: Topology; overv
   const [isUnfolded, setUnfolded] = useState(false);
   useLayoutEffect(() => setUnfolded(false), [database, container]);
   const content = () => {
+    // The key is not the rid: TRUNCATE gives a table a new rid, and the query's result must stay on screen.
     if (found)
       return (
         <ContainerView
-          key={found.rid + apiOf(found)}
+          key={JSON.stringify([database, container, apiOf(found)])}
           scope={{ ...found, ...regions, api: apiOf(found) }}
           regions={topology.account.regions}
         />
@@ -132,10 +133,10 @@ function ContainerView({ scope, regions }: { scope: Scope; regions: string[] }) 
       <div class="stack" hidden={tab !== 'query'}>
         <QueryTab scope={scope} source={source.data} isShown={tab === 'query'} />
       </div>
-      {tab === 'indexes' && <IndexesTab scope={scope} />}
-      {tab === 'schema' && <SchemaTab scope={scope} />}
-      {tab === 'scripts' && <ScriptsTab scope={scope} />}
-      {tab === 'settings' && <SettingsTab scope={scope} />}
+      {tab === 'indexes' && <IndexesTab key={scope.rid} scope={scope} />}
+      {tab === 'schema' && <SchemaTab key={scope.rid} scope={scope} />}
+      {tab === 'scripts' && <ScriptsTab key={scope.rid} scope={scope} />}
+      {tab === 'settings' && <SettingsTab key={scope.rid} scope={scope} />}
     </>
   );
 }

@@ -49,5 +49,5 @@ export function apiOf({ api, rid, database, partitionKey }: Container): Api {
 /** The source follows the scope's regions without loading again, so that a failover keeps an open editor. */
 export function useSource(scope: Scope, isEdges: boolean): Loading<ItemSource> {
   const live = Object.assign(useRef({ ...scope }).current, scope);
-  return useLoad(async () => SOURCES[scope.api](live, isEdges), [isEdges]);
+  return useLoad(async () => SOURCES[scope.api](live, isEdges), [isEdges, scope.rid]);
 }

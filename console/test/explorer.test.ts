@@ -250,6 +250,16 @@ test.each([
   expect(await statement(api, name, check)).toHaveLength(after);
 });
 
+test('the result of TRUNCATE stays after the page has learnt of the new container', async () => {
+  await visit({ ...CQL, tab: 'query' });
+  await run('TRUNCATE TABLE planets');
+  await Promise.all([page.waitForResponse('**/overview'), confirm()]);
+  await click('Items');
+  await page.getByRole('textbox', { name: 'Filter', exact: true }).waitFor();
+  await click('Query');
+  await see(' RU · West US');
+});
+
 test('an edit is not lost without a question', async () => {
   await visit(SQL);
   await link('Mars').click();
