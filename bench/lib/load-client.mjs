@@ -120,7 +120,8 @@ async function openLoop(job, meter) {
   await new Promise((resolve, reject) => {
     const dispatch = () => {
       while (free.length > 0 && due.length > 0) {
-        const { connection, state, next } = connections[free.pop()];
+        // The connections take turns, because a server closes one that stays idle.
+        const { connection, state, next } = connections[free.shift()];
         state.dueAt = due.shift();
         connection.send(next());
       }
