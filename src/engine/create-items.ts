@@ -27,6 +27,7 @@ import type { EngineOptions } from './engine-options.ts';
 import { Feeds } from './feeds/feeds.ts';
 import type { SuspendedReads } from './feeds/range-reader.ts';
 import { runBatch } from './items/item-batch.ts';
+import { runBulk } from './items/item-bulk.ts';
 import { ItemOperations } from './items/item-operations.ts';
 import { deletePartitionKey } from './items/partition-key-deletion.ts';
 import type { Items } from './items-interface.ts';
@@ -174,6 +175,7 @@ function coreWrites(
         ? items.delete(target)
         : scripts.write({ op: 'delete', target }, target.triggers),
     batch: (request) => runBatch(context, request),
+    bulk: (request) => runBulk(context, request),
     deletePartitionKey: (scope) => deletePartitionKey(context, scope),
     modify: (target, change) => modifyBy((body) => transact(context, target, body), target, change),
     transact: (scope, body) => transact(context, scope, body),

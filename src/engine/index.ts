@@ -23,6 +23,7 @@ export type { RetryKey } from '../partition/index.ts';
 export { DISCARD_CAUSES, rangeNameOf } from '../partition/index.ts';
 export type { MissingIndexes } from '../sql/index.ts';
 export type { AccessPath } from './catalog/access-resources.ts';
+export { partitionAt, partitionOfKey } from './catalog/container-handle.ts';
 export { guardDefinitions } from './catalog/definition-guard.ts';
 export { openPartitions } from './catalog/open-partitions.ts';
 export { numbersOf, rangeGone, servingPartition } from './catalog/region-partitions.ts';
@@ -45,6 +46,7 @@ export type {
   BatchOperationResult,
   BatchRequest,
   BatchResult,
+  BulkWrite,
   ChangeRequest,
   ChangeResult,
   ChangeStart,

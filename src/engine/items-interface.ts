@@ -2,6 +2,8 @@ import type { LogMarks, LogMarksRequest } from './change-feed/log-marks.ts';
 import type {
   BatchRequest,
   BatchResult,
+  BulkRequest,
+  BulkResult,
   ChangeRequest,
   ChangeResult,
   FeedResult,
@@ -49,6 +51,8 @@ export interface Items extends ModelOperations, TransactionOperations {
   deletePartitionKey(request: KeyDeletion): Promise<KeyDeletionResult>;
   /** Also resolves when an operation fails, which aborts the whole batch: check `isCommitted`. */
   batch(request: BatchRequest): Promise<BatchResult>;
+  /** Also resolves when writes fail, because each has its own result. Needs cluster version 2. */
+  bulk(request: BulkRequest): Promise<BulkResult>;
   /** Serves another shard, which meters the client's request. */
   snapshot(request: SnapshotRequest): Promise<SnapshotResult>;
 }

@@ -167,6 +167,27 @@ export interface BatchResult extends ResultHead {
   readonly results: readonly BatchOperationResult[];
 }
 
+/** One write of a bulk request. Its partition key is complete and valid. */
+export type BulkWrite = BatchOperation & { readonly partitionKey: PartitionKey };
+
+/** Independent writes, each to another item. */
+export interface BulkRequest extends RequestContext {
+  readonly path: ContainerPath;
+  /** Chooses the partition. A write to another partition is deferred. */
+  readonly partitionKey: PartitionKey;
+  readonly writes: readonly BulkWrite[];
+  /** Whether a write that fails or is deferred defers all later ones. */
+  readonly stopsAtFailure: boolean;
+}
+
+/** A deferred write has had no effect, and the caller sends it alone. */
+export type BulkWriteResult = Exclude<BatchOperationResult, 'failed dependency'> | 'deferred';
+
+export interface BulkResult extends ResultHead {
+  /** In the order of the writes. */
+  readonly results: readonly BulkWriteResult[];
+}
+
 export interface FeedScope extends RequestContext {
   readonly path: ContainerPath;
   /** A full key or a prefix of a hierarchical one. */

@@ -49,6 +49,7 @@ export const OPERATIONS = {
   renewTransaction: { isRead: true, isLongRunning: false },
   endTransaction: { isRead: true, isLongRunning: false },
   batch: { isRead: false, isLongRunning: true },
+  bulk: { isRead: false, isLongRunning: true },
   deletePartitionKey: { isRead: false, isLongRunning: true },
 } as const satisfies Record<keyof Items, OperationTraits>;
 

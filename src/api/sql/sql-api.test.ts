@@ -210,6 +210,8 @@ function resources(): Partial<Resources> {
     replaceContainer: async (_path, body) => ({ ...CONTAINER, ...body }),
     deleteContainer: async (path) => void container(path),
     containerOf: (at) => ({ rid: container(at)._rid, definition: {}, partitions: [{ id: '0' }] }) as never,
+    // At this version, each operation of a bulk request runs alone.
+    clusterVersion: () => 1,
     listPartitionKeyRanges: (path) => [{ ...RANGE, of: container(path).id }],
     usage: () => ({ indexPercent: 100, itemCount: 7, itemBytes: 5000 }),
     listOffers: () => [offer],

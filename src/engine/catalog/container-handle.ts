@@ -14,6 +14,7 @@ import {
   type KeyspaceTypes,
   MODEL_ID_BYTES_MAX,
   type PartitionKey,
+  partitionKeyRange,
   type ReadItem,
   requireKey,
   type SearchPolicies,
@@ -223,6 +224,16 @@ export function partitionFor(handle: ContainerHandle, epk: EffectivePartitionKey
     if (epk >= partition.range.min && epk < partition.range.max) return partition;
   }
   throw new DatabaseError('InternalServerError', `No partition key range holds the effective key ${epk}.`);
+}
+
+/** As `partitionFor`, for a caller that has only the container's record. */
+export function partitionAt({ partitions }: ContainerRecord, epk: EffectivePartitionKey): PartitionRecord {
+  return partitions.find(({ range }) => epk < range.max) as PartitionRecord;
+}
+
+export function partitionOfKey(record: ContainerRecord, key: PartitionKey): PartitionRecord {
+  const isWhole = record.partitions.length === 1;
+  return partitionAt(record, isWhole ? '' : partitionKeyRange(record.definition.partitionKey, key).min);
 }
 
 /** The partitions that overlap `range`, in key order. */

@@ -3,38 +3,21 @@
  * Each operation sees the effects of the earlier ones, and the first failure undoes them all.
  */
 import type { Directory, PartitionRecord } from '../../account/index.ts';
-import { asBuffer, assert } from '../../base/index.ts';
+import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { ENTRY_BYTES_MAX } from '../../log/index.ts';
-import {
-  etagOf,
-  itemKey,
-  type StoredPut,
-  type Transaction,
-  type TransactionOutcome,
-} from '../../partition/index.ts';
-import {
-  effectivePartitionKey,
-  type PartitionKey,
-  type Patch,
-  parsePatch,
-  requireKey,
-  withVersionOf,
-} from '../../resource/index.ts';
+import { itemKey, type Transaction, type TransactionOutcome } from '../../partition/index.ts';
+import { effectivePartitionKey, requireKey, withVersionOf } from '../../resource/index.ts';
 import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type {
-  BatchOperation,
-  BatchOperationResult,
   BatchRequest,
   BatchResult,
   ContainerPath,
-  IndexingChoice,
   ItemResult,
   ItemTarget,
-  Preconditions,
   RequestContext,
   ResultHead,
 } from '../messages.ts';
@@ -42,27 +25,22 @@ import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { BatchEdits } from './batch-edits.ts';
 import {
-  type Decide,
-  decideCreate,
-  decideDelete,
-  decideRenamed,
-  decideReplace,
-  decideUpsert,
-  type ItemLocation,
-  idOf,
-  parseJson,
-  readOwn,
-  requireVisible,
-  writeCharge,
-} from './item-decision.ts';
+  type PatchDecider,
+  type Prepared,
+  prepareOperation,
+  type Success,
+  successOf,
+  textOf,
+  type Write,
+} from './batch-operation.ts';
+import { type Decide, type ItemLocation, requireVisible } from './item-decision.ts';
 import { ConditionPostponed, type YieldingWrites } from './patch-condition.ts';
 import { ResponseBudget } from './response-budget.ts';
 
 /** What a batch uses of `ItemOperations`. */
-interface ItemAccess {
+interface ItemAccess extends PatchDecider {
   readonly yieldingWrites: YieldingWrites;
   owner(path: ContainerPath, context: RequestContext): ContainerHandle;
-  decidePatch(handle: ContainerHandle, patch: Patch, target: Preconditions & IndexingChoice): Decide;
   openForTransaction(
     handle: ContainerHandle,
     record: PartitionRecord,
@@ -74,31 +52,6 @@ interface ItemAccess {
 interface BatchOptions {
   readonly directory: Directory;
   readonly containers: Containers;
-  readonly items: ItemAccess;
-}
-
-interface Write {
-  readonly kind: 'write';
-  readonly id: string;
-  readonly decide: Decide;
-}
-
-/** An operation that was parsed and validated, as far as that is possible without the partition. */
-type Prepared =
-  | { readonly kind: 'read'; readonly id: string; readonly ifNoneMatch: string | undefined }
-  | Write
-  /** A replace that changes the id: it deletes the old item, and writes one with this `id`. */
-  | {
-      readonly kind: 'rename';
-      readonly id: string;
-      readonly removal: Write;
-      readonly creation: (old: StoredPut) => Decide;
-    }
-  | { readonly kind: 'faulty'; readonly error: DatabaseError };
-
-interface Scope {
-  readonly handle: ContainerHandle;
-  readonly partitionKey: PartitionKey;
   readonly items: ItemAccess;
 }
 
@@ -119,8 +72,6 @@ interface BatchContext {
    */
   readonly pause: () => Promise<void>;
 }
-
-type Success = Extract<BatchOperationResult, { status: unknown }>;
 
 /**
  * After patching this many bytes, a batch yields between operations, and a concurrent write may invalidate
@@ -160,7 +111,9 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
   const partitionKey = requireKey(definition, request.partitionKey);
   const epk = effectivePartitionKey(definition, partitionKey);
   const record = partitionFor(handle, epk);
-  const prepared = request.operations.map((operation) => prepare({ handle, partitionKey, items }, operation));
+  const prepared = request.operations.map((operation) =>
+    prepareOperation({ handle, partitionKey, items }, operation),
+  );
   const { partition } = await items.openForTransaction(handle, record, epk, request);
   const requireOpen = () => containers.requireOpen(handle, record, partition);
   const turn = items.yieldingWrites.begin(request.requestedAtMs);
@@ -246,49 +199,6 @@ function writes(operations: readonly Prepared[], id: string): boolean {
   return operations.some((each) => (each.kind === 'write' || each.kind === 'rename') && each.id === id);
 }
 
-function prepare(scope: Scope, operation: BatchOperation): Prepared {
-  try {
-    return prepareOne(scope, operation);
-  } catch (error) {
-    if (error instanceof DatabaseError) return { kind: 'faulty', error };
-    throw error;
-  }
-}
-
-function prepareOne({ handle, partitionKey, items }: Scope, operation: BatchOperation): Prepared {
-  switch (operation.kind) {
-    case 'create':
-    case 'upsert': {
-      const item = readOwn(handle, partitionKey, operation.body);
-      const decide =
-        operation.kind === 'create'
-          ? decideCreate(handle, item, operation)
-          : decideUpsert(handle, item, operation);
-      return { kind: 'write', id: idOf(item.members), decide };
-    }
-    case 'replace': {
-      const { id, body } = operation;
-      const item = readOwn(handle, partitionKey, body);
-      if (idOf(item.members) === id)
-        return { kind: 'write', id, decide: decideReplace(handle, item, operation) };
-      return {
-        kind: 'rename',
-        id: idOf(item.members),
-        removal: { kind: 'write', id, decide: decideDelete(operation) },
-        creation: (old) => decideRenamed(handle, item, operation, old),
-      };
-    }
-    case 'patch': {
-      const patch = parsePatch(parseJson(operation.body), handle.keyPaths);
-      return { kind: 'write', id: operation.id, decide: items.decidePatch(handle, patch, operation) };
-    }
-    case 'delete':
-      return { kind: 'write', id: operation.id, decide: decideDelete(operation) };
-    case 'read':
-      return { kind: 'read', id: operation.id, ifNoneMatch: operation.ifNoneMatch };
-  }
-}
-
 function perform(attempt: Attempt, operation: Prepared, before: readonly Prepared[]): Success {
   const { transaction, room, allEdits } = attempt;
   if (operation.kind === 'faulty') throw operation.error;
@@ -314,10 +224,7 @@ function perform(attempt: Attempt, operation: Prepared, before: readonly Prepare
   const edits = intent.kind === 'put' ? intent.edits : undefined;
   allEdits.add(operation.id, edits);
   if (edits !== undefined) attempt.patchedBytes += oldBytes;
-  const put = transaction.write(key, intent);
-  const charge = writeCharge(status, oldBytes, put?.body.length ?? 0);
-  const text = put === undefined ? { etag: undefined, body: undefined } : textOf(put);
-  const success = { status, charge, ...text };
+  const success = successOf(status, oldBytes, transaction.write(key, intent));
   return edits === undefined ? success : room.forPatch(success);
 }
 
@@ -334,8 +241,4 @@ function decideOne(
     const message = 'The condition of a patch takes too long for an item that the same batch has written.';
     throw new DatabaseError('BadRequest', message);
   }
-}
-
-function textOf(put: Parameters<typeof etagOf>[0]): Pick<ItemResult, 'etag'> & { readonly body: Buffer } {
-  return { etag: etagOf(put), body: asBuffer(put.body) };
 }

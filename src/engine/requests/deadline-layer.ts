@@ -26,6 +26,7 @@ export function withDeadlines(inner: Items, runner: OperationRunner): Items {
   return {
     ...timed,
     read: (target) => runner.read(inner, target),
+    bulk: (request) => runner.runBulk(inner, runner.dated(request)),
     snapshot: parts.snapshot,
     changes: (request) => (request.roomBytes === undefined ? timed : parts).changes(request),
     logMarks: inner.logMarks,

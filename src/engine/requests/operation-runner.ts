@@ -1,10 +1,19 @@
 import type { Directory } from '../../account/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionKey } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { RangeBarrier } from '../catalog/range-barrier.ts';
 import { atItsLevel } from '../consistency/request-gate.ts';
 import type { Items } from '../items-interface.ts';
-import type { ItemResult, ItemTarget, RequestContext, ResultHead } from '../messages.ts';
+import type {
+  BulkRequest,
+  BulkResult,
+  BulkWriteResult,
+  ItemResult,
+  ItemTarget,
+  RequestContext,
+  ResultHead,
+} from '../messages.ts';
 import { isReadOperation } from '../operations.ts';
 import { isRedirect } from '../routing/redirect.ts';
 import type { ChargedRequest } from '../throughput/container-budgets.ts';
@@ -18,6 +27,7 @@ import {
 } from '../throughput/governor.ts';
 import type { PartitionLoads } from '../throughput/partition-loads.ts';
 import { isRepeated } from './callback-errors.ts';
+import { LOOKUP_CHARGE } from './charge.ts';
 import { type Deadlines, readTooLate, tooLate, tooLateToBegin } from './deadlines.ts';
 import type { MergedRanges } from './merged-ranges.ts';
 import type { Meter, OperationMeter } from './meter.ts';
@@ -40,7 +50,8 @@ const TIMER_SLACK_MS = 2;
 
 /** An operation in progress, and the meter that counts its outcome. */
 interface Running {
-  readonly meter: OperationMeter;
+  /** Undefined for a bulk request, whose writes are counted in its place. */
+  readonly meter: OperationMeter | undefined;
   readonly startMs: number;
   readonly isRead: boolean;
   readonly key?: PartitionKey | undefined;
@@ -153,6 +164,68 @@ export class OperationRunner {
     return this.#inTime(running, answering, request);
   }
 
+  /** Like `run`, but admits and counts each write as if it had come alone. */
+  async runBulk(inner: Items, asked: BulkRequest): Promise<BulkResult> {
+    const { runtime, news, ranges } = this.#options;
+    const request = ranges.inward(asked);
+    const startMs = request.requestedAtMs ?? runtime.monotonicMs();
+    const results = asked.writes.map((): BulkWriteResult => 'deferred');
+    // Either the answer or a failure takes the writes out, so each is counted once.
+    const uncounted = this.#admitEach(request, startMs, results);
+    const admitted = { ...request, writes: asked.writes.filter((_, at) => uncounted.has(at)) };
+    const run = async (): Promise<BulkResult> => {
+      await news.awaited(admitted);
+      const { results: own, ...head } = await inner.bulk(admitted);
+      for (const [place, [at, running]] of [...uncounted].entries())
+        results[at] = this.#counted(running, own[place] as BulkWriteResult, head);
+      uncounted.clear();
+      return { ...head, results };
+    };
+    try {
+      return await this.#inTime(
+        { meter: undefined, startMs, isRead: false, ticket: undefined },
+        run(),
+        request,
+      );
+    } catch (error) {
+      for (const running of uncounted.values()) this.#failed(running, error);
+      uncounted.clear();
+      throw error;
+    }
+  }
+
+  /** Returns the admitted writes by their position. The refusals of the others go to `results`. */
+  #admitEach(request: BulkRequest, startMs: number, results: BulkWriteResult[]): Map<number, Running> {
+    const { runtime, meter, governor } = this.#options;
+    const { path, priority, writes, stopsAtFailure } = request;
+    const [admitted, nowMs] = [new Map<number, Running>(), runtime.monotonicMs()];
+    for (const [at, write] of writes.entries()) {
+      const { kind, partitionKey } = write;
+      const running = { meter: meter.of(kind), startMs, isRead: false, key: partitionKey, ticket: undefined };
+      const charged = { path, partitionKey, ...(priority && { priority }) };
+      try {
+        const isWhole = write.kind === 'create' || write.kind === 'upsert';
+        const ticket = governor?.admit(kind, isWhole ? { body: write.body, ...charged } : charged, nowMs);
+        admitted.set(at, { ...running, ticket });
+      } catch (error) {
+        if (!(error instanceof DatabaseError)) throw error;
+        this.#failed(running, error);
+        results[at] = { error };
+        if (stopsAtFailure) break;
+      }
+    }
+    return admitted;
+  }
+
+  #counted(running: Running, result: BulkWriteResult, head: ResultHead): BulkWriteResult {
+    if (result === 'deferred') {
+      if (running.ticket !== undefined) refund(running.ticket, this.#options.runtime.monotonicMs());
+    } else if ('error' in result) {
+      this.#failed(running, ResultError.at(result.error, { ...head, charge: LOOKUP_CHARGE }));
+    } else this.#succeeded(running, { ...head, ...result });
+    return result;
+  }
+
   /** Like `run`, for an operation without a session token or a charge. */
   async runUncharged<A>(operation: string, begin: () => Promise<A>): Promise<A> {
     const { runtime, meter } = this.#options;
@@ -171,7 +244,7 @@ export class OperationRunner {
 
   #succeeded({ meter, startMs, key, ticket }: Running, result: ChargedResult): void {
     const nowMs = this.#options.runtime.monotonicMs();
-    meter.succeeded(nowMs - startMs, result.charge);
+    meter?.succeeded(nowMs - startMs, result.charge);
     if (ticket === undefined) return;
     settle(ticket, result, nowMs, nowMs - startMs);
     if (hasHead(result)) this.#options.loads?.add(result, key);
@@ -183,7 +256,7 @@ export class OperationRunner {
       if (ticket !== undefined) refund(ticket, nowMs);
       return;
     }
-    meter.failed(nowMs - startMs, error);
+    meter?.failed(nowMs - startMs, error);
     if (ticket !== undefined) this.#options.governor?.settleFailure(ticket, error, nowMs);
   }
 

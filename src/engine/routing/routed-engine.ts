@@ -17,7 +17,7 @@ import { demandFit, demandShallow } from './message-size.ts';
 import { listConflicts, readMany, readRetry, usage, whereFound } from './scatter-gather.ts';
 import { ShardRouter, type ShardRouterOptions } from './shard-router.ts';
 import { withKeysInAllShards } from './unique-keys.ts';
-import { decodeError } from './wire-error.ts';
+import { decodeError, withErrors } from './wire-error.ts';
 
 function noPartition(): never {
   throw new AssertionError('only shards open partitions');
@@ -91,12 +91,7 @@ function routedItems(router: ShardRouter, acrossShards: () => CrossShardOptions)
       return router.call('stage', target, change);
     },
     modify: (target, decide) => modifyBy((body) => router.transact(target, body), target, decide),
-    async batch(request) {
-      const result = await router.call('batch', request);
-      const results = result.results.map((one) =>
-        typeof one === 'object' && 'error' in one ? { error: decodeError(one.error) } : one,
-      );
-      return { ...result, results };
-    },
+    batch: async (request) => withErrors(await router.call('batch', request), decodeError),
+    bulk: async (request) => withErrors(await router.call('bulk', request), decodeError),
   };
 }

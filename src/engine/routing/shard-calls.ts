@@ -4,12 +4,12 @@ import { assert, type JsonObject } from '../../base/index.ts';
 import type { ContainerModel, EpkRange, ModelUniqueKey, PartitionKey } from '../../resource/index.ts';
 import type { Engine, ScriptExecution } from '../engine.ts';
 import type { Items } from '../items-interface.ts';
-import type { BatchRequest, ContainerPath, RequestContext } from '../messages.ts';
+import type { BatchRequest, BulkRequest, ContainerPath, RequestContext } from '../messages.ts';
 import type { ItemTransaction, PartitionScope, ReadManyRequest } from '../model-operations.ts';
 import type { JointScope } from '../transaction-operations.ts';
 import { demandFit } from './message-size.ts';
 import { type Attempt, replay } from './optimistic-transaction.ts';
-import { encodeError, type WireError } from './wire-error.ts';
+import { encodeError, type WireError, withErrors } from './wire-error.ts';
 
 /** The first argument of every operation. */
 export interface Addressed extends RequestContext {
@@ -53,13 +53,8 @@ export function shardOperations({ items, scripts, resources, conflicts, keyPropo
       keyProposals.propose(path, id, keys),
     renewKeys: (_: Addressed, id: string) => keyProposals.renew(id),
     withdrawKeys: (_: Addressed, id: string) => keyProposals.withdraw(id),
-    async batch(request: BatchRequest) {
-      const result = await items.batch(request);
-      const results = result.results.map((one) =>
-        typeof one === 'object' && 'error' in one ? { error: encodeError(one.error) } : one,
-      );
-      return { ...result, results };
-    },
+    batch: async (request: BatchRequest) => withErrors(await items.batch(request), encodeError),
+    bulk: async (request: BulkRequest) => withErrors(await items.bulk(request), encodeError),
   };
 }
 

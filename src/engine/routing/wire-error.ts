@@ -40,6 +40,17 @@ export function encodeError(error: DatabaseError): WireError {
   };
 }
 
+/** The answer to a batch or bulk request, with the error of each failed operation converted. */
+export function withErrors<A extends { readonly results: readonly unknown[] }, From>(
+  answer: A,
+  convert: (error: From) => unknown,
+): A {
+  const results = answer.results.map((one) =>
+    typeof one === 'object' && one !== null && 'error' in one ? { error: convert(one.error as From) } : one,
+  );
+  return { ...answer, results };
+}
+
 /** The inverse of `encodeError`. */
 export function decodeError({ code, message, details, head, unique }: WireError): DatabaseError {
   const error =

@@ -104,20 +104,26 @@ test.each([true, false])('bulkWrite parses and flushes a document once (ordered:
   expect(work).toEqual({ ...INSERT, indexings: 2, parses: 1, storeReads: 1, storeWrites: 1 });
 });
 
-test('a NoSQL bulk builds no objects of its items', async () => {
-  const deployment = await EngineDeployment.open({ regions: ['A'] });
-  await deployment.makeContainer();
-  const operations = Array.from({ length: 100 }, (_, n) => ({
-    operationType: 'Create',
-    partitionKey: `["${n}"]`,
-    resourceBody: { id: 'a', pk: `${n}`, text: TEXT },
-  }));
-  const headers = { 'x-ms-cosmos-is-batch-request': 'true', 'x-ms-cosmos-batch-continue-on-error': 'true' };
-  const work = await workPerItem(100, async () => {
-    const { json } = await sqlClient(deployment).send(`POST ${DOCS}`, operations, headers);
-    expect(json.map(({ statusCode }) => statusCode)).toEqual(operations.map(() => 201));
-    await deployment.region(0).host.drain();
-  });
-  await deployment.close();
-  expect(work).toEqual({ ...INSERT, validations: 1, encodedEntries: 1 });
-});
+test.each(['true', 'false'])(
+  'a NoSQL bulk builds no objects, and shares entries (goes on: %s)',
+  async (goesOn) => {
+    const deployment = await EngineDeployment.open({ regions: ['A'] });
+    await deployment.makeContainer();
+    const operations = Array.from({ length: 100 }, (_, n) => ({
+      operationType: 'Create',
+      partitionKey: `["${n}"]`,
+      resourceBody: { id: 'a', pk: `${n}`, text: TEXT },
+    }));
+    const headers = { 'x-ms-cosmos-is-batch-request': 'true', 'x-ms-cosmos-batch-continue-on-error': goesOn };
+    const work = await workPerItem(100, async () => {
+      const { json } = await sqlClient(deployment).send(`POST ${DOCS}`, operations, headers);
+      expect(json.map(({ statusCode }) => statusCode)).toEqual(operations.map(() => 201));
+      await deployment.region(0).host.drain();
+    });
+    const { host, parts } = deployment.region(0);
+    expect(host.get([...host.numbers()][0]).tail()).toBe(Math.ceil(100 / 16));
+    expect(parts.meter.of('create').outcomes.ok).toBe(100);
+    await deployment.close();
+    expect(work).toEqual({ ...INSERT, validations: 1 });
+  },
+);

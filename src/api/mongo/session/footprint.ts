@@ -4,10 +4,16 @@
  */
 import { crc32 } from 'node:zlib';
 import { type AccountState, shardOf } from '../../../account/index.ts';
-import { type Change, type ItemTransaction, type ReadSet, uniqueViolationOf } from '../../../engine/index.ts';
+import {
+  type Change,
+  type ItemTransaction,
+  partitionOfKey,
+  type ReadSet,
+  uniqueViolationOf,
+} from '../../../engine/index.ts';
 import { etagWithin } from '../../../resource/index.ts';
 import type { Collection, DocumentKey, Namespace } from '../catalog/collection.ts';
-import { hasMovedSince, partitionOfKey, shardOfKey } from './placement.ts';
+import { hasMovedSince, shardOfKey } from './placement.ts';
 import { type DocumentPlace, writeConflict } from './transaction-errors.ts';
 
 /** Beyond this many reads of a collection in one shard, a validation covers all its documents there. */

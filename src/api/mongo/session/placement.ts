@@ -5,22 +5,14 @@
  * partition key*, `epk`). Each partition lies in one shard, and can move to another.
  */
 import { type ContainerRecord, type PartitionRecord, shardOf } from '../../../account/index.ts';
-import { type EpkRange, type PartitionKey, partitionKeyRange } from '../../../resource/index.ts';
+import { partitionAt, partitionOfKey } from '../../../engine/index.ts';
+import type { EpkRange, PartitionKey } from '../../../resource/index.ts';
 import type { Collection, Namespace } from '../catalog/collection.ts';
 
 /** A partition by which a request reaches its shard. */
 export interface Anchor {
   readonly path: Namespace;
   readonly epkRange: EpkRange;
-}
-
-function partitionAt({ partitions }: ContainerRecord, epk: string): PartitionRecord {
-  return partitions.find(({ range }) => epk < range.max) as PartitionRecord;
-}
-
-export function partitionOfKey(record: ContainerRecord, key: PartitionKey): PartitionRecord {
-  const isWhole = record.partitions.length === 1;
-  return partitionAt(record, isWhole ? '' : partitionKeyRange(record.definition.partitionKey, key).min);
 }
 
 export function shardOfKey(record: ContainerRecord, key: PartitionKey): number {

@@ -1,12 +1,17 @@
 /** The errors of transactions, and the check that two writes can commit together. */
 import { isGathering, rangeIdOf } from '../../../account/index.ts';
-import { commitsAcrossShards, type Engine, haveOneWriteRegion } from '../../../engine/index.ts';
+import {
+  commitsAcrossShards,
+  type Engine,
+  haveOneWriteRegion,
+  partitionOfKey,
+} from '../../../engine/index.ts';
 import { samePartitionKey } from '../../../resource/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { refusesStrictly, type StrictContext } from '../../protocol/index.ts';
 import { MongoError } from '../bson/index.ts';
 import { type Collection, type DocumentKey, nameOf } from '../catalog/collection.ts';
-import { partitionOfKey, shardOfKey } from './placement.ts';
+import { shardOfKey } from './placement.ts';
 
 export interface DocumentPlace {
   readonly collection: Collection;

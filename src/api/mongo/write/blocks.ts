@@ -10,13 +10,18 @@
  * cannot promise that, as when it meets the record of an earlier attempt, its statements run alone.
  */
 import { shardOf } from '../../../account/index.ts';
-import type { Change, ItemTransaction, JointResult, Retried } from '../../../engine/index.ts';
+import {
+  type Change,
+  type ItemTransaction,
+  type JointResult,
+  partitionOfKey,
+  type Retried,
+} from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
-import { partitionOfKey } from '../session/placement.ts';
 import { asDuplicateKey } from './duplicate-key.ts';
 import { throughOverload } from './overload.ts';
 import { encodeResult } from './retry.ts';

@@ -10,6 +10,7 @@ import {
   haveOneWriteRegion,
   type ItemTransaction,
   type JointScope,
+  partitionOfKey,
 } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { sleep } from '../../../runtime/index.ts';
@@ -18,7 +19,6 @@ import type { Doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { isCommandError, isEngineError, toMongoError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
-import { partitionOfKey } from '../session/placement.ts';
 import { type Insertion, insertInto } from './documents.ts';
 import { decodePositions, encodePositions } from './inserted-positions.ts';
 import { throughOverload } from './overload.ts';

@@ -10,6 +10,9 @@ interface Server {
   readonly startedMs: number;
 }
 
+/** At cluster version 1, every operation runs alone. */
+const resources = { containerOf: () => ({ partitions: [] }), clusterVersion: () => 1 };
+
 function bulkOf(operations: readonly object[], { items, runtime, startedMs }: Server): Exchange {
   return {
     request: {
@@ -17,7 +20,7 @@ function bulkOf(operations: readonly object[], { items, runtime, startedMs }: Se
       body: Buffer.from(JSON.stringify(operations)),
     },
     route: { database: 'd', container: 'c' },
-    service: { engine: { items, resources: { containerOf: () => ({ partitions: [] }) } }, runtime },
+    service: { engine: { items, resources }, runtime },
     activityId: 'a',
     startedMs,
   } as unknown as Exchange;

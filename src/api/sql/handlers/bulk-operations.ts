@@ -1,0 +1,221 @@
+/**
+ * Runs the operations of a bulk request. The writes to one partition go to the engine in one call, which
+ * `engine/items/item-bulk.ts` serves. Reads, repeated items, and the writes that the engine defers run alone.
+ */
+import {
+  type BulkWrite,
+  type ItemResult,
+  type ItemTarget,
+  type ItemWrite,
+  partitionOfKey,
+  type RequestContext,
+  type ResponseBudget,
+  type ResultHead,
+} from '../../../engine/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
+import { type PartitionKey, parsePartitionKeyHeader, requireKey } from '../../../resource/index.ts';
+import { CooperativeScheduler } from '../../../runtime/index.ts';
+import { type BatchOperation, optionsOf } from '../http/batch-body.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { headOfFailure } from '../http/failure.ts';
+import { partitionKeyOf } from '../http/request-headers.ts';
+
+export type Outcome =
+  | { readonly answer: ItemResult }
+  /** `head` is absent if the operation reached no partition. */
+  | { readonly error: DatabaseError; readonly head: ResultHead | undefined }
+  /** Not tried, since an earlier operation failed. */
+  | 'skipped';
+
+/** What the operations of one request share. */
+export interface Bulk {
+  readonly exchange: Exchange;
+  readonly scope: RequestContext & Pick<ItemWrite, 'path'>;
+  readonly room: ResponseBudget;
+}
+
+/** An operation, and what decides how it runs. */
+interface Planned {
+  readonly place: number;
+  readonly operation: BatchOperation;
+  /** Equal for all operations that may address the same item. */
+  readonly item: string | undefined;
+  /** Undefined if the operation must run alone. */
+  readonly shared: { readonly write: BulkWrite; readonly partition: number } | undefined;
+}
+
+/** Bytes of items that are started between two chances to yield: a fraction of a millisecond of work. */
+const BYTES_PER_TURN = 8_192;
+/** An operation without a body costs about as much as this many bytes. */
+const OPERATION_BYTES = 1_024;
+
+const KINDS = { Create: 'create', Upsert: 'upsert', Replace: 'replace', Patch: 'patch' } as const;
+
+/** Runs the operations concurrently, so that they share syncs. Those on the same item keep their order. */
+export async function runTogether(bulk: Bulk, operations: readonly BatchOperation[]): Promise<Outcome[]> {
+  const planned = plan(bulk, operations);
+  const [groups, items] = [new Map<number, Planned[]>(), new Set<string | undefined>()];
+  for (const one of planned) {
+    if (one.shared !== undefined && !items.has(one.item)) {
+      const group = groups.get(one.shared.partition) ?? [];
+      groups.set(one.shared.partition, group);
+      group.push(one);
+    }
+    items.add(one.item);
+  }
+  const outcomes: Outcome[] = [];
+  await Promise.all([...groups.values()].map((group) => runShared(bulk, group, outcomes, false)));
+  const rest = planned.filter(({ place }) => outcomes[place] === undefined);
+  await runEachAlone(bulk, rest, outcomes);
+  return outcomes;
+}
+
+/** Runs the operations in their order. Neighbouring writes to one partition share a call. */
+export async function runUntilFailure(bulk: Bulk, operations: readonly BatchOperation[]): Promise<Outcome[]> {
+  const planned = plan(bulk, operations);
+  const outcomes: Outcome[] = [];
+  for (const { place, operation } of planned) {
+    if (outcomes[place] === undefined)
+      await runShared(bulk, leadingGroup(planned.slice(place)), outcomes, true);
+    const outcome = outcomes[place] ?? (await runAlone(bulk, operation));
+    outcomes[place] = outcome;
+    if (outcome !== 'skipped' && 'error' in outcome) break;
+  }
+  return operations.map((_, place) => outcomes[place] ?? 'skipped');
+}
+
+function leadingGroup(planned: readonly Planned[]): readonly Planned[] {
+  const [partition, items] = [planned[0]?.shared?.partition, new Set<string | undefined>()];
+  const end = planned.findIndex(
+    ({ shared, item }, at) =>
+      shared === undefined || shared.partition !== partition || items.add(item).size === at,
+  );
+  return end < 0 ? planned : planned.slice(0, end);
+}
+
+function plan({ exchange, scope }: Bulk, operations: readonly BatchOperation[]): Planned[] {
+  const { resources } = exchange.service.engine;
+  const record = resources.containerOf(scope.path);
+  const mayShare = resources.clusterVersion() >= 2;
+  const keys = operations.map((operation) => unlessInvalid(() => keyOf(operation)));
+  // If any operation has no explicit partition key, only the ids are compared. `[]` depends on the container.
+  const areNamed = keys.every((key) => key !== undefined && key.length > 0);
+  return operations.map((operation, place) => {
+    const [key, { id }] = [keys[place], operation];
+    const write =
+      mayShare && key !== undefined
+        ? unlessInvalid(() => writeOf(operation, requireKey(record.definition.partitionKey, key)))
+        : undefined;
+    return {
+      place,
+      operation,
+      item: areNamed && id !== undefined ? `${JSON.stringify(key)}\n${id}` : id,
+      shared: write && { write, partition: partitionOfKey(record, write.partitionKey).number },
+    };
+  });
+}
+
+/** An operation with an invalid key gets its error when it runs alone. */
+function unlessInvalid<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof DatabaseError) return undefined;
+    throw error;
+  }
+}
+
+function writeOf(operation: BatchOperation, partitionKey: PartitionKey): BulkWrite | undefined {
+  const { type, id, resourceBody: body } = operation;
+  if (type === 'Read' || id === undefined) return undefined;
+  if (type === 'Delete') return { kind: 'delete', partitionKey, id, ...optionsOf(operation) };
+  return { kind: KINDS[type], partitionKey, id, body, ...optionsOf(operation) };
+}
+
+/** Sends writes to one partition in one call, and sets the outcomes of those that it does not defer. */
+async function runShared(
+  { exchange, scope, room }: Bulk,
+  group: readonly Planned[],
+  outcomes: Outcome[],
+  stopsAtFailure: boolean,
+): Promise<void> {
+  const writes = group.flatMap(({ shared }) => shared?.write ?? []);
+  const [first, second] = writes;
+  if (first === undefined || second === undefined) return;
+  try {
+    const request = { partitionKey: first.partitionKey, writes, stopsAtFailure, ...scope };
+    const { results, ...head } = await exchange.service.engine.items.bulk(request);
+    for (const [at, result] of results.entries()) {
+      const { place, operation } = group[at] as Planned;
+      if (result !== 'deferred' && !('error' in result)) {
+        outcomes[place] = withinBudget(room, operation, { ...head, ...result });
+        continue;
+      }
+      if (result !== 'deferred') outcomes[place] = { error: result.error, head };
+      if (stopsAtFailure) return;
+    }
+  } catch (error) {
+    if (!(error instanceof DatabaseError)) throw error;
+    // After a timeout, each write may have had its effect, so none counts as skipped.
+    const failed = stopsAtFailure && error.code !== 'RequestTimeout' ? group.slice(0, 1) : group;
+    for (const { place } of failed) outcomes[place] = { error, head: headOfFailure(error) };
+  }
+}
+
+/** The loop yields to the event loop, since an item with thousands of words takes milliseconds. */
+async function runEachAlone(bulk: Bulk, planned: readonly Planned[], outcomes: Outcome[]): Promise<void> {
+  const turn = new CooperativeScheduler(bulk.exchange.service.runtime).begin();
+  const last = new Map<string, Promise<void>>();
+  const runs: Promise<void>[] = [];
+  let bytes = 0;
+  for (const { place, operation, item } of planned) {
+    const run = async (): Promise<void> => {
+      outcomes[place] = await runAlone(bulk, operation);
+    };
+    const running = (item === undefined ? undefined : last.get(item))?.then(run) ?? run();
+    // Avoids an unhandled rejection while the loop yields. `Promise.all` below reports the failure.
+    running.catch(() => undefined);
+    if (item !== undefined) last.set(item, running);
+    runs.push(running);
+    bytes += OPERATION_BYTES + operation.resourceBody.length;
+    if (bytes < BYTES_PER_TURN) continue;
+    bytes = 0;
+    await turn();
+  }
+  await Promise.all(runs);
+}
+
+/** Returns a DatabaseError as the outcome, and rejects only for an internal error. */
+async function runAlone(bulk: Bulk, operation: BatchOperation): Promise<Outcome> {
+  try {
+    return withinBudget(bulk.room, operation, await perform(bulk, operation));
+  } catch (error) {
+    if (error instanceof DatabaseError) return { error, head: headOfFailure(error) };
+    throw error;
+  }
+}
+
+/** @throws DatabaseError `ResponseTooLarge` for a read whose item does not fit into the response. */
+function withinBudget(room: ResponseBudget, { type }: BatchOperation, answer: ItemResult): Outcome {
+  if (type === 'Read') return { answer: room.forRead(answer) };
+  return { answer: type === 'Patch' ? room.forPatch(answer) : answer };
+}
+
+function perform({ exchange, scope }: Bulk, operation: BatchOperation): Promise<ItemResult> | ItemResult {
+  const { items } = exchange.service.engine;
+  const { type, id, resourceBody: body } = operation;
+  const partitionKey = keyOf(operation) ?? partitionKeyOf(exchange.request);
+  if (type === 'Create' || type === 'Upsert') {
+    const write: ItemWrite = { partitionKey, body, ...scope, ...optionsOf(operation) };
+    return type === 'Create' ? items.create(write) : items.upsert(write);
+  }
+  if (id === undefined) throw new DatabaseError('BadRequest', `The ${type} operation lacks an id.`);
+  const target: ItemTarget = { partitionKey, id, ...scope, ...optionsOf(operation) };
+  if (type === 'Read') return items.read(target);
+  if (type === 'Delete') return items.delete(target);
+  return type === 'Replace' ? items.replace(target, body) : items.patch(target, body);
+}
+
+function keyOf({ partitionKey }: BatchOperation): PartitionKey | undefined {
+  return partitionKey === undefined ? undefined : parsePartitionKeyHeader(partitionKey);
+}

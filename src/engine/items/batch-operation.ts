@@ -1,0 +1,113 @@
+/** One operation of a transactional batch or of a bulk request: its validation, and its result. */
+import { asBuffer } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { etagOf, type StoredPut } from '../../partition/index.ts';
+import { type PartitionKey, type Patch, parsePatch } from '../../resource/index.ts';
+import type { ContainerHandle } from '../catalog/container-handle.ts';
+import type {
+  BatchOperation,
+  BatchOperationResult,
+  IndexingChoice,
+  ItemResult,
+  Preconditions,
+} from '../messages.ts';
+import {
+  type Decide,
+  decideCreate,
+  decideDelete,
+  decideRenamed,
+  decideReplace,
+  decideUpsert,
+  idOf,
+  parseJson,
+  readOwn,
+  writeCharge,
+} from './item-decision.ts';
+
+export interface PatchDecider {
+  decidePatch(handle: ContainerHandle, patch: Patch, target: Preconditions & IndexingChoice): Decide;
+}
+
+export interface Write {
+  readonly kind: 'write';
+  readonly id: string;
+  readonly decide: Decide;
+}
+
+/** An operation that was parsed and validated, as far as that is possible without the partition. */
+export type Prepared =
+  | { readonly kind: 'read'; readonly id: string; readonly ifNoneMatch: string | undefined }
+  | Write
+  /** A replace that changes the id: it deletes the old item, and writes one with this `id`. */
+  | {
+      readonly kind: 'rename';
+      readonly id: string;
+      readonly removal: Write;
+      readonly creation: (old: StoredPut) => Decide;
+    }
+  | { readonly kind: 'faulty'; readonly error: DatabaseError };
+
+interface Scope {
+  readonly handle: ContainerHandle;
+  readonly partitionKey: PartitionKey | undefined;
+  readonly items: PatchDecider;
+}
+
+export type Success = Extract<BatchOperationResult, { status: unknown }>;
+
+export function prepareOperation(scope: Scope, operation: BatchOperation): Prepared {
+  try {
+    return prepareOne(scope, operation);
+  } catch (error) {
+    if (error instanceof DatabaseError) return { kind: 'faulty', error };
+    throw error;
+  }
+}
+
+function prepareOne({ handle, partitionKey, items }: Scope, operation: BatchOperation): Prepared {
+  switch (operation.kind) {
+    case 'create':
+    case 'upsert': {
+      const item = readOwn(handle, partitionKey, operation.body);
+      const decide =
+        operation.kind === 'create'
+          ? decideCreate(handle, item, operation)
+          : decideUpsert(handle, item, operation);
+      return { kind: 'write', id: idOf(item.members), decide };
+    }
+    case 'replace': {
+      const { id, body } = operation;
+      const item = readOwn(handle, partitionKey, body);
+      if (idOf(item.members) === id)
+        return { kind: 'write', id, decide: decideReplace(handle, item, operation) };
+      return {
+        kind: 'rename',
+        id: idOf(item.members),
+        removal: { kind: 'write', id, decide: decideDelete(operation) },
+        creation: (old) => decideRenamed(handle, item, operation, old),
+      };
+    }
+    case 'patch': {
+      const patch = parsePatch(parseJson(operation.body), handle.keyPaths);
+      return { kind: 'write', id: operation.id, decide: items.decidePatch(handle, patch, operation) };
+    }
+    case 'delete':
+      return { kind: 'write', id: operation.id, decide: decideDelete(operation) };
+    case 'read':
+      return { kind: 'read', id: operation.id, ifNoneMatch: operation.ifNoneMatch };
+  }
+}
+
+/** The result of a write. `put` is the item's new version; undefined after a delete. */
+export function successOf(
+  status: ItemResult['status'],
+  oldBytes: number,
+  put: StoredPut | undefined,
+): Success {
+  const charge = writeCharge(status, oldBytes, put?.body.length ?? 0);
+  return { status, charge, etag: put && etagOf(put), body: put && asBuffer(put.body) };
+}
+
+export function textOf(put: StoredPut): Pick<ItemResult, 'etag'> & { readonly body: Buffer } {
+  return { etag: etagOf(put), body: asBuffer(put.body) };
+}
