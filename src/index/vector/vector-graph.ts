@@ -37,13 +37,61 @@ export interface Found {
   readonly distances: number[];
 }
 
+/** The links of every vector, on each of its levels. A list is a count, followed by that many slots. */
+class LinkLists {
+  /** The lists of the lowest level, in the order of their slots. */
+  #lowest = new Int32Array(0);
+  /** The lists of the levels above, by level minus one. */
+  readonly #upper = new Map<Slot, Int32Array[]>();
+
+  /** Makes room for `size` slots. */
+  grow(size: number): void {
+    const lowest = new Int32Array(size * (LINKS_LOWEST + 1));
+    lowest.set(this.#lowest);
+    this.#lowest = lowest;
+  }
+
+  /** Gives the slot an empty list on each level up to `level`. */
+  allocate(slot: Slot, level: number): void {
+    if (level > 0)
+      this.#upper.set(
+        slot,
+        Array.from({ length: level }, () => new Int32Array(LINKS + 1)),
+      );
+    this.#lowest[slot * (LINKS_LOWEST + 1)] = 0;
+  }
+
+  release(slot: Slot): void {
+    this.#upper.delete(slot);
+  }
+
+  topLevel(slot: Slot): number {
+    return this.#upper.get(slot)?.length ?? 0;
+  }
+
+  get(slot: Slot, level: number): Int32Array {
+    const { list, offset } = this.locate(slot, level);
+    return list.subarray(offset + 1, offset + 1 + (list[offset] as number));
+  }
+
+  set(slot: Slot, level: number, links: readonly Slot[]): void {
+    const { list, offset } = this.locate(slot, level);
+    list[offset] = links.length;
+    list.set(links, offset + 1);
+  }
+
+  locate(slot: Slot, level: number): { list: Int32Array; offset: number } {
+    if (level === 0) return { list: this.#lowest, offset: slot * (LINKS_LOWEST + 1) };
+    const list = this.#upper.get(slot)?.[level - 1];
+    assert(list !== undefined, 'a link leads to a vector of its own level');
+    return { list, offset: 0 };
+  }
+}
+
 export class VectorGraph {
   readonly #vectors: VectorSet;
   readonly #random: () => number;
-  /** Links on the lowest level: for each slot a count, then that many slots. */
-  #lowest = new Int32Array(0);
-  /** Links on the levels above, by level minus one. */
-  readonly #upper = new Map<Slot, Int32Array[]>();
+  readonly #links = new LinkLists();
   /** For each slot: 0 not in the graph, 1 live, 2 removed but still a bridge. */
   #states = new Uint8Array(0);
   #removed = 0;
@@ -86,7 +134,7 @@ export class VectorGraph {
     for (let at = Math.min(level, this.#top); entry >= 0 && at >= 0; at--) {
       const found = finish(this.#beamSteps(distanceOf, entry, at, BUILD_BEAM));
       const near = this.#choose(found, LINKS);
-      this.#setLinks(slot, at, near);
+      this.#links.set(slot, at, near);
       for (const other of near) this.link(other, slot, at);
       entry = found.slots[0] ?? entry;
     }
@@ -95,8 +143,8 @@ export class VectorGraph {
 
   /** The links of a live vector, from the lowest level up. */
   linksOf(slot: Slot): Int32Array[] {
-    const levels = 1 + (this.#upper.get(slot)?.length ?? 0);
-    return Array.from({ length: levels }, (_, level) => this.#links(slot, level));
+    const levels = 1 + this.#links.topLevel(slot);
+    return Array.from({ length: levels }, (_, level) => this.#links.get(slot, level));
   }
 
   /** Adds a vector whose links `link` will add. All linked vectors must be added before a search. */
@@ -108,12 +156,7 @@ export class VectorGraph {
   #allocate(slot: Slot, level: number): void {
     this.reserve(slot);
     assert(this.#states[slot] === 0, 'a slot is inserted once');
-    if (level > 0)
-      this.#upper.set(
-        slot,
-        Array.from({ length: level }, () => new Int32Array(LINKS + 1)),
-      );
-    this.#lowest[slot * (LINKS_LOWEST + 1)] = 0;
+    this.#links.allocate(slot, level);
   }
 
   #publish(slot: Slot, level: number): void {
@@ -171,7 +214,7 @@ export class VectorGraph {
   #release(slots: readonly Slot[]): void {
     for (const slot of slots) {
       this.#states[slot] = 0;
-      this.#upper.delete(slot);
+      this.#links.release(slot);
     }
     this.#removed -= slots.length;
     if (this.#entry < 0 || this.#states[this.#entry] !== 0) return;
@@ -179,7 +222,7 @@ export class VectorGraph {
     this.#top = 0;
     for (let slot = 0; slot < this.#states.length; slot++) {
       if (this.#states[slot] === 0) continue;
-      const level = this.#upper.get(slot)?.length ?? 0;
+      const level = this.#links.topLevel(slot);
       if (this.#entry >= 0 && level <= this.#top) continue;
       this.#entry = slot;
       this.#top = level;
@@ -187,19 +230,19 @@ export class VectorGraph {
   }
 
   #mend(slot: Slot): void {
-    const levels = this.#upper.get(slot)?.length ?? 0;
+    const levels = this.#links.topLevel(slot);
     for (let level = 0; level <= levels; level++) {
-      const links = this.#links(slot, level);
+      const links = this.#links.get(slot, level);
       if (!links.some((other) => this.#states[other] === 2)) continue;
       const candidates = new Set<Slot>();
       for (const other of links) {
         if (this.#states[other] === 1) candidates.add(other);
         else
-          for (const beyond of this.#links(other, level))
+          for (const beyond of this.#links.get(other, level))
             if (this.#states[beyond] === 1) candidates.add(beyond);
       }
       candidates.delete(slot);
-      this.#setLinks(slot, level, this.#choose(this.#sorted(slot, candidates), linksMax(level)));
+      this.#links.set(slot, level, this.#choose(this.#sorted(slot, candidates), linksMax(level)));
     }
   }
 
@@ -218,7 +261,7 @@ export class VectorGraph {
     let distance = distanceOf(at);
     for (;;) {
       let next = at;
-      for (const other of this.#links(at, level)) {
+      for (const other of this.#links.get(at, level)) {
         const candidate = distanceOf(other);
         // A query with huge numbers gives NaN, which must not count as a step downhill.
         if (!(candidate < distance)) continue;
@@ -253,7 +296,7 @@ export class VectorGraph {
     while (open.length > 0) {
       if (best.length >= width && (open.peekValue() as number) > -(best.peekValue() as number)) break;
       const at = open.pop() as Slot;
-      const { list, offset } = this.#linkList(at, level);
+      const { list, offset } = this.#links.locate(at, level);
       const end = offset + 1 + (list[offset] as number);
       for (let place = offset + 1; place < end; place++) {
         const other = list[place] as Slot;
@@ -304,7 +347,7 @@ export class VectorGraph {
 
   /** Adds a link. If that exceeds the limit, `#choose` picks the links that stay. */
   link(from: Slot, to: Slot, level: number): void {
-    const { list, offset } = this.#linkList(from, level);
+    const { list, offset } = this.#links.locate(from, level);
     const count = list[offset] as number;
     const max = linksMax(level);
     if (count < max) {
@@ -312,35 +355,15 @@ export class VectorGraph {
       list[offset] = count + 1;
       return;
     }
-    const all = [...this.#links(from, level), to];
-    this.#setLinks(from, level, this.#choose(this.#sorted(from, all), PRUNED_SHARE * max));
-  }
-
-  #links(slot: Slot, level: number): Int32Array {
-    const { list, offset } = this.#linkList(slot, level);
-    return list.subarray(offset + 1, offset + 1 + (list[offset] as number));
-  }
-
-  #setLinks(slot: Slot, level: number, links: readonly Slot[]): void {
-    const { list, offset } = this.#linkList(slot, level);
-    list[offset] = links.length;
-    list.set(links, offset + 1);
-  }
-
-  #linkList(slot: Slot, level: number): { list: Int32Array; offset: number } {
-    if (level === 0) return { list: this.#lowest, offset: slot * (LINKS_LOWEST + 1) };
-    const list = this.#upper.get(slot)?.[level - 1];
-    assert(list !== undefined, 'a link leads to a vector of its own level');
-    return { list, offset: 0 };
+    const all = [...this.#links.get(from, level), to];
+    this.#links.set(from, level, this.#choose(this.#sorted(from, all), PRUNED_SHARE * max));
   }
 
   /** Makes room for the slots up to this one. */
   reserve(slot: Slot): void {
     if (slot < this.#states.length) return;
     const size = Math.max(1024, slot + 1, Math.ceil(this.#states.length * 1.5));
-    const lowest = new Int32Array(size * (LINKS_LOWEST + 1));
-    lowest.set(this.#lowest);
-    this.#lowest = lowest;
+    this.#links.grow(size);
     const states = new Uint8Array(size);
     states.set(this.#states);
     this.#states = states;
