@@ -73,7 +73,7 @@ class RegionNode implements Region {
     this.#host = this.#createHost();
     const isAdmitted = () => this.#permission.isAdmitted && this.#peers.replication !== undefined;
     this.#takeover = new Takeover({ ...options, origin: this.origin, host: this.#host, isAdmitted });
-    this.#levels = this.#createLevels();
+    this.#levels = createLevels(options, this, this.#host, this.#takeover);
     void log.failed.then((reason) => {
       if (!this.#isStopped) onFailed(reason);
     });
@@ -140,24 +140,6 @@ class RegionNode implements Region {
     });
   }
 
-  #createLevels(): Levels {
-    const { directory, awaitsAdmission = false } = this.#options;
-    return new Levels({
-      runtime: this.runtime,
-      self: this.origin,
-      table: this.#host,
-      demand: () => levelDemand(directory.state),
-      revision: () => directory.state.revision,
-      mayVouch: this.#options.leases?.mayVouch,
-      awaitsBeginning: awaitsAdmission,
-      isRollingBack: () => this.#takeover.isRollingBack,
-      heardBefore: (partition, origin, writer) =>
-        this.#host.get(partition)?.stored.horizon.heardOf(origin)?.get(writer) ?? 0,
-      changeQuorum: (expectedEpoch, origins) =>
-        directory.execute({ kind: 'changeQuorum', expectedEpoch, origins }),
-    });
-  }
-
   get engine(): Engine {
     return this.#parts.engine;
   }
@@ -176,7 +158,7 @@ class RegionNode implements Region {
       const { runtime, origin } = this;
       const replication = () => this.#peers.replication;
       const committedIn = (number: number) => this.#levels.commits.committedVector(number);
-      const stableIn = this.#stableIn;
+      const stableIn = stableWrites(this.#peers);
       const isLost = (number: number, dot: Dot) => this.#levels.isLostWrite(number, dot);
       this.storage?.open({ runtime, origin, host: this.#host, stableIn, committedIn, isLost, replication });
       // Subscribe first, so as not to miss a container that is created or deleted while the others open.
@@ -209,14 +191,11 @@ class RegionNode implements Region {
     this.#jobs.containersChanged(change, previous);
   }
 
-  readonly #stableIn = (partition: PartitionReader) =>
-    this.#peers.stability.stable(partition.number, partition.vector);
-
   collect(): Promise<void> {
     const isOurs = (origin: Origin) =>
       this.#takeover.allowsWrites && endsItemsOf(this.#options.directory.state, this.name, origin);
     // The directory may already list a new region that has reported nothing yet.
-    return this.#host.collect(this.#stableIn, isOurs, () => this.#peers.stability.members);
+    return this.#host.collect(stableWrites(this.#peers), isOurs, () => this.#peers.stability.members);
   }
 
   status(): NodeStatus {
@@ -319,4 +298,31 @@ class RegionNode implements Region {
     this.#parts.stop();
     await this.#peers.stopForwarding();
   }
+}
+
+function createLevels(
+  { directory, leases, awaitsAdmission = false }: RegionOptions,
+  { runtime, origin: self }: { readonly runtime: Runtime; readonly origin: Origin },
+  host: PartitionHost,
+  takeover: Takeover,
+): Levels {
+  return new Levels({
+    runtime,
+    self,
+    table: host,
+    demand: () => levelDemand(directory.state),
+    revision: () => directory.state.revision,
+    mayVouch: leases?.mayVouch,
+    awaitsBeginning: awaitsAdmission,
+    isRollingBack: () => takeover.isRollingBack,
+    heardBefore: (partition, origin, writer) =>
+      host.get(partition)?.stored.horizon.heardOf(origin)?.get(writer) ?? 0,
+    changeQuorum: (expectedEpoch, origins) =>
+      directory.execute({ kind: 'changeQuorum', expectedEpoch, origins }),
+  });
+}
+
+/** Returns the function that gives a partition's causally stable writes. */
+function stableWrites(peers: RegionPeers) {
+  return (partition: PartitionReader) => peers.stability.stable(partition.number, partition.vector);
 }
