@@ -1,4 +1,12 @@
-/** Configuration: the option tables, parsed once. The only module that reads environment variables. */
+/**
+ * Configuration: the option tables, parsed once. The only module that reads environment variables.
+ *
+ * A setting appears as a flag, a variable, a line of `--help` and a row of the manual, and these must not
+ * drift apart. So each is one entry of a table, with its type, range, default and help, from which all four
+ * derive. The parser reports all problems of a command line together.
+ *
+ * Read `option.ts` first, then `flags.ts` and `options.ts`.
+ */
 
 export type { ApiPort } from './api-options.ts';
 export { BACKUP_OPTIONS, RESTORE_OPTIONS } from './backup-options.ts';

@@ -1,6 +1,16 @@
 /**
- * The operations on an item, as the log holds them and regions exchange them. Each has a dot that identifies
- * it, and a causal context that names the writes which its origin had seen.
+ * The operations on an item, as the log holds them and regions exchange them.
+ *
+ * The region that makes a write is its *origin*. Each write has a *dot*, the origin's id and a counter, that
+ * identifies it, and a causal context that names the writes which its origin had seen. Two writes are
+ * *concurrent* if neither had seen the other. A write is *stable* once every region has it.
+ *
+ * A `Put` always carries the whole resulting item, and is one of three kinds:
+ * - A *full write* is a create or a replace. Of two concurrent ones, one wins and the other is a *loser*.
+ * - A `Patch` also lists the paths that it changed, so that concurrent patches can be combined.
+ * - An `Update` also has its operators, so that regions can *replay* concurrent updates in one order.
+ *
+ * `Delete` and `Expiry` remove an item. `Settle` and `Refer` record what became of a loser.
  */
 
 import type { Dot, HybridTime, VersionVector } from '../causality/index.ts';
@@ -23,7 +33,7 @@ interface Operation {
   readonly time: HybridTime;
 }
 
-/** A create (new incarnation) or a replace (existing incarnation). Both carry the full body. */
+/** A create (new incarnation), or a replace or partial update (existing incarnation). */
 export interface Put extends Operation {
   readonly kind: 'put';
   readonly incarnation: Incarnation;
@@ -78,7 +88,10 @@ export interface Loser {
   readonly isReferred?: true | undefined;
   /** Whether it lost against a delete. */
   readonly isTombstone?: true | undefined;
-  /** The kind of the write, if a fence cancelled it. The body of a delete holds only the item's id. */
+  /**
+   * The kind of the write, if a forced failover at Strong cancelled (*fenced*) it. The body of a delete holds
+   * only the item's id.
+   */
   readonly fenced?: 'put' | 'delete' | undefined;
   readonly body: Uint8Array;
 }
@@ -92,9 +105,9 @@ export interface Patch {
 }
 
 /**
- * What other regions need to run an update again; see replay/history.ts. An update is *stable* once every
- * region has it. Until then regions keep it, since a concurrent update may be ordered before it. To keep that
- * list short, an origin's consecutive updates of the same shape, such as increments, form one *run*.
+ * What other regions need to run an update again; see replay/history.ts. Regions keep an update until it is
+ * stable, since a concurrent one may be ordered before it. To keep that list short, an origin's consecutive
+ * updates of the same shape, such as increments, form one *run*.
  */
 export interface Update {
   readonly program: UpdateProgram;

@@ -1,4 +1,13 @@
-/** From the text of an item straight to the JSON of its entity (decision 126). */
+/**
+ * Writes the OData JSON of a Table entity straight from the bytes of its stored item, without parsing them
+ * into objects (decision 126). In an item, each property has its EDM type in `$t` and its value in `$v`:
+ *
+ *   stored: {"id":"mars","$pk":"sol","$id":"mars","moons":{"$t":16,"$v":2}, system properties}
+ *   reply:  "PartitionKey":"sol","RowKey":"mars","Timestamp":"…","moons":2
+ *
+ * `layoutOf` finds the offsets of the keys and properties, and the `write…` functions copy them to `out`. For
+ * an item of any other form the result is undefined, and the caller parses the item instead.
+ */
 import {
   endOfScalar,
   isNestedAt,
@@ -118,12 +127,12 @@ export function transcodeEntity(text: Buffer, format: EntityFormat, links: strin
   out.text(format.afterEtag);
   if (format.select === undefined) writeAll(text, layout, format.annotations);
   else for (const selected of format.select) writeSelected(text, layout, format.annotations, selected);
-  // The last comma.
+  // Drop the comma after the last member.
   out.length--;
   return out.take();
 }
 
-/** Reads items as `itemBody` writes them. */
+/** Undefined unless the item has the form that `itemBody` writes. Its system properties begin at `tail`. */
 function layoutOf(text: Buffer, tail: number): Layout | undefined {
   if (!spells(text, 0, ID)) return undefined;
   const idEnd = endOfScalar(text, ID.length - 1);
@@ -147,7 +156,7 @@ function layoutOf(text: Buffer, tail: number): Layout | undefined {
 function propertyAt(text: Buffer, start: number): Property | undefined {
   const nameFrom = start + 1;
   const initial = text[nameFrom] as number;
-  // JavaScript moves the names that are numerals to the front.
+  // Parsing would move a name that is a numeral to the front, and both paths must give the same order.
   if (text[start] !== QUOTE || (initial >= ZERO && initial <= NINE)) return undefined;
   let nameTo = nameFrom;
   let hash = NAME_HASH_SEED;
@@ -168,7 +177,7 @@ function propertyAt(text: Buffer, start: number): Property | undefined {
 
 /** Whether all escapes in this part are those that `JSON.stringify` would write again. */
 function hasShortEscapes(text: Buffer, from: number, to: number): boolean {
-  // The etag has a backslash, so one is found.
+  // `indexOf` never gives -1 here, because the item's etag contains a backslash.
   for (let at = text.indexOf(BACKSLASH, from); at < to; at++)
     if (text[at] === BACKSLASH && (text[++at] === LETTER_U || text[at] === SLASH)) return false;
   return true;
@@ -191,7 +200,7 @@ function writeEtag(): void {
   out.copy(ETAG_END);
 }
 
-/** Like those below it, writes members with a comma behind each. */
+/** Writes the keys, the timestamp and every property. Here and below, a comma follows each member. */
 function writeAll(text: Buffer, layout: Layout, annotations: Annotations): void {
   writePartitionKey(text, layout);
   writeRowKey(text, layout);

@@ -1,3 +1,11 @@
+/**
+ * Runs `orrery shards add` and `orrery shards remove` on the coordinator, by changing the account's number of
+ * shards.
+ *
+ * Each shard keeps its log in a *log group*: one named PostgreSQL in each region. The account stores only the
+ * name, and each node maps it to a URL by its own flags. A node with a wrong URL would bind a new shard to
+ * the wrong database for good, so all nodes must agree before a shard is added.
+ */
 import {
   type AccountState,
   chooseLogGroups,
@@ -21,6 +29,7 @@ export interface ShardGrowthOptions {
   readonly directory: Directory;
   readonly members: Members;
   readonly peers: Peers;
+  /** True for a further account, whose shards follow those of the cluster's default account. */
   readonly isTenant: boolean;
 }
 
@@ -131,7 +140,10 @@ export class ShardGrowth implements Growth {
   }
 }
 
-/** The present leaders. A node that keeps its shards also keeps its clients' connections and cursors. */
+/**
+ * The shards that each node leads now, by its address. The new placement leaves them with that node if it
+ * can, because a change of leader ends clients' connections and cursors.
+ */
 export function keepersOf(state: AccountState, members: Members): Record<string, number[]> {
   const keepers: Record<string, number[]> = {};
   for (const { origin } of state.regions)
@@ -142,6 +154,7 @@ export function keepersOf(state: AccountState, members: Members): Record<string,
   return keepers;
 }
 
+/** Why the nodes cannot use `group` for a new shard, judging by their probes. Undefined if they can. */
 function disagreement(
   group: string,
   answers: readonly (Pick<Member, 'address' | 'region'> & { readonly probes: GroupProbes })[],

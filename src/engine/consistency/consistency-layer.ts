@@ -1,3 +1,13 @@
+/**
+ * Wraps the engine's item operations, and chooses for each how `ConsistencyGuard` protects it:
+ *
+ * - `guard.read` serves a read here only while this region holds a *read lease*, a time-limited promise that
+ *   its data is recent enough. Otherwise it forwards the read to another region.
+ * - `guard.afterCommit` delays the reply to a write until it is committed, which at Strong needs the peers.
+ * - `guard.withLease` is for a write that also reads, such as a transaction. It cannot be forwarded.
+ *
+ * Only Strong and BoundedStaleness need this. An operation that is taken straight from `inner` has no guard.
+ */
 import type { Items } from '../items-interface.ts';
 import type { ChangeRequest, ChangeResult, FeedResult, ItemResult } from '../messages.ts';
 import { defineItems, OPERATIONS, type Operation, operationOf } from '../operations.ts';
@@ -39,7 +49,8 @@ export function withConsistency(inner: Items, guard: ConsistencyGuard, poll: Pol
     logHeads: inner.logHeads,
     transact: (scope, body) => guard.withLease(() => inner.transact(scope, body), scope),
     transactMany: (scope, body) => guard.withLease(() => inner.transactMany(scope, body), scope),
-    // The second phase waits for other regions. Waiting here would keep earlier commits from reaching them.
+    // The steps of a commit across shards have no guard. Its second phase waits for the other regions, and
+    // waiting in these steps would keep earlier commits from reaching them.
     prepareTransaction: inner.prepareTransaction,
     alignTransaction: inner.alignTransaction,
     releaseReplies: inner.releaseReplies,

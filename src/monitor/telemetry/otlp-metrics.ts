@@ -1,3 +1,9 @@
+/**
+ * Exports the accounts' metrics to an OpenTelemetry collector, at a fixed interval.
+ *
+ * The regions already keep their own counters and histograms, so this file creates none of the SDK's
+ * instruments. At each export it reads every account's totals, and converts them to the SDK's data points.
+ */
 import { type HrTime, ValueType } from '@opentelemetry/api';
 import { millisToHrTime } from '@opentelemetry/core';
 import { OTLPMetricExporter as JsonExporter } from '@opentelemetry/exporter-metrics-otlp-http';
@@ -21,7 +27,7 @@ interface Source {
   readonly startTime: HrTime;
 }
 
-/** The regions count for themselves, so the SDK gets finished figures and has no instruments. */
+/** Starts the periodic export. `add` includes an account, and returns the function that removes it again. */
 export function openMetrics(
   runtime: Runtime,
   resource: Resource,

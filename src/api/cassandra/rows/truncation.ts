@@ -1,14 +1,18 @@
 /**
- * TRUNCATE replaces the table's container by an empty one in one directory command. The statements and change
- * feed readers that it interrupts continue on the new container.
+ * CQL's TRUNCATE, and the retries that hide it from concurrent requests.
  *
- * So it needs the account directory. A log entry in each partition would not, but the entries of different
- * shards would need a commit protocol, and every row would still be deleted one by one. At cluster version 1,
- * TRUNCATE does delete the rows, in transactions.
+ * A table is stored as a container. TRUNCATE replaces that container by an empty one with a new resource id
+ * (*rid*), in one change of the account's metadata. A request that still uses the old container then fails.
+ * `isDueToTruncation` recognizes such a failure, and the request runs again on the new container.
  *
- * Drivers see no change, because the table's id comes from its name, and the schema version from the
- * container's first rid. An interrupted logged batch may have committed in its other tables, so it repeats
- * its timestamp and the keys of its list elements, and writes the same cells.
+ * - Drivers see no schema change: the table's id comes from its name, and the schema version from `firstRid`,
+ *   the rid with which the table was created.
+ * - An interrupted logged batch may have committed in its other tables. Its retry therefore reuses its
+ *   timestamp and the keys of its list elements, and so writes the same cells.
+ * - At cluster version 1, TRUNCATE deletes the rows in transactions instead.
+ *
+ * Rejected: a log entry in each partition would work without the account directory, but the entries of
+ * different shards would need a commit protocol, and every row would still be deleted one by one.
  */
 import type { AccountState, ContainerRecord } from '../../../account/index.ts';
 import {

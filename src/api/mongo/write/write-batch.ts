@@ -1,3 +1,12 @@
+/**
+ * Runs the statements of one insert, update or delete command, and collects their results and errors.
+ *
+ * An *ordered* batch stops at its first error, and an unordered one goes on. Running each statement *alone*
+ * would cost a disk sync for each, so there are two faster ways with the same results:
+ * - Neighbours that each name their document commit together in one log entry, a *block* (blocks.ts). A
+ *   *window* is the up to `WRITES_AT_ONCE` statements that are prepared together and then cut into blocks.
+ * - In an unordered batch, other neighbours run concurrently if they are independent (independence.ts).
+ */
 import { clusterVersionOf } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { PartialWriteError } from '../../protocol/index.ts';
@@ -75,6 +84,7 @@ export class WriteBatch<Result> {
     independenceOf: (statement: Doc) => Independence | undefined,
     rules?: BlockRules<Result>,
   ): Promise<void> {
+    // No block begins before this position.
     let aloneUntil = this.mayUseBlocks ? 0 : Infinity;
     const attempt = async (position: number, statement: Doc) => {
       try {
