@@ -138,3 +138,26 @@ test('a trim during a compaction loses no later entry', async () => {
   expect(await reopened.scrub()).toEqual([]);
   await reopened.close();
 });
+
+test('compaction yields to other work between pieces of the retained entries', async () => {
+  const disk = new SimulatedDisk({ random: () => 0.5 });
+  let [nowMs, yields] = [0, 0];
+  // Each look at this clock uses up the slice.
+  const slow = { ...runtime, slices: undefined, monotonicMs: () => nowMs++ };
+  const soon = (task) => {
+    yields++;
+    runtime.soon(task);
+  };
+  const options = { disk: disk.mount(runtime), directory: '/log', segmentBytes: 4 << 20 };
+  const log = await openFileLog({ ...options, runtime: { ...slow, soon } });
+  const kept = Array.from({ length: 1_000 }, (_, n) => Buffer.alloc(1_000, n));
+  await log.append(QUIET, 0, kept);
+  for (let n = 0; n < 5; n++) await log.append(BUSY, n, [Buffer.alloc(900_000)]);
+  await log.trim(BUSY, 5);
+  const [before, yieldsBefore] = [log.retention().sizeBytes, yields];
+  await log.compact();
+  expect(before - log.retention().sizeBytes).toBeGreaterThan(2 << 20);
+  expect(yields - yieldsBefore).toBeGreaterThan(2 * (1_000_000 / (32 << 10)));
+  expect(await log.read(QUIET, 1, 2 << 20)).toEqual(kept);
+  await log.close();
+});

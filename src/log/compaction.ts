@@ -8,8 +8,8 @@
  * *retained* until its partition is trimmed past it or dropped.
  */
 import { assert } from '../base/index.ts';
-import type { Disk, Runtime } from '../runtime/index.ts';
-import { FRAME_HEADER_BYTES, FrameKind, GROUP_HEADER_BYTES } from './frame.ts';
+import { CooperativeScheduler, type Disk, type Runtime } from '../runtime/index.ts';
+import { FRAME_HEADER_BYTES, FrameKind, GROUP_HEADER_BYTES, writeGroupHeader } from './frame.ts';
 import { LogDamagedError, type Lsn, type PartitionNumber } from './log.ts';
 import { type LogRecord, recordBytes } from './log-record.ts';
 import { PartitionState, type PartitionTable } from './partition-table.ts';
@@ -25,9 +25,11 @@ import {
   UNFINISHED,
 } from './segment-header.ts';
 import type { StreamReader } from './stream-reader.ts';
-import { composeGroup, type StreamWriter } from './stream-writer.ts';
+import { type StreamWriter, writeRecords } from './stream-writer.ts';
 
 const READ_BYTES = 256 << 10;
+/** Entries are copied and encoded in pieces of this size, with a chance to yield before each. */
+const PIECE_BYTES = 32 << 10;
 /** Scattered entries take one read each. A single reader would be slower than the clients that write. */
 const READERS = 16;
 /** A compacted segment absorbs its predecessor if that is smaller by this factor than the original. */
@@ -36,7 +38,7 @@ const ABSORB_RATIO = 16;
 interface CompactionParts {
   readonly disk: Disk;
   readonly directory: string;
-  readonly runtime: Pick<Runtime, 'uuid'>;
+  readonly runtime: Pick<Runtime, 'uuid' | 'soon' | 'monotonicMs' | 'slices'>;
   readonly table: PartitionTable;
   readonly writer: Pick<StreamWriter, 'sealed' | 'settled'>;
   readonly reader: StreamReader;
@@ -51,15 +53,17 @@ interface EntryRange {
 }
 
 /** The retained entries of one partition. `state` collects their offsets in the new file. */
-type Retained = LogRecord & { readonly state: PartitionState };
+type Retained = LogRecord & { readonly state: PartitionState; readonly payloads: readonly Uint8Array[] };
 
 export class Compaction {
   readonly #parts: CompactionParts;
+  readonly #turn: () => Promise<void>;
   /** For each segment that was too full to compact: how many of its partitions had retained entries then. */
   readonly #examined = new WeakMap<SealedSegment, number>();
 
   constructor(parts: CompactionParts) {
     this.#parts = parts;
+    this.#turn = new CooperativeScheduler(parts.runtime).begin(0);
   }
 
   /** Compacts the segments that would shrink by half. One call at a time. */
@@ -132,10 +136,13 @@ export class Compaction {
     while (first + payloads.length <= last && budget.bytes >= 0) {
       const entries = await this.#parts.reader.read(state, first + payloads.length, READ_BYTES, last);
       assert(entries.length > 0, 'the entries of a sealed segment are durable');
-      for (const entry of entries) {
-        budget.bytes -= FRAME_HEADER_BYTES + entry.length;
-        // Copied, or each entry would keep a whole chunk of the segment in memory.
-        payloads.push(Buffer.from(entry));
+      for (const piece of piecesOf(entries)) {
+        await this.#turn();
+        for (const entry of piece) {
+          budget.bytes -= FRAME_HEADER_BYTES + entry.length;
+          // Copied, or each entry would keep a whole chunk of the segment in memory.
+          payloads.push(Buffer.from(entry));
+        }
       }
     }
     return payloads;
@@ -143,7 +150,7 @@ export class Compaction {
 
   async #replace(original: SealedSegment, records: readonly Retained[]): Promise<void> {
     const { disk, directory, runtime, writer, reader } = this.#parts;
-    const { segment, pieces } = encodeCompacted(original, records, markOf(runtime.uuid()));
+    const { segment, pieces } = await encodeCompacted(original, records, markOf(runtime.uuid()), this.#turn);
     const path = segmentPath(directory, segment.number);
     try {
       const file = await disk.open(path + UNFINISHED, 'create');
@@ -170,16 +177,37 @@ function dataBytes({ extent }: SealedSegment): number {
   return extent.dataEnd - DATA_START;
 }
 
+function* piecesOf(entries: readonly Uint8Array[]): Generator<readonly Uint8Array[]> {
+  for (let from = 0; from < entries.length; ) {
+    let to = from;
+    for (let bytes = 0; to < entries.length && bytes < PIECE_BYTES; to++)
+      bytes += FRAME_HEADER_BYTES + (entries[to] as Uint8Array).length;
+    yield entries.slice(from, to);
+    from = to;
+  }
+}
+
 /** Encodes the new file. Its new `mark` ensures that none of its frames is valid as one of the original. */
-function encodeCompacted(
+async function encodeCompacted(
   original: SealedSegment,
   records: readonly Retained[],
   mark: Buffer,
-): { readonly segment: SealedSegment; readonly pieces: Buffer[] } {
+  turn: () => Promise<void>,
+): Promise<{ readonly segment: SealedSegment; readonly pieces: Buffer[] }> {
   const group = Buffer.allocUnsafe(records.reduce((sum, one) => sum + recordBytes(one), GROUP_HEADER_BYTES));
   const extent = compactedExtent(DATA_START + group.length);
   const header = { ...original.header, mark, seed: seedOf(mark), compacted: extent };
-  composeGroup(group, { header, end: DATA_START }, extent.firstGroup, records);
+  const bodyBytes = group.length - GROUP_HEADER_BYTES;
+  let position = writeGroupHeader(group, 0, header, { number: extent.firstGroup, bodyBytes });
+  for (const record of records) {
+    let { lsn } = record;
+    for (const payloads of piecesOf(record.payloads)) {
+      await turn();
+      position = writeRecords(group, position, { header, end: DATA_START }, [{ ...record, lsn, payloads }]);
+      lsn += payloads.length;
+    }
+  }
+  assert(position === group.length, 'the retained entries fill the space that was reserved for them');
   const rows = records.map(({ partition, state }) => ({
     partition,
     lastLsn: state.tail,

@@ -232,7 +232,7 @@ export class StreamReader {
       needed = takeEntries(place, cursor, chunk, harvest, last);
       while (needed === PAUSED) {
         harvest.pieceStart = harvest.bytes;
-        harvest.turn ??= this.#scheduler.begin();
+        harvest.turn ??= this.#scheduler.begin(0);
         await harvest.turn();
         needed = takeEntries(place, cursor, chunk, harvest, last);
       }

@@ -180,15 +180,26 @@ function takeRows(table: PartitionTable): FooterRow[] {
 }
 
 /** Encodes a group that will be written at the segment's `end`, and records the offsets of its entries. */
-export function composeGroup(
+function composeGroup(
   buffer: Buffer,
-  active: Pick<ActiveSegment, 'header' | 'end'>,
+  active: ActiveSegment,
   number: number,
   records: readonly LogRecord[],
 ): void {
-  const { header, end } = active;
   const bodyBytes = buffer.length - GROUP_HEADER_BYTES;
-  let position = writeGroupHeader(buffer, 0, header, { number, bodyBytes });
+  const start = writeGroupHeader(buffer, 0, active.header, { number, bodyBytes });
+  const end = writeRecords(buffer, start, active, records);
+  assert(end === buffer.length, 'a group fills exactly the space that was reserved for it');
+}
+
+/** Encodes records into a group's buffer from `start` on, and returns the position after them. */
+export function writeRecords(
+  buffer: Buffer,
+  start: number,
+  { header, end }: Pick<ActiveSegment, 'header' | 'end'>,
+  records: readonly LogRecord[],
+): number {
+  let position = start;
   for (const { kind, partition, lsn: firstLsn, payloads, state } of records) {
     let lsn = firstLsn;
     for (const payload of payloads ?? [undefined]) {
@@ -197,5 +208,5 @@ export function composeGroup(
       lsn++;
     }
   }
-  assert(position === buffer.length, 'a group fills exactly the space that was reserved for it');
+  return position;
 }

@@ -36,7 +36,7 @@ import type { DurableLog } from './write/durable-log.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
 import { LocalWrites } from './write/local-writes.ts';
 import type { ReplayRules } from './write/put-operation.ts';
-import { receive } from './write/receive.ts';
+import { pieceAt, receive } from './write/receive.ts';
 import { RetryTable } from './write/retry-table.ts';
 import { Rollback } from './write/rollback.ts';
 import { Sequencer } from './write/sequencer.ts';
@@ -191,12 +191,27 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   async recover(pause: () => Promise<void>, chunkBytes = 1 << 20): Promise<void> {
     while (!this.isEnded && this.applied.lsn < this.history.log.tail()) {
       const entries = await this.history.log.read(this.applied.lsn + 1, chunkBytes);
-      while (this.rollback.isDue) await this.rollback.run();
-      if (this.isEnded) break;
-      this.items.inBatch(entries, (bytes) => this.sequencer.applyEntry(decodeEntry(bytes)));
-      this.durable.reach(this.applied.lsn);
-      await pause();
+      await applyLogged(this, entries, this.#options.turn);
+      if (!this.isEnded) await pause();
     }
     this.#options.clock.resumeAfter(this.applied.time);
+  }
+}
+
+/** Applies entries of the partition's own log in short pieces. Stops if the partition ends. */
+async function applyLogged(
+  partition: Partition,
+  entries: readonly Uint8Array[],
+  turn: () => Promise<void>,
+): Promise<void> {
+  const { items, sequencer, rollback, durable, applied } = partition;
+  for (let from = 0; from < entries.length; ) {
+    if (from > 0) await turn();
+    while (rollback.isDue) await rollback.run();
+    if (partition.isEnded) return;
+    const piece = pieceAt(entries, from);
+    items.inBatch(piece, (bytes) => sequencer.applyEntry(decodeEntry(bytes)));
+    durable.reach(applied.lsn);
+    from += piece.length;
   }
 }

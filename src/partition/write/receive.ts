@@ -57,7 +57,7 @@ export async function receive(
 }
 
 /** The entries from `from` on that are applied between two chances to yield. */
-function pieceAt(entries: readonly Uint8Array[], from: number): Uint8Array[] {
+export function pieceAt(entries: readonly Uint8Array[], from: number): Uint8Array[] {
   const limit = Math.min(entries.length, from + ENTRIES_AT_ONCE);
   let end = from;
   for (let joined = 0; end < limit && joined < JOINED_CHANGES_AT_ONCE; end++) {

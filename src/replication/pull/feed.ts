@@ -76,7 +76,7 @@ export class Feed {
     const { onTransfer, channel } = this.#options;
     if (onTransfer !== undefined && isTransferFrame(frame)) {
       this.#isTransfer = true;
-      answerTransfer(frame, onTransfer).then(
+      answerTransfer(frame, onTransfer, this.#scheduler.begin(0)).then(
         (response) => channel.send(response),
         () => this.end(),
       );

@@ -28,9 +28,14 @@ export function isTransferFrame(frame: Uint8Array): boolean {
   return frame[0] === LANE_TRANSFER && frame.length >= HEAD_BYTES;
 }
 
-/** The response frame to a request frame. */
-export async function answerTransfer(frame: Buffer, handler: TransferHandler): Promise<Buffer> {
+/** The response frame to a request frame. Awaits `turn` before the copy, since several bodies arrive at once. */
+export async function answerTransfer(
+  frame: Buffer,
+  handler: TransferHandler,
+  turn: () => Promise<void>,
+): Promise<Buffer> {
   const body = await handler(JSON.parse(frame.toString('utf8', HEAD_BYTES)));
+  await turn();
   return Buffer.concat([frame.subarray(0, HEAD_BYTES), body]);
 }
 

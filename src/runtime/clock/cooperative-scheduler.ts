@@ -23,10 +23,13 @@ export class CooperativeScheduler {
     this.#slices = runtime.slices ?? new SliceQueue(runtime);
   }
 
-  /** Starts a task for which a caller or another region waits, and returns its turn function. */
-  begin(): () => Promise<void> {
+  /**
+   * Starts a task for which a caller or another region waits, and returns its turn function. A task that is
+   * known to be long passes 0, or many of them that start in one turn would each take their first slice in it.
+   */
+  begin(firstSliceMs = FIRST_SLICE_MS): () => Promise<void> {
     const slices = this.#slices;
-    const ownEndMs = slices.endMs ?? slices.nowMs() + FIRST_SLICE_MS;
+    const ownEndMs = slices.endMs ?? slices.nowMs() + firstSliceMs;
     return turnOf(slices, STILL_PIECES.foreground, ownEndMs, () => slices.lanes.wait(this.#lane));
   }
 

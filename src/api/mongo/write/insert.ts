@@ -18,7 +18,7 @@ import { OrderedInsert } from './ordered-insert.ts';
 import { earlierAttempt, RetryableStatement } from './retry.ts';
 import { WriteBatch } from './write-batch.ts';
 
-const BLOCK_DOCUMENTS = { local: 16, remote: 256 };
+const BLOCK_DOCUMENTS = { local: 16, remote: 64 };
 
 /** The `insert` command. */
 export async function insert(operation: Operation): Promise<Doc> {
