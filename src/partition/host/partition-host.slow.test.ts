@@ -331,3 +331,16 @@ test('views whose clearing a crash interrupted at any point are rebuilt on the n
     expect(await listed(source)).toEqual(['a']);
   }
 });
+
+test('recovery applies the log in short pieces', async () => {
+  const folder = await makeFolder();
+  const first = await PartitionNode.open({ number: 1, folder });
+  await fill(first, 200);
+  await first.crash();
+  const batches = vi.spyOn(Object.getPrototypeOf(first.partition.items), 'inBatch');
+  const { partition } = await PartitionNode.open({ number: 1, folder });
+  const sizes = batches.mock.calls.map(([entries]) => entries.length);
+  batches.mockRestore();
+  expect(partition.applied.itemCount).toBe(200);
+  expect(Math.max(...sizes)).toBe(32);
+});

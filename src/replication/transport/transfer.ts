@@ -28,7 +28,7 @@ export function isTransferFrame(frame: Uint8Array): boolean {
   return frame[0] === LANE_TRANSFER && frame.length >= HEAD_BYTES;
 }
 
-/** The response frame to a request frame. Awaits `turn` before the copy, since several bodies arrive at once. */
+/** The response frame to a request frame. Each body awaits `turn`, since several are read at once. */
 export async function answerTransfer(
   frame: Buffer,
   handler: TransferHandler,

@@ -25,7 +25,7 @@ export class CooperativeScheduler {
 
   /**
    * Starts a task for which a caller or another region waits, and returns its turn function. A task that is
-   * known to be long passes 0, or many of them that start in one turn would each take their first slice in it.
+   * known to be long passes 0: several that start in one turn would each take a first slice in it.
    */
   begin(firstSliceMs = FIRST_SLICE_MS): () => Promise<void> {
     const slices = this.#slices;
