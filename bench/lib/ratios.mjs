@@ -53,6 +53,20 @@ function summaryOf(comparisons) {
   ];
 }
 
+/** The head and the rows of a table with all operations of each peer in one row. */
+function summaryByPeer(comparisons) {
+  const measured = comparisons.filter(({ rows }) => rows !== undefined);
+  const joined = [...new Set(measured.map(({ peer }) => peer))].map((peer) => {
+    const own = measured.filter((comparison) => comparison.peer === peer);
+    const rows = own.flatMap(({ title, rows: some }) =>
+      some.map((row) => (own.length > 1 ? { ...row, name: `${row.name} (${title})` } : row)),
+    );
+    return { peer, rows, peakMb: 0 };
+  });
+  const [head, rows] = summaryOf(joined);
+  return [head.slice(1, -1), rows.map((cells) => cells.slice(1, -1))];
+}
+
 const costText = (rounds) => (rounds ? spreadText(spreadOf(costsOf(rounds)), (us) => number(us, 0)) : '');
 const msText = (spread) => (spread ? spreadText(spread, (ms) => number(ms, 1)) : '');
 const p99Text = (rounds) => (rounds?.[0].p99Ms ? msText(spreadOf(rounds.map(({ p99Ms }) => p99Ms))) : '');
@@ -133,6 +147,9 @@ export function ratiosDocument(results, parts) {
       'The ratio of totals counts all rounds, and so also background work that falls into few of them. ' +
       '[README.md](README.md#comparisons) has the method and the command that generates this page.',
     `Measured on ${startedAt.slice(0, 10)} with Node.js ${machine.node} on ${machine.cpus} x ${machine.cpu}, ${machine.memoryGb} GB.`,
+    '## By peer',
+    table(...summaryByPeer(comparisons)),
+    '## By workload',
     table(...summaryOf(comparisons)),
     ...comparisons.flatMap(({ title, peer, rows, note = [] }) =>
       rows === undefined ? [] : [`## ${title}, beside ${peer}`, table(...tableOf(rows))].concat(note),
