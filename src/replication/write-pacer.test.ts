@@ -17,3 +17,18 @@ test('a lagging region that confirms only other partitions keeps slowing this on
   nowMs = 13_000;
   expect(pacer.admit(2), 'the region is silent').toBeUndefined();
 });
+
+test('the writes of one request share the longest wait', () => {
+  let nowMs = 0;
+  const waits: number[] = [];
+  const after = (ms: number) => {
+    waits.push(ms);
+    return () => undefined;
+  };
+  const pacer = new WritePacer({ monotonicMs: () => nowMs, after }, 500);
+  pacer.confirmed(1, 7, { count: 1, lagMs: 5_000, backlog: 100 });
+  for (nowMs of [0, 300]) expect(pacer.admit(1, 0)).toBeInstanceOf(Promise);
+  nowMs = 500;
+  expect(pacer.admit(1, 0)).toBeUndefined();
+  expect(waits).toEqual([500, 200]);
+});

@@ -63,12 +63,18 @@ export class WritePacer {
     this.#release(partition, lane);
   }
 
-  /** Admits one write: undefined if it may begin now, and otherwise resolves when it may. */
-  admit(partition: PartitionNumber): Promise<void> | undefined {
+  /**
+   * Admits one write: undefined if it may begin now, and otherwise resolves when it may. The wait counts from
+   * `requestedAtMs`, because the writes of a bulk request share one timeout.
+   */
+  admit(partition: PartitionNumber, requestedAtMs?: number): Promise<void> | undefined {
     const lane = this.#lanes.get(partition);
     if (lane === undefined) return undefined;
     this.#release(partition, lane);
     if (takeCredit(lane)) return undefined;
+    const nowMs = this.#runtime.monotonicMs();
+    const waitMs = this.#waitMsMax - (nowMs - (requestedAtMs ?? nowMs));
+    if (waitMs <= 0) return undefined;
     this.delayed++;
     return new Promise((resolve) => {
       const goOn = (): void => {
@@ -76,7 +82,7 @@ export class WritePacer {
         cancel();
         resolve();
       };
-      const cancel: Cancel = this.#runtime.after(this.#waitMsMax, goOn);
+      const cancel: Cancel = this.#runtime.after(waitMs, goOn);
       lane.waiting.add(goOn);
     });
   }

@@ -87,7 +87,10 @@ export interface ItemOperationsOptions extends SessionWaitOptions {
   readonly backpressure: () => Promise<void> | undefined;
   /** `admit` resolves when the partition may take a write; undefined when it may now. */
   readonly pacer?:
-    | { isPacing(partition: number): boolean; admit(partition: number): Promise<void> | undefined }
+    | {
+        isPacing(partition: number): boolean;
+        admit(partition: number, requestedAtMs?: number): Promise<void> | undefined;
+      }
     | undefined;
 }
 
@@ -440,7 +443,7 @@ export class ItemOperations {
       });
       if (!isReached) throw this.sessionNotAvailable(place);
     }
-    const paced = pacer?.admit(place.record.number);
+    const paced = pacer?.admit(place.record.number, context.requestedAtMs);
     if (paced !== undefined) await paced;
     const waiting = backpressure();
     if (waiting !== undefined) await withinTimeout(runtime, waiting, backpressureTimeoutMs);
