@@ -108,8 +108,11 @@ class BulkRun {
   /** Returns whether another block follows. */
   #fill(block: Block): boolean {
     const { writes, stopsAtFailure } = this.#request;
+    // The staleness bound K counts log entries, and promises a number of writes.
+    const isBounded = this.#options.directory.state.consistency.level === 'BoundedStaleness';
+    const writesMax = isBounded ? 1 : BLOCK_WRITES;
     for (const write of writes.slice(this.#results.length)) {
-      if (block.results.length === BLOCK_WRITES || block.bytes > BLOCK_BYTES) return true;
+      if (block.results.length === writesMax || block.bytes > BLOCK_BYTES) return true;
       const result = this.#write(block, write);
       block.results.push(result);
       if (stopsAtFailure && (result === 'deferred' || 'error' in result)) break;

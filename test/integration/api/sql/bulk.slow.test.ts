@@ -107,6 +107,17 @@ test('a unique value goes to the first write of a block that asks for it', async
   expect(statusesOf(await bulk(operations))).toEqual([...Array(7).fill(201), ...Array(7).fill(409)]);
 });
 
+test('at BoundedStaleness, each write of a request counts against K', async () => {
+  const { deployment, bulk } = await open();
+  onTestFinished(() => deployment.close());
+  const { directory } = deployment;
+  const consistency = { ...directory.state.consistency, level: 'BoundedStaleness' } as const;
+  await directory.execute({ kind: 'changeConsistency', consistency });
+  expect(statusesOf(await bulk(creates(40)))).toEqual(Array(40).fill(201));
+  const { host, origin } = deployment.region(0);
+  expect([...host.numbers()].map((number) => host.get(number).vector.get(origin))).toEqual([40]);
+});
+
 test("a partition key's change feed has only its own items of a block", async () => {
   const { deployment, client, bulk } = await open();
   onTestFinished(() => deployment.close());
