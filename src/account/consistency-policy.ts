@@ -22,6 +22,18 @@ export function isStronger(asked: ConsistencyLevel, level: ConsistencyLevel): bo
   return CONSISTENCY_LEVELS.indexOf(asked) > CONSISTENCY_LEVELS.indexOf(level);
 }
 
+/** Whether `next` only carries the bounds of `present` along to a level at which they have no effect. */
+export function keepsUnusedBounds(
+  present: AccountState['consistency'],
+  next: AccountState['consistency'],
+): boolean {
+  return (
+    next.level !== 'BoundedStaleness' &&
+    next.stalenessOperations === present.stalenessOperations &&
+    next.stalenessSeconds === present.stalenessSeconds
+  );
+}
+
 /**
  * Validates and returns a policy for an account of `regionCount` regions. `isUnsafe` permits bounds below the
  * published minimum.

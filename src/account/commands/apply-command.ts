@@ -19,7 +19,7 @@ import {
   throughputRate,
 } from '../../resource/index.ts';
 import { type AccountLookups, AccountView, own } from '../account-view.ts';
-import { checkConsistencyPolicy } from '../consistency-policy.ts';
+import { checkConsistencyPolicy, keepsUnusedBounds } from '../consistency-policy.ts';
 import { withChanges } from '../directory/account-change.ts';
 import { createProbeContainer } from '../probe-container.ts';
 import { abortingOvertakenMoves, decideMove, type MoveCommand } from '../shards/moves.ts';
@@ -426,7 +426,7 @@ function changeConsistency(state: AccountState, command: Of<'changeConsistency'>
   const consistency = checkConsistencyPolicy(command.consistency, {
     regionCount: regions.length,
     multipleWriteRegions,
-    isUnsafe: command.isUnsafe ?? false,
+    isUnsafe: command.isUnsafe === true || keepsUnusedBounds(state.consistency, command.consistency),
   });
   // Below Strong the quorum set is not maintained. Restart it with the write region; others join as they
   // catch up.

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { initialAccountState } from '../../account/index.ts';
+import { applyCommand, initialAccountState } from '../../account/index.ts';
 import { accountBody, accountCommands } from './account-body.ts';
 
 const state = initialAccountState({
@@ -21,6 +21,16 @@ test('the account is shown with names, not origins', () => {
 });
 
 describe('changes', () => {
+  test('unsafe bounds need consent only where they take effect', () => {
+    const consistency = { level: 'BoundedStaleness', stalenessOperations: 40, stalenessSeconds: 5 };
+    const unsafe = { ...state, consistency };
+    const change = (policy) => () =>
+      applyCommand(unsafe, accountCommands({ consistency: policy }, unsafe)[0]);
+    expect(change({ level: 'Session' })).not.toThrow();
+    expect(change({ level: 'Session', stalenessOperations: 41 })).toThrow('staleness bound');
+    expect(change({ level: 'BoundedStaleness' })).toThrow('staleness bound');
+  });
+
   test('omitted fields of a policy keep their values', () => {
     expect(accountCommands({ consistency: { level: 'Strong' } }, state)).toEqual([
       {
