@@ -150,7 +150,7 @@ test('a delete wins over concurrent writes, and leaves no conflict', async () =>
   for (const feed of await feeds()) expect(feed).toEqual([]);
 });
 
-test('conflicts of one batch are read and deleted by id or rid', async () => {
+test('conflicts of one batch are read and deleted by id; their shared rid is refused', async () => {
   const texts = ['x', 'y', 'z'].map((id) => Buffer.from(JSON.stringify({ id, k: 'k' })));
   const operations = texts.map((body) => ({ kind: 'create', body }) as const);
   for (const region of deployment.regions.slice(0, 2)) {
@@ -161,8 +161,8 @@ test('conflicts of one batch are read and deleted by id or rid', async () => {
   const entries = await conflicts.list(PATH);
   expect(entries).toHaveLength(3);
   for (const entry of entries) expect(await conflicts.read(PATH, String(entry.id))).toEqual(entry);
-  const [one, two, ...others] = entries;
-  await conflicts.delete(PATH, String(two?._rid), ['k']);
+  const [one, ...others] = entries;
+  await expect(conflicts.delete(PATH, String(one?._rid))).rejects.toEqual(refused('BadRequest'));
   await conflicts.delete(PATH, String(one?.id));
   expect(await conflicts.list(PATH)).toEqual(others);
 });

@@ -3,8 +3,8 @@
  * items' merge state, so regions with the same writes have the same feed. Deleting an entry is a replicated
  * write.
  */
-import { type AccountState, clusterVersionOf, type Directory, isInShard } from '../../account/index.ts';
-import { asBuffer, hashText, type JsonObject } from '../../base/index.ts';
+import { type Directory, isInShard } from '../../account/index.ts';
+import { asBuffer, type JsonObject } from '../../base/index.ts';
 import { sameDot, unixMs } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
@@ -48,9 +48,12 @@ interface Entry extends OpenConflict {
   readonly partition: PartitionWriter;
 }
 
-/** A conflict's rid begins with `n * ORIGINS + origin` of its dot, which orders the feed. */
+/**
+ * A conflict's rid holds `n * ORIGINS + origin` of its dot, which stays below 2^53 for 2^43 writes of a
+ * region.
+ */
 const ORIGINS = 1024;
-/** At cluster version 1, the rid's seven highest bits tell most partitions of a container apart. */
+/** Each partition numbers its own writes: seven bits of the rid tell most partitions of a container apart. */
 const PARTITIONS = 128;
 
 export function createConflictFeed(options: {
@@ -84,10 +87,13 @@ export function createConflictFeed(options: {
     const epk = /^([0-9A-F]+)-\d+-\d+-\d+$/.exec(id)?.[1];
     const entries = await entriesOf(handle, namedEpk(handle, named) ?? epk);
     const found = entries.filter((entry) =>
-      epk === undefined ? ridOf(options.directory.state, handle, entry) === id : idOf(entry) === id,
+      epk === undefined ? ridOf(handle, entry) === id : idOf(entry) === id,
     );
     if (found.length > 1) {
-      throw new DatabaseError('BadRequest', 'Several conflicts have this rid: use their ids.');
+      throw new DatabaseError(
+        'BadRequest',
+        'Several conflicts of one transaction have this rid: use their ids.',
+      );
     }
     if (found[0] !== undefined) return found[0];
     throw notFound();
@@ -116,14 +122,13 @@ export function createConflictFeed(options: {
     list: (path, withDetails) =>
       run(path, async (handle) =>
         (await entriesOf(handle)).map((entry) => {
-          const resource = resourceOf(options.directory.state, handle, entry);
+          const resource = resourceOf(handle, entry);
           if (withDetails)
             resource.details = conflictDetails(options.directory.state, entry.partition, entry);
           return resource;
         }),
       ),
-    read: (path, id, key) =>
-      run(path, async (handle) => resourceOf(options.directory.state, handle, await find(handle, id, key))),
+    read: (path, id, key) => run(path, async (handle) => resourceOf(handle, await find(handle, id, key))),
     delete: (path, id, key) => run(path, (handle) => settle(handle, id, key)),
   };
 }
@@ -150,17 +155,9 @@ function idOf({ key, loser }: OpenConflict): string {
   return `${epkOf(key)}-${loser.dot.origin}-${loser.dot.n}-${loser.incarnation}`;
 }
 
-/**
- * The writes of a batch, or of a block of a bulk request, share a dot, and Python's client deletes a conflict
- * by its rid. So the 28 highest bits are a hash of the id. Nodes of version 1 would not find such a rid.
- */
-function ridOf(account: AccountState, { record }: ContainerHandle, entry: Entry): string {
-  const { dot } = entry.loser;
+function ridOf(handle: ContainerHandle, { partition, loser: { dot } }: Entry): string {
   const number = dot.n * ORIGINS + dot.origin;
-  if (clusterVersionOf(account) < 2)
-    return childRid('conflict', record.rid, number, entry.partition.number % PARTITIONS);
-  const hash = hashText(idOf(entry));
-  return childRid('conflict', record.rid, (hash >>> 11) * 2 ** 32 + (number >>> 0), hash & 0x7f);
+  return childRid('conflict', handle.record.rid, number, partition.number % PARTITIONS);
 }
 
 /** A put does not record whether it was a create: a fenced one counts as such unless its item exists. */
@@ -170,9 +167,9 @@ function operationTypeOf({ partition, key, loser }: Entry): 'create' | 'replace'
   return partition.lookup(key)?.visible?.incarnation === loser.incarnation ? 'replace' : 'create';
 }
 
-function resourceOf(account: AccountState, handle: ContainerHandle, entry: Entry): JsonObject {
+function resourceOf(handle: ContainerHandle, entry: Entry): JsonObject {
   const { dot, time, incarnation, body } = entry.loser;
-  const rid = ridOf(account, handle, entry);
+  const rid = ridOf(handle, entry);
   return {
     id: idOf(entry),
     _rid: rid,

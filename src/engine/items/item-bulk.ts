@@ -111,8 +111,11 @@ class BulkRun {
     // The staleness bound K counts log entries, and promises a number of writes.
     const isBounded = this.#options.directory.state.consistency.level === 'BoundedStaleness';
     const writesMax = isBounded ? 1 : BLOCK_WRITES;
+    // A conflict's rid names its entry, and Python's client deletes a conflict by rid and partition key.
+    const keys = this.#place.handle.keepsConflicts && new Set<string>();
     for (const write of writes.slice(this.#results.length)) {
       if (block.results.length === writesMax || block.bytes > BLOCK_BYTES) return true;
+      if (keys?.add(JSON.stringify(write.partitionKey)).size === block.results.length) return true;
       const result = this.#write(block, write);
       block.results.push(result);
       if (stopsAtFailure && (result === 'deferred' || 'error' in result)) break;

@@ -118,6 +118,23 @@ test('at BoundedStaleness, each write of a request counts against K', async () =
   expect([...host.numbers()].map((number) => host.get(number).vector.get(origin))).toEqual([40]);
 });
 
+test('each conflict of a bulk request is deleted by its rid and partition key', async () => {
+  const { deployment, bulk } = await open({}, { conflictResolutionPolicy: { mode: 'Custom' } });
+  onTestFinished(() => deployment.close());
+  const [here, there] = deployment.regions;
+  const path = { database: 'd', container: 'c' };
+  await bulk(creates(40));
+  deployment.skewMs = 1_000;
+  for (const { resourceBody } of creates(40))
+    await there.items.create({ path, body: Buffer.from(JSON.stringify(resourceBody)) });
+  await here.pull(there);
+  const { conflicts } = here.engine;
+  const listed = await conflicts.list(path);
+  expect([listed.length, new Set(listed.map(({ conflict_lsn: lsn }) => lsn)).size]).toEqual([40, 6]);
+  for (const { _rid, content } of listed) await conflicts.delete(path, _rid, [JSON.parse(content).pk]);
+  expect(await conflicts.list(path)).toEqual([]);
+});
+
 test("a partition key's change feed has only its own items of a block", async () => {
   const { deployment, client, bulk } = await open();
   onTestFinished(() => deployment.close());
