@@ -27,7 +27,7 @@ import { throughOverload } from './overload.ts';
 import { encodeResult } from './retry.ts';
 
 /** A block ends with the document that takes it past this size. */
-const BYTES_MAX = { local: 32 << 10, remote: 1 << 20 };
+const BYTES_MAX = { local: 96 << 10, remote: 1 << 20 };
 /** Each log entry of a commit names all of its other ranges. */
 const RANGES_MAX = 64;
 
@@ -55,7 +55,7 @@ export interface PointWrite<Result> {
 
 /** How the statements of one command join blocks. */
 export interface BlockRules<Result> {
-  /** By where the shard is. A local block should take less than half a millisecond. */
+  /** By where the shard is. Other requests wait for a block, so it should take 2 ms at most. */
   readonly statementsMax: { readonly local: number; readonly remote: number };
   /** A cheap test of whether `prepare` is likely to succeed. */
   isCandidate(statement: Doc, collection: Collection): boolean;

@@ -18,7 +18,8 @@ import { OrderedInsert } from './ordered-insert.ts';
 import { earlierAttempt, RetryableStatement } from './retry.ts';
 import { WriteBatch } from './write-batch.ts';
 
-const BLOCK_DOCUMENTS = { local: 16, remote: 64 };
+/** Such a block takes about 2 ms. Blocks of 16 make a document cost a third more. */
+const BLOCK_DOCUMENTS = { local: 64, remote: 64 };
 
 /** The `insert` command. */
 export async function insert(operation: Operation): Promise<Doc> {
