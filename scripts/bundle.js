@@ -8,6 +8,7 @@
 import { chmod, copyFile, readdir, rm } from 'node:fs/promises';
 import { isAbsolute, relative } from 'node:path';
 import { build } from 'rolldown';
+import { fastSpreads } from './fast-spreads.js';
 
 const BUNDLED = ['@peculiar/x509', 'asn1js'];
 /** A process loads these files only if it uses their exports, and not because an index.ts names them. */
@@ -38,7 +39,7 @@ const { output } = await build({
   // every first start needs it, and it has hundreds of files.
   external: (id, importer) => isPackage(id) && !BUNDLED.includes(id) && !isInPackage(importer),
   treeshake: { moduleSideEffects: (id) => !ONLY_IF_USED.test(id) },
-  plugins: [{ name: 'escape-chunks', generateBundle: escapeChunks }],
+  plugins: [{ name: 'escape-chunks', generateBundle: escapeChunks }, fastSpreads],
   output: {
     dir: 'dist/cli',
     chunkFileNames: '[name].js',

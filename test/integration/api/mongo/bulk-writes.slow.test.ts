@@ -139,7 +139,7 @@ test.each([true, false])('writes by _id commit in blocks, up to a failure (order
     expect(await attempt({ ...command, ordered })).toMatchObject(reply);
     return spies.map(({ mock }) => mock.calls.length);
   };
-  expect(await callsOf({ insert: 'c', documents: numbered(90) }, { n: 90 })).toEqual([0, 6]);
+  expect(await callsOf({ insert: 'c', documents: numbered(90) }, { n: 90 })).toEqual([0, 2]);
   const set = { update: 'c', updates: byId(96, { $set: { n: 1 } }) };
   expect(await callsOf(set, { n: 90, nModified: 45 })).toEqual([0, 12]);
   await run({ update: 'c', updates: [{ q: { _id: 40 }, u: { n: 'text' } }] });
