@@ -176,8 +176,9 @@ function readImports(path: string, code: string): Import[] {
     /^(?:import|export)\s+(?:type\s)?(?:[^;'"]*?\bfrom\s+)?'([^']+)'|\bimport\(\s*'([^']+)'\s*\)|new URL\(\s*'(\.[^']+)'/gm;
   for (const [, target, dynamic, url] of code.matchAll(statements)) {
     const name = target ?? dynamic ?? url ?? '';
-    const resolved = name.startsWith('.') ? join(dirname(path), name).replace(/\.js$/, '.ts') : undefined;
-    found.push({ target: resolved });
+    const resolved = name.startsWith('.') ? join(dirname(path), name) : undefined;
+    // A `.js` file is compiled from TypeScript, unless it is one of the build's scripts.
+    found.push({ target: resolved?.startsWith('scripts/') ? resolved : resolved?.replace(/\.js$/, '.ts') });
   }
   return found;
 }
