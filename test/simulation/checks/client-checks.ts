@@ -11,7 +11,7 @@ import { isMade } from '../environment/container-under-test.ts';
 import type { DeploymentDriver } from '../environment/deployment-driver.ts';
 import { BOUND, isTimeCausal, type Swarm } from '../workloads/swarm.ts';
 import { demandOf, type OperationRecord } from './client-history.ts';
-import { itemValue } from './item-value.ts';
+import { isRewrite, itemValue } from './item-value.ts';
 import type { Ledger } from './ledger.ts';
 import { nameOf } from './model-item.ts';
 import type { LoggedChange } from './region-log.ts';
@@ -42,7 +42,8 @@ export function judgeLevel({ records: all, swarm, ledger, violations, wipes, dri
     const here = records.filter((record) => record.partition === partition);
     const changes = new Map<string, LoggedChange>();
     for (const change of ledger.changes(partition)) {
-      if (change.operation.kind === 'put') changes.set(valueIn(change), change);
+      const isRepeated = isRewrite(change.operation) && changes.has(valueIn(change));
+      if (change.operation.kind === 'put' && !isRepeated) changes.set(valueIn(change), change);
     }
     if (swarm.tokens === 'own' && !hasLost) judgeSessions(here, changes, { swarm, violations, wipes });
     judgeTransactions(here, ledger.changes(partition), violations);

@@ -5,7 +5,7 @@ import { formatEtag } from '../../../src/resource/index.ts';
 import { isMade } from '../environment/container-under-test.ts';
 import type { ClientRequest } from '../environment/region-under-test.ts';
 import { ANY_RANGE } from './cells.ts';
-import { itemValue } from './item-value.ts';
+import { isRewrite, itemValue } from './item-value.ts';
 import type { Ledger } from './ledger.ts';
 import type { Owed } from './level-demands.ts';
 import { nameOf } from './model-item.ts';
@@ -152,7 +152,7 @@ function judgePuts(records: readonly OperationRecord[], judgement: HistoryJudgem
       if (entry.operation.kind !== 'put') continue;
       const value = itemValue(entry.operation.body);
       const twin = entries.get(value);
-      if (isMade(value)) continue;
+      if (isMade(value) || (twin !== undefined && isRewrite(entry.operation))) continue;
       if (twin !== undefined) {
         const names = `${nameOf(twin.entry.operation.dot)} and ${nameOf(entry.operation.dot)}`;
         violations.report(

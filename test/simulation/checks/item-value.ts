@@ -1,3 +1,5 @@
+import type { ItemOperation } from '../../../src/merge/index.ts';
+
 /** By body, which several regions and checks share: parsed once. */
 const VALUES = new WeakMap<Uint8Array, string>();
 
@@ -14,4 +16,9 @@ export function itemValue(body: Uint8Array): string {
 /** The same of a text. */
 export function valueIn(text: string): string {
   return String((JSON.parse(text) as { value?: unknown }).value);
+}
+
+/** Whether a region wrote a version again, unchanged, because deleted conflicts would have taken the last. */
+export function isRewrite(operation: ItemOperation): boolean {
+  return operation.kind === 'put' && operation.patch?.edits.length === 0;
 }

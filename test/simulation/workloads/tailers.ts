@@ -2,7 +2,7 @@ import { VersionVector } from '../../../src/causality/index.ts';
 import { DatabaseError } from '../../../src/errors/index.ts';
 import { checkChanges, checkVersions, type ShownChange } from '../../checkers/change-history.ts';
 import type { Version } from '../../checkers/session-history.ts';
-import { itemValue, valueIn } from '../checks/item-value.ts';
+import { isRewrite, itemValue, valueIn } from '../checks/item-value.ts';
 import type { Ledger } from '../checks/ledger.ts';
 import type { Violations } from '../checks/violations.ts';
 import { isMade } from '../environment/container-under-test.ts';
@@ -304,7 +304,9 @@ export class Tailers {
     for (const { operation } of this.#options.ledger.changes(number)) {
       if (operation.kind !== 'put') continue;
       const { dot, context, body } = operation;
-      versions.set(itemValue(body), { ...dot, context: new Map(context.entries()) });
+      // A rewritten value stands for two versions, so it orders nothing.
+      if (isRewrite(operation)) versions.delete(itemValue(body));
+      else versions.set(itemValue(body), { ...dot, context: new Map(context.entries()) });
     }
     return versions;
   }
