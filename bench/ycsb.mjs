@@ -7,6 +7,7 @@ import { startCassandra } from '../conformance/harness/cassandra-server.mjs';
 import { requireProgram } from '../conformance/harness/requirements.mjs';
 import { compareOperations, reportMemory, targetsOf } from './lib/api-bench.mjs';
 import { startMongoTargets } from './lib/mongo-targets.mjs';
+import { tickMeter } from './lib/process-figures.mjs';
 import { startBuilds } from './lib/servers.mjs';
 
 const { Client } = createRequire(new URL('../conformance/harness/', import.meta.url))('cassandra-driver');
@@ -108,7 +109,8 @@ for (const driver of process.argv.length > 4 ? process.argv.slice(4) : Object.ke
       `YCSB, ${records} records`,
       targets,
       { [name]: (ycsb) => ycsb.run(workload) },
-      settings,
+      // Each run of `go-ycsb` closes its connections, and mongod ends their threads.
+      { ...settings, meter: tickMeter },
     );
   }
   await reportMemory(targets);

@@ -26,7 +26,8 @@ async function runTurn(next, callers, goesOn) {
 }
 
 /** For each target, the CPU and the operations of each round. Turns are short, as a machine's speed drifts. */
-async function measureInRounds(targets, operation, { seconds, callers, countMin = 0, units = 1, isWrite }) {
+async function measureInRounds(targets, operation, settings) {
+  const { seconds, callers, countMin = 0, units = 1, isWrite, meter = cpuMeter } = settings;
   const turnMs = ((isWrite ? WRITE_TURNS : 1) * seconds * 1_000) / ROUNDS;
   const sides = targets.map(({ pid, client, isBaseline }) => {
     let sent = 0;
@@ -35,7 +36,7 @@ async function measureInRounds(targets, operation, { seconds, callers, countMin 
       client,
       isBaseline,
       next: () => operation(client, sent++),
-      cpuUs: cpuMeter(pid),
+      cpuUs: meter(pid),
       rounds: [],
     };
   });

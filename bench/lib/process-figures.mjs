@@ -44,6 +44,16 @@ export function cpuMeter(pid) {
   };
 }
 
+/** As `cpuMeter`, in ticks of 10 ms. It also counts ended threads, such as those of mongod's closed connections. */
+export function tickMeter(pid) {
+  let before = 0;
+  return () => {
+    const [earlier, now] = [before, cpuSeconds(processTree(pid))];
+    before = now;
+    return (now - earlier) * 1e6;
+  };
+}
+
 function threadTimes(pid) {
   const unlessEnded = (read) => {
     try {
