@@ -4,7 +4,7 @@
  *
  * A block runs in one turn of the event loop, here and in every other region, so it is small. The next block
  * starts once the shard has applied this one, and many share a disk sync. A shard in another process answers
- * only after its sync, so its blocks are larger.
+ * only after its sync, so its blocks may be larger.
  *
  * Each statement gets the result, the error and the retry record that it would get alone. Wherever a block
  * cannot promise that, as when it meets the record of an earlier attempt, its statements run alone.
@@ -55,7 +55,7 @@ export interface PointWrite<Result> {
 
 /** How the statements of one command join blocks. */
 export interface BlockRules<Result> {
-  /** By where the shard is. Other requests wait for a block, so it should take 2 ms at most. */
+  /** By where the shard is. Other requests wait for a block, so it must be small. */
   readonly statementsMax: { readonly local: number; readonly remote: number };
   /** A cheap test of whether `prepare` is likely to succeed. */
   isCandidate(statement: Doc, collection: Collection): boolean;

@@ -18,7 +18,7 @@ import { OrderedInsert } from './ordered-insert.ts';
 import { earlierAttempt, RetryableStatement } from './retry.ts';
 import { WriteBatch } from './write-batch.ts';
 
-/** Such a block takes about 2 ms. Blocks of 16 make a document cost a third more. */
+/** Blocks of 16 make a document cost a third more, and blocks of 256 save nothing. */
 const BLOCK_DOCUMENTS = { local: 64, remote: 64 };
 
 /** The `insert` command. */
