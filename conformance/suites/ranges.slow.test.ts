@@ -212,22 +212,56 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
     }
   });
 
-  test('follow changes that they began to follow before', async () => {
-    const container = await makeContainer(await makeDatabase(client));
-    await fill(container, 90);
+  /** A reader of ten changes a page. `drain` reads to the end, and calls `afterPage` between the pages. */
+  function follow(container: Container) {
     const changes = container.items.getChangeFeedIterator<{ id: string }[]>({
       maxItemCount: 10,
       changeFeedStartFrom: sdk.ChangeFeedStartFrom.Beginning(),
     });
-    const found: string[] = [];
-    for (let pages = 1; ; pages++) {
-      const page = await changes.readNext();
-      if (page.statusCode === 304) break;
-      found.push(...page.result.map(({ id }) => id));
-      const kind = (['split', 'split', 'split', 'merge', 'merge', 'merge'] as const)[pages - 1];
-      if (kind !== undefined) await change(kind, server.management, container);
-    }
-    expect(found.sort()).toEqual(Array.from({ length: 90 }, (_, at) => `i${at}`).sort());
+    return async function drain(afterPage: (pages: number) => Promise<void> = async () => undefined) {
+      const found: string[] = [];
+      for (let pages = 1; ; pages++) {
+        const page = await changes.readNext();
+        if (page.statusCode === 304) return found.sort();
+        found.push(...page.result.map(({ id }) => id));
+        await afterPage(pages);
+      }
+    };
+  }
+
+  /** A region in its own process may learn of a change after the management API has answered. */
+  async function changeTo(count: number, kind: 'split' | 'merge', container: Container): Promise<void> {
+    await change(kind, server.management, container);
+    await expect.poll(() => rangesOf(container)).toBe(count);
+  }
+
+  const idsUpTo = (count: number) => Array.from({ length: count }, (_, at) => `i${at}`).sort();
+
+  test('get each change once while they read between the splits, and between the merges', async () => {
+    const container = await makeContainer(await makeDatabase(client));
+    const drain = follow(container);
+    await fill(container, 90);
+    const splitting = await drain(async (pages) => {
+      if (pages <= 3) await changeTo(1 + pages, 'split', container);
+    });
+    expect(splitting).toEqual(idsUpTo(90));
+    await Promise.all(splitting.map((id) => container.items.upsert({ id, pk: id })));
+    const merging = await drain(async (pages) => {
+      if (pages <= 3) await changeTo(4 - pages, 'merge', container);
+    });
+    expect(merging).toEqual(idsUpTo(90));
+  });
+
+  test('miss no change if they sleep through a split and the merge of its halves', async () => {
+    const container = await makeContainer(await makeDatabase(client));
+    await fill(container, 30);
+    const found = await follow(container)(async (pages) => {
+      if (pages > 1) return;
+      await changeTo(2, 'split', container);
+      await changeTo(1, 'merge', container);
+    });
+    // The reader's LSN could be that of either half, so the feed repeats its first page.
+    expect([...new Set(found)]).toEqual(idsUpTo(30));
   });
 });
 
