@@ -22,6 +22,14 @@ export function isStronger(asked: ConsistencyLevel, level: ConsistencyLevel): bo
   return CONSISTENCY_LEVELS.indexOf(asked) > CONSISTENCY_LEVELS.indexOf(level);
 }
 
+/**
+ * Whether independent writes may share a log entry. Not at BoundedStaleness: its bound K promises a number of
+ * writes, and replication counts entries.
+ */
+export function mayShareEntries({ consistency }: AccountState): boolean {
+  return consistency.level !== 'BoundedStaleness';
+}
+
 /** Whether `next` only carries the bounds of `present` along to a level at which they have no effect. */
 export function keepsUnusedBounds(
   present: AccountState['consistency'],

@@ -46,6 +46,7 @@ export { regionsTrimmedPast, type TrimCommand } from './commands/trims.ts';
 export {
   checkConsistencyPolicy,
   isStronger,
+  mayShareEntries,
   STALENESS_MAX,
   STALENESS_MIN,
 } from './consistency-policy.ts';

@@ -8,7 +8,7 @@
  * Each write gets the result that it would get alone. Where a block cannot promise that, as for an invalid
  * item or after a split, the write is *deferred*: it has no effect, and the caller sends it alone.
  */
-import type { Directory } from '../../account/index.ts';
+import { type Directory, mayShareEntries } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { itemKey, JointCommit } from '../../partition/index.ts';
 import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
@@ -108,9 +108,7 @@ class BulkRun {
   /** Returns whether another block follows. */
   #fill(block: Block): boolean {
     const { writes, stopsAtFailure } = this.#request;
-    // The staleness bound K counts log entries, and promises a number of writes.
-    const isBounded = this.#options.directory.state.consistency.level === 'BoundedStaleness';
-    const writesMax = isBounded ? 1 : BLOCK_WRITES;
+    const writesMax = mayShareEntries(this.#options.directory.state) ? BLOCK_WRITES : 1;
     // A conflict's rid names its entry, and Python's client deletes a conflict by rid and partition key.
     const keys = this.#place.handle.keepsConflicts && new Set<string>();
     for (const write of writes.slice(this.#results.length)) {

@@ -1,5 +1,6 @@
 // An ordered insert into a sharded collection commits many documents at once, and keeps their order.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import * as entries from '../../../src/partition/codec/entry.ts';
 import { messageOf, replyOf } from '../../kit/mongo-client.ts';
 import { intercept, NEVER } from './cross-shard-story.ts';
 import { connectTo, transactionOf } from './mongo-story.ts';
@@ -45,6 +46,29 @@ test.each([1, 3])(
       const events = await eventsOf(run, cursor, 1_000);
       expect([events.length, events.filter((one) => one.txnNumber || one.lsid)]).toEqual([1_000, []]);
     }),
+);
+
+test.each([1, 3])('at BoundedStaleness with %i shards, each statement has its own log entry', (shards) =>
+  play(
+    { ...ONE_REGION, shards },
+    async ({ run }) => {
+      const encode = vi.spyOn(entries, 'encodeEntry');
+      onTestFinished(() => encode.mockRestore());
+      const filters = range(0, 20).map((_id) => ({ _id, k: _id }));
+      const commands = [
+        insert(range(0, 20)),
+        { update: 's', updates: filters.map((q) => ({ q, u: { $inc: { u: 1 } } })) },
+        { delete: 's', deletes: filters.map((q) => ({ q, limit: 1 })) },
+      ];
+      for (const ordered of [true, false])
+        for (const command of commands) {
+          encode.mockClear();
+          expect(await run({ ...command, ordered })).toMatchObject({ n: 20 });
+          expect(encode.mock.calls.map(([{ changes }]) => changes.length)).toEqual(Array(20).fill(1));
+        }
+    },
+    { level: 'BoundedStaleness' },
+  ),
 );
 
 test.each([1, 3])('with %i shards, the batch stops at its first failing document', (shards) =>

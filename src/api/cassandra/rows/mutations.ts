@@ -1,5 +1,6 @@
 /** Commits writes: one engine transaction for each partition or for a whole logged batch. */
 
+import { mayShareEntries } from '../../../account/index.ts';
 import { assert } from '../../../base/index.ts';
 import { commitsAcrossShards, type ItemTransaction, shardFor } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
@@ -162,7 +163,8 @@ async function commitLogged(
           request.options.nowSeconds,
         ].join();
         const partitions = together.map(([mutation]) => partitionOf(mutation));
-        const submit = () => commits.submit(lane, { request, groups: together, time, partitions });
+        const part = { request, groups: together, time, partitions };
+        const submit = () => (mayShareEntries(account) ? commits.submit(lane, part) : commitJointly([part]));
         if (!(await request.steps.write(submit, (isCommitted) => isCommitted))) return together;
         for (const group of together) await sweepAll(request, group);
         return [];

@@ -4,12 +4,12 @@
  *
  * A block runs in one turn of the event loop, here and in every other region, so it is small. The next block
  * starts once the shard has applied this one, and many share a disk sync. A shard in another process answers
- * only after its sync, so its blocks may be larger.
+ * only after its sync, so its blocks may be larger. At BoundedStaleness a block has one statement.
  *
  * Each statement gets the result, the error and the retry record that it would get alone. Wherever a block
  * cannot promise that, as when it meets the record of an earlier attempt, its statements run alone.
  */
-import { shardOf } from '../../../account/index.ts';
+import { mayShareEntries, shardOf } from '../../../account/index.ts';
 import {
   type Change,
   type ItemTransaction,
@@ -169,7 +169,8 @@ class Lane<Result> {
 
   /** A block writes each document once, so that change streams report every statement. */
   #blockAt(start: number): Placed<Result>[] {
-    const { rules, isOrdered } = this.#window;
+    const { operation, rules, isOrdered } = this.#window;
+    if (!mayShareEntries(operation.services.engine.account)) return this.statements.slice(start, start + 1);
     const size = rules.statementsMax[this.#remoteShards.has(this.shard) ? 'remote' : 'local'];
     const block = this.statements.slice(start, start + size);
     const [ids, ranges] = [new Set<string>(), new Set<number>()];

@@ -4,7 +4,7 @@
  * window of documents atomically. If a window is refused, it tries smaller ones, until the failing document
  * stands alone. At cluster version 1, which has no blocks, it serves every collection.
  */
-import { shardOf } from '../../../account/index.ts';
+import { mayShareEntries, shardOf } from '../../../account/index.ts';
 import {
   commitsAcrossShards,
   haveOneWriteRegion,
@@ -117,6 +117,7 @@ export class OrderedInsert {
   /** The position before which the next window ends: before the suspects, or in their middle. */
   get #end(): number {
     const [start, { from, to }] = [this.#start, this.#suspects];
+    if (!mayShareEntries(this.#operation.services.engine.account)) return start + 1;
     if (start < from) return from;
     if (start < to) return start + Math.ceil((to - start) / 2);
     return Math.min(this.#batch.statements.length, start + WINDOW_DOCUMENTS);

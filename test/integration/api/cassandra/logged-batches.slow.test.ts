@@ -107,6 +107,17 @@ test('logged batches that wait for the same rows commit together, each with its 
   await regions.close();
 });
 
+test('at BoundedStaleness, each logged batch commits alone, and so counts against K', async () => {
+  const consistency = { level: 'BoundedStaleness', stalenessOperations: 100, stalenessSeconds: 300 };
+  const deployment = await open({ regions: ['A'], consistency });
+  const batches = KEYS.map((n) => [0, 1].map((k) => `UPDATE orders SET n = ${n} WHERE k = ${k}`));
+  expect(await concurrently(deployment, batches)).toEqual({
+    statuses: KEYS.map(() => 'fulfilled'),
+    transactions: KEYS.length,
+  });
+  await deployment.regions.close();
+});
+
 test('a refused batch leaves nothing, and does not fail the batches that waited with it', async () => {
   const deployment = await open({ regions: ['A'] });
   const { regions, run } = deployment;
