@@ -64,7 +64,7 @@ const BATCH_WRITES = {
 };
 
 const targets = await startMongoTargets(load);
-await settled(targets[0].pid);
+await Promise.all(targets.map(({ pid }) => settled(pid)));
 for (const [name, read] of Object.entries({ ...INDEXED, ...SCANS, ...POINT_READS })) {
   const [ours, theirs] = await Promise.all(targets.map(({ client }) => read(client, 1)));
   assert.deepEqual(ours, theirs, `${name}: the results differ`);

@@ -122,8 +122,8 @@ function proportionalKb(pid) {
   }
 }
 
-/** Waits until a server, `pid`, has had nothing to do for `seconds`. A checkpoint can wait for a pause of five. */
-export async function settled(pid, seconds = 7) {
+/** Waits until a server, `pid`, has had nothing to do for `seconds`. A checkpoint can begin after seven. */
+export async function settled(pid, seconds = 10) {
   let before = cpuSeconds(processTree(pid));
   for (let quietSeconds = 0; quietSeconds < seconds; ) {
     await new Promise((resolve) => setTimeout(resolve, 1_000));

@@ -41,8 +41,12 @@ export async function measurePostgresQueries(items, { seconds, postgres: install
     };
     const targets = await targetsOf(servers, senderTo, theirs);
     const controls = bare ? [{ name: 'bare', pid: bare.pid, client: senderTo(bare) }] : [];
-    for (const operation of warmUp(client, items))
-      await Promise.all(targets.map((target) => target.client(operation)));
+    // Each region has its own cache, in which it looks up the items that a write replaces.
+    const replicas = servers.flatMap((server) =>
+      Array.from({ length: regions - 1 }, (_, at) => senderTo({ port: server.regionPort(at + 1) })),
+    );
+    const senders = [...targets.map((target) => target.client), ...replicas];
+    for (const operation of warmUp(client, items)) await Promise.all(senders.map((send) => send(operation)));
     const rows = [];
     for (const { callers, operations, isWrite } of workload(client, items)) {
       if (regions > 1 && callers === 1) continue;
