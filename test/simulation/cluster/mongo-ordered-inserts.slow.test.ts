@@ -1,6 +1,5 @@
 // An ordered insert into a sharded collection commits many documents at once, and keeps their order.
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import * as entries from '../../../src/partition/codec/entry.ts';
+import { describe, expect, test } from 'vitest';
 import { messageOf, replyOf } from '../../kit/mongo-client.ts';
 import { intercept, NEVER } from './cross-shard-story.ts';
 import { connectTo, transactionOf } from './mongo-story.ts';
@@ -51,9 +50,8 @@ test.each([1, 3])(
 test.each([1, 3])('at BoundedStaleness with %i shards, each statement has its own log entry', (shards) =>
   play(
     { ...ONE_REGION, shards },
-    async ({ run }) => {
-      const encode = vi.spyOn(entries, 'encodeEntry');
-      onTestFinished(() => encode.mockRestore());
+    async ({ cluster, run }) => {
+      const batches = () => [...cluster.logs.A.streams.values()].flatMap((one) => one.batches);
       const filters = range(0, 20).map((_id) => ({ _id, k: _id }));
       const commands = [
         insert(range(0, 20)),
@@ -62,9 +60,10 @@ test.each([1, 3])('at BoundedStaleness with %i shards, each statement has its ow
       ];
       for (const ordered of [true, false])
         for (const command of commands) {
-          encode.mockClear();
+          const known = new Set(batches());
           expect(await run({ ...command, ordered })).toMatchObject({ n: 20 });
-          expect(encode.mock.calls.map(([{ changes }]) => changes.length)).toEqual(Array(20).fill(1));
+          const added = batches().filter((one) => !known.has(one));
+          expect(added.reduce((sum, { firstLsn, lastLsn }) => sum + lastLsn - firstLsn + 1, 0)).toBe(20);
         }
     },
     { level: 'BoundedStaleness' },

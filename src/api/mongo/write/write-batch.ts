@@ -55,7 +55,7 @@ export class WriteBatch<Result> {
   get mayUseBlocks(): boolean {
     const { transaction, services } = this.#operation;
     const { account } = services.engine;
-    // Blocks of one statement follow each other, whereas unordered statements that run alone run concurrently.
+    // Blocks of one statement would follow each other. Without blocks, these statements run concurrently.
     if (!this.isOrdered && !mayShareEntries(account)) return false;
     // A node of cluster version 1 could not read the log entry of a block.
     return this.statements.length > 1 && !transaction && clusterVersionOf(account) >= 2;
