@@ -403,11 +403,13 @@ async function gatherFiltered(
       if (holds !== false) keep(scope, block, at, at + 1, numbers);
     }
   };
-  for await (const range of filteredRanges(scope, access)) {
+  for await (const found of filteredRanges(scope, access)) {
     // A seek that finds no matching spelling costs as much as loading an item.
-    valuesLeft -= range === undefined ? VALUES_PER_LOAD : source.estimate(range).atLeast;
+    if (found === undefined) valuesLeft -= VALUES_PER_LOAD;
+    else if ('range' in found) valuesLeft -= source.estimate(found).atLeast;
     if (valuesLeft < 0 || isTooLate(scope)) return undefined;
-    for await (const block of range === undefined ? [] : valueBlocks(scope, range)) {
+    if (found === undefined) continue;
+    for await (const block of 'range' in found ? valueBlocks(scope, found) : [found]) {
       const values = decodeValues(block);
       for (let from = 0; from < values.length; from += step) {
         const to = Math.min(values.length, from + step);

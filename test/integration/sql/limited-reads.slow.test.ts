@@ -58,6 +58,22 @@ describe('a comparison that ignores case seeks in the index', () => {
     expect(postings).toBeLessThan(20);
   });
 
+  test('a spelling with one item needs no scan after its seek', async () => {
+    source.indexReads = 0;
+    await measured('SELECT * FROM c WHERE STRINGEQUALS(c.email, "customer4321@EXAMPLE.TEST", true)');
+    expect(source.indexReads).toBe(3);
+  });
+
+  test('adjacent spellings give each of their items once', async () => {
+    const texts = ['AB', 'AC', 'Ab', 'Ab', 'Ab', 'aA', 'aB', 'ab', 'ab'];
+    const adjacent = new ArraySource(
+      texts.map((s, n) => ({ id: `${n}`, s })),
+      DEFAULT_POLICY,
+    );
+    const found = await values(adjacent, 'SELECT VALUE c.s FROM c WHERE STRINGEQUALS(c.s, "ab", true)');
+    expect(found).toEqual(['AB', 'Ab', 'Ab', 'Ab', 'aB', 'ab', 'ab']);
+  });
+
   // Pairs of unequal length, characters with three cases or none, escaped bytes, and halves of a pair.
   const PIECES = [...'aAkK\u212asSſßẞiIİıσςΣǄǅǆµΜⱥȺ𐐀𐐨1\0\x01', '\ud801', '\udc00'];
   const STARTS = ['', '', 'k'.repeat(65), '\u212a'.repeat(65), 'a'.repeat(198), 'A'.repeat(198)];
@@ -112,6 +128,12 @@ describe('a limit stops the reads', () => {
       itemCountMax: COUNT,
     });
     expect(found).toEqual(all.slice(Number(skip), Number(skip) + Number(take)));
+  });
+
+  test('a walk reads few entries beyond its last row', async () => {
+    const { postings } = await measured('SELECT TOP 20 * FROM c WHERE c.tenant = "t3" ORDER BY c.at DESC');
+    const [members, entries] = [COUNT / 20, 20 * 20];
+    expect(postings).toBeLessThan(members + entries + 32);
   });
 
   test('the page size also stops the reads', async () => {
