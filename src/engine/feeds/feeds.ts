@@ -116,12 +116,11 @@ export class Feeds {
   }
 
   query(request: QueryRequest): Promise<FeedResult> {
-    const { rangeId, epkRange: _, staysInOneKey: __, ...everywhere } = request;
     const isEverywhere =
-      rangeId !== undefined &&
+      request.rangeId !== undefined &&
       isPlannedAsOne(request.spec) &&
       namesPlannedRange(this.#options.containers.owner(request.path), request);
-    const asked = isEverywhere ? everywhere : request;
+    const asked = isEverywhere ? withoutScope(request) : request;
     return this.#begin(asked, { kind: 'query', request: asked });
   }
 
@@ -143,7 +142,8 @@ export class Feeds {
     await pace.turn();
     const { identity, token, steps, confine } = await this.#stepsOf(handle, request, compiled, pace);
     const page = emptyPage();
-    const environment = beginEnvironment(runtime, { ...handle, ...startOf(token) });
+    const { geospatialType, search } = handle;
+    const environment = beginEnvironment(runtime, { geospatialType, search, ...startOf(token) });
     const wanted = wantedCount(request.itemCountMax);
     const run = { name: token?.runName };
     let answer: FeedResult | undefined;
@@ -221,10 +221,11 @@ export class Feeds {
     const isStrict = isAcross && imitatesAzure(strictness);
     const isChecked = isAcross && request.staysInOneKey === true && runsStrictChecks(strictness);
     if (request.rangeId !== undefined && isPlannedAsOne(request.spec)) checkSolePart(scope);
-    const { confine, asked, records, all, ...found } =
+    const found =
       (scope.records.length === 1 && !isStrict && !isChecked) || scope.isWhole
         ? scope
         : await this.#narrowed(handle, request, compiled, scope, pace);
+    const { confine, asked, records, all } = found;
     const { partitionKey } = request;
     const identity = {
       container: handle.record.rid,
@@ -337,6 +338,11 @@ export class Feeds {
  */
 function isRankedHere({ partitionKey, rangeId, resumesEachChild }: QueryRequest): boolean {
   return partitionKey !== undefined || (rangeId !== undefined && resumesEachChild !== true);
+}
+
+function withoutScope(request: QueryRequest): QueryRequest {
+  const { rangeId: _, epkRange: __, staysInOneKey: ___, ...everywhere } = request;
+  return everywhere;
 }
 
 function addPart(page: Page, part: RangePage): void {
