@@ -6,8 +6,9 @@ import { ROUNDS } from './statistics.mjs';
 
 /** V8 needs some thousand calls to compile the server's path. */
 export const WARM_CALLS = 8_000;
-/** The calls of a warm-up stop after so many turns' time. */
-const WARM_TURNS_MAX = 10;
+/** The calls of a warm-up stop after so many turns' time. A slow call has loops, which V8 compiles sooner. */
+const WARM_TURNS_MAX = { quick: 40, slow: 10 };
+const QUICK_CALL_MS = 5;
 /** Writes get longer turns, so that most rounds include a flush. */
 const WRITE_TURNS = 2;
 /** A flush begins within this time after a write. */
@@ -43,7 +44,8 @@ async function measureInRounds(targets, operation, settings) {
   for (const [at, { next, isBaseline }] of sides.entries()) {
     const calls = at === 0 || isBaseline ? countMin : 0;
     const warmMs = (seconds * 1_000) / ROUNDS;
-    const isCold = (ms, count) => ms < 2 * warmMs || (count < calls && ms < WARM_TURNS_MAX * warmMs);
+    const msMax = (callMs) => warmMs * WARM_TURNS_MAX[callMs < QUICK_CALL_MS ? 'quick' : 'slow'];
+    const isCold = (ms, count) => ms < 2 * warmMs || (count < calls && ms < msMax(ms / count));
     await runTurn(next, callers, isCold);
   }
   if (isWrite) await finishWrites(targets, FLUSH_SECONDS);

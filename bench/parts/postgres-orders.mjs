@@ -46,11 +46,8 @@ function queriesOver(count) {
       () => 'k7',
     ],
   };
-  // The scan comes first, because it fills the caches of both servers.
-  return [
-    [scans, 0],
-    [indexed, WARM_CALLS],
-  ];
+  // The scan comes first, because it fills PostgreSQL's cache.
+  return { ...scans, ...indexed };
 }
 
 /** A comparison; see `lib/ratios.mjs`. */
@@ -71,17 +68,15 @@ export async function measurePostgresOrders(count, { seconds, postgres: installe
       client: ([, sql], value) => postgres.query(sql, [value]),
     };
     const targets = await targetsOf(servers, senderTo, peerTarget);
-    const rows = [];
-    for (const [queries, countMin] of queriesOver(count)) {
-      const operations = {};
-      for (const [name, [ours, theirs, parameterOf]] of Object.entries(queries)) {
-        const found = await client.rows(client.queryRequest(ours, parameterOf(1)));
-        const expected = (await postgres.query(theirs, [parameterOf(1)])).map(([text]) => JSON.parse(text));
-        assert.deepEqual(idsOf(found), idsOf(expected), `${name}: the results differ`);
-        operations[name] = (send, n) => send([ours, theirs], parameterOf(n));
-      }
-      rows.push(...(await compareOperations(title, targets, operations, { seconds, callers: 1, countMin })));
+    const operations = {};
+    for (const [name, [ours, theirs, parameterOf]] of Object.entries(queriesOver(count))) {
+      const found = await client.rows(client.queryRequest(ours, parameterOf(1)));
+      const expected = (await postgres.query(theirs, [parameterOf(1)])).map(([text]) => JSON.parse(text));
+      assert.deepEqual(idsOf(found), idsOf(expected), `${name}: the results differ`);
+      operations[name] = (send, n) => send([ours, theirs], parameterOf(n));
     }
+    const settings = { seconds, callers: 1, countMin: WARM_CALLS };
+    const rows = await compareOperations(title, targets, operations, settings);
     return { title, peer, rows, ...(await reportMemory(targets)) };
   } finally {
     await Promise.all([disposeAll(servers), postgres.dispose()]);
@@ -105,11 +100,17 @@ async function load(servers, postgres, count) {
     };
     await Promise.all(Array.from({ length: 32 }, create));
   };
+  // On a busy machine, a scan of uncached items runs out of time and returns a partial page.
+  const fillCache = async (client) => {
+    for (let n = 0; n < TENANTS; n++)
+      await client.send(client.queryRequest('SELECT c.coupon FROM c WHERE c.tenant = @p', `t${n}`));
+  };
   const indexes = INDEXES.map((columns) => `(${columns})`);
   await Promise.all([
     ...servers.map(fill),
     postgres.load({ type: 'jsonb', count, rowOf: (n) => [idOf(n), textOf(n)], indexes }),
   ]);
   await Promise.all(servers.map(({ pid }) => settled(pid)));
+  await Promise.all([...clients.values()].map(fillCache));
   return clients;
 }
