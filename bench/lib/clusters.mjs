@@ -46,7 +46,10 @@ async function prepare({ processes, management }, data) {
   const nodes = processes
     .filter(({ kind }) => kind === 'node')
     .map((node) => ({ ...node, port: Number(new URL(node.endpoint).port) }));
-  await fetch(`${management}account`, { method: 'PATCH', body: '{"rateLimit":false}' });
+  // The balancer would split the busy range and move a half, and the leader would then pass on its requests.
+  const body = JSON.stringify({ rateLimit: false, balancing: false });
+  const patched = await fetch(`${management}account`, { method: 'PATCH', body });
+  if (!patched.ok) throw new Error(`PATCH /account: ${await patched.text()}`);
   await makeDatabase(nodes[0].port);
   const containerLink = await makeContainer(nodes[0].port, 'items');
   const shards = await (await fetch(`${management}shards`)).json();
