@@ -26,34 +26,53 @@ async function runTurn(next, callers, goesOn) {
   return count;
 }
 
+/**
+ * Gives a `runTurn` for the turns of one round of writes, in which the second of Orrery's builds makes as many calls
+ * as the first. Both then hold the same data, so that their checkpoints fall into the same operation.
+ */
+function pairedTurns(callers, isWrite) {
+  let calls;
+  return async ({ next, isOrrery }, goesOn) => {
+    if (!isWrite || !isOrrery) return runTurn(next, callers, goesOn);
+    calls = await runTurn(
+      next,
+      callers,
+      calls === undefined ? goesOn : (_, count) => count + callers <= calls,
+    );
+    return calls;
+  };
+}
+
 /** For each target, the CPU and the operations of each round. Turns are short, as a machine's speed drifts. */
 async function measureInRounds(targets, operation, settings) {
   const { seconds, callers, countMin = 0, units = 1, isWrite, meter = cpuMeter } = settings;
   const turnMs = ((isWrite ? WRITE_TURNS : 1) * seconds * 1_000) / ROUNDS;
-  const sides = targets.map(({ pid, client, isBaseline }) => {
+  const sides = targets.map(({ pid, client, isBaseline }, at) => {
     let sent = 0;
     return {
       pid,
       client,
-      isBaseline,
+      isOrrery: at === 0 || isBaseline,
       next: () => operation(client, sent++),
       cpuUs: meter(pid),
       rounds: [],
     };
   });
-  for (const [at, { next, isBaseline }] of sides.entries()) {
-    const calls = at === 0 || isBaseline ? countMin : 0;
+  const warm = pairedTurns(callers, isWrite);
+  for (const side of sides) {
+    const calls = side.isOrrery ? countMin : 0;
     const warmMs = (seconds * 1_000) / ROUNDS;
     const msMax = (callMs) => warmMs * WARM_TURNS_MAX[callMs < QUICK_CALL_MS ? 'quick' : 'slow'];
     const isCold = (ms, count) => ms < 2 * warmMs || (count < calls && ms < msMax(ms / count));
-    await runTurn(next, callers, isCold);
+    await warm(side, isCold);
   }
   if (isWrite) await finishWrites(targets, FLUSH_SECONDS);
   for (const side of sides) side.cpuUs();
   for (let round = 0; round < ROUNDS; round++) {
     for (const side of sides) side.rounds.push({ cpuUs: 0, count: 0 });
+    const turn = pairedTurns(callers, isWrite);
     for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
-      side.rounds[round].count = units * (await runTurn(side.next, callers, (ms) => ms < turnMs));
+      side.rounds[round].count = units * (await turn(side, (ms) => ms < turnMs));
       side.rounds[round].p99Ms = side.client.lastP99Ms;
       // A server also pays for the flushes and compactions that it runs during another server's turn.
       for (const other of sides) {
