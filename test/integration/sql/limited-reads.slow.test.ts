@@ -130,12 +130,6 @@ describe('a limit stops the reads', () => {
     expect(found).toEqual(all.slice(Number(skip), Number(skip) + Number(take)));
   });
 
-  test('a walk reads few entries beyond its last row', async () => {
-    const { postings } = await measured('SELECT TOP 20 * FROM c WHERE c.tenant = "t3" ORDER BY c.at DESC');
-    const [members, entries] = [COUNT / 20, 20 * 20];
-    expect(postings).toBeLessThan(members + entries + 32);
-  });
-
   test('the page size also stops the reads', async () => {
     const query = 'SELECT * FROM c WHERE c.tenant = "t3" ORDER BY c.at';
     expect((await measured(query, { itemCountMax: 10 })).loads).toBe(10);

@@ -58,9 +58,8 @@ const NEXT_SAMPLE = 4;
 const LIST_CHUNK = 1_024;
 /** See `SAMPLE_SIZE`. */
 const SAMPLE_KEPT_SHARE = 16;
-/** The entries read at once when only those of `members` are loaded, at least and at most. */
-const PASSED_CHUNK_MIN = 16;
-const PASSED_CHUNK_MAX = 128;
+/** The entries read at once when only those of `members` are loaded. */
+const PASSED_CHUNK = 128;
 /** With `members`, this many of the last rows that OFFSET skips are loaded like any others. */
 const SKIPPED_LOADED_MAX = 8;
 
@@ -303,7 +302,7 @@ async function fillPage(
       const want =
         filter.members === undefined
           ? execution.pacing.nextChunk(filter.isExact && filter.isConfined)
-          : passedChunk(execution, passed, sample.kept);
+          : PASSED_CHUNK;
       const chunk = await entries.next(want);
       const { isWhole, loaded, kept } = await consumeChunk(execution, chunk, filter, position);
       sample.loaded += loaded;
@@ -319,13 +318,6 @@ async function fillPage(
   } finally {
     await entries.close();
   }
-}
-
-/** The entries that will fill the page, if rows go on coming at the rate of `kept` in `passed`. */
-function passedChunk({ page, wanted }: Execution, passed: number, kept: number): number {
-  // A page with all its rows looks a fixed number of chunks ahead.
-  if (kept === 0 || page.hasAllRows) return PASSED_CHUNK_MAX;
-  return Math.max(PASSED_CHUNK_MIN, Math.min(PASSED_CHUNK_MAX, Math.ceil((wanted * passed) / kept)));
 }
 
 /**
