@@ -455,16 +455,24 @@ describe('closing', () => {
 
   test('a request that waits unread behind the last answer does not reset the connection', async () => {
     const body = Buffer.alloc(3_000_000, 'x');
+    const accepted = nextAccepted();
     const answerAndClose = async () => {
-      await sleep(50);
+      client.write(`POST / HTTP/1.1\r\ncontent-length: 1000000\r\n\r\n${'y'.repeat(1_000_000)}`);
+      // The server pauses a socket when a second request arrives.
+      while (!(await accepted).isPaused()) await sleep(5);
       void listener.close();
       return { status: 200, headers: [], body };
     };
     // A connection that has not signed in is dropped for so much unanswered input.
     const listener = await listen(answerAndClose, { provesSignIn: () => true });
-    const unread = `POST / HTTP/1.1\r\ncontent-length: 1000000\r\n\r\n${'y'.repeat(1_000_000)}`;
-    const received = await raw(listener.port, ['GET / HTTP/1.1\r\n\r\n', unread]);
-    expect(received.length).toBeGreaterThan(body.length);
+    const client = connect({ port: listener.port, host: '127.0.0.1' });
+    client.write('GET / HTTP/1.1\r\n\r\n');
+    let received = 0;
+    client.on('data', (chunk: Buffer) => {
+      received += chunk.length;
+    });
+    await once(client, 'close');
+    expect(received).toBeGreaterThan(body.length);
   });
 
   test.each([100, 20_000_000])('a body of %i bytes is released only after it was sent', async (length) => {
