@@ -11,7 +11,7 @@
 import type { ListedCheckpoint } from '../api/management/index.ts';
 import { ByteReader } from '../base/index.ts';
 import type { ClockSkew, HybridTime, Origin } from '../causality/index.ts';
-import { type BlobStore, BlobWriter, type Lsn, type PartitionNumber, readBlock } from '../log/index.ts';
+import { type BlobStore, BlobWriter, type Lsn, type PartitionNumber, readSoleBlock } from '../log/index.ts';
 
 /**
  * 2: the first chains may be pruned, and the data may have retry records and merging upserts.
@@ -77,7 +77,7 @@ export interface BackupCatalog {
 
 /** @throws BlobDamagedError, and BackupError for a newer format. */
 export async function readCatalog(blobs: BlobStore): Promise<BackupCatalog> {
-  const catalog = JSON.parse((await readBlock(blobs, CATALOG, 0)).toString()) as BackupCatalog;
+  const catalog = JSON.parse((await readSoleBlock(blobs, CATALOG)).toString()) as BackupCatalog;
   if (catalog.format <= BACKUP_FORMAT) return catalog;
   throw new BackupError(`the backup has format ${catalog.format}; this version reads up to ${BACKUP_FORMAT}`);
 }

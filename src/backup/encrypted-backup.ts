@@ -11,7 +11,7 @@ import {
   isRotationDue,
   type Keyring,
   MissingKeyError,
-  readBlock,
+  readSoleBlock,
   rotateDataKeys,
   SealedBlobs,
   unwrapDataKeys,
@@ -30,7 +30,7 @@ interface Envelope {
 }
 
 async function readStored(stored: BlobStore): Promise<Envelope | BackupCatalog> {
-  return JSON.parse((await readBlock(stored, CATALOG, 0)).toString());
+  return JSON.parse((await readSoleBlock(stored, CATALOG)).toString());
 }
 
 const isEnvelope = (found: Envelope | BackupCatalog): found is Envelope => found.format === ENVELOPE_FORMAT;

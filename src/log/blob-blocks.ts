@@ -70,21 +70,45 @@ export async function readBlock(blobs: BlobStore, name: string, offset: number):
   return (await readAfter(header, blobs, name, offset, 0)).payload;
 }
 
+/**
+ * The payload of a blob with one block. One read gets it with its header, so the blob's writer may replace
+ * the blob by a rename at any moment. @throws BlobDamagedError
+ */
+export async function readSoleBlock(blobs: BlobStore, name: string): Promise<Buffer> {
+  for (let length = (await blobs.size(name)) + 1; ; length *= 2) {
+    const block = await blobs.read(name, 0, length);
+    if (block.length < length) return intactPayload(block, block.subarray(BLOCK_HEADER_BYTES), name, 0);
+  }
+}
+
 /** The payload that follows `header`, and up to `extraBytes` after it. */
 async function readAfter(header: Buffer, blobs: BlobStore, name: string, offset: number, extraBytes: number) {
+  const length = payloadLength(header, name, offset);
+  const bytes = await blobs.read(name, offset + BLOCK_HEADER_BYTES, length + extraBytes);
+  return { payload: intactPayload(header, bytes, name, offset), extra: bytes.subarray(length) };
+}
+
+function payloadLength(header: Buffer, name: string, offset: number): number {
   if (header.length < BLOCK_HEADER_BYTES) {
     throw new BlobDamagedError(
       `${name} is ${offset === 0 ? 'missing or empty' : `cut short at byte ${offset}`}`,
     );
   }
   const length = header.readUInt32BE(0);
-  if (length <= BLOCK_BYTES_MAX) {
-    const bytes = await blobs.read(name, offset + BLOCK_HEADER_BYTES, length + extraBytes);
-    const payload = bytes.subarray(0, length);
-    if (payload.length === length && checksum(offset, payload) === header.readUInt32BE(4))
-      return { payload, extra: bytes.subarray(length) };
-  }
-  throw new BlobDamagedError(`${name} is damaged in the block at byte ${offset}`);
+  if (length > BLOCK_BYTES_MAX) throw damagedBlock(name, offset);
+  return length;
+}
+
+/** The payload at the start of `bytes`, if it matches `header`. */
+function intactPayload(header: Buffer, bytes: Buffer, name: string, offset: number): Buffer {
+  const length = payloadLength(header, name, offset);
+  const payload = bytes.subarray(0, length);
+  if (payload.length === length && checksum(offset, payload) === header.readUInt32BE(4)) return payload;
+  throw damagedBlock(name, offset);
+}
+
+function damagedBlock(name: string, offset: number): BlobDamagedError {
+  return new BlobDamagedError(`${name} is damaged in the block at byte ${offset}`);
 }
 
 /** The payloads of all blocks before `end`. @throws BlobDamagedError */

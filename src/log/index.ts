@@ -25,6 +25,7 @@ export {
   encodeBlock,
   readBlock,
   readBlocks,
+  readSoleBlock,
   verifyBlocks,
 } from './blob-blocks.ts';
 export { type BlobStore, createFileBlobStore } from './blob-store.ts';

@@ -1,5 +1,5 @@
 import { type ClockSkew, joinSkews, type OnClockAhead } from '../../causality/index.ts';
-import { BlobDamagedError, type BlobStore, BlobWriter, readBlock } from '../../log/index.ts';
+import { BlobDamagedError, type BlobStore, BlobWriter, readSoleBlock } from '../../log/index.ts';
 
 const NAME = 'clock-skews';
 /** A span ends this long after its last reading, so that a lasting skew rarely needs a write. */
@@ -25,7 +25,7 @@ export class SkewHistory {
   async load(): Promise<void> {
     if ((await this.#blobs.size(NAME)) === 0) return;
     try {
-      this.#all = JSON.parse((await readBlock(this.#blobs, NAME, 0)).toString());
+      this.#all = JSON.parse((await readSoleBlock(this.#blobs, NAME)).toString());
       this.#saved = this.#all;
     } catch (error) {
       if (!(error instanceof BlobDamagedError)) throw error;
