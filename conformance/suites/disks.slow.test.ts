@@ -25,8 +25,9 @@ function bytesOf(path: string): number {
 /** The same five operations through each API of the first region. */
 function apisOf(server: ServerProcess) {
   const { endpoint, apis } = server.region(0);
-  const sql = async (line: string, body?: object) => {
-    const { status, text } = await sendTo(endpoint, line, body, { 'x-ms-documentdb-partitionkey': '[1]' });
+  const sql = async (line: string, body?: object, headers = {}) => {
+    const key = { 'x-ms-documentdb-partitionkey': '[1]' };
+    const { status, text } = await sendTo(endpoint, line, body, { ...key, ...headers });
     if (status >= 300) throw new Error(`${status} ${text}`);
     return text && JSON.parse(text);
   };
@@ -49,6 +50,12 @@ function apisOf(server: ServerProcess) {
       put: (id, text?) => sql('POST /dbs/d/colls/c/docs', { id, pk: 1, text }),
       list: async () => (await sql('GET /dbs/d/colls/c/docs')).Documents.map(({ id }) => id),
       remove: (id) => sql(`DELETE /dbs/d/colls/c/docs/${id}`),
+      removeAll: (ids) =>
+        sql(
+          'POST /dbs/d/colls/c/docs',
+          ids.map((id) => ({ operationType: 'Delete', id })),
+          { 'x-ms-cosmos-is-batch-request': 'True', 'x-ms-cosmos-batch-atomic': 'True' },
+        ),
       drop: () => sql('DELETE /dbs/d'),
     },
     mongo: {
@@ -152,7 +159,8 @@ test.each([
   for (const part of ['store', 'checkpoints'])
     await eventually(() => expect(bytesOf(`${region}/${part}`)).toBeGreaterThan(5 * MIB));
   if (what === 'the database') await sql.drop();
-  else for (const id of 'stuvwxyz') await sql.remove(id);
+  // One batch: after a compaction between two deletions, the rest could be too little for another.
+  else await sql.removeAll([...'stuvwxyz']);
   if (fate === 'crashes') {
     await server.kill();
     server = await ServerProcess.start({ data: server.data, flags });
@@ -162,7 +170,11 @@ test.each([
     ['checkpoints', MIB],
     ['log', 4 * MIB],
   ])
-    await eventually(() => expect(bytesOf(`${region}/${part}`), part).toBeLessThan(bytesMax));
+    await eventually(() => {
+      const folder = `${region}/${part}`;
+      const files = readdirSync(folder).map((name) => `${part}/${name}: ${bytesOf(`${folder}/${name}`)}`);
+      expect(bytesOf(folder), files.join(', ')).toBeLessThan(bytesMax);
+    });
   if (what === 'the items') expect(await apisOf(server).sql.list()).toEqual(['kept']);
   await server.dispose();
 });

@@ -193,6 +193,7 @@ class LevelStore implements Store {
       engineSnapshots: new EngineSnapshots(level),
       plant: (keys, then) => this.#turns.take(() => this.#plant(keys).then(then)),
       release: () => this.#replaced.release(),
+      snapshotsClosed: () => this.#snapshotsClosed(),
     };
     this.#level = level;
     this.#life = life;
@@ -204,7 +205,7 @@ class LevelStore implements Store {
       clearedBytes: () => this.#clearedBytes,
       // Only the next write reports that a flush has failed.
       flush: () => this.#whileOpen(() => flush(this.#parts).then(() => flush(this.#parts))),
-      compact: (from, to) => this.#whileOpen(() => this.#compact(from, to)),
+      compact: (from, to) => this.#whileOpen(() => compactRange(this.#parts, from, to)),
     };
   }
 
@@ -301,12 +302,10 @@ class LevelStore implements Store {
     return this.#parts.verifier.getMany([from, to], () => this.#level.approximateSize(from, to));
   }
 
-  async #compact(from: Uint8Array, to: Uint8Array): Promise<void> {
+  async #snapshotsClosed(): Promise<void> {
     const { snapshots } = this.#parts;
-    // A compaction keeps every record that a snapshot can see.
     for (const snapshot of [...snapshots])
       while (snapshots.has(snapshot)) await sleep(this.#runtime, SNAPSHOT_POLL_MS);
-    await compactRange(this.#parts, from, to);
   }
 
   async #plant(keys: readonly Uint8Array[]): Promise<void> {

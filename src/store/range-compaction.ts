@@ -22,6 +22,8 @@ export interface CompactedStore extends LevelParts {
   plant(keys: readonly Uint8Array[], then: () => Promise<void>): Promise<void>;
   /** Frees the tables that compactions have replaced. */
   release(): Promise<void>;
+  /** Resolves when the snapshots that are open now have closed. */
+  snapshotsClosed(): Promise<void>;
 }
 
 /** Turns the write buffer into a table, with which LevelDB begins every manual compaction. */
@@ -37,6 +39,8 @@ export function flush(store: CompactedStore, planted: readonly Uint8Array[] = []
  */
 export async function compactRange(store: CompactedStore, from: Uint8Array, to: Uint8Array): Promise<void> {
   const { level, life, tables, verifier } = store;
+  // A compaction keeps every record that a snapshot can see.
+  await store.snapshotsClosed();
   await flush(store);
   tables.refresh();
   const starts = tables.runs
@@ -54,7 +58,9 @@ export async function compactRange(store: CompactedStore, from: Uint8Array, to: 
     await CALLS.take(() => level.compactRange(low, high));
     await store.release();
   }
-  // Only a write reports a failed compaction. The flush also deletes tables that a cursor had kept.
+  // A cursor keeps the tables that it began with. LevelDB deletes them at the first flush after it has closed.
+  await store.snapshotsClosed();
+  // Only a write reports a failed compaction.
   await flush(store);
   await store.release();
 }
