@@ -1,7 +1,7 @@
 import type { Dot } from '../../../src/causality/index.ts';
 import { LogDamagedError, type PartitionNumber } from '../../../src/log/index.ts';
 import { type ItemState, isCollectible, isMerged, visiblePut } from '../../../src/merge/index.ts';
-import { type DeploymentDriver, ENDED, type RegionLife } from '../environment/deployment-driver.ts';
+import { type DeploymentDriver, type RegionLife, whileAlive } from '../environment/deployment-driver.ts';
 import type { RegionUnderTest } from '../environment/region-under-test.ts';
 import type { SimulatedRuntime } from '../environment/simulated-runtime.ts';
 import { valueIn } from './item-value.ts';
@@ -75,7 +75,7 @@ export class Observer {
    */
   async observe(isThorough = true): Promise<void> {
     this.#rounds += 1;
-    await Promise.all(this.#sound().map((life) => Promise.race([this.#keepUp(life), life.ended])));
+    await Promise.all(this.#sound().map((life) => whileAlive(life, () => this.#keepUp(life))));
     // From here to the end nothing can happen: all regions are seen at one moment.
     for (const life of this.#sound()) {
       for (const number of life.region.partitionNumbers()) this.#judge(life, number, isThorough);
@@ -201,34 +201,36 @@ export class Observer {
 
   /** The last word: logs are what they were, equal vectors mean equal state, and the specification agrees. */
   async judgeEnd(): Promise<void> {
-    const { driver, ledger, violations } = this.#options;
     await this.observe();
-    for (const life of driver.open()) {
-      for (const number of life.region.partitionNumbers()) {
-        const partition = life.region.partition(number);
-        if (partition === undefined) continue;
-        const followed = { region: life.name, origin: life.region.origin };
-        const reread = ledger
-          .reread(followed, partition)
-          .catch((error: unknown) => this.#excuse(life.name, error));
-        await Promise.race([reread, life.ended.then(() => ENDED)]);
-        const log = ledger.log(life.name, number);
-        // Now and then something is taken away after its time.
-        for (let round = 0; round < FOLLOW_ROUNDS_MAX; round++) {
-          if (partition.tail() === log.entries.length && partition.isQuiet()) break;
-          await this.#options.runtime.sleep(10, 'follow');
-          await this.observe();
-        }
-        for (const [key, model] of log.items) {
-          const [shown, expected] = [partition.lookup(key)?.state.siblings[0]?.dot, model.recomputed()?.dot];
-          if (nameOf(shown) === nameOf(expected)) continue;
-          violations.report(
-            'I7 visible is a function of the set of operations',
-            `${life.name} ${number} ${key} shows ${nameOf(shown)}, the specification ${nameOf(expected)}`,
-          );
-        }
-      }
-      await Promise.race([this.#judgeQueries(life), life.ended]);
+    for (const life of this.#options.driver.open()) {
+      for (const number of life.region.partitionNumbers())
+        await whileAlive(life, () => this.#judgeLog(life, number));
+      await whileAlive(life, () => this.#judgeQueries(life));
+    }
+  }
+
+  async #judgeLog(life: OpenLife, number: PartitionNumber): Promise<void> {
+    const { ledger, runtime, violations } = this.#options;
+    const partition = life.region.partition(number);
+    if (partition === undefined) return;
+    const followed = { region: life.name, origin: life.region.origin };
+    await ledger.reread(followed, partition).catch((error: unknown) => this.#excuse(life.name, error));
+    const log = ledger.log(life.name, number);
+    // Now and then something is taken away after its time.
+    for (let round = 0; round < FOLLOW_ROUNDS_MAX && !life.machine.isHalted; round++) {
+      if (partition.tail() === log.entries.length && partition.isQuiet()) break;
+      await runtime.sleep(10, 'follow');
+      await this.observe();
+    }
+    // The log may be that of the next life by now.
+    if (life.machine.isHalted) return;
+    for (const [key, model] of log.items) {
+      const [shown, expected] = [partition.lookup(key)?.state.siblings[0]?.dot, model.recomputed()?.dot];
+      if (nameOf(shown) === nameOf(expected)) continue;
+      violations.report(
+        'I7 visible is a function of the set of operations',
+        `${life.name} ${number} ${key} shows ${nameOf(shown)}, the specification ${nameOf(expected)}`,
+      );
     }
   }
 

@@ -22,6 +22,14 @@ export interface RegionLife {
 
 export const ENDED = Symbol('this life is over');
 
+/**
+ * Asks something of a life that may end first, or has ended: a halted machine never answers. Lives end after
+ * the last fault too, because a region reopens to install a seed.
+ */
+export function whileAlive<T>(life: RegionLife, ask: () => Promise<T>): Promise<T | typeof ENDED> {
+  return life.machine.isHalted ? life.ended : Promise.race([ask(), life.ended]);
+}
+
 /** Whoever watches reads every open region's logs at least so often. */
 const READ_WITHIN_MS = 2_000;
 

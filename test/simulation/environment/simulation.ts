@@ -13,7 +13,7 @@ import { type Story, writeStory } from '../workloads/story.ts';
 import { drawSwarm, isTimeCausal, levelOf, SCALES, type Scale, type Swarm } from '../workloads/swarm.ts';
 import { Tailers } from '../workloads/tailers.ts';
 import { Workload } from '../workloads/workload.ts';
-import { DeploymentDriver, type RegionLife, textOf } from './deployment-driver.ts';
+import { DeploymentDriver, type RegionLife, textOf, whileAlive } from './deployment-driver.ts';
 import type { DeploymentUnderTest } from './region-under-test.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { SimulatedNetwork } from './simulated-network.ts';
@@ -86,16 +86,20 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const world = { runtime, network, swarm, violations, random, counts, excerpt, story };
 
   let isDone = false;
+  let phase = '';
+  const enter = (name: string) => {
+    phase = `${name}, which began at ${runtime.elapsedMs.toFixed(0)} ms`;
+  };
   const fail = (error: unknown) => violations.report('the process goes on', textOf(error));
   process.on('unhandledRejection', fail);
   try {
-    void live(world, options.makeDeployment)
+    void live(world, options.makeDeployment, enter)
       .catch(fail)
       .finally(() => {
         isDone = true;
       });
     await runtime.run({ untilMs: SIMULATED_MS_MAX, isDone: () => isDone });
-    if (!isDone) violations.report('the process goes on', 'the simulation came to a standstill');
+    if (!isDone) violations.report('the process goes on', `a standstill in ${phase}`);
   } catch (error) {
     fail(error);
   } finally {
@@ -114,8 +118,14 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   };
 }
 
-async function live(world: World, makeDeployment: MakeDeployment): Promise<void> {
+/** `enter` is told of each phase, so that a standstill can name the one that never ended. */
+async function live(
+  world: World,
+  makeDeployment: MakeDeployment,
+  enter: (phase: string) => void,
+): Promise<void> {
   const { runtime, network, swarm, violations, random, counts, story } = world;
+  enter('the start');
   const deployment = await makeDeployment({ runtime, network, random: random.split('planet'), swarm });
   const ledger = new Ledger({
     violations,
@@ -144,29 +154,37 @@ async function live(world: World, makeDeployment: MakeDeployment): Promise<void>
   await Promise.all(driver.names.map((name) => driver.start(name)));
   await workload.makeShared();
   await workload.writeAlone();
+  enter('the workload');
   nemesis.start();
   const tailing = tailers.run();
   const banking = bank.run();
   const observing = observer.run(OBSERVE_EVERY_MS);
   await Promise.all([workload.run(), workload.collect()]);
+  enter('the end of the faults');
   bank.stop();
   const healedAtMs = await nemesis.stop();
   observer.stop();
   tailers.stop();
   await observing;
+  enter('the healing');
   const isHealed = await heals(world, { observer, people }, healedAtMs);
+  enter('the last requests of tailers and bank');
   // Not before: a reader may rest for longer than healing is allowed to take.
   await tailing;
   await banking;
   if (isHealed) {
+    enter('the judgement of the bank');
     await bank.judgeEnd();
+    enter('the last reading of logs, queries and change feeds');
     await readsAll(world, { driver, observer, tailers });
     tailers.judgeEnd();
     judgeClients(world, { driver, ledger, workload, observer, deployment });
+    enter('the restores');
     for (const { region } of driver.open().slice(0, 1))
       await judgeRestores({ ...world, deployment, ledger, bank }, region);
   }
-  for (const { region } of driver.open()) await region.close();
+  enter('the closing of regions');
+  for (const life of driver.open()) await whileAlive(life, () => life.region.close());
 
   countAll(world, { driver, ledger, observer, workload, tailers, nemesis, people });
   for (const [what, count] of deployment.tally?.() ?? []) counts.set(what, count);
@@ -271,20 +289,21 @@ async function becomesQuiet({ runtime, violations }: World, observer: Observer):
 }
 
 /**
- * All logs are read to their ends. Whoever does that may be the first to find one damaged: its region begins
- * anew, and all is read once more when it has its data again.
+ * All logs are read to their ends. A region may go down meanwhile: to install a seed, or because this reading
+ * is the first to find its log damaged. Then all is read once more, when the region has its data again.
  */
 async function readsAll(
   world: World,
   { driver, observer, tailers }: Pick<Cast, 'driver' | 'observer' | 'tailers'>,
 ): Promise<void> {
   for (;;) {
-    const { replaced } = driver;
+    const lives = driver.open();
     await observer.judgeEnd();
     // The end of an item that has expired meanwhile may be on its way to regions where readers look for it.
     if (!(await becomesQuiet(world, observer))) return;
     await tailers.catchUp();
-    if (driver.replaced === replaced || !(await becomesQuiet(world, observer))) return;
+    const hasReadAll = lives.filter(({ machine }) => !machine.isHalted).length === driver.names.length;
+    if (hasReadAll || !(await becomesQuiet(world, observer))) return;
   }
 }
 

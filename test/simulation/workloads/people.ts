@@ -1,7 +1,7 @@
 import { DatabaseError, type ErrorCode } from '../../../src/errors/index.ts';
 import type { Ledger } from '../checks/ledger.ts';
 import type { Violations } from '../checks/violations.ts';
-import type { DeploymentDriver } from '../environment/deployment-driver.ts';
+import { type DeploymentDriver, ENDED, whileAlive } from '../environment/deployment-driver.ts';
 import type { Conflict, RegionUnderTest } from '../environment/region-under-test.ts';
 import type { SeededRandom } from '../environment/seeded-random.ts';
 import type { SimulatedRuntime } from '../environment/simulated-runtime.ts';
@@ -50,7 +50,7 @@ export class People {
 
   /** Somebody takes away one entry that the region shows; rejects as the region does. */
   async dealWithOne(region: RegionUnderTest, chance: SeededRandom): Promise<void> {
-    const entries = (await region.conflicts?.()) ?? [];
+    const entries = await feedOf(region);
     if (entries.length > 0) await this.#settle(region, chance.pick(entries));
   }
 
@@ -77,15 +77,20 @@ export class People {
     const open = driver.open();
     // Entries are dealt with where writes are made.
     const writing = open.filter(({ name }) => !driver.isReadRegion(name));
-    for (const { region } of writing) {
-      for (const entry of (await region.conflicts?.()) ?? []) await this.#settle(region, entry);
+    for (const life of writing) {
+      const entries = await whileAlive(life, () => feedOf(life.region));
+      if (entries === ENDED) continue;
+      for (const entry of entries) await whileAlive(life, () => this.#settle(life.region, entry));
     }
   }
 
   /** What keeps the feeds from being what logs demand; undefined for nothing. */
   async #difference(): Promise<string | undefined> {
-    for (const { name, region } of this.#options.driver.open()) {
-      const shown = ((await region.conflicts?.()) ?? []).map((entry) => entry.name).sort();
+    for (const life of this.#options.driver.open()) {
+      const { name, region } = life;
+      const entries = await whileAlive(life, () => feedOf(region));
+      if (entries === ENDED) return `${name} went down before it showed its feed`;
+      const shown = entries.map((entry) => entry.name).sort();
       const expected = this.#demanded(name).sort();
       if (String(shown) !== String(expected)) {
         return `the feed of ${name} shows [${shown}], its logs demand [${expected}]`;
@@ -114,4 +119,8 @@ export class People {
       if (!(error instanceof DatabaseError) || !HARMLESS.includes(error.code)) throw error;
     }
   }
+}
+
+function feedOf(region: RegionUnderTest): Promise<Conflict[]> {
+  return region.conflicts?.() ?? Promise.resolve([]);
 }
