@@ -63,6 +63,8 @@ function play(seed: number, options: PlayOptions): Promise<SimulationResult> {
 }
 
 async function showShortest(seed: number, scale: ScaleName): Promise<void> {
+  if (!values['no-shrink'])
+    console.error(`shrinking seed ${seed}, which plays it many times; --no-shrink skips this`);
   const shrunk = values['no-shrink']
     ? undefined
     : await shrink({ play: (excerpt) => play(seed, { scale, excerpt }) });
