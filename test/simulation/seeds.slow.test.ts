@@ -12,7 +12,7 @@ const FULL_REGRESSIONS: readonly number[] = [
   119, 140, 314, 705, 88042, 10000746, 10005930, 10007946, 10013566, 10015339, 10019905,
 ];
 /** And for brief ones. */
-const BRIEF_REGRESSIONS: readonly number[] = [1375, 3008, 40002277, 40052001, 40109300, 41000102, 60004055];
+const BRIEF_REGRESSIONS: readonly number[] = [1375, 3368, 40002277, 40052001, 40109300, 41000102, 60004055];
 
 const play = (options: Pick<SimulationOptions, 'seed' | 'scale' | 'adjust'>) =>
   simulate({ ...options, makeDeployment: makeProductDeployment });

@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest';
+import { DatabaseError } from '../../../src/errors/index.ts';
 import { wrapped } from '../../kit/wrapped.ts';
 import { SCALES, type Swarm } from '../workloads/swarm.ts';
 import { makeProductDeployment } from './product-deployment.ts';
+import type { RegionUnderTest } from './region-under-test.ts';
 import { type MakeDeployment, simulate } from './simulation.ts';
 
 type Call = 'conflicts' | 'settle' | 'find' | 'close';
@@ -67,4 +69,28 @@ test('a running region that never answers is a standstill, reported with its pha
   expect(violations.map(({ message }) => message)).toEqual([
     expect.stringMatching(/^a standstill in the healing, which began at \d+ ms$/),
   ]);
+});
+
+test.each([
+  { refusals: 1, violated: [] },
+  { refusals: Number.POSITIVE_INFINITY, violated: ['I20 siblings and marks go away'] },
+])('$refusals refusals to delete a conflict violate $violated', async ({ refusals, violated }) => {
+  let refused = 0;
+  const wrapRegion = (region: RegionUnderTest) =>
+    wrapped(region, {
+      async settle(id) {
+        if (refused === refusals) return region.settle(id);
+        refused += 1;
+        throw new DatabaseError('ServiceUnavailable', 'The region is copying a seed.');
+      },
+    });
+  const makeDeployment: MakeDeployment = (context) => makeProductDeployment(context, { wrapRegion });
+  const { violations } = await simulate({
+    seed: 1,
+    scale: SCALES.brief,
+    adjust: conflicting,
+    makeDeployment,
+  });
+  expect([...new Set(violations.map(({ invariant }) => invariant))]).toEqual(violated);
+  expect(refused).toBeGreaterThan(0);
 });

@@ -17,10 +17,10 @@ export interface PeopleOptions {
 
 const LOOK_EVERY_MS = 250;
 /**
- * Somebody was faster; or the write region has yet to hear that others have caught up, and the entry stays
- * for the next look.
+ * Somebody was faster; or the entry stays for the next look, because the write region has yet to hear that
+ * others have caught up, or is copying a seed. An entry that stays too long violates I20.
  */
-const HARMLESS: readonly ErrorCode[] = ['NotFound', 'StalenessBoundReached'];
+const HARMLESS: readonly ErrorCode[] = ['NotFound', 'StalenessBoundReached', 'ServiceUnavailable'];
 
 /** Those who look at the conflicts feed, and deal with what is in it. */
 export class People {
