@@ -58,7 +58,7 @@ export async function compactRange(store: CompactedStore, from: Uint8Array, to: 
     await CALLS.take(() => level.compactRange(low, high));
     await store.release();
   }
-  // A cursor keeps the tables that it began with. LevelDB deletes them at the first flush after it has closed.
+  // A cursor keeps the tables that it began with. LevelDB deletes them at the first flush after it closes.
   await store.snapshotsClosed();
   // Only a write reports a failed compaction.
   await flush(store);
