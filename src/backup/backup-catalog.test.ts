@@ -18,10 +18,15 @@ test.each([
     if (id !== undefined) await writeCatalog(blobs, { format: 3, id, chains: [] });
   };
   await commitNext();
+  const thenCommit = async (call) => {
+    const result = await call;
+    await commitNext();
+    return result;
+  };
   const { id } = await readCatalog({
     ...blobs,
-    size: (name) => blobs.size(name).finally(commitNext),
-    read: (...range) => blobs.read(...range).finally(commitNext),
+    size: (name) => thenCommit(blobs.size(name)),
+    read: (...range) => thenCommit(blobs.read(...range)),
   });
   expect(ids).toContain(id);
 });
