@@ -63,7 +63,8 @@ test.each([folder, bucket].map((open) => [open.name, open]))(
     run.child.kill('SIGTERM');
     expect(await run.done, run.output).toBe(0);
     const before = stored();
-    expect(before.length).toBeGreaterThan(30 * 200 * SECRET.length);
+    // The first 20 items may have come in a compressed checkpoint. The last ten came in the log.
+    expect(before.length).toBeGreaterThan(10 * 200 * SECRET.length);
     expect(before.includes(SECRET)).toBe(false);
 
     const refusal = `the backup is encrypted with the key ${keyIds()[1]}, but --encryption-key-file`;
