@@ -59,11 +59,15 @@ async function start(flags: string[]) {
   return { server, a, b };
 }
 
-/** Repeats a request to region A while it gets 503. Region B has to serve meanwhile. */
-async function served(b: SqlClient, ask: () => Promise<Answer>): Promise<Answer> {
+/**
+ * Repeats a request to region A while that is down. Region B has to serve meanwhile. A write that was under
+ * way when the region went down gets 408 in place of 503.
+ */
+async function served(b: SqlClient, ask: () => Promise<Answer>, isWrite = false): Promise<Answer> {
   for (;;) {
     const answer = await ask();
-    if (answer.status !== 503) return answer;
+    const isInterrupted = isWrite && answer.status === 408 && answer.text.includes('stopped answering');
+    if (answer.status !== 503 && !isInterrupted) return answer;
     expect((await b.read(DOCS, 'absent')).status, 'region B').toBe(404);
     await sleep(20);
   }
@@ -91,10 +95,10 @@ async function work({ a, b }, versions: Map<string, number>, label: string) {
     if (!isWritten) return;
     const headers = { ...keyHeader(id), 'x-ms-documentdb-is-upsert': 'true' };
     const body = { id, pk: id, version: (version ?? 0) + 1, filler: id.repeat(300) };
-    const written = await served(b, () =>
-      isDeleted ? a.ask('DELETE', `${DOCS}/${id}`, { headers }) : a.ask('POST', DOCS, { headers, body }),
-    );
-    // A write that got 503 may have taken effect.
+    const write = () =>
+      isDeleted ? a.ask('DELETE', `${DOCS}/${id}`, { headers }) : a.ask('POST', DOCS, { headers, body });
+    const written = await served(b, write, true);
+    // An interrupted write may have taken effect.
     expect(isDeleted ? [204, 404] : [200, 201], `${label}: ${written.text}`).toContain(written.status);
     if (isDeleted) versions.delete(id);
     else versions.set(id, body.version);
@@ -108,7 +112,7 @@ test.each([
   ['one process', [], EVERY_DAMAGE],
   ['workers', ['--workers', '2'], SEED ? EVERY_DAMAGE : [['table', 'overwritten']]],
 ])(
-  'with %s, damage to any file of a store gives right answers or 503',
+  'with %s, damage to any file of a store gives right answers or none',
   async (_, flags, damages) => {
     const versions = new Map<string, number>();
     let running = await start(flags);
