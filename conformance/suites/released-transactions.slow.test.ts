@@ -1,4 +1,4 @@
-/** The newest release: directory format 4, account log 2, entries with transaction parts and retry records. */
+/** Directory format 4, account log 2, entries with transaction parts and retry records. */
 import { readFileSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { unpack } from '../../test/fixtures/recorded-data.ts';

@@ -1,0 +1,56 @@
+/** The previous release: directory format 5 and backup formats 3 and 4, with updates that are left to merge. */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { unpack } from '../../test/fixtures/recorded-data.ts';
+import { addToCart, BACKUP_KEY, observeCarts } from '../fixtures/carts.ts';
+import { sendRetryable } from '../fixtures/pending-writes.ts';
+import { expectWhole, openAt, restored } from '../fixtures/reopened.ts';
+import { backupFormats } from '../fixtures/stored-formats.ts';
+import { observeBank } from '../fixtures/transactions.ts';
+import { makeDataFolder } from '../harness/server-process.ts';
+
+const fixture = (kind: string) => new URL(`../../test/fixtures/b77b74bc-${kind}.json.br`, import.meta.url);
+
+/** The regions converge to what the released build converged to, and the secondary index follows a new update. */
+async function expectConverged(account, { answers, bank, carts }) {
+  await account.quiesce();
+  for (const region of account.regions) {
+    await expect.poll(() => observeCarts(region)).toEqual(carts);
+    expect(await observeBank(region)).toEqual(bank);
+  }
+  await expectWhole(account, answers);
+  const [one, two] = account.regions;
+  await addToCart(two, 'logged', 1_000);
+  await expect.poll(async () => (await observeCarts(one)).indexed[2]).toBe(1_033);
+}
+
+test('a data directory of b77b74bc merges its pending updates, with and without its stores', async () => {
+  const data = await makeDataFolder();
+  const recorded = unpack(fixture('data'), data);
+  expect(readFileSync(`${data}/format`, 'utf8')).toBe('5\n');
+  for (const store of ['store', 'shards/1/store'])
+    rmSync(`${data}/regions/Two/${store}`, { recursive: true });
+  await expectConverged(await openAt(data), recorded);
+});
+
+test('a backup of b77b74bc restores all five APIs, and its retry records', async () => {
+  const { backup, data, recorded } = await restored(fixture('backup'));
+  expect(await backupFormats(backup)).toMatchObject({ catalog: 3 });
+  const early = await openAt(data, recorded.writtenMs + 60_000);
+  for (const [round, first] of recorded.replies.entries())
+    expect(await sendRetryable(early.regions[0], round)).toEqual(first);
+  await early.stop();
+  await expectConverged(await openAt(data), recorded);
+});
+
+test('an encrypted backup of b77b74bc restores all five APIs', async () => {
+  const keys = `${await makeDataFolder()}/keys`;
+  writeFileSync(keys, BACKUP_KEY, { mode: 0o600 });
+  const { backup, data, recorded } = await restored(
+    fixture('encrypted-backup'),
+    '--encryption-key-file',
+    keys,
+  );
+  expect(readFileSync(`${backup}/catalog`, 'latin1')).toContain('"format":4');
+  await expectConverged(await openAt(data), recorded);
+});
