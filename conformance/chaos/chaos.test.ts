@@ -24,8 +24,11 @@ import { type Habits, initialRegisters, REGISTERS, work } from './workers.ts';
  * seeded: here nothing could be replayed anyway, and what this finds the simulator should learn to find.
  */
 
-/** For all levels together. */
-const SECONDS = Number(process.env.CHAOS_SECONDS ?? 60);
+/** A round of troubles at all levels takes about this long. Only counts end a run, never the clock. */
+const ROUND_SECONDS = 100;
+const ROUNDS = Math.ceil(Number(process.env.CHAOS_SECONDS ?? ROUND_SECONDS) / ROUND_SECONDS);
+/** Longer than a client pauses, and well within the staleness bound. */
+const LAG_MS = 500;
 const REGIONS = ['West US', 'North Europe', 'Southeast Asia'];
 const FLAGS = ['--regions', REGIONS.join(','), '--isolation', 'process'];
 const WORKERS_PER_REGION = 2;
@@ -62,8 +65,6 @@ const WORLDS: readonly World[] = [
     staleMsMax: 0,
     judge: ({ registers }) => {
       expect(linearizabilityViolation(registers)).toBeUndefined();
-      const readers = new Set(registers.filter(({ kind }) => kind === 'read').map(({ region }) => region));
-      expect(readers.size, 'every region answered reads').toBe(3);
     },
   },
   {
@@ -87,8 +88,8 @@ const WORLDS: readonly World[] = [
 ];
 
 test.each(WORLDS)(
-  `$level: ${Math.round(SECONDS / WORLDS.length)} seconds of chaos`,
-  { timeout: SECONDS * 1000 + 240_000 },
+  `$level: chaos in ${ROUNDS} round(s)`,
+  { timeout: ROUNDS * ROUND_SECONDS * 1000 + 600_000 },
   async (world) => {
     const { level, flags: own, habits, throughput, judge } = world;
     const [{ sdk }] = SDKS;
@@ -104,7 +105,6 @@ test.each(WORLDS)(
     const id = await makeRegisters(database, throughput, habits);
     await faults.current.quiesce(QUIESCE_MS);
     const history = new History();
-    const endMs = Date.now() + (SECONDS * 1000) / WORLDS.length;
     let areTroublesOver = false;
     const regions = server.regions.map(({ name }) => name);
 
@@ -137,8 +137,10 @@ test.each(WORLDS)(
         proxies,
         links,
         killAll,
-        isOver: () => Date.now() > endMs,
+        rounds: ROUNDS,
+        hasEnough: () => shortfalls(history, links).length === 0,
       });
+      if (world.staleMsMax > 0) await provokeStaleRead(faults.current, history);
       areTroublesOver = true;
       await Promise.all(workers);
       await faults.current.quiesce(QUIESCE_MS);
@@ -153,7 +155,7 @@ test.each(WORLDS)(
         ),
       );
       tell(level, history, strikes, proxies, links);
-      expect(links.harm.count, `${links.harm.what} between regions`).toBeGreaterThan(0);
+      expect(shortfalls(history, links), 'what the run has too few of').toEqual([]);
       judgeEnd(history, shown);
       judge(history);
       judgeQueries(world, history, shown[0] ?? []);
@@ -171,6 +173,31 @@ test.each(WORLDS)(
     }
   },
 );
+
+/** The counts that are still too low for a verdict. None of them ever falls. */
+function shortfalls({ outcomes, surveys, swaps, sessions, registers }: History, { harm }: Links): string[] {
+  const readers = new Set(registers.filter(({ kind }) => kind === 'read').map(({ region }) => region));
+  const counts = [
+    ...['swap', 'read', 'add', 'change'].map((what) => [`${what}s`, outcomes.get(`${what} done`) ?? 0, 30]),
+    ['compare-and-sets with a known outcome', swaps.filter(({ answer }) => answer !== 'other').length, 30],
+    ['queries that were answered in one page', surveys.length, 10],
+    ['sessions', sessions.size, REGIONS.length * WORKERS_PER_REGION],
+    ['regions that answered reads', readers.size, REGIONS.length],
+    [`${harm.what} between regions`, harm.count, 1],
+  ];
+  return counts.flatMap(([what, count, goal]) => (count < goal ? `${what}: ${count} of ${goal}` : []));
+}
+
+/** Delays all replication until a client has made one more stale read. */
+async function provokeStaleRead(faults: FaultClient, history: History): Promise<void> {
+  const before = history.staleReads;
+  for (const from of REGIONS)
+    for (const to of REGIONS) if (from !== to) await faults.add({ kind: 'delay', from, to, ms: LAG_MS });
+  await expect
+    .poll(() => history.staleReads, { timeout: QUIESCE_MS, interval: LAG_MS })
+    .toBeGreaterThan(before);
+  await faults.healAll();
+}
 
 async function openLinks(): Promise<Links> {
   const opened = await NamespaceLinks.open(REGIONS);
@@ -245,8 +272,6 @@ function judgeEnd(history: History, shown: readonly (readonly Shown[])[]): void 
 
   const forbidden = [...outcomes.keys()].filter((name) => name.endsWith(' 403'));
   expect(forbidden, 'wrong clocks make nobody a stranger').toEqual([]);
-  for (const what of ['swap', 'read', 'add', 'change'])
-    expect(outcomes.get(`${what} done`) ?? 0).toBeGreaterThan(30);
 }
 
 /** Queries are reads like others: held to the level, and shown whole transactions. */
@@ -259,7 +284,6 @@ function judgeQueries({ level, habits, staleMsMax }: World, history: History, en
   });
   const { problems, vanished, staleMs } = judgeSurveys(acknowledged, [...surveys, ...last], swaps);
   console.log(`${level}: ${surveys.length} queries, at most ${Math.ceil(staleMs)} ms behind`);
-  expect(surveys.length, 'queries that were answered in one page').toBeGreaterThan(10);
   expect(problems).toEqual([]);
   expect(staleMs, 'how long an element was missed').toBeLessThanOrEqual(staleMsMax);
   // Only these send their tokens.
@@ -275,14 +299,11 @@ function judgeCompareAndSet(level: string, { swaps, registers }: History): void 
     `${level}: ${(share * 100).toFixed(3)} % unknown, ${unknown} of ${operations} operations searched`,
   );
   expect(violations, 'registers whose swaps have no order').toEqual([]);
-  expect(operations, 'operations searched').toBeGreaterThan(30);
   expect(share, 'share of unknown').toBeLessThan(UNKNOWN_SHARE_LIMIT);
 }
 
 function judgeSessions({ sessions, causal, registers: observed }: History): void {
-  // Each worker had a session in each range that it touched, and what is promised at Strong only was broken:
-  // without that the checkers would have had nothing to find.
-  expect(sessions.size).toBeGreaterThanOrEqual(3 * WORKERS_PER_REGION);
+  // The history breaks what only Strong promises. Otherwise the checkers would have nothing to find.
   expect(linearizabilityViolation(observed), 'some reads were behind').toBeDefined();
   for (const operations of sessions.values()) expect(checkSession(operations, () => undefined)).toEqual([]);
   const registers = new Set(causal.map(({ key }) => key));

@@ -38,6 +38,19 @@ export class History {
       .length;
   }
 
+  /** How many reads have missed an acknowledged write, and shown a value from before that write began. */
+  get staleReads(): number {
+    const writes = this.registers.filter(({ kind }) => kind === 'write');
+    const endsMs = new Map(writes.map(({ value, endMs }) => [value, endMs]));
+    return this.registers.filter(({ kind, key, value, startMs }) => {
+      const shownMs = kind === 'read' ? endsMs.get(value) : undefined;
+      return (
+        shownMs !== undefined &&
+        writes.some((one) => one.key === key && one.startMs > shownMs && one.endMs < startMs)
+      );
+    }).length;
+  }
+
   /**
    * Takes away the writes to registers that did not happen, once everything has settled: each came in one
    * transaction with an element of `elements`, the set in the end.

@@ -12,9 +12,14 @@ export interface NemesisOptions {
   readonly links: Links;
   /** SIGKILL for all processes at once, and a start from what they left on disk. */
   readonly killAll: () => Promise<void>;
-  readonly isOver: () => boolean;
+  /** A round has as many strikes as there are troubles. The first round has each trouble once. */
+  readonly rounds: number;
+  /** Whether the checkers have enough to judge. Until then, further troubles strike. */
+  readonly hasEnough: () => boolean;
 }
 
+/** Ends a run in which the clients make no progress. */
+const EXTRA_ROUNDS_MAX = 5;
 const PEACE_MS_MAX = 1_000;
 const TROUBLE_MS_MAX = 3_000;
 /** Regions take two seconds to notice that another one has fallen silent. */
@@ -25,10 +30,15 @@ type Trouble = (options: NemesisOptions) => Promise<() => Promise<void>>;
 
 /** How often each trouble struck until it was over: each of them once at least. */
 export async function haunt(options: NemesisOptions): Promise<Map<string, number>> {
+  const { rounds, hasEnough, links } = options;
+  let isOver = false;
+  const isDone = (played: number) => played >= rounds + (hasEnough() ? 0 : EXTRA_ROUNDS_MAX);
   const strikes = await Promise.all([
-    hauntWith(TROUBLES, TROUBLE_MS_MAX, options),
+    hauntWith(TROUBLES, TROUBLE_MS_MAX, options, isDone).finally(() => {
+      isOver = true;
+    }),
     // What nobody tells the server of: at the same time as all the others.
-    hauntWith(options.links.troubles, LINK_TROUBLE_MS_MAX, options),
+    hauntWith(links.troubles, LINK_TROUBLE_MS_MAX, options, (played) => played >= 1 && isOver),
   ]);
   return new Map(strikes.flatMap((counts) => [...counts]));
 }
@@ -38,10 +48,11 @@ async function hauntWith(
   troubles: Readonly<Record<string, Trouble>>,
   troubleMsMax: number,
   options: NemesisOptions,
+  isDone: (playedRounds: number) => boolean,
 ): Promise<Map<string, number>> {
   const strikes = new Map<string, number>();
   const names = Object.keys(troubles);
-  for (let number = 0; number < names.length || !options.isOver(); number++) {
+  for (let number = 0; !isDone(number / names.length); number++) {
     await sleep(Math.random() * PEACE_MS_MAX);
     const name = names[number] ?? pick(names);
     const undo = await troubles[name]?.(options);

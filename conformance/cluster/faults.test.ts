@@ -123,7 +123,7 @@ describe.each(ROUNDS)(
 
     async function play(name: string, { strike, writes }: Fault, region: string): Promise<void> {
       await load.writeEverywhere([region]);
-      await sleep(1_000);
+      await load.awaitWrites(10);
       const repair = await strike(cluster, region);
       const struckAtMs = performance.now();
       // PostgreSQL's other processes outlive the killed one by a moment.
@@ -144,7 +144,7 @@ describe.each(ROUNDS)(
         );
         // A coordinator answers before the repair, too.
         await cluster.nodes();
-        await sleep(2_000);
+        await load.awaitWrites(10);
       } finally {
         repair();
       }

@@ -2,7 +2,6 @@
 import { execFile } from 'node:child_process';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { loggerOf } from '../../src/base/index.ts';
@@ -260,7 +259,7 @@ describe('a cluster under load', () => {
       restartBoth();
       await load.writeEverywhere(['A']);
       await until(() => cluster.local.isReady());
-      await sleep(1_000);
+      await load.awaitWrites(10);
     });
     await eventually(() => load.check());
     const { host, ports } = await leaderOfA();

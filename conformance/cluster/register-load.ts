@@ -4,6 +4,7 @@ import { expect } from 'vitest';
 import { type HistoryLine, operationsOf } from '../../test/checkers/history-file.ts';
 import { COMPARE_AND_SET, checkLinearizable } from '../../test/checkers/linearizability.ts';
 import { REFUSALS } from '../../test/kit/cluster-history.ts';
+import { until } from './real-cluster.ts';
 import { clientAt, statusOf } from './sdk-load.ts';
 
 const KEYS = ['cas-0', 'cas-1', 'cas-2', 'cas-3'];
@@ -34,14 +35,17 @@ export class RegisterLoad {
     [this.#writer] = this.#targets;
   }
 
+  /** Goes on after `work` until every kind of operation, and every region, has had a success. */
   async during(work: () => Promise<void>): Promise<void> {
     let isOver = false;
     const clients = this.#targets.map(async (target) => {
       for (; !isOver; await sleep(2 * PAUSE_MS * Math.random())) await this.#step(target);
     });
-    await work().finally(() => {
-      isOver = true;
-    });
+    await work()
+      .then(() => until(() => this.#isVaried()))
+      .finally(() => {
+        isOver = true;
+      });
     await Promise.all(clients);
   }
 
@@ -50,10 +54,13 @@ export class RegisterLoad {
       expect(checkLinearizable(operationsOf(this.lines, key), COMPARE_AND_SET, STATES_MAX), key).toBe(
         'linearizable',
       );
+  }
+
+  #isVaried(): boolean {
     const done = this.lines.filter(({ outcome }) => outcome === 'ok');
-    expect(new Set(done.map(({ op }) => op))).toEqual(new Set(['read', 'write', 'cas']));
-    expect(new Set(done.map(({ region }) => region))).toEqual(
-      new Set(this.#targets.map(({ region }) => region)),
+    return (
+      ['read', 'write', 'cas'].every((op) => done.some((line) => line.op === op)) &&
+      this.#targets.every(({ region }) => done.some((line) => line.region === region))
     );
   }
 

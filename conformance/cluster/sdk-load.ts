@@ -85,6 +85,12 @@ export class SdkLoad {
     await until(() => waiting.size === 0).finally(() => clearInterval(timer));
   }
 
+  /** Resolves when the cluster has acknowledged this many further writes of `during`. */
+  async awaitWrites(count: number): Promise<void> {
+    const goal = this.history.acknowledged.length + count;
+    await until(() => this.history.acknowledged.length >= goal);
+  }
+
   async during(work: () => Promise<void>): Promise<void> {
     const steps = [];
     let isOver = false;
