@@ -5,6 +5,8 @@ import { change, createSchema, insert, observe } from '../fixtures/five-apis.ts'
 import { createBank, observeBank, transfer } from '../fixtures/transactions.ts';
 import { until } from './real-cluster.ts';
 import {
+  announce,
+  expectReleaseKeptOut,
   atNode,
   eventually,
   expectCleanLogs,
@@ -32,6 +34,7 @@ test('a node waits beside older ones, and a full stop upgrades the cluster', {
     await until(() => local.isReady());
   };
 
+  announce(`starting this build on ${FIRST}, which must wait`);
   await programOf(cluster, FIRST).stop();
   startWith(cluster, FIRST, 'this');
   await until(() => /an older release runs on .*, so this node waits/.test(logOf(cluster, FIRST)));
@@ -45,13 +48,11 @@ test('a node waits beside older ones, and a full stop upgrades the cluster', {
   const before = await atNode(cluster, LAST, observe);
   await eventually(async () => expect(await atNode(cluster, FIRST, observe)).toEqual(before));
 
+  announce('stopping all nodes, and starting them with this build');
   await Promise.all(ORDER.map((name) => programOf(cluster, name).stop()));
-  const startMs = performance.now();
   for (const name of ORDER) startWith(cluster, name, 'this');
   await settle();
-  process.stdout.write(
-    `all nodes were ready ${Math.round(performance.now() - startMs)} ms after their start\n`,
-  );
+  announce('reading and writing through the upgraded nodes');
   for (const name of ORDER) {
     await until(async () => (await versionAt(cluster, name)) === CLUSTER_VERSION);
     expect(await atNode(cluster, name, observe)).toEqual(before);
@@ -71,4 +72,5 @@ test('a node waits beside older ones, and a full stop upgrades the cluster', {
   const read = async (clients) => [await observe(clients), await observeBank(clients)];
   await eventually(async () => expect(await atNode(cluster, LAST, read)).toEqual(written));
   expectCleanLogs(cluster);
+  await expectReleaseKeptOut(cluster, LAST);
 });

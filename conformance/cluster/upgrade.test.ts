@@ -10,10 +10,11 @@ import { CounterLoad } from './counter-load.ts';
 import { REGIONS, type RealCluster, until } from './real-cluster.ts';
 import { SdkLoad } from './sdk-load.ts';
 import {
+  announce,
   atNode,
   eventually,
   expectCleanLogs,
-  logOf,
+  expectReleaseKeptOut,
   ORDER,
   programOf,
   startRelease,
@@ -41,11 +42,13 @@ async function restart(
 
 /** Upgrades a node. What it then writes, the next node in the order reads: an older one, until none is left. */
 async function upgrade(cluster: RealCluster, name: string): Promise<void> {
+  announce(`upgrading ${name}, node ${ORDER.indexOf(name) + 1} of ${ORDER.length}`);
   const pids = () => ORDER.filter((other) => other !== name).map((other) => programOf(cluster, other).pid);
   const before = pids();
   // Older nodes then have to read this build's checkpoints too.
   programOf(cluster, name).options.argv.push('--checkpoint-bytes=16384');
   await restart(cluster, name, 'this');
+  announce(`writing through ${name}, and reading through the next node`);
   const place = ORDER.indexOf(name);
   const n = 2 * place + 1;
   const written = await atNode(cluster, name, async (clients) => {
@@ -62,22 +65,11 @@ async function upgrade(cluster: RealCluster, name: string): Promise<void> {
   expect(pids(), 'no other node has ended').toEqual(before);
 }
 
-/** The release refuses the upgraded disk, and with an empty one the cluster refuses it. */
-async function expectReleaseKeptOut(cluster: RealCluster): Promise<void> {
-  const refusals = () => logOf(cluster, LAST).split("release is too old for the cluster's data").length;
-  for (const losesDisk of [false, true]) {
-    await programOf(cluster, LAST).stop();
-    if (losesDisk) rmSync(`${cluster.path}/nodes/${LAST}`, { recursive: true });
-    const before = refusals();
-    startWith(cluster, LAST, 'release');
-    await until(() => refusals() > before && programOf(cluster, LAST).pid === undefined);
-  }
-}
-
 test('a rolling upgrade under load loses no write, applies none twice, and clients reconnect by themselves', {
   timeout: 900_000,
 }, async () => {
   const cluster = await startRelease();
+  announce('creating the data, and starting the load');
   const nodes = cluster.local.nodes.all;
   const [items, counters] = [new SdkLoad(nodes, false), new CounterLoad(nodes)];
   const apis = new FiveApiLoad(cluster.ready.regions);
@@ -97,12 +89,14 @@ test('a rolling upgrade under load loses no write, applies none twice, and clien
       await upgrade(cluster, name);
       await apis.expectProgress();
     }
+    announce(`restarting ${LAST} with the previous release and an empty disk`);
     // The older node reloads all that the newer ones have stored, and a newer one coordinates.
     await restart(cluster, LAST, 'release', { losesDisk: true });
     await sleep(DISCOVERY_MS);
     expect(await versionAt(cluster, FIRST)).toBe(CLUSTER_VERSION_MIN);
 
     await upgrade(cluster, LAST);
+    announce(`waiting for cluster version ${CLUSTER_VERSION}`);
     for (const name of ORDER) await until(async () => (await versionAt(cluster, name)) === CLUSTER_VERSION);
     await apis.expectProgress();
     for (const region of REGIONS) await items.writeEverywhere([region]);
@@ -114,10 +108,11 @@ test('a rolling upgrade under load loses no write, applies none twice, and clien
     const tally = { upserts: acknowledged.length, statuses: [...statuses].join(), ...counters.summary() };
     process.stdout.write(`${JSON.stringify({ ...tally, clients: apis.summary() }, undefined, 1)}\n`);
   }
+  announce('checking every acknowledged write');
   for (const load of [items, counters, apis]) await eventually(() => load.check());
   expect(await sendRetryable(first, 0)).toEqual(replies);
   expectCleanLogs(cluster);
 
-  await expectReleaseKeptOut(cluster);
+  await expectReleaseKeptOut(cluster, LAST);
   await items.writeEverywhere(REGIONS);
 });
