@@ -6,10 +6,10 @@ import { createBank, observeBank, transfer } from '../fixtures/transactions.ts';
 import { until } from './real-cluster.ts';
 import {
   announce,
-  expectReleaseKeptOut,
   atNode,
   eventually,
   expectCleanLogs,
+  expectReleaseKeptOut,
   logOf,
   ORDER,
   programOf,

@@ -264,7 +264,7 @@ testAlone('ranges spread when --workers grows, and move by hand, under an SDK cl
     stderr: expect.stringContaining('--workers'),
   });
   expect(await shards('add', 'two')).toMatchObject({ code: 2 });
-  expect(await readFile(`${data}/format`, 'utf8')).toBe('5\n');
+  expect(await readFile(`${data}/format`, 'utf8')).toBe('6\n');
 });
 
 /** Below the range that other tests get for port 0. */

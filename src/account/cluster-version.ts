@@ -10,9 +10,9 @@ import { assert } from '../base/index.ts';
 import type { AccountState } from './state.ts';
 
 /** This release's version, and the minor number of the package. */
-export const CLUSTER_VERSION = 2;
+export const CLUSTER_VERSION = 3;
 /** The oldest version of a node that this release runs beside, and of an account that it serves. */
-export const CLUSTER_VERSION_MIN = 1;
+export const CLUSTER_VERSION_MIN = 2;
 
 /** An account, or a node's record. */
 export type Versioned = Pick<AccountState, 'features'>;

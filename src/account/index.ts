@@ -34,9 +34,8 @@ export type { RangePosition } from './commands/fencing.ts';
 export { mustTakeOver } from './commands/fencing.ts';
 export { type NameReport, purgeTimeOf } from './commands/former-names.ts';
 export { dueReport, MERGED_PARTITIONS_MAX } from './commands/merges.ts';
-export { demandRestoreVersion, STAGING_DATABASE } from './commands/restores.ts';
+export { STAGING_DATABASE } from './commands/restores.ts';
 export {
-  demandIndexVersion,
   INDEX_HEARTBEAT_MS,
   secondaryIndexFields,
   sourceOf,
@@ -107,7 +106,7 @@ export {
   securityOf,
 } from './security/security.ts';
 export { balancingMove, gatheringMove, type RangeMove } from './shards/balance.ts';
-export { hasJointCommits, isGathering } from './shards/homes.ts';
+export { hasJointCommits } from './shards/homes.ts';
 export { chooseLogGroups, DEFAULT_LOG_GROUP, logGroupsOf } from './shards/log-groups.ts';
 export {
   isBusy,

@@ -1,9 +1,10 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
+import { namesOfVersion } from '../account/index.ts';
 import { createFileBlobStore } from '../log/index.ts';
 import { createNodeDisk } from '../runtime/index.ts';
-import { readCatalog, writeCatalog } from './backup-catalog.ts';
+import { formatAfter, readCatalog, writeCatalog } from './backup-catalog.ts';
 
 test.each([
   ['larger', ['a', 'b'.repeat(500), 'c'.repeat(5000)]],
@@ -29,4 +30,12 @@ test.each([
     read: (...range) => thenCommit(blobs.read(...range)),
   });
   expect(ids).toContain(id);
+});
+
+test('a backup keeps the format of the previous release until its account has cluster version 3', () => {
+  const [previous, present] = [2, 3].map((version) => ({ features: namesOfVersion(version) }));
+  expect(formatAfter({ format: 3 }, { start: previous, changes: [{}, { fields: {} }] })).toBe(3);
+  expect(formatAfter({ format: 3 }, { start: present, changes: [] })).toBe(5);
+  expect(formatAfter({ format: 3 }, { changes: [{ fields: present }, {}] })).toBe(5);
+  expect(formatAfter({ format: 5 }, { changes: [] })).toBe(5);
 });

@@ -8,6 +8,7 @@
  *
  * Bytes that the catalog does not count belong to an interrupted pass, and are ignored.
  */
+import { type AccountHistory, CLUSTER_VERSION_MIN, clusterVersionOf } from '../account/index.ts';
 import type { ListedCheckpoint } from '../api/management/index.ts';
 import { ByteReader } from '../base/index.ts';
 import type { ClockSkew, HybridTime, Origin } from '../causality/index.ts';
@@ -17,8 +18,11 @@ import { type BlobStore, BlobWriter, type Lsn, type PartitionNumber, readSoleBlo
  * 2: the first chains may be pruned, and the data may have retry records and merging upserts.
  * 3: the data may have updates for replay.
  * The number 4 is taken by the envelope of encrypted-backup.ts.
+ * 5: the account has cluster version 3.
  */
-export const BACKUP_FORMAT = 3;
+const BACKUP_FORMAT = 5;
+/** The newest format that the previous release reads, and the oldest that this one writes. */
+export const PREVIOUS_FORMAT = 3;
 export const CATALOG = 'catalog';
 
 /** A backup or a restore cannot be done, and trying again will not help. The message is for the operator. */
@@ -84,9 +88,19 @@ export async function readCatalog(blobs: BlobStore): Promise<BackupCatalog> {
 
 export async function writeCatalog(blobs: BlobStore, catalog: BackupCatalog): Promise<void> {
   const writer = new BlobWriter(blobs, `${CATALOG}.new`);
-  await writer.appendBlock(Buffer.from(JSON.stringify({ ...catalog, format: BACKUP_FORMAT })));
+  const format = Math.max(catalog.format, PREVIOUS_FORMAT);
+  await writer.appendBlock(Buffer.from(JSON.stringify({ ...catalog, format })));
   await writer.sync();
   await blobs.rename(`${CATALOG}.new`, CATALOG);
+}
+
+/**
+ * The format of a backup that gains this part of the account's history. It rises only with the account's
+ * cluster version, so that during a rolling upgrade a node of either release can continue the backup.
+ */
+export function formatAfter({ format }: BackupCatalog, { start, changes }: AccountHistory): number {
+  const states = [start, ...changes.map(({ fields }) => fields)];
+  return states.some((state) => clusterVersionOf(state ?? {}) > CLUSTER_VERSION_MIN) ? BACKUP_FORMAT : format;
 }
 
 export function entriesName(chain: Chain, partition: PartitionNumber, firstLsn: Lsn): string {

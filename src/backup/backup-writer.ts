@@ -17,7 +17,6 @@ import { Checkpoint, latestTimeIn, peekEntry } from '../partition/index.ts';
 import { copyBlob } from '../region/index.ts';
 import { changeTime } from './account-at.ts';
 import {
-  BACKUP_FORMAT,
   type BackupCatalog,
   BackupError,
   blobsOf,
@@ -26,7 +25,9 @@ import {
   type EntriesFile,
   entriesIn,
   entriesName,
+  formatAfter,
   type LogCopy,
+  PREVIOUS_FORMAT,
   readCatalog,
   writeCatalog,
 } from './backup-catalog.ts';
@@ -76,7 +77,7 @@ export class BackupWriter {
   static async open(options: BackupWriterOptions, uuid: string): Promise<BackupWriter> {
     const { blobs } = options;
     if (!(await blobs.list()).includes(CATALOG))
-      await writeCatalog(blobs, { format: BACKUP_FORMAT, id: uuid.replaceAll('-', ''), chains: [] });
+      await writeCatalog(blobs, { format: PREVIOUS_FORMAT, id: uuid.replaceAll('-', ''), chains: [] });
     return new BackupWriter(options, await readCatalog(blobs));
   }
 
@@ -107,6 +108,7 @@ export class BackupWriter {
     if (unreached.length === 0) chain.completeMs = chain.untilMs;
     const catalog = {
       ...this.#catalog,
+      format: formatAfter(this.#catalog, listing.account),
       fingerprint,
       clockSkews: this.#skewsAfter(listing),
       chains: [...this.#catalog.chains.filter(({ number }) => number !== chain.number), chain],

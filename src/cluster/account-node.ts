@@ -91,7 +91,8 @@ export class AccountNode {
     const onSilence = (node: string) => this.members.check(node, false);
     const onFailure = (node: string) => this.members.check(node, true);
     const watch = isSupervised ? undefined : new PeerWatch({ runtime, onSilence, onFailure });
-    const hasOlderPeers = () => !isSupervised && clusterVersionOf(this.account ?? {}) < 2;
+    // A node without an account must find the outdated nodes, so that it waits for them to stop.
+    const hasOlderPeers = () => !isSupervised && this.account === undefined;
     this.peers = new Peers(runtime, network, { isBatching: isSupervised, hasOlderPeers, watch });
     const common = { runtime, logger, network, peers: this.peers };
     const members = this.#createMembers(saved);
@@ -149,7 +150,6 @@ export class AccountNode {
       region,
       apiPorts: options.apiPorts,
       unserved: this.unserved,
-      account: () => this.account,
       shard: () => this.#placement.front(),
       leader: () => this.#placement.firstLeader(),
       writer: () => (this.writesElsewhere ? firstRegionLeader(this.account, members) : undefined),

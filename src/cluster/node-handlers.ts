@@ -55,10 +55,7 @@ export function nodeHandlers(node: Answering, parts: HandlerParts): Partial<Node
     status: (shard) => leased(shard)?.status(),
     metrics: (shard) => node.shards.get(shard)?.metrics(),
     fill: (shard) => leased(shard)?.fill(),
-    takeUnserved: (withLatencies) => ({
-      ...node.unserved.take(),
-      ...(withLatencies && { latencies: slowLog.latencies.take() }),
-    }),
+    takeUnserved: () => ({ ...node.unserved.take(), latencies: slowLog.latencies.take() }),
     slowOperations: () => slowLog.list(),
     costs: (mode) => slowLog.costs?.take(mode),
     horizons: (shard) => {

@@ -44,16 +44,16 @@ export interface NodeCalls {
   status(shard: number): RegionStatus | undefined;
   metrics(shard: number): RegionMetrics | undefined;
   fill(shard: number): ShardFill | undefined;
-  /** The node's unserved requests since the previous call. An older coordinator asks for no latencies. */
-  takeUnserved(withLatencies: true | undefined): ListenerCounts;
+  /** What the node has counted since the previous call. A node of cluster version 2 needs the argument. */
+  takeUnserved(withLatencies: true): ListenerCounts;
   slowOperations(): SlowOperation[];
-  /** Undefined without `--report`. A node of cluster version 1 refuses it. */
+  /** Undefined without `--report`. */
   costs(mode: 'read' | 'reset'): RecordedCosts | undefined;
   backup(call: { readonly shard: number; readonly request: BackupRequest }): Buffer | undefined;
-  /** To the leader of a region's first shard. Needs cluster version 2. */
+  /** To the leader of a region's first shard. */
   load(load: ItemLoad): LoadOutcome | undefined;
   horizons(shard: number): readonly CollectedHorizon[];
-  /** From a standby. A node of cluster version 1 refuses it. */
+  /** From a standby. */
   holdLog(call: StandbyProgress & { readonly shard: number }): void;
   /** Garbage-collects a shard now. False if the node does not lead it. */
   collect(shard: number): boolean;

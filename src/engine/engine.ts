@@ -26,7 +26,7 @@ export interface Resources {
   /** `ifEmpty`: fails with `PreconditionFailed` if the database has a container. */
   deleteDatabase(database: string, ifMatch?: string, ifEmpty?: boolean): Promise<void>;
   /**
-   * Needs cluster version 2. @throws DatabaseError `PreconditionFailed` if another API has a container in it.
+   * @throws DatabaseError `PreconditionFailed` if another API has a container in it.
    */
   dropMongoDatabase(database: string): Promise<void>;
   listContainers(database: string): JsonObject[];
@@ -49,15 +49,13 @@ export interface Resources {
   acceptCopies(path: ContainerPath): Promise<void>;
   /** Gives a container another id, and deletes the containers `deletedRids` in the same step. */
   renameContainer(rid: string, id: string, deletedRids: readonly string[]): Promise<void>;
-  /** Replaces a container by an empty one with a new rid. Needs cluster version 2. */
+  /** Replaces a container by an empty one with a new rid. */
   truncateContainer(path: ContainerPath): Promise<void>;
   /** A MongoDB collection is kept a while for its change streams, unless it `isUnwatched`. */
   deleteContainer(path: ContainerPath, ifMatch?: string, isUnwatched?: boolean): Promise<void>;
   /** Defers the final deletion of a dropped MongoDB collection. A read region may call this too. */
   keepDropped(containerRid: string): Promise<void>;
   listPartitionKeyRanges(path: ContainerPath): JsonObject[];
-  /** The account's cluster version. A token that needs a higher one could reach a node that refuses it. */
-  clusterVersion(): number;
   listOffers(): JsonObject[];
   readOffer(rid: string): JsonObject;
   /** With `migrateTo`, the offer keeps its rate if it can, and the body's is ignored. */
@@ -122,6 +120,6 @@ export interface Engine {
   readonly scripts: Scripts;
   readonly access: AccessResources;
   readonly conflicts: Conflicts;
-  /** Takes request units from a container's budgets, for work outside the engine. Needs cluster version 2. */
+  /** Takes request units from a container's budgets, for work outside the engine. */
   readonly pay: (request: { readonly path: ContainerPath }, units: number) => Promise<void>;
 }

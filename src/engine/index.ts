@@ -115,7 +115,6 @@ export type { ContainerConsumption, RegionUsage } from './throughput/usage.ts';
 export type { BeginResult, JointResult, JointScope, ReadSet } from './transaction-operations.ts';
 export {
   commitAcrossShards,
-  commitsAcrossShards,
   haveOneWriteRegion,
 } from './transactions/cross-shard-commit.ts';
 export {

@@ -12,10 +12,10 @@ import type {
   ItemTarget,
   ItemWrite,
   KeyDeletion,
-  KeyDeletionResult,
   LogHeads,
   LogHeadsRequest,
   QueryRequest,
+  ResultHead,
 } from './messages.ts';
 import type { ModelOperations } from './model-operations.ts';
 import type { SnapshotRequest, SnapshotResult } from './remote/snapshot-protocol.ts';
@@ -46,12 +46,12 @@ export interface Items extends ModelOperations, TransactionOperations {
   changes(request: ChangeRequest): Promise<ChangeResult>;
   /** Tells which containers of a shard have new writes. Costs no request units. */
   logMarks(request: LogMarksRequest): Promise<LogMarks>;
-  /** Tells how far the logs of a shard's MongoDB collections reach. Free; needs cluster version 2. */
+  /** Tells how far the logs of a shard's MongoDB collections reach. Free. */
   logHeads(request: LogHeadsRequest): Promise<LogHeads>;
-  deletePartitionKey(request: KeyDeletion): Promise<KeyDeletionResult>;
+  deletePartitionKey(request: KeyDeletion): Promise<ResultHead>;
   /** Also resolves when an operation fails, which aborts the whole batch: check `isCommitted`. */
   batch(request: BatchRequest): Promise<BatchResult>;
-  /** Also resolves when writes fail, because each has its own result. Needs cluster version 2. */
+  /** Also resolves when writes fail, because each has its own result. */
   bulk(request: BulkRequest): Promise<BulkResult>;
   /** Serves another shard, which meters the client's request. */
   snapshot(request: SnapshotRequest): Promise<SnapshotResult>;

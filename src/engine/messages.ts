@@ -222,13 +222,8 @@ export interface QueryRequest extends FeedScope {
 }
 
 export interface KeyDeletion extends FeedScope {
-  /** A deletion that cannot end in time does not time out. At cluster version 1 it returns `isUnfinished`. */
+  /** A deletion that cannot end in time does not time out. */
   readonly maySuspend?: boolean;
-}
-
-export interface KeyDeletionResult extends ResultHead {
-  /** Set if items remain. Repeat the request to delete more. */
-  readonly isUnfinished?: boolean;
 }
 
 /** The start position of a change feed read. */
@@ -272,7 +267,7 @@ export interface ChangeRequest extends FeedScope {
   readonly isWide?: boolean;
   /** Later writes to the ranges follow this time, and the read waits for earlier ones that are in flight. */
   readonly fenceTime?: HybridTime | undefined;
-  /** A range counts as read to its end at its first entry with a later time. Needs cluster version 2. */
+  /** A range counts as read to its end at its first entry with a later time. */
   readonly untilTime?: HybridTime | undefined;
   /** Set for one shard's part of a wide read: that shard, and its partitions. */
   readonly shard?: number;

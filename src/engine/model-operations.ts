@@ -56,7 +56,7 @@ interface Write {
   readonly result?: Buffer | undefined;
   /**
    * Gives this write a retry record of its own, with its `result`, as this statement of the command. A
-   * transaction sets it in all of its writes or in none, and writes each item once. Needs cluster version 2.
+   * transaction sets it in all of its writes or in none, and writes each item once.
    */
   readonly statement?: number | undefined;
 }
@@ -213,7 +213,7 @@ export interface IdRange {
   readonly isDescending?: boolean | undefined;
   /**
    * Reads only these ids, each range from `from` (inclusive) to `to` (exclusive); disjoint and ascending.
-   * Like `headId`, it needs a whole partition key and cluster version 2.
+   * Like `headId`, it needs a whole partition key.
    */
   readonly slices?: readonly { readonly from: string; readonly to: string }[] | undefined;
   /** Each page also has this item as `ScanResult.head`, from the same snapshot as its rows. */
@@ -229,7 +229,7 @@ export interface ScanRequest extends FeedScope, InTransaction {
   readonly order?: readonly PathOrder[] | IdRange | undefined;
   /**
    * Returns one item for each of the first values, and no continuation: the caller repeats the scan with a
-   * later range until it gets no row. It needs cluster version 2, an order by one path whose values the index
+   * later range until it gets no row. It needs an order by one path whose values the index
    * does not truncate, and no filter but a range on that path.
    */
   readonly isDistinct?: boolean | undefined;
@@ -241,7 +241,7 @@ export interface ScanRequest extends FeedScope, InTransaction {
   readonly columns?: ColumnRequest | undefined;
   /** Reads sorted indexes, in place of `filter` and `order`. */
   readonly sorted?: SortedRequest | undefined;
-  /** Searches vectors, in place of `order`; `filter` only narrows the search. Needs cluster version 2. */
+  /** Searches vectors, in place of `order`; `filter` only narrows the search. */
   readonly nearest?: NearestScan | undefined;
 }
 

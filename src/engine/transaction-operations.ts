@@ -23,11 +23,6 @@ export interface JointScope extends PartitionScope {
   readonly shard?: number;
   /** An open transaction whose locks do not block the writes. The commit releases them. */
   readonly reserver?: string;
-  /**
-   * Only nodes of cluster version 1 send it. `make` asks to check and lock the writes without a commit. The
-   * shard refuses with an overload, and such a node then commits to one shard at a time.
-   */
-  readonly reservation?: 'make' | 'use' | undefined;
 }
 
 /** The head is that of the first logical partition, with the charge of all. */
@@ -69,7 +64,7 @@ export interface BeginRequest extends OpenTransactionRequest {
     Partial<Pick<ModifyTarget, 'partitionKey'>>)[];
 }
 
-/** Has no rows. A node of cluster version 1 returns neither list. */
+/** Has no rows. */
 export interface BeginResult extends FeedResult {
   /** The parts of commits across shards that a snapshot needs, because this shard's shows another part. */
   readonly required?: readonly RequiredPart[];
@@ -144,7 +139,7 @@ export interface TransactionOperations {
    * In several shards (see `shardFor`) they commit in two phases, each shard with a time of its own. Only
    * the logical partitions, `retry` and `afterTime` of the scope count then. The callback's writes never
    * throw: the call itself rejects with a violation of a unique key.
-   * @throws DatabaseError `BadRequest` for several shards, unless the account `commitsAcrossShards`.
+   * @throws DatabaseError `BadRequest` for several shards with a `reserver`.
    */
   transactMany(scope: JointScope, body: (parts: readonly ItemTransaction[]) => void): Promise<JointResult>;
   /** Idempotent. */
@@ -184,7 +179,7 @@ export interface TransactionOperations {
   prepareTransaction(request: PrepareRequest): Promise<PrepareResult>;
   /** The second phase. After a commit, it resolves once the writes are applied and durable. */
   finishTransaction(request: FinishRequest): Promise<JointResult>;
-  /** Keeps the transaction's locks for a few more seconds. Needs cluster version 2. */
+  /** Keeps the transaction's locks for a few more seconds. */
   renewTransaction(request: OpenTransactionRequest): Promise<unknown>;
   /** Frees a transaction that has not committed, if the shard still has it. */
   endTransaction(request: OpenTransactionRequest): Promise<unknown>;

@@ -6,7 +6,7 @@ import type { Runtime } from '../runtime/index.ts';
 export type LatencyKind = 'read' | 'write' | 'query';
 export type Latencies = Readonly<Record<LatencyKind, HistogramSnapshot>>;
 
-/** What one process's listeners have counted since the monitor last asked. Older nodes omit `latencies`. */
+/** What one process's listeners have counted since the monitor last asked. */
 export interface ListenerCounts extends UnservedCounts {
   readonly latencies?: Latencies;
 }

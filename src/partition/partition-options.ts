@@ -34,7 +34,6 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly interpreters: Interpreters;
   /** See PartitionRules. */
   readonly replaysUpdates: () => boolean;
-  readonly pagesRetries?: (() => boolean) | undefined;
   readonly vectorViews: Pick<VectorViewsOptions, 'runtime' | 'memory' | 'warn'>;
   /** Resolves when the store has caught up enough for these entries; undefined when it has. */
   readonly backpressure: (entries: readonly Uint8Array[]) => Promise<void> | undefined;

@@ -1,7 +1,7 @@
 /**
  * A shard's connections to the other regions, for replication and forwarding, and what those have reported.
  */
-import { type AccountState, clusterVersionOf } from '../account/index.ts';
+import type { AccountState } from '../account/index.ts';
 import { assert } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import {
@@ -63,7 +63,6 @@ export class RegionPeers {
       network: options.network,
       addressOf: (name) => options.addressesOf(name)?.forwarding,
       timeoutMs: FORWARD_TIMEOUT_MS,
-      hasOlderPeers: () => clusterVersionOf(options.directory.state) < 2,
     });
   }
 

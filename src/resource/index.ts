@@ -52,7 +52,6 @@ export {
   isPresentPosition,
   type KeyColumn,
   type KeyspaceTypes,
-  TOKEN_INDEX_VERSION,
   type TokenSchema,
   tokenAdder,
 } from './cells/derived-tokens.ts';

@@ -91,7 +91,7 @@ export interface ModelUniqueKey {
   readonly isSparse?: boolean;
   /** Exempts items that do not match. */
   readonly where?: Filter;
-  /** Refuses new duplicates in each region's writes, but tolerates old ones. Needs cluster version 2. */
+  /** Refuses new duplicates in each region's writes, but tolerates old ones. */
   readonly isPrepared?: true;
   /** If set, the values are the keys of this index, and the three fields above only describe it. */
   readonly sorted?: SortedIndexDefinition;
@@ -114,7 +114,7 @@ export type KeyInterval = readonly [from: string, to: string];
 export type KeyCondition =
   | { readonly kind: 'and' | 'or'; readonly terms: readonly KeyCondition[] }
   | { readonly kind: 'defined'; readonly path: readonly string[] }
-  /** A filter that its API evaluates. It reads only the top-level `members`. Needs cluster version 2. */
+  /** A filter that its API evaluates. It reads only the top-level `members`. */
   | {
       readonly kind: 'filter';
       readonly api: Model['api'];
@@ -151,7 +151,7 @@ export interface CollationTable {
   readonly isNumeric: boolean;
   /** Whether accents compare from the end of a string. */
   readonly isBackwards: boolean;
-  /** Whether code points break the remaining ties. Needs cluster version 2. */
+  /** Whether code points break the remaining ties. */
   readonly isIdentical?: true;
 }
 

@@ -149,6 +149,8 @@ export class OneContainer implements Items {
     return { ...(await this.list(request)), continuation: undefined, metrics };
   }
 
+  readonly bulk = deferAll;
+
   async deletePartitionKey(scope: FeedScope) {
     this.scopes.push(scope);
     return this.#head(10);
@@ -164,6 +166,14 @@ function idOf(body: Buffer): string {
   return String((JSON.parse(body.toString()) as JsonObject).id);
 }
 
+/** Answers `Items.bulk` so that each operation of a bulk request runs alone. */
+export const deferAll = async ({ writes }) => ({ results: writes.map(() => 'deferred') });
+
+/** The parts of a container's record that route a key. */
+export const LAYOUT = {
+  definition: { partitionKey: { paths: ['/pk'], kind: 'Hash', version: 2 } },
+  partitions: [{ id: '0', number: 2, range: { min: '', max: 'FF' } }],
+};
 export const CONTAINER = {
   id: 'c',
   _rid: CONTAINER_RID,
@@ -200,9 +210,7 @@ export function resources(): Partial<Resources> {
     createContainer: async (_database, body) => ({ ...CONTAINER, ...body }),
     replaceContainer: async (_path, body) => ({ ...CONTAINER, ...body }),
     deleteContainer: async (path) => void container(path),
-    containerOf: (at) => ({ rid: container(at)._rid, definition: {}, partitions: [{ id: '0' }] }) as never,
-    // At this version, each operation of a bulk request runs alone.
-    clusterVersion: () => 1,
+    containerOf: (at) => ({ rid: container(at)._rid, ...LAYOUT }) as never,
     listPartitionKeyRanges: (path) => [{ ...RANGE, of: container(path).id }],
     usage: () => ({ indexPercent: 100, itemCount: 7, itemBytes: 5000 }),
     listOffers: () => [offer],

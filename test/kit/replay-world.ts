@@ -47,7 +47,7 @@ export class ReplayRegion {
   log = [];
   discards = [];
   skew = 0;
-  /** Whether it merges by path, as a region does before the cluster version rises. */
+  /** Whether it merges by path, as a region did at cluster version 1. */
   isOld = false;
 
   constructor(world: ReplayWorld, origin: number) {

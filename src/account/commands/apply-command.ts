@@ -309,7 +309,7 @@ function createContainer(view: AccountView, command: Of<'createContainer'>): Dec
     offers: { put: offers },
   };
   const decision = { change, result: put[0] };
-  return command.isStaged ? staging(state, decision) : decision;
+  return command.isStaged ? staging(decision) : decision;
 }
 
 function checkShared(view: AccountView, database: string): void {

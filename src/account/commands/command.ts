@@ -76,7 +76,7 @@ export type Command =
       readonly ifEmpty?: boolean | undefined;
       /**
        * MongoDB's `dropDatabase`: refuses a database that has containers of another API, and tells change
-       * streams. Needs cluster version 2.
+       * streams.
        */
       readonly isMongoDrop?: true;
       /** As in `deleteContainer`. */
@@ -89,7 +89,7 @@ export type Command =
       readonly throughput?: Throughput | undefined;
       /** Set by the coordinator: shards that get no range, unless it must lie with other containers. */
       readonly avoidedShards?: readonly number[];
-      /** Hides the container until `publishRestored`. Needs cluster version 2. */
+      /** Hides the container until `publishRestored`. */
       readonly isStaged?: boolean;
       readonly timeMs: number;
     }

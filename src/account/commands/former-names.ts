@@ -11,7 +11,6 @@ import { type HybridTime, type Origin, VersionVector } from '../../causality/ind
 import { DatabaseError } from '../../errors/index.ts';
 import { historyMinutes, SCRIPTS_MAX, type ScriptDefinition, traitsOf } from '../../resource/index.ts';
 import type { AccountView } from '../account-view.ts';
-import { clusterVersionOf } from '../cluster-version.ts';
 import type { AccountChange } from '../directory/account-change.ts';
 import {
   DROPPED_DATABASE,
@@ -34,13 +33,13 @@ export interface NameReport {
   readonly untilMs: number;
   readonly origin: Origin;
   readonly writes: Positions;
-  /** The time of the latest of these writes. A node of cluster version 1 does not send it. */
+  /** The time of the latest of these writes. */
   readonly lastTime?: HybridTime;
 }
 
 export type FormerNameCommand = { readonly timeMs: number } & (
   | ({ readonly kind: 'reportFormerName' } & NameReport)
-  /** Needs cluster version 2. Ignores the containers that no longer exist. */
+  /** Ignores the containers that no longer exist. */
   | { readonly kind: 'reportFormerNames'; readonly reports: readonly NameReport[] }
   /** Defers the deletion, because a change stream has yet to read the container. */
   | { readonly kind: 'keepDropped'; readonly containerRid: string }
@@ -123,7 +122,7 @@ function withEndedName(state: AccountState, record: ContainerRecord, untilMs: nu
   });
   const ended = {
     ...{ id: record.definition.id, untilMs, writers, awaited: writers, writes: {} },
-    ...(clusterVersionOf(state) >= 2 && { lastTime: 0 }),
+    lastTime: 0,
     ...(unwritten.length > 0 && { unwritten: Object.fromEntries(unwritten) }),
   };
   return [...(record.formerNames ?? []), ended].slice(-FORMER_NAMES_MAX);

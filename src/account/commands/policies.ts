@@ -8,7 +8,6 @@ import type { AccountState } from '../state.ts';
 import { roleOf, withRole } from '../topology/region-roles.ts';
 import { changeHistory } from './account-history.ts';
 import { type Decision, step } from './decision.ts';
-import { demandRoleSupport } from './role-commands.ts';
 
 export type PolicyCommand =
   /** Replaces the given settings; of `keys`, only the given kinds. */
@@ -52,7 +51,6 @@ function fieldsOf(
     throw new DatabaseError('Conflict', 'To change the write mode, every region must be online.');
   const first = regions[0]?.name ?? '';
   if (isBeginning) return { handover: { from: first, to: first } };
-  if (command.keepsRoles) demandRoleSupport(state);
   return {
     multipleWriteRegions,
     regions: regions.map((one) => withRole(one, command.keepsRoles ? roleOf(state, one) : 'read-write')),

@@ -41,7 +41,7 @@ import { withWriter } from '../topology/writer-terms.ts';
 import type { RegionCommand } from './command.ts';
 import { allot, type Decision, step } from './decision.ts';
 import { afterWriterLoss, takeOver } from './fencing.ts';
-import { decideRole, demandRoleSupport } from './role-commands.ts';
+import { decideRole } from './role-commands.ts';
 
 type Of<K extends RegionCommand['kind']> = Extract<RegionCommand, { kind: K }>;
 
@@ -134,7 +134,6 @@ function markOf(state: AccountState, role: RegionRecord['nextRole']): Pick<Regio
   if (role === undefined || role === (state.multipleWriteRegions ? 'read-write' : 'read')) return {};
   if (role === 'read-write' || !state.multipleWriteRegions)
     throw new DatabaseError('BadRequest', 'The account has a single write region.');
-  demandRoleSupport(state);
   return { role };
 }
 

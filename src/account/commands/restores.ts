@@ -5,9 +5,8 @@
 import { DatabaseError } from '../../errors/index.ts';
 import { databaseRid, RID_NUMBER_MAX } from '../../resource/index.ts';
 import type { AccountView } from '../account-view.ts';
-import { clusterVersionOf } from '../cluster-version.ts';
 import type { AccountChange } from '../directory/account-change.ts';
-import type { AccountState, ContainerRecord } from '../state.ts';
+import type { ContainerRecord } from '../state.ts';
 import { type Decision, find, stamp, step } from './decision.ts';
 import { endNames } from './former-names.ts';
 
@@ -20,12 +19,6 @@ export interface RestoreCommand {
   readonly timeMs: number;
 }
 
-/** @throws DatabaseError `Conflict` during an upgrade. */
-export function demandRestoreVersion(state: AccountState): void {
-  if (clusterVersionOf(state) >= 2) return;
-  throw new DatabaseError('Conflict', 'The account can take a restore once every node has been upgraded.');
-}
-
 /** The containers of a database, and those that a restore is filling for it. */
 export function withStaged(view: AccountView, rid: string): ContainerRecord[] {
   const staged = view.containersOf(STAGING_DATABASE.rid).filter((one) => one.staged?.databaseRid === rid);
@@ -33,11 +26,7 @@ export function withStaged(view: AccountView, rid: string): ContainerRecord[] {
 }
 
 /** Turns the creation of a container into its staging. */
-export function staging(
-  state: AccountState,
-  { change, result: created }: Decision<ContainerRecord>,
-): Decision<ContainerRecord> {
-  demandRestoreVersion(state);
+export function staging({ change, result: created }: Decision<ContainerRecord>): Decision<ContainerRecord> {
   const { rid, definition, etag, ts } = created;
   // No item may expire before the restore has counted them, and a prepared key would refuse old duplicates.
   const { defaultTtl: _, model, ...rest } = definition;

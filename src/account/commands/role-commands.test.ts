@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { accountDocument } from '../account-document.ts';
-import { namesOfVersion } from '../cluster-version.ts';
 import { initialAccountState } from '../initial-state.ts';
 import { roleOf, takesWrites } from '../topology/region-roles.ts';
 import { applyCommand } from './apply-command.ts';
@@ -75,10 +74,4 @@ test('no shard is left without a write region', () => {
   const state = after(account(), { kind: 'addShards', count: 2 }, ...change('C', 'read'), offline('A'));
   for (const command of [offline('B'), begin('B', 'read'), { kind: 'takeOffline', region: 'B' }])
     expect(() => after(state, command)).toThrow(/Shard 1 would have no write region/);
-});
-
-test('roles wait until no node of an earlier release can run', () => {
-  const old = { ...account(), features: namesOfVersion(1) };
-  for (const command of [begin('C', 'read'), { kind: 'addRegion', region: 'D', role: 'read' }])
-    expect(() => after(old, command)).toThrow(/every node has been upgraded/);
 });

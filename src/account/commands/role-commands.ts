@@ -3,7 +3,6 @@
  * the other regions to replicate the writes of a region that stops writing, or to learn of one that begins.
  */
 import { DatabaseError } from '../../errors/index.ts';
-import { clusterVersionOf } from '../cluster-version.ts';
 import type { AccountState, RegionRecord, RegionRole } from '../state.ts';
 import { findRegion, inOrder, roleOf, servingRegions, withRole } from '../topology/region-roles.ts';
 import { type Decision, step } from './decision.ts';
@@ -13,8 +12,6 @@ export type RoleCommand =
   | { readonly kind: 'beginRoleChange'; readonly region: string; readonly role: RegionRole }
   | { readonly kind: 'completeRoleChange'; readonly region: string }
   | { readonly kind: 'cancelRoleChange'; readonly region: string };
-
-const ROLES_VERSION = 2;
 
 export function decideRole(state: AccountState, command: RoleCommand): Decision<undefined> {
   const record = findRegion(state, command.region);
@@ -41,7 +38,6 @@ function changedRecord(state: AccountState, record: RegionRecord, command: RoleC
 
 function checkRole(state: AccountState, record: RegionRecord, role: RegionRole): void {
   const { name, phase } = record;
-  demandRoleSupport(state);
   if (phase !== undefined) throw new DatabaseError('Conflict', `The region '${name}' is ${phase}.`);
   if (state.handover !== null)
     throw new DatabaseError('Conflict', 'A failover is in progress; try again when it ends.');
@@ -55,10 +51,4 @@ function checkRole(state: AccountState, record: RegionRecord, role: RegionRole):
   }
   if (role !== 'read' && !state.multipleWriteRegions && record !== state.regions[0])
     throw new DatabaseError('BadRequest', 'The account has a single write region.');
-}
-
-/** A node of an earlier release would let a read region write. */
-export function demandRoleSupport(state: AccountState): void {
-  if (clusterVersionOf(state) >= ROLES_VERSION) return;
-  throw new DatabaseError('Conflict', 'Regions can be given roles once every node has been upgraded.');
 }

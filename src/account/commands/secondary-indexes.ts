@@ -9,7 +9,6 @@ import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { ContainerDefinition } from '../../resource/index.ts';
 import type { AccountView } from '../account-view.ts';
-import { clusterVersionOf } from '../cluster-version.ts';
 import type { AccountState, ContainerRecord, IndexBuild } from '../state.ts';
 import { type Decision, find, step } from './decision.ts';
 
@@ -21,12 +20,6 @@ const SILENCE_MS_MAX = INDEX_HEARTBEAT_MS + 10_000;
 
 const refuse = (message: string): DatabaseError => new DatabaseError('BadRequest', message);
 
-/** The proposer checks this too, because a coordinator of version 1 would create the container unchecked. */
-export function demandIndexVersion(state: AccountState): void {
-  if (clusterVersionOf(state) < 2)
-    throw refuse('A global secondary index can be created once every node has been upgraded.');
-}
-
 /** A new container, and its source if it is an index. Each of the two then names the other. */
 export function withSource(
   view: AccountView,
@@ -34,7 +27,6 @@ export function withSource(
 ): [ContainerRecord, ...ContainerRecord[]] {
   const { id, secondaryIndex } = created.definition;
   if (secondaryIndex === undefined) return [created];
-  demandIndexVersion(view.state);
   const { sourceId } = secondaryIndex;
   const source = view.containersOf(created.databaseRid).find(({ definition }) => definition.id === sourceId);
   if (source === undefined || (secondaryIndex.sourceRid ?? source.rid) !== source.rid)

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import { normalizeContainer } from '../../resource/index.ts';
 import { AccountView } from '../account-view.ts';
-import { namesOfVersion } from '../cluster-version.ts';
 import { initialAccountState } from '../initial-state.ts';
 import { applyCommand } from './apply-command.ts';
 
@@ -34,10 +33,4 @@ test('the new container has new partitions, and the definition, offer, scripts a
   expect(Object.values(now().offers)).toEqual([{ ...offer, resourceRid: third.rid }]);
   expect(Object.values(now().scripts)).toMatchObject([{ containerRid: third.rid, definition: script }]);
   expect(() => execute({ kind: 'truncateContainer', rid: old.rid })).toThrow('does not exist');
-});
-
-test('it waits for cluster version 2', () => {
-  const { old, now } = accountWithContainer();
-  const command = { kind: 'truncateContainer', rid: old.rid, timeMs: 0 };
-  expect(() => applyCommand({ ...now(), features: namesOfVersion(1) }, command)).toThrow('cluster version 2');
 });

@@ -1,4 +1,3 @@
-import { DatabaseError } from '../../errors/index.ts';
 import {
   childRid,
   containerRid,
@@ -8,7 +7,6 @@ import {
   type ScriptDefinition,
 } from '../../resource/index.ts';
 import type { AccountView } from '../account-view.ts';
-import { clusterVersionOf } from '../cluster-version.ts';
 import { shardOf } from '../shards/shard-state.ts';
 import type { ContainerRecord, PartitionRecord } from '../state.ts';
 import type { Command } from './command.ts';
@@ -24,8 +22,6 @@ export function truncateContainer(
   command: Extract<Command, { kind: 'truncateContainer' }>,
 ): Decision<ContainerRecord> {
   const { state } = view;
-  if (clusterVersionOf(state) < 2)
-    throw new DatabaseError('BadRequest', 'Truncating a container in one step needs cluster version 2.');
   const old = findLive(state, command.rid);
   const { databaseRid, definition, ts } = old;
   const database = find(state.databases, databaseRid);

@@ -5,7 +5,6 @@
  */
 import { DatabaseError } from '../../errors/index.ts';
 import type { AccountView } from '../account-view.ts';
-import { clusterVersionOf } from '../cluster-version.ts';
 import type { Command } from '../commands/command.ts';
 import { type Decision, step } from '../commands/decision.ts';
 import { isProbeContainer, userContainers } from '../probe-container.ts';
@@ -35,8 +34,6 @@ export function removeShards(
 ): Decision<undefined> {
   if (count < 1 || count > shardCountOf(state))
     throw new DatabaseError('BadRequest', `The account has ${shardCountOf(state)} shard(s), and keeps one.`);
-  if (clusterVersionOf(state) < 2)
-    throw new DatabaseError('Conflict', 'Shards can be removed once every node has been upgraded.');
   const writers = (state.shards ?? []).map(({ writer }) => writer);
   const apart = writers.findIndex((one, shard) => shard >= count && !writers.slice(0, count).includes(one));
   if (apart >= 0)

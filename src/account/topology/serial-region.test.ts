@@ -24,9 +24,8 @@ test('an account without a Cassandra table has nothing to drain', () => {
   expect(termOf(after(FRESH, B_FIRST))).toEqual(['B']);
 });
 
-test('beside nodes of version 1 the oldest region stays, and hands over when the version rises', () => {
-  const old = after({ ...WITH_TABLE, features: namesOfVersion(1) }, B_FIRST);
-  expect(old.serial).toBeUndefined();
+test('in an account stored at version 1, the oldest region hands over when the version rises', () => {
+  const old = { ...after(WITH_TABLE, B_FIRST), serial: undefined, features: namesOfVersion(1) };
   expect(termOf(old)).toEqual(['A']);
   expect(termOf(after(old, { kind: 'enableFeatures', features: namesOfVersion(2) }))).toEqual(['B', 'A']);
 });

@@ -8,13 +8,9 @@
  */
 import { DatabaseError } from '../../errors/index.ts';
 import { traitsOf } from '../../resource/index.ts';
-import { clusterVersionOf } from '../cluster-version.ts';
 import { type Decision, step } from '../commands/decision.ts';
 import type { AccountState, ContainerRecord, SerialTerm } from '../state.ts';
 import { takesWrites } from './region-roles.ts';
-
-/** The first cluster version in which the serial region moves. Before, it is the oldest region. */
-const MOVING_VERSION = 2;
 
 /** The region that orders serial operations, or will once its predecessors are drained. */
 export function serialRegionOf({ multipleWriteRegions, regions, serial }: AccountState): string {
@@ -37,7 +33,7 @@ export function movingSerialRegion(state: AccountState, decision: Decision): Dec
   const { change } = decision;
   if (change.fields === undefined) return decision;
   const next = { ...state, ...change.fields, handover: null };
-  if (!next.multipleWriteRegions || clusterVersionOf(next) < MOVING_VERSION) return decision;
+  if (!next.multipleWriteRegions) return decision;
   const region = next.regions.find(({ name }) => takesWrites(next, name))?.name;
   // A change to several write regions drains the old one, and ends any term from before.
   const isFresh = !state.multipleWriteRegions;

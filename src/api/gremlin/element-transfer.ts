@@ -1,5 +1,3 @@
-/** A graph for import and export: all vertices, then the edges between them. */
-import { clusterVersionOf } from '../../account/index.ts';
 import {
   isJsonObject,
   type Json,
@@ -176,15 +174,14 @@ export class ElementTransfer implements ItemTransfer {
     const layout = this.#layout;
     const row = parseWithLongs(text);
     if (!isJsonObject(row)) return fail('runtime', 'An element is a JSON object.');
-    const isCurrent = clusterVersionOf(engine.account) >= 2;
     const item = itemOfRow(row, {
       layout,
       newId: () => runtime.uuid(),
-      storesTypes: isCurrent && !imitatesAzure(this.#context),
+      storesTypes: !imitatesAzure(this.#context),
     });
     checkItemId(item.id, MODEL_ID_BYTES_MAX);
     if (row.outV !== undefined)
-      layout.addEdgeFields(item, await this.#endOf(row, 'outV'), await this.#endOf(row, 'inV'), isCurrent);
+      layout.addEdgeFields(item, await this.#endOf(row, 'outV'), await this.#endOf(row, 'inV'));
     const target = { path: this.#path, id: String(item.id), partitionKey: layout.partitionKeyOf(item) };
     let outcome = CREATED;
     const { charge } = await engine.items.modify(target, (current) => {

@@ -158,7 +158,7 @@ export interface PartitionStatus {
   readonly tombstones: number;
   readonly conflicts: number;
   /**
-   * By cause, the acknowledged writes that lost to other writes since the range opened. Older nodes omit it.
+   * By cause, the acknowledged writes that lost to other writes since the range opened.
    */
   readonly discarded?: Readonly<Record<string, number>>;
   /** The read lease: whether, and for how long, the region may serve reads locally at the account's level. */
@@ -185,7 +185,7 @@ export interface RegionMetrics {
   readonly clockCorrectionMs: number;
   /** The number of remote timestamps not adopted because they exceeded the drift limit. */
   readonly clockRefusals: number;
-  /** The number of writes that waited for a lagging region. Older nodes omit it. */
+  /** The number of writes that waited for a lagging region. */
   readonly pacedWrites?: number;
   /** Bytes of items in the read cache; `dirtyBytes` counts those awaiting a flush. */
   readonly cachedBytes: number;

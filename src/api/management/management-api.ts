@@ -2,7 +2,6 @@
 
 import {
   applyCommand,
-  clusterVersionOf,
   hubOf,
   isHiddenDatabase,
   rangesOf,
@@ -374,8 +373,6 @@ async function listFaults({ deployment }: ManagementOptions): Promise<HttpRespon
 
 async function addFault({ deployment }: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
   const fault = parseFault(bodyOf(request), deployment.regions);
-  if (fault.kind === 'request' && clusterVersionOf(deployment.directory.state) < 2)
-    throw new DatabaseError('Conflict', 'Faults for single requests need all nodes to be upgraded.');
   return json(200, { id: await deployment.faults.add(fault) });
 }
 

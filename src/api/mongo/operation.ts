@@ -123,7 +123,7 @@ export type Commands = Readonly<Record<string, Command>>;
 export interface WritePosition {
   readonly scope: PartitionScope;
   readonly head: Pick<ResultHead, 'rangeId' | 'sessionToken'>;
-  /** The time of the write's last change event. Undefined if a shard of cluster version 1 took it. */
+  /** The time of the write's last change event. */
   readonly time?: HybridTime | undefined;
 }
 

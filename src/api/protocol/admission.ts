@@ -1,5 +1,3 @@
-/** Rate limiting for a request of several engine operations: it is refused as a whole, or not at all. */
-import { clusterVersionOf } from '../../account/index.ts';
 import { type ContainerPath, isOverload } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
@@ -89,7 +87,7 @@ export function payComputation(
   path: ContainerPath,
   units: number,
 ): void {
-  if (units <= 0 || clusterVersionOf(engine.account) < 2) return;
+  if (units <= 0) return;
   // The container may be gone, or its shard down. The request has its answer all the same.
   engine.pay({ path }, units).catch(() => undefined);
 }

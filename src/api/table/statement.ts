@@ -126,9 +126,7 @@ async function runWrites(context: ApiContext, statement: Statement): Promise<Sta
   const writes = lines.map((line) => readWrite(context, container, kind, line));
   const outcomes = await Promise.allSettled(
     writes.map(async (write) =>
-      engine.items.modify(targetOf(container, write.key), (current) =>
-        decide(write, current, engine.account),
-      ),
+      engine.items.modify(targetOf(container, write.key), (current) => decide(write, current)),
     ),
   );
   const rows: string[] = [];

@@ -83,11 +83,7 @@ export class EntityTransfer implements ItemTransfer {
       const { charge } = await engine.items.modify(targetOf(container, key), (current) => {
         outcome = current === undefined ? CREATED : keepsExisting ? KEPT : REPLACED;
         if (outcome === KEPT) return { kind: 'keep' };
-        const change = decide(
-          { kind: 'replace', key, properties, ifMatch: undefined },
-          current,
-          engine.account,
-        );
+        const change = decide({ kind: 'replace', key, properties, ifMatch: undefined }, current);
         return change.kind === 'put' && ttl !== undefined ? { ...change, ttl } : change;
       });
       this.charge += charge;

@@ -1,6 +1,5 @@
 /** Insert, replace, merge and delete, alone or as operations of a transaction. */
 
-import { type AccountState, clusterVersionOf } from '../../account/index.ts';
 import type { Change, Item, ModifyTarget } from '../../engine/index.ts';
 import { etagWithin, ownTtl, programOfMerge } from '../../resource/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
@@ -53,17 +52,15 @@ export function readWrite(exchange: Exchange): Write {
 }
 
 /** The item's own `ttl`, if the write sets the entity's. A value that is no time to live removes it. */
-function ttlMember(properties: Properties, account: AccountState): { ttl?: number | undefined } {
+function ttlMember(properties: Properties): { ttl?: number | undefined } {
   const property = properties[storedName('ttl')];
-  // A node of an earlier version would change the property and leave the member.
-  if (property === undefined || clusterVersionOf(account) < 2) return {};
+  if (property === undefined) return {};
   return { ttl: ownTtl({ ttl: Number(numberOf(property)) }) };
 }
 
 export function decide(
   { kind, key, properties, ifMatch }: Omit<Write, 'exchange'>,
   current: Item | undefined,
-  account: AccountState,
 ): Change {
   if (kind === 'insert' && current !== undefined) throw new TableError('EntityAlreadyExists');
   if (ifMatch !== undefined) {
@@ -72,7 +69,7 @@ export function decide(
       throw new TableError('UpdateConditionNotSatisfied');
   }
   if (kind === 'delete') return { kind };
-  const written = { ...properties, ...ttlMember(properties, account) };
+  const written = { ...properties, ...ttlMember(properties) };
   if (kind !== 'merge') return { kind: 'put', body: itemBody(key, written) };
   const program = programOfMerge(Object.entries(written));
   if (current === undefined) return { kind: 'put', body: itemBody(key, written), program };
@@ -106,7 +103,7 @@ export async function writeEntity(exchange: Exchange): Promise<HttpResponse> {
   const target = targetOf(exchange.request.table, write.key);
   const { engine, runtime } = exchange.context;
   const result = await throughRoleChanges(runtime, () =>
-    engine.items.modify(target, (current) => decide(write, current, engine.account)),
+    engine.items.modify(target, (current) => decide(write, current)),
   );
   exchange.meter.charge += result.charge;
   return writeResponse(write, result);

@@ -12,7 +12,6 @@ import {
   type ContainerRecord,
   type DatabaseRecord,
   type Directory,
-  demandRestoreVersion,
 } from '../../account/index.ts';
 import type { RestoredContainer, RestoredDatabase } from '../../api/management/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -44,7 +43,6 @@ export async function* stageDatabase(
   wanted: RestoredDatabase,
 ): AsyncGenerator<ContainerRecord> {
   const { directory, timeMs } = options;
-  demandRestoreVersion(directory.state);
   const existing = Object.values(directory.state.databases).find(({ id }) => id === wanted.id);
   if (existing !== undefined) demandRoom(directory.state, existing, wanted);
   const { rid } = existing ?? (await createDatabase(options, wanted));

@@ -13,7 +13,7 @@ export interface Member {
   readonly apiPorts: ApiPorts;
   /** Absent with one shard, and while the node is stopping or cannot reach its only log group. */
   readonly holdings?: Holdings | undefined;
-  /** Nodes of cluster version 1 move no range unless every node sets this. */
+  /** No node reads this. It stays because `GET /cluster` shows it. */
   readonly knowsMoves?: true;
   /** The node runs with `--allow-faults`. */
   readonly allowsFaults?: true;

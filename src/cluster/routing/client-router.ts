@@ -6,7 +6,7 @@
  * If no node serves the region, a request gets 503, which clients retry. A write that may have been applied
  * when its leader was lost gets a timeout instead.
  */
-import { type AccountState, clusterVersionOf, regionGone } from '../../account/index.ts';
+import { regionGone } from '../../account/index.ts';
 import { type ApiName, odataError, tableRequestKind } from '../../api/protocol/index.ts';
 import { createRefusal, createRegionDownRefusal, isReadOnly, sqlRequestKind } from '../../api/sql/index.ts';
 import type { ApiPorts, ApiTarget } from '../../deployment/index.ts';
@@ -26,7 +26,7 @@ import {
 } from '../../runtime/index.ts';
 import type { NodeHandlers, Peers } from '../peers.ts';
 import type { Shard } from '../shard.ts';
-import { openTunnel, SIGN_IN_REPORTS_VERSION, serveTunnel, TUNNEL_SERVICE } from './tunnel.ts';
+import { openTunnel, serveTunnel, TUNNEL_SERVICE } from './tunnel.ts';
 
 export interface ClientRouterOptions {
   readonly runtime: Runtime;
@@ -35,7 +35,6 @@ export interface ClientRouterOptions {
   readonly region: string;
   readonly apiPorts: ApiPorts;
   readonly unserved: UnservedRequests;
-  readonly account: () => AccountState | undefined;
   readonly shard: () => Shard | undefined;
   /** The address of the first shard's leader, if that is another node. */
   readonly leader: () => string | undefined;
@@ -159,12 +158,11 @@ export class ClientRouter {
   }
 
   #tunnel(address: string, api: ApiName, client: Connection): ConnectionHandler {
-    const { runtime, apiPorts, account } = this.#options;
+    const { runtime, apiPorts } = this.#options;
     const isGlobal = api === 'cassandra' && client.port !== (apiPorts[api] ?? client.port);
     return openTunnel(runtime, this.#connectTunnel(address), client, {
       api,
       port: isGlobal ? GLOBAL_PORT : client.port,
-      reportsSignIn: clusterVersionOf(account() ?? {}) >= SIGN_IN_REPORTS_VERSION,
     });
   }
 

@@ -16,18 +16,16 @@ const Kind = { bytes: 0, text: 1, pause: 2, resume: 3, signIn: 4, keepAlive: 5 }
 const QUEUED_BYTES_MAX = 1 << 20;
 const DRAIN_POLL_MS = 10;
 
-/** From this cluster version on, every leader can report a client's sign-in. */
-export const SIGN_IN_REPORTS_VERSION = 2;
-
 export interface TunnelOptions {
   readonly api: ApiName;
   /** The port that the API sees as the client's. */
   readonly port: number;
-  /** Asks the leader for `signIn` and `keepAlive` frames. Without them the client counts as signed in. */
-  readonly reportsSignIn?: boolean;
 }
 
-type Opening = Pick<Connection, 'secure' | 'host' | 'peer'> & TunnelOptions;
+interface Opening extends Pick<Connection, 'secure' | 'host' | 'peer'>, TunnelOptions {
+  /** Without it, a leader of cluster version 2 sends no `signIn` and `keepAlive` frames. */
+  readonly reportsSignIn: true;
+}
 
 /** One end of a tunnel, with flow control in both directions. */
 class TunnelEnd {
@@ -102,12 +100,12 @@ export function openTunnel(
   client: Connection,
   options: TunnelOptions,
 ): ConnectionHandler {
-  if (options.reportsSignIn !== true) client.signIn?.();
   client.pause();
   const opened = connecting.then(
     (channel) => {
       const { secure, host, peer } = client;
-      channel.send(Buffer.from(JSON.stringify({ ...options, secure, host, peer } satisfies Opening)));
+      const opening: Opening = { ...options, secure, host, peer, reportsSignIn: true };
+      channel.send(Buffer.from(JSON.stringify(opening)));
       const end = new TunnelEnd(runtime, channel);
       end.handler = pipe(end, client);
       end.client = client;
@@ -155,10 +153,9 @@ export function serveTunnel(
     if (end.handler !== undefined) return end.receive(frame);
     const opening = readOpening(frame);
     if (opening === undefined) return end.close();
-    const { api, reportsSignIn, ...client } = opening;
+    const { api, reportsSignIn: _, ...client } = opening;
     const { write, drained, pause, resume, close, signIn, keepAlive } = end;
-    const reports = reportsSignIn === true ? { signIn, keepAlive } : {};
-    end.handler = accept(api, { ...client, ...reports, write, drained, pause, resume, close });
+    end.handler = accept(api, { ...client, write, drained, pause, resume, close, signIn, keepAlive });
     if (end.handler === undefined) close();
   });
 }

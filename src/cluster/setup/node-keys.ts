@@ -1,11 +1,3 @@
-/**
- * A node's `--encryption-key-file`, and its agreement with the other nodes on the key to use.
- *
- * Any node may have to take over a log, so a log must not be written with a key that some node lacks. Each
- * node rereads its file every second, and publishes the ids of its keys. The *agreed key* is the newest one
- * that all known nodes have. So a key is rotated by adding it to the nodes' files, in any order.
- */
-import { clusterVersionOf } from '../../account/index.ts';
 import type { Logger } from '../../base/index.ts';
 import {
   type EncryptionKeyError,
@@ -61,9 +53,8 @@ export class NodeKeys implements StreamEncryption {
   }
 
   agreedKey(): string | undefined {
-    const account = this.#node?.account;
-    // A node of cluster version 1 could not tell an encrypted log from a damaged one.
-    if (account === undefined || clusterVersionOf(account) < 2) return undefined;
+    // A node without an account may run beside outdated ones, which take an encrypted log for a damaged one.
+    if (this.#node?.account === undefined) return undefined;
     return this.#keys.ids.find((id) => this.#lacking(id).length === 0);
   }
 

@@ -111,15 +111,13 @@ function withTablePaths(policy: IndexingPolicy): IndexingPolicy {
 interface AccountTraits {
   /** The account has a single write region. */
   readonly hasOneWriter: boolean;
-  /** The cluster version has reached `TOKEN_INDEX_VERSION`. */
-  readonly derivesTokens: boolean;
   readonly strictness: StrictContext | undefined;
 }
 
 export function prepareContainer(
   database: DatabaseRecord,
   record: ContainerRecord,
-  { hasOneWriter, derivesTokens, strictness }: AccountTraits,
+  { hasOneWriter, strictness }: AccountTraits,
 ): ContainerHandle {
   const { definition } = record;
   const { conflictResolutionPath: priority, conflictResolutionProcedure: procedure } =
@@ -128,7 +126,7 @@ export function prepareContainer(
   const keyPaths = definition.partitionKey.paths.map(splitPath);
   const priorityPath = priority === '' || priority === '/_ts' ? undefined : splitPath(priority);
   const tokenColumns =
-    derivesTokens && traitsOf(definition.model).hasPartitionTokens && definition.model?.schema !== undefined
+    traitsOf(definition.model).hasPartitionTokens && definition.model?.schema !== undefined
       ? derivedTokenColumns(
           definition.model.schema as unknown as TokenSchema,
           database.model?.schema as unknown as KeyspaceTypes | undefined,

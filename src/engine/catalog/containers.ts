@@ -1,7 +1,5 @@
 import {
-  type AccountState,
   type ContainerRecord,
-  clusterVersionOf,
   type DatabaseRecord,
   type Directory,
   isHiddenDatabase,
@@ -9,7 +7,7 @@ import {
 } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionReader, PartitionWriter } from '../../partition/index.ts';
-import { historyMinutes, TOKEN_INDEX_VERSION, traitsOf, ttlPathOf } from '../../resource/index.ts';
+import { historyMinutes, traitsOf, ttlPathOf } from '../../resource/index.ts';
 import type { ContainerPath } from '../messages.ts';
 import type { StrictContext } from '../strict-refusals.ts';
 import { type ContainerHandle, prepareContainer } from './container-handle.ts';
@@ -30,9 +28,8 @@ export class Containers {
   readonly #awaitWhole: AwaitWhole | undefined;
   /** By container rid; replaced when the record changes. */
   readonly #handles = new Map<string, ContainerHandle>();
-  /** The write mode and the cluster version that the handles were prepared for. */
+  /** The write mode that the handles were prepared for. */
   #isMultiWrite = false;
-  #features: AccountState['features'];
 
   constructor(
     directory: Directory,
@@ -79,9 +76,8 @@ export class Containers {
   }
 
   handle(record: ContainerRecord): ContainerHandle {
-    const { databases, multipleWriteRegions, features } = this.#directory.state;
-    if (multipleWriteRegions !== this.#isMultiWrite || features !== this.#features) {
-      this.#features = features;
+    const { databases, multipleWriteRegions } = this.#directory.state;
+    if (multipleWriteRegions !== this.#isMultiWrite) {
       this.#isMultiWrite = multipleWriteRegions;
       this.#handles.clear();
     }
@@ -94,7 +90,6 @@ export class Containers {
     if (database === undefined) throw ownerNotFound();
     const handle = prepareContainer(database, record, {
       hasOneWriter: !multipleWriteRegions,
-      derivesTokens: clusterVersionOf(this.#directory.state) >= TOKEN_INDEX_VERSION,
       strictness: this.#strictness,
     });
     this.#handles.set(record.rid, handle);

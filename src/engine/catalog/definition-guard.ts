@@ -42,7 +42,6 @@ export function guardDefinitions(engine: Engine): Engine {
       readContainer: (path) => resources.readContainer(path),
       containerOf: (path) => resources.containerOf(path),
       listPartitionKeyRanges: (path) => resources.listPartitionKeyRanges(path),
-      clusterVersion: () => resources.clusterVersion(),
       listOffers: () => resources.listOffers(),
       readOffer: (rid) => resources.readOffer(rid),
       missingIndexes: (path, query) => resources.missingIndexes(path, query),

@@ -11,7 +11,7 @@
  *
  * After that, only two concurrent writes can share a value, as under any unique key.
  */
-import { type AccountState, clusterVersionOf, type Directory, type Positions } from '../../account/index.ts';
+import type { AccountState, Directory, Positions } from '../../account/index.ts';
 import { VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { ModelUniqueKey } from '../../resource/index.ts';
@@ -29,8 +29,6 @@ export const POLL_MS = 1_000;
 const CALL_MS = 3 * POLL_MS;
 const SILENCE_POLL_MS = 100;
 const ATTEMPTS_MAX = 16;
-/** The first cluster version whose nodes answer a `KeyRequest`. */
-const AGREEMENT_VERSION = 2;
 
 /** One step in one region. */
 export interface KeyCheck {
@@ -69,7 +67,7 @@ export interface AgreementOptions {
 
 /** The other regions that may have writes of their own. An offline region's writes are abandoned. */
 export function regionsToAsk(state: AccountState, region: string): string[] {
-  if (!state.multipleWriteRegions || clusterVersionOf(state) < AGREEMENT_VERSION) return [];
+  if (!state.multipleWriteRegions) return [];
   return state.regions.flatMap(({ name, phase, isInterrupted }) =>
     name !== region && (phase === undefined || isInterrupted === true) ? name : [],
   );

@@ -1,4 +1,4 @@
-import { type AccountState, clusterVersionOf } from '../../account/index.ts';
+import type { AccountState } from '../../account/index.ts';
 import type { ContainerDefinition } from '../../resource/index.ts';
 
 /**
@@ -15,10 +15,5 @@ export function hasDefaultPolicy({ conflictResolutionPolicy: policy }: Container
  */
 export function replaysUpdates(account: AccountState, definition: ContainerDefinition): boolean {
   const hasRivals = account.multipleWriteRegions && account.regions.length > 1;
-  return (
-    hasRivals &&
-    hasDefaultPolicy(definition) &&
-    definition.model?.mergeRule !== 'cells' &&
-    clusterVersionOf(account) >= 2
-  );
+  return hasRivals && hasDefaultPolicy(definition) && definition.model?.mergeRule !== 'cells';
 }

@@ -1,6 +1,5 @@
 import {
   type ContainerRecord,
-  clusterVersionOf,
   type Directory,
   familyOf,
   isSealed,
@@ -262,7 +261,6 @@ function rulesOf(
     modelKeys: definition.model?.uniqueKeys,
     keepsHistory,
     replaysUpdates: () => replaysUpdates(directory.state, definition),
-    pagesRetries: () => clusterVersionOf(directory.state) >= 2,
     descent,
   };
 }

@@ -6,10 +6,8 @@ import {
   type Command,
   type CommandResult,
   type ContainerRecord,
-  clusterVersionOf,
   type DatabaseRecord,
   type Directory,
-  demandIndexVersion,
   demandWriteRole,
   isHiddenDatabase,
   rangeById,
@@ -182,10 +180,7 @@ class AccountResources implements Resources {
       encryptionKeyIds: keyIdsOf(this.#state, databaseRid),
       allowMissingKey: model !== undefined,
     });
-    if (definition.secondaryIndex !== undefined) {
-      demandIndexVersion(this.#state);
-      projectedPaths(definition.secondaryIndex.query);
-    }
+    if (definition.secondaryIndex !== undefined) projectedPaths(definition.secondaryIndex.query);
     computedPropertiesOf(definition);
     const timeMs = this.#runtime.nowMs();
     const record = await this.#execute(
@@ -264,10 +259,6 @@ class AccountResources implements Resources {
 
   keepDropped(containerRid: string): Promise<void> {
     return this.#directory.execute({ kind: 'keepDropped', containerRid, timeMs: this.#runtime.nowMs() });
-  }
-
-  clusterVersion(): number {
-    return clusterVersionOf(this.#state);
   }
 
   listPartitionKeyRanges(path: ContainerPath): JsonObject[] {

@@ -7,7 +7,7 @@
  *   do (numeric-positions.ts).
  * - A sealed token with the whole position, for every other case (change-token.ts).
  */
-import { type AccountState, clusterVersionOf, type PartitionRecord } from '../../account/index.ts';
+import type { AccountState, PartitionRecord } from '../../account/index.ts';
 import { unixMs } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type PartitionReader, peekEntry, readRetained } from '../../partition/index.ts';
@@ -58,7 +58,7 @@ export class EtagForms {
   /** `steps`: in the order in which the next page is to read them. */
   format(handle: ContainerHandle, request: ChangeRequest, steps: readonly Reached[], end: PageEnd): string {
     const { runtime, seal } = this.#options;
-    const form = formOf(this.#options.directory.state, request);
+    const form = request.etagForm;
     const mayBeShort = request.roomBytes === undefined && form !== 'bounding';
     const short = mayBeShort ? this.#short(handle, request, steps, end) : undefined;
     if (short !== undefined) return short;
@@ -71,7 +71,7 @@ export class EtagForms {
   #short(handle: ContainerHandle, request: ChangeRequest, steps: readonly Reached[], end: PageEnd) {
     const { mode } = request;
     const account = this.#options.directory.state;
-    const form = formOf(account, request);
+    const form = request.etagForm;
     const generation = form === 'checked' ? generationOf(handle.record) : undefined;
     const lsn = formatLsnEtag(steps, { account, mode }, generation);
     if (form !== 'number') return lsn;
@@ -115,7 +115,7 @@ export class EtagForms {
       return places;
     const partition = await containers.partition(handle, record);
     const mayBeRegional = !(hasOneWriter(account) && isWriterLost(account));
-    if (formOf(account, request) === 'number' && mayBeRegional && !countsAlike(account, record, partition))
+    if (request.etagForm === 'number' && mayBeRegional && !countsAlike(account, record, partition))
       return this.#numeric.atBareLsn(feed, lsn);
     const isUnwritten = places.some(({ demand }) => demand.get(origin) > partition.vector.get(origin));
     // During a failover, the next write region may already have given out the LSN.
@@ -136,11 +136,6 @@ export class EtagForms {
     }
     return madeMs;
   }
-}
-
-/** A node of cluster version 1 cannot read these forms. */
-function formOf(account: AccountState, { etagForm }: ChangeRequest): ChangeRequest['etagForm'] {
-  return clusterVersionOf(account) >= 2 ? etagForm : undefined;
 }
 
 /** Whether all regions have the partition's writes in one order, so that a plain LSN is exact in each. */

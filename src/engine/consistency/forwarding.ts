@@ -13,8 +13,8 @@ import {
   type Network,
   type NetworkListener,
   NoResponseError,
-  nodeCalls,
   type Runtime,
+  VALUE_CALLS,
 } from '../../runtime/index.ts';
 import type { KeyAnswer, KeyRequest } from '../catalog/key-agreement.ts';
 import type { Items } from '../items-interface.ts';
@@ -72,13 +72,10 @@ export interface ForwarderOptions {
   readonly network: Network;
   readonly addressOf: (region: string) => string | undefined;
   readonly timeoutMs: number;
-  /** Whether other regions may be of cluster version 1. By default they are not. */
-  readonly hasOlderPeers?: () => boolean;
 }
 
 export function createForwarder(options: ForwarderOptions): Forwarder {
-  const { runtime, network, addressOf, hasOlderPeers = () => false } = options;
-  const encoding = nodeCalls(hasOlderPeers);
+  const { runtime, network, addressOf } = options;
   const callers = new Map<string, Promise<Caller>>();
   let isClosed = false;
   const connect = (region: string): Promise<Caller> => {
@@ -92,7 +89,7 @@ export function createForwarder(options: ForwarderOptions): Forwarder {
   const open = async (region: string, onClosed: () => void): Promise<Caller> => {
     const address = addressOf(region);
     if (address === undefined) throw unavailable(region);
-    return new Caller({ runtime, channel: await network.connect(address), encoding, onClosed });
+    return new Caller({ runtime, channel: await network.connect(address), encoding: VALUE_CALLS, onClosed });
   };
   // The operating system keeps trying for minutes to connect to a host that does not answer.
   const inTime = (connecting: Promise<Caller>, timeoutMs: number): Promise<Caller> =>

@@ -47,8 +47,6 @@ export interface FeedIdentity {
   readonly partitionKey: PartitionKey | undefined;
   /** The effective keys of `partitionKey`, or without one the request's bounds. */
   readonly keys?: EpkRange | undefined;
-  /** From cluster version 2 on, a new token is bound to a partition key by its effective key. */
-  readonly isBoundToKeys?: boolean;
 }
 
 /** Text for a header, bound to the container, the partition key and the text of the query. */
@@ -63,8 +61,8 @@ export function encodeFeedToken(
     writer.bytes(inner === undefined ? NOTHING : Buffer.from(inner, 'base64url'));
   }
   if (runName !== undefined) writer.string(runName);
-  const { partitionKey, keys, isBoundToKeys } = identity;
-  const scope = partitionKey && (isBoundToKeys && keys ? keys.min : JSON.stringify(partitionKey));
+  const { partitionKey, keys } = identity;
+  const scope = partitionKey && (keys ? keys.min : JSON.stringify(partitionKey));
   return seal.seal(purposeOf(identity, scope), writer.take());
 }
 

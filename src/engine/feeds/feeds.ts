@@ -10,7 +10,7 @@
  * range by range and merges the results itself.
  */
 
-import { clusterVersionOf, isInShard, type PartitionRecord } from '../../account/index.ts';
+import { isInShard, type PartitionRecord } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
@@ -214,7 +214,7 @@ export class Feeds {
    * @throws DatabaseError if the client must follow a query plan.
    */
   async #stepsOf(handle: ContainerHandle, request: QueryRequest, compiled: CompiledQuery, pace: Pace) {
-    const { directory, seal } = this.#options;
+    const { seal } = this.#options;
     const scope = scopeOf(handle, request);
     const { strictness } = this.#options;
     const isAcross = isAcrossInAzure(handle, request);
@@ -232,7 +232,6 @@ export class Feeds {
       queryText: compiled.placeText,
       partitionKey,
       keys: partitionKey === undefined ? request.epkRange : confine,
-      isBoundToKeys: clusterVersionOf(directory.state) >= 2,
     };
     // A token that starts with `{` is the client's own. Such a client needs the plan, not "invalid token".
     const isClients = request.continuation?.startsWith('{') === true && (records.length > 1 || isStrict);

@@ -1,4 +1,4 @@
-import { clusterVersionOf, type Directory, demandWriteRole, isSealed } from '../../account/index.ts';
+import { type Directory, demandWriteRole, isSealed } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type ItemKey, itemKey, type PartitionHost, type PartitionWriter } from '../../partition/index.ts';
 import { completeKey, effectivePartitionKey, partitionKeyRange } from '../../resource/index.ts';
@@ -7,7 +7,7 @@ import { type ContainerHandle, partitionFor } from '../catalog/container-handle.
 import type { Containers } from '../catalog/containers.ts';
 import { rangeGone, throughSplits } from '../catalog/region-partitions.ts';
 import { checkConsistency, checkIntendedContainer, headOf } from '../consistency/request-gate.ts';
-import type { KeyDeletion, KeyDeletionResult } from '../messages.ts';
+import type { KeyDeletion, ResultHead } from '../messages.ts';
 import { createCharge } from '../requests/charge.ts';
 import { tooLate } from '../requests/deadlines.ts';
 import type { ItemOperations } from './item-operations.ts';
@@ -39,11 +39,9 @@ const RESERVE_SHARE = 0.3;
  * Deletes every item with one partition key that this region has, after waiting for the session token.
  *
  * A few items are deleted one by one. If there are many, or time runs short, one log entry hides them all,
- * and a background job removes them (decision 055). At cluster version 1 older nodes may be present, which
- * cannot read that entry. All items are then deleted one by one, and a repeated request deletes what the
- * deadline has left.
+ * and a background job removes them (decision 055).
  */
-export function deletePartitionKey(options: DeletionOptions, scope: KeyDeletion): Promise<KeyDeletionResult> {
+export function deletePartitionKey(options: DeletionOptions, scope: KeyDeletion): Promise<ResultHead> {
   const { runtime, operationTimeoutMs } = options;
   const endMs = (scope.requestedAtMs ?? runtime.monotonicMs()) + operationTimeoutMs;
   return throughSplits(() => deleteAll(options, scope, () => endMs - runtime.monotonicMs()));
@@ -53,7 +51,7 @@ async function deleteAll(
   options: DeletionOptions,
   scope: KeyDeletion,
   leftMs: TimeLeft,
-): Promise<KeyDeletionResult> {
+): Promise<ResultHead> {
   const { directory, containers, region, items } = options;
   const handle = containers.owner(scope.path);
   checkConsistency(directory.state, scope.consistency);
@@ -70,7 +68,6 @@ async function deleteAll(
   const write = (step: () => Promise<void>) => withinBound(options, leftMs, step);
   let charge = 0;
   const head = () => headOf(directory.state, handle, record, partition, Math.max(1, charge));
-  const mayHide = clusterVersionOf(directory.state) >= 2;
   const hideAll = async () => {
     const highest = await options.host.highestNumbers(partition, epk);
     await write(() => {
@@ -80,11 +77,11 @@ async function deleteAll(
     charge += createCharge(0);
     return head();
   };
-  if (mayHide && (await isLarge(options.host, partition, epk))) return hideAll();
+  if (await isLarge(options.host, partition, epk)) return hideAll();
   const isDue = () =>
     scope.maySuspend === true && charge > 0 && leftMs() < RESERVE_SHARE * options.operationTimeoutMs;
   for await (const keys of keysOf(options, { handle, partition, key })) {
-    if (isDue()) return mayHide ? hideAll() : { ...head(), isUnfinished: true };
+    if (isDue()) return hideAll();
     await Promise.all(keys.map((one) => write(() => items.deleteByKey(place.handle, record, one))));
     await write(() => takeAwayExpired(directory, partition, keys));
     charge += keys.length * createCharge(0);

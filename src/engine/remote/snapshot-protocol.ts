@@ -77,7 +77,7 @@ export interface OpenRequest extends RequestContext {
   readonly transaction?: string;
   /** The shard waits for its budget to refill, as for any later page of a scan. */
   readonly waitsForBudget?: boolean;
-  /** Hides the dead cells of a Cassandra table. A node of cluster version 1 ignores it, and shows them. */
+  /** Hides the dead cells of a Cassandra table. */
   readonly cells?: CellView;
 }
 

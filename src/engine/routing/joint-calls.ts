@@ -8,7 +8,6 @@
 import { DatabaseError } from '../../errors/index.ts';
 import type { ItemTransaction } from '../model-operations.ts';
 import type { JointResult, JointScope, LogicalPartition } from '../transaction-operations.ts';
-import { commitsAcrossShards } from '../transactions/cross-shard-commit.ts';
 import { type CrossShardOptions, transactAcrossShards } from './cross-shard-writes.ts';
 import { type ShardRouter, shardFor } from './shard-router.ts';
 
@@ -21,8 +20,7 @@ export async function routeJoint(
   const all = [scope, ...scope.others];
   const shardOf = (one: LogicalPartition) => shardFor(router.containerOf(one.path), one);
   if (scope.shard === undefined && new Set(all.map(shardOf)).size > 1) {
-    if (scope.reserver === undefined && commitsAcrossShards(options.engine.account))
-      return transactAcrossShards(options, scope, body);
+    if (scope.reserver === undefined) return transactAcrossShards(options, scope, body);
     throw new DatabaseError('BadRequest', 'The logical partitions of one transaction must be in one shard.');
   }
   const result = await router.transact(scope, (whole) =>

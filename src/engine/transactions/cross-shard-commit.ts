@@ -11,14 +11,7 @@
  * At Strong, a failover could still cancel a vote that other regions do not hold yet. So a *tentative* round
  * comes between the two: it tells the shards the order, and waits until the votes are committed.
  */
-import {
-  type AccountState,
-  clusterVersionOf,
-  familyOf,
-  type PartitionRecord,
-  regionServing,
-  shardOf,
-} from '../../account/index.ts';
+import { familyOf, type PartitionRecord, regionServing, shardOf } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { CommitDecision, Participant, Vote } from '../../partition/index.ts';
 import { partitionKeyRange } from '../../resource/index.ts';
@@ -30,9 +23,6 @@ import type {
   PrepareRequest,
   UnstagedWrite,
 } from '../transaction-operations.ts';
-
-/** From this cluster version on, every node can read the entries of a commit across shards. */
-const TWO_PHASE_VERSION = 2;
 
 export type Coordinated = Pick<Engine, 'account' | 'region' | 'items'> & {
   readonly resources: Pick<Engine['resources'], 'containerOf'>;
@@ -48,10 +38,6 @@ interface Share {
   readonly writes: (LogicalPartition | UnstagedWrite)[];
   /** One logical partition of each physical one. */
   readonly places: Map<PartitionRecord, LogicalPartition>;
-}
-
-export function commitsAcrossShards(account: AccountState): boolean {
-  return clusterVersionOf(account) >= TWO_PHASE_VERSION;
 }
 
 /** False after a failover of only some shards. One region must decide the whole transaction. */

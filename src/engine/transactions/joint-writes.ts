@@ -48,10 +48,9 @@ export function transactMany(
   end = ({ joint }: JointStep): Promise<unknown> => joint.commit(),
 ): Promise<JointResult> {
   const { runtime, attempts, directory, containers } = options;
-  const { retry, reserver, reservation } = scope;
+  const { retry, reserver } = scope;
   const { reservations } = attempts;
   return throughSplits(async () => {
-    if (reservation === 'make') throw overloaded('contention', RETRY_AFTER_MS);
     const places = await openAll(options, scope);
     const physical = [...new Map(places.toReversed().map((one) => [one.partition, one])).values()];
     const timesNow = () => physical.map(({ partition }) => partition.applied.time);

@@ -56,8 +56,8 @@ export interface CheckpointManifest {
 }
 
 /**
- * Writes the records, which come in key order, and syncs the blob. With `compression` it writes format 2,
- * which nodes below cluster version 2 cannot read.
+ * Writes the records, which come in key order, and syncs the blob. Without `compression` it writes format 1,
+ * which only the tests of its reader need.
  */
 export async function writeCheckpointFile(
   blobs: BlobStore,

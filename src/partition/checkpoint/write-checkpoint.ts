@@ -23,8 +23,6 @@ export interface CheckpointRequest {
   readonly partition: PartitionReader;
   /** The causally stable writes, determined before the partition's last flush. */
   readonly stable: VersionVector;
-  /** Whether every node can read format 2, which is compressed. */
-  readonly compresses: boolean;
   /** Yields to the event loop. */
   readonly turn: () => Promise<void>;
 }
@@ -56,8 +54,8 @@ export async function writeCheckpoint(request: CheckpointRequest): Promise<void>
     const name = checkpointName({ partition: number, lsn: position.lsn, id, stage: 'writing' });
     let isPublishing = false;
     try {
-      const compression = request.compresses ? catalog.compression : undefined;
-      await writeCheckpointFile(catalog.blobs, name, manifest, recordsOf(request, snapshot), compression);
+      const { blobs, compression } = catalog;
+      await writeCheckpointFile(blobs, name, manifest, recordsOf(request, snapshot), compression);
       partition.demandOpen();
       isPublishing = true;
       await catalog.publish(name);

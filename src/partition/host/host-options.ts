@@ -74,8 +74,6 @@ export interface PartitionRules {
   readonly keepsHistory?: boolean;
   /** Whether this region now logs updates for replay (decision 054). Default: it merges them by path. */
   readonly replaysUpdates?: () => boolean;
-  /** Whether every node looks for retry records in pages; see retry-table.ts. Default: false. */
-  readonly pagesRetries?: () => boolean;
 }
 
 /** A partition that will take over part of another partition's key range. */

@@ -102,7 +102,6 @@ export async function loadPartition(
     uniqueKeys,
     interpreters: options.interpreters ?? {},
     replaysUpdates,
-    pagesRetries: rules.pagesRetries,
     vectorViews: {
       runtime,
       memory: shared.vectorMemory,

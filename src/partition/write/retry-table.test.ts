@@ -7,10 +7,9 @@ const MINUTE = (60_000 * 2 ** 20) / (unixMs(2 ** 20) - unixMs(0));
 const outcome = { writeCount: 1, result: Buffer.from('result') };
 const keyOf = (session, statement = 0) => ({ session, sequence: 1, statement });
 
-function open(isStable = () => true, pagesRetries = () => true) {
+function open(isStable = () => true) {
   const store = createMemoryStore();
-  const reopen = () =>
-    new RetryTable({ store, number: 2, origin: 1, fences: () => [], isStable, pagesRetries });
+  const reopen = () => new RetryTable({ store, number: 2, origin: 1, fences: () => [], isStable });
   const table = reopen();
   const add = (key, time = 0) =>
     table.add({ ...key, ...outcome }, { itemKey: 'AB/id', operation: { dot: { origin: 1, n: 1 }, time } });
@@ -40,15 +39,15 @@ test('a command keeps the statements from before, during and after a flush', asy
   ]);
 });
 
-test.each([true, false])('a long command is found whole, with pages: %s', async (mayPage) => {
-  const { add, flush, reopen } = open(undefined, () => mayPage);
+test('a long command is found whole', async () => {
+  const { add, flush, reopen } = open();
   const written = [];
   for (let from = 1_000; from < 11_000; from += 1_000) {
     for (let at = from; at < from + 1_000; at++) add(keyOf('s', at));
     written.push(await flush());
   }
   // With pages, a flush writes little more than its own statements.
-  expect(Math.max(...written) < 2 * written[0]).toBe(mayPage);
+  expect(Math.max(...written)).toBeLessThan(2 * written[0]);
   const found = (key) =>
     [999, 1_000, 1_001, 10_999, 11_000].map((statement) => reopen().find({ ...key, statement }));
   expect(found(keyOf('s'))).toEqual([undefined, outcome, outcome, outcome, undefined]);

@@ -56,8 +56,6 @@ export interface RetryTableOptions {
   readonly fences: () => readonly Fence[];
   /** Whether every region is known to have the write. */
   readonly isStable: (dot: Dot) => boolean;
-  /** Whether it may write pages. A node of cluster version 1 does not look into them. */
-  readonly pagesRetries?: (() => boolean) | undefined;
 }
 
 /** The encoded sessions that one flush writes. */
@@ -69,18 +67,16 @@ export class RetryTable {
   readonly #fences: () => readonly Fence[];
   readonly #origin: Origin;
   readonly #isStable: (dot: Dot) => boolean;
-  readonly #mayPage: (() => boolean) | undefined;
   readonly #sessions = new Map<string, Session>();
   readonly #dirty = new Map<string, Session>();
   #sweptMs = -Infinity;
 
-  constructor({ store, number, origin, fences, isStable, pagesRetries }: RetryTableOptions) {
+  constructor({ store, number, origin, fences, isStable }: RetryTableOptions) {
     this.#store = store;
     this.#partition = number;
     this.#origin = origin;
     this.#isStable = isStable;
     this.#fences = fences;
-    this.#mayPage = pagesRetries;
   }
 
   /** Undefined if the statement has not been executed here. Its write may still be in flight. */
@@ -130,7 +126,7 @@ export class RetryTable {
 
   /** Takes the record of an applied entry; `change` is any of that entry's changes. */
   add(record: RetryRecord, change: Change): void {
-    const isLater = record.statement >= PAGE_STATEMENTS && this.#mayPage?.() === true;
+    const isLater = record.statement >= PAGE_STATEMENTS;
     const head = isLater ? (this.#sessions.get(record.session) ?? this.#load(record.session)) : undefined;
     if (head?.sequence === record.sequence) this.#addTo(inPage(record), change, head);
     else this.#addTo(record, change);

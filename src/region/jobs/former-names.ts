@@ -8,7 +8,6 @@
  */
 import {
   type ContainerRecord,
-  clusterVersionOf,
   type Directory,
   DROPPED_DATABASE,
   type FormerName,
@@ -64,9 +63,7 @@ export class FormerNames {
         const unsent = name.awaited.includes(this.#options.origin) ? this.#take(record, name) : undefined;
         if (unsent?.isSending === false) due.push(unsent);
       }
-    if (due.length === 0) return;
-    const isBatched = clusterVersionOf(this.#options.directory.state) >= 2;
-    await (isBatched ? this.#send(due) : Promise.all(due.map((one) => this.#send([one]))));
+    if (due.length > 0) await this.#send(due);
   }
 
   /** Call it about once a second. */

@@ -1,11 +1,6 @@
 /** A shard's background work: what runs every second, and what follows a change of a container. */
 import { isDeepStrictEqual } from 'node:util';
-import {
-  type AccountChange,
-  type AccountState,
-  type ContainerRecord,
-  clusterVersionOf,
-} from '../../account/index.ts';
+import type { AccountChange, AccountState, ContainerRecord } from '../../account/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import type { EngineParts } from '../../engine/index.ts';
 import type { PartitionHost } from '../../partition/index.ts';
@@ -84,18 +79,14 @@ export class RegionJobs {
     void this.#attempt(this.#formerNames.look(containers?.put ?? []));
     for (const record of containers?.put ?? []) void this.#attempt(this.#openContainer(record));
     const { state } = this.#options.directory;
-    // The indexer of an older Cassandra table depends on the cluster version and on its keyspace's types.
-    const isUpgrade = clusterVersionOf(state) !== clusterVersionOf(previous);
+    // The indexer of an older Cassandra table depends on its keyspace's types.
     const keyspaces = (databases?.put ?? []).filter(
       ({ rid, model }) => model !== undefined && !isDeepStrictEqual(model, previous.databases[rid]?.model),
     );
     const altered = new Set(keyspaces.map(({ rid }) => rid));
-    if (isUpgrade || altered.size > 0)
+    if (altered.size > 0)
       for (const record of Object.values(state.containers))
-        if (
-          (isUpgrade || altered.has(record.databaseRid)) &&
-          traitsOf(record.definition.model).hasPartitionTokens
-        )
+        if (altered.has(record.databaseRid) && traitsOf(record.definition.model).hasPartitionTokens)
           void this.#attempt(this.#region.parts.open(record));
     for (const rid of containers?.removed ?? []) {
       const record = previous.containers[rid];

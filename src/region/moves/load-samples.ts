@@ -3,7 +3,7 @@
  * directory. So a new balancer waits for three of its own. Load is counted in request units, and an operation
  * over several ranges of a shard counts for its first.
  */
-import { clusterVersionOf, type Directory, shardNumbers, type Weight, Weights } from '../../account/index.ts';
+import { type Directory, shardNumbers, type Weight, Weights } from '../../account/index.ts';
 import type { PartitionLoad } from '../../engine/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 
@@ -58,11 +58,11 @@ export class LoadSamples {
     this.#samples = this.#samples.slice(-1);
   }
 
-  /** Call it once a second. Asks the next shards; those before cluster version 2 cannot answer. */
+  /** Call it once a second. Asks the next shards. */
   tick(): void {
     const { state } = this.#account;
     const shards = shardNumbers(state);
-    if (shards.length < 2 || state.balancing === false || clusterVersionOf(state) < 2) {
+    if (shards.length < 2 || state.balancing === false) {
       this.#samples = [];
       this.#round = undefined;
       return;

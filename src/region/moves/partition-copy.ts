@@ -20,8 +20,7 @@ export type CopyRequest =
 
 interface CopiedCheckpoint extends ListedCheckpoint {
   readonly lsn: Lsn;
-  /** Undefined from a node of cluster version 1, whose checkpoints are not compressed. */
-  readonly itemBytes?: number;
+  readonly itemBytes: number;
 }
 
 /** The state of the source, and the requested bytes. */
@@ -131,7 +130,7 @@ export class PartitionCopy {
     return response;
   }
 
-  async #copyCheckpoint({ name, sizeBytes, itemBytes = 0 }: CopiedCheckpoint): Promise<void> {
+  async #copyCheckpoint({ name, sizeBytes, itemBytes }: CopiedCheckpoint): Promise<void> {
     const { blobs, catalog, space } = this.#context;
     const published = renamedCheckpoint(name, { partition: this.#number });
     if (catalog.find(published) === undefined) {

@@ -1,4 +1,3 @@
-import { clusterVersionOf } from '../../account/index.ts';
 import { SerialQueue } from '../../base/index.ts';
 import { type FlushablePartition, writeCheckpoint } from '../../partition/index.ts';
 import { CooperativeScheduler } from '../../runtime/index.ts';
@@ -10,8 +9,6 @@ const QUIET_TICKS = 5;
 const ROOM_FACTOR = 16;
 /** Replaying a write costs about as much as loading this many bytes of a checkpoint. */
 const REPLAY_BYTES = 16 << 10;
-/** The cluster version from which every node reads compressed checkpoints. */
-const COMPRESSING_VERSION = 2;
 
 /**
  * Decides when checkpoints are written. All partitions share the log's segments, so one idle partition could
@@ -172,14 +169,7 @@ export class Checkpointer {
         const stable = stableIn(partition);
         partition.history.log.markTail();
         await host.flush(partition);
-        const compresses = clusterVersionOf(this.#context.directory.state) >= COMPRESSING_VERSION;
-        await writeCheckpoint({
-          ...this.#context,
-          partition,
-          stable,
-          compresses,
-          turn: this.#scheduler.begin(),
-        });
+        await writeCheckpoint({ ...this.#context, partition, stable, turn: this.#scheduler.begin() });
       } catch (error) {
         if (!partition.isEnded) throw error;
       }

@@ -16,7 +16,7 @@ afterEach(() => rm(join(path, '..', '..'), { recursive: true, force: true }));
 
 test('a data directory is created, used by one process at a time, and reopened', async () => {
   const data = await DataDirectory.open(disk, path);
-  expect(await readFile(join(path, 'format'), 'utf8')).toBe('5\n');
+  expect(await readFile(join(path, 'format'), 'utf8')).toBe('6\n');
   const first = await data.openAccount(runtime);
   const second = await DataDirectory.open(disk, path);
   await expect(second.openAccount(runtime)).rejects.toThrow(/in use by another process/);
@@ -30,7 +30,7 @@ test('an older format stays until a server raises it', async () => {
   const data = await DataDirectory.open(disk, path);
   expect(await readFile(join(path, 'format'), 'utf8')).toBe('3\n');
   await data.raiseFormat();
-  expect(await readFile(join(path, 'format'), 'utf8')).toBe('5\n');
+  expect(await readFile(join(path, 'format'), 'utf8')).toBe('6\n');
 });
 
 test('an interrupted first start does not block the next', async () => {

@@ -25,9 +25,6 @@ export interface TokenSchema {
   readonly hasTokenIndex?: true;
 }
 
-/** From this cluster version on, every node stores or derives `_token`. */
-export const TOKEN_INDEX_VERSION = 2;
-
 const ID_LENGTH = '{"id":'.length;
 const PARTITION_KEY_LENGTH = ',"_pk":'.length;
 const TOKEN = Buffer.from(`,"${TOKEN_PROPERTY}":"`);

@@ -98,7 +98,7 @@ test('an answer that the channel refuses fails the call, and not the process tha
   await closed;
 });
 
-test("calls leave V8's encoding when the cluster version rises, also with one still pending", async () => {
+test("calls leave V8's encoding when no peer can be older, also with one still pending", async () => {
   const [near, far] = await ends();
   const sent = [near, far].map((channel) => vi.spyOn(channel, 'send'));
   answerCalls(far, async (question) => question);

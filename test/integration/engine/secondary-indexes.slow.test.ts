@@ -111,17 +111,6 @@ test('the lag grows while the builder is down, and not while it is idle', async 
   await regions.close();
 });
 
-test('before every node is upgraded, no index is proposed to the coordinator', async () => {
-  const { regions, create } = await open();
-  const { directory } = regions;
-  const state = vi.spyOn(directory, 'state', 'get').mockReturnValue({ ...directory.state, features: [] });
-  const execute = vi.spyOn(directory, 'execute');
-  await expect(create()).rejects.toThrow('upgraded');
-  expect(execute).not.toHaveBeenCalled();
-  state.mockRestore();
-  await regions.close();
-});
-
 const SEEDS = Array.from({ length: Number(process.env.ORRERY_INDEX_SEEDS ?? 4) }, (_, at) => at + 1);
 
 test.each(SEEDS)('seed %i: an index converges after cuts, crashes, splits and failovers', async (seed) => {

@@ -1,5 +1,4 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { namesOfVersion } from '../../../src/account/index.ts';
 import { compileIndexingPolicy } from '../../../src/index/index.ts';
 import { createFileBlobStore } from '../../../src/log/index.ts';
 import { normalizeContainer } from '../../../src/resource/index.ts';
@@ -136,25 +135,19 @@ function formatsIn(region) {
   return [...new Set(paths.map((path) => disks[region].contents(path).subarray(-8).readUInt16BE(0)))];
 }
 
-test('checkpoints are compressed only from cluster version 2 on, and a store is rebuilt from either', async () => {
+test('checkpoints are compressed, and a store is rebuilt from them', async () => {
   await open({});
   const value = 'text '.repeat(1_000);
   await write('A', 'x', value);
-  const sizes = [];
-  for (const version of [1, 2]) {
-    deployment.directory.state.features = namesOfVersion(version);
-    for (let round = 0; round < 3; round++) {
-      await write('A', 'x', value);
-      await churn();
-    }
-    expect(formatsIn('A')).toEqual([version]);
-    sizes.push(deployment.region('A').storage.status().checkpointBytes);
-    deployment.crash('A');
-    deployment.loseStore('A');
-    await deployment.start('A');
-    expect(await deployment.until(deployment.read('A', 'x', { consistency: 'Eventual' }))).toBe(value);
+  for (let round = 0; round < 3; round++) {
+    await write('A', 'x', value);
+    await churn();
   }
-  expect(sizes[1]).toBeLessThan(sizes[0] / 2);
+  expect(formatsIn('A')).toEqual([2]);
+  deployment.crash('A');
+  deployment.loseStore('A');
+  await deployment.start('A');
+  expect(await deployment.until(deployment.read('A', 'x', { consistency: 'Eventual' }))).toBe(value);
 });
 
 test('a seed brings the index along: the new region parses and indexes no item', async () => {

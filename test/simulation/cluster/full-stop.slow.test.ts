@@ -1,6 +1,12 @@
 /** Upgrades of a cluster whose account is older than the previous release. */
 import { expect } from 'vitest';
-import { CLUSTER_VERSION, clusterVersionOf, logAccount, loggedAccount } from '../../../src/account/index.ts';
+import {
+  CLUSTER_VERSION,
+  clusterVersionOf,
+  logAccount,
+  loggedAccount,
+  namesOfVersion,
+} from '../../../src/account/index.ts';
 import {
   CALLS_SERVICE,
   COORDINATOR_LEASE_MS,
@@ -12,7 +18,10 @@ import {
 import { story } from './service-kit.ts';
 import { NODES } from './simulated-cluster.ts';
 
-const outdated = (account) => ({ ...account, features: ['retryRecords'] });
+const outdated = (account, version = 1) => ({
+  ...account,
+  features: version === 0 ? ['retryRecords'] : namesOfVersion(version),
+});
 
 function directoryHome(cluster, runtime, owner: string) {
   const engine = cluster.directory.connect(runtime, 'directory');
@@ -28,7 +37,7 @@ async function lead(cluster, home) {
 }
 
 /** Stops all nodes, and leaves an outdated account on their disks, in the shards' logs and in the directory. */
-async function stopAsOlderRelease(cluster): Promise<void> {
+async function stopAsOlderRelease(cluster, version = 1): Promise<void> {
   await cluster.until(
     () => cluster.running.get('A1').node.account.shards === undefined || cluster.isSettled(),
   );
@@ -37,11 +46,11 @@ async function stopAsOlderRelease(cluster): Promise<void> {
   for (const name of NODES) {
     const { node, log } = cluster.running.get(name);
     const logs = [log, ...[...node.shards.values()].flatMap(({ term }) => term?.leadership.log ?? [])];
-    await Promise.all(logs.map((one) => logAccount(one, outdated(node.account))));
+    await Promise.all(logs.map((one) => logAccount(one, outdated(node.account, version))));
   }
   for (const name of NODES) cluster.crash(name);
   const { log } = await lead(cluster, directoryHome(cluster, cluster.runtime.forRegion('tool'), 'tool'));
-  await logAccount(log, outdated(await loggedAccount(log)));
+  await logAccount(log, outdated(await loggedAccount(log), version));
   await log.close();
 }
 
@@ -60,7 +69,7 @@ async function startOlderNode(cluster, name: string, record, { leads }) {
     serveCalls(runtime, channel, handlers),
   );
   if (leads) await lead(cluster, directoryHome(cluster, runtime, own.address));
-  const peers = new Peers(runtime, network);
+  const peers = new Peers(runtime, network, { hasOlderPeers: () => true });
   const beat = () =>
     runtime.after(1_000, () => {
       void Promise.allSettled([peers.call(`${cluster.coordinator}:1`, 'heartbeat', own)]).then(beat);
@@ -81,12 +90,15 @@ async function expectUpgraded(cluster): Promise<void> {
   expect(await cluster.client('B1').upsert({ id: 'later' })).toBe(201);
 }
 
-for (const shards of [1, 2])
+for (const [version, shards] of [
+  [0, 1],
+  [1, 2],
+])
   story(
-    `after a full stop, no shard opens before the account is raised (shards: ${shards})`,
+    `after a full stop, no shard opens before the account is raised (version ${version}, shards: ${shards})`,
     { shards },
     async (cluster) => {
-      await stopAsOlderRelease(cluster);
+      await stopAsOlderRelease(cluster, version);
       for (const name of NODES) await cluster.start(name);
       await cluster.sleep(3_000);
       for (const [name, { node }] of cluster.running) {
@@ -118,7 +130,7 @@ for (const [situation, leads, losesDisk] of [
     if (!leads) {
       // The node leaves the directory to the older release, and as that release wrote it.
       const { log } = await lead(cluster, directoryHome(cluster, cluster.runtime.forRegion('tool'), 'tool'));
-      expect(clusterVersionOf(await loggedAccount(log))).toBe(0);
+      expect(clusterVersionOf(await loggedAccount(log))).toBe(1);
       await log.close();
     }
 

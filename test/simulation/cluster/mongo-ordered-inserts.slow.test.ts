@@ -226,16 +226,3 @@ test('two write regions that insert one document at once both go on past it', ()
     await cluster.sleep(10_000);
     for (const one of [find, other.find]) expect(await idsIn(one)).toEqual(range(0, 40));
   }));
-
-test('a shard commits nothing for a node of cluster version 1 that asks only for locks', () =>
-  play(THREE, async ({ run, find }) => {
-    const cure = intercept((call, send) => {
-      if (call.name === 'transact' || call.name === 'replay')
-        Object.assign(call.request, { reservation: 'make' });
-      return send();
-    });
-    const documents = [0, 1].map((_id) => ({ _id, k: 0 }));
-    await expect(run({ insert: 's', documents, maxTimeMS: 200 })).rejects.toMatchObject({ code: 50 });
-    cure();
-    expect(await idsIn(find)).toEqual([]);
-  }));

@@ -45,7 +45,7 @@ story(
 );
 
 story('no node hears one whose version is below that of the account', {}, async (cluster) => {
-  for (const features of [undefined, PREVIOUS]) {
+  for (const features of [undefined, namesOfVersion(1), PREVIOUS]) {
     const { peers, record, beat } = stranger(cluster, features);
     await expect(beat()).rejects.toThrow(TOO_OLD);
     for (const name of NODES) {

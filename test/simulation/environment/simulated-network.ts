@@ -365,7 +365,7 @@ class ChannelEnd implements Channel {
 }
 
 /**
- * Whether V8's serializer made the frame, as it does for calls at cluster version 1; no other begins like
+ * Whether V8's serializer made the frame, as it does for a node without an account; no other begins like
  * that. It writes a whole number in one of two ways, as the number happens to be kept in memory, and that
  * depends on what the process did before: it is no part of the story.
  */

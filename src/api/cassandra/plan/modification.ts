@@ -1,5 +1,3 @@
-/** Compiles INSERT, UPDATE and DELETE to mutations. */
-import { clusterVersionOf } from '../../../account/index.ts';
 import type { Json } from '../../../base/index.ts';
 import {
   type CellTime,
@@ -45,8 +43,6 @@ interface Bound {
 
 type Bind = (request: Request, writes: readonly ColumnWrite[]) => Bound;
 
-/** From this cluster version on, every node preserves the `writtenAt` of a range tombstone. */
-const DATED_RANGES_VERSION = 2;
 const RESERVED_TIMESTAMP = String(-(2n ** 63n));
 /**
  * A write of a larger value gets a dry run, because its row may become too large. A smaller value exceeds the
@@ -316,8 +312,7 @@ function rangeDeletion(
   { prefix, bounds }: Where,
 ): Mutation {
   const key = itemKeyOf(table, partition);
-  const isDated = clusterVersionOf(request.node.context.engine.account) >= DATED_RANGES_VERSION;
-  const writtenAt = isDated ? Math.floor(nowMsOf(request) / 1000) : undefined;
+  const writtenAt = Math.floor(nowMsOf(request) / 1000);
   const deletedSlices = slicesOf(table, prefixes, bounds, request);
   const apply: Mutation['apply'] = (writer, time) => {
     const row = writer.edit(key);

@@ -2,7 +2,7 @@
 
 import { mayShareEntries } from '../../../account/index.ts';
 import { assert } from '../../../base/index.ts';
-import { commitsAcrossShards, type ItemTransaction, shardFor } from '../../../engine/index.ts';
+import { type ItemTransaction, shardFor } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { CellTime } from '../../../resource/index.ts';
 import type { BatchType } from '../cql/syntax.ts';
@@ -100,8 +100,8 @@ export async function commitMutations(
   };
   if (groups.length > 1) await rehearse(request, groups, request.options.timestamp ?? now);
   const isJoint = batch === 'logged' && groups.length > 1;
-  const separate = isJoint ? await commitLogged(request, groups, request.options.timestamp ?? now) : groups;
-  await forEachPartition(separate, commit);
+  if (isJoint && (await commitLogged(request, groups, request.options.timestamp ?? now))) return result;
+  await forEachPartition(groups, commit);
   return result;
 }
 
@@ -130,15 +130,10 @@ async function forEachPartition<T>(groups: readonly T[], run: (group: T) => Prom
 }
 
 /**
- * Commits the partitions in one transaction or, until all nodes are upgraded, in one for each shard. Returns
- * those that the caller must commit one by one: a shard's only partition, and partitions that together are
- * too large for one log entry.
+ * Commits the partitions in one transaction. Returns false, with nothing written, if together they are too
+ * large for one log entry.
  */
-async function commitLogged(
-  request: Request,
-  groups: Group<Mutation>[],
-  time: CellTime,
-): Promise<Group<Mutation>[]> {
+async function commitLogged(request: Request, groups: Group<Mutation>[], time: CellTime): Promise<boolean> {
   const { account, resources } = request.node.context.engine;
   const shardOf = (group: Group<Mutation>) => {
     const scope = scopeOf(group);
@@ -147,31 +142,22 @@ async function commitLogged(
   const { node } = request;
   const commits = SHARED_COMMITS.get(node) ?? new SharedCommits(commitParts);
   SHARED_COMMITS.set(node, commits);
-  const left = await Promise.all(
-    (commitsAcrossShards(account) ? [groups as Group<Group<Mutation>>] : groupBy(groups, shardOf)).map(
-      async (together) => {
-        if (together.length === 1) return together;
-        const [first] = together;
-        const { keyspace, name } = first[0].table;
-        // Batches share a commit only if they agree on the schema, the table that is charged, the shards and
-        // `now_in_seconds`.
-        const lane = [
-          node.catalog.version,
-          keyspace.name,
-          name,
-          ...[...new Set(together.map(shardOf))].sort(),
-          request.options.nowSeconds,
-        ].join();
-        const partitions = together.map(([mutation]) => partitionOf(mutation));
-        const part = { request, groups: together, time, partitions };
-        const submit = () => (mayShareEntries(account) ? commits.submit(lane, part) : commitJointly([part]));
-        if (!(await request.steps.write(submit, (isCommitted) => isCommitted))) return together;
-        for (const group of together) await sweepAll(request, group);
-        return [];
-      },
-    ),
-  );
-  return left.flat();
+  const [[{ table }]] = groups as Group<Group<Mutation>>;
+  // Batches share a commit only if they agree on the schema, the table that is charged, the shards and
+  // `now_in_seconds`.
+  const lane = [
+    node.catalog.version,
+    table.keyspace.name,
+    table.name,
+    ...[...new Set(groups.map(shardOf))].sort(),
+    request.options.nowSeconds,
+  ].join();
+  const partitions = groups.map(([mutation]) => partitionOf(mutation));
+  const part = { request, groups, time, partitions };
+  const submit = () => (mayShareEntries(account) ? commits.submit(lane, part) : commitJointly([part]));
+  if (!(await request.steps.write(submit, (isCommitted) => isCommitted))) return false;
+  for (const group of groups) await sweepAll(request, group);
+  return true;
 }
 
 /**

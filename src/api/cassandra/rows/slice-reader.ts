@@ -1,20 +1,11 @@
-/**
- * Reads the slices of one partition and its static item from one snapshot, which shows no half batch.
- *
- * One page of the engine is one snapshot. If the caller needs more rows than the first page had, a larger
- * page is read from the start. Its first rows must equal those that the caller already has.
- */
-import { clusterVersionOf } from '../../../account/index.ts';
 import type { RequestContext, ScanRequest, ScanResult } from '../../../engine/index.ts';
 import type { Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
 import { type Slice, STATIC_ID } from './keys.ts';
-import { idRangeOf, lookUp, scanPage, scanTable } from './table-scan.ts';
+import { scanPage, scanTable } from './table-scan.ts';
 
 /** The drivers' default page, and one row to tell whether another follows. */
 export const SNAPSHOT_ROWS_MAX = 5001;
-/** Older nodes ignore `IdRange.slices` and `headId`. */
-const SNAPSHOT_VERSION = 2;
 
 export interface SliceRead {
   readonly table: Table;
@@ -33,10 +24,6 @@ export interface SliceRead {
 
 /** Returns false if the rows that were taken have changed before the rest was read. */
 export async function readSlices(request: Request, read: SliceRead): Promise<boolean> {
-  if (clusterVersionOf(request.node.context.engine.account) < SNAPSHOT_VERSION) {
-    await readSeparately(request, read);
-    return true;
-  }
   const { table, context, key, slices, isReversed, open, take } = read;
   const scanOf = (itemCountMax: number): ScanRequest => ({
     path: table.path,
@@ -66,21 +53,4 @@ export async function readSlices(request: Request, read: SliceRead): Promise<boo
 function startsWith(page: ScanResult, start: ScanResult): boolean {
   const isSame = (a: Buffer | undefined, b: Buffer | undefined) => (a && b ? a.equals(b) : a === b);
   return isSame(page.head, start.head) && start.rows.every((body, at) => isSame(page.rows[at], body));
-}
-
-async function readSeparately(request: Request, read: SliceRead): Promise<void> {
-  const { table, context, slices, isReversed, count } = read;
-  const partitionKey = [read.key];
-  const [staticItem] = await lookUp(request, table, context, [{ partitionKey, id: STATIC_ID }]);
-  read.open(staticItem);
-  let wantsMore = true;
-  for (const slice of isReversed ? slices.toReversed() : slices) {
-    const order = idRangeOf(slice, isReversed);
-    const scan = { path: table.path, partitionKey, order, itemCountMax: count, ...context };
-    await scanTable(request, scan, (bodies) => {
-      wantsMore = read.take(bodies);
-      return wantsMore;
-    });
-    if (!wantsMore) return;
-  }
 }

@@ -59,8 +59,8 @@ export async function lookUp(
   return rows;
 }
 
-export function idRangeOf({ from, to }: Slice, isDescending = false) {
-  return { from: { value: from, isInclusive: true }, to: { value: to, isInclusive: false }, isDescending };
+export function idRangeOf({ from, to }: Slice) {
+  return { from: { value: from, isInclusive: true }, to: { value: to, isInclusive: false } };
 }
 
 /**

@@ -9,7 +9,6 @@
  *   the rid with which the table was created.
  * - An interrupted logged batch may have committed in its other tables. Its retry therefore reuses its
  *   timestamp and the keys of its list elements, and so writes the same cells.
- * - At cluster version 1, TRUNCATE deletes the rows in transactions instead.
  *
  * Rejected: a log entry in each partition would work without the account directory, but the entries of
  * different shards would need a commit protocol, and every row would still be deleted one by one.
@@ -28,7 +27,6 @@ import { sleep } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { type Request, type Result, VOID } from '../request.ts';
 import type { Table } from '../schema/table.ts';
-import { deleteAllRows } from './row-truncation.ts';
 
 /** A shard may learn of a truncation before this node does. The node waits this long for the news. */
 const NEWS_WAIT_MS = 1_000;
@@ -37,7 +35,6 @@ const NEWS_POLL_MS = 20;
 export async function truncate(request: Request, table: Table): Promise<Result> {
   const { context } = request.node;
   const { resources } = context.engine;
-  if (resources.clusterVersion() < 2) return deleteAllRows(request, table);
   const run = () => resources.truncateContainer(table.path);
   await request.steps.write(() => acrossTruncations(context, table.path, run));
   return VOID;

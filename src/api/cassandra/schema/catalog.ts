@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto';
-import { type AccountState, clusterVersionOf } from '../../../account/index.ts';
-import { TOKEN_INDEX_VERSION } from '../../../resource/index.ts';
+import type { AccountState } from '../../../account/index.ts';
 import type { QualifiedName } from '../cql/syntax.ts';
 import { CqlError, refuse } from '../errors.ts';
 import { uuidOf } from '../types/native.ts';
@@ -31,7 +30,6 @@ export class Catalog {
     this.account = account;
     this.isStrict = isStrict;
     this.keyspaces = new Map(isStrict ? STRICT_SYSTEM_KEYSPACES : SYSTEM_KEYSPACES);
-    const derivesTokens = clusterVersionOf(account) >= TOKEN_INDEX_VERSION;
     const byRid = new Map<string, Keyspace>();
     for (const { id: name, rid, model } of Object.values(account.databases)) {
       if (model?.api !== 'cassandra') continue;
@@ -51,7 +49,7 @@ export class Catalog {
       const keyspace = byRid.get(databaseRid);
       if (keyspace === undefined || model?.api !== 'cassandra') continue;
       try {
-        const table = new Table(keyspace, id, model.schema as unknown as StoredTable, derivesTokens);
+        const table = new Table(keyspace, id, model.schema as unknown as StoredTable, true);
         keyspace.tables.set(id, table);
         // When a table's tokens change, its prepared statements must be compiled again.
         const tokens = table.tokens === 'derived' ? [table.tokens] : [];

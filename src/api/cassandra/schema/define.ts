@@ -1,9 +1,7 @@
-/** Runs CREATE, ALTER and DROP. A keyspace is a database and a table is a container. */
-import { clusterVersionOf } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { containerBody, TOKEN_INDEX_VERSION, TOKEN_PROPERTY } from '../../../resource/index.ts';
+import { containerBody, TOKEN_PROPERTY } from '../../../resource/index.ts';
 import type { Definition } from '../cql/syntax.ts';
 import { CqlError, refuse } from '../errors.ts';
 import { type CqlType, containsType, nativeType } from '../types/cql-type.ts';
@@ -15,7 +13,6 @@ import { type Keyspace, resolveType, Table } from './table.ts';
 import { alterTable, checkName, checkTable, newTable } from './table-changes.ts';
 
 const CHANGES = { create: 'CREATED', alter: 'UPDATED', drop: 'DROPPED' };
-const SASI_VERSION = 2;
 const ATTEMPTS_MAX = 20;
 const RACES = ['PreconditionFailed', 'Conflict', 'NotFound'];
 
@@ -178,21 +175,15 @@ function saveTable(
   );
 }
 
-/** The schema of a new table, which stores its tokens (see `rows/ring.ts`) once every node can. */
-function withTokenIndex({ account }: Engine, stored: StoredTable): StoredTable {
-  return clusterVersionOf(account) >= TOKEN_INDEX_VERSION ? { ...stored, hasTokenIndex: true } : stored;
-}
-
 async function defineTable(engine: Engine, definition: Definition, keyspace: Keyspace): Promise<unknown> {
   const { resources } = engine;
   const { name } = definition.target;
   const table = keyspace.tables.get(name);
   if (table === undefined) {
-    const { model, indexingPolicy } = containerOf(
-      keyspace,
-      name,
-      withTokenIndex(engine, newTable(definition)),
-    );
+    const { model, indexingPolicy } = containerOf(keyspace, name, {
+      ...newTable(definition),
+      hasTokenIndex: true,
+    });
     const body = {
       id: name,
       partitionKey: { paths: ['/_pk'], kind: 'Hash', version: 2 },
@@ -224,8 +215,6 @@ async function defineIndex(
   else {
     const isTaken = (name: string) => tableOfIndex(table.keyspace, name) !== undefined;
     const index = newIndex(table, syntax, options, isTaken);
-    if (index.isSasi && clusterVersionOf(engine.account) < SASI_VERSION)
-      refuse(`SASI indexes need cluster version ${SASI_VERSION}: finish the upgrade of all nodes`);
     if (isTaken(index.name)) return skip(`Index ${index.name} already exists`);
     const same = indexes.find(
       (other) =>

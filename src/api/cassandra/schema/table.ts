@@ -127,7 +127,7 @@ export class Table {
   readonly graceSeconds: number;
   /**
    * Cassandra's tokens are `stored` in the rows of new tables, and `derived` from the keys of older ones.
-   * Before cluster version 2, a table has Orrery's `own`. See `rows/ring.ts`.
+   * A scan that began before cluster version 2 ends with Orrery's `own`. See `rows/ring.ts`.
    */
   readonly tokens: 'stored' | 'derived' | 'own';
   /** Set if the tokens are derived. It gives a stored row its `_token`. */
@@ -137,7 +137,7 @@ export class Table {
   /** Whether the rows of one partition can have different tokens; see `hasSpelledKeys`. */
   readonly hasSpelledKeys: boolean;
 
-  /** `derivesTokens`: the cluster version has reached `TOKEN_INDEX_VERSION`. */
+  /** Without `derivesTokens`, a table that stores no tokens has Orrery's own. */
   constructor(keyspace: Keyspace, name: string, stored: StoredTable, derivesTokens = false) {
     this.keyspace = keyspace;
     this.name = name;

@@ -3,7 +3,6 @@
  * fails if what the traversal has read of that element differs in the stored item (see `read-set.ts`).
  */
 
-import { clusterVersionOf } from '../../../account/index.ts';
 import {
   isNumeric,
   isSharedDouble,
@@ -71,8 +70,8 @@ export class GraphWriter {
   readonly #ownEtags = new Map<string, unknown>();
 
   constructor(graph: Graph, context: ApiContext, budget: Budget, locks: Locks) {
-    // A node of an earlier version would show type tags as properties, and Azure stores none.
-    const storesTypes = !imitatesAzure(context) && clusterVersionOf(context.engine.account) >= 2;
+    // Azure stores no type tags.
+    const storesTypes = !imitatesAzure(context);
     this.editor = new Editor(graph.layout, context.runtime, storesTypes);
     this.#locks = locks;
     this.#graph = graph;
@@ -120,9 +119,7 @@ export class GraphWriter {
       id: this.#context.runtime.uuid(),
       label: ends ? 'edge' : 'vertex',
     };
-    // A node of an earlier cluster version would show `_birth`, `_vertexMark` and `_sinkMark` as properties.
-    const hasBirths = clusterVersionOf(this.#context.engine.account) >= 2;
-    if (ends) layout.addEdgeFields(item, ...ends, hasBirths);
+    if (ends) layout.addEdgeFields(item, ...ends);
     const all = [...this.defaults, ...assignments];
     const isIdentity = ({ name }: Assignment): boolean =>
       name === 'id' || name === 'label' || (layout.keyNames.includes(name) && !(ends && layout.isColocated));
@@ -141,7 +138,7 @@ export class GraphWriter {
       fail('runtime', "Cannot add a vertex where the partition key property has value 'null'.");
     checkItemId(item.id, MODEL_ID_BYTES_MAX);
     const body = this.#encode(item);
-    const birthName = hasBirths && !ends ? BIRTH : undefined;
+    const birthName = ends ? undefined : BIRTH;
     const creating = graph.steps.write(() => graph.items.create({ path, partitionKey, body, birthName }));
     const result = await creating.catch((error: unknown) => {
       if (error instanceof DatabaseError && error.code === 'Conflict')
@@ -190,7 +187,6 @@ export class GraphWriter {
     const { path, reads } = this.#graph;
     const gone = new Set<Element>();
     const marked = new Set<Element>();
-    const hasBirths = clusterVersionOf(this.#context.engine.account) >= 2;
     const ifUnchanged = (change: Change) => async (element: Element) => {
       const found = { isGone: false, isStale: false };
       const head = await this.#modify(element, (current) => {
@@ -202,7 +198,7 @@ export class GraphWriter {
       });
       if (found.isStale) throw changedAfterRead(element);
       if (found.isGone) gone.add(element);
-      if (change === KEEP && hasBirths && hasLocalMarks(element, head)) marked.add(element);
+      if (change === KEEP && hasLocalMarks(element, head)) marked.add(element);
       if (change === DELETE) this.#graph.known.forget(element.key);
     };
     return this.#locks.hold({ purpose: 'write', path, keys: vertices.map(({ key }) => key) }, async () => {

@@ -105,7 +105,7 @@ export class Layout {
   }
 
   /** Adds the fields that make an item an edge between two vertices. */
-  addEdgeFields(item: JsonObject, source: Vertex, sink: Vertex, hasMarks: boolean): void {
+  addEdgeFields(item: JsonObject, source: Vertex, sink: Vertex): void {
     const fields: Record<string, Json | undefined> = item;
     if (this.isColocated) {
       for (const [at, name] of this.keyNames.entries())
@@ -119,7 +119,6 @@ export class Layout {
     fields._sinkRid = sink.item._rid;
     fields._sinkLabel = sink.label;
     fields._sinkPartition = storedKey(sink.partitionKey);
-    if (!hasMarks) return;
     fields._vertexMark = markOf(source.item[BIRTH], String(source.item._etag));
     fields._sinkMark = markOf(sink.item[BIRTH], String(sink.item._etag));
   }

@@ -3,7 +3,7 @@
  * (decision 197) in the graph's first shard, so it ends within seconds if its node fails.
  */
 import { createHash } from 'node:crypto';
-import { type ContainerPath, commitsAcrossShards, isOverload } from '../../../engine/index.ts';
+import { type ContainerPath, isOverload } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Cancel } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
@@ -28,8 +28,7 @@ export async function holdMergeLock<T>(
   task: MergeTask<T>,
 ): Promise<T> {
   const { account } = options.context.engine;
-  if (name === undefined || account.shards === undefined || !commitsAcrossShards(account))
-    return task(async () => undefined);
+  if (name === undefined || account.shards === undefined) return task(async () => undefined);
   const id = `merge ${createHash('sha256').update(name).digest('base64url')}`;
   for (;;) {
     const outcome = await attempt(options, id, task).catch((error: unknown) => {

@@ -1,6 +1,5 @@
 /** Runs the traversals of one request. */
 
-import { clusterVersionOf } from '../../../account/index.ts';
 import type { ContainerPath } from '../../../engine/index.ts';
 import {
   Admission,
@@ -247,13 +246,9 @@ export class Execution {
     }
   }
 
-  /**
-   * Whether to use the hop cache. `--strict` must charge every hop, as Azure does, and nodes before cluster
-   * version 2 cannot report a container's version.
-   */
+  /** Whether to use the hop cache. `--strict` must charge every hop, as Azure does. */
   #mayCache(calls: readonly Call[]): boolean {
-    const { engine } = this.#context;
-    if (this.writes || imitatesAzure(this.#context) || clusterVersionOf(engine.account) < 2) return false;
+    if (this.writes || imitatesAzure(this.#context)) return false;
     return calls.some(({ name, args }) => HOPS.test(name) || uses(args, HOPS));
   }
 

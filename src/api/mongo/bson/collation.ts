@@ -109,7 +109,7 @@ const CHOICES = new Map<string, Value[]>([
 ]);
 
 /** Whether a `collation` option compares accents in the other direction than its locale does. */
-export function reversesAccents(spec: MaybeValue): boolean {
+function reversesAccents(spec: MaybeValue): boolean {
   return isDoc(spec) && spec.get('backwards') === !CANADIAN_FRENCH.test(String(spec.get('locale')));
 }
 

@@ -3,7 +3,7 @@
  */
 
 export { byteLengthOf } from '../../../index/index.ts';
-export { Collation, expandCollation, parseCollation, reversesAccents } from './collation.ts';
+export { Collation, expandCollation, parseCollation } from './collation.ts';
 export { compareStrings, compareValues, isIdentical, keyOf, rankOf } from './compare.ts';
 export { Decimal128, type Rounding } from './decimal128.ts';
 export {

@@ -1,4 +1,4 @@
-import { clusterVersionOf, type DatabaseRecord, DROPPED_KEEP_MS } from '../../../account/index.ts';
+import { type DatabaseRecord, DROPPED_KEEP_MS } from '../../../account/index.ts';
 import { unixMs } from '../../../causality/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import type { ErrorCode } from '../../../errors/index.ts';
@@ -226,11 +226,10 @@ export class Catalog {
     throw changedConcurrently(namespace);
   }
 
-  #modelOf(schema: Schema, options: Omit<ModelOptions, 'clusterVersion'> = {}): Promise<ContainerModel> {
-    const { account } = this.#engine;
-    const model = containerModelOf(schema, { ...options, clusterVersion: clusterVersionOf(account) });
+  #modelOf(schema: Schema, options: ModelOptions = {}): Promise<ContainerModel> {
+    const model = containerModelOf(schema, options);
     const present = options.current?.record.definition.model?.uniqueKeys;
-    return withUniqueTables({ runtime: this.#runtime, account }, model, schema, present);
+    return withUniqueTables(this.#runtime, model, schema, present);
   }
 
   /** Changes a schema by compare-and-swap, so `change` may run more than once. */
@@ -337,10 +336,10 @@ export class Catalog {
    */
   async dropDatabase(id: string): Promise<void> {
     await this.#vacateDatabase(id);
-    const { resources, account } = this.#engine;
+    const { resources } = this.#engine;
     // Views go first, because the directory would keep them for change streams.
     for (const one of this.listAll(id)) if (one.view !== undefined) await this.drop(one);
-    const isOneStep = databaseOf(this.#engine, id)?.model?.api === 'mongo' && clusterVersionOf(account) >= 2;
+    const isOneStep = databaseOf(this.#engine, id)?.model?.api === 'mongo';
     if (isOneStep && (await succeeds(resources.dropMongoDatabase(id), 'NotFound', 'PreconditionFailed')))
       return;
     for (const collection of this.listAll(id)) await this.drop(collection);

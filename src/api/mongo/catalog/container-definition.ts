@@ -14,17 +14,7 @@ import {
   type ModelUniqueKey,
   type SortedIndexDefinition,
 } from '../../../resource/index.ts';
-import {
-  type Doc,
-  isDoc,
-  isIdentical,
-  itemPath,
-  type MaybeValue,
-  reversesAccents,
-  show,
-  unsupported,
-  valueAtPath,
-} from '../bson/index.ts';
+import { isIdentical, itemPath, show } from '../bson/index.ts';
 import { type Collection, encodeSchema, type Schema } from './collection.ts';
 import { fieldPaths, languagePaths } from './field-paths.ts';
 import { cannotCreateIndex, ID_INDEX, type Index } from './index-definition.ts';
@@ -36,7 +26,7 @@ import {
   sortedDefinitionOf,
   sortedViewsOf,
 } from './sorted-definition.ts';
-import { VECTOR_OPTIONS, vectorFieldsOf } from './vector-definition.ts';
+import { vectorFieldsOf } from './vector-definition.ts';
 
 /** How far back a change stream can resume, unless `--change-history` or a NoSQL client asks for more. */
 const RETENTION_MINUTES = 60;
@@ -129,7 +119,6 @@ export interface ModelOptions {
   readonly current?: Collection | undefined;
   /** Makes `_id` unique under the collation of a collection that an earlier release created. */
   readonly collatesIds?: boolean | undefined;
-  readonly clusterVersion: number;
 }
 
 export function containerModelOf(schema: Schema, options: ModelOptions): ContainerModel {
@@ -137,15 +126,7 @@ export function containerModelOf(schema: Schema, options: ModelOptions): Contain
   const { current, collatesIds } = options;
   const present = current && (current.record.definition.model?.uniqueKeys ?? []);
   for (const { partialFilter } of indexes) if (partialFilter) checkPartialFilter(partialFilter);
-  // A node of version 1 could not read the definition.
-  const isNew = (spec: Doc) =>
-    ['prepareUnique', ...VECTOR_OPTIONS].some((option) => spec.has(option)) ||
-    hasSubdocument(spec.get('wildcardProjection')) ||
-    (reversesAccents(spec.get('collation')) && valueAtPath(spec, ['collation', 'backwards']));
-  if (options.clusterVersion < 2 && [schema.options, ...indexes.map(({ spec }) => spec)].some(isNew))
-    throw unsupported('Until every node is upgraded, this option');
-  const sortedOf = (index: Index) =>
-    sortedDefinitionOf(withKnownStrength(index, schema, options), schema, usesMatcher(index, options));
+  const sortedOf = (index: Index) => sortedDefinitionOf(index, schema, usesMatcher(index, options));
   const uniqueKeys = indexes
     .filter(({ isUnique, isPrepared }) => isUnique || isPrepared)
     .map((index) => uniqueKeyOf(index, schema, sortedOf(index)));
@@ -162,27 +143,13 @@ export function containerModelOf(schema: Schema, options: ModelOptions): Contain
   };
 }
 
-function hasSubdocument(value: MaybeValue): boolean {
-  return isDoc(value) && [...value.values()].some(isDoc);
-}
-
-/** A node of version 1 would ignore the table's `isIdentical`, so it gets the table of strength 3. */
-function withKnownStrength(index: Index, schema: Schema, { clusterVersion }: ModelOptions): Index {
-  const collation = clusterVersion < 2 ? collationOf(index, schema) : undefined;
-  if (!collation?.table.isIdentical) return index;
-  return { ...index, spec: new Map(index.spec).set('collation', new Map(collation.spec).set('strength', 3)) };
-}
-
 /** An existing partial index keeps its kind of condition, so that no other change rebuilds it. */
-function usesMatcher({ name, partialFilter }: Index, { current, clusterVersion }: ModelOptions): boolean {
+function usesMatcher({ name, partialFilter }: Index, { current }: ModelOptions): boolean {
   if (partialFilter === undefined) return false;
   const isSame = ({ index }: SortedView) =>
     index.name === name && isIdentical(index.partialFilter, partialFilter);
   const existing = current && [...sortedViewsOf(current).values()].find(isSame);
-  if (existing !== undefined) return existing.sorted.definition.where?.kind === 'filter';
-  if (clusterVersion >= 2) return true;
-  if (lowerPartialFilter(partialFilter) !== undefined) return false;
-  throw unsupported('Until every node is upgraded, this index');
+  return existing === undefined || existing.sorted.definition.where?.kind === 'filter';
 }
 
 function isSameKey(a: ModelUniqueKey, b: ModelUniqueKey): boolean {

@@ -24,10 +24,8 @@ import {
 
 const INDEXES_MAX = 64;
 const FIELDS_MAX = 32;
-/**
- * A node of cluster version 1 cannot read a definition that has one of these. Only the bounds change results.
- */
-export const GEO_OPTIONS = ['min', 'max', 'bits', 'bucketSize', 'coarsestIndexedLevel', 'finestIndexedLevel'];
+/** Of these, only the bounds change results. */
+const GEO_OPTIONS = ['min', 'max', 'bits', 'bucketSize', 'coarsestIndexedLevel', 'finestIndexedLevel'];
 /** MongoDB accepts these obsolete options, and does not store them. */
 const OBSOLETE = ['ns', 'dropDups'];
 /** `listIndexes` shows these even if they are false. */

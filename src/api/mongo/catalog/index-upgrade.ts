@@ -6,12 +6,12 @@
  * table*: the order of characters that ICU gave when the index was made. An upgrade only writes the
  * collection's definition again, from which the engine builds the indexes.
  */
-import { clusterVersionOf, servingRegions, takesWrites } from '../../../account/index.ts';
+import { servingRegions, takesWrites } from '../../../account/index.ts';
 import { uniqueViolationOf } from '../../../engine/index.ts';
 import { toMongoError } from '../error-reply.ts';
 import type { Services } from '../operation.ts';
 import type { Collection } from './collection.ts';
-import { collationOf, type SortedView, sortedViewsOf } from './sorted-definition.ts';
+import { sortedViewsOf } from './sorted-definition.ts';
 
 /**
  * Whether the text index lacks postings for the documents' `language` field. Every text search then scans.
@@ -23,12 +23,10 @@ function lacksLanguages({ textIndex, record }: Collection): boolean {
   return !indexingPolicy.includedPaths.some(({ path }) => path === '/language/?');
 }
 
-function isOutdated(collection: Collection, clusterVersion: number): boolean {
+function isOutdated(collection: Collection): boolean {
   if (lacksLanguages(collection)) return true;
-  const mustWait = ({ index }: SortedView) =>
-    clusterVersion < 2 && collationOf(index, collection)?.table.isIdentical;
   return [...sortedViewsOf(collection).values()].some(
-    (view) => !view.isStored || (view.collationName === undefined && !mustWait(view)),
+    (view) => !view.isStored || view.collationName === undefined,
   );
 }
 
@@ -44,7 +42,7 @@ export async function upgradeIndexes(services: Services): Promise<void> {
   for (const collection of catalog.list()) {
     const namespace = { database: collection.path.database, container: collection.name };
     try {
-      if (!isOutdated(collection, clusterVersionOf(account))) continue;
+      if (!isOutdated(collection)) continue;
       await catalog.alter(namespace, rewrite, { collatesIds: true }).catch((error: unknown) => {
         // Some `_id` values are equal under the collation. Upgrade without making `_id` unique under it.
         if (uniqueViolationOf(error) === undefined) throw error;

@@ -33,7 +33,7 @@ export interface ChangeRow {
     readonly timeMs: number;
     /** The write's hybrid time. */
     readonly time: number;
-    /** The hybrid time of this change within its entry. A shard of cluster version 1 does not send it. */
+    /** The hybrid time of this change within its entry. */
     readonly tick?: number;
     /** The partition and the dot of the write's entry. */
     readonly entry: { readonly rangeId: string; readonly origin: number; readonly n: number };

@@ -26,7 +26,7 @@ import { forget, type StreamPosition, type TokenHead, TokenPacker, type Watched 
 import { ShardMarks } from './shard-marks.ts';
 import { StreamFloor } from './stream-floor.ts';
 import { StreamStages } from './stream-stages.ts';
-import { inGroups, type StreamStart, startOf, tokenHead } from './stream-start.ts';
+import { inGroups, type StreamStart, startOf } from './stream-start.ts';
 import { historyLost, WatchedFeeds } from './watched-feeds.ts';
 
 const STARTS = ['resumeAfter', 'startAfter', 'startAtOperationTime'];
@@ -137,7 +137,7 @@ class ChangeStream implements CursorSource {
 
   #token(key: EventKey, mark: TokenHead['mark']): Doc {
     if (key > this.#key) this.#key = key;
-    const head = tokenHead(this.#operation.services, { key, mark, watched: this.#options });
+    const head = { key, mark, watched: this.#options };
     const token = this.#packer.encode(this.#position, head, this.#floor.floor);
     this.#tokenLength = String(token.get('_data')).length;
     return token;

@@ -1,5 +1,5 @@
 /** Reads one collection's writes from the engine's change feed, from a change stream's position on. */
-import { clusterVersionOf, DROPPED_DATABASE } from '../../../account/index.ts';
+import { DROPPED_DATABASE } from '../../../account/index.ts';
 import type { HybridTime } from '../../../causality/index.ts';
 import type { ChangeRequest, ChangeResult, ChangeStart } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
@@ -72,9 +72,9 @@ export async function batchFrom(
   operation: Operation,
   page: ChangeResult,
 ): Promise<Batch | undefined> {
-  const { engine, runtime } = operation.services;
+  const { runtime } = operation.services;
   const first = batchOf(page);
-  if (page.rows.length === 0 || rangeCountOf(page) <= 1 || clusterVersionOf(engine.account) < 2) return first;
+  if (page.rows.length === 0 || rangeCountOf(page) <= 1) return first;
   const { etags, delivered } = feed.position;
   // A resumed stream recognizes the events that it has delivered only if the batch has all of them.
   const untilMs = delivered.has(feed.rid) ? runtime.nowMs() : 0;

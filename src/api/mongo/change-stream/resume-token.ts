@@ -152,9 +152,7 @@ export function ridsOf(position: StreamPosition): Set<string> {
   return new Set(TABLES.flatMap((table) => [...position[table].keys()]));
 }
 
-/** Without `head`, the token has the form of cluster version 1. */
-function tokenOf(fields: Doc, head: TokenHead | undefined, floorTime?: HybridTime): Doc {
-  if (head === undefined) return doc({ _data: encodeDocument(fields).toString('base64url') });
+function tokenOf(fields: Doc, head: TokenHead, floorTime?: HybridTime): Doc {
   const { database: db, name: coll } = head.watched;
   const body = encodeDocument(new Map([...fields, ...doc({ db, coll, floor: floorTime })]));
   return doc({ _data: `82${head.key}0${MARKS.indexOf(head.mark)}${body.toString('hex').toUpperCase()}` });
@@ -199,7 +197,7 @@ function fieldsOf(position: StreamPosition): Doc {
 export class TokenPacker {
   #base: { readonly tables: Tables; readonly packed: Binary } | undefined;
 
-  encode(whole: StreamPosition, head: TokenHead | undefined, floor?: Floor): Doc {
+  encode(whole: StreamPosition, head: TokenHead, floor?: Floor): Doc {
     const position = floor === undefined ? whole : aboveFloor(whole, floor);
     let edits = this.#base && editsOf(this.#base.tables, position);
     if (this.#base === undefined || edits === undefined) {

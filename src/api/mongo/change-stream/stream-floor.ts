@@ -10,7 +10,7 @@
  * A shard answers with the time after its last logged write, or a minute ago if that is later, which holds
  * after a restart too. So an idle shard holds the floor back by a minute.
  */
-import { clusterVersionOf, shardNumbers } from '../../../account/index.ts';
+import { shardNumbers } from '../../../account/index.ts';
 import { VersionVector } from '../../../causality/index.ts';
 import type { LogHeads } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
@@ -45,7 +45,7 @@ export class StreamFloor {
   /** Asks the shards if that is due. `raise` uses their answers. Undefined if nothing is asked. */
   ask(collections: () => readonly Collection[]): Promise<void> | undefined {
     const { engine, runtime } = this.#services;
-    if (runtime.monotonicMs() < this.#dueMs || clusterVersionOf(engine.account) < 2) return undefined;
+    if (runtime.monotonicMs() < this.#dueMs) return undefined;
     const isShort = this.#listedCount <= LISTED_MAX;
     if (isShort) this.#pauseMs = PAUSE_MS_MIN;
     const path = isShort ? undefined : collections()[0]?.path;

@@ -1,14 +1,4 @@
-/** The stages that follow `$changeStream`. */
-import { clusterVersionOf } from '../../../account/index.ts';
-import {
-  type Doc,
-  firstName,
-  isDoc,
-  keyOf,
-  type MaybeValue,
-  MongoError,
-  unsupported,
-} from '../bson/index.ts';
+import { type Doc, firstName, isDoc, keyOf, type MaybeValue, MongoError } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
 import type { Operation } from '../operation.ts';
 import { type Batches, runPipeline } from '../pipeline/index.ts';
@@ -29,15 +19,13 @@ const PERMITTED = [
 const SPLIT = '$changeStreamSplitLargeEvent';
 
 /** Whether the stages end with the one that splits large events. Throws if it is misused. */
-function endsWithSplit({ services }: Operation, stages: readonly Doc[]): boolean {
+function endsWithSplit(stages: readonly Doc[]): boolean {
   const at = stages.findIndex((stage) => stage.size === 1 && stage.has(SPLIT));
   if (at < 0) return false;
   const spec = stages[at]?.get(SPLIT);
   if (!isDoc(spec) || spec.size > 0) throw new MongoError(7182800, `${SPLIT} spec should be an empty object`);
   if (at < stages.length - 1)
     throw new MongoError(7182802, `${SPLIT} must be the last stage in the pipeline`);
-  // A node of version 1 cannot read the token of a fragment.
-  if (clusterVersionOf(services.engine.account) < 2) throw unsupported(`Before cluster version 2, ${SPLIT}`);
   return true;
 }
 
@@ -52,7 +40,7 @@ export class StreamStages {
   #hasEvents = false;
 
   constructor(operation: Operation, stages: readonly Doc[], options: Fields) {
-    this.splits = endsWithSplit(operation, stages);
+    this.splits = endsWithSplit(stages);
     const others = this.splits ? stages.slice(0, -1) : stages;
     const context = pipelineContext(operation, operation.contextFor(undefined));
     this.#run = (events) => runPipeline(others, batchesOf(events), context);

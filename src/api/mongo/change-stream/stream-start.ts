@@ -1,13 +1,3 @@
-/**
- * Where a change stream starts: now, at a cluster time, or at the token of any stream that overlaps it.
- *
- * A *position* says, for each collection by its rid, how far the stream has read (resume-token.ts). A token
- * may come from a stream that watched more or fewer collections, such as a database's token for one of its
- * collections. The position is then narrowed, or extended by a start for each collection that it does not
- * list. A token's *floor* is a time that stands for the unlisted collections of its own stream, and its *key*
- * orders it among all events.
- */
-import { clusterVersionOf } from '../../../account/index.ts';
 import { NARROW_RANGES_MAX } from '../../../engine/index.ts';
 import { type Doc, MongoError, Timestamp } from '../bson/index.ts';
 import type { Collection, Namespace } from '../catalog/collection.ts';
@@ -50,11 +40,6 @@ export function collectionsOf({ catalog }: Services, { database, name }: Watched
   return catalog.list(database).filter((one) => (name ?? one.name) === one.name);
 }
 
-/** Undefined while nodes that read only the older tokens may serve the account. */
-export function tokenHead({ engine }: Services, head: TokenHead): TokenHead | undefined {
-  return clusterVersionOf(engine.account) >= 2 ? head : undefined;
-}
-
 export async function startOf(operation: Operation, watched: Watched, options: Fields): Promise<StreamStart> {
   const token = options.nested('resumeAfter') ?? options.nested('startAfter');
   if (token !== undefined) return resumed(operation.services, watched, decodeToken(token));
@@ -71,8 +56,7 @@ export async function rangeTokens(operation: Operation, namespace: Namespace): P
   const shared = isWide ? undefined : await freshStart(operation, watched, operation);
   for (const { range } of collection.record.partitions) {
     const { position, key } = shared ?? (await freshStart(operation, watched, operation, range));
-    const head = tokenHead(operation.services, { key, mark: 'batch', watched });
-    tokens.push(new TokenPacker().encode({ ...position, range }, head));
+    tokens.push(new TokenPacker().encode({ ...position, range }, { key, mark: 'batch', watched }));
   }
   return tokens;
 }

@@ -1,6 +1,6 @@
 /** The command table, and the checks and reply fields that all commands share. */
 
-import { clusterVersionOf, isWriteRegion } from '../../../account/index.ts';
+import { isWriteRegion } from '../../../account/index.ts';
 import { payComputation } from '../../protocol/index.ts';
 import {
   Binary,
@@ -158,8 +158,6 @@ function operationTimeOf(operation: Operation): Timestamp {
     const isNamed = typeof container === 'string' && COMMANDS.get(name)?.access === 'write';
     time = operation.timeAfter(isNamed ? services.catalog.findAny({ database, container }) : undefined);
   }
-  // A node of version 1 takes the two low bits of the counter for a part of the origin.
-  if (clusterVersionOf(services.engine.account) < 2) time = Math.ceil(time / 4) * 4;
   return timestampFrom(seenTimestampOf(operation), time, origin);
 }
 

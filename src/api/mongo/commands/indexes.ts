@@ -1,13 +1,12 @@
 /** Creating, changing, listing and dropping indexes. */
-import { clusterVersionOf, servingRegions } from '../../../account/index.ts';
+import { servingRegions } from '../../../account/index.ts';
 import { sleep } from '../../../runtime/index.ts';
-import { type Doc, doc, fail, keyOf, MongoError, show, unsupported, type Value } from '../bson/index.ts';
+import { type Doc, doc, fail, keyOf, MongoError, show, type Value } from '../bson/index.ts';
 import { DEFAULT_SCHEMA, type Namespace } from '../catalog/collection.ts';
 import {
   checkIdIndex,
   checkNewIndex,
   findIndex,
-  GEO_OPTIONS,
   ID_INDEX,
   type Index,
   isOnId,
@@ -17,7 +16,6 @@ import {
   withKnownOptions,
 } from '../catalog/index-definition.ts';
 import { hasIndex, listedIndexes } from '../catalog/option-indexes.ts';
-import { lowerPartialFilter } from '../catalog/partial-filter.ts';
 import type { Fields } from '../fields.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { forgetUses } from '../query/index-usage.ts';
@@ -79,10 +77,6 @@ function requestedIndex(operation: Operation, given: Doc): Index {
   refuseIfStrict(operation, () => checkNewIndex(index));
   if (isSearchIndex(index))
     throw new MongoError('CannotCreateIndex', 'Use createSearchIndexes for this index');
-  if (clusterVersionOf(operation.services.engine.account) >= 2) return index;
-  const { spec, partialFilter } = index;
-  if (GEO_OPTIONS.some((option) => spec.has(option)) || (partialFilter && !lowerPartialFilter(partialFilter)))
-    throw unsupported('Until every node is upgraded, this index');
   return index;
 }
 

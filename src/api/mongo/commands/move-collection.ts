@@ -3,10 +3,10 @@
  * a shard key or a cap. The source stays available until the copy is nearly done. It is then parked (see
  * catalog/parking.ts) while its last changes are copied.
  */
-import { clusterVersionOf, servingRegions } from '../../../account/index.ts';
+import { servingRegions } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { sleep } from '../../../runtime/index.ts';
-import { type Doc, doc, MongoError, unsupported } from '../bson/index.ts';
+import { type Doc, doc, MongoError } from '../bson/index.ts';
 import {
   type Collection,
   type DocumentKey,
@@ -44,9 +44,6 @@ export async function moveCollection(request: Operation, source: Collection, mov
   const { to, dropsTarget = false, changed, keepsSource } = move;
   checkNewName(to);
   if (keepsSource || nameOf(to) !== nameOf(source.path)) catalog.checkRenameTarget(to, dropsTarget);
-  // A node of an earlier version would take the parked collection's name for a free one.
-  else if (clusterVersionOf(engine.account) < 2)
-    throw unsupported(`Before cluster version 2, ${request.name} of an existing collection`);
   // Bypass validation: the source may have documents that predate its validator.
   const command = doc({ insert: source.name, bypassDocumentValidation: true, $db: source.path.database });
   const operation = patientOperation(

@@ -1,6 +1,5 @@
 /** The command `profile`, and the commands on the collection `system.profile`, which is in no catalog. */
 
-import { clusterVersionOf } from '../../../account/index.ts';
 import { refusesStrictly } from '../../protocol/index.ts';
 import {
   compareValues,
@@ -12,7 +11,6 @@ import {
   isNumeric,
   MongoError,
   toNumber,
-  unsupported,
 } from '../bson/index.ts';
 import { compileFilter } from '../match/index.ts';
 import type { Command, Commands, Operation } from '../operation.ts';
@@ -32,8 +30,6 @@ const BYTES_MAX = 64 << 20;
 async function change(operation: Operation, made: ProfileChange): Promise<void> {
   const { services, database } = operation;
   operation.requireWriteAccess();
-  // A node of version 1 has no profiler, and does not know the message.
-  if (clusterVersionOf(services.engine.account) < 2) throw unsupported('Before cluster version 2, profiling');
   services.activity.profiler.apply(database, made);
   await services.nodes.ask({ kind: 'profile', database, change: made });
 }
@@ -87,9 +83,8 @@ async function profile(operation: Operation): Promise<Doc> {
 
 /** The entries of all the region's nodes, the oldest first. */
 async function entriesOf({ services, database }: Operation): Promise<Doc[]> {
-  const { activity, engine, nodes } = services;
-  const others =
-    clusterVersionOf(engine.account) < 2 ? [] : await nodes.ask<Buffer[]>({ kind: 'profiled', database });
+  const { activity, nodes } = services;
+  const others = await nodes.ask<Buffer[]>({ kind: 'profiled', database });
   const entries = [...activity.profiler.entriesOf(database), ...others.flat()].map((one) =>
     decodeDocument(one),
   );
@@ -174,7 +169,7 @@ async function drop(operation: Operation): Promise<Doc> {
   if (settingsOf(operation).level > 0)
     throw new MongoError('IllegalOperation', `turn off profiling before dropping ${NAME} collection`);
   const exists = services.activity.profiler.bytesMaxOf(database) !== undefined;
-  if (clusterVersionOf(services.engine.account) >= 2) await change(operation, { kind: 'drop' });
+  await change(operation, { kind: 'drop' });
   return doc(exists ? { nIndexesWas: 0, ns: `${database}.${NAME}` } : {});
 }
 

@@ -14,7 +14,6 @@
  */
 import {
   commitAcrossShards,
-  commitsAcrossShards,
   isOverload,
   type JointResult,
   type PartitionScope,
@@ -78,8 +77,6 @@ async function commitInTwoPhases(
   { services: { engine } }: Operation,
   first: PartitionScope,
 ): Promise<JointResult> {
-  // A move has separated the documents.
-  if (!commitsAcrossShards(engine.account)) throw writeConflict();
   const writes = staged.footprint.writes.map(({ collection, key }) => collection.target(key));
   try {
     const result = await commitAcrossShards(engine, { ...first, transaction: staged.snapshot.id, writes });

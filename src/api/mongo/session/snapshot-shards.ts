@@ -7,7 +7,7 @@
  * Before the release, the shards also agree on the commits across shards that they show; see required-
  * parts.ts.
  */
-import { type AccountState, clusterVersionOf } from '../../../account/index.ts';
+import type { AccountState } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import type { Catalog } from '../catalog/catalog.ts';
@@ -22,8 +22,6 @@ import type { SpanForecast } from './span-forecast.ts';
  * `SpanForecast` expects several shards.
  */
 const TOGETHER_MAX = 8;
-/** From this cluster version on, every shard locks what a transaction writes. */
-const LOCKS_VERSION = 2;
 const HOLD_MS = 1_000;
 /**
  * Shorter than `HOLD_MS` by more than two monotonic clocks can drift apart, so every hold outlasts this wait.
@@ -130,7 +128,6 @@ export class SnapshotShards {
   }
 
   renew(): void {
-    if (clusterVersionOf(this.#services.engine.account) < LOCKS_VERSION) return;
     for (const shard of this.#entered) this.#tell(shard, 'renewTransaction');
   }
 

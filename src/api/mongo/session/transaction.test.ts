@@ -1,13 +1,12 @@
 import { expect, test } from 'vitest';
-import { namesOfVersion } from '../../../account/index.ts';
 import { Transaction } from './transaction.ts';
 
 const tooLarge = expect.objectContaining({ code: 257 });
 
 /** A transaction that reads nothing, and so needs no engine. */
-function begin(memory, account = {}) {
+function begin(memory) {
   const services = {
-    engine: { account },
+    engine: { account: {} },
     runtime: { uuid: () => 'id' },
     catalog: { seenBy: () => undefined },
     provisionals: { ownerOf: (id) => id, running: new Set() },
@@ -21,11 +20,8 @@ function write(transaction, mebibytes) {
   return transaction;
 }
 
-test.each([
-  [128, 2],
-  [32, 1],
-])('a transaction holds %i MiB at cluster version %i', (mebibytes, version) => {
-  const full = write(begin({ bytes: 0 }, { features: namesOfVersion(version) }), mebibytes);
+test('a transaction holds 128 MiB', () => {
+  const full = write(begin({ bytes: 0 }), 128);
   expect(() => write(full, 1)).toThrow(tooLarge);
 });
 

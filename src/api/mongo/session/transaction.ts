@@ -5,7 +5,6 @@
  * See commit-writes.ts for the ways in which it commits.
  */
 
-import { clusterVersionOf } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Admission } from '../../protocol/index.ts';
 import { doc, fromItemText, MongoError } from '../bson/index.ts';
@@ -34,8 +33,6 @@ import {
 import { Turns } from './turns.ts';
 
 const BYTES_MAX = 128 << 20;
-/** A node of version 1 closes a channel at a frame of 64 MiB. */
-const VERSION_1_BYTES_MAX = 32 << 20;
 const REGION_BYTES_MAX = 256 << 20;
 
 export class Transaction implements OpenTransaction {
@@ -43,7 +40,6 @@ export class Transaction implements OpenTransaction {
   readonly #startedMs: number;
   /** Shared by all transactions of the region. */
   readonly #memory: { bytes: number };
-  readonly #bytesMax: number;
   #bytes = 0;
   #isActive = true;
   #commit: Promise<void> | undefined;
@@ -74,7 +70,6 @@ export class Transaction implements OpenTransaction {
     this.#startedMs = operation.startedMs;
     this.#memory = memory;
     const { services } = operation;
-    this.#bytesMax = clusterVersionOf(services.engine.account) < 2 ? VERSION_1_BYTES_MAX : BYTES_MAX;
     const id = services.runtime.uuid();
     this.#tracksReads = services.engine.account.shards !== undefined;
     this.#admission = admissionOf(services, () => {
@@ -207,10 +202,10 @@ export class Transaction implements OpenTransaction {
     this.requireActive();
     this.#bytes += bytes;
     this.#memory.bytes += bytes;
-    if (this.#bytes > this.#bytesMax || this.#memory.bytes > REGION_BYTES_MAX)
+    if (this.#bytes > BYTES_MAX || this.#memory.bytes > REGION_BYTES_MAX)
       throw new MongoError(
         'TransactionTooLarge',
-        `A transaction may hold ${this.#bytesMax >> 20} MiB, and all of a region 256 MiB.`,
+        `A transaction may hold ${BYTES_MAX >> 20} MiB, and all of a region 256 MiB.`,
       );
   }
 

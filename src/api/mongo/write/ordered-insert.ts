@@ -2,11 +2,10 @@
  * An ordered insert into a sharded collection (decision 139). No document may be inserted after one that
  * fails, yet the documents go to different shards, and inserting them one at a time is slow. So it commits a
  * window of documents atomically. If a window is refused, it tries smaller ones, until the failing document
- * stands alone. At cluster version 1, which has no blocks, it serves every collection.
+ * stands alone.
  */
 import { mayShareEntries, shardOf } from '../../../account/index.ts';
 import {
-  commitsAcrossShards,
   haveOneWriteRegion,
   type ItemTransaction,
   type JointScope,
@@ -127,8 +126,7 @@ export class OrderedInsert {
   #window(): Window {
     const { engine } = this.#operation.services;
     const record = engine.account.containers[this.#collection.record.rid] ?? this.#collection.record;
-    const mayCommitTogether = (all: number[]): boolean =>
-      all.length === 1 || (commitsAcrossShards(engine.account) && haveOneWriteRegion(engine, all));
+    const mayCommitTogether = (all: number[]): boolean => all.length === 1 || haveOneWriteRegion(engine, all);
     const [ranges, shards] = [new Set<string>(), new Set<number>()];
     const entries: Entry[] = [];
     try {

@@ -7,7 +7,7 @@
  *   *window* is the up to `WRITES_AT_ONCE` statements that are prepared together and then cut into blocks.
  * - In an unordered batch, other neighbours run concurrently if they are independent (independence.ts).
  */
-import { clusterVersionOf, mayShareEntries } from '../../../account/index.ts';
+import { mayShareEntries } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { PartialWriteError } from '../../protocol/index.ts';
 import { bsonSize, type Doc, MongoError } from '../bson/index.ts';
@@ -57,8 +57,7 @@ export class WriteBatch<Result> {
     const { account } = services.engine;
     // Blocks of one statement would follow each other. Without blocks, these statements run concurrently.
     if (!this.isOrdered && !mayShareEntries(account)) return false;
-    // A node of cluster version 1 could not read the log entry of a block.
-    return this.statements.length > 1 && !transaction && clusterVersionOf(account) >= 2;
+    return this.statements.length > 1 && !transaction;
   }
 
   /** Records a statement's error, or throws it if it concerns the whole command. */

@@ -1,6 +1,6 @@
 /** Applies an update request to a running account, in an order that keeps every intermediate state valid. */
 import { isDeepStrictEqual } from 'node:util';
-import { clusterVersionOf, findRegion, securityOf, servingRegions } from '../../../account/index.ts';
+import { findRegion, securityOf, servingRegions } from '../../../account/index.ts';
 import type { HostedAccount } from '../hosted-account.ts';
 import type { AccountRequest } from './account-request.ts';
 import type { Operations } from './operations.ts';
@@ -23,9 +23,7 @@ export async function updateAccount(
     });
   if (wanted.backupPolicy !== undefined) await hosted.monitor.backups.setPolicy(wanted.backupPolicy);
   const { historyMinutes: minutes } = wanted;
-  // During a rolling upgrade the setting is only recorded. The first update after the upgrade applies it.
-  const keepsHistory = clusterVersionOf(directory.state) >= 2;
-  if (keepsHistory && minutes !== undefined && minutes !== (directory.state.historyMinutes ?? 0))
+  if (minutes !== undefined && minutes !== (directory.state.historyMinutes ?? 0))
     await directory.execute({ kind: 'changeHistory', minutes });
   const limit =
     wanted.totalThroughputLimit === directory.state.totalThroughputLimit

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { deferAll, LAYOUT } from '../../../../test/kit/one-container.ts';
 import type { RequestContext } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Exchange } from '../http/exchange.ts';
@@ -10,8 +11,7 @@ interface Server {
   readonly startedMs: number;
 }
 
-/** At cluster version 1, every operation runs alone. */
-const resources = { containerOf: () => ({ partitions: [] }), clusterVersion: () => 1 };
+const resources = { containerOf: () => LAYOUT };
 
 function bulkOf(operations: readonly object[], { items, runtime, startedMs }: Server): Exchange {
   return {
@@ -20,7 +20,7 @@ function bulkOf(operations: readonly object[], { items, runtime, startedMs }: Se
       body: Buffer.from(JSON.stringify(operations)),
     },
     route: { database: 'd', container: 'c' },
-    service: { engine: { items, resources }, runtime },
+    service: { engine: { items: { bulk: deferAll, ...items }, resources }, runtime },
     activityId: 'a',
     startedMs,
   } as unknown as Exchange;

@@ -96,16 +96,13 @@ function leadingGroup(planned: readonly Planned[]): readonly Planned[] {
 function plan({ exchange, scope }: Bulk, operations: readonly BatchOperation[]): Planned[] {
   const { resources } = exchange.service.engine;
   const record = resources.containerOf(scope.path);
-  const mayShare = resources.clusterVersion() >= 2;
   const keys = operations.map((operation) => unlessInvalid(() => keyOf(operation)));
   // If any operation has no explicit partition key, only the ids are compared. `[]` depends on the container.
   const areNamed = keys.every((key) => key !== undefined && key.length > 0);
   return operations.map((operation, place) => {
     const [key, { id }] = [keys[place], operation];
     const write =
-      mayShare && key !== undefined
-        ? unlessInvalid(() => writeOf(operation, requireKey(record.definition.partitionKey, key)))
-        : undefined;
+      key && unlessInvalid(() => writeOf(operation, requireKey(record.definition.partitionKey, key)));
     return {
       place,
       operation,

@@ -5,8 +5,6 @@ import type { Exchange } from '../http/exchange.ts';
 
 /** The continuation of an empty last page. */
 const END = 'end';
-/** A node of an earlier cluster version refuses that continuation. */
-const END_VERSION = 2;
 const NO_ROWS = { query: 'SELECT * FROM c WHERE false', parameters: [] };
 
 /**
@@ -29,6 +27,6 @@ export async function pythonPage({ service }: Exchange, query: QueryRequest): Pr
       .containerOf(query.path)
       .partitions.some((one) => one.range.min === epkRange?.max && rangeIdOf(one) === rangeId);
   const isLast = page.continuation === undefined && page.rows.length > 0;
-  const needsEnd = isLast && endsInside() && resources.clusterVersion() >= END_VERSION;
+  const needsEnd = isLast && endsInside();
   return { ...page, rangeId, continuation: needsEnd ? END : page.continuation };
 }

@@ -1,6 +1,6 @@
-/** Tables that were created at cluster version 1, before and after the version rises. */
-import { afterAll, expect, test } from 'vitest';
-import { namesOfVersion, raiseClusterVersion } from '../../../../src/account/index.ts';
+/** Tables that were created at cluster version 1, whose rows store no tokens. */
+import { afterAll, expect, test, vi } from 'vitest';
+import * as resource from '../../../../src/resource/index.ts';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { CREATE_KEYSPACE, cqlRows } from '../../../kit/cql-client.ts';
 
@@ -64,7 +64,26 @@ const SPELLINGS = [
   'UPDATE priced SET s = 1 WHERE k = [3.50]',
 ];
 
-regions.directory.state.features = namesOfVersion(1);
+/** Makes the regions create tables as cluster version 1 did, and derive no tokens. Returns the upgrade. */
+function imitateVersion1() {
+  const derivation = vi.spyOn(resource, 'derivedTokenColumns').mockReturnValue(undefined);
+  const execute = regions.directory.execute.bind(regions.directory);
+  const creation = vi.spyOn(regions.directory, 'execute').mockImplementation((command) => {
+    if (command.kind !== 'createContainer') return execute(command);
+    const definition = structuredClone(command.definition);
+    const { model, indexingPolicy } = definition;
+    delete model.schema.hasTokenIndex;
+    indexingPolicy.includedPaths = indexingPolicy.includedPaths.filter(({ path }) => path !== '/_token/?');
+    return execute({ ...command, definition });
+  });
+  return async () => {
+    for (const region of ['A', 'B']) crash(region);
+    for (const spy of [derivation, creation]) spy.mockRestore();
+    for (const region of ['B', 'A']) await regions.until(regions.start(region));
+  };
+}
+
+const upgrade = imitateVersion1();
 await run(CREATE_KEYSPACE);
 await run('CREATE TYPE point (x int, prices frozen<list<decimal>>)');
 await run('CREATE TABLE pointed (k frozen<point> PRIMARY KEY, v int)');
@@ -90,7 +109,7 @@ for (const at of [0, 1])
   await run(`INSERT INTO typed (${names}) VALUES (${KEYS.map(([, pair]) => pair[at])})`);
 await regions.run(30_000);
 const before = { rows: await run(SCAN), page: await page(SCAN), items: await stored('narrow') };
-await regions.until(raiseClusterVersion(regions.directory));
+await upgrade();
 const spelledAtOnce = await run('SELECT token(k), k, c FROM priced');
 
 async function pageByToken(region) {

@@ -1,4 +1,4 @@
-import { afterAll, expect, test, vi } from 'vitest';
+import { afterAll, expect, test } from 'vitest';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { CREATE_KEYSPACE, cqlRows } from '../../../kit/cql-client.ts';
 
@@ -90,22 +90,6 @@ test('a conditional write beats a timestamp from a clock that is ahead', async (
   );
   await run('UPDATE skewed SET v = 2 WHERE k = 1 IF v = 1');
   expect(await run('SELECT v FROM skewed')).toEqual([[2]]);
-});
-
-test('at cluster version 1, TRUNCATE removes the items of all partitions and ranges in one commit', async () => {
-  await run(
-    'CREATE TABLE emptied (k int, c int, v int, PRIMARY KEY (k, c)) WITH cosmosdb_provisioned_throughput = 20000',
-  );
-  await run(`UPDATE emptied SET v = 1 WHERE k IN (${range(400)}) AND c IN (1, 2, 3)`);
-  await run('DELETE FROM emptied WHERE k = 1 AND c > 2');
-  const { items } = endpoint('A').engine;
-  const version = vi.spyOn(endpoint('A').engine.resources, 'clusterVersion').mockReturnValue(1);
-  const [joint, single] = [vi.spyOn(items, 'transactMany'), vi.spyOn(items, 'transact')];
-  await run('TRUNCATE emptied');
-  version.mockRestore();
-  expect([joint.mock.calls.length, single.mock.calls.length]).toEqual([1, 0]);
-  await regions.run(2000);
-  for (const region of ['A', 'B']) expect(await storedItems('emptied', region)).toEqual([]);
 });
 
 async function sql(container, query, region = 'A') {

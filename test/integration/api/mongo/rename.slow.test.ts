@@ -1,5 +1,4 @@
 import { expect, test, vi } from 'vitest';
-import { namesOfVersion } from '../../../../src/account/index.ts';
 import { idsOf, openMongoRegions, withIds } from '../../../kit/mongo-regions.ts';
 
 const { regions, endpoint, crash, connect, run, start, rows, find } = await openMongoRegions();
@@ -151,17 +150,6 @@ test('no other collection takes the name of one that is being sharded', async ()
   await shard('x', 'k');
   expect(outcome).toMatchObject({ code: 117 });
   expect([idsOf(await find('x')), idsOf(await find('y'))]).toEqual([[1], [2]]);
-});
-
-test('during a rolling upgrade, no copy takes the place of its source', async () => {
-  await run({ insert: 'x', documents: [{ _id: 1, k: 1 }] });
-  const { engine } = endpoint('A');
-  const account = { ...engine.account, features: namesOfVersion(1) };
-  const version = vi.spyOn(engine, 'account', 'get').mockReturnValue(account);
-  await expect(shard('x', 'k')).rejects.toMatchObject({ code: 115 });
-  await expect(run({ convertToCapped: 'x', size: 4096 })).rejects.toMatchObject({ code: 115 });
-  version.mockRestore();
-  expect([await names(), idsOf(await find('x'))]).toEqual([['x'], [1]]);
 });
 
 test('a document without the shard key leaves the collection unsharded', async () => {

@@ -32,10 +32,7 @@ async function open(options = {}) {
   /** Stores the collection's definition as `change` leaves its model and body. */
   const redefine = (change) => {
     const schema = new Collection(PATH, record());
-    const [body, model] = [
-      containerBodyOf('c', schema),
-      structuredClone(containerModelOf(schema, { clusterVersion: 1 })),
-    ];
+    const [body, model] = [containerBodyOf('c', schema), structuredClone(containerModelOf(schema, {}))];
     return regions.until(engine.resources.replaceContainer(PATH, body, undefined, change(model, body)));
   };
   return { regions, engine, clientIn, record, redefine, ...(await clientIn('A')) };

@@ -1,6 +1,6 @@
 // Queries as the Java, Python, Go and Rust clients send them.
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { dueReport, namesOfVersion, rangesOf } from '../../../../src/account/index.ts';
+import { dueReport, rangesOf } from '../../../../src/account/index.ts';
 import { partitionKeyRange } from '../../../../src/resource/index.ts';
 import { EngineDeployment } from '../../../kit/engine-deployment.ts';
 import { DOCS, KEY_P, sqlClient } from '../../../kit/sql-client.ts';
@@ -271,20 +271,6 @@ test('the deletion of a partition key lists its items once in an operation, howe
   deployment.runtime.monotonicMs = () => 1_500 * listings.mock.calls.length;
   expect((await client.send(DELETE_KEY, '', KEY_P)).status).toBe(200);
   expect(listings).toHaveBeenCalledOnce();
-  expect((await client.query('SELECT * FROM c', KEY_P)).json.Documents).toEqual([]);
-});
-
-test('at cluster version 1, a deletion that outlasts a request answers 429, and its repeat finishes it', async () => {
-  await open();
-  deployment.directory.state.features = namesOfVersion(1);
-  await fill(1_300, () => ({}));
-  const partition = deployment.region(0).host.get(container().partitions[0].number);
-  const deleted = () => partition.vector.total() - 1_300;
-  // Each chunk of deletes takes four seconds.
-  deployment.runtime.monotonicMs = () => 40 * deleted();
-  const first = await client.send(DELETE_KEY, '', KEY_P);
-  expect([first.status, first.headers['x-ms-retry-after-ms'], deleted()]).toEqual([429, '1', 1_200]);
-  expect([(await client.send(DELETE_KEY, '', KEY_P)).status, deleted()]).toEqual([200, 1_300]);
   expect((await client.query('SELECT * FROM c', KEY_P)).json.Documents).toEqual([]);
 });
 
