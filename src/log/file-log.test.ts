@@ -1,17 +1,15 @@
 import { describe, expect, test, vi } from 'vitest';
+import { createSimulatedClock } from '../../test/kit/simulated-clock.ts';
 import { SeededRandom } from '../../test/simulation/environment/seeded-random.ts';
 import { type Latency, SimulatedDisk } from '../../test/simulation/environment/simulated-disk.ts';
-import { createNodeRuntime, type Disk, sleep } from '../runtime/index.ts';
+import { type Disk, sleep } from '../runtime/index.ts';
 import { type FileLog, openFileLog } from './file-log.ts';
 import { GROUP_HEADER_BYTES } from './frame.ts';
 import { LogDamagedError, LogLockedError, LogVersionError } from './log.ts';
 import { SegmentFiles } from './segment-files.ts';
 import { DATA_START, encodeSegmentHeader, segmentPath } from './segment-header.ts';
 
-// Simulated syncs take real milliseconds here, and the machine may be busy.
-vi.setConfig({ testTimeout: 60_000 });
-
-const runtime = createNodeRuntime();
+const runtime = createSimulatedClock();
 const DIRECTORY = '/log';
 
 function newDisk(options: { seed?: number; latency?: Latency } = {}): SimulatedDisk {
@@ -664,7 +662,8 @@ test('a read that is under way when the log is closed leaves no file open', asyn
   await log.close();
   expect(await read).toHaveLength(200);
   // The lock counts as opened, and never as closed.
-  await expect.poll(() => disk.counts.open - disk.counts.close).toBe(1);
+  await sleep(runtime, 100);
+  expect(disk.counts.open - disk.counts.close).toBe(1);
 });
 
 /** A plain object with the bound methods of `whole`, whatever its class. */

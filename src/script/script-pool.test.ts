@@ -1,13 +1,14 @@
 import { beforeEach, expect, test } from 'vitest';
+import { createSimulatedClock } from '../../test/kit/simulated-clock.ts';
 import type { Json } from '../base/index.ts';
-import { createNodeRuntime, type StartThread, sleep } from '../runtime/index.ts';
+import { type StartThread, sleep } from '../runtime/index.ts';
 import { createScriptPool } from './script-pool.ts';
 import { SCRIPT_LIMITS, type ScriptHost, type ScriptRun, type ScriptRunner } from './script-run.ts';
 import type { StepResult } from './script-session.ts';
 import type { StepRequest } from './script-thread.ts';
 import { ThreadWaits } from './thread-waits.ts';
 
-const runtime = createNodeRuntime();
+const runtime = createSimulatedClock();
 
 let pool: ScriptRunner;
 let threads: number;

@@ -4,48 +4,55 @@ import { HybridClock, VersionVector } from '../../src/causality/index.ts';
 import { createEngine, createForwarder, type EngineParts, serveForwarding } from '../../src/engine/index.ts';
 import { createMemoryLog, type Log } from '../../src/log/index.ts';
 import { PartitionHost } from '../../src/partition/index.ts';
-import {
-  createLocalNetwork,
-  createNodeRuntime,
-  type Network,
-  type Runtime,
-} from '../../src/runtime/index.ts';
+import { createLocalNetwork, type Network, sleep } from '../../src/runtime/index.ts';
 import { createInProcessRunner } from '../../src/script/index.ts';
 import { createMemoryStore, MemoryStoreState } from './memory-store.ts';
+import { createSimulatedClock, type SimulatedClock } from './simulated-clock.ts';
 
 export interface EngineDeploymentOptions {
   readonly settings?: Settings;
-  /** Those of the account, where it lacks some of this release. */
+  readonly tokenSecret?: string;
   /** Two unless given. */
   readonly regions?: readonly string[];
   /** On unless given. */
   readonly multipleWriteRegions?: boolean;
   /** 50 unless given. */
   readonly sessionTimeoutMs?: number;
-  readonly operationTimeoutMs?: number;
   /** How long the regions' logs take to make something durable; 0 unless given. */
   readonly syncMs?: number;
   /** Takes place in a region each time that one of its scripts asks for something, before the answer. */
   readonly beforeAnswer?: (region: string) => Promise<void> | void;
 }
 
-/** Engines over memory in one account, without replication: entries go over only when a test says so. */
+/**
+ * Engines over memory in one account, on a simulated clock and without replication: entries go over only when
+ * a test says so.
+ */
 export class EngineDeployment {
-  readonly runtime: Runtime;
-  /** How far the wall clocks of all regions are ahead of the machine's, in milliseconds. */
+  readonly runtime: SimulatedClock;
+  /** How far the wall clocks of all regions are ahead of simulated time, in milliseconds. */
   skewMs = 0;
   /** For how long all regions stood still so far, in milliseconds: their clocks went on meanwhile. */
   stoodStillMs = 0;
+  /** Makes computing take time: each read of the monotonic clock adds this much to `stoodStillMs`. */
+  clockReadMs = 0;
   readonly directory: Directory;
   readonly regions: readonly EngineRegion[];
   readonly #accountLog: Log;
 
-  private constructor(directory: Directory, accountLog: Log, options: EngineDeploymentOptions) {
-    const real = createNodeRuntime();
+  private constructor(
+    clock: SimulatedClock,
+    directory: Directory,
+    accountLog: Log,
+    options: EngineDeploymentOptions,
+  ) {
     this.runtime = {
-      ...real,
-      nowMs: () => real.nowMs() + this.skewMs + this.stoodStillMs,
-      monotonicMs: () => real.monotonicMs() + this.stoodStillMs,
+      ...clock,
+      nowMs: () => clock.nowMs() + this.skewMs + this.stoodStillMs,
+      monotonicMs: () => {
+        this.stoodStillMs += this.clockReadMs;
+        return clock.monotonicMs() + this.stoodStillMs;
+      },
     };
     this.directory = directory;
     this.#accountLog = accountLog;
@@ -59,7 +66,6 @@ export class EngineDeployment {
           directory,
           network,
           sessionTimeoutMs: options.sessionTimeoutMs ?? 50,
-          operationTimeoutMs: options.operationTimeoutMs ?? 5_000,
           syncMs: options.syncMs ?? 0,
           settings: options.settings,
           beforeAnswer: options.beforeAnswer ?? (() => undefined),
@@ -68,11 +74,11 @@ export class EngineDeployment {
   }
 
   static async open(options: EngineDeploymentOptions = {}): Promise<EngineDeployment> {
-    const runtime = createNodeRuntime();
+    const runtime = createSimulatedClock();
     const log = createMemoryLog({ runtime });
     const initial = initialAccountState({
       id: 'tested',
-      tokenSecret: runtime.uuid(),
+      tokenSecret: options.tokenSecret ?? 'secret',
       regions: options.regions ?? ['A', 'B'],
       multipleWriteRegions: options.multipleWriteRegions ?? true,
       consistency: { level: 'Session', stalenessOperations: 100_000, stalenessSeconds: 300 },
@@ -82,7 +88,7 @@ export class EngineDeployment {
       log,
       initial,
     });
-    const deployment = new EngineDeployment(directory, log, options);
+    const deployment = new EngineDeployment(runtime, directory, log, options);
     for (const region of deployment.regions) await region.listen();
     return deployment;
   }
@@ -91,6 +97,23 @@ export class EngineDeployment {
     const region = this.regions[place];
     if (region === undefined) throw new RangeError(`there is no region ${place}`);
     return region;
+  }
+
+  /** Lets `ms` of simulated time pass. */
+  sleep(ms: number): Promise<void> {
+    return sleep(this.runtime, ms);
+  }
+
+  /** Repeats `check` until it does not throw, for up to five simulated seconds. */
+  async eventually<T>(check: () => Promise<T> | T): Promise<T> {
+    for (let tries = 1; ; tries++) {
+      try {
+        return await check();
+      } catch (error) {
+        if (tries === 1_000) throw error;
+      }
+      await this.sleep(5);
+    }
   }
 
   /** Makes the container `c` of the database `d`, with partition key `/pk`, and opens it in all regions. */
@@ -108,6 +131,7 @@ export class EngineDeployment {
     for (const region of this.regions) await region.close();
     await this.directory.close();
     await this.#accountLog.close();
+    this.runtime.halt();
   }
 }
 
@@ -115,11 +139,10 @@ interface RegionParts {
   readonly settings: Settings | undefined;
   readonly name: string;
   readonly origin: number;
-  readonly runtime: Runtime;
+  readonly runtime: SimulatedClock;
   readonly directory: Directory;
   readonly network: Network;
   readonly sessionTimeoutMs: number;
-  readonly operationTimeoutMs: number;
   readonly syncMs: number;
   readonly beforeAnswer: (region: string) => Promise<void> | void;
 }
@@ -128,6 +151,19 @@ export class EngineRegion {
   readonly parts: EngineParts;
   readonly host: PartitionHost;
   readonly log: Log;
+  readonly store = createMemoryStore({ state: new MemoryStoreState() });
+  /** Stands in for what replication knows of the other regions. */
+  readonly gate = {
+    kind: 'none',
+    holdsLease: () => true,
+    isLost: () => false,
+    leftOf: (_, writes) => writes,
+    leftOnline: (_, writes) => writes,
+    isEverywhere: () => false,
+    knownOf: () => new VersionVector(),
+    committed: () => undefined,
+    committedHere: () => undefined,
+  };
   /** What the node said when it could not go on. */
   readonly failures: unknown[] = [];
   readonly origin: number;
@@ -144,13 +180,13 @@ export class EngineRegion {
     this.host = new PartitionHost({
       runtime,
       log: this.log,
-      store: createMemoryStore({ state: new MemoryStoreState() }),
+      store: this.store,
       clock: new HybridClock(runtime),
       cacheBytesMax: 1 << 20,
       dirtyBytesMax: 1 << 20,
       onFailed: (reason) => this.failures.push(reason),
     });
-    const runner = createInProcessRunner(runtime);
+    const runner = createInProcessRunner(runtime, { standStill: runtime.standStill });
     this.parts = createEngine({
       settings: given.settings,
       runtime,
@@ -159,17 +195,7 @@ export class EngineRegion {
       directory,
       host: this.host,
       forwarder: createForwarder({ runtime, network, addressOf: (other) => other, timeoutMs: 500 }),
-      gate: {
-        kind: 'none',
-        holdsLease: () => true,
-        isLost: () => false,
-        leftOf: (_, writes) => writes,
-        leftOnline: (_, writes) => writes,
-        isEverywhere: () => false,
-        knownOf: () => new VersionVector(),
-        committed: () => undefined,
-        committedHere: () => undefined,
-      },
+      gate: this.gate,
       runner: {
         ...runner,
         run: (run, host) =>
@@ -185,7 +211,7 @@ export class EngineRegion {
       sessionTimeoutMs,
       sessionDeadlineMs: sessionTimeoutMs + 300,
       backpressureTimeoutMs: 5_000,
-      operationTimeoutMs: given.operationTimeoutMs,
+      operationTimeoutMs: 5_000,
     });
     this.#forget = directory.onChange((_, previous, change) => {
       for (const rid of change.containers?.removed ?? []) {
@@ -214,9 +240,9 @@ export class EngineRegion {
     return this.#stopListening();
   }
 
-  /** Takes over everything that `other` has in partitions that are open here. */
-  async pull(other: EngineRegion): Promise<void> {
-    for (const number of this.host.numbers()) {
+  /** Takes over everything that `other` has in partitions that are open here, or in those given. */
+  async pull(other: EngineRegion, numbers = this.host.numbers()): Promise<void> {
+    for (const number of numbers) {
       const [mine, theirs] = [this.host.get(number), other.host.get(number)];
       if (mine === undefined || theirs === undefined) continue;
       for (let lsn = theirs.coveredLsn(mine.vector) + 1; lsn <= theirs.tail(); ) {

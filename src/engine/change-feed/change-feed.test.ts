@@ -150,7 +150,7 @@ test('an item that always has a write in flight is shown, and holds up no other'
   const read = a.log.read.bind(a.log);
   const reading = vi.spyOn(a.log, 'read').mockImplementation(async (...range) => {
     writes.push(put(a, 'busy', { n: writes.length + 1 }));
-    await new Promise((resolve) => setImmediate(resolve));
+    await new Promise(deployment.runtime.soon);
     return read(...range);
   });
   const answer = await changes(a, BEGINNING);
@@ -432,4 +432,32 @@ describe('all versions and deletes', () => {
     // Short reads fetch the previous versions.
     expect(reading.mock.calls.filter(([, , bytesMax]) => bytesMax >= 64 << 10)).toHaveLength(2);
   });
+});
+
+test('a successful wait for one range does not take a reader back in another', async () => {
+  await deployment.makeContainer({}, 12_000);
+  const putAll = async (n: number) => {
+    for (const pk of 'abcdefgh')
+      await a.items.upsert({
+        path: PATH,
+        partitionKey: [pk],
+        body: Buffer.from(JSON.stringify({ id: pk, pk, n })),
+      });
+  };
+  await putAll(1);
+  await b.pull(a);
+  await putAll(2);
+  const { etag } = await changes(a, BEGINNING);
+  await a.deafen();
+  // B has not yet heard of an online region with more writes than its own.
+  b.gate.leftOnline = (number, writes) => writes.meet(b.host.get(number).vector);
+  const waiting = changes(b, etag);
+  await deployment.sleep(10);
+  await b.pull(a, [...b.host.numbers()].slice(0, 1));
+  const afterSuccess = await waiting;
+  const afterFailure = await changes(b, afterSuccess.etag);
+  await b.pull(a);
+  const repeated = async (page: ChangeResult) => [page, await changes(b, page.etag)].flatMap(shown);
+  expect(await repeated(afterSuccess)).toEqual([]);
+  expect(await repeated(afterFailure)).not.toEqual([]);
 });

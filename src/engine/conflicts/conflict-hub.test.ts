@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { EngineDeployment, type EngineRegion } from '../../../test/kit/engine-deployment.ts';
 import type { JsonObject } from '../../base/index.ts';
 
@@ -84,7 +84,7 @@ async function read(region: EngineRegion): Promise<JsonObject> {
 }
 
 const soon = <T>(look: () => Promise<T>, expected: unknown) =>
-  vi.waitFor(async () => expect(await look()).toEqual(expected), { timeout: 5_000, interval: 5 });
+  deployment.eventually(async () => expect(await look()).toEqual(expected));
 
 const fields = async (region: EngineRegion) => {
   const { by, rank } = await read(region);
@@ -97,7 +97,7 @@ test('only the hub runs the procedure, and its result replicates like any write'
   await write(other, { by: 'B' });
   await other.pull(hub);
   // Enough time for this region to run the procedure, if it wrongly acted as the hub.
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  await deployment.sleep(50);
   expect(await fields(other)).toBe('B');
   await hub.pull(other);
   await soon(() => fields(hub), 'A+B');
@@ -158,7 +158,7 @@ test('a procedure that leaves the winner unchanged may run any number of times',
     await write(region, { by: `${round}` });
     await hub.pull(region);
     // Enough time for the hub to resolve the conflict.
-    await new Promise((resolve) => setTimeout(resolve, 30));
+    await deployment.sleep(30);
     await soon(() => fields(hub), `${round}`);
     await soon(async () => (await hub.engine.conflicts.list(PATH)).length, 0);
   }

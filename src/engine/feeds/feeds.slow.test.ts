@@ -130,7 +130,7 @@ describe('a list', () => {
   });
 
   test('continuations are signed with a secret that only the regions of the account share', async () => {
-    const other = await EngineDeployment.open();
+    const other = await EngineDeployment.open({ tokenSecret: 'another secret' });
     try {
       await other.makeContainer({}, 25_000);
       const stranger = other.region(0);

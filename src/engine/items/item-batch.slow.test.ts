@@ -116,6 +116,7 @@ describe('a batch', () => {
       body: text({ condition: `FROM c WHERE NOT ${long}`, operations }),
     });
     await run(create('x', { v: 1, list }), create('y', { v: 1, list }));
+    deployment.clockReadMs = 0.1;
     const ended: string[] = [];
     const batch = run(create('new'), patch('x'), patch('y')).finally(() => ended.push('batch'));
     await run(create('other')).finally(() => ended.push('other'));
@@ -176,6 +177,7 @@ describe('a batch', () => {
       expect((await rounds(a)).size).toBe(1);
       expect((await rounds(b)).size).toBe(1);
       looks++;
+      await new Promise(deployment.runtime.soon);
     }
     await writer;
     expect(looks).toBeGreaterThan(3);
@@ -198,11 +200,6 @@ test('the answer to a batch has room for 4 MiB of items read, and as much of ite
 });
 
 test('a batch fails at the patch whose edits make it exceed one log entry', async () => {
-  // On a busy machine, these patches take longer than the usual timeout.
-  await deployment.close();
-  deployment = await EngineDeployment.open({ operationTimeoutMs: 120_000 });
-  a = deployment.region(0);
-  await deployment.makeContainer();
   await run(create('x', { at0: { text: 'x'.repeat(2_000_000) } }));
   // Each leaves an edit that holds the text, and that no later one overwrites.
   const patches = Array.from({ length: 12 }, (_, i): BatchOperation => {
@@ -226,11 +223,12 @@ describe('a batch that patches a large item again and again', () => {
   const patch: BatchOperation = { kind: 'patch', id: 'x', body: counting };
   const patches: BatchOperation[] = Array(11).fill(patch);
   /** Runs `work` as soon as the batch yields. */
-  const meanwhile = <T>(work: () => Promise<T>) => new Promise(setImmediate).then(work);
+  const meanwhile = <T>(work: () => Promise<T>) => new Promise(deployment.runtime.soon).then(work);
 
   beforeEach(async () => {
     await run(create('x', { text: 'x'.repeat(2_000_000), n: 0 }), create('old'));
     await a.host.drain();
+    deployment.clockReadMs = 1;
   });
 
   test('lets others write, and answers with the versions that the log has', async () => {
@@ -299,4 +297,17 @@ test('an id with a lone surrogate matches no item, not even its UTF-8 replacemen
   await b.pull(a);
   expect([patched, deleted].flatMap(statuses)).toEqual(['NotFound', 'NotFound']);
   expect(await read(b, '\ufffd')).toMatchObject({ v: 2 });
+});
+
+test('the items of one batch share a version, but not their index terms', async () => {
+  await run(create('x', { v: 1 }), create('y', { v: 2 }));
+  await a.host.drain();
+  await run({ kind: 'upsert', body: text({ id: 'x', pk: 'p', v: 2 }) });
+  await a.host.drain();
+  const idsWith = async (v: number) => {
+    const spec = { query: `SELECT VALUE c.id FROM c WHERE c.v = ${v}`, parameters: [] };
+    const { rows } = await a.items.query({ path: PATH, partitionKey: ['p'], spec });
+    return rows.map((row) => JSON.parse(String(row))).sort();
+  };
+  expect([await idsWith(1), await idsWith(2)]).toEqual([[], ['x', 'y']]);
 });

@@ -85,6 +85,7 @@ test('procedures can use them in their queries', async () => {
 
 test('metrics tell the time that functions took', async () => {
   await define('f', 'function (x) { for (let i = 0; i < 1e5; i++) x += i; return x; }');
+  deployment.clockReadMs = 1;
   const timeOf = async (text: string) => {
     const spec = { query: text, parameters: [] };
     const request = { path: PATH, partitionKey: ['k'], spec, metrics: 'times' } as const;

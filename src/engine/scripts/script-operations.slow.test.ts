@@ -322,7 +322,6 @@ describe('stored procedures', () => {
     await script('storedProcedure', 'p', 'function () {}');
     const keyless = { ...execution, id: 'p', partitionKey: undefined };
     await expect(engine().scripts.execute(keyless)).rejects.toEqual(refused('BadRequest', 'PartitionKey'));
-    await expect(run('function () { for (;;) {} }')).rejects.toEqual(refused('ScriptTimeout'));
   });
 
   test('of two upserts of a new script at once, one makes it and the other replaces it', async () => {
@@ -356,14 +355,15 @@ describe('stored procedures', () => {
 });
 
 describe('the timeout of a script', () => {
+  test('ends an endless loop', async () => {
+    deployment.clockReadMs = 5;
+    await expect(run('function () { for (;;) {} }')).rejects.toEqual(refused('ScriptTimeout'));
+  });
+
   test('ends its query too, and that cannot be caught', async () => {
     await create({ id: 'a', k: 'k', a: Array.from({ length: 1000 }, (_, n) => n) });
     const joins = ['w', 'x', 'y', 'z'].map((name) => `JOIN ${name} IN c.a`).join(' ');
-    beforeAnswer = async () => {
-      deployment.runtime.after(20, () => {
-        deployment.stoodStillMs += 5_000;
-      });
-    };
+    deployment.clockReadMs = 5;
     const running = run(
       `function (query) {
         __.queryDocuments(__.getSelfLink(), query, function () {});

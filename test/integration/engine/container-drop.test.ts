@@ -16,9 +16,11 @@ test('deleting a container while its writes are being flushed fails nothing else
   for (let round = 0; round < 20; round++) {
     await a.engine.resources.createContainer('d', body('gone'), undefined);
     const writes = Array.from({ length: 300 }, (_, n) => write('gone', `${n}`).catch(() => undefined));
-    await new Promise((resolve) => setTimeout(resolve, 3));
+    // The first rounds meet the writes before their sync, and the others in their flush.
+    await deployment.sleep(round);
+    const flushing = a.host.drain();
     await a.engine.resources.deleteContainer({ database: 'd', container: 'gone' });
-    await Promise.all(writes);
+    await Promise.all([...writes, flushing]);
   }
   expect(a.failures).toEqual([]);
   await write('stay', 'i');

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { ContainerRecord } from '../../../src/account/index.ts';
 import { LogDamagedError } from '../../../src/log/index.ts';
-import type { Partition } from '../../../src/partition/index.ts';
+import { type Partition, RETIRED_VIEWS_MS } from '../../../src/partition/index.ts';
 import { EngineDeployment } from '../../kit/engine-deployment.ts';
 
 const PATH = { database: 'd', container: 'c' };
@@ -123,3 +123,21 @@ test('log damage that is found by the search for a start time fails the region',
   await expect(reading).rejects.toEqual(expect.objectContaining({ code: 'ServiceUnavailable' }));
   expect(region().failures.splice(0)).toEqual([damage]);
 });
+
+test.each([true, false])(
+  'a store error while a split range is deleted fails only a running region (stopped: %s)',
+  async (isStopped) => {
+    await fill(20);
+    await split();
+    const closed = new Error('the store is closed');
+    const clear = vi.spyOn(region().store, 'clear').mockImplementationOnce(async () => {
+      await deployment.sleep(2_000);
+      throw closed;
+    });
+    await deployment.sleep(RETIRED_VIEWS_MS + 1_000);
+    expect(clear).toHaveBeenCalledOnce();
+    if (isStopped) await region().host.abandon();
+    await deployment.sleep(2_000);
+    expect(region().failures.splice(0)).toEqual(isStopped ? [] : [closed]);
+  },
+);

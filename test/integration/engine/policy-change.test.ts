@@ -55,7 +55,7 @@ describe('replacing a container with another indexing policy', () => {
       const ordered = await ids('SELECT VALUE c.id FROM c ORDER BY c.a DESC');
       expect(ordered.slice(0, 6)).toEqual(wanted(9, 10).reverse());
       if (round > 3 && region.engine.resources.usage(PATH).indexPercent === 100) break;
-      await new Promise((resolve) => setTimeout(resolve, 10));
+      await deployment.sleep(10);
     }
     expect(region.engine.resources.usage(PATH).indexPercent).toBe(100);
     await expect(ids('SELECT VALUE c.id FROM c ORDER BY c.b')).rejects.toThrow('excluded');

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Json, JsonObject } from '../../../src/base/index.ts';
 import { VersionVector } from '../../../src/causality/index.ts';
 import type { BatchOperation, ItemResult } from '../../../src/engine/messages.ts';
@@ -278,10 +278,7 @@ describe('two regions that wrote the same unique value', () => {
     deployment.skewMs += 5;
     await create(east, person('b', { mail: 'm' }));
     await meet();
-    await vi.waitFor(async () => expect(await found(west)).toEqual(['a', 'b']), {
-      timeout: 5_000,
-      interval: 5,
-    });
+    await deployment.eventually(async () => expect(await found(west)).toEqual(['a', 'b']));
     await meet();
     for (const region of [west, east]) {
       expect(await read(region, 'a')).toMatchObject({ mail: 'of a', told: ['a', null, false, ['b']] });
@@ -349,7 +346,7 @@ describe('the isTombstone argument of a merge procedure', () => {
 
   async function told(): Promise<Json | undefined> {
     await west.pull(east);
-    return (await vi.waitFor(() => read(west, 'note'), { timeout: 5_000, interval: 5 })).told;
+    return (await deployment.eventually(() => read(west, 'note'))).told;
   }
 
   test.each([
@@ -384,10 +381,11 @@ test.each([
   const counting = bytes({ operations: [{ op: 'incr', path: '/n', value: 1 }] });
   const patches: BatchOperation[] = Array(11).fill({ kind: 'patch', id: 'large', body: counting });
   const taking: BatchOperation = { kind: 'create', body: bytes(person('a', { mail: 'm' })) };
+  deployment.clockReadMs = 1;
   const [results] = await Promise.all([
     // The batch reads the other item only after that was created.
     batch(west, taking, ...patches, { kind: 'read', id: 'b' }),
-    new Promise(setImmediate).then(() => create(west, person('b', { mail: 'm' }))),
+    new Promise(deployment.runtime.soon).then(() => create(west, person('b', { mail: 'm' }))),
   ]);
   expect(await found(west)).toEqual(['b', 'large']);
   expect(results[0]).toBe('Conflict: Unique index constraint violation.');

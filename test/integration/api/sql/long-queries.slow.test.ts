@@ -131,5 +131,5 @@ test('stopping the engine releases the snapshots of suspended queries', async ()
   await client.query(COUNTING);
   expect(counts.openSources).toBe(1);
   deployment.region(0).parts.stop();
-  await expect.poll(() => counts.openSources).toBe(0);
+  await deployment.eventually(() => expect(counts.openSources).toBe(0));
 });
