@@ -206,6 +206,16 @@ function placesOf(file: { path: string }, code: string, pattern: RegExp): string
   );
 }
 
+/** The titles of `test(…)` and `test.each(…)(…)`, or the `title`s that a suite without Vitest prints. */
+function titlesIn(path: string): string[] {
+  const before = path.endsWith('.test.ts') ? /(?<!\.)\btest(?:\.concurrent)?\(|\)\(/ : /\btitle(?::| =)/;
+  const titled = new RegExp(`(?:${before.source})\\s*(['"\`])(.*?)\\1[,;]`, 'g');
+  const { code } = readSource(path);
+  const titles = [...code.matchAll(titled)].map((match) => match[2]);
+  // The title `%s` stands for the keys of a table of cases.
+  return titles.flatMap((title) => (title === '%s' ? (code.match(/(?<=^ {2}').*?(?=': )/gm) ?? []) : title));
+}
+
 describe('module dependencies', () => {
   test('the list itself points downward only, so modules form no cycle', () => {
     expect(Object.keys(ARROWS)).toEqual(ORDER);
@@ -310,6 +320,19 @@ describe('banned', () => {
     expect([...sources, ...tests].flatMap((file) => placesOf(file, file.code, pattern))).toEqual([]);
   });
 
+  test('no test limits real elapsed time, which a busy machine exceeds: assert a count or an order', () => {
+    const outer = ['conformance', 'console/test'].flatMap((folder) => listFiles(folder, /\.ts$/));
+    const wrong = [...sources, ...tests, ...outer.map(readSource)].flatMap((file) => {
+      const runtime = file.code.includes('createNodeRuntime()') ? '|runtime.monotonicMs' : '';
+      const elapsed = String.raw`\(?(?:Date.now|performance.now|process.hrtime.bigint${runtime})\(\) - `;
+      const named = [...file.code.matchAll(new RegExp(String.raw`\b(\w+)(?: =|:) ${elapsed}`, 'g'))];
+      const durations = [elapsed, ...named.map(([, name]) => String.raw`${name}\b`)].join('|');
+      const limited = String.raw`\bexpect(?:\.soft)?\(\s*(?:${durations})[^;]*\.toBeLessThan`;
+      return placesOf(file, file.code, new RegExp(limited));
+    });
+    expect(wrong).toEqual([]);
+  });
+
   test('what is left to do names an issue, and nothing is left to fix', () => {
     const pattern = /\bTODO\b(?![:(]? ?#\d)|\bFIX(?:ME)\b/;
     const others = [...sources, ...tests].filter((file) => file.path !== 'test/tidy.test.ts');
@@ -409,12 +432,16 @@ describe('pages', () => {
     expect(unknown).toEqual([]);
   });
 
-  test('each guarantee names a test that exists', () => {
+  test('each guarantee quotes three words or more from the title of a test', () => {
     const rows =
       readFileSync(join(ROOT, 'docs/concepts/guarantees.md'), 'utf8').match(/^\| (?!Event).*/gm) ?? [];
     const untested = rows.filter((row) => {
       const [, title = '', path] = /\| \[([^\]]+)\]\(\.\.\/\.\.\/(\S+)\) \|$/.exec(row) ?? [];
-      return path === undefined || !readFileSync(join(ROOT, path), 'utf8').includes(title);
+      return (
+        path === undefined ||
+        title.split(' ').length < 3 ||
+        !titlesIn(path).some((one) => one.includes(title))
+      );
     });
     expect(rows.length).toBeGreaterThan(30);
     expect(untested).toEqual([]);

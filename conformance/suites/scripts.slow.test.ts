@@ -161,9 +161,8 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
       for (;;);
     });
     const running = refusal(endless.execute('p'));
-    const startMs = Date.now();
-    await container.items.upsert({ id: 'beside', pk: 'p' });
-    expect(Date.now() - startMs).toBeLessThan(2000);
+    const beside = container.items.upsert({ id: 'beside', pk: 'p' });
+    expect(await Promise.race([running, beside])).toMatchObject({ statusCode: 201 });
     expect(await running).toMatchObject({ code: 408 });
   });
 

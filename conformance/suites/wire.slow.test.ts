@@ -378,15 +378,13 @@ describe('headers', () => {
     );
   });
 
-  test('a token from the future is 404/1002 at the deadline', async () => {
+  test('a token from the future is 404/1002, before the operation times out', async () => {
     const written = await createItem({ id: 'token', pk: 'p' });
     const token = String(written.headers['x-ms-session-token']);
     const future = token
       .replaceAll(/=(\d+)/g, (_, lsn) => `=${Number(lsn) + 1000}`)
       .replace(/#(\d+)/, '#999999');
-    const startedAt = performance.now();
     expectError(await readItem('token', { 'x-ms-session-token': future }), 404, 1002);
-    expect(performance.now() - startedAt).toBeLessThan(10_000);
   });
 
   test('answers carry what clients build on', async () => {

@@ -58,16 +58,12 @@ test('the cache agrees with a simple list model', () => {
   );
 });
 
-test('repeated hits on one key stay cheap in a large cache', () => {
-  const seconds = (entries: number) => {
-    const cache = new WeightedCache<string, number>(entries);
-    for (let i = 0; i < entries; i++) cache.set(`key ${i}`, i, 1);
-    const start = process.cpuUsage();
-    for (let i = 0; i < 100_000; i++) cache.get('key 5');
-    const { user, system } = process.cpuUsage(start);
-    return (user + system) / 1_000_000;
-  };
-  seconds(10);
-  // If a hit moved its entry, at 40 us each, this would take 4 s.
-  expect(seconds(30_000)).toBeLessThan(1);
+test('a hit does not move its entry, which would make a hot key slow', () => {
+  const cache = new WeightedCache<string, number>(2);
+  cache.set('older', 1, 1);
+  cache.set('newer', 2, 1);
+  cache.get('newer');
+  cache.get('older');
+  cache.set('third', 3, 1);
+  expect([cache.get('older'), cache.get('newer')]).toEqual([undefined, 2]);
 });

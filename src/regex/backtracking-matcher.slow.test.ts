@@ -150,18 +150,15 @@ test.each([
   expect(() => compileBacktracking(pattern, '')).toThrow(SyntaxError);
 });
 
-test.each([
-  '(?=a)(?:(?:(?:){9999}){9999}){9999}',
-  '(?=a)(?:(?:(?:a?){0}){99999999}){99999999}',
-  '(?=a)(?:a{1000}){1000}',
-])('/%s/ is compiled or refused quickly', (pattern) => {
-  const startMs = performance.now();
-  try {
+test.each(['(?=a)(?:(?:(?:){9999}){9999}){9999}', '(?=a)(?:(?:(?:a?){0}){99999999}){99999999}'])(
+  '/%s/ is compiled without unrolling its trillion or more empty repetitions',
+  (pattern) => {
     expect(first(pattern, 'a')).toBe('');
-  } catch (error) {
-    expect(String(error)).toContain('too many repetitions');
-  }
-  expect(performance.now() - startMs).toBeLessThan(1_000);
+  },
+);
+
+test('a pattern that unrolls to a million instructions is refused', () => {
+  expect(() => first('(?=a)(?:a{1000}){1000}', 'a')).toThrow('too many repetitions');
 });
 
 test('empty groups are repeated at no cost', () => {

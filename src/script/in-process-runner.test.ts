@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { Json } from '../base/index.ts';
 import { createNodeRuntime } from '../runtime/index.ts';
 import { createInProcessRunner } from './in-process-runner.ts';
@@ -262,9 +262,13 @@ describe('limits', () => {
     ['a regular expression', `function () { /(a+)+b/.test('a'.repeat(50)); }`],
     ['a promise that never rests', 'async function () { for (;;) await 1; }'],
   ])('the time limit ends %s', async (_, source) => {
-    const startMs = runtime.monotonicMs();
+    let reads = 0;
+    const clock = vi.spyOn(runtime, 'monotonicMs').mockImplementation(() => ++reads);
+    onTestFinished(() => clock.mockRestore());
     expect((await check(source, { limits })).outcome).toMatchObject({ kind: 'failed', reason: 'time' });
-    expect(runtime.monotonicMs() - startMs).toBeLessThan(2000);
+    // Each interrupt reads the clock, which moves it by a millisecond.
+    expect(reads).toBeGreaterThan(limits.timeMs);
+    expect(reads).toBeLessThan(limits.timeMs + 20);
   });
 
   test('interrupts end a run at the same place every time', async () => {

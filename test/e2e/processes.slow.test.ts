@@ -159,9 +159,9 @@ test('a paused process holds up neither the start of another nor the global endp
   const heal = await fault({ kind: 'pause', region: 'One' });
   expect((await client(0).read(DOCS, 'one')).status).toBe(200);
   await post('/faults/kill', { region: 'Two' });
-  const startMs = Date.now();
   await post('/faults/start', { region: 'Two' });
-  expect(Date.now() - startMs).toBeLessThan(8_000);
+  // A start that waited for the paused region would return at its timeout, before Two serves.
+  expect(await statusAt(2)).toBe(200);
   const waiting = client(1).read(DOCS, 'one');
   expect(await Promise.race([waiting, pause(300).then(() => 'waits')])).toBe('waits');
   await heal();

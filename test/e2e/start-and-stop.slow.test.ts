@@ -120,7 +120,7 @@ describe('a server', () => {
     expect(await stopping).toEqual({ code: 0, signal: null });
   });
 
-  test('stops in good time although a region is paused and asked', async () => {
+  test('answers the requests of a paused region when it stops', async () => {
     const { server, ready, client } = await start('--regions', 'One,Two');
     await client.makeContainer('d', 'c');
     const second = new SqlClient(ready.regions[1]?.endpoint ?? '');
@@ -128,9 +128,8 @@ describe('a server', () => {
     await manage(ready, 'POST', '/faults', { kind: 'pause', region: 'Two' });
     const asked = second.read(DOCS, 'x');
     await pause(100);
-    const startMs = Date.now();
     expect(await server.stop()).toEqual({ code: 0, signal: null });
-    expect(Date.now() - startMs).toBeLessThan(5_000);
+    // A stop that waited out its grace period would cut the connection without an answer.
     expect([404, 503]).toContain((await asked).status);
   });
 
@@ -144,15 +143,16 @@ describe('a server', () => {
       return new Promise((resolve) => socket.once('close', resolve));
     });
     await pause(200);
-    const startMs = Date.now();
     const stopping = server.stop();
-    await pause(1_000);
-    await expect(client.ask('GET', '/dbs')).rejects.toThrow();
-    for (const { endpoint } of ready.regions)
-      await expect(fetch(endpoint), 'no new clients while others are waited for').rejects.toThrow();
+    const refusing = async () => {
+      const answers = () => Promise.allSettled(endpoints.map((endpoint) => fetch(endpoint)));
+      await expect.poll(answers).toMatchObject(endpoints.map(() => ({ status: 'rejected' })));
+      await expect(client.ask('GET', '/dbs')).rejects.toThrow();
+      return 'all refuse';
+    };
+    // If the endpoints closed in turn, the last would accept clients until the first had cut its own.
+    expect(await Promise.race([refusing(), ...standing])).toBe('all refuse');
     expect(await stopping).toEqual({ code: 0, signal: null });
-    // Each is waited for for ten seconds.
-    expect(Date.now() - startMs).toBeLessThan(15_000);
     await Promise.all(standing);
   });
 

@@ -53,7 +53,8 @@ export async function compareSerialOrders(mongod, { count, workers }) {
   for (const { _id } of documents) updates.push(await updateConcurrently(databases, _id));
   await orrery.quiesce();
   const shown = await Promise.all(databases.map(textsIn));
-  const totals = { documents: count, dependingOnOrder: 0, different: 0 };
+  const title = 'concurrent updates end as one of the serial outcomes';
+  const totals = { title, documents: count, dependingOnOrder: 0, different: 0 };
   for (const [id, document] of documents.entries()) {
     const outcomes = await serialOutcomes(mongod.db('merges'), document, updates[id]);
     const ours = new Set(shown.map((texts) => texts[id]));

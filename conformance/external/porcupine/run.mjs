@@ -25,49 +25,61 @@ const DEPLOYMENTS = {
 
 /** `post` changes the server, and `serves` waits until the global port has applied further transactions. */
 const SCENARIOS = {
-  async priorities({ post, serves, regions }) {
-    await restart(A, post, serves);
-    for (const first of [B, A, B]) {
-      await post('/account', { regions: [first, ...regions.filter((name) => name !== first)] }, 'PATCH');
+  priorities: {
+    title: 'transactions stay linearizable through changes of priority and role',
+    async run({ post, serves, regions }) {
+      await restart(A, post, serves);
+      for (const first of [B, A, B]) {
+        await post('/account', { regions: [first, ...regions.filter((name) => name !== first)] }, 'PATCH');
+        await serves();
+      }
+      await restart(B, post, serves);
+      for (const role of ['read', 'read-write']) {
+        await post('/regions/role', { region: B, role });
+        await serves();
+      }
+      await post('/account', { regions: [B, ...regions.filter((name) => name !== B)] }, 'PATCH');
       await serves();
-    }
-    await restart(B, post, serves);
-    for (const role of ['read', 'read-write']) {
-      await post('/regions/role', { region: B, role });
-      await serves();
-    }
-    await post('/account', { regions: [B, ...regions.filter((name) => name !== B)] }, 'PATCH');
-    await serves();
-    await post('/regions/remove', { region: B });
+      await post('/regions/remove', { region: B });
+    },
   },
-  async handovers({ post, serves }) {
-    await restart(A, post, serves);
-    for (const region of [B, C, A]) {
-      await post('/regions/failover', { region });
-      await serves();
-    }
+  handovers: {
+    title: 'transactions stay linearizable through a crash and planned failovers',
+    async run({ post, serves }) {
+      await restart(A, post, serves);
+      for (const region of [B, C, A]) {
+        await post('/regions/failover', { region });
+        await serves();
+      }
+    },
   },
-  async forced({ post, serves }) {
-    await restart(A, post, serves);
-    await post('/regions/failover', { region: B });
-    await serves();
-    await post('/faults/kill', { region: B });
-    await post('/regions/offline', { region: B });
-    await serves();
-    await post('/regions/online', { region: B });
-    await serves();
-    // This write region stays up, and its clients still reach it.
-    await post('/faults', { kind: 'isolate', region: A });
-    await post('/regions/offline', { region: A });
+  forced: {
+    title: 'at Strong, transactions stay linearizable through forced failovers',
+    async run({ post, serves }) {
+      await restart(A, post, serves);
+      await post('/regions/failover', { region: B });
+      await serves();
+      await post('/faults/kill', { region: B });
+      await post('/regions/offline', { region: B });
+      await serves();
+      await post('/regions/online', { region: B });
+      await serves();
+      // This write region stays up, and its clients still reach it.
+      await post('/faults', { kind: 'isolate', region: A });
+      await post('/regions/offline', { region: A });
+    },
   },
   /** Below Strong a forced failover can lose transactions, so only their move and the report are checked. */
-  async loss({ post, serves, get }) {
-    await post('/faults/kill', { region: A });
-    await post('/regions/offline', { region: A });
-    await serves();
-    await post('/regions/online', { region: A });
-    const [report] = await get('/failovers');
-    assert.deepEqual([report.region, report.successor, typeof report.atRisk.writes], [A, B, 'number']);
+  loss: {
+    title: 'a forced failover moves transactions, and reports the writes at risk',
+    async run({ post, serves, get }) {
+      await post('/faults/kill', { region: A });
+      await post('/regions/offline', { region: A });
+      await serves();
+      await post('/regions/online', { region: A });
+      const [report] = await get('/failovers');
+      assert.deepEqual([report.region, report.successor, typeof report.atRisk.writes], [A, B, 'number']);
+    },
   },
 };
 
@@ -105,7 +117,7 @@ async function play(scenario, server, program) {
       [B, A],
     ])
       await post('/faults', { kind: 'delay', from, to, ms: 40 });
-    await SCENARIOS[scenario]({ post, serves, regions, get: request });
+    await SCENARIOS[scenario].run({ post, serves, regions, get: request });
     await serves();
     load.stdin.end();
     const summary = (await lines.next()).value;
@@ -125,6 +137,7 @@ const program = join(cacheFolder('porcupine'), 'load');
 runStep(module, 'go', 'build', '-o', program, '.');
 for (const [name, { options, clusterFlags, scenarios }] of Object.entries(DEPLOYMENTS)) {
   for (const scenario of on === undefined || on === name ? scenarios.filter(isSelected) : []) {
+    console.log(`${scenario}: ${SCENARIOS[scenario].title}`);
     const server = await (clusterFlags
       ? startLocalCluster(clusterFlags)
       : start({ ...options, regions: [A, B, C] }));

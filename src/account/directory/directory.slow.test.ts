@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import {
   createMemoryLog,
   FencedError,
@@ -13,6 +13,7 @@ import { initialAccountState } from '../initial-state.ts';
 import type { AccountState } from '../state.ts';
 import type { Directory } from './directory.ts';
 import { DIRECTORY_PARTITION, encodeChange, encodeSnapshot, recoverState } from './directory-log.ts';
+import * as tables from './edited-records.ts';
 import { openEmbeddedDirectory } from './embedded-directory.ts';
 import { connectDirectory, serveDirectory } from './remote-directory.ts';
 
@@ -281,21 +282,20 @@ describe('its log', () => {
     await expect(open(log)).rejects.toThrow(LogDamagedError);
   });
 
-  test('2,000 containers are created at little cost each, and replayed at once', async () => {
+  test('each of 2,000 containers costs one small entry, and a replay copies no table twice', async () => {
     const log = new TestLog();
-    const directory = await open(log);
+    const directory = await open(log, Number.POSITIVE_INFINITY);
     const { rid } = await createDatabase(directory, 'db');
-    for (let n = 0; n < 1900; n++) await createContainer(directory, rid, `c${n}`);
-    const created = performance.now();
-    for (let n = 1900; n < 2000; n++) await createContainer(directory, rid, `c${n}`);
-    const perCreateMs = (performance.now() - created) / 100;
-    const opened = performance.now();
-    const again = await open(log);
-    const openMs = performance.now() - opened;
-    expect(again.state).toEqual(directory.state);
-    // About twenty times the usual duration, because a machine may be slow and busy.
-    expect(perCreateMs).toBeLessThan(30);
-    expect(openMs).toBeLessThan(1_500);
+    const before = log.entries.length;
+    for (let n = 0; n < 2000; n++) await createContainer(directory, rid, `c${n}`);
+    const sizes = log.entries.slice(before).map(({ length }) => length);
+    expect(sizes).toHaveLength(2000);
+    expect(Math.max(...sizes)).toBeLessThan(2 * sizes[0]);
+    const edited = vi.spyOn(tables, 'noteEdits');
+    onTestFinished(() => edited.mockRestore());
+    expect((await open(log)).state).toEqual(directory.state);
+    const copies = new Set(edited.mock.calls.map(([, copy]) => copy));
+    expect(copies.size, 'databases, containers and offers').toBe(3);
   });
 });
 

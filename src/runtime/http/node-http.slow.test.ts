@@ -1,6 +1,12 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
-import { Agent, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
+import {
+  Agent,
+  Server as HttpServer,
+  request as httpRequest,
+  type IncomingMessage,
+  type RequestOptions,
+} from 'node:http';
 import { connect as connectHttp2 } from 'node:http2';
 import { Agent as TlsAgent, request as tlsRequest } from 'node:https';
 import { connect, type Server, type Socket } from 'node:net';
@@ -517,11 +523,12 @@ describe('closing', () => {
     agents.push(agent);
     await ask(listener.port, { agent });
     await expect.poll(() => Object.keys(agent.freeSockets)).toHaveLength(1);
-    const startMs = performance.now();
+    const cut = vi.spyOn(HttpServer.prototype, 'closeAllConnections');
+    onTestFinished(() => cut.mockRestore());
     await listener.close();
     await listener.close();
     // Otherwise they would be cut after ten seconds.
-    expect(performance.now() - startMs).toBeLessThan(5_000);
+    expect(cut).not.toHaveBeenCalled();
   });
 });
 

@@ -1,7 +1,8 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { DatabaseError } from '../../../src/errors/index.ts';
 import { wrapped } from '../../kit/wrapped.ts';
 import { SCALES, type Swarm } from '../workloads/swarm.ts';
+import { Tailers } from '../workloads/tailers.ts';
 import { makeProductDeployment } from './product-deployment.ts';
 import type { RegionUnderTest } from './region-under-test.ts';
 import { type MakeDeployment, simulate } from './simulation.ts';
@@ -93,4 +94,16 @@ test.each([
   });
   expect([...new Set(violations.map(({ invariant }) => invariant))]).toEqual(violated);
   expect(refused).toBeGreaterThan(0);
+});
+
+test('the pause of a change feed reader does not count as healing time', async () => {
+  const makeDeployment: MakeDeployment = (context) => {
+    const pausing = vi.spyOn(Tailers.prototype, 'run');
+    pausing.mockImplementation(() => context.runtime.sleep(90_000, 'tail'));
+    onTestFinished(() => pausing.mockRestore());
+    return makeProductDeployment(context);
+  };
+  const result = await simulate({ seed: 1, scale: SCALES.brief, adjust: conflicting, makeDeployment });
+  expect(result.violations).toEqual([]);
+  expect(result.simulatedMs).toBeGreaterThan(90_000);
 });
