@@ -25,6 +25,8 @@ interface Target {
 export class CounterLoad {
   readonly targets: Target[];
   readonly writes: { field: string; kind: string; error?: string }[] = [];
+  /** The share of its requests that `during` sends, from 0 to 1. */
+  share = 1;
   #serial = 0;
 
   constructor(nodes) {
@@ -61,7 +63,8 @@ export class CounterLoad {
     const steps = [];
     let isOver = false;
     const clients = this.targets.map(async (target) => {
-      for (; !isOver; await sleep(2 * PAUSE_MS * Math.random())) steps.push(this.#step(target));
+      for (; !isOver; await sleep(2 * PAUSE_MS * Math.random()))
+        if (Math.random() < this.share) steps.push(this.#step(target));
     });
     await work().finally(() => {
       isOver = true;

@@ -37,6 +37,8 @@ function itemClient(container: Container): ItemClient {
 /** A client at every node. Requests start at a steady rate, whether or not earlier ones have ended. */
 export class SdkLoad {
   readonly history = new ClusterHistory(() => performance.now());
+  /** The share of its requests that `during` sends, from 0 to 1. */
+  share = 1;
   #targets: { region: string; container: Container }[];
   readonly #isStrong: boolean;
   /** The id of an item in each range. */
@@ -96,9 +98,15 @@ export class SdkLoad {
     let isOver = false;
     const clients = this.#targets.map(async ({ region, container }) => {
       while (!isOver) {
-        steps.push(
-          this.history.step(itemClient(container), region, this.#isStrong ? 'shared' : region, Math.random()),
-        );
+        if (Math.random() < this.share)
+          steps.push(
+            this.history.step(
+              itemClient(container),
+              region,
+              this.#isStrong ? 'shared' : region,
+              Math.random(),
+            ),
+          );
         await sleep(2 * PAUSE_MS * this.#targets.length * Math.random());
       }
     });

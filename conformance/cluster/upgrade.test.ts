@@ -24,16 +24,17 @@ import {
 
 /** Longer than a new coordinator waits before it raises the cluster version. */
 const DISCOVERY_MS = 8_000;
+/** The share of the load between takeovers. The full load would leave a starting node little of two cores. */
+const CALM_SHARE = 0.15;
 const [FIRST, LAST] = [ORDER[0], ORDER.at(-1)];
 
-/** Restarts a node, and waits until the shards have settled. */
+/** Starts a stopped node, and waits until the shards have settled. */
 async function restart(
   cluster: RealCluster,
   name: string,
   build: 'this' | 'release',
   { losesDisk = false } = {},
 ) {
-  await programOf(cluster, name).stop();
   if (losesDisk) rmSync(`${cluster.path}/nodes/${name}`, { recursive: true });
   startWith(cluster, name, build);
   await cluster.local.nodes.checkHealth();
@@ -41,10 +42,15 @@ async function restart(
 }
 
 /** Upgrades a node. What it then writes, the next node in the order reads: an older one, until none is left. */
-async function upgrade(cluster: RealCluster, name: string): Promise<void> {
+async function upgrade(
+  cluster: RealCluster,
+  name: string,
+  stop: (name: string) => Promise<void>,
+): Promise<void> {
   announce(`upgrading ${name}, node ${ORDER.indexOf(name) + 1} of ${ORDER.length}`);
   const pids = () => ORDER.filter((other) => other !== name).map((other) => programOf(cluster, other).pid);
   const before = pids();
+  await stop(name);
   // Older nodes then have to read this build's checkpoints too.
   programOf(cluster, name).options.argv.push('--checkpoint-bytes=16384');
   await restart(cluster, name, 'this');
@@ -83,26 +89,36 @@ test('a rolling upgrade under load loses no write, applies none twice, and clien
   const [first] = counters.targets;
   const replies = await sendRetryable(first, 0);
 
+  /** Stops a node under the full load, which lasts until every range of its region writes again. */
+  async function stop(name: string): Promise<void> {
+    for (const load of [items, counters]) load.share = 1;
+    await items.awaitWrites(10);
+    await programOf(cluster, name).stop();
+    await items.writeEverywhere([nodes.find((node) => node.name === name).region]);
+    for (const load of [items, counters]) load.share = CALM_SHARE;
+  }
+
   async function roll(): Promise<void> {
     await apis.expectProgress();
     for (const name of ORDER.slice(0, -1)) {
-      await upgrade(cluster, name);
+      await upgrade(cluster, name, stop);
       await apis.expectProgress();
     }
     announce(`restarting ${LAST} with the previous release and an empty disk`);
+    await stop(LAST);
     // The older node reloads all that the newer ones have stored, and a newer one coordinates.
     await restart(cluster, LAST, 'release', { losesDisk: true });
     await sleep(DISCOVERY_MS);
     expect(await versionAt(cluster, FIRST)).toBe(CLUSTER_VERSION_MIN);
 
-    await upgrade(cluster, LAST);
+    await upgrade(cluster, LAST, stop);
     announce(`waiting for cluster version ${CLUSTER_VERSION}`);
     for (const name of ORDER) await until(async () => (await versionAt(cluster, name)) === CLUSTER_VERSION);
     await apis.expectProgress();
     for (const region of REGIONS) await items.writeEverywhere([region]);
   }
   try {
-    await items.during(() => counters.during(() => apis.during(roll)));
+    await items.during(() => counters.during(() => apis.during(roll, 1_000)));
   } finally {
     const { acknowledged, statuses } = items.history;
     const tally = { upserts: acknowledged.length, statuses: [...statuses].join(), ...counters.summary() };
