@@ -27,9 +27,8 @@ export function createInProcessRunner(runtime: SandboxRuntime, options: InProces
       const sandbox = idle.pop() ?? (await standStill(Sandbox.create(runtime, run.limits.memoryBytes)));
       const stepper = {
         step: (...step: Parameters<Sandbox['step']>) => {
-          const startMs = runtime.monotonicMs();
           const report = sandbox.step(...step);
-          return { report, interruptsLeft: sandbox.interruptsLeft, ms: runtime.monotonicMs() - startMs };
+          return { report, interruptsLeft: sandbox.interruptsLeft };
         },
       };
       const outcome = await runToEnd(stepper, run, host, () => runtime.monotonicMs());

@@ -13,9 +13,8 @@ import {
 /** A step's report, and the interrupts that the run has left. */
 export interface StepResult {
   readonly report: SandboxReport;
+  /** 0 if the step's thread was lost. */
   readonly interruptsLeft: number;
-  /** The step's time in the sandbox. Absent if the sandbox did not report. */
-  readonly ms?: number;
 }
 
 /** A fresh sandbox, on this thread or another. */
@@ -26,10 +25,13 @@ export interface Stepper {
 /** The most characters of `console.log` output that are kept, because they are returned in a header. */
 const LOG_CHARACTERS_MAX = 4096;
 
-/** Request units, about one for each millisecond: those of a new sandbox, and of each interrupt. */
-const CHARGE = { run: 2, interrupt: 0.5 };
-/** A built-in function can run for long without an interrupt, so beyond this time a step pays by its time. */
-const UNTIMED_MS = 50;
+/**
+ * Request units for each interrupt. Interrupts are counted, so equal work has an equal charge. The rate lets
+ * the smallest throughput, 400 RU/s, pay for scripts that one client runs back to back.
+ */
+const INTERRUPT_CHARGE = 1 / 32;
+/** The count of a step that runs out of time depends on the machine, so the step pays for its time limit. */
+const TIMEOUT_CHARGE_PER_SECOND = 50;
 
 export const LATE = failed('time', 'The script did not end within its time.');
 
@@ -42,7 +44,7 @@ export async function runToEnd(
   try {
     return await takeSteps(stepper, run, host, monotonicMs);
   } catch (error) {
-    if (error instanceof DatabaseError && error.code === 'ScriptTimeout') return LATE;
+    if (isTimeout(error)) return LATE;
     throw error;
   }
 }
@@ -63,12 +65,11 @@ async function takeSteps(
   // The guest also counts requests, but the script can tamper with that. User-defined functions may make
   // none.
   let requestsLeft = run.kind === 'function' ? 0 : limits.requests;
-  run.onWork?.(CHARGE.run);
   for (;;) {
     const timeMs = endMs - monotonicMs();
     if (timeMs <= 0) return LATE;
-    const { report, interruptsLeft } = await chargedStep(run, monotonicMs, interrupts, () =>
-      stepper.step(end, text, { timeMs, interrupts }),
+    const { report, interruptsLeft } = await chargedStep(run, { timeMs, interrupts }, (left) =>
+      stepper.step(end, text, left),
     );
     if (report.kind !== 'report') return failed(report.kind, report.message);
     const { asked } = report.report;
@@ -84,24 +85,26 @@ async function takeSteps(
   }
 }
 
-/** Counted work repeats exactly. Time includes waits for a core, so only half of it is charged. */
 async function chargedStep(
   { onWork }: ScriptRun,
-  monotonicMs: () => number,
-  interrupts: number,
-  step: () => ReturnType<Stepper['step']>,
+  limits: StepLimits,
+  step: (limits: StepLimits) => ReturnType<Stepper['step']>,
 ): Promise<StepResult> {
-  const startMs = monotonicMs();
-  let result: StepResult | undefined;
+  const timeoutCharge = (Math.ceil(limits.timeMs / 1000) - 1) * TIMEOUT_CHARGE_PER_SECOND;
   try {
-    result = await step();
+    const result = await step(limits);
+    const { report, interruptsLeft } = result;
+    if (report.kind === 'time') onWork?.(timeoutCharge);
+    else if (interruptsLeft > 0) onWork?.((limits.interrupts - interruptsLeft) * INTERRUPT_CHARGE);
     return result;
-  } finally {
-    const ms = result?.ms ?? monotonicMs() - startMs;
-    // The step of a lost thread has no count.
-    const counted = result?.ms === undefined ? undefined : interrupts - result.interruptsLeft;
-    onWork?.(counted === undefined ? ms : Math.max(counted * CHARGE.interrupt, (ms - UNTIMED_MS) / 2));
+  } catch (error) {
+    if (isTimeout(error)) onWork?.(timeoutCharge);
+    throw error;
   }
+}
+
+function isTimeout(error: unknown): boolean {
+  return error instanceof DatabaseError && error.code === 'ScriptTimeout';
 }
 
 function beginText({ endMs, waits, onWork, ...run }: ScriptRun, timeMs: number): string {

@@ -33,10 +33,8 @@ async function take({ end, text, limits, memoryBytes }: StepRequest): Promise<vo
   }
   if (end === 'begin') current = await fresh(memoryBytes);
   if (current === undefined) return;
-  const startMs = runtime.monotonicMs();
   const report = current.step(end, text, limits);
-  const ms = runtime.monotonicMs() - startMs;
-  post({ report, interruptsLeft: current.interruptsLeft, ms } satisfies StepResult);
+  post({ report, interruptsLeft: current.interruptsLeft } satisfies StepResult);
   const isOver = report.kind !== 'report' || report.report.asked === undefined;
   if (!isOver) return;
   current = undefined;
