@@ -65,6 +65,11 @@ export const IMPORT_OPTIONS = {
     help: 'CSV: the decimal mark; detected unless given.',
   },
   text: { ...OPTIONAL, placeholder: 'COLUMN,…', help: 'CSV: columns that stay text.' },
+  formulaGuard: {
+    ...SWITCH,
+    default: true,
+    help: 'CSV: remove the apostrophe before a formula; --no-formula-guard keeps it.',
+  },
   items: { ...OPTIONAL, placeholder: 'PROPERTY', help: 'JSON: the array that holds the items.' },
   sheet: { ...OPTIONAL, placeholder: 'NAME', help: 'Workbook: the sheet; the first unless given.' },
 } as const satisfies OptionTable;
@@ -72,6 +77,11 @@ export const IMPORT_OPTIONS = {
 export const EXPORT_OPTIONS = {
   to: { ...OPTIONAL, placeholder: 'FILE', default: '-', help: 'The file, or - for standard output.' },
   format: FORMAT,
+  formulaGuard: {
+    ...SWITCH,
+    default: true,
+    help: 'CSV: put an apostrophe before text that a spreadsheet would run; --no-formula-guard omits it.',
+  },
   api: { ...API, help: "The items' form; that of the container's own API unless given." },
 } as const satisfies OptionTable;
 

@@ -261,18 +261,65 @@ test('any graph returns from JSON, with number types and meta-properties', async
   expect(await source.say('gremlin', 'g/anyjsonl', "g.V('0').out().out().id()")).toEqual(['2']);
 });
 
-test('import stops before it creates a container with a misspelled key', async () => {
-  const file = await save('near.csv', 'id,address.city,customer\nINV/1,Oslo,a\n');
+test('import stops at a key in the wrong letter case, and warns of any other near miss', async () => {
+  const rows = 'id,address.city,customer,date\nINV/1,Oslo,a,x\n';
+  const file = await save('near.csv', rows);
+  expect(await source.run('import', 'near/miss', file, '--partition-key', '/Customer')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('Name /customer in --partition-key'),
+  });
+  expect((await source.client.ask('GET', '/dbs/near')).status).toBe(404);
   for (const [key, near] of [
     ['/address/city', '/address.city'],
-    ['/Customer', '/customer'],
+    ['/data', '/date'],
   ])
-    expect(await source.run('import', 'near/miss', file, '--partition-key', key)).toMatchObject({
-      code: 1,
-      stderr: expect.stringContaining(`but have ${near};`),
-    });
-  expect((await source.client.ask('GET', '/dbs/near')).status).toBe(404);
+    expect((await load(`near${near}`, 'near.csv', rows, '--partition-key', key)).stderr).toContain(
+      `but have ${near}\n`,
+    );
+  await source.client.ask('DELETE', '/dbs/near');
 });
+
+test.each([
+  ['m', 'mongo', ['a', 'b'], '/a,/b'],
+  ['m', 'mongo', [{}], '/absent'],
+  ['k', 'cassandra', ['a'], '/a'],
+  ['TablesDB', 'table', ['a'], '/a'],
+])('in %s, a container that %s cannot have is for NoSQL', async (database, api, key, paths) => {
+  const file = await save('plain.jsonl', '{"id":1,"a":"a","b":"b"}');
+  const words = ['import', `${database}/plain`, file, '--partition-key', paths];
+  expect((await source.run(...words, '--api', api)).code).toBe(1);
+  const link = `/dbs/${database}/colls/plain`;
+  await source.client.ask('DELETE', link);
+  expect(await source.run(...words)).toMatchObject({ code: 0 });
+  const headers = { 'x-ms-documentdb-partitionkey': JSON.stringify(key) };
+  expect((await source.client.ask('GET', `${link}/docs/1`, { headers })).status).toBe(200);
+  await source.client.ask('DELETE', link);
+});
+
+test.each([
+  ['k', ['--schema', 'id text PRIMARY KEY, n int, v text']],
+  ['formulas', []],
+])('the CSV of %s guards formulas unless told not to, and returns either way', async (database, flags) => {
+  const rows = ['=1+1', "'=a,b", 'a",=2', 'a;=3'].map((v, id) => JSON.stringify({ id: `${id}`, n: -1, v }));
+  const view = async (place) => (await source.run('export', place)).stdout.split('\n').sort();
+  await load(`${database}/f`, 'formulas.jsonl', rows.join('\n'), ...flags);
+  const guarded = await expectReturn(`${database}/f`, view, 'csv');
+  for (const cell of [`"'=1+1"`, `"''=a,b"`, '"a"",=2"', '"a;=3"'])
+    expect(guarded).toContain(`,-1,${cell}\r`);
+  expect(await expectReturn(`${database}/f`, view, 'csv', '--no-formula-guard')).toMatch(/,"?=1\+1/);
+});
+
+test.each(['m/any', 'k/hits', 'TablesDB/times'])(
+  'the export of %s names a key that import takes',
+  async (place) => {
+    const file = join(folder, 'keyed.jsonl');
+    const { partitionKey } = JSON.parse((await source.run('export', place, '--to', file, '--json')).stdout);
+    expect(partitionKey).toMatch(/^\//);
+    expect(await source.run('import', place, file, '--partition-key', partitionKey)).toMatchObject({
+      code: 0,
+    });
+  },
+);
 
 test('a copy takes each API whole, goes on past a container, and --verify finds each difference', async () => {
   await source.say(

@@ -24,15 +24,17 @@ export const exportItems = containerCommand({
 
 async function run(invocation: Invocation<typeof EXPORT_OPTIONS>): Promise<number> {
   const { client, link, values, json, terminal } = invocation;
-  const { to, format = formatOf(to) ?? 'jsonl' } = values;
+  const { to, formulaGuard, format = formatOf(to) ?? 'jsonl' } = values;
   if (/\.xlsx$/i.test(to))
     throw new CommandError('export writes no workbook; a spreadsheet opens a .csv file');
+  if (!formulaGuard && format !== 'csv') throw new CommandError('--no-formula-guard applies only to CSV');
   await client.demand({ method: 'GET', path: link });
   const isStored = values.api === 'nosql' || values.api === 'sql';
   const found = await findContainer(client, invocation, isStored ? undefined : values.api);
   const through = found.api && !isStored ? new ApiContainer(client, found.api, invocation) : undefined;
   const description = await through?.describe();
-  const partitionKey = description ? (description.partitionKey ?? undefined) : found.paths?.join(',');
+  const storedKey = found.paths?.join(',');
+  const key = description ? (description.partitionKey ?? undefined) : storedKey;
   const isCql = through?.api === 'cassandra' && format === 'csv';
   const progress = await startProgress(terminal, !json && to !== '-', () => countItems(client, link));
   let exported = 0;
@@ -47,32 +49,44 @@ async function run(invocation: Invocation<typeof EXPORT_OPTIONS>): Promise<numbe
   const delimiter = /\.tsv(\.gz)?$/i.test(to) ? '\t' : ',';
   const firstNames = through?.api === 'gremlin' ? undefined : description?.keyFields;
   const pieces = isCql
-    ? cqlLines(pages(), delimiter)
-    : formatItems(pages(), { format, delimiter, firstNames, note });
+    ? cqlLines(pages(), delimiter, formulaGuard ? description?.columns : undefined)
+    : formatItems(pages(), { format, delimiter, firstNames, formulaGuard, note });
   if (to === '-') for await (const piece of pieces) await writeOut(piece);
   else await replaceFile(to, pieces).finally(progress.stop);
-  const flags = importFlags(through?.api, partitionKey, description);
-  if (flags !== '') note(`import these items with ${flags}`);
+  const flags = importFlags(through?.api, key, description);
+  if (!formulaGuard) flags.push('--no-formula-guard');
+  if (flags.length > 0) note(`import these items with ${flags.join(' ')}`);
   if (to !== '-')
     terminal.out(
       json
-        ? JSON.stringify({ event: 'exported', exported, to, partitionKey, api: through?.api })
+        ? JSON.stringify({
+            event: 'exported',
+            exported,
+            to,
+            partitionKey: key ?? storedKey,
+            api: through?.api,
+          })
         : `exported ${counted(exported, 'item')} to ${to}`,
     );
   return 0;
 }
 
 /** Import defaults to the partition key `/id`, under which items with equal ids would replace each other. */
-function importFlags(api: string | undefined, key: string | undefined, description?: Description): string {
+function importFlags(api: string | undefined, key: string | undefined, description?: Description): string[] {
   const flags = { api, 'partition-key': key === '/id' ? undefined : key, schema: description?.schema };
   const quoted = (word: string) => (/^[\w/.,-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
-  return Object.entries(flags)
-    .flatMap(([name, value]) => (value === undefined ? [] : `--${name} ${quoted(value)}`))
-    .join(' ');
+  return Object.entries(flags).flatMap(([name, value]) =>
+    value === undefined ? [] : `--${name} ${quoted(value)}`,
+  );
 }
 
-async function* cqlLines(pages: AsyncIterable<string[]>, delimiter: string): AsyncGenerator<string> {
-  for await (const rows of pages) yield rows.map((row) => cqlRecord(JSON.parse(row), delimiter)).join('');
+async function* cqlLines(
+  pages: AsyncIterable<string[]>,
+  delimiter: string,
+  guarded: Description['columns'],
+): AsyncGenerator<string> {
+  for await (const rows of pages)
+    yield rows.map((row) => cqlRecord(JSON.parse(row), delimiter, guarded)).join('');
 }
 
 async function countItems(client: SqlClient, link: string): Promise<number> {

@@ -28,6 +28,8 @@ export interface FileOptions {
   readonly delimiter?: string;
   /** For CSV: the first columns; `id` unless given. */
   readonly firstNames?: readonly string[] | undefined;
+  /** For CSV: false writes formulas as they are. */
+  readonly formulaGuard?: boolean;
   /** Tells the user what an import of the file would not restore. */
   readonly note: (message: string) => void;
 }
@@ -48,7 +50,7 @@ export async function* formatItems(pages: Pages, options: FileOptions): AsyncGen
 /** The header needs the properties of all items, so the pages are first spooled to a temporary file. */
 async function* csv(
   pages: Pages,
-  { delimiter = ',', firstNames = ['id'], note }: FileOptions,
+  { delimiter = ',', firstNames = ['id'], formulaGuard = true, note }: FileOptions,
 ): AsyncGenerator<string> {
   const folder = await mkdtemp(join(tmpdir(), 'orrery-export-'));
   let file: ReturnType<typeof openFile> | undefined;
@@ -69,8 +71,9 @@ async function* csv(
       note(`'${name}' ${change}, first in item '${shown}'; export to JSON for an exact copy`);
     };
     const options = { delimiter, record_delimiter: 'windows', quoted_match: /[\r\n;]|^\s|\s$/ };
+    const guard = formulaGuard ? escapeFormula : (text: string) => text;
     // Excel reads UTF-8 only after a byte order mark.
-    yield `\ufeff${stringify([Array.from(names, escapeFormula)], options)}`;
+    yield `\ufeff${stringify([Array.from(names, guard)], options)}`;
     file = openFile(spool);
     for (const { text } of new TextFile(file, 'utf-8').lines()) {
       const records = (parseExact(text) as object[]).map((item) => {
@@ -80,7 +83,10 @@ async function* csv(
       });
       yield stringify(records, {
         ...options,
-        cast: { object: ({ value }) => cellOf(value as Json | undefined) },
+        cast: {
+          object: ({ value }) =>
+            cellOf(typeof value === 'string' ? guard(value) : (value as Json | undefined)),
+        },
       });
     }
   } finally {
@@ -91,7 +97,7 @@ async function* csv(
 
 /** Text is always quoted, which tells `"42"` from `42` at import. */
 function cellOf(value: Json | undefined): { value: string; quoted?: true; quoted_empty?: true } {
-  if (typeof value === 'string') return { value: escapeFormula(value), quoted: true, quoted_empty: true };
+  if (typeof value === 'string') return { value, quoted: true, quoted_empty: true };
   return { value: value === undefined ? '' : literalOf(value) };
 }
 

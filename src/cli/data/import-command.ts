@@ -1,13 +1,22 @@
 import type { JsonObject } from '../../base/index.ts';
 import { IMPORT_OPTIONS } from '../../config/index.ts';
 import { splitPath } from '../../resource/index.ts';
+import type { OtherApi } from '../files/item-ids.ts';
 import { openItems } from '../files/item-rows.ts';
 import type { BadRow, FileBytes } from '../files/text-file.ts';
 import { CommandError, printable } from '../terminal.ts';
 import { API_NAMES, ApiContainer, type Found, findContainer } from './api-container.ts';
 import { containerCommand, type Invocation } from './container-command.ts';
 import { sha256, withUnpacked } from './disk-file.ts';
-import { checkKeySpelling, createInApi, evidentApi, keyForApi, likelyApi, sampled } from './new-container.ts';
+import {
+  apiMismatch,
+  checkKeySpelling,
+  createInApi,
+  evidentApi,
+  keyForApi,
+  likelyApi,
+  sampled,
+} from './new-container.ts';
 import { counted, noteLine, type Progress, startProgress } from './output.ts';
 import { keyNamesOf, partitionKeyOf } from './partition-keys.ts';
 import { RowLoader } from './row-loader.ts';
@@ -40,16 +49,27 @@ async function run(invocation: Import, bytes: FileBytes): Promise<number> {
   if (values.schema !== undefined && api !== 'cassandra')
     throw new CommandError('--schema applies only to a Cassandra table; see --api');
   const through = api && new ApiContainer(client, api, invocation);
+  const isInferred = values.api === undefined && found.paths === undefined;
+  const runAs = (other: OtherApi | 'nosql') =>
+    run({ ...invocation, values: { ...values, api: other } }, bytes);
+  const fits = (inferred: OtherApi, items?: readonly JsonObject[]): boolean => {
+    const reason = apiMismatch(inferred, values, items);
+    if (reason !== undefined)
+      say(noteLine(json, `the container is for NoSQL, not for the ${API_NAMES[inferred]} API: ${reason}`));
+    return reason === undefined;
+  };
+  if (isInferred && api !== undefined && !fits(api)) return runAs('nosql');
   // A Cassandra table says how to read its file, and the other containers take their key from the file.
-  if (api !== undefined || values.api !== undefined || found.paths !== undefined) held = undefined;
+  if (!isInferred || api === 'cassandra') held = undefined;
   if (api === 'cassandra') await ensureInApi(invocation, found, [], note);
   const cqlColumns = api === 'cassandra' ? (await through?.describe())?.columns : undefined;
   const keyNames = keyNamesOf(found.paths ?? []);
   const file = await openItems(bytes, { ...values, api, note, sha256, keyNames, cqlColumns });
   const [sample, rows] = found.paths === undefined ? sampled(file.rows) : [[], file.rows];
   if (held !== undefined) {
-    const evident = evidentApi(sample, invocation.database, values.partitionKey);
-    if (evident !== undefined) return run({ ...invocation, values: { ...values, api: evident } }, bytes);
+    const inferred = api ?? evidentApi(sample, invocation.database, values.partitionKey);
+    if (inferred !== undefined && !fits(inferred, sample)) return runAs('nosql');
+    if (inferred !== undefined && inferred !== api) return runAs(inferred);
     for (const message of held) say(noteLine(json, message));
     held = undefined;
   }
@@ -87,7 +107,7 @@ async function ensureContainer(
   );
   const wanted = paths.join(',');
   if (present === undefined) {
-    checkKeySpelling(paths.map(splitPath), sample);
+    checkKeySpelling(paths.map(splitPath), sample, note);
     await client.ensure('dbs', { id: database });
     await client.ensure(`dbs/${database}/colls`, { id: container, partitionKey: { ...given, paths } });
     note(`created ${database}/${container} with the partition key ${wanted}`);
@@ -121,10 +141,10 @@ async function ensureInApi(
     if (values.schema !== undefined) note(`${database}/${container} exists, and keeps its own schema`);
     return;
   }
-  if (key !== undefined && api === 'mongo') checkKeySpelling([key.split('.')], sample);
+  if (key !== undefined && api === 'mongo') checkKeySpelling([key.split('.')], sample, note);
   else if (key !== undefined) {
     const flat = sample.map(({ properties, ...members }) => ({ ...members, ...Object(properties) }));
-    checkKeySpelling(key.split(',').map(splitPath), flat);
+    checkKeySpelling(key.split(',').map(splitPath), flat, note);
   }
   await createInApi(client, api, invocation, values);
   note(`created ${database}/${container} for the ${API_NAMES[api]} API${key ? `, with the key ${key}` : ''}`);

@@ -17,23 +17,54 @@ export interface ApiDefinition {
 
 /** The keys of the stored forms, which exports of earlier releases told the user to pass. */
 const STORED_KEYS = /^\/?["']?(_partitionKey|\$pk|_pk)["']?$/;
+const KEY_RULES = {
+  mongo: 'one shard key',
+  table: 'the key PartitionKey',
+  cassandra: 'its key in its schema',
+};
 const SAMPLE = { rows: 1000, characters: 4 << 20 };
+
+function keyProblem(api: OtherApi, given: string | undefined): string | undefined {
+  if (given === undefined || STORED_KEYS.test(given) || api === 'gremlin') return undefined;
+  const { paths } = partitionKeyOf(given);
+  if (api === 'mongo' && paths.length === 1) return undefined;
+  if (api === 'table' && paths.join() === '/PartitionKey') return undefined;
+  return `--partition-key ${given} does not apply: a container of this API has ${KEY_RULES[api]}`;
+}
 
 /** The key as the API names it. @throws CommandError for one that the API cannot have. */
 export function keyForApi(api: OtherApi, given: string | undefined): string | undefined {
-  if (given === undefined || STORED_KEYS.test(given)) return undefined;
+  const problem = keyProblem(api, given);
+  if (problem !== undefined) throw new CommandError(problem);
+  if (given === undefined || STORED_KEYS.test(given) || api === 'table') return undefined;
   const { paths } = partitionKeyOf(given);
   if (api === 'gremlin') return paths.join();
-  const [path = '', other] = paths;
-  if (api === 'mongo' && other === undefined)
-    return splitPath(path)
-      .map((name) => name.replace(/^~/, ''))
-      .join('.');
-  if (api === 'table' && paths.join() === '/PartitionKey') return undefined;
-  const rule = { mongo: 'one shard key', table: 'the key PartitionKey', cassandra: 'its key in its schema' }[
-    api
-  ];
-  throw new CommandError(`--partition-key ${given} does not apply: a container of this API has ${rule}`);
+  return splitPath(paths.join())
+    .map((name) => name.replace(/^~/, ''))
+    .join('.');
+}
+
+/**
+ * Why the API cannot have a new container with this definition and these items; undefined if it can. Unless
+ * the user has named the API, such a container is for NoSQL.
+ */
+export function apiMismatch(
+  api: OtherApi,
+  { partitionKey, schema }: ApiDefinition,
+  items: readonly JsonObject[] = [],
+): string | undefined {
+  if (api === 'cassandra') return schema === undefined ? 'a table needs --schema' : undefined;
+  if (api === 'table' && items.length > 0 && !items.some((item) => '$pk' in item || 'RowKey' in item))
+    return 'the rows have no RowKey';
+  const problem = keyProblem(api, partitionKey);
+  const shardKey = problem === undefined && api === 'mongo' ? keyForApi(api, partitionKey) : undefined;
+  if (shardKey === undefined) return problem;
+  const fits = !shardKey.startsWith('$') && items.every((item) => hasPath(item, shardKey.split('.')));
+  return fits ? undefined : `not every row has a shard key ${shardKey}`;
+}
+
+function hasPath(item: JsonObject, names: readonly string[]): boolean {
+  return names.reduce<Json | undefined>(childOf, item) !== undefined;
 }
 
 /** Creates the container, and its database if that is missing. */
@@ -81,21 +112,30 @@ export function sampled(rows: Iterable<ItemRow | BadRow>): [JsonObject[], Iterab
   return [first.flatMap((row) => ('item' in row ? [row.item] : [])), all()];
 }
 
-/** @throws CommandError if no item has a path of the key, but some have one that is spelled almost alike. */
-export function checkKeySpelling(paths: readonly (readonly string[])[], items: readonly JsonObject[]): void {
+/**
+ * Warns if no item has a path of the key, but some have one that is spelled almost alike.
+ * @throws CommandError if the two differ only in letter case.
+ */
+export function checkKeySpelling(
+  paths: readonly (readonly string[])[],
+  items: readonly JsonObject[],
+  note: (message: string) => void,
+): void {
   for (const names of paths) {
-    if (items.some((item) => names.reduce<Json | undefined>(childOf, item) !== undefined)) continue;
+    if (items.some((item) => hasPath(item, names))) continue;
     const wanted = `/${names.join('/')}`;
     const present = [...new Set(items.flatMap((item) => pathsIn(item, '', 3)))];
+    const twin = present.find((path) => path.toLowerCase() === wanted.toLowerCase());
+    if (twin !== undefined)
+      throw new CommandError(
+        `the rows lack the partition key ${wanted}, but have ${twin}; nothing was created, because a ` +
+          `partition key cannot be changed. Name ${twin} in --partition-key, or create the container first`,
+      );
     const words = (path: string) => path.toLowerCase().replace(/[^\p{L}\p{N}]/gu, '');
     const near =
       present.find((path) => words(path) === words(wanted)) ??
       (wanted.length > '/pk_'.length ? nearestName(wanted, present) : undefined);
-    if (near !== undefined)
-      throw new CommandError(
-        `the rows lack the partition key ${wanted}, but have ${near}; nothing was created, ` +
-          'because a partition key cannot be changed',
-      );
+    if (near !== undefined) note(`the rows lack the partition key ${wanted}, but have ${near}`);
   }
 }
 

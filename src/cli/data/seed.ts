@@ -6,7 +6,7 @@ import type { BadRow } from '../files/text-file.ts';
 import { CommandError, messageOf } from '../terminal.ts';
 import { ApiContainer, findContainer } from './api-container.ts';
 import { sha256, withUnpacked } from './disk-file.ts';
-import { createInApi } from './new-container.ts';
+import { apiMismatch, createInApi } from './new-container.ts';
 import { keyNamesOf, partitionKeyOf, readPartitionKey } from './partition-keys.ts';
 import { RowLoader, SeenItems } from './row-loader.ts';
 import { readSeed, type SeedContainer, type SeedDatabase } from './seed-files.ts';
@@ -75,8 +75,13 @@ async function ensureContainer(
 ): Promise<ApiContainer | undefined> {
   const { items: _, api: named, schema, throughput, partitionKey: key, ...definition } = container;
   const name = { database, container: container.id };
-  const { api, paths } = await findContainer(client, name, named);
+  const { api: found, paths } = await findContainer(client, name, named);
   const isText = typeof key === 'string' || Array.isArray(key);
+  const keyText = key === undefined ? undefined : String(isText ? key : Object(key).paths);
+  const terms = { partitionKey: keyText, schema, throughput };
+  const other = Object.keys(definition).find((property) => property !== 'id');
+  const isInferred = named === undefined && paths === undefined && found !== undefined && found !== 'gremlin';
+  const api = isInferred && (other ?? apiMismatch(found, terms)) !== undefined ? undefined : found;
   if (schema !== undefined && api !== 'cassandra')
     throw new CommandError('only a Cassandra table has a schema');
   // A graph is defined as a NoSQL container is.
@@ -84,10 +89,8 @@ async function ensureContainer(
     const partitionKey = isText || key === undefined ? partitionKeyOf(String(key ?? '/id')) : key;
     await client.ensure(`dbs/${database}/colls`, { ...definition, partitionKey }, throughput);
   } else if (paths === undefined) {
-    const other = Object.keys(definition).find((property) => property !== 'id');
     if (other !== undefined) throw new CommandError(`'${other}' applies only to NoSQL and Gremlin`);
-    const partitionKey = key === undefined ? undefined : String(isText ? key : Object(key).paths);
-    await createInApi(client, api, name, { partitionKey, schema, throughput });
+    await createInApi(client, api, name, terms);
   }
   return api && new ApiContainer(client, api, name);
 }

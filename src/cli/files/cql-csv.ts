@@ -1,7 +1,9 @@
 /** The CSV of cqlsh's `COPY`: a backslash escapes, a header is optional, and the table types the cells. */
+
 import { CommandError } from '../terminal.ts';
 import { givenDelimiter, type LayoutOptions } from './csv-layout.ts';
 import type { Cell, CsvRecord, RecordSource } from './csv-records.ts';
+import { escapeFormula, unescapeFormula } from './csv-values.ts';
 import { type BadRow, type Located, ROW_CHARACTERS_MAX, type TextFile } from './text-file.ts';
 
 /** A column of a Cassandra table. `member` is its name in a row's JSON. */
@@ -17,13 +19,32 @@ const INTEGER_TYPE = /int$|^counter$/;
 /** CQL would count these days from over five million years ago. */
 const SERIAL_DATE = /^\s*\d{1,5}\s*$/;
 
-/** One line of the file. An empty cell is null, and `""` the empty string. */
-export function cqlRecord(cells: readonly (string | null)[], delimiter: string): string {
-  const textOf = (cell: string) => {
-    const escaped = cell.replace(/["\\]/g, '\\$&');
-    return cell.includes(delimiter) || /^$|["\r\n]|^\s|\s$/.test(cell) ? `"${escaped}"` : escaped;
+const isText = (type: string | undefined) => type === 'text' || type === 'ascii';
+
+/**
+ * One line of the file. An empty cell is null, and `""` the empty string. With `guarded`, the columns of the
+ * cells, a spreadsheet finds no formula in the line.
+ */
+export function cqlRecord(
+  cells: readonly (string | null)[],
+  delimiter: string,
+  guarded?: readonly CqlColumn[],
+): string {
+  const textOf = (cell: string, at: number) => {
+    const text = isText(guarded?.[at]?.type) ? escapeFormula(cell) : cell;
+    // A spreadsheet ends the quotation at `\"`, and may begin a new cell at the next separator.
+    const hidesFormula = guarded !== undefined && hasFormulaAfterSeparator(cell);
+    const escaped = text.replaceAll('\\', '\\\\').replaceAll('"', hidesFormula ? '""' : '\\"');
+    const isQuoted =
+      text !== cell || hidesFormula || cell.includes(delimiter) || /^$|["\r\n]|^\s|\s$/.test(cell);
+    return isQuoted ? `"${escaped}"` : escaped;
   };
-  return `${cells.map((cell) => (cell === null ? '' : textOf(cell))).join(delimiter)}\r\n`;
+  return `${cells.map((cell, at) => (cell === null ? '' : textOf(cell, at))).join(delimiter)}\r\n`;
+}
+
+function hasFormulaAfterSeparator(text: string): boolean {
+  const [, ...parts] = text.split(/[,;\t\r\n]/);
+  return parts.some((part) => escapeFormula(part) !== part && !/^\s*-[\d.]+[\]})]*$/.test(part));
 }
 
 export function cqlRecords(file: TextFile): RecordSource {
@@ -77,7 +98,7 @@ function namesIn({ cells = [] }: CsvRecord): string[] {
 export function cqlRows(
   source: RecordSource,
   table: readonly CqlColumn[],
-  options: LayoutOptions,
+  options: LayoutOptions & { readonly formulaGuard?: boolean },
 ): Iterable<Located | BadRow> {
   const find = (name: string) =>
     table.find((one) => one.name === name) ?? table.find((one) => one.name === name.toLowerCase());
@@ -112,13 +133,15 @@ export function cqlRows(
       `the table has no column '${name}', only ${table.map((one) => one.name).join(', ')}`,
     );
   });
-  return rowsOf(source.records(delimiter), columns ?? table, header);
+  const unguard = options.formulaGuard === false ? (text: string) => text : unescapeFormula;
+  return rowsOf(source.records(delimiter), columns ?? table, header, unguard);
 }
 
 function* rowsOf(
   records: Iterable<CsvRecord>,
   columns: readonly CqlColumn[],
   header: CsvRecord | undefined,
+  unguard: (text: string) => string,
 ): Generator<Located | BadRow> {
   // cqlsh keeps a text's leading space, so only a header can show that it belongs to the delimiter.
   const isSpaced = header?.cells?.[1]?.text.startsWith(' ') === true;
@@ -141,8 +164,9 @@ function* rowsOf(
     else {
       const members = columns.map(({ member, type }, at) => {
         const { text, isQuoted } = cells[at] as Cell;
-        if (type === 'text' || type === 'ascii')
-          return [member, isQuoted ? text : (isSpaced ? text.replace(/^ /, '') : text) || null];
+        // Export quotes each cell that it guards, so the apostrophe of a bare cell is data.
+        if (isText(type))
+          return [member, isQuoted ? unguard(text) : (isSpaced ? text.replace(/^ /, '') : text) || null];
         return [member, (INTEGER_TYPE.test(type) ? text.trim().replace(/\.0+$/, '') : text.trim()) || null];
       });
       yield { line, text: JSON.stringify(Object.fromEntries(members)) };

@@ -1,5 +1,7 @@
 /** CSV records with their line numbers. Each is parsed alone, so that a stray quote spoils only one. */
+
 import { CsvError, parse } from 'csv-parse/sync';
+import { escapeFormula } from './csv-values.ts';
 import type { Located, TextFile } from './text-file.ts';
 
 export interface Cell {
@@ -23,6 +25,16 @@ export interface RecordSource {
 
 export function csvSource(file: TextFile): RecordSource {
   return { path: file.path, isSheet: false, records: (delimiter) => csvRecords(file.lines(), delimiter) };
+}
+
+/** For a file without the formula guard: doubles each apostrophe that the reader of the cells removes. */
+export function keepingApostrophes(source: RecordSource): RecordSource {
+  const kept = (cell: Cell): Cell =>
+    cell.text.startsWith("'") ? { ...cell, text: escapeFormula(cell.text) } : cell;
+  function* records(delimiter: string): Generator<CsvRecord> {
+    for (const { line, cells } of source.records(delimiter)) yield { line, cells: cells?.map(kept) };
+  }
+  return { ...source, records };
 }
 
 /** No item is larger, even with its quotes doubled. A quote that is still open at this length is stray. */

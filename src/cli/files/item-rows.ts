@@ -2,7 +2,7 @@
 import { isJsonObject, type Json, parseExact, stringifyJson } from '../../base/index.ts';
 import { CommandError, messageOf } from '../terminal.ts';
 import { type CqlColumn, cqlRecords, cqlRows } from './cql-csv.ts';
-import { csvSource, type RecordSource } from './csv-records.ts';
+import { csvSource, keepingApostrophes, type RecordSource } from './csv-records.ts';
 import { type CsvOptions, openCsv } from './csv-rows.ts';
 import { fromDynamo } from './dynamo-items.ts';
 import { type IdOptions, type ItemRow, withIds } from './item-ids.ts';
@@ -16,6 +16,8 @@ export type Format = 'json' | 'jsonl' | 'csv';
 export interface ReadOptions extends CsvOptions, WrapOptions, SheetOptions, IdOptions {
   readonly format?: Format | undefined;
   readonly encoding?: string | undefined;
+  /** False: an apostrophe before a formula is data. */
+  readonly formulaGuard?: boolean;
   /** Of a Cassandra table, in the order of cqlsh. */
   readonly cqlColumns?: readonly CqlColumn[] | undefined;
 }
@@ -67,6 +69,7 @@ export function openText(bytes: FileBytes, options: ReadOptions): ItemFile {
     return { progress, idHeading, rows: itemRows(decodable(file, rows), options) };
   }
   refuseOptions(options, ['columns'], 'applies only to CSV');
+  if (options.formulaGuard === false) throw new CommandError('--no-formula-guard applies only to CSV');
   const texts = decodable(file, isJsonLines(start, format) ? file.lines() : jsonValues(file.chunks()));
   const isAlone = /^\s*\{/.test(start) && hasOneValue(file);
   return { progress, idHeading: undefined, rows: itemRows(texts, options, isAlone) };
@@ -78,7 +81,8 @@ function refuseOptions(options: ReadOptions, names: readonly (keyof ReadOptions)
 }
 
 function openRecords(source: RecordSource, options: ReadOptions): ReturnType<typeof openCsv> {
-  if (options.cqlColumns === undefined) return openCsv(source, options);
+  if (options.cqlColumns === undefined)
+    return openCsv(options.formulaGuard === false ? keepingApostrophes(source) : source, options);
   refuseOptions(
     options,
     ['decimal', 'text'],
