@@ -165,7 +165,13 @@ export type {
 export { hubOf } from './topology/hub.ts';
 export { holdAllCommits } from './topology/quorum.ts';
 export { coordinatesOf, greatCircleLatency, isKnownRegion, REGION_NAMES } from './topology/region-map.ts';
-export { displayedRegionName, foldedRegionName, regionNameProblem } from './topology/region-name.ts';
+export {
+  displayedRegionName,
+  foldedRegionName,
+  givenRegionName,
+  regionNameProblem,
+  spellingAmong,
+} from './topology/region-name.ts';
 export {
   demandWriteRole,
   findRegion,

@@ -15,6 +15,8 @@ export interface AccountPlan {
   readonly tokenSecret: string;
   /** Names in failover-priority order, all different. */
   readonly regions: readonly string[];
+  /** See `AccountState`. */
+  readonly regionSpellings?: readonly string[];
   readonly multipleWriteRegions: boolean;
   readonly consistency: AccountState['consistency'];
   /** `auto` unless given. */
@@ -35,7 +37,7 @@ export function initialAccountState(plan: AccountPlan): AccountState {
   if (plan.id === '' || plan.id === 'localhost') {
     throw new DatabaseError('BadRequest', `An account cannot be called '${plan.id}'.`);
   }
-  const { regions } = plan;
+  const { regions, regionSpellings = [] } = plan;
   if (regions.length === 0 || new Set(regions).size < regions.length || regions.length > ORIGIN_MAX) {
     throw new DatabaseError('BadRequest', 'An account needs at least one region, and each region only once.');
   }
@@ -57,6 +59,7 @@ export function initialAccountState(plan: AccountPlan): AccountState {
     topology: checkTopology(plan.topology ?? { kind: 'auto' }, records),
     regions: records,
     foundingRegions: regions,
+    ...(regionSpellings.length > 0 && { regionSpellings }),
     handover: null,
     fencing: NO_FENCING,
     automaticFailover: plan.automaticFailover ?? false,

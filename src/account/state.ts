@@ -312,6 +312,8 @@ export interface AccountState {
   readonly regions: readonly RegionRecord[];
   /** The regions that the account was created with; their origins are 1, 2, … */
   readonly foundingRegions: readonly string[];
+  /** The user's spellings that differ from `foundingRegions`, such as `westus` for `West US`. */
+  readonly regionSpellings?: readonly string[];
   /** Set while a single-write account changes its write region. No region accepts writes meanwhile. */
   readonly handover: Handover | null;
   /** One for each planned failover, oldest first. */

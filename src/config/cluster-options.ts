@@ -27,7 +27,7 @@ const ACCOUNT_OPTIONS = {
     default: undefined,
     min: 1,
     max: 64,
-    help: "Shards over which each region's nodes share the partitions: 1, or those of --from.",
+    help: "Shards over which each region's nodes share the partitions; 1 unless given, or those of --from.",
   },
   lease: {
     type: 'integer',
@@ -118,7 +118,7 @@ export const INIT_OPTIONS = {
 /** What `orrery cluster up` takes. */
 export const UP_OPTIONS = {
   data: { ...OPTIONS.data, default: './.orrery-cluster' },
-  ...shared('regions', 'port', 'key', 'logLevel'),
+  ...shared('regions', 'keepRegionNames', 'port', 'key', 'logLevel'),
   nodes: { type: 'integer', placeholder: 'N', default: 2, min: 1, max: 16, help: 'Nodes in each region.' },
   allowFaults: { ...ALLOW_FAULTS, help: 'Open the fault interface.' },
   ...OBJECT_OPTIONS,
@@ -267,7 +267,9 @@ export function readClusterFlags<T extends OptionTable>(
     .filter((name) => name !== 'requireSignIn')
     .map((name) => `${flagOf(name)}=${values[name]}`);
   if (!sources.has('report')) startFlags.push(`--report=${values.allowFaults === true}`);
-  if (endpoints.length > 0) startFlags.push(`--regions=${endpoints.map(({ name }) => name)}`, '--port=0');
+  // The credentials name each region as `--region` does, so the account must too.
+  if (endpoints.length > 0)
+    startFlags.push(`--regions=${endpoints.map(({ name }) => name)}`, '--keep-region-names', '--port=0');
   const result = readOptions(startFlags, {});
   return result.kind === 'problems'
     ? [...result.problems]

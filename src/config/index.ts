@@ -18,6 +18,7 @@ export {
   readClusterFlags,
   UP_OPTIONS,
 } from './cluster-options.ts';
+export { COMMANDS } from './commands.ts';
 export {
   FAULT_OPTIONS,
   MOVE_OPTIONS,

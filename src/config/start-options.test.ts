@@ -16,6 +16,7 @@ describe('parsing options', () => {
   test('defaults: three regions on 8081, durable, session consistency, faults allowed', () => {
     expect(options([])).toEqual({
       regions: ['West US', 'North Europe', 'Southeast Asia'],
+      regionSpellings: [],
       write: 'multi',
       consistency: 'Session',
       staleness: { operations: 100_000, seconds: 300 },

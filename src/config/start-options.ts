@@ -6,6 +6,7 @@ import {
   regionNameProblem,
   STALENESS_MAX,
   STALENESS_MIN,
+  spellingAmong,
   type Topology,
 } from '../account/index.ts';
 import type { LogLevel, Settings } from '../base/index.ts';
@@ -23,6 +24,8 @@ export type CertificateFiles =
 export interface StartOptions {
   /** Distinct names in failover-priority order, at least one. */
   readonly regions: readonly string[];
+  /** The names in `--regions` that `regions` spells differently. */
+  readonly regionSpellings: readonly string[];
   readonly write: 'multi' | 'single';
   readonly consistency: ConsistencyLevel;
   readonly staleness: { readonly operations: number; readonly seconds: number };
@@ -101,7 +104,7 @@ export function readOptions(
   const { values } = reading;
   const problems = [...reading.problems];
   for (const word of reading.positionals) problems.push(`unexpected argument '${word}'`);
-  const regions = readRegions(values.regions, problems);
+  const { regions, regionSpellings } = readRegions(values, problems);
   const data = readData(reading, problems);
   const isStored = (name: keyof typeof OPTIONS) =>
     data !== undefined && !reading.sources.has(name) && hasAccount(data);
@@ -121,7 +124,8 @@ export function readOptions(
   if (/[\s/]/.test(values.host)) problems.push(`--host must be an address or a name, not '${values.host}'`);
   if (problems.length > 0) return { kind: 'problems', problems };
   const options: StartOptions = {
-    regions: Object.freeze(regions),
+    regions,
+    regionSpellings,
     write,
     consistency: values.consistency,
     staleness: Object.freeze(staleness),
@@ -226,8 +230,12 @@ function readTls({ values }: Reading<typeof OPTIONS>, problems: string[]): Start
   return { names };
 }
 
-function readRegions(text: string, problems: string[]): string[] {
-  const regions = text.split(',').map(displayedRegionName);
+function readRegions(
+  values: Reading<typeof OPTIONS>['values'],
+  problems: string[],
+): Pick<StartOptions, 'regions' | 'regionSpellings'> {
+  const given = values.regions.split(',').map((name) => name.trim());
+  const regions = Object.freeze(values.keepRegionNames ? given : given.map(displayedRegionName));
   const seen = new Set<string>();
   for (const name of regions) {
     const folded = foldedRegionName(name);
@@ -237,7 +245,7 @@ function readRegions(text: string, problems: string[]): string[] {
     else if (seen.has(folded)) problems.push(`--regions names '${name}' twice`);
     seen.add(folded);
   }
-  return regions;
+  return { regions, regionSpellings: Object.freeze(given.filter((name) => !regions.includes(name))) };
 }
 
 function readStaleness(
@@ -312,7 +320,7 @@ function readTopology(text: string, regions: readonly string[], problems: string
       break;
     case 'star':
       if (hub === undefined) return { kind };
-      if (regions.includes(displayedRegionName(hub))) return { kind, hub: displayedRegionName(hub) };
+      if (regions.includes(spellingAmong(regions, hub))) return { kind, hub: spellingAmong(regions, hub) };
       problems.push(`--topology: the hub of a star must be one of the regions, not '${hub}'`);
       return { kind };
   }

@@ -1,3 +1,4 @@
+import { foldedRegionName } from '../account/index.ts';
 import { finish, type Steps } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { Runtime } from '../runtime/index.ts';
@@ -13,7 +14,7 @@ export const DAY_MS = 24 * HOUR_MS;
 export const RETENTION_MS = 35 * DAY_MS;
 const POINTS_MAX = 50_000;
 
-/** Values by dimension name. Both compare without regard to case; `*` matches every value. */
+/** Values by dimension name. Case is ignored, and so are spaces in regions; `*` matches every value. */
 export type Dimensions = Readonly<Record<string, readonly string[]>>;
 
 /** In Unix milliseconds; `toMs` is exclusive. */
@@ -134,7 +135,8 @@ function columnOf(name: MetricName, dimension: string): number {
 function matchers(name: MetricName, dimensions: Dimensions = {}) {
   return Object.entries(dimensions).map(([dimension, values]) => {
     const column = columnOf(name, dimension);
-    const wanted = new Set(values.map((value) => value.toLowerCase()));
-    return (labels: readonly string[]) => wanted.has('*') || wanted.has(labels[column]?.toLowerCase() ?? '');
+    const fold = /region$/i.test(dimension) ? foldedRegionName : (value: string) => value.toLowerCase();
+    const wanted = new Set(values.map(fold));
+    return (labels: readonly string[]) => wanted.has('*') || wanted.has(fold(labels[column] ?? ''));
   });
 }

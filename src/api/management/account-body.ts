@@ -3,6 +3,7 @@ import {
   type Command,
   type ConsistencyLevel,
   servingRegions,
+  spellingAmong,
   type Topology,
 } from '../../account/index.ts';
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
@@ -49,10 +50,14 @@ export function accountCommands(body: Json | undefined, state: AccountState): Co
         'balancing, rateLimit and burstCapacity can.',
     );
   }
+  const names = state.regions.map(({ name }) => name);
   const commands: Command[] = [];
   if (regions !== undefined) {
     if (!Array.isArray(regions)) throw new DatabaseError('BadRequest', 'regions must be a list of names.');
-    commands.push({ kind: 'changePriorities', regions: regions.map(String) });
+    commands.push({
+      kind: 'changePriorities',
+      regions: regions.map((name) => spellingAmong(names, String(name))),
+    });
   }
   if (automaticFailover !== undefined) {
     if (typeof automaticFailover !== 'boolean') {
@@ -77,7 +82,8 @@ export function accountCommands(body: Json | undefined, state: AccountState): Co
   }
   if (topology !== undefined) {
     if (!isJsonObject(topology)) throw new DatabaseError('BadRequest', 'topology must be an object.');
-    commands.push({ kind: 'changeTopology', topology: topology as unknown as Topology });
+    const hub = typeof topology.hub === 'string' && { hub: spellingAmong(names, topology.hub) };
+    commands.push({ kind: 'changeTopology', topology: { ...topology, ...hub } as unknown as Topology });
   }
   return commands;
 }

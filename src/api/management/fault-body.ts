@@ -1,3 +1,4 @@
+import { spellingAmong } from '../../account/index.ts';
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Fault } from './deployment.ts';
@@ -19,6 +20,14 @@ export function parseFault(body: Json | undefined, regions: readonly string[]): 
     body.kind === 'request' ? readRequestRule(body, regions, problems) : readFault(fields, body.kind);
   if (problems.length > 0 || fault === undefined) throw new DatabaseError('BadRequest', problems.join('; '));
   return fault;
+}
+
+/** The region that a body's `region` names. @throws DatabaseError `BadRequest` */
+export function parseRegion(body: Json | undefined, regions: readonly string[]): string {
+  const problems: string[] = [];
+  const region = new Fields(isJsonObject(body) ? body : {}, regions, problems).region('region');
+  if (problems.length > 0) throw new DatabaseError('BadRequest', problems.join('; '));
+  return region;
 }
 
 function readFault(fields: Fields, kind: Json | undefined): Fault | undefined {
@@ -75,7 +84,8 @@ class Fields {
 
   region(name: string): string {
     const value = this.#body[name];
-    if (typeof value === 'string' && this.#regions.includes(value)) return value;
+    const region = typeof value === 'string' ? spellingAmong(this.#regions, value) : '';
+    if (this.#regions.includes(region)) return region;
     this.#problems.push(`${name} must be one of ${this.#regions.join(', ')}`);
     return '';
   }

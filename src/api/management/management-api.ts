@@ -6,6 +6,7 @@ import {
   isHiddenDatabase,
   rangesOf,
   servingRegions,
+  spellingAmong,
   userContainers,
 } from '../../account/index.ts';
 import { finishInTurns, isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
@@ -29,7 +30,7 @@ import {
   topologyBody,
 } from './console-routes.ts';
 import type { Deployment, RegionStatus } from './deployment.ts';
-import { parseFault } from './fault-body.ts';
+import { parseFault, parseRegion } from './fault-body.ts';
 import { metricsText, readMetrics } from './metrics-text.ts';
 import {
   deleteAlert,
@@ -199,8 +200,9 @@ function showConsole(options: ManagementOptions, request: HttpRequest, asset: st
 async function forwardSql(
   { deployment, webConsole }: ManagementOptions,
   request: HttpRequest,
-  region: string,
+  name: string,
 ): Promise<HttpResponse> {
+  const region = spellingAmong(deployment.regions, name);
   if (webConsole === undefined || !deployment.regions.includes(region))
     throw new DatabaseError('BadRequest', `The account has no region '${region}'.`);
   return webConsole.sql(region, regionalRequest(request));
@@ -396,11 +398,7 @@ async function regionAction(
   request: HttpRequest,
   action: string,
 ): Promise<HttpResponse> {
-  const body = bodyOf(request);
-  const region = isJsonObject(body) ? body.region : undefined;
-  if (typeof region !== 'string' || !deployment.regions.includes(region)) {
-    throw new DatabaseError('BadRequest', `region must be one of ${deployment.regions.join(', ')}`);
-  }
+  const region = parseRegion(bodyOf(request), deployment.regions);
   // A region's counters are lost when it is killed, so the monitor samples them first.
   if (action === 'kill') await monitor?.refresh();
   if (action === 'kill') await deployment.kill(region);

@@ -5,7 +5,6 @@ import {
   displayedRegionName,
   type FailoverReport,
   findRegion,
-  foldedRegionName,
   isHiddenDatabase,
   isInShard,
   isShardDraining,
@@ -18,6 +17,7 @@ import {
   shardNumbers,
   shardState,
   shownRole,
+  spellingAmong,
   userContainers,
 } from '../../account/index.ts';
 import { isJsonObject, type Json, type JsonObject, type Logger, type Settings } from '../../base/index.ts';
@@ -213,7 +213,6 @@ function regionOf({ directory }: Deployment, body: Json | undefined): string {
   if (typeof asked !== 'string' || asked.trim() === '') {
     throw new DatabaseError('BadRequest', 'region must name a region.');
   }
-  const folded = foldedRegionName(asked);
-  const known = directory.state.regions.find(({ name }) => foldedRegionName(name) === folded);
-  return known?.name ?? displayedRegionName(asked);
+  const names = directory.state.regions.map(({ name }) => name);
+  return spellingAmong(names, displayedRegionName(asked));
 }

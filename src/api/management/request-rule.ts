@@ -1,4 +1,5 @@
 /** The body of `POST /faults` with the kind `request`. */
+import { spellingAmong } from '../../account/index.ts';
 import { isJsonObject, isNested, type Json, type JsonObject } from '../../base/index.ts';
 import {
   FAULT_APIS,
@@ -19,7 +20,11 @@ export function readRequestRule(
   regions: readonly string[],
   problems: string[],
 ): RequestFault {
-  const { match = {}, effect, ms, count, probability } = body;
+  const { match: given = {}, effect, ms, count, probability } = body;
+  const match =
+    isJsonObject(given) && typeof given.region === 'string'
+      ? { ...given, region: spellingAmong(regions, given.region) }
+      : given;
   problems.push(...unknownFields(body, RULE_FIELDS, 'a request fault'));
   problems.push(...(isJsonObject(match) ? problemsOfMatch(match, regions) : ['match must be an object']));
   problems.push(...notAmong('effect', effect ?? null, FAULT_EFFECTS));

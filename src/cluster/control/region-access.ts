@@ -1,7 +1,7 @@
 /**
  * How the coordinator's control plane reaches an account's regions, and which endpoints it gives to clients.
  */
-import { type Directory, findRegion, servingRegions } from '../../account/index.ts';
+import { type Directory, findRegion, givenRegionName, servingRegions } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type HttpRequest, NoResponseError } from '../../runtime/index.ts';
 import { apiConnections, type ControlPlaneOptions } from '../../server/index.ts';
@@ -36,7 +36,12 @@ export function regionAccess(
     endpoints() {
       const leaders = serving().flatMap((name) => leaderOf(name) ?? []);
       const regions = leaders.map(({ region, endpoint, apiPorts: ports }) => {
-        const facts = { host: new URL(endpoint).hostname, ports, account: directory.state.id, region };
+        const facts = {
+          host: new URL(endpoint).hostname,
+          ports,
+          account: directory.state.id,
+          region: givenRegionName(directory.state, region),
+        };
         return {
           name: region,
           endpoint,

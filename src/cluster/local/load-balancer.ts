@@ -5,6 +5,7 @@
  * Each region's endpoint is a TCP proxy to one of its nodes. The global endpoint and the management port lead
  * to the first region by failover priority that has a ready node. Health is checked every second.
  */
+import { spellingAmong } from '../../account/index.ts';
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import { BODY_BYTES_MAX, provesSignIn } from '../../deployment/index.ts';
 import {
@@ -41,6 +42,7 @@ export class LoadBalancer {
   readonly #listeners: TcpListener[] = [];
   readonly #proxy = new HttpProxy();
   #checks: Loop | undefined;
+  #spellings: readonly string[] = [];
   /** The regions that should serve, by failover priority. */
   regions: readonly string[] = [];
 
@@ -49,7 +51,8 @@ export class LoadBalancer {
     this.#nodes = nodes;
   }
 
-  async open(names: readonly string[]): Promise<Endpoints> {
+  async open(names: readonly string[], spellings: readonly string[]): Promise<Endpoints> {
+    this.#spellings = spellings;
     this.regions = names;
     this.#checks = new Loop(
       this.#workspace.runtime,
@@ -148,7 +151,7 @@ export class LoadBalancer {
         ports,
         account: ACCOUNT_ID,
         key,
-        region,
+        region: spellingAmong(this.#spellings, region),
         isGlobal: offset === 0,
       }),
     };

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { spellingAmong } from '../../account/index.ts';
 import { flagOf } from '../../config/index.ts';
 import { ClusterError } from '../cluster-error.ts';
 import { askCoordinator } from '../setup/admin-client.ts';
@@ -40,14 +41,17 @@ export class LocalCluster {
     const { workspace } = this;
     const postgresPrograms = await requirePrograms(workspace);
     await workspace.open();
+    const isNew = !workspace.hasKept('regions');
+    const { regionSpellings } = workspace.options.flags.start;
+    const spellings = await workspace.keep('region spellings', () => (isNew ? regionSpellings : []));
     const regions = await this.#keptRegions();
     await warnOfForgottenKey(workspace);
-    const endpoints = await this.#balancer.open(regions);
+    const endpoints = await this.#balancer.open(regions, spellings);
     // Patroni stays in the etcd where an older release put it: only that one knows which member may lead.
     const isShared = await workspace.keep('Patroni shares etcd', () => workspace.hasKept('password'));
     await this.etcd.start(regions);
     if (!isShared) await this.patroniEtcd.start([]);
-    await this.#writeCredentials(endpoints);
+    await this.#writeCredentials(endpoints, spellings);
     const { cert, key } = (await readCredentials(credentialsPath(this.#folder, regions[0] ?? ''))).tls;
     const management = await this.#balancer.openManagement(endpoints, { cert, key }, () => this.processes());
     await this.postgres.start(postgresPrograms, (isShared ? this.etcd : this.patroniEtcd).addresses);
@@ -100,15 +104,17 @@ export class LocalCluster {
 
   async #keptRegions(): Promise<readonly string[]> {
     const { start } = this.workspace.options.flags;
+    const regions = await this.workspace.keep('regions', () => start.regions);
+    const asked = { ...start, regions: start.regions.map((name) => spellingAmong(regions, name)) };
     for (const name of ['regions', 'write', 'consistency'] as const) {
       const kept = await this.workspace.keep(name, () => start[name]);
-      if (start.given.includes(name) && !isDeepStrictEqual(kept, start[name]))
+      if (start.given.includes(name) && !isDeepStrictEqual(kept, asked[name]))
         throw new ClusterError(`this cluster was created with ${flagOf(name)} "${kept}"; use another --data`);
     }
-    return this.workspace.keep('regions', () => start.regions);
+    return regions;
   }
 
-  async #writeCredentials({ regions }: Endpoints): Promise<void> {
+  async #writeCredentials({ regions }: Endpoints, regionSpellings: readonly string[]): Promise<void> {
     const { values, start } = this.workspace.options.flags;
     const { requireSignIn } = values;
     const folder = this.#folder;
@@ -130,7 +136,7 @@ export class LocalCluster {
         folder,
         directory,
         endpoints,
-        start: { ...start, regions: regions.map(({ name }) => name) },
+        start: { ...start, regionSpellings, regions: regions.map(({ name }) => name) },
         logDurability: 'majority',
       },
       this.workspace.options.logger,

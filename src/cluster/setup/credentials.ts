@@ -5,8 +5,10 @@
  *   admin.json        Credentials for the command line
  *   <region>.json     Credentials for the nodes of a region
  */
+
 import { X509Certificate } from 'node:crypto';
 import type { AccountState, RegionEndpoint } from '../../account/index.ts';
+import { spellingAmong } from '../../account/index.ts';
 import type { Durability } from '../../log/index.ts';
 import { slug } from '../../region/index.ts';
 import {
@@ -37,6 +39,8 @@ export interface ClusterDescription {
   /** Management asks loopback callers to sign in too. Absent from the files of older releases. */
   readonly requireSignIn?: boolean;
   readonly endpoints: readonly RegionEndpoint[];
+  /** After an import: the regions as `--region` spelled them. They name the files. */
+  readonly regionSpellings?: readonly string[];
   /** Further host names that every region's certificate is valid for, besides the host of its endpoint. */
   readonly tlsNames?: readonly string[] | undefined;
   /** The first account state, where a node keeps the directory on its own disk. */
@@ -101,7 +105,8 @@ export async function writeCredentials(
       region,
       tls: { ca: authority.cert, cert, key, revokedBeforeMs },
     };
-    files.set(credentialsPath(folder, region ?? ADMIN), `${JSON.stringify(credentials, undefined, 2)}\n`);
+    const name = spellingAmong(cluster.regionSpellings ?? [], region ?? ADMIN);
+    files.set(credentialsPath(folder, name), `${JSON.stringify(credentials, undefined, 2)}\n`);
   };
   for (const { name, endpoint } of cluster.endpoints) {
     const host = new URL(endpoint).hostname.replace(/^\[|\]$/g, '');
@@ -127,7 +132,9 @@ export async function renewCredentials(
 ): Promise<string[]> {
   const admin = await readCredentials(credentialsPath(folder, ADMIN));
   const authority = { cert: admin.tls.ca, key: await readText(createNodeDisk(), `${folder}/ca.key`) };
-  const byName = new Map([...admin.endpoints, ...changed].map((region) => [region.name, region]));
+  const byName = new Map(
+    [...admin.endpoints, ...respelled(changed, admin.endpoints)].map((region) => [region.name, region]),
+  );
   const { cert, revokedBeforeMs } = admin.tls;
   const revoked = revokes ? Date.parse(new X509Certificate(cert).validFrom) : revokedBeforeMs;
   return writeCredentials(
@@ -136,4 +143,13 @@ export async function renewCredentials(
     authority,
     revoked,
   );
+}
+
+/** The endpoints, with their regions named as in `regions`. */
+export function respelled(
+  endpoints: readonly RegionEndpoint[],
+  regions: readonly { readonly name: string }[],
+): RegionEndpoint[] {
+  const names = regions.map(({ name }) => name);
+  return endpoints.map((one) => ({ ...one, name: spellingAmong(names, one.name) }));
 }

@@ -3,7 +3,14 @@
  * checkpoints, and the account's metadata. Each region keeps its *origin*, the replica id under which it
  * numbers its writes, so the old directory must never run again.
  */
-import { type AccountState, logAccount, loggedAccount, shardNumbers } from '../../account/index.ts';
+import {
+  type AccountState,
+  foldedRegionName,
+  logAccount,
+  loggedAccount,
+  shardNumbers,
+  spellingAmong,
+} from '../../account/index.ts';
 import { createFileBlobStore, type Durability, type Log, openFileLog } from '../../log/index.ts';
 import {
   caughtUpOrigin,
@@ -59,9 +66,13 @@ export class ImportSource {
     durability: Durability,
     streamPrefix: string,
   ): Promise<Bindings> {
+    const given = this.#context.cluster.endpoints.map(({ name }) => name);
     const bindings: Record<string, string> = {};
     for (const { name, origin } of this.account.regions) {
-      const context = { ...this.#context, data: `${this.#context.data}/${slug(name)}.data` };
+      const context = {
+        ...this.#context,
+        data: `${this.#context.data}/${slug(spellingAmong(given, name))}.data`,
+      };
       const homeOf = await logHomes(context, `${urlOf(targets, name)}`, durability);
       for (const shard of shardNumbers(this.account)) {
         const stream = streamPrefix + streamOf(origin, { shard });
@@ -86,7 +97,10 @@ export class ImportSource {
 
   async #check(name: string, origin: number, url: string | undefined): Promise<void> {
     const { disk, cluster } = this.#context;
-    if (url === undefined || !cluster.endpoints.some((one) => one.name === name))
+    if (
+      url === undefined ||
+      !cluster.endpoints.some((one) => foldedRegionName(one.name) === foldedRegionName(name))
+    )
       throw new ClusterError(`the imported region '${name}' needs a --region and a --log`);
     if (
       needsCatchingUp(this.account, name) &&
@@ -113,8 +127,9 @@ export class ImportSource {
 
 function urlOf(targets: readonly string[], region: string): string | undefined {
   return (
-    targets.find((one) => one.startsWith(`${region}=`))?.slice(region.length + 1) ??
-    targets.find((one) => !/^[^=:]+=/.test(one))
+    targets
+      .find((one) => foldedRegionName(one).startsWith(`${foldedRegionName(region)}=`))
+      ?.replace(/^.*?=/, '') ?? targets.find((one) => !/^[^=:]+=/.test(one))
   );
 }
 

@@ -17,7 +17,7 @@ import { checkNewRegions, checkSameAccount, newAccount } from '../../server/inde
 import { ClusterError } from '../cluster-error.ts';
 import type { Bindings } from '../logs/log-bindings.ts';
 import { LoggedValue } from '../logs/logged-value.ts';
-import { ADMIN, type ClusterDescription, writeCredentials } from './credentials.ts';
+import { ADMIN, type ClusterDescription, respelled, writeCredentials } from './credentials.ts';
 import { directoryHome, fillLog, fixedCoordinator, type HomeContext } from './homes.ts';
 import { ImportedServer } from './import-server.ts';
 import { newestKeyOf } from './node-keys.ts';
@@ -71,7 +71,13 @@ export async function initCluster(plan: ClusterPlan, logger: Logger): Promise<st
   try {
     checkSameAccount(source.account, { ...start, given: start.given.filter((name) => name !== 'regions') });
     const bindings = await source.copyLogs(plan.log?.split('\n') ?? [], plan.logDurability);
-    const files = await publish(context, forCluster(source.account, plan.shards), bindings, source);
+    const imported = {
+      ...cluster,
+      endpoints: respelled(endpoints, source.account.regions),
+      regionSpellings: start.regions,
+    };
+    const account = forCluster(source.account, plan.shards);
+    const files = await publish({ ...context, cluster: imported }, account, bindings, source);
     await source.markMoved();
     return files;
   } finally {

@@ -1,5 +1,5 @@
 /** The global and regional endpoints of the APIs besides SQL, for a server on one machine. */
-import { type Directory, findRegion, keysOf } from '../../account/index.ts';
+import { type Directory, findRegion, givenRegionName, keysOf } from '../../account/index.ts';
 
 import { type StartOptions, WELL_KNOWN_KEY } from '../../config/index.ts';
 import {
@@ -137,7 +137,7 @@ export class ApiEndpoints {
       ports: (region === undefined ? this.#globalListeners?.ports : this.#regionPorts.get(region)) ?? {},
       account: state.id,
       key: this.#publicKey && keysOf(state, this.#publicKey).primary,
-      region: region ?? state.foundingRegions[0] ?? '',
+      region: givenRegionName(state, region ?? state.foundingRegions[0] ?? ''),
       isGlobal: region === undefined,
       requiresTls: this.#global.tls.isRequired,
     });

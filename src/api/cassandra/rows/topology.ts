@@ -1,6 +1,6 @@
 /** The regions as drivers see them: each is a data center with one node, which holds all data. */
 
-import { servingRegions } from '../../../account/index.ts';
+import { givenRegionName, servingRegions } from '../../../account/index.ts';
 import type { Json, JsonObject } from '../../../base/index.ts';
 import { imitatesAzure } from '../../protocol/index.ts';
 import { releaseOf } from '../release.ts';
@@ -44,7 +44,7 @@ function choosesDataCenter({ session, node }: Request): boolean {
 
 function nodeRecord({ node: { catalog, context } }: Request, region: string, address: string): JsonObject {
   return {
-    data_center: region,
+    data_center: givenRegionName(catalog.account, region),
     host_id: uuidOfText(`${catalog.account.id}/${region}`),
     rack: 'rack1',
     release_version: releaseOf(imitatesAzure(context)).version,
@@ -110,8 +110,10 @@ export function rangeOwners(request: Request): { key: string; value: Json[] }[] 
 export function shownReplication({ replication }: StoredKeyspace, request: Request): JsonObject {
   const { class: strategy } = replication;
   if (!strategy?.endsWith('.NetworkTopologyStrategy')) return replication;
+  const { account } = request.node.catalog;
+  const regions = [localDataCenter(request), ...servingRegions(account).map(({ name }) => name)];
   const names = choosesDataCenter(request)
     ? listedNodes(request).map((node) => node.data_center)
-    : [localDataCenter(request), ...servingRegions(request.node.catalog.account).map(({ name }) => name)];
+    : regions.map((region) => givenRegionName(account, region));
   return { ...Object.fromEntries(names.map((name) => [name, '1'])), class: strategy };
 }

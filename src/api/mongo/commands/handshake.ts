@@ -1,6 +1,6 @@
 /** Discovery and authentication. The regions appear as the members of one replica set. */
 
-import { readRegions, takesWrites } from '../../../account/index.ts';
+import { givenRegionName, readRegions, takesWrites } from '../../../account/index.ts';
 import type { ApiKey } from '../../protocol/index.ts';
 import { Binary, DateTime, type Doc, doc, MongoError, ObjectId } from '../bson/index.ts';
 import type { Fields } from '../fields.ts';
@@ -64,7 +64,7 @@ async function hello(operation: Operation): Promise<Doc> {
     hosts: members.filter(({ isHidden }) => !isHidden).map(({ address }) => address),
     primary: members.find(({ isPrimary }) => isPrimary)?.address,
     me: self?.address,
-    tags: { region },
+    tags: { region: givenRegionName(account, region) },
     lastWrite: {
       opTime: { ts: timestampOf(services.clock.now, 0), t: BigInt(account.epoch) },
       lastWriteDate: now,
@@ -201,7 +201,7 @@ function replSetGetConfig(operation: Operation): Doc {
     _id,
     host: address,
     ...(isHidden && { hidden: true }),
-    tags: { region },
+    tags: { region: givenRegionName(operation.services.engine.account, region) },
   }));
   return doc({ config: { _id: SET_NAME, version: 1, members } });
 }
