@@ -149,7 +149,9 @@ export const OPTIONS = {
     placeholder: 'SIZE',
     default: undefined,
     see: 'operating/storage.md#disk-use',
-    help: 'Most log kept for slow regions, standbys or backups, 1MB to 1TB; 1GB, or less on a small disk.',
+    help:
+      'Most log kept for slow regions, standbys or backups, 1MB to 1TB; ' +
+      '1GB unless given, or less on a small disk.',
   },
   restored: {
     type: 'switch',
