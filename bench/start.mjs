@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { cpuSeconds, processTree } from './lib/process-figures.mjs';
-import { NODE_FLAGS } from './lib/servers.mjs';
+import { nodeFlags } from './lib/servers.mjs';
 import { median } from './lib/statistics.mjs';
 
 const CASES = [[], ['--isolation', 'process'], ['--workers', '2']];
@@ -19,7 +19,7 @@ const checkouts = [fileURLToPath(new URL('..', import.meta.url)), ...others];
 async function measure(checkout, data, flags) {
   const start = [join(checkout, 'dist/cli/launch.cjs'), 'start', '--port=0', '--json', '--data', data];
   const startMs = performance.now();
-  const child = spawn(process.execPath, [...NODE_FLAGS, ...start, ...flags], {
+  const child = spawn(process.execPath, [...nodeFlags(checkout), ...start, ...flags], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const exited = once(child, 'exit');

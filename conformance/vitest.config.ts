@@ -32,7 +32,7 @@ const VERSIONED = readdirSync(new URL('suites', ROOT), { recursive: true })
   );
 
 const CHAOS = ['chaos/**/*.test.ts'];
-const globalSetup = 'harness/shared-server.ts';
+const globalSetup = 'harness/server-pool.ts';
 
 const project = (name: string, files: ReturnType<typeof tiered>, extra: object) => ({
   test: { ...common, name, ...files, ...extra },

@@ -3,12 +3,12 @@ import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { AwsClient } from 'aws4fetch';
 import pg from 'pg';
+import { freePort } from '../../test/kit/ports.mjs';
 
 const ENTRY = fileURLToPath(new URL('../../dist/cli/launch.cjs', import.meta.url));
 const LOOPBACK = '127.0.0.1';
@@ -24,16 +24,7 @@ export async function until(isDone, pauseMs = 500) {
 
 export const portOf = (url) => Number(new URL(url).port);
 
-/** Below the ports that systems give to outgoing connections. */
-async function freePorts(count) {
-  const ports = new Set();
-  while (ports.size < count) {
-    const server = createServer().listen(10_000 + Math.floor(Math.random() * 9_000), LOOPBACK);
-    if (await once(server, 'listening').catch(() => undefined)) ports.add(server.address().port);
-    server.close();
-  }
-  return [...ports];
-}
+const freePorts = (count) => Promise.all(Array.from({ length: count }, () => freePort()));
 
 export class Engines {
   /** The NoSQL ports of the first region's nodes. */

@@ -9,8 +9,8 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import pg from 'pg';
-import { freePorts } from '../../conformance/harness/ports.mjs';
 import { folderOnPath } from '../../conformance/harness/requirements.mjs';
+import { freePort } from '../../test/kit/ports.mjs';
 
 /** PostgreSQL refuses to run as root, so root starts it as this user. */
 const UNPRIVILEGED_ID = 65_534;
@@ -61,7 +61,7 @@ export class Postgres {
     if (user.uid !== undefined) await chown(folder, user.uid, user.gid);
     const connection = {
       host: '127.0.0.1',
-      port: await freePorts(),
+      port: await freePort(10),
       user: 'postgres',
       password: randomUUID(),
     };

@@ -3,18 +3,21 @@ import { rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { basename, join, resolve as resolvePath } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freePorts } from '../../conformance/harness/ports.mjs';
 import { makeDataFolder, startProcess, startServer } from '../../conformance/harness/program.mjs';
+import { freePort } from '../../test/kit/ports.mjs';
 import { memory } from './process-figures.mjs';
 import { call } from './wire.mjs';
 
-const PACKAGE = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
-/** The server runs with the flags of Node.js that `npm start` gives it. */
-export const NODE_FLAGS = PACKAGE.scripts.start.split(' ').filter((word) => word.startsWith('--'));
-const CHECKOUT = fileURLToPath(new URL('../../', import.meta.url));
+export const CHECKOUT = fileURLToPath(new URL('../../', import.meta.url));
 const TARGETS = fileURLToPath(new URL('../targets/', import.meta.url));
 const START_MS_MAX = 120_000;
 const ALL_REGIONS = ['West US', 'North Europe', 'Southeast Asia'];
+
+/** The flags of Node.js that a checkout's `npm start` gives its server. */
+export function nodeFlags(checkout = CHECKOUT) {
+  const { scripts } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
+  return scripts.start.split(' ').filter((word) => word.startsWith('--'));
+}
 
 /** A server under test. `firstAnswerSeconds`: from the start of the process to its first answer. */
 export class Server {
@@ -90,12 +93,24 @@ export function startPeer({ heapMb } = {}) {
  * Durable, in a fresh folder unless `data` names an old one. The server first imports the URL `probe`.
  * The server's `apis` has the connection strings of the ready line.
  */
-export async function startOrrery({ regions = 1, data, flags = [], probe, checkout = CHECKOUT } = {}) {
+export async function startOrrery({
+  regions = 1,
+  data,
+  flags = [],
+  probe,
+  launcher,
+  checkout = CHECKOUT,
+} = {}) {
   const folder = data ?? (await makeDataFolder());
   const request = {
     data: folder,
     flags: ['--regions', ALL_REGIONS.slice(0, regions).join(','), ...flags],
-    entry: [...NODE_FLAGS, ...(probe ? ['--import', probe] : []), join(checkout, 'dist/cli/launch.cjs')],
+    entry: [
+      ...nodeFlags(checkout),
+      ...(probe ? ['--import', probe] : []),
+      join(checkout, 'dist/cli/launch.cjs'),
+    ],
+    launcher,
     hasIpc: probe !== undefined,
     msMax: START_MS_MAX,
   };
@@ -128,7 +143,7 @@ function startTarget(argvOf, data) {
 }
 
 async function timeStart(startOn, data) {
-  const port = await freePorts();
+  const port = await freePort(10);
   const startedAt = performance.now();
   const { child, exited, ready } = startOn(port);
   child.stderr.pipe(process.stderr);

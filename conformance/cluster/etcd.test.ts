@@ -6,8 +6,9 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { LogCandidate, loadLogEngine } from '../../src/log/index.ts';
 import { createNodeRuntime, JsonClient } from '../../src/runtime/index.ts';
+import { freePort } from '../../test/kit/ports.mjs';
 import { ENTRY, until } from './real-cluster.ts';
-import { freePort, SingleServers } from './single-servers.ts';
+import { SingleServers } from './single-servers.ts';
 
 const runtime = createNodeRuntime();
 const servers = new SingleServers();

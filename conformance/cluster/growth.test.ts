@@ -5,9 +5,10 @@ import { promisify } from 'node:util';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { isSettled } from '../../src/cluster/index.ts';
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
+import { freePort } from '../../test/kit/ports.mjs';
 import { ENTRY, until } from './real-cluster.ts';
 import { SdkLoad } from './sdk-load.ts';
-import { freePort, SingleServers } from './single-servers.ts';
+import { SingleServers } from './single-servers.ts';
 
 const REGIONS = ['A', 'B'];
 const HOST = '127.0.0.1';

@@ -18,10 +18,11 @@ import {
 } from '../../src/log/index.ts';
 import { createNodeRuntime } from '../../src/runtime/index.ts';
 import { startServer } from '../../src/server/index.ts';
+import { freePort } from '../../test/kit/ports.mjs';
 import { ENTRY, HOST, REGIONS, RealCluster, until } from './real-cluster.ts';
 import { clientAt, SdkLoad } from './sdk-load.ts';
 import { Seaweed } from './seaweed.ts';
-import { freePort, SingleServers } from './single-servers.ts';
+import { SingleServers } from './single-servers.ts';
 
 const runtime = createNodeRuntime();
 const servers = new SingleServers();

@@ -12,10 +12,11 @@ import { remoteHome } from '../../src/cluster/index.ts';
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
 import { loadLogEngine, ObjectEngine, ObjectStorage, readKeyFile } from '../../src/log/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../src/runtime/index.ts';
+import { freePort } from '../../test/kit/ports.mjs';
 import { SUBSCRIPTION } from '../harness/provider.ts';
 import { ENTRY } from './real-cluster.ts';
 import { clientAt } from './sdk-load.ts';
-import { freePort, SingleServers } from './single-servers.ts';
+import { SingleServers } from './single-servers.ts';
 
 const runtime = createNodeRuntime();
 const servers = new SingleServers();

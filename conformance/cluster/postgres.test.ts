@@ -10,9 +10,10 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
 import { LogCandidate, loadLogEngine } from '../../src/log/index.ts';
 import { createNodeRuntime } from '../../src/runtime/index.ts';
+import { freePort } from '../../test/kit/ports.mjs';
 import { ENTRY, until } from './real-cluster.ts';
 import { clientAt } from './sdk-load.ts';
-import { freePort, SingleServers } from './single-servers.ts';
+import { SingleServers } from './single-servers.ts';
 
 const runtime = createNodeRuntime();
 const servers = new SingleServers();

@@ -3,8 +3,9 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { AwsClient } from 'aws4fetch';
+import { freePort } from '../../test/kit/ports.mjs';
 import { until } from './real-cluster.ts';
-import { freePort, type SingleServers } from './single-servers.ts';
+import { type SingleServers } from './single-servers.ts';
 
 const LOOPBACK = '127.0.0.1';
 const BUCKETS = ['cluster', 'backups'];

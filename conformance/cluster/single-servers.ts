@@ -4,7 +4,8 @@ import { once } from 'node:events';
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import pg from 'pg';
-import { findUser, listenTcp } from '../../src/runtime/index.ts';
+import { findUser } from '../../src/runtime/index.ts';
+import { freePort } from '../../test/kit/ports.mjs';
 import { until } from './real-cluster.ts';
 
 const DEBIAN_POSTGRES = '/usr/lib/postgresql';
@@ -12,12 +13,6 @@ const DEBIAN_POSTGRES = '/usr/lib/postgresql';
 /** The folder of the newest PostgreSQL's server programs. */
 export const postgresPrograms = () =>
   `${DEBIAN_POSTGRES}/${Math.max(...readdirSync(DEBIAN_POSTGRES).map(Number))}/bin`;
-
-export async function freePort(): Promise<number> {
-  const listener = await listenTcp({ host: '127.0.0.1', port: 0 }, () => undefined);
-  await listener.close();
-  return listener.port;
-}
 
 export class SingleServers {
   readonly path = mkdtempSync(`${tmpdir()}/orrery-servers-`);

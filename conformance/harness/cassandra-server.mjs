@@ -2,8 +2,8 @@
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { freePort } from '../../test/kit/ports.mjs';
 import { mavenLibraries, openedPackages } from './maven.mjs';
-import { freePorts } from './ports.mjs';
 import { makeDataFolder, readyLine, startProcess } from './program.mjs';
 import { requireProgram } from './requirements.mjs';
 
@@ -57,7 +57,7 @@ function settingsAt(port) {
 export async function startCassandra() {
   requireProgram('java', "a JDK 17, such as Debian's default-jdk-headless");
   const libraries = mavenLibraries('cassandra');
-  const [folder, port] = [await makeDataFolder(), await freePorts()];
+  const [folder, port] = [await makeDataFolder(), await freePort(10)];
   const [config, logging] = ['cassandra.yaml', 'logback.xml'].map((name) => join(folder, name));
   // JSON is valid YAML.
   writeFileSync(config, JSON.stringify(settingsAt(port)));

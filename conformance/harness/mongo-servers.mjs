@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BSON, MongoClient, MongoServerError } from 'mongodb';
 import { start } from '../../dist/cli/library.js';
-import { freePorts } from './ports.mjs';
+import { freePort } from '../../test/kit/ports.mjs';
 import { makeDataFolder, readyLine, startProcess } from './program.mjs';
 import { quit, requireProgram } from './requirements.mjs';
 
@@ -24,7 +24,7 @@ export async function startOrrery(options = { regions: ['West US'] }) {
 export async function startMongod(...flags) {
   requireProgram('mongod', 'conda-forge has it in the package mongodb=7.0');
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
-  const port = await freePorts();
+  const port = await freePort(10);
   const place = ['--dbpath', await makeDataFolder(), '--port', `${port}`, '--bind_ip', '127.0.0.1'];
   const mongod = startProcess(['mongod', ...place, '--nounixsocket', ...flags]);
   await readyLine(mongod, (line) => line.includes('Waiting for connections'));

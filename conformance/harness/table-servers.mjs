@@ -3,7 +3,7 @@ import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { request } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { freePorts } from './ports.mjs';
+import { freePort } from '../../test/kit/ports.mjs';
 import { readyLine, startProcess } from './program.mjs';
 import { requireProgram } from './requirements.mjs';
 
@@ -35,7 +35,7 @@ export async function withTableTargets(startOrrery, work) {
   requireProgram('azurite-table', 'npm install --global azurite@3.35.0');
   const orrery = await startOrrery();
   const [, key, endpoint] = /AccountKey=(.*);TableEndpoint=(.*);/.exec(orrery.apis.table);
-  const port = await freePorts();
+  const port = await freePort(10);
   const flags = ['--inMemoryPersistence', '--skipApiVersionCheck', '--disableTelemetry', '--silent'];
   const azurite = startProcess(
     ['azurite-table', '--tableHost', '127.0.0.1', '--tablePort', `${port}`, ...flags],

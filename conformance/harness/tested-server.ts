@@ -1,8 +1,9 @@
 import type { Container, CosmosClient } from '@azure/cosmos';
-import { afterAll, beforeAll } from 'vitest';
+import { afterAll, beforeAll, inject } from 'vitest';
 import { FaultClient } from './fault-client.ts';
 import type { Apis, NamedEndpoint, StartRequest } from './running-server.ts';
 import { type ClientRequest, connect, type Sdk } from './sdks.ts';
+import { borrowServer } from './server-pool.ts';
 import { ServerProcess } from './server-process.ts';
 
 /** The server of a file or group of tests: it runs from before the first of them until after the last. */
@@ -10,9 +11,9 @@ export class TestedServer {
   #process: ServerProcess | undefined;
   #faults: FaultClient | undefined;
 
-  private constructor(request: StartRequest) {
+  private constructor(open: () => Promise<ServerProcess>) {
     beforeAll(async () => {
-      this.#process = await ServerProcess.start(request);
+      this.#process = await open();
       this.#faults = new FaultClient(this.#process.management);
     });
     afterAll(() => this.#process?.dispose());
@@ -20,7 +21,15 @@ export class TestedServer {
 
   /** Call it where tests are declared, before other hooks that need the server. */
   static during(request: StartRequest = {}): TestedServer {
-    return new TestedServer(request);
+    return new TestedServer(() => ServerProcess.start(request));
+  }
+
+  /**
+   * Like `during`, with an empty server that other files use before and after. Its tests may write data and cut
+   * links, but must leave the account's settings, regions and process alone.
+   */
+  static shared(...flags: string[]): TestedServer {
+    return new TestedServer(() => borrowServer(inject('serverPool'), flags));
   }
 
   get process(): ServerProcess {
@@ -55,7 +64,7 @@ export class TestedServer {
 
   /** Endpoint of the region at `index` of the failover order. */
   region(index: number): NamedEndpoint {
-    return this.process.region(index);
+    return this.regions[index];
   }
 
   /** Cuts every link between the regions. */

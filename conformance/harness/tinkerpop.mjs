@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import { freePort } from '../../test/kit/ports.mjs';
 import { cacheFolder, runStep } from './client-suite.mjs';
-import { freePorts } from './ports.mjs';
 import { requireProgram } from './requirements.mjs';
 
 const POM = fileURLToPath(new URL('../external/gremlin-server/pom.xml', import.meta.url));
@@ -54,7 +54,7 @@ function writeSettings(folder, port) {
 export async function startGremlinServer() {
   const classPath = installTinkerPop();
   const folder = mkdtempSync(join(tmpdir(), 'orrery-gremlin-server-'));
-  const port = await freePorts();
+  const port = await freePort(10);
   writeSettings(folder, port);
   const main = 'org.apache.tinkerpop.gremlin.server.GremlinServer';
   // The server logs each failed request, with its stack.

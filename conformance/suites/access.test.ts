@@ -4,7 +4,7 @@ import { connect, freshName, KEY, refusal, SDKS } from '../harness/sdks.ts';
 import { TestedServer } from '../harness/tested-server.ts';
 import { QUERY_HEADERS, sendTo } from '../harness/wire.ts';
 
-const server = TestedServer.during({ flags: ['--regions', 'West US'] });
+const server = TestedServer.shared('--regions', 'West US');
 const [{ sdk }] = SDKS;
 const C = '/dbs/d/colls/c';
 const key = (value) => ({ 'x-ms-documentdb-partitionkey': JSON.stringify([value]) });

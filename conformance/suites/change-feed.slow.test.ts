@@ -8,7 +8,7 @@ type Shown = { id: string; n: number; _ts: number; _lsn: number };
 
 const NOT_MODIFIED = 304;
 
-const server = TestedServer.during();
+const server = TestedServer.shared();
 
 /** All pages until there is nothing new, and where the reader is then. */
 async function drain(container: Container, options: ChangeFeedIteratorOptions) {

@@ -10,7 +10,7 @@ import { TestedServer } from '../harness/tested-server.ts';
 import { QUERY_HEADERS, sendTo, sign } from '../harness/wire.ts';
 
 const PAGE = 'http://localhost:3000';
-const lenient = TestedServer.during({ flags: ['--regions', 'West US'] });
+const lenient = TestedServer.shared('--regions', 'West US');
 const strict = TestedServer.during({
   flags: ['--regions', 'West US', '--strict', '--cors', PAGE],
   env: { TZ: 'Asia/Tokyo' },

@@ -8,7 +8,7 @@ type Entry = ConflictDefinition & { _etag: string };
 // The conflicts feed of a container in mode 'Custom' without a procedure, in three regions that lose each
 // other.
 
-const server = TestedServer.during();
+const server = TestedServer.shared();
 
 describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
   let views: Container[];

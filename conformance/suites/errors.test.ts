@@ -1,8 +1,9 @@
 import type { Container } from '@azure/cosmos';
-import { beforeAll, describe, expect, inject, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { connect, makeContainer, makeDatabase, refusal, SDKS } from '../harness/sdks.ts';
+import { TestedServer } from '../harness/tested-server.ts';
 
-const server = inject('sharedServer');
+const server = TestedServer.shared();
 
 // How failures look through the official client: code, name in the body, and a message that can be read.
 describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {

@@ -1,10 +1,11 @@
 import type { Container } from '@azure/cosmos';
-import { beforeAll, describe, expect, inject, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { connect, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
+import { TestedServer } from '../harness/tested-server.ts';
 
 /** What functions mean is in test/semantics; here is what comes through clients, over five partitions. */
 
-const server = inject('sharedServer');
+const server = TestedServer.shared();
 
 describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
   let container: Container;

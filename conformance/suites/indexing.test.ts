@@ -1,12 +1,13 @@
 import type { Container, CosmosClient, FeedOptions } from '@azure/cosmos';
-import { beforeAll, describe, expect, inject, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { connect, makeContainer, makeDatabase, refusal, SDKS } from '../harness/sdks.ts';
+import { TestedServer } from '../harness/tested-server.ts';
 
 /** Which items go into indexes, and policies that change while clients work. */
 
 const PROGRESS = 'x-ms-documentdb-collection-index-transformation-progress';
 
-const server = inject('sharedServer');
+const server = TestedServer.shared();
 
 async function ids(container: Container, query: string, options: FeedOptions = {}): Promise<string[]> {
   const { resources } = await container.items.query<string>(query, options).fetchAll();

@@ -6,7 +6,7 @@ import { CREATE_KEYSPACE, cassandraClients } from '../harness/cassandra.ts';
 import { mongoClients, replicaSetUri } from '../harness/mongo.ts';
 import { TestedServer } from '../harness/tested-server.ts';
 
-const server = TestedServer.during({ flags: ['--regions', 'West US'] });
+const server = TestedServer.shared('--regions', 'West US');
 const [connectMongo, connectCassandra] = [mongoClients(), cassandraClients()];
 
 const around = (centre: bigint) => [-2n, -1n, 0n, 1n, 2n].map((offset) => centre + offset);

@@ -24,7 +24,7 @@ const REVIVING = `function resolver(incomingItem, existingItem, isTombstone, con
   collection.createDocument(collection.getSelfLink(), incomingItem, function (error) { if (error) throw error; });
 }`;
 
-const server = TestedServer.during();
+const server = TestedServer.shared();
 
 describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
   let views: Container[];

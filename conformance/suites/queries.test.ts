@@ -1,6 +1,7 @@
 import type { Container, FeedOptions, SqlParameter } from '@azure/cosmos';
-import { beforeAll, describe, expect, inject, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { connect, makeContainer, makeDatabase, refusal, SDKS } from '../harness/sdks.ts';
+import { TestedServer } from '../harness/tested-server.ts';
 
 interface Row {
   readonly id: string;
@@ -25,7 +26,7 @@ const ROWS: readonly Row[] = Array.from({ length: 120 }, (_, index) => ({
   ...(index % 5 === 0 ? { score: index % 10 === 0 ? null : index } : {}),
 }));
 
-const server = inject('sharedServer');
+const server = TestedServer.shared();
 
 function ids(rows: readonly { id: string }[]): string[] {
   return rows.map((row) => row.id).sort();

@@ -1,7 +1,8 @@
 import type { Container, FeedOptions } from '@azure/cosmos';
-import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { PageReaders } from '../harness/page-readers.ts';
 import { connect, KEY, makeContainer, makeDatabase, refusal, SDKS } from '../harness/sdks.ts';
+import { TestedServer } from '../harness/tested-server.ts';
 
 interface Pet {
   readonly name: string;
@@ -38,7 +39,7 @@ const ROWS: readonly Row[] = Array.from({ length: 150 }, (_, index) => ({
 
 const RAINBOW = { paths: ['/pk'] };
 
-const server = inject('sharedServer');
+const server = TestedServer.shared();
 
 /** Rows without a certain order, so that they can be compared. */
 function sorted(rows: readonly unknown[]): string[] {

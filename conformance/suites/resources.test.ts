@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { connect, freshName, makeContainer, makeDatabase, refusal, SDKS } from '../harness/sdks.ts';
 import { TestedServer } from '../harness/tested-server.ts';
 
-const server = TestedServer.during();
+const server = TestedServer.shared();
 
 describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
   const client = () => connect(sdk, { endpoint: server.endpoint });

@@ -1,8 +1,9 @@
 import type { Container } from '@azure/cosmos';
-import { beforeAll, describe, expect, inject, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { connect, makeContainer, makeDatabase, refusal, SDKS } from '../harness/sdks.ts';
+import { TestedServer } from '../harness/tested-server.ts';
 
-const server = inject('sharedServer');
+const server = TestedServer.shared();
 
 /* What scripts find around them; the functions below are sent as text and never run here. */
 type Callback = (error: unknown, result: never) => void;

@@ -1,13 +1,15 @@
 import type { Database } from '@azure/cosmos';
-import { beforeAll, describe, expect, inject, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { connect, makeContainer, makeDatabase, refusal, SDKS } from '../harness/sdks.ts';
+import { TestedServer } from '../harness/tested-server.ts';
 
 const [{ sdk }] = SDKS;
 const TEXTS = ['red bicycle', 'the blue bicycles', 'a new red car', 'cycle of life'];
+const server = TestedServer.shared();
 let database: Database;
 
 beforeAll(async () => {
-  database = await makeDatabase(connect(sdk, inject('sharedServer')));
+  database = await makeDatabase(connect(sdk, server));
 });
 
 describe.each([true, false])('with a full-text index: %s', (isIndexed) => {

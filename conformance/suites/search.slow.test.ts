@@ -1,7 +1,8 @@
 import type { Container, FeedOptions, SqlQuerySpec } from '@azure/cosmos';
-import { beforeAll, describe, expect, inject, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { connect, makeContainer, makeDatabase, refusal, SDKS } from '../harness/sdks.ts';
 import { runCommand } from '../harness/server-process.ts';
+import { TestedServer } from '../harness/tested-server.ts';
 
 /**
  * Vector, full-text and hybrid search, compared with what the test works out itself from all items. Words are
@@ -160,7 +161,7 @@ const POLICIES = {
   },
 };
 
-const server = inject('sharedServer');
+const server = TestedServer.shared();
 
 describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
   let indexed: Container;

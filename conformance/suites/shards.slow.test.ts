@@ -1,11 +1,10 @@
 import { execFileSync } from 'node:child_process';
-import { once } from 'node:events';
 import { cpSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { createServer } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
 import { TableClient } from '@azure/data-tables';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { freePort } from '../../test/kit/ports.mjs';
 import { CREATE_KEYSPACE, cassandraClients } from '../harness/cassandra.ts';
 import { IS_CLUSTER, oneMachine } from '../harness/deployment.ts';
 import * as graphs from '../harness/gremlin.mjs';
@@ -266,13 +265,6 @@ testAlone('ranges spread when --workers grows, and move by hand, under an SDK cl
   expect(await shards('add', 'two')).toMatchObject({ code: 2 });
   expect(await readFile(`${data}/format`, 'utf8')).toBe('6\n');
 });
-
-/** Below the range that other tests get for port 0. */
-async function freePort(): Promise<number> {
-  const port = 20_000 + Math.floor(Math.random() * 10_000);
-  const listener = createServer().listen(port, '127.0.0.1');
-  return once(listener, 'listening').then(() => once(listener.close(), 'close').then(() => port), freePort);
-}
 
 test('an SDK client follows the failover of one shard between nodes', SLOW, async () => {
   const root = await makeDataFolder();

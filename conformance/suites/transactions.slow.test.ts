@@ -5,7 +5,7 @@ import { TestedServer } from '../harness/tested-server.ts';
 
 // Batches, patches that meet in three regions, time to live: with the clients that users have.
 
-const server = TestedServer.during();
+const server = TestedServer.shared();
 
 describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
   let database: Database;

@@ -1,10 +1,9 @@
-import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
 import { LAUNCH, ServerProcess } from '../../test/e2e/kit/server-process.ts';
+import { freeAddress } from '../../test/kit/ports.mjs';
 import { actionsOn } from './actions.ts';
 import { inspect, launchBrowser, openPage } from './browser.ts';
 
@@ -13,9 +12,7 @@ test("a cluster's console shows nodes and shards, reaches the data, and manages 
   onTestFinished(() => rmSync(root, { recursive: true, force: true }));
   const browser = await launchBrowser();
   onTestFinished(() => browser.close());
-  const probe = createServer().listen(0, '127.0.0.1');
-  await once(probe, 'listening');
-  const address = `127.0.0.1:${probe.address().port}`;
+  const address = await freeAddress();
   const init = [
     'init',
     root,
@@ -25,7 +22,6 @@ test("a cluster's console shows nodes and shards, reaches the data, and manages 
     '--region=A=https://a.test',
   ];
   expect(await new ServerProcess(init, {}, LAUNCH, 'cluster').exited).toMatchObject({ code: 0 });
-  await once(probe.close(), 'close');
   const flags = [
     '--json',
     '--port=0',

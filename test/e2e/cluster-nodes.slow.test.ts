@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { afterAll, expect, test, vi } from 'vitest';
 import { accountResourceId } from '../../src/api/protocol/index.ts';
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
-import { freeAddress } from './kit/free-address.ts';
+import { freeAddress } from '../kit/ports.mjs';
 import { LAUNCH, ServerProcess } from './kit/server-process.ts';
 import { SqlClient } from './kit/sql-client.ts';
 

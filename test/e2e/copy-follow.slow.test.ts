@@ -2,8 +2,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { freePort } from '../kit/ports.mjs';
 import { Account, connectionTo, orrery, startCopy } from './kit/copy-accounts.ts';
-import { freeAddress } from './kit/free-address.ts';
 import { manage, pause } from './kit/server-process.ts';
 import { keyHeader } from './kit/sql-client.ts';
 
@@ -19,8 +19,7 @@ async function startAccounts(...targetFlags) {
     await rm(folder, { recursive: true });
   });
   // While a server is down, any other test could get a port that the system had chosen for it.
-  const portFrom = async (first) => (await freeAddress(first, 400)).split(':')[1];
-  await Promise.all([source.start(await portFrom(11_000)), target.start(await portFrom(11_500))]);
+  await Promise.all([source.start(`${await freePort(10)}`), target.start(`${await freePort(10)}`)]);
   await source.client.makeContainer('shop', 'orders', 4000);
   return { source, target, state: join(folder, 'state.json') };
 }

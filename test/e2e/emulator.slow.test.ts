@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
-import { freeAddress } from './kit/free-address.ts';
+import { freePort } from '../kit/ports.mjs';
 import { LAUNCH, ServerProcess } from './kit/server-process.ts';
 import { SqlClient } from './kit/sql-client.ts';
 
@@ -15,10 +15,12 @@ const ARCHIVE = fileURLToPath(new URL('../fixtures/localhost.pfx', import.meta.u
 const root = mkdtempSync(`${tmpdir()}/orrery-emulator-`);
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-const freePort = async () => (await freeAddress()).split(':')[1];
-
 async function launch(flags: string[], env = {}) {
-  const ports = { PORT: await freePort(), HEALTH_PORT: await freePort(), EXPLORER_PORT: await freePort() };
+  const ports = {
+    PORT: `${await freePort(10)}`,
+    HEALTH_PORT: `${await freePort()}`,
+    EXPLORER_PORT: `${await freePort()}`,
+  };
   const own = { ...ports, TMPDIR: root, ORRERY_APIS: 'sql', ...env };
   const server = new ServerProcess(flags, own, LAUNCH, 'emulator');
   onTestFinished(async () => void (await server.stop('SIGKILL')));

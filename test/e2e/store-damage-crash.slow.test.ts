@@ -4,7 +4,7 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
-import { freeAddress } from './kit/free-address.ts';
+import { freeAddress } from '../kit/ports.mjs';
 import { ownServers } from './kit/own-servers.ts';
 import { LAUNCH, manage, type Ready, ServerProcess } from './kit/server-process.ts';
 import { SqlClient } from './kit/sql-client.ts';

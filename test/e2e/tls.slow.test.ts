@@ -10,7 +10,7 @@ import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
 import { createDevelopmentCertificates } from '../../src/runtime/index.ts';
 import { frame } from '../kit/cql-client.ts';
 import { messageOf } from '../kit/mongo-client.ts';
-import { freeAddress } from './kit/free-address.ts';
+import { freeAddress } from '../kit/ports.mjs';
 import { LAUNCH, ServerProcess } from './kit/server-process.ts';
 import { SqlClient } from './kit/sql-client.ts';
 

@@ -18,7 +18,7 @@ export default defineConfig({
       process.env.CLUSTER_SHORT === '1'
         ? SHORT.map((name) => `suites/${name}?(.slow).test.ts`)
         : ['suites/**/*.test.ts', 'cluster/suites/*.test.ts'],
-    globalSetup: ['harness/cluster/engines.ts', 'harness/shared-server.ts'],
+    globalSetup: ['harness/cluster/engines.ts', 'harness/server-pool.ts'],
     setupFiles: 'harness/clean-up.ts',
     env: { TEST_SDK: 'newest' },
     server: { deps: { external: [/\/dist\//] } },

@@ -6,8 +6,8 @@ import { CosmosClient } from '@azure/cosmos';
 import { readObjectLocation } from '../../../dist/config/index.js';
 import { openObjectStore } from '../../../dist/log/index.js';
 import { createNodeRuntime } from '../../../dist/runtime/index.js';
+import { freePort } from '../../../test/kit/ports.mjs';
 import { KEY } from '../../harness/gremlin.mjs';
-import { freePorts } from '../../harness/ports.mjs';
 import * as program from '../../harness/program.mjs';
 import { requireProgram } from '../../harness/requirements.mjs';
 
@@ -15,7 +15,7 @@ requireProgram('azurite-blob', 'npm install --global azurite@3.35.0');
 after(program.cleanUp);
 
 const key = randomBytes(32);
-const port = await freePorts();
+const port = await freePort(10);
 const endpoint = `http://127.0.0.1:${port}/acme`;
 const flags = ['--inMemoryPersistence', '--disableTelemetry', '--silent', '--blobHost', '127.0.0.1'];
 const azurite = program.startProcess(['azurite-blob', ...flags, '--blobPort', `${port}`], {

@@ -11,7 +11,7 @@ import { test } from 'node:test';
 import { parseArgs } from 'node:util';
 import { CosmosClient } from '@azure/cosmos';
 import { WELL_KNOWN_KEY } from '../../../dist/config/index.js';
-import { isFree } from '../../harness/ports.mjs';
+import { isFree } from '../../../test/kit/ports.mjs';
 import { makeDataFolder, readyLine, startProcess, within } from '../../harness/program.mjs';
 import { notRun, requireProgram } from '../../harness/requirements.mjs';
 import { buildahIn, buildBase, buildImages } from './build.mjs';

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { isFree } from '../../harness/ports.mjs';
+import { isFree } from '../../../test/kit/ports.mjs';
 import { makeDataFolder, within } from '../../harness/program.mjs';
 import { notRun, requireProgram } from '../../harness/requirements.mjs';
 

@@ -4,7 +4,7 @@ import { CREATE_KEYSPACE, cassandraClients } from '../../harness/cassandra.ts';
 import { SDKS } from '../../harness/sdks.ts';
 import { TestedServer } from '../../harness/tested-server.ts';
 
-const server = TestedServer.during({ flags: ['--regions', 'West US'] });
+const server = TestedServer.shared('--regions', 'West US');
 const connect = cassandraClients();
 let client: Client;
 

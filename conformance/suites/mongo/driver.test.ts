@@ -19,7 +19,7 @@ import { codeOf, mongoClients, replicaSetUri } from '../../harness/mongo.ts';
 import { connect as connectSql, SDKS } from '../../harness/sdks.ts';
 import { TestedServer } from '../../harness/tested-server.ts';
 
-const server = TestedServer.during({ flags: ['--regions', 'West US'] });
+const server = TestedServer.shared('--regions', 'West US');
 const connect = mongoClients();
 let client: MongoClient;
 let db: Db;

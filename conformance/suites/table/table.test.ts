@@ -12,7 +12,7 @@ import { connect, KEY, SDKS } from '../../harness/sdks.ts';
 import { TestedServer } from '../../harness/tested-server.ts';
 import { send } from '../../harness/wire.ts';
 
-const server = TestedServer.during({ flags: ['--regions', 'West US'] });
+const server = TestedServer.shared('--regions', 'West US');
 const OPTIONS = { allowInsecureConnection: true };
 const CREDENTIAL = new AzureNamedKeyCredential('orrery', KEY);
 const key = { partitionKey: 'p', rowKey: 'r' };

@@ -1,19 +1,12 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { freePort } from '../../../test/kit/ports.mjs';
 import { createNodeRuntime, listenTcp } from '../../runtime/index.ts';
 import { LoadBalancer } from './load-balancer.ts';
 
 const listen = (port: number) => listenTcp({ host: '127.0.0.1', port }, (socket) => socket.destroy());
 
-/** The first of three free ports that lie ten apart, below those that other tests get for port 0. */
-async function freePorts(): Promise<number> {
-  const first = 12_000 + Math.floor(Math.random() * 7_000);
-  const tried = await Promise.allSettled([0, 10, 20].map((offset) => listen(first + offset)));
-  await Promise.all(tried.map(({ value }) => value?.close()));
-  return tried.every(({ value }) => value) ? first : freePorts();
-}
-
 test('an API has the ports of orrery start, and another only in place of one that is taken', async () => {
-  const port = await freePorts();
+  const port = await freePort(21);
   const taken = await listen(port + 20);
   const start = { port: 0, apis: [{ api: 'gremlin', port }] };
   const workspace = { runtime: createNodeRuntime(), options: { flags: { start } }, port: async () => 0 };
