@@ -4,6 +4,7 @@ import { cpus, loadavg, totalmem } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { compare } from './against/compare.mjs';
 import { installedPostgres } from './lib/postgres.mjs';
 import { printRatios, ratiosDocument } from './lib/ratios.mjs';
 import { LOAD_HEAD, loadRow, number, printTable, printTargets } from './lib/report.mjs';
@@ -117,7 +118,11 @@ const LARGE = ['postgresQueries500000', 'mongo200000'];
 
 const HELP = `node main.mjs [--parts a,b] [--seconds N] [--quick] [--million] [--items N] [--out FILE]
              [--scale FACTOR] [--postgres FOLDER] [--document FILE] [--with FILE] [--baseline CHECKOUT]
+node main.mjs --against CHECKOUT [--repeats N] [--rows TEXT]
 
+--against  compares CPU with that of a built checkout or a commit, and fails if a row has become dearer
+--repeats  fresh pairs of servers for each row (4)
+--rows     only the rows with this text in their names
 --parts    only these, of: ${Object.keys(PARTS).join(', ')}
            "ratios" stands for all that results.md has
 --seconds  length of each measurement (5; 2 for the parts of "ratios")
@@ -134,12 +139,15 @@ const HELP = `node main.mjs [--parts a,b] [--seconds N] [--quick] [--million] [-
 async function main() {
   const { values } = parseArgs({
     options: {
+      against: { type: 'string' },
+      repeats: { type: 'string' },
+      rows: { type: 'string' },
       parts: { type: 'string' },
       seconds: { type: 'string' },
       quick: { type: 'boolean' },
       million: { type: 'boolean' },
       items: { type: 'string' },
-      scale: { type: 'string', default: '1' },
+      scale: { type: 'string' },
       out: { type: 'string' },
       postgres: { type: 'string' },
       document: { type: 'string' },
@@ -148,15 +156,18 @@ async function main() {
       help: { type: 'boolean' },
     },
   });
-  if (values.help) {
-    console.log(HELP);
-    return;
-  }
+  if (values.help) console.log(HELP);
+  else if (values.against !== undefined) process.exitCode = (await compare(values)) ? 0 : 1;
+  else if (values.repeats ?? values.rows) throw new Error('--repeats and --rows need --against');
+  else await measureParts(values);
+}
+
+async function measureParts(values) {
   const parts = chooseParts(values);
   // The scripts that parts fork read it too.
   if (values.baseline !== undefined) process.env.BENCH_BASELINE = values.baseline;
   const settings = {
-    scale: positive('scale', values.scale),
+    scale: positive('scale', values.scale ?? 1),
     ...(values.quick ? { containers: 200 } : {}),
     ...(values.items === undefined ? {} : { queryItems: Number(values.items) }),
     postgres: values.postgres === undefined ? installedPostgres() : resolve(values.postgres),
