@@ -2,11 +2,11 @@ import { defineConfig } from 'vitest/config';
 import { TestResults } from './scripts/test-results.js';
 import { tiered } from './test/tiers.ts';
 
-const project = (name: string, include: string[], extra: Record<string, unknown> = {}) => ({
+const project = (name: string, include: string[], extra: object = {}, exclude: string[] = []) => ({
   // Without the module cache, a run of one test file spends most of its time transforming the source.
   test: {
     name,
-    ...tiered(include),
+    ...tiered(include, exclude),
     environment: 'node',
     expect: { poll: { timeout: 30_000 } },
     experimental: { fsModuleCache: true },
@@ -16,6 +16,9 @@ const project = (name: string, include: string[], extra: Record<string, unknown>
 
 /** Tests allocate many short-lived objects: with more room, the garbage collector runs less often. */
 const LARGE_YOUNG_GENERATION = ['--min-semi-space-size=16', '--max-semi-space-size=64'];
+
+const SIMULATED = { isolate: false, execArgv: LARGE_YOUNG_GENERATION, testTimeout: 600_000 };
+const MUTATIONS = ['test/simulation/mutations/*.test.ts'];
 
 // Each kind of test has its own files and time limit; see CONTRIBUTING.md.
 export default defineConfig({
@@ -49,11 +52,8 @@ export default defineConfig({
         server: { deps: { external: [/\/dist\/cli\//] } },
       }),
       project('tidy', ['test/tidy.test.ts'], { testTimeout: 60_000 }),
-      project('sim', ['test/simulation/**/*.test.ts'], {
-        isolate: false,
-        execArgv: LARGE_YOUNG_GENERATION,
-        testTimeout: 600_000,
-      }),
+      project('sim', ['test/simulation/**/*.test.ts'], SIMULATED, MUTATIONS),
+      project('mutations', MUTATIONS, SIMULATED),
       project('e2e', ['test/e2e/**/*.test.ts'], {
         testTimeout: 300_000,
         hookTimeout: 180_000,

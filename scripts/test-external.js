@@ -2,10 +2,10 @@
 // program or public test data. `npm run test:external all [-- DATA_FOLDER]` runs every suite and lists the outcomes.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { NOT_RUN } from '../conformance/harness/requirements.mjs';
+import { EXTERNAL_SUITES as names } from './test-plan.js';
 
 const FOLDER = 'conformance/external';
 /** The comparison with mongod covers the most, so a run that is cut short has done it. */
@@ -14,9 +14,6 @@ const FIRST = 'mongod';
 const SUITE_MS_MAX = 30 * 60_000;
 
 const entryOf = (name) => join(FOLDER, name, 'run.mjs');
-const names = readdirSync(FOLDER)
-  .filter((name) => existsSync(entryOf(name)))
-  .sort();
 
 /** Resolves with `passed`, or with `failed` or `not run` and the reason. */
 async function outcomeOf(name, dataFolder) {

@@ -1,4 +1,4 @@
-// The last lines of `npm test` and `npm run test:slow`.
+// The last lines of `run-tests.js`.
 
 const SLOWEST_FILES = 12;
 const SKIPPED_LISTED = 8;

@@ -44,16 +44,9 @@ jobs:
     container:
       image: node:20-bookworm
       options: --privileged --init
-    timeout-minutes: 90
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4.2.2
-      - uses: actions/setup-dotnet@v4.3.1
-        with:
-          dotnet-version: 10.0.x
-      - uses: actions/setup-go@v5.4.0
-        with:
-          go-version-file: conformance/external/go/go.mod
-          cache-dependency-path: conformance/external/go/go.sum
       - run: git config --global --add safe.directory '*'
       - run: bash .ci/run
 

@@ -9,6 +9,46 @@ permissions:
   contents: read
 
 jobs:
+  parts:
+    runs-on: ubuntu-24.04
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v4.2.2
+      # The job `external` runs the external suites.
+      - id: list
+        run: |
+          names=$(.ci/full --list | grep -v 'the external suite' | cut -d ' ' -f 1 | jq -Rcn '[inputs]')
+          echo "names=$names" >>"$GITHUB_OUTPUT"
+
+  full:
+    name: .ci/full ${{ matrix.part }}
+    needs: parts
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
+    runs-on: ubuntu-24.04
+    container:
+      image: node:20-bookworm
+      options: --privileged --init
+    timeout-minutes: 45
+    steps:
+      # The upgrades build earlier releases from the history.
+      - uses: actions/checkout@v4.2.2
+        with:
+          fetch-depth: 0
+      - if: matrix.part == 'cluster-service'
+        uses: mamba-org/setup-micromamba@v2.0.5
+        with:
+          init-shell: none
+      - if: matrix.part == 'cluster-service'
+        run: |
+          micromamba create -y -p "$RUNNER_TEMP/conda" -c conda-forge seaweedfs=4.18
+          ln -s "$RUNNER_TEMP/conda/bin/weed" /usr/local/bin
+      - run: git config --global --add safe.directory '*'
+      - run: .ci/full ${{ matrix.part }}
+
   external:
     name: Outside suites
     runs-on: ubuntu-24.04

@@ -4,7 +4,7 @@
 # --upgrade FOLDER: only a rolling upgrade from the built checkout of the previous release in that folder.
 # --full-stop FOLDER: only an upgrade with a full stop, from the built checkout of an older release.
 # conformance: the suites of suites/, on clusters. After --short, a few of them.
-# Other arguments go to vitest.
+# Other arguments go to vitest. With VITEST_COMMAND=list, it only lists the tests.
 set -e
 if [ "$1" = --upgrade ] || [ "$1" = --full-stop ]; then
   CLUSTER_RELEASE=$(cd "${2:?$1 needs the folder of a built checkout}" && pwd)
@@ -15,7 +15,7 @@ cd "$(dirname "$0")/.."
 if [ "$1" = --short ]; then export CLUSTER_SHORT=1; shift; fi
 folder=cluster
 if [ "$1" = conformance ]; then folder=cluster/suites; shift; fi
-set -- node_modules/.bin/vitest run --config "$folder/vitest.config.ts" "$@"
+set -- node_modules/.bin/vitest "${VITEST_COMMAND:-run}" --config "$folder/vitest.config.ts" "$@"
 
 isolate='unshare --net'
 [ "$(id -u)" = 0 ] || isolate="$isolate --map-current-user --keep-caps"

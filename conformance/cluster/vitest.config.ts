@@ -1,6 +1,6 @@
 import { defineConfig } from 'vitest/config';
 
-const { CLUSTER_NAMESPACES, CLUSTER_SHORT, CLUSTER_UPGRADE } = process.env;
+const { CLUSTER_NAMESPACES, CLUSTER_SHORT, CLUSTER_UPGRADE, VITEST_COMMAND } = process.env;
 /** These need the build of a release. */
 const UPGRADES = ['cluster/upgrade.test.ts', 'cluster/full-stop.test.ts'];
 const DOCUMENTED = 'cluster/documented.test.ts';
@@ -24,7 +24,11 @@ export default defineConfig({
     include: [`cluster/${CLUSTER_UPGRADE ?? '*'}.test.ts`],
     exclude: CLUSTER_UPGRADE
       ? []
-      : [...UPGRADES, ...(CLUSTER_SHORT === '1' ? LONG : []), ...(hasMachines ? [] : [DOCUMENTED])],
+      : [
+          ...UPGRADES,
+          ...(CLUSTER_SHORT === '1' ? LONG : []),
+          ...(hasMachines || VITEST_COMMAND === 'list' ? [] : [DOCUMENTED]),
+        ],
     maxWorkers: 1,
     reporters: 'verbose',
     experimental: { fsModuleCache: true },

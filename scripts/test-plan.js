@@ -1,0 +1,137 @@
+// Which command runs which tests. `check-test-plan.js` proves that `.ci/run` and `.ci/full` leave none out.
+import { existsSync, readdirSync } from 'node:fs';
+import { GATE_FILES } from '../test/gate.js';
+
+/** A cluster rolls from the previous release, and needs a full stop from the one before. */
+const RELEASES = { previous: 'b77b74bc', older: 'e3676b7d' };
+
+/**
+ * @typedef {object} Stage
+ * @property {string} title
+ * @property {string[]} argv a command line that begins with `npm`, `vitest` or `sh`
+ * @property {string} [cwd]
+ * @property {Record<string, string>} [env]
+ * @property {string} [vitest] what a user types before a project and a file, to repeat that file
+ * @property {string} [release] a commit, whose built checkout becomes the last argument
+ * @property {boolean} [isVerbose] whether the stage's output is shown as it comes
+ * @property {boolean} [isRequired] whether later stages are pointless after its failure
+ * @property {boolean} [isBeside] whether it reads no real clock, and so runs at a low priority beside later stages
+ */
+
+/** @type {(title: string, ...argv: string[]) => Stage} */
+const script = (title, ...argv) => ({ title, argv: ['npm', 'run', '--silent', ...argv] });
+
+/** @type {(title: string, tier: string, projects: string[], ...more: string[]) => Stage} */
+const vitest = (title, tier, projects, ...more) => ({
+  title,
+  argv: ['vitest', 'run', ...projects.map((name) => `--project=${name}`), ...more],
+  env: tier === 'all' ? {} : { TEST_TIER: tier },
+  vitest: 'npx vitest run',
+});
+
+/** @type {typeof vitest} */
+const clients = (...given) => ({
+  ...vitest(...given),
+  cwd: 'conformance',
+  vitest: 'npm test --prefix conformance --',
+});
+
+/** @type {(title: string, ...argv: string[]) => Stage} */
+const cluster = (title, ...argv) => ({ title, argv: ['sh', 'conformance/cluster/run.sh', ...argv] });
+
+/** @type {(...names: string[]) => string[]} */
+const clusterFiles = (...names) => names.map((name) => `cluster/${name}`);
+
+/** @type {(title: string, flag: string, release: string) => Stage} */
+const upgrade = (title, flag, release) => ({
+  ...cluster(`${title} from ${release}`, flag),
+  release,
+  isVerbose: true,
+});
+
+/** @type {(name: string) => Stage} */
+const external = (name) => script(`the external suite ${name}`, 'test:external', name);
+
+/** @type {(tier: string) => Stage[]} */
+const suitesOf = (tier) => [
+  vitest('unit and integration tests, and simulated stories', tier, [
+    'unit',
+    'fuzz',
+    'tidy',
+    'sim',
+    'mutations',
+  ]),
+  vitest('end-to-end tests', tier, ['e2e'], '--maxWorkers=3'),
+  clients('official clients', tier, []),
+];
+
+const BRIEF_SEEDS = script('240 brief simulator seeds', 'test:sim-seeds');
+
+/** @type {Stage[]} */
+export const PREPARATION = [
+  { ...script('types and build', 'build'), isRequired: true },
+  { ...script('installing the clients', 'install:clients'), isRequired: true },
+];
+
+export const EXTERNAL_SUITES = readdirSync('conformance/external')
+  .filter((name) => existsSync(`conformance/external/${name}/run.mjs`))
+  .sort();
+
+/** @type {Record<string, { budgetSeconds: number, stages: Stage[] }>} */
+export const RUNS = {
+  quick: {
+    budgetSeconds: 180,
+    stages: [{ ...script('lint', 'lint'), isBeside: true }, ...PREPARATION, ...suitesOf('quick')],
+  },
+  slow: {
+    budgetSeconds: 3_600,
+    stages: [...PREPARATION, { ...BRIEF_SEEDS, isBeside: true }, ...suitesOf('slow')],
+  },
+  /** What `.ci/run` adds to `quick`, whose build it uses. */
+  gate: {
+    budgetSeconds: 900,
+    stages: [
+      vitest('slow tests in one process', 'slow', ['unit', 'sim'], ...GATE_FILES.inProcess),
+      { ...script('dead code', 'dead-code'), isBeside: true },
+      { ...script("types, with the console's", 'typecheck'), isBeside: true },
+      vitest('real processes', 'slow', ['e2e'], '--maxWorkers=3', ...GATE_FILES.processes),
+      { ...script('every test has a command', 'test:plan'), isBeside: true },
+      clients('official clients', 'slow', ['conformance', 'processes'], ...GATE_FILES.clients),
+      vitest('the console', 'all', ['console'], 'daily-use'),
+      cluster('a dead node of a cluster', '--short', 'cluster/faults', '--testNamePattern=kill a node'),
+      { ...external('package'), title: 'npm start in a fresh clone, and a first program of each API' },
+    ],
+  },
+};
+
+/** The parts of `.ci/full`. Split one that takes more than 25 minutes. @type {Record<string, Stage>} */
+export const PARTS = {
+  unit: vitest('slow unit and integration tests, and fuzzing', 'full', ['unit', 'fuzz']),
+  stories: vitest('simulated stories and workloads', 'full', ['sim']),
+  mutations: vitest('faults that the simulator must find', 'full', ['mutations']),
+  seeds: BRIEF_SEEDS,
+  'full-seeds': script('16 full simulator seeds', 'sim', '--', '--seeds', '16', '--from', '10000000'),
+  e2e: vitest('real processes and disks', 'full', ['e2e'], '--maxWorkers=3'),
+  clients: clients('official clients', 'full', ['conformance', 'processes']),
+  'older-sdk': clients('the older NoSQL client', 'full', ['older-sdk', 'one-process']),
+  chaos: clients('real processes under random faults', 'full', ['chaos']),
+  console: vitest('the console in a browser', 'all', ['console']),
+  'cluster-faults': cluster('each fault of a cluster, three times', ...clusterFiles('faults')),
+  'cluster-engines': cluster(
+    'etcd, PostgreSQL and cluster up',
+    ...clusterFiles('etcd', 'postgres', 'cluster-up'),
+  ),
+  'cluster-changes': cluster(
+    'nodes, shards and ranges that come and go',
+    ...clusterFiles('growth', 'membership', 'moves', 'promotion', 'registrar', 'mongo-'),
+  ),
+  'cluster-service': cluster('object storage, and az', ...clusterFiles('objects', 'service')),
+  'cluster-manual': cluster('the documented set-up, which needs root', ...clusterFiles('documented')),
+  'cluster-clients-1': cluster('official clients on clusters, first half', 'conformance', '--shard=1/2'),
+  'cluster-clients-2': cluster('official clients on clusters, second half', 'conformance', '--shard=2/2'),
+  upgrade: upgrade('a rolling upgrade', '--upgrade', RELEASES.previous),
+  'full-stop': upgrade('an upgrade with a full stop', '--full-stop', RELEASES.older),
+  ...Object.fromEntries(
+    EXTERNAL_SUITES.filter((name) => name !== 'package').map((name) => [name, external(name)]),
+  ),
+};
