@@ -118,8 +118,8 @@ export const PARTS = {
   console: vitest('the console in a browser', 'all', ['console']),
   'cluster-faults': cluster('each fault of a cluster, three times', ...clusterFiles('faults')),
   'cluster-engines': cluster(
-    'etcd, PostgreSQL and cluster up',
-    ...clusterFiles('etcd', 'postgres', 'cluster-up'),
+    'etcd, PostgreSQL, and the commands of a cluster',
+    ...clusterFiles('etcd', 'postgres', 'cluster-up', 'released-interface'),
   ),
   'cluster-changes': cluster(
     'nodes, shards and ranges that come and go',
