@@ -1,5 +1,54 @@
+/**
+ * The slow files that `.ci/run` runs, by the start of their paths. All others run in `.ci/full`.
+ *
+ * A file belongs here if it is directed, and guards stored data, replication, access or a released interface.
+ * In one process, it should also cost no more than about ten seconds of CPU.
+ */
 export const GATE_FILES = {
-  inProcess: [],
+  inProcess: [
+    'src/account/',
+    'src/api/sql/',
+    'src/backup/',
+    'src/cli/',
+    'src/cluster/',
+    'src/deployment/',
+    'src/engine/items/',
+    'src/engine/requests/',
+    'src/engine/scripts/',
+    'src/log/objects/',
+    'src/log/spare-segments.',
+    'src/partition/checkpoint/',
+    'src/partition/flush/',
+    'src/partition/host/',
+    'src/partition/write/',
+    'src/region/jobs/',
+    'src/store/table-verification.',
+    'test/integration/api/cassandra/lightweight-transactions.',
+    'test/integration/api/cassandra/logged-batches.',
+    'test/integration/api/gremlin/concurrent-writes.',
+    'test/integration/api/mongo/retries.',
+    'test/integration/api/mongo/transactions.',
+    'test/integration/api/mongo/unique-builds.',
+    'test/integration/api/partial-writes.',
+    'test/integration/api/sign-in.',
+    'test/integration/api/sql/bulk.',
+    'test/integration/cli/live-restore.',
+    'test/integration/cli/restores.',
+    'test/integration/engine/model-operations.',
+    'test/integration/engine/range-splits.',
+    'test/integration/engine/unique-keys.',
+    'test/integration/index/postings.',
+    'test/integration/merge/convergence.',
+    'test/integration/region/trimmed-logs.',
+    'test/integration/replication/clocks.',
+    'test/integration/replication/compound-faults.',
+    'test/integration/replication/levels.',
+    'test/integration/replication/region-roles.',
+    'test/integration/replication/write-mode.',
+    'test/simulation/cluster/full-stop.',
+  ],
+  /** `kill -9`, a restore, and the data and interfaces of the releases. */
   processes: ['test/e2e/recovery.', 'test/e2e/backup.', 'test/e2e/released-'],
-  clients: ['suites/released-', 'suites/mongo/released-', 'suites/failover.'],
+  /** Below `conformance`. */
+  clients: ['suites/released-', 'suites/failover.', 'suites/region-names.'],
 };

@@ -5,7 +5,7 @@ import { connect, createServer, type Socket } from 'node:net';
 import { AwsClient } from 'aws4fetch';
 import { freePort } from '../../test/kit/ports.mjs';
 import { until } from './real-cluster.ts';
-import { type SingleServers } from './single-servers.ts';
+import type { SingleServers } from './single-servers.ts';
 
 const LOOPBACK = '127.0.0.1';
 const BUCKETS = ['cluster', 'backups'];
