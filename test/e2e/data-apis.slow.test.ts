@@ -296,6 +296,15 @@ test.each([
   await source.client.ask('DELETE', link);
 });
 
+test("a table's CSV without a header never becomes a NoSQL container", async () => {
+  const csv = await save('headerless.csv', '1,a\n2,b\n');
+  expect(await source.run('import', 'k/headerless', csv)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('nothing was created'),
+  });
+  expect((await source.client.ask('GET', '/dbs/k/colls/headerless')).status).toBe(404);
+});
+
 test.each([
   ['k', ['--schema', 'id text PRIMARY KEY, n int, v text']],
   ['formulas', []],

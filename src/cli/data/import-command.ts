@@ -31,7 +31,12 @@ export const importItems = containerCommand({
   run: (invocation) => withUnpacked(invocation.argument, (file) => run(invocation, file)),
 });
 
-async function run(invocation: Import, bytes: FileBytes): Promise<number> {
+/** A Cassandra table's CSV has no header, so reading it for NoSQL would turn its first row into names. */
+const HEADERLESS_IN_KEYSPACE =
+  'the file seems to have no header, so nothing was created. Create the table with CQL, ' +
+  "or pass --schema 'id int PRIMARY KEY, name text'; for a NoSQL container, pass --api nosql";
+
+async function run(invocation: Import, bytes: FileBytes, headerlessError?: string): Promise<number> {
   const { client, link, values, json, terminal } = invocation;
   let progress: Progress | undefined;
   const say = (line: string) => (progress?.say ?? terminal.err)(line);
@@ -51,7 +56,11 @@ async function run(invocation: Import, bytes: FileBytes): Promise<number> {
   const through = api && new ApiContainer(client, api, invocation);
   const isInferred = values.api === undefined && found.paths === undefined;
   const runAs = (other: OtherApi | 'nosql') =>
-    run({ ...invocation, values: { ...values, api: other } }, bytes);
+    run(
+      { ...invocation, values: { ...values, api: other } },
+      bytes,
+      api === 'cassandra' ? HEADERLESS_IN_KEYSPACE : undefined,
+    );
   const fits = (inferred: OtherApi, items?: readonly JsonObject[]): boolean => {
     const reason = apiMismatch(inferred, values, items);
     if (reason !== undefined)
@@ -64,7 +73,15 @@ async function run(invocation: Import, bytes: FileBytes): Promise<number> {
   if (api === 'cassandra') await ensureInApi(invocation, found, [], note);
   const cqlColumns = api === 'cassandra' ? (await through?.describe())?.columns : undefined;
   const keyNames = keyNamesOf(found.paths ?? []);
-  const file = await openItems(bytes, { ...values, api, note, sha256, keyNames, cqlColumns });
+  const file = await openItems(bytes, {
+    ...values,
+    api,
+    note,
+    sha256,
+    keyNames,
+    cqlColumns,
+    headerlessError,
+  });
   const [sample, rows] = found.paths === undefined ? sampled(file.rows) : [[], file.rows];
   if (held !== undefined) {
     const inferred = api ?? evidentApi(sample, invocation.database, values.partitionKey);

@@ -16,6 +16,8 @@ export interface CsvLayout {
 export interface LayoutOptions {
   readonly delimiter?: string | undefined;
   readonly headerLine?: number | undefined;
+  /** The error for a header that looks like data. Without it, such a header only gets a note. */
+  readonly headerlessError?: string | undefined;
   /** Comma-separated names of the columns. The file then has no header, unless `headerLine` is given. */
   readonly columns?: string | undefined;
   /** Tells the user of a guess. */
@@ -61,7 +63,10 @@ export function findLayout(file: RecordSource, options: LayoutOptions): CsvLayou
   }
   if (header !== records[0])
     note(`the header is line ${line}, and the lines above are skipped; see --header-line`);
-  if (options.headerLine === undefined && (hasData(header) || recursIn(header, rows)))
+  const seemsHeaderless = options.headerLine === undefined && (hasData(header) || recursIn(header, rows));
+  if (seemsHeaderless && options.headerlessError !== undefined)
+    throw new CommandError(options.headerlessError);
+  if (seemsHeaderless)
     note(
       `line ${line} is taken as the header, but looks like data; if it is, add a header or give --columns`,
     );
