@@ -49,6 +49,6 @@ export const GATE_FILES = {
   ],
   /** `kill -9`, a restore, and the data and interfaces of the releases. */
   processes: ['test/e2e/recovery.', 'test/e2e/backup.', 'test/e2e/released-'],
-  /** Below `conformance`. */
-  clients: ['suites/released-', 'suites/failover.', 'suites/region-names.'],
+  /** Below `conformance`: the releases' data in all five APIs, and failovers. */
+  clients: ['suites/released-', 'suites/mongo/replica-set.', 'suites/region-names.'],
 };
