@@ -68,10 +68,10 @@ export const WORKLOADS = [
     flags: NO_CHECKPOINTS,
     rows: [
       ...LOAD,
-      { name: 'cached read', call: read, warmUp: 9_600, count: 19_200 },
-      { name: 'small query', call: query, warmUp: 9_600, count: 9_600 },
-      { name: 'scan of 2,000 items', call: scan, warmUp: 60, count: 200, wave: 1 },
-      { name: 'upsert, one region', call: upsert, warmUp: 6_400, count: 19_200, isWrite: true },
+      { name: 'cached read', call: read, warmUp: 6_400, count: 19_200 },
+      { name: 'small query', call: query, warmUp: 6_400, count: 9_600 },
+      { name: 'scan of 2,000 items', call: scan, warmUp: 40, count: 120, wave: 1 },
+      { name: 'upsert, one region', call: upsert, warmUp: 6_400, count: 12_800, isWrite: true },
       {
         name: 'MongoDB bulk update',
         call: bulkUpdate,
