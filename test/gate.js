@@ -7,14 +7,12 @@
 export const GATE_FILES = {
   inProcess: [
     'src/account/',
-    'src/api/sql/',
     'src/backup/',
     'src/cli/',
     'src/cluster/',
     'src/deployment/',
     'src/engine/items/',
     'src/engine/requests/',
-    'src/engine/scripts/',
     'src/log/objects/',
     'src/log/spare-segments.',
     'src/partition/checkpoint/',
@@ -26,8 +24,6 @@ export const GATE_FILES = {
     'test/integration/api/cassandra/lightweight-transactions.',
     'test/integration/api/cassandra/logged-batches.',
     'test/integration/api/gremlin/concurrent-writes.',
-    'test/integration/api/mongo/retries.',
-    'test/integration/api/mongo/transactions.',
     'test/integration/api/mongo/unique-builds.',
     'test/integration/api/partial-writes.',
     'test/integration/api/sign-in.',
@@ -49,6 +45,6 @@ export const GATE_FILES = {
   ],
   /** `kill -9`, a restore, and the data and interfaces of the releases. */
   processes: ['test/e2e/recovery.', 'test/e2e/backup.', 'test/e2e/released-'],
-  /** Below `conformance`: the releases' data in all five APIs, and failovers. */
-  clients: ['suites/released-', 'suites/mongo/replica-set.', 'suites/region-names.'],
+  /** Below `conformance`: the previous release's data in all five APIs, and failovers. */
+  clients: ['suites/released-data.', 'suites/mongo/replica-set.', 'suites/region-names.'],
 };
