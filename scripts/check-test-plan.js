@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { relative } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { GATE_FILES } from '../test/gate.js';
+import { GATE_FILES } from '../test/gate.mjs';
 import { PARTS, RUNS } from './test-plan.js';
 import { spawnStage } from './test-stage.js';
 
@@ -51,7 +51,7 @@ for (const cwd of ['.', 'conformance'])
 
 for (const start of Object.values(GATE_FILES).flat())
   if (!paths.some((path) => path.includes(start) && path.endsWith('.slow.test.ts')))
-    problems.push(`test/gate.js names ${start}, which matches no slow test.`);
+    problems.push(`test/gate.mjs names ${start}, which matches no slow test.`);
 
 console.log(problems.join('\n') || `Each of the ${paths.length} test files runs in .ci/run or .ci/full.`);
 if (problems.length > 0) process.exitCode = 1;

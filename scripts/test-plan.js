@@ -1,6 +1,6 @@
 // Which command runs which tests. `check-test-plan.js` proves that `.ci/run` and `.ci/full` leave none out.
 import { existsSync, readdirSync } from 'node:fs';
-import { GATE_FILES } from '../test/gate.js';
+import { GATE_FILES } from '../test/gate.mjs';
 
 /** A cluster rolls from the previous release, and needs a full stop from the one before. */
 const RELEASES = { previous: 'b77b74bc', older: 'e3676b7d' };

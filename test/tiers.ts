@@ -3,7 +3,7 @@
  * the slow tier (`npm run test:slow`), any other in the quick tier (`npm test`). Without TEST_TIER, both run.
  * `TEST_TIER=full` selects the slow files that the gate leaves to `.ci/full`.
  */
-import { GATE_FILES } from './gate.js';
+import { GATE_FILES } from './gate.mjs';
 
 const QUICK_FILES = '**/!(*.slow).test.ts';
 const IN_GATE = Object.values(GATE_FILES)

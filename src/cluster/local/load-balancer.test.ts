@@ -12,7 +12,7 @@ test('an API has the ports of orrery start, and another only in place of one tha
   const workspace = { runtime: createNodeRuntime(), options: { flags: { start } }, port: async () => 0 };
   const balancer = new LoadBalancer(workspace, { checkHealth: async () => undefined, pick: () => undefined });
   onTestFinished(() => Promise.all([balancer.close(), taken.close()]));
-  const { regions, ...global } = await balancer.open(['A', 'B']);
+  const { regions, ...global } = await balancer.open(['A', 'B'], []);
   const [first, a, b] = [global, ...regions].map(({ apis }) => Number(new URL(apis.gremlin).port));
   expect([first, a]).toEqual([port, port + 10]);
   expect(b).not.toBe(port + 20);
