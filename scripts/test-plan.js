@@ -127,8 +127,12 @@ export const PARTS = {
   ),
   'cluster-service': cluster('object storage, and az', ...clusterFiles('objects', 'service')),
   'cluster-manual': cluster('the documented set-up, which needs root', ...clusterFiles('documented')),
-  'cluster-clients-1': cluster('official clients on clusters, first half', 'conformance', '--shard=1/2'),
-  'cluster-clients-2': cluster('official clients on clusters, second half', 'conformance', '--shard=2/2'),
+  ...Object.fromEntries(
+    [1, 2, 3, 4].map((n) => [
+      `cluster-clients-${n}`,
+      cluster(`official clients on clusters, quarter ${n}`, 'conformance', `--shard=${n}/4`),
+    ]),
+  ),
   upgrade: upgrade('a rolling upgrade', '--upgrade', RELEASES.previous),
   'full-stop': upgrade('an upgrade with a full stop', '--full-stop', RELEASES.older),
   ...Object.fromEntries(

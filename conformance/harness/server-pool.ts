@@ -11,6 +11,9 @@ import { FaultClient } from './fault-client.ts';
 import { ServerProcess } from './server-process.ts';
 import { send, sendTo } from './wire.ts';
 
+/** The nodes of an idle cluster renew leases and follow logs, which takes CPU from the running tests. */
+const IDLE_CLUSTER_MS = 10_000;
+
 async function firstLine(socket: Socket): Promise<string> {
   const [line] = await once(createInterface(socket), 'line');
   return line;
@@ -33,15 +36,28 @@ async function emptied(server: ServerProcess): Promise<ServerProcess> {
 export async function setup(project: TestProject) {
   const started = new Set<ServerProcess>();
   const unused = new Map<string, ServerProcess[]>();
+  const timers = new Map<ServerProcess, NodeJS.Timeout>();
+  const disposals: Promise<unknown>[] = [];
+
+  function takeBack(server: ServerProcess, servers: ServerProcess[]): void {
+    servers.push(server);
+    const retire = () => {
+      servers.splice(servers.indexOf(server), 1);
+      started.delete(server);
+      disposals.push(server.dispose());
+    };
+    if (process.env.TEST_CLUSTER_LOG !== undefined) timers.set(server, setTimeout(retire, IDLE_CLUSTER_MS));
+  }
 
   async function lend(socket: Socket): Promise<void> {
     const flags = await firstLine(socket);
     const servers = unused.get(flags) ?? [];
     unused.set(flags, servers);
     const used = servers.pop();
+    clearTimeout(timers.get(used));
     const server = await (used ? emptied(used) : ServerProcess.start({ flags: JSON.parse(flags) }));
     started.add(server);
-    socket.once('end', () => servers.push(server));
+    socket.once('end', () => takeBack(server, servers));
     const { endpoint, management, regions, apis } = server;
     socket.write(`${JSON.stringify({ endpoint, management, regions, apis })}\n`);
   }
@@ -53,7 +69,8 @@ export async function setup(project: TestProject) {
   project.provide('serverPool', pool.address().port);
   return async () => {
     pool.close();
-    await Promise.all([...started].map((server) => server.dispose()));
+    for (const timer of timers.values()) clearTimeout(timer);
+    await Promise.all([...disposals, ...[...started].map((server) => server.dispose())]);
   };
 }
 

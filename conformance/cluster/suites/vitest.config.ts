@@ -23,7 +23,7 @@ export default defineConfig({
     env: { TEST_SDK: 'newest' },
     server: { deps: { external: [/\/dist\//] } },
     isolate: false,
-    maxWorkers: 3,
+    maxWorkers: 2,
     expect: { poll: { timeout: 30_000 } },
     testTimeout: 180_000,
     hookTimeout: 180_000,
