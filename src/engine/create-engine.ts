@@ -237,7 +237,7 @@ function createMetering(options: EngineOptions, { news }: SharedParts, items: It
       size.bytes += applied?.itemBytes ?? 0;
       size.items += applied?.itemCount ?? 0;
       for (const cause of DISCARD_CAUSES)
-        size[cause] = (size[cause] ?? 0) + (host.get(number)?.items.unsettled.discards[cause] ?? 0);
+        size[cause] = (size[cause] ?? 0) + (host.get(number)?.items.losses.counts[cause] ?? 0);
     }
     return size;
   };

@@ -5,12 +5,13 @@
  * The counts are only metrics, and change no item. Rows that merge by cell (`CELLS_PRIORITY`) are not
  * counted.
  */
-import { sameDot } from '../causality/index.ts';
+import { type Dot, sameDot } from '../causality/index.ts';
 import { CELLS_PRIORITY } from '../resource/index.ts';
 import { type ItemState, isDeleted, isRival, parseItem, registerOf } from './item-state.ts';
 import type { ItemOperation } from './operation.ts';
 import type { StoredPut } from './register.ts';
 import { wasCompaction } from './replay/compaction.ts';
+import { updatesIn } from './replay/history.ts';
 import { changedPaths } from './replay/value-changes.ts';
 
 export const DISCARD_CAUSES = ['fullWrite', 'delete', 'operatorFailed', 'uniqueKey', 'failover'] as const;
@@ -18,7 +19,8 @@ export const DISCARD_CAUSES = ['fullWrite', 'delete', 'operatorFailed', 'uniqueK
 /** What an acknowledged write has lost against. */
 export type DiscardCause = (typeof DISCARD_CAUSES)[number];
 
-export type OnDiscard = (cause: DiscardCause, count: number) => void;
+/** Called once for each write that loses all or some of its changes to an item. */
+export type OnDiscard = (cause: DiscardCause, dot: Dot) => void;
 
 /**
  * Reports the losers of deletes and of competing versions. `derive` reports the steps that lose in replay.
@@ -36,19 +38,19 @@ export function reportDiscards(
     const ended = [...puts, ...(before.history?.steps ?? [])].filter(
       ({ dot, incarnation }) => !context.covers(dot) && incarnations.includes(incarnation),
     );
-    const count = ended.reduce((sum, one) => sum + (('run' in one && one.run?.count) || 1), 0);
-    if (count > 0) onDiscard('delete', count);
+    for (const one of ended)
+      for (const dot of 'program' in one ? updatesIn(one) : [one.dot]) onDiscard('delete', dot);
   }
   if (operation.kind !== 'put' || operation.priority === CELLS_PRIORITY) return;
   const register = registerOf(after);
   const [winner, second] = register.siblings;
-  if (isDeleted(operation, register)) onDiscard('delete', 1);
+  if (isDeleted(operation, register)) onDiscard('delete', operation.dot);
   if (operation.update !== undefined || winner === undefined || second === undefined) return;
   const loserDot = sameDot(winner.dot, operation.dot) ? siblings[0]?.dot : operation.dot;
   const loser = loserDot && register.siblings.find(({ dot }) => sameDot(dot, loserDot));
   // No write is lost against a compaction: a region rewrites whatever the competition would discard.
   if (loser === undefined || wasCompaction(after, winner) || wasCompaction(after, loser)) return;
-  if (isRival(winner, loser) && !hasSameContent(winner, loser)) onDiscard('fullWrite', 1);
+  if (isRival(winner, loser) && !hasSameContent(winner, loser)) onDiscard('fullWrite', loser.dot);
 }
 
 function hasSameContent(a: StoredPut, b: StoredPut): boolean {

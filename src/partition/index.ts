@@ -32,6 +32,7 @@ export {
 } from '../merge/index.ts';
 export type { HeldItem } from './cache/held-item.ts';
 export type { KeyRange } from './cache/key-list.ts';
+export type { Loss, OnLoss } from './cache/losses.ts';
 export type { ItemVersion } from './changes/all-versions.ts';
 export { extendChangeIndex, indexedLsn, latestTimeIn } from './changes/change-index.ts';
 export { writesBefore } from './changes/time-search.ts';

@@ -5,6 +5,7 @@ import type { Fence } from '../merge/index.ts';
 import type { Interpreters, UniqueKeys } from '../resource/index.ts';
 import type { Store } from '../store/index.ts';
 import type { PartitionCache } from './cache/item-cache.ts';
+import type { OnLoss } from './cache/losses.ts';
 import type { PartitionHistory } from './checkpoint/partition-history.ts';
 import type { Change } from './codec/entry.ts';
 import type { SplitLineage } from './host/split-lineage.ts';
@@ -34,6 +35,10 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly interpreters: Interpreters;
   /** See PartitionRules. */
   readonly replaysUpdates: () => boolean;
+  /** The account's cluster version, which says what forms this region may write. */
+  readonly clusterVersion: () => number;
+  /** Told of each write that this region sees lose. */
+  readonly onLoss?: OnLoss | undefined;
   readonly vectorViews: Pick<VectorViewsOptions, 'runtime' | 'memory' | 'warn'>;
   /** Resolves when the store has caught up enough for these entries; undefined when it has. */
   readonly backpressure: (entries: readonly Uint8Array[]) => Promise<void> | undefined;

@@ -17,7 +17,9 @@ import type { DurableLog } from './write/durable-log.ts';
 import type { RetryTable } from './write/retry-table.ts';
 
 export interface ReadableItems
-  extends Readonly<Pick<PartitionItems, 'cache' | 'unique' | 'unsettled' | 'keyOf' | 'keepsHistory'>> {
+  extends Readonly<
+    Pick<PartitionItems, 'cache' | 'unique' | 'unsettled' | 'losses' | 'keyOf' | 'keepsHistory'>
+  > {
   readonly dirty: Pick<
     DirtyItems,
     'size' | 'isFeeding' | 'has' | 'get' | 'keysWhere' | 'list' | 'updateLookup' | 'listWith'

@@ -85,7 +85,12 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     this.modelKeys = new UniqueKeyChanges(this, this.items, { ...options, onBehind });
     const isStable: ReplayRules['isStable'] = (dot) => this.stored.horizon.heard?.vector.covers(dot) === true;
     this.retries = new RetryTable({ ...options, fences: () => this.rollback.fences, isStable });
-    this.replay = { interpreters: options.interpreters, isOn: options.replaysUpdates, isStable };
+    this.replay = {
+      interpreters: options.interpreters,
+      isOn: options.replaysUpdates,
+      version: options.clusterVersion,
+      isStable,
+    };
     this.prepared = new PreparedParts({
       origin: options.origin,
       applied: this.applied,

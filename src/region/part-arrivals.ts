@@ -187,7 +187,7 @@ export class PartArrivals {
     }
     const partition = host.get(number);
     if (!isPartLost || partition === undefined) return;
-    partition.items.unsettled.discards.failover++;
+    partition.items.losses.report('failover', undefined, undefined);
     warn?.(
       `region ${region}: applies the transaction ${id} without a part that a forced failover has lost; ` +
         'the part follows if its region returns',

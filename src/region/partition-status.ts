@@ -36,7 +36,7 @@ export function partitionStatuses(
         siblings,
         tombstones,
         conflicts,
-        discarded: { ...partition.items.unsettled.discards },
+        discarded: { ...partition.items.losses.counts },
         lag: Object.fromEntries(replication?.lag(partition.number) ?? []),
         lease,
       };

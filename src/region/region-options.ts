@@ -3,6 +3,7 @@ import type { Directory } from '../account/index.ts';
 import type { Settings } from '../base/index.ts';
 import type { Engine, OtherShards, RefusalLog, SharedBudgets } from '../engine/index.ts';
 import type { Log } from '../log/index.ts';
+import type { OnLoss } from '../partition/index.ts';
 import type { Network, Runtime } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
 import type { Store } from '../store/index.ts';
@@ -47,6 +48,8 @@ export interface RegionOptions {
   readonly leases?: { demandWrite(): void; mayVouch(): boolean };
   /** Reports non-fatal problems to the operator. */
   readonly warn?: (line: string) => void;
+  /** Told of each write that this region sees lose. */
+  readonly onLoss?: OnLoss | undefined;
   /** Called on a fatal failure: the region must be closed and reopened. */
   readonly onFailed: (reason: unknown) => void;
 }

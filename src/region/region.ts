@@ -124,6 +124,7 @@ class RegionNode implements Region {
       store,
       clock: this.#clock.hybrid,
       interpreters: INTERPRETERS,
+      onLoss: this.#options.onLoss,
       expiryMs: () => this.#clock.peers.earliestMs(),
       endsByEntry: () => directory.state.consistency.level === 'Strong',
       mayExpire: () => this.#clock.peers.isConfirmed || directory.state.regions.length === 1,

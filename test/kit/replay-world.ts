@@ -116,6 +116,7 @@ export class ReplayRegion {
     const replay = {
       interpreters: this.world.interpreters,
       isOn: () => !this.isOld,
+      version: () => 3,
       isStable: (dot) => this.stable.covers(dot),
     };
     const lookup = () => ({ key: 'k', state: this.state, visible: this.visible, lsn: 0 });
@@ -137,7 +138,9 @@ export class ReplayRegion {
       this.vector.advance(operations[0].dot.origin, operations[0].dot.n);
       this.log.push(operations);
     }
-    this.state = derive(state, this.world.interpreters, (...discard) => this.discards.push(discard));
+    this.state = derive(state, this.world.interpreters, (cause, { origin, n }) =>
+      this.discards.push(`${cause} ${origin}:${n}`),
+    );
   }
 
   /**

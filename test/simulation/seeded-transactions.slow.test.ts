@@ -155,9 +155,9 @@ test('if that half is lost for good, the region serves without it and counts the
   await run(20_000);
   for (const region of 'AB') expect(await sides(region, 't')).toEqual(['present', 'NotFound']);
   const { partitions } = deployment.region('B');
-  expect(
-    [...partitions.numbers()].map((one) => partitions.get(one).items.unsettled.discards.failover),
-  ).toContain(1);
+  expect([...partitions.numbers()].map((one) => partitions.get(one).items.losses.counts.failover)).toContain(
+    1,
+  );
   const snapshot = { ...scopeOf('checking'), transaction: 's', lifetimeMs: 1_000 };
   expect(await deployment.refusal(deployment.items('B').beginTransaction(snapshot))).toBeUndefined();
 });

@@ -1,5 +1,6 @@
 import {
   type ContainerRecord,
+  clusterVersionOf,
   type Directory,
   familyOf,
   isSealed,
@@ -261,6 +262,7 @@ function rulesOf(
     modelKeys: definition.model?.uniqueKeys,
     keepsHistory,
     replaysUpdates: () => replaysUpdates(directory.state, definition),
+    clusterVersion: () => clusterVersionOf(directory.state),
     descent,
   };
 }

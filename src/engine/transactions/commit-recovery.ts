@@ -159,7 +159,7 @@ export class CommitRecovery {
   }
 
   #reportLoss({ record, parts }: PreparedTransaction): void {
-    for (const { partition } of parts) partition.items.unsettled.discards.failover++;
+    for (const { partition } of parts) partition.items.losses.report('failover', undefined, undefined);
     this.#options.warn?.(
       `region ${this.#options.region}: aborted the unacknowledged transaction ${record.id}, because a ` +
         'forced failover replaced one of its shards; that shard may bring its part back when it returns',

@@ -19,7 +19,14 @@ import type { StoredPut } from '../register.ts';
 import { latestAcquisition } from '../unique-claims.ts';
 import { BaseFilter } from './base-filter.ts';
 import { displacersOf } from './displacement.ts';
-import { compareSteps, isRevoked, type Stamped, type Step, type UpdateHistory } from './history.ts';
+import {
+  compareSteps,
+  isRevoked,
+  type Stamped,
+  type Step,
+  type UpdateHistory,
+  updatesIn,
+} from './history.ts';
 import { ReplayedItem } from './replayed-item.ts';
 
 /** A step's instructions at one turn. A run of several updates has two such parts. */
@@ -36,7 +43,8 @@ export function derive(state: ItemState, interpreters: Interpreters, onDiscard?:
   if (history?.isStale !== true) return state;
   const losers = new Map<Step, DiscardCause>();
   const visible = replay(history, history.steps, interpreters, losers);
-  for (const [step, cause] of losers) if (!step.isReported) onDiscard?.(cause, step.run?.count ?? 1);
+  for (const [step, cause] of losers)
+    if (!step.isReported) for (const dot of updatesIn(step)) onDiscard?.(cause, dot);
   const steps =
     losers.size === 0
       ? history.steps

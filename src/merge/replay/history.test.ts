@@ -42,7 +42,7 @@ test('an update that fails on replay is dropped whole, and reported once', () =>
   a.pull(b);
   b.patch([set('/other', 1)]);
   expectEverywhere(world, { n: 'text', other: 1 });
-  expect(a.discards).toEqual([['operatorFailed', 1]]);
+  expect(a.discards).toEqual(['operatorFailed 2:1']);
 });
 
 test('of two moves of one value, the first takes it', () => {
@@ -81,7 +81,7 @@ test.each([0, 3, 140])(
     repeat(20, () => b.patch([incr('/n')]));
     c.patch([incr('/n'), set('/plan', 'lost')]);
     expectEverywhere(world, { n: count + 21, plan: 'paid' });
-    expect(a.discards).toEqual([['fullWrite', 1]]);
+    expect(a.discards).toEqual(['fullWrite 3:1']);
   },
 );
 

@@ -94,6 +94,11 @@ export function firstDotOf({ dot, run }: Step): Dot {
   return run === undefined ? dot : { origin: dot.origin, n: run.first };
 }
 
+/** A dot for each update of the step. A run knows only its last. */
+export function updatesIn({ dot, run }: Step): Dot[] {
+  return new Array<Dot>(run?.count ?? 1).fill(dot);
+}
+
 /** Whether a concurrent update has renewed the item, which voids the expiry. Creating a new item does not. */
 export function isRevoked(expiry: Stamped, steps: readonly Step[]): boolean {
   const unseen = steps.filter(({ dot }) => !expiry.context.covers(dot));

@@ -2,7 +2,6 @@ import { assert } from '../../base/index.ts';
 import type { Dot, VersionVector } from '../../causality/index.ts';
 import {
   collect,
-  type DiscardCause,
   derive,
   EMPTY_ITEM,
   etagOf,
@@ -31,6 +30,7 @@ import { loadUniqueIndex, UniqueIndex } from '../write/unique-index.ts';
 import { type DirtyItem, DirtyItems } from './dirty-item.ts';
 import type { HeldItem } from './held-item.ts';
 import { candidateOf, isSuppressed, type PartitionCache } from './item-cache.ts';
+import { Losses } from './losses.ts';
 import { StoredKeys } from './stored-keys.ts';
 
 const NOTICES_IN_ENTRY = 1000;
@@ -42,7 +42,10 @@ type Counts = { -readonly [K in 'itemCount' | 'itemBytes' | 'unsettled']: Positi
 >;
 
 export interface PartitionItemsOptions
-  extends Pick<PartitionOptions, 'number' | 'origin' | 'store' | 'cache' | 'uniqueKeys' | 'interpreters'> {
+  extends Pick<
+    PartitionOptions,
+    'number' | 'origin' | 'store' | 'cache' | 'uniqueKeys' | 'interpreters' | 'onLoss'
+  > {
   /** The in-memory position. This class updates the counts in it. */
   readonly applied: Counts;
   readonly fences: () => readonly Fence[];
@@ -70,6 +73,7 @@ export class PartitionItems {
   readonly cache: PartitionCache;
   /** The items that have merge state besides their visible version. */
   readonly unsettled: UnsettledItems;
+  readonly losses: Losses;
   /** Whether entries record the versions that they replace, for the container's all-versions feed. */
   keepsHistory = false;
   /** Items that a unique key has hidden or revealed, and that the all-versions feed has yet to report. */
@@ -89,6 +93,7 @@ export class PartitionItems {
     this.unique = loadUniqueIndex(uniqueKeys, store, number, this.#candidateOf);
     this.#storedKeys = new StoredKeys({ store, number, count: () => applied.itemCount + applied.unsettled });
     this.unsettled = new UnsettledItems(applied.unsettled);
+    this.losses = new Losses(number, options.onLoss);
     this.#isStoreEmpty = applied.lsn === 0;
   }
 
@@ -160,9 +165,9 @@ export class PartitionItems {
       return undefined;
     }
     // This write needs no replay, but only replay finds the earlier steps that have lost.
-    if (stale !== undefined) state = applyChange(this.#derive(stale), change, fences);
+    if (stale !== undefined) state = applyChange(this.#derive(key, stale), change, fences);
     this.#stale?.delete(key);
-    state = this.#derive(state);
+    state = this.#derive(key, state);
     state = withContested(state, this.keepsHistory && isContestedAfter(old, operation, state));
     const { dot } = operation;
     let put: StoredPut | undefined;
@@ -185,24 +190,21 @@ export class PartitionItems {
     if (stale.size > 0) this.restore(stale);
   }
 
-  #derive(state: ItemState): ItemState {
-    return derive(state, this.#options.interpreters, this.#count);
+  #derive(key: ItemKey, state: ItemState): ItemState {
+    return derive(state, this.#options.interpreters, (cause, dot) => this.losses.report(cause, key, dot));
   }
-
-  readonly #count = (cause: DiscardCause, count: number): void => {
-    this.unsettled.discards[cause] += count;
-  };
 
   #reportDiscards(before: ItemState, { itemKey, operation }: Change, after: ItemState): void {
     if (!isFenced(this.#options.fences(), itemKey, operation.dot))
-      reportDiscards(before, operation, after, this.#count);
-    else if (operation.kind === 'put' || operation.kind === 'delete') this.#count('failover', 1);
+      reportDiscards(before, operation, after, (cause, dot) => this.losses.report(cause, itemKey, dot));
+    else if (operation.kind === 'put' || operation.kind === 'delete')
+      this.losses.report('failover', itemKey, operation.dot);
   }
 
   /** Replaces the states of items without a log entry; see rollback.ts. */
   restore(states: ReadonlyMap<ItemKey, ItemState>): void {
     for (const [key, state] of states)
-      this.#setState(key, this.lookup(key), withContested(this.#derive(state), this.keepsHistory));
+      this.#setState(key, this.lookup(key), withContested(this.#derive(key, state), this.keepsHistory));
     this.judge();
   }
 
@@ -226,7 +228,8 @@ export class PartitionItems {
       this.#replace(item, { key, state: withContested(item.state, keepsHistory), visible, lsn });
       if (keepsHistory) this.#unreported.add(key);
       // The visible item will absorb the updates of a duplicate upsert, so those are not lost.
-      if (isLosing && duplicatesOf(item, this.unique).length === 0) this.#count('uniqueKey', 1);
+      if (isLosing && duplicatesOf(item, this.unique).length === 0)
+        this.losses.report('uniqueKey', key, item.visible?.dot);
     }
   }
 

@@ -8,7 +8,6 @@
 import { assert } from '../../base/index.ts';
 import type { VersionVector } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import { DISCARD_CAUSES, type DiscardCause } from '../../merge/index.ts';
 import type { Store, StoreSnapshot } from '../../store/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
@@ -25,12 +24,7 @@ type Count = 'siblings' | 'tombstones' | 'conflicts' | 'undecided';
 /** Sums over all items; see `Leftovers`. */
 export type LeftoverCounts = Readonly<Pick<Leftovers, Count>>;
 
-/** How many acknowledged writes have lost, by cause. */
-export type Discards = Record<DiscardCause, number>;
-
 export class UnsettledItems {
-  /** Counted since the partition was opened. */
-  readonly discards = Object.fromEntries(DISCARD_CAUSES.map((cause) => [cause, 0])) as Discards;
   /** The items whose history was full after an update of this region. */
   readonly overgrown = new Set<ItemKey>();
   #size: number;

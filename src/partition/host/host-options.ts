@@ -4,6 +4,7 @@ import type { Log, PartitionNumber } from '../../log/index.ts';
 import type { Interpreters, ModelUniqueKey, UniqueKeys } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { Store } from '../../store/index.ts';
+import type { OnLoss } from '../cache/losses.ts';
 import type { CheckpointCatalog } from '../checkpoint/checkpoint-catalog.ts';
 import type { Change } from '../codec/entry.ts';
 import type { GarbageCollectorOptions } from '../gc/garbage-collector.ts';
@@ -55,6 +56,8 @@ export interface PartitionHostOptions
   readonly fencing?: () => AccountFences;
   /** See PartitionOptions. */
   readonly inheritedOrigins?: () => readonly Origin[] | undefined;
+  /** See PartitionOptions. */
+  readonly onLoss?: OnLoss | undefined;
   /** Called when the store or an append fails. The node must then be reopened. */
   readonly onFailed: (reason: unknown) => void;
 }
@@ -74,6 +77,8 @@ export interface PartitionRules {
   readonly keepsHistory?: boolean;
   /** Whether this region now logs updates for replay (decision 054). Default: it merges them by path. */
   readonly replaysUpdates?: () => boolean;
+  /** See PartitionOptions. Default: every form is allowed. */
+  readonly clusterVersion?: () => number;
 }
 
 /** A partition that will take over part of another partition's key range. */

@@ -102,6 +102,8 @@ export async function loadPartition(
     uniqueKeys,
     interpreters: options.interpreters ?? {},
     replaysUpdates,
+    clusterVersion: rules.clusterVersion ?? (() => Number.POSITIVE_INFINITY),
+    onLoss: options.onLoss,
     vectorViews: {
       runtime,
       memory: shared.vectorMemory,

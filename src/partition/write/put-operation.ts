@@ -52,6 +52,8 @@ export interface ReplayRules {
   readonly interpreters: Interpreters;
   /** Whether the container and the account call for replay now. */
   readonly isOn: () => boolean;
+  /** The account's cluster version. */
+  readonly version: () => number;
   readonly isStable: (dot: Dot) => boolean;
 }
 

@@ -69,7 +69,7 @@ export function applyKeepingVersion(partition: Host, { changes: [change] }: Entr
   const { itemKey: key, operation } = change;
   const { origin } = partition.writes.commitPoint().stamp;
   const keep = (correction: Correction): void => {
-    const countLoss = () => partition.items.unsettled.discards.fullWrite++;
+    const countLoss = () => partition.items.losses.report('fullWrite', key, before.dot);
     // A failed append reaches the partition's owner by `onBroken`.
     rewrite(partition, key, before, correction).then((isWritten) => isWritten || countLoss(), countLoss);
   };

@@ -104,7 +104,7 @@ export class LackingParts {
     const name = `${number} ${part.origin} ${part.n}`;
     if (this.#reported.has(name)) return true;
     this.#reported.add(name);
-    partition.items.unsettled.discards.failover++;
+    partition.items.losses.report('failover', undefined, { origin: part.origin, n: part.n });
     warn(`partition ${number} lacks its part of a transaction, which was lost with the region that wrote it`);
     return true;
   }

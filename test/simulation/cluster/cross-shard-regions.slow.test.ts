@@ -184,7 +184,7 @@ test('below Strong, a part that a forced failover loses is reported, and follows
     await cluster.sleep(10_000);
     expect(await balances('B1')).toEqual([90, 100]);
     expect(cluster.lines.join('\n')).toContain('without a part that a forced failover has lost');
-    expect(partsIn('B', 0)[0].items.unsettled.discards.failover).toBe(1);
+    expect(partsIn('B', 0)[0].items.losses.counts.failover).toBe(1);
     heal();
     await order(cluster, 'online', { region: 'A', shard: 1 });
     await cluster.until(async () => (await balances('B1'))[1] === 110);

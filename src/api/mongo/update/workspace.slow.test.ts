@@ -146,7 +146,7 @@ test('a region that has folded the removal of an element still drops the positio
   const expected = documentIn(a);
   world.heal();
   for (const region of world.regions) expect(documentIn(region)).toBe(expected);
-  expect(b.discards).toEqual([['operatorFailed', 1]]);
+  expect(b.discards).toEqual(['operatorFailed 2:1']);
 });
 
 test('replay of a positional $ beside other clauses gives the bytes that the update gave', () => {
