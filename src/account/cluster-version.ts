@@ -57,8 +57,19 @@ export function namesOfVersion(version: number): readonly string[] {
   return [...NAMES_OF_VERSION_1, ...later];
 }
 
+/** Every update asks for its account's version. */
+const versions = new WeakMap<readonly string[], number>();
+
 /** The version of an account, or of a node's release. */
 export function clusterVersionOf({ features = [] }: Versioned): number {
+  const known = versions.get(features);
+  if (known !== undefined) return known;
+  const version = versionOfNames(features);
+  versions.set(features, version);
+  return version;
+}
+
+function versionOfNames(features: readonly string[]): number {
   const latest = features.findLast((name) => name.startsWith(PREFIX));
   if (latest !== undefined) return Number(latest.slice(PREFIX.length));
   return NAMES_OF_VERSION_1.every((name) => features.includes(name)) ? 1 : 0;

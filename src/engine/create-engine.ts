@@ -228,14 +228,17 @@ function createMetering(options: EngineOptions, { news }: SharedParts, items: It
   const runnerFor = (meter: Meter, governor?: Governor): OperationRunner =>
     new OperationRunner({ runtime, directory, deadlines, news, ranges, meter, governor, loads: counted });
   const sizeOf = ({ partitions }: ListedRange) => {
-    const size: Record<'bytes' | 'items', number> & Partial<Record<DiscardCause, number>> = {
-      bytes: 0,
-      items: 0,
-    };
+    const size: Record<'bytes' | 'items' | 'conditionRaces', number> & Partial<Record<DiscardCause, number>> =
+      {
+        bytes: 0,
+        items: 0,
+        conditionRaces: 0,
+      };
     for (const { number } of partitions) {
       const applied = host.get(number)?.applied;
       size.bytes += applied?.itemBytes ?? 0;
       size.items += applied?.itemCount ?? 0;
+      size.conditionRaces += host.get(number)?.items.losses.races ?? 0;
       for (const cause of DISCARD_CAUSES)
         size[cause] = (size[cause] ?? 0) + (host.get(number)?.items.losses.counts[cause] ?? 0);
     }

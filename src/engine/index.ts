@@ -19,7 +19,7 @@
  */
 
 export { uniqueViolationOf } from '../errors/index.ts';
-export type { RetryKey } from '../partition/index.ts';
+export type { Guard, RetryKey } from '../partition/index.ts';
 export { DISCARD_CAUSES, rangeNameOf } from '../partition/index.ts';
 export type { MissingIndexes } from '../sql/index.ts';
 export type { AccessPath } from './catalog/access-resources.ts';

@@ -19,7 +19,7 @@
  */
 import type { Json } from '../base/index.ts';
 import type { HybridTime } from '../causality/index.ts';
-import type { EarlierOutcome, RetryKey } from '../partition/index.ts';
+import type { EarlierOutcome, Guard, RetryKey } from '../partition/index.ts';
 import type {
   Bound,
   EpkRange,
@@ -52,6 +52,7 @@ export interface Item {
 }
 
 interface Write {
+  readonly guard?: Guard | undefined;
   /** Stored for `PartitionScope.retry`. The last result of a transaction counts. */
   readonly result?: Buffer | undefined;
   /**
@@ -93,12 +94,14 @@ interface DeleteChange extends Write {
   readonly isExpiry?: boolean | undefined;
 }
 
-interface KeepChange {
+interface KeepChange extends Pick<Write, 'guard'> {
   readonly kind: 'keep';
   /**
    * An update that changed nothing here. Replayed after a concurrent update, it may still change the item.
    */
   readonly program?: UpdateProgram | undefined;
+  /** A write of the whole item that changed nothing here. It must still beat an earlier concurrent one. */
+  readonly isUpdate?: boolean | undefined;
 }
 
 /** What to do with an item. Deleting a missing item does nothing. */

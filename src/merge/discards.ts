@@ -8,13 +8,21 @@
 import { type Dot, sameDot } from '../causality/index.ts';
 import { CELLS_PRIORITY } from '../resource/index.ts';
 import { type ItemState, isDeleted, isRival, parseItem, registerOf } from './item-state.ts';
-import type { ItemOperation } from './operation.ts';
+import { lostEdits } from './lost-edits.ts';
+import type { ItemOperation, PatchPut } from './operation.ts';
 import type { StoredPut } from './register.ts';
 import { wasCompaction } from './replay/compaction.ts';
-import { updatesIn } from './replay/history.ts';
+import { updatesIn } from './replay/run-trail.ts';
 import { changedPaths } from './replay/value-changes.ts';
 
-export const DISCARD_CAUSES = ['fullWrite', 'delete', 'operatorFailed', 'uniqueKey', 'failover'] as const;
+export const DISCARD_CAUSES = [
+  'fullWrite',
+  'delete',
+  'operatorFailed',
+  'uniqueKey',
+  'failover',
+  'path',
+] as const;
 
 /** What an acknowledged write has lost against. */
 export type DiscardCause = (typeof DISCARD_CAUSES)[number];
@@ -39,18 +47,23 @@ export function reportDiscards(
       ({ dot, incarnation }) => !context.covers(dot) && incarnations.includes(incarnation),
     );
     for (const one of ended)
-      for (const dot of 'program' in one ? updatesIn(one) : [one.dot]) onDiscard('delete', dot);
+      for (const dot of 'program' in one ? updatesIn(one) : [one.dot])
+        if (!context.covers(dot)) onDiscard('delete', dot);
   }
   if (operation.kind !== 'put' || operation.priority === CELLS_PRIORITY) return;
   const register = registerOf(after);
   const [winner, second] = register.siblings;
   if (isDeleted(operation, register)) onDiscard('delete', operation.dot);
+  else if (operation.patch !== undefined)
+    for (const dot of lostEdits(registerOf(before), operation as PatchPut, register)) onDiscard('path', dot);
   if (operation.update !== undefined || winner === undefined || second === undefined) return;
   const loserDot = sameDot(winner.dot, operation.dot) ? siblings[0]?.dot : operation.dot;
   const loser = loserDot && register.siblings.find(({ dot }) => sameDot(dot, loserDot));
   // No write is lost against a compaction: a region rewrites whatever the competition would discard.
   if (loser === undefined || wasCompaction(after, winner) || wasCompaction(after, loser)) return;
-  if (isRival(winner, loser) && !hasSameContent(winner, loser)) onDiscard('fullWrite', loser.dot);
+  // Of two equal creates, one server would have refused the second, and its writer would have acted on that.
+  const isRepeat = () => winner.incarnation === loser.incarnation && hasSameContent(winner, loser);
+  if (isRival(winner, loser) && !isRepeat()) onDiscard('fullWrite', loser.dot);
 }
 
 function hasSameContent(a: StoredPut, b: StoredPut): boolean {

@@ -10,7 +10,7 @@
 
 import type { Json, JsonObject } from '../base/index.ts';
 import type { Dot, VersionVector } from '../causality/index.ts';
-import type { INITIAL_VALUE } from '../resource/index.ts';
+import type { INITIAL_VALUE, TailPart } from '../resource/index.ts';
 import type { Incarnation } from './operation.ts';
 
 /** A number that patches have incremented. */
@@ -39,6 +39,8 @@ export interface PlacedEdit {
   readonly path: readonly string[];
   /** The value that was set; undefined for a removal. */
   readonly value: Json | undefined;
+  /** Set if the edit appended to an array; see appends.ts. */
+  readonly tail?: readonly TailPart[];
   /** The counters of later increments to numbers inside this value, sorted by path. */
   readonly counters: readonly Counter[];
   readonly dot: Dot;

@@ -20,6 +20,7 @@
  */
 
 export { absorb, uniqueUpsertOf } from './absorption.ts';
+export { withTails } from './appends.ts';
 export { isUnmarked, marksOf, type PutMarks } from './apply-write.ts';
 export { losesLastVersion } from './conflict.ts';
 export { type Correction, rewriteOf, withoutIncrementsOf } from './correction.ts';
@@ -82,5 +83,5 @@ export { withoutRepeat } from './replay/corrections.ts';
 export { derive } from './replay/derive.ts';
 export { bytesOfSteps } from './replay/history.ts';
 export { type PlannedWrite, planOverwrite, planUpdate } from './replay/plan.ts';
-export { hashOfValue } from './replay/value-changes.ts';
+export { hasSeenItem } from './replay/record.ts';
 export { acquisitionOf, type Claim, losingClaims } from './unique-claims.ts';

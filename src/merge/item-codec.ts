@@ -11,8 +11,10 @@ import { type Dot, VersionVector } from '../causality/index.ts';
 import {
   decodeInitialValue,
   decodePath,
+  decodeTail,
   encodeInitialValue,
   encodePath,
+  encodeTail,
   INITIAL_VALUE,
 } from '../resource/index.ts';
 import type { PutMarks } from './apply-write.ts';
@@ -36,8 +38,8 @@ import type { ContestedLineage, StoredPatch, StoredPut, Tombstone, WithdrawnHead
  * - referred, if flagged: count, (conflict, refers) of each
  * - buried, if flagged: see `encodeLosers`
  * - pending edit: kind, base, [part, if flagged], then a counter; or dot, index, context, priority, time,
- *   path, value, counters (each after its part, if flagged); or dot, time, initial value, [rid, self]; or
- *   dot, deletes
+ *   path, value, counters (each after its part, if flagged), [tail]; or dot, time, initial value, [rid,
+ *   self]; or dot, deletes
  * - counter: [an empty path, if it makes its parents], path, terms, increments
  *
  * An item is *settled* here (`FLAG_SETTLED`) if it has one sibling, no tombstone and no pending edit.
@@ -345,12 +347,14 @@ const PENDING_REMOVED = 2;
 const PENDING_INITIAL_VALUE = 3;
 const PENDING_SET_WITH_PARENTS = 4;
 const PENDING_DELETED = 5;
+const PENDING_APPEND = 6;
 const PENDING_IN_PART = 128;
 
 function codeOf(edit: PendingEdit): number {
   if (edit.kind === 'deleted') return PENDING_DELETED;
   if (edit.kind !== 'placed') return edit.kind === 'count' ? PENDING_COUNT : PENDING_INITIAL_VALUE;
   if (edit.value === undefined) return PENDING_REMOVED;
+  if (edit.tail !== undefined) return PENDING_APPEND;
   return edit.makesParents ? PENDING_SET_WITH_PARENTS : PENDING_SET;
 }
 
@@ -382,6 +386,7 @@ function encodePending(writer: ByteWriter, edit: PendingEdit): void {
   writer.uint(edit.counters.length);
   for (const counter of edit.counters)
     encodeCounter(counter.part === undefined ? writer : writer.uint(counter.part), counter);
+  if (edit.tail !== undefined) encodeTail(writer, edit.tail);
 }
 
 function decodePending(reader: ByteReader): PendingEdit {
@@ -412,6 +417,7 @@ function decodePending(reader: ByteReader): PendingEdit {
   for (let left = reader.uint(); left > 0; left--)
     counters.push({ ...decodePart(), ...decodeCounter(reader) });
   const own = { dot, index, context, priority, time, path, value, counters, ...tag };
+  if (kind === PENDING_APPEND) return { kind: 'placed', base, ...own, tail: decodeTail(reader) };
   return makingParents<PlacedEdit>({ kind: 'placed', base, ...own }, kind === PENDING_SET_WITH_PARENTS);
 }
 

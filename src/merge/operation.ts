@@ -31,6 +31,8 @@ interface Operation {
    */
   readonly context: VersionVector;
   readonly time: HybridTime;
+  /** The write depended on what its origin saw of the item. Regions count races by it; no merge reads it. */
+  readonly isConditional?: true | undefined;
 }
 
 /** A create (new incarnation), or a replace or partial update (existing incarnation). */
@@ -58,6 +60,8 @@ export interface Put extends Operation {
   readonly isUnindexed?: true | undefined;
   /** A full write that change streams report as an update. Only the log keeps it; no merge reads it. */
   readonly isUpdate?: true | undefined;
+  /** Set for an update that no other region could meet, and that is logged whole: see `Update.assigned`. */
+  readonly assigned?: readonly (readonly string[])[] | undefined;
   /** A patch that change streams report as a replacement. Only the log keeps it; no merge reads it. */
   readonly isReplacement?: true | undefined;
   /** Set where the container has unique keys and replays updates. */
@@ -124,8 +128,11 @@ export type UpdateRole =
   | { readonly kind: 'plain' }
   /** An upsert that found no item. `uniqueKey` names the key that it searched by, if it generated the id. */
   | { readonly kind: 'creation'; readonly uniqueKey: string | undefined }
-  /** Joins the run that its origin began with its write number `first`, which may be this write. */
-  | { readonly kind: 'run'; readonly first: number }
+  /**
+   * Joins the run that its origin began with its write number `first`, which may be this write. With
+   * `isInTrail`, the run keeps this update's turn and amounts.
+   */
+  | { readonly kind: 'run'; readonly first: number; readonly isInTrail: boolean }
   /** Closes the runs that it has seen. Replay can start from its body. */
   | { readonly kind: 'checkpoint' }
   /** Cancels an earlier update of its origin. */
@@ -139,6 +146,8 @@ export interface Overwrite {
   readonly changes: readonly PathChange[] | undefined;
   /** The prefix of each run that the origin had, and that the body therefore includes. */
   readonly runs: readonly RunPrefix[];
+  /** The unstable updates that the body includes. Cluster version 2 did not record them. */
+  readonly included: readonly IncludedUpdate[] | undefined;
   /** The origin kept too many updates, and all regions drop those that it had seen. */
   readonly isCompaction: boolean;
 }
@@ -146,6 +155,12 @@ export interface Overwrite {
 export interface PathChange {
   readonly path: readonly string[];
   readonly by: Dot;
+}
+
+/** An origin's last update of a path that assigned it, may have moved its elements, or did neither. */
+export interface IncludedUpdate extends PathChange {
+  readonly turn: HybridTime;
+  readonly kind: 'assignment' | 'move' | 'other';
 }
 
 export interface RunPrefix {

@@ -9,6 +9,7 @@
  *   top.
  * - Of two concurrent edits, the one that ranks higher (`compareWinners`) wins where they overlap.
  * - An edit whose parent is no longer an object has no effect, but see `PathEdit.makesParents`.
+ * - Concurrent appends to one array all stay, if one of them wins it (appends.ts).
  * - Increments do not compete: they add to the value that they saw, and are lost only with that value.
  *
  * The pending edits are a function of the set of patches, not of their order. So a losing edit stays: it may
@@ -28,6 +29,7 @@ import {
   setAt,
   valueAt,
 } from '../resource/index.ts';
+import { winningValue } from './appends.ts';
 import { valueInBody } from './body-value.ts';
 import { initialValueOf, isDivisible, withInitialValue } from './creation.ts';
 import type { CountEdit, Counter, PendingEdit, PlacedEdit } from './edit-kinds.ts';
@@ -106,6 +108,7 @@ function withPlaced(
   );
   const value = edit.kind === 'set' ? edit.value : undefined;
   const placed = { kind: 'placed' as const, base: patch.base, path, value, counters: [], ...inPart(part) };
+  if (edit.kind === 'set' && edit.tail !== undefined) Object.assign(placed, { tail: edit.tail });
   return [...left, makingParents({ ...placed, dot, index, context, priority, time }, edit.makesParents)];
 }
 
@@ -223,8 +226,10 @@ export function applyPending(
     .flatMap((one) => byPlace.atOrAbove(one.path).filter((over) => beats(over, one, compare)));
   const places = new PathTree(new Set([...fresh, ...around]));
   const due = survivors.filter(({ path }) => places.atOrAbove(path).length > 0);
-  for (const { path, value, makesParents } of due.sort(compareOrder)) {
+  for (const edit of due.sort(compareOrder)) {
+    const { path, makesParents } = edit;
     if (!canSetAt(item, path, makesParents)) continue;
+    const value = winningValue(edit, pending);
     if (value === undefined) removeAt(item, path);
     else setAt(item, path, cloneJson(value));
   }
@@ -258,8 +263,8 @@ function shownCounters(
   return counts.sort(comparePlaces);
 }
 
-/** The edits that nothing beats. */
-function survivorsOf(pending: readonly PendingEdit[], compare: Ranking): PlacedEdit[] {
+/** @internal The edits that nothing beats. */
+export function survivorsOf(pending: readonly PendingEdit[], compare: Ranking): PlacedEdit[] {
   const placed = placedOf(pending);
   placed.sort((a, b) => a.path.length - b.path.length || compare(b, a));
   const survivors = new PathTree<PlacedEdit>();

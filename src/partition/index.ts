@@ -100,7 +100,7 @@ export {
   rangeNameOf,
   requiredPartsOf,
 } from './two-phase/two-phase-state.ts';
-export type { Intent, PutIntent, Stamp } from './write/intent.ts';
+export type { Guard, Intent, PutIntent, Stamp } from './write/intent.ts';
 export { JointCommit } from './write/joint-commit.ts';
 export { LocalWrites } from './write/local-writes.ts';
 export { draftedChanges } from './write/put-operation.ts';

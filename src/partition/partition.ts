@@ -88,6 +88,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     this.replay = {
       interpreters: options.interpreters,
       isOn: options.replaysUpdates,
+      isOnlyRegion: options.isOnlyRegion,
       version: options.clusterVersion,
       isStable,
     };

@@ -37,6 +37,7 @@ export function partitionStatuses(
         tombstones,
         conflicts,
         discarded: { ...partition.items.losses.counts },
+        conditionRaces: partition.items.losses.races,
         lag: Object.fromEntries(replication?.lag(partition.number) ?? []),
         lease,
       };

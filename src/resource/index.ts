@@ -209,13 +209,27 @@ export type {
   PartitionKeyDefinition,
   Throughput,
 } from './types.ts';
+export {
+  type Address,
+  type Anchor,
+  addressOf,
+  type ElementTracker,
+  hashOfKey,
+  idNamesOf,
+  isArrayIndex,
+  isBeyondEnd,
+  type ValueTree,
+} from './update/element-address.ts';
 export { applyPatch, type Patch, parsePatch } from './update/item-patch.ts';
 export {
   appendInstruction,
-  openPatchWorkspace,
+  ENSURE,
+  PRUNE,
+  patchInstruction,
   programOfMerge,
-  programOfPatch,
+  recordPatch,
 } from './update/patch-program.ts';
+export { openPatchWorkspace } from './update/patch-workspace.ts';
 export {
   appendEdit,
   assignedPaths,
@@ -224,10 +238,12 @@ export {
   decodePath,
   decodePathEdits,
   decodePaths,
+  decodeTail,
   encodeInitialValue,
   encodePath,
   encodePathEdits,
   encodePaths,
+  encodeTail,
   hasInitialValue,
   INITIAL_VALUE,
   type InitialValueEdit,
@@ -236,6 +252,7 @@ export {
   type PathEdit,
   removeAt,
   setAt,
+  type TailPart,
   valueAt,
 } from './update/path-edit.ts';
 export {
@@ -249,6 +266,9 @@ export {
   isSamePath,
   type Language,
   negateAmount,
+  type ReplayOptions,
+  RULES_VERSION,
   type UpdateProgram,
   type Workspace,
 } from './update/update-program.ts';
+export { hashOfValue } from './update/value-hash.ts';

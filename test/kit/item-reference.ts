@@ -206,13 +206,33 @@ function replay(item: JsonObject, edits: readonly Edit[]): JsonObject {
     if (!isBeaten) winners.push(one);
   }
   for (const one of winners) {
-    const holder: JsonObject = one.edit.kind === 'set' ? { value: structuredClone(one.edit.value) } : {};
+    const holder: JsonObject =
+      one.edit.kind === 'set' ? { value: structuredClone(withAppends(one, maximal)) } : {};
     for (const more of increments) {
       if (isAbove(one, more) && hasSeen(more, one)) add(holder, one.edit.path, more);
     }
     place(item, one.edit.path, holder.value);
   }
   return item;
+}
+
+/** A winning append also gets the elements that its rivals appended, and that it had not seen. */
+function withAppends(winner: Edit, maximal: readonly Edit[]): Json {
+  const split = ({ edit: { value, tail } }) => {
+    const head = [...value];
+    return {
+      head,
+      parts: tail.toReversed().map((part) => ({ ...part, added: head.splice(head.length - part.count) })),
+    };
+  };
+  if (winner.edit.tail === undefined) return winner.edit.value;
+  const { head, parts } = split(winner);
+  for (const rival of maximal.filter((one) => one.edit.tail && isAbove(one, winner) && isAbove(winner, one)))
+    for (const part of split(rival).parts)
+      if (!winner.by.context.covers(part.dot) && !parts.some(({ dot }) => isSame(dot, part.dot)))
+        parts.push(part);
+  parts.sort((a, b) => a.turn - b.turn || a.dot.origin - b.dot.origin);
+  return [...head, ...parts.flatMap(({ added }) => added)];
 }
 
 /** Adds to the number below `value` of a holder, or of the item itself when there is no `from`. */

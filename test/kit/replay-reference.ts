@@ -1,12 +1,12 @@
 import { cloneJson, parseExact } from '../../src/base/index.ts';
 import { sameDot, VersionVector } from '../../src/causality/index.ts';
-import { hashOfValue, type ItemOperation, type Put } from '../../src/merge/index.ts';
-import { applyPatch, ownTtl, valueAt } from '../../src/resource/index.ts';
+import type { ItemOperation, Put } from '../../src/merge/index.ts';
+import { applyPatch, hashOfValue, ownTtl, valueAt } from '../../src/resource/index.ts';
 import { type ReferenceItem, referenceOf, withoutSystem } from './item-reference.ts';
 
 /*
  * The specification of an item whose updates are replayed: a function of the set of its writes, with no runs,
- * checkpoints or folding. It knows the language of NoSQL patches.
+ * checkpoints or folding. It knows the language of NoSQL patches, without indexes that shift.
  */
 
 export interface ReplayedReference {
@@ -80,7 +80,8 @@ function replay({ put: base, merged }: ReferenceItem, updates: readonly Put[]) {
   const start = merged?.item ?? withoutSystem(base);
   const firstTouches = [];
   let item = start;
-  for (const { context, update } of updates) {
+  for (const { context, update, incarnation } of updates) {
+    const { version, isTransactional } = update.program;
     const hashes = [...update.foundHashes];
     const isChanged = (path) => {
       const [hash, changes] = [hashes.shift(), base.overwrite?.changes];
@@ -90,21 +91,36 @@ function replay({ put: base, merged }: ReferenceItem, updates: readonly Put[]) {
       const differs = hash !== undefined && hash !== hashOfValue(valueAt(start, path));
       const verdict = earlier.length > 0 ? earlier.some((touch) => touch.verdict) : differs;
       if (!earlier.some((touch) => touch.path.length === path.length)) firstTouches.push({ path, verdict });
-      return verdict;
+      return verdict && !(version && incarnation !== base.incarnation);
     };
+    const isOutdated = ({ effect, paths: [path] }) =>
+      version &&
+      effect === 'assign' &&
+      base.overwrite?.included?.some((one) => one.turn > update.turn && overlap(one.path, path));
     const operations = update.program.instructions
       .filter(({ paths }) => !paths.map(isChanged).includes(true))
+      .filter((one) => !isOutdated(one))
       .map(({ operator: op, target: path, operand, amount }) => {
         const value = parseExact(amount ?? operand);
         return { op, path, value, from: op === 'move' ? value : undefined };
       });
-    try {
-      item = applyPatch(cloneJson(item), operations).item;
-    } catch {
-      // An update that fails in its turn is dropped whole.
-    }
+    for (const unit of isTransactional ? operations.map((one) => [one]) : [operations])
+      item = serialPatch(item, unit, version !== undefined);
   }
   return item;
+}
+
+/** A patch that fails in its turn is dropped whole. */
+export function serialPatch(item, operations, removesAbsent: boolean) {
+  const result = cloneJson(item);
+  for (const operation of operations) {
+    try {
+      applyPatch(result, [operation]);
+    } catch {
+      if (!removesAbsent || operation.op !== 'remove') return item;
+    }
+  }
+  return result;
 }
 
 function overlap(a: readonly string[], b: readonly string[]): boolean {

@@ -7,16 +7,11 @@ import {
   EMPTY_ITEM,
   encodeItemState,
   recordOperation,
+  reportDiscards,
   visiblePut,
 } from '../../src/merge/index.ts';
 import { decodeEntry, draftedChanges, encodeEntry } from '../../src/partition/index.ts';
-import {
-  applyPatch,
-  formatEtag,
-  parsePatch,
-  programOfPatch,
-  withSystemProperties,
-} from '../../src/resource/index.ts';
+import { formatEtag, parsePatch, recordPatch, withSystemProperties } from '../../src/resource/index.ts';
 import { withoutSystem } from './item-reference.ts';
 
 /** Regions that hold one item, with the product's merge and log encoding but no partition around it. */
@@ -47,8 +42,10 @@ export class ReplayRegion {
   log = [];
   discards = [];
   skew = 0;
-  /** Whether it merges by path, as a region did at cluster version 1. */
+  /** Whether it merges by path, as at cluster version 1 or with the resolution path `/rank`. */
   isOld = false;
+  /** The cluster version that the region believes its account to have. */
+  version = 3;
 
   constructor(world: ReplayWorld, origin: number) {
     this.world = world;
@@ -72,24 +69,25 @@ export class ReplayRegion {
   }
 
   /** Returns false if the patch does not fit. With `initial`, it is an upsert. */
-  patch(operations, initial?, { isNew = false } = {}) {
+  patch(operations, initial?, { isNew = false, guard = undefined } = {}) {
     const before = this.visible === undefined || isNew ? initial : parseExact(this.text);
     if (before === undefined) return false;
     const parsed = parsePatch(operations, []).operations;
-    const result = tryPatch(before, parsed);
+    const result = tryPatch(before, parsed, this.version >= 3);
     if (result === undefined) return false;
     for (const name of ['_rid', '_self', '_etag', '_attachments', '_ts']) delete result.item[name];
     const edits = before === initial ? undefined : result.edits;
     this.write(stringifyJson(result.item), {
       edits,
-      update: { program: programOfPatch(before, parsed) },
+      update: { program: result.program },
+      guard,
       isNew,
     });
     return true;
   }
 
   /** With `isNew`, it writes as if the visible item had expired. */
-  write(text: string, { edits = undefined, update = undefined, isNew = false }) {
+  write(text: string, { edits = undefined, update = undefined, isNew = false, guard = undefined }) {
     const head = this.#head();
     const incarnation = (isNew ? undefined : this.visible?.incarnation) ?? head.dot.n * 16 + this.origin;
     const system = {
@@ -98,8 +96,12 @@ export class ReplayRegion {
       etag: formatEtag({ ...head.dot, time: head.time }),
       ts: 1,
     };
-    const put = { incarnation, priority: undefined, body: withSystemProperties(Buffer.from(text), system) };
-    this.#commit(head, { put, edits, update });
+    const put = {
+      incarnation,
+      priority: this.isOld ? JSON.parse(text).rank : undefined,
+      body: withSystemProperties(Buffer.from(text), system),
+    };
+    this.#commit(head, { put, edits, update, guard });
   }
 
   end({ isExpiry = false } = {}) {
@@ -116,7 +118,8 @@ export class ReplayRegion {
     const replay = {
       interpreters: this.world.interpreters,
       isOn: () => !this.isOld,
-      version: () => 3,
+      version: () => this.version,
+      isOnlyRegion: () => false,
       isStable: (dot) => this.stable.covers(dot),
     };
     const lookup = () => ({ key: 'k', state: this.state, visible: this.visible, lsn: 0 });
@@ -133,23 +136,28 @@ export class ReplayRegion {
 
   #apply(entries) {
     let { state } = this;
+    const onDiscard = (cause, { origin, n }) => this.discards.push(`${cause} ${origin}:${n}`);
     for (const operations of entries) {
-      for (const operation of operations) state = recordOperation(state, operation);
+      for (const operation of operations) {
+        const before = state;
+        state = recordOperation(state, operation);
+        reportDiscards(before, operation, state, onDiscard);
+      }
       this.vector.advance(operations[0].dot.origin, operations[0].dot.n);
       this.log.push(operations);
     }
-    this.state = derive(state, this.world.interpreters, (cause, { origin, n }) =>
-      this.discards.push(`${cause} ${origin}:${n}`),
-    );
+    this.state = derive(state, this.world.interpreters, onDiscard);
   }
 
   /**
-   * Collects what all regions have, if this one has all their writes, and then stores and loads its state.
+   * Collects what all regions have, and then stores and loads its state. Of a region whose writes it lacks,
+   * it knows only what the next such write had seen.
    */
   collect() {
     const { regions, interpreters } = this.world;
-    if (regions.every((other) => this.vector.get(other.origin) === other.vector.get(other.origin)))
-      this.stable = regions.reduce((stable, other) => stable.meet(other.vector), this.vector);
+    const knownOf = ({ log, origin, vector }) =>
+      log.find(([{ dot }]) => dot.origin === origin && !this.vector.covers(dot))?.[0].context ?? vector;
+    this.stable = regions.reduce((stable, other) => stable.meet(knownOf(other)), this.vector);
     const state = collect(this.state, (dot) => this.stable.covers(dot), false, interpreters) ?? EMPTY_ITEM;
     const writer = new ByteWriter();
     encodeItemState(writer, state);
@@ -173,9 +181,10 @@ export class ReplayRegion {
   }
 }
 
-function tryPatch(item, operations) {
+function tryPatch(before, operations, hasAddresses) {
+  const item = cloneJson(before);
   try {
-    return applyPatch(cloneJson(item), operations);
+    return { item, ...recordPatch(item, operations, hasAddresses) };
   } catch {
     return undefined;
   }

@@ -17,9 +17,17 @@ function* interleavings(lists) {
 const textsIn = async (db) => (await run(db, { find: 'items', sort: { _id: 1 } })).rows.map(withoutId);
 const withoutId = ({ _id, ...fields }) => canonical(fields);
 
+/** An index follows its element through concurrent updates, which no serial order of mongod reproduces. */
+function unindexedModifier() {
+  for (;;) {
+    const update = modifier();
+    if (!/\.\d+(\.[^"]*)?":|"\$position":[1-9]/.test(BSON.EJSON.stringify(update))) return update;
+  }
+}
+
 /** Sends random updates to two or three regions in a random order. Returns those that each acknowledged. */
 async function updateConcurrently(databases, _id) {
-  const planned = databases.map((_, at) => list(modifier, at < 2 ? 1 : 0, 2 + (at === 0 ? 1 : 0)));
+  const planned = databases.map((_, at) => list(unindexedModifier, at < 2 ? 1 : 0, 2 + (at === 0 ? 1 : 0)));
   const acknowledged = databases.map(() => []);
   while (planned.some(({ length }) => length > 0)) {
     const at = below(databases.length);

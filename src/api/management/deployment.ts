@@ -161,6 +161,8 @@ export interface PartitionStatus {
    * By cause, the acknowledged writes that lost to other writes since the range opened.
    */
   readonly discarded?: Readonly<Record<string, number>>;
+  /** The conditional writes that found a concurrent write of their item since the range opened. */
+  readonly conditionRaces?: number;
   /** The read lease: whether, and for how long, the region may serve reads locally at the account's level. */
   readonly lease: { readonly held: boolean; readonly expiresInMs: number };
   /**

@@ -90,6 +90,7 @@ export function* metricFamilies(
   addSeeding(page, seeding);
   addMemory(page, found);
   if (monitor !== undefined) addDiscards(page, found, monitor);
+  if (monitor !== undefined) addRaces(page, found, monitor);
   if (monitor !== undefined) addBackups(page, monitor);
   if (monitor !== undefined) yield* addSlas(page, monitor);
   return page.families;
@@ -105,6 +106,18 @@ function addDiscards(page: Page, found: readonly RegionMetrics[], { state }: Mon
         for (const cause of DISCARD_CAUSES)
           if (range[cause])
             page.sample({ region, database, container, range: range.id, cause }, range[cause]);
+    }
+  });
+}
+
+/** A series appears with its container's first race. */
+function addRaces(page: Page, found: readonly RegionMetrics[], { state }: Monitor): void {
+  page.family('orrery_condition_races_total', 'counter', 'Conditional writes that met a concurrent write.');
+  page.each(found, ({ region, usage }) => {
+    for (const { rid, ranges } of usage.containers) {
+      const races = ranges.reduce((sum, { conditionRaces = 0 }) => sum + conditionRaces, 0);
+      const [database = '', container = ''] = namesOf(state, rid) ?? [];
+      if (races > 0) page.sample({ region, database, container }, races);
     }
   });
 }

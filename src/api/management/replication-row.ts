@@ -25,6 +25,7 @@ export function replicationRow(
     tombstones,
     conflicts,
     discarded: { ...partition.discarded },
+    conditionRaces: partition.conditionRaces ?? 0,
     lag: partition.lag as unknown as JsonObject,
     lease: { ...partition.lease },
   };

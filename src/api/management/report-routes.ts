@@ -1,11 +1,14 @@
 /** `/report`: what the requests have cost since the start, or since the report was last reset. */
 import { DatabaseError } from '../../errors/index.ts';
 import { type CostReport, costReportOf, namesOf } from '../../monitor/index.ts';
-import type { Deployment } from './deployment.ts';
+import type { Deployment, PartitionStatus, RegionStatus } from './deployment.ts';
 import { statuses } from './region-routes.ts';
 
-/** The counts of losing writes at the last reset, by the container's rid. */
-const losingAtReset = new WeakMap<Deployment, ReadonlyMap<string, number>>();
+type Count = 'losingWrites' | 'conditionRaces';
+/** Each count by the container's rid. */
+type Conflicts = Readonly<Record<Count, ReadonlyMap<string, number>>>;
+
+const conflictsAtReset = new WeakMap<Deployment, Conflicts>();
 
 export async function showReport({ deployment }: { readonly deployment: Deployment }): Promise<CostReport> {
   const answers = await Promise.all(deployment.regions.map((region) => deployment.costs(region, 'read')));
@@ -18,28 +21,44 @@ export async function showReport({ deployment }: { readonly deployment: Deployme
   const warnings = deployment.regions
     .filter((_, place) => answers[place]?.length === 0 || answers[place]?.includes(undefined))
     .map((region) => `The requests of ${region} are incomplete: a process is down, or records no costs.`);
-  const before = losingAtReset.get(deployment);
-  const losingWrites = [...(await losingWritesOf(deployment))].flatMap(([rid, count]) => {
-    const names = namesOf(deployment.directory.state, rid);
-    const writes = count - (before?.get(rid) ?? 0);
-    return names !== undefined && writes > 0 ? [{ container: names.join('/'), writes }] : [];
-  });
-  return costReportOf(parts, losingWrites, warnings);
+  const [before, now] = [conflictsAtReset.get(deployment), await conflictsOf(deployment)];
+  const rowsOf = (name: Count) =>
+    [...now[name]].flatMap(([rid, count]) => {
+      const names = namesOf(deployment.directory.state, rid);
+      const writes = count - (before?.[name].get(rid) ?? 0);
+      return names !== undefined && writes > 0 ? [{ container: names.join('/'), writes }] : [];
+    });
+  return {
+    ...costReportOf(parts, rowsOf('losingWrites'), warnings),
+    conditionRaces: rowsOf('conditionRaces'),
+  };
 }
 
 export async function resetReport({ deployment }: { readonly deployment: Deployment }): Promise<object> {
   await Promise.all(deployment.regions.map((region) => deployment.costs(region, 'reset')));
-  losingAtReset.set(deployment, await losingWritesOf(deployment));
+  conflictsAtReset.set(deployment, await conflictsOf(deployment));
   return {};
 }
 
-/** Each region sees the same conflicts, so a container's count is the highest of any region. */
-async function losingWritesOf(deployment: Deployment): Promise<Map<string, number>> {
+async function conflictsOf(deployment: Deployment): Promise<Conflicts> {
+  const regions = await statuses(deployment);
+  return {
+    losingWrites: highestOf(regions, ({ discarded = {} }) =>
+      Object.values(discarded).reduce((a, b) => a + b, 0),
+    ),
+    conditionRaces: highestOf(regions, ({ conditionRaces = 0 }) => conditionRaces),
+  };
+}
+
+/** Several regions see one conflict, so a container's count is the highest of any region. */
+function highestOf(
+  regions: readonly RegionStatus[],
+  countOf: (partition: PartitionStatus) => number,
+): Map<string, number> {
   const highest = new Map<string, number>();
-  for (const { partitions } of await statuses(deployment)) {
+  for (const { partitions } of regions) {
     const sums = new Map<string, number>();
-    for (const { container, discarded = {} } of partitions)
-      for (const count of Object.values(discarded)) sums.set(container, (sums.get(container) ?? 0) + count);
+    for (const one of partitions) sums.set(one.container, (sums.get(one.container) ?? 0) + countOf(one));
     for (const [rid, sum] of sums) highest.set(rid, Math.max(sum, highest.get(rid) ?? 0));
   }
   return highest;

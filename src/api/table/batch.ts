@@ -101,7 +101,7 @@ async function runChangeset(exchange: Exchange, parts: readonly Part[]): Promise
       stored = writes.map((write, at) => {
         index = at;
         const id = idOf(write.key.rowKey);
-        return transaction.write(id, decide(write, transaction.get(id)));
+        return transaction.write(id, decide(write, transaction.get(id), 'transaction'));
       });
     };
     const { charge } = await throughRoleChanges(runtime, () => engine.items.transact(scope, writeAll));

@@ -61,6 +61,7 @@ function ttlMember(properties: Properties): { ttl?: number | undefined } {
 export function decide(
   { kind, key, properties, ifMatch }: Omit<Write, 'exchange'>,
   current: Item | undefined,
+  guard: Change['guard'] = ifMatch === undefined || ifMatch === '*' ? undefined : 'condition',
 ): Change {
   if (kind === 'insert' && current !== undefined) throw new TableError('EntityAlreadyExists');
   if (ifMatch !== undefined) {
@@ -68,16 +69,16 @@ export function decide(
     if (ifMatch !== '*' && ifMatch !== entityEtag(etagWithin(current.body) ?? current.etag))
       throw new TableError('UpdateConditionNotSatisfied');
   }
-  if (kind === 'delete') return { kind };
+  if (kind === 'delete') return { kind, guard };
   const written = { ...properties, ...ttlMember(properties) };
-  if (kind !== 'merge') return { kind: 'put', body: itemBody(key, written) };
+  if (kind !== 'merge') return { kind: 'put', body: itemBody(key, written), guard };
   const program = programOfMerge(Object.entries(written));
-  if (current === undefined) return { kind: 'put', body: itemBody(key, written), program };
+  if (current === undefined) return { kind: 'put', body: itemBody(key, written), program, guard };
   const { _rid, _self, _etag, _attachments, _ts, ...members } = new Entity(current.body).item;
   Object.assign(members, written);
   if (Object.values(members).filter(isEdmValue).length > PROPERTIES_MAX)
     throw new TableError('TooManyProperties');
-  return { kind: 'put', body: itemBody(key, members), program };
+  return { kind: 'put', body: itemBody(key, members), program, guard };
 }
 
 /** `stored` is the item after the write. */

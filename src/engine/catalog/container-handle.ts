@@ -16,6 +16,7 @@ import {
   type PartitionKey,
   partitionKeyRange,
   type ReadItem,
+  RULES_VERSION,
   requireKey,
   type SearchPolicies,
   searchPolicies,
@@ -65,6 +66,8 @@ export interface ContainerHandle {
    * updates by running them again. The partition logs the program only if `replaysUpdates` holds.
    */
   readonly mayReplay: boolean;
+  /** Whether the account's cluster version lets a program describe the array elements that it changes. */
+  readonly hasAddresses: boolean;
   /** The stored procedure that resolves conflicts, as the policy names it; undefined if there is none. */
   readonly mergeProcedure: string | undefined;
   readonly indexer: Indexer;
@@ -108,16 +111,18 @@ function withTablePaths(policy: IndexingPolicy): IndexingPolicy {
 }
 
 /** What a handle depends on beside its container. */
-interface AccountTraits {
+export interface AccountTraits {
   /** The account has a single write region. */
   readonly hasOneWriter: boolean;
+  readonly hasOneRegion: boolean;
+  readonly version: number;
   readonly strictness: StrictContext | undefined;
 }
 
 export function prepareContainer(
   database: DatabaseRecord,
   record: ContainerRecord,
-  { hasOneWriter, strictness }: AccountTraits,
+  { hasOneWriter, hasOneRegion, version, strictness }: AccountTraits,
 ): ContainerHandle {
   const { definition } = record;
   const { conflictResolutionPath: priority, conflictResolutionProcedure: procedure } =
@@ -156,7 +161,8 @@ export function prepareContainer(
         ? true
         : undefined,
     contestsDeletes: hasOneWriter || retainsLosers || procedure !== '' ? true : undefined,
-    mayReplay: !hasOneWriter && hasDefaultPolicy(definition),
+    mayReplay: !hasOneWriter && !hasOneRegion && hasDefaultPolicy(definition),
+    hasAddresses: version >= RULES_VERSION,
     mergeProcedure: procedure === '' ? undefined : procedure,
     indexer: indexerFor(record, tokenColumns),
     addToken: tokenColumns && tokenAdder(tokenColumns),

@@ -1,5 +1,8 @@
+import { isDeepStrictEqual } from 'node:util';
 import {
+  type AccountState,
   type ContainerRecord,
+  clusterVersionOf,
   type DatabaseRecord,
   type Directory,
   isHiddenDatabase,
@@ -10,6 +13,7 @@ import type { PartitionReader, PartitionWriter } from '../../partition/index.ts'
 import { historyMinutes, traitsOf, ttlPathOf } from '../../resource/index.ts';
 import type { ContainerPath } from '../messages.ts';
 import type { StrictContext } from '../strict-refusals.ts';
+import type { AccountTraits } from './container-handle.ts';
 import { type ContainerHandle, prepareContainer } from './container-handle.ts';
 import { ownerNotFound, type PartitionPolicies, type RegionPartitions } from './region-partitions.ts';
 
@@ -29,7 +33,7 @@ export class Containers {
   /** By container rid; replaced when the record changes. */
   readonly #handles = new Map<string, ContainerHandle>();
   /** The write mode that the handles were prepared for. */
-  #isMultiWrite = false;
+  #account: AccountState | undefined;
 
   constructor(
     directory: Directory,
@@ -76,10 +80,12 @@ export class Containers {
   }
 
   handle(record: ContainerRecord): ContainerHandle {
-    const { databases, multipleWriteRegions } = this.#directory.state;
-    if (multipleWriteRegions !== this.#isMultiWrite) {
-      this.#isMultiWrite = multipleWriteRegions;
-      this.#handles.clear();
+    const { state } = this.#directory;
+    const { databases } = state;
+    if (state !== this.#account) {
+      if (this.#account && !isDeepStrictEqual(accountTraitsOf(state), accountTraitsOf(this.#account)))
+        this.#handles.clear();
+      this.#account = state;
     }
     const known = this.#handles.get(record.rid);
     // Do not use `findDatabase`, which also matches names: another database may be named like this rid.
@@ -89,7 +95,7 @@ export class Containers {
     if (known?.record === record && !isStale) return known;
     if (database === undefined) throw ownerNotFound();
     const handle = prepareContainer(database, record, {
-      hasOneWriter: !multipleWriteRegions,
+      ...accountTraitsOf(state),
       strictness: this.#strictness,
     });
     this.#handles.set(record.rid, handle);
@@ -153,4 +159,13 @@ export class Containers {
   present({ record }: ContainerHandle): ContainerHandle {
     return this.handle(this.#underSameName(record));
   }
+}
+
+function accountTraitsOf(account: AccountState): Omit<AccountTraits, 'strictness'> {
+  const { multipleWriteRegions, regions } = account;
+  return {
+    hasOneWriter: !multipleWriteRegions,
+    hasOneRegion: regions.length === 1,
+    version: clusterVersionOf(account),
+  };
 }

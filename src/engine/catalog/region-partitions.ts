@@ -262,6 +262,7 @@ function rulesOf(
     modelKeys: definition.model?.uniqueKeys,
     keepsHistory,
     replaysUpdates: () => replaysUpdates(directory.state, definition),
+    isOnlyRegion: () => directory.state.regions.length === 1,
     clusterVersion: () => clusterVersionOf(directory.state),
     descent,
   };

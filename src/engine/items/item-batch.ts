@@ -144,6 +144,7 @@ async function decideBatch(
   prepared: readonly Prepared[],
   { head, pause }: BatchContext,
 ): Promise<BatchResult> {
+  transaction.isExplicit = true;
   const done: Success[] = [];
   const attempt = { transaction, room: new ResponseBudget(), allEdits: new BatchEdits(), patchedBytes: 0 };
   let hasWaited = false;

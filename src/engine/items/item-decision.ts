@@ -20,6 +20,7 @@ import { unixMs } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
   etagOf,
+  type Guard,
   type Intent,
   type PartitionWriter,
   type PutIntent,
@@ -39,9 +40,9 @@ import {
   ownTtl,
   type PartitionKey,
   type Patch,
-  programOfPatch,
   type ReadItem,
   readItem,
+  recordPatch,
   traitsOf,
   withSystemProperties,
   withTimestampOf,
@@ -123,20 +124,22 @@ export function decidePatch(
     const text = asBuffer(current.body).toString();
     condition?.require(parseWithLongs(text) as JsonObject, etagOf(current));
     const item = parseExact(text) as JsonObject;
-    const update = handle.mayReplay ? { program: programOfPatch(item, patch.operations) } : undefined;
-    const { item: changed, edits } = applyPatch(item, patch.operations);
-    const read = readItem(Buffer.from(stringifyJson(changed)), handle.wanted, handle.idBytesMax);
+    const { edits, program } = handle.mayReplay
+      ? recordPatch(item, patch.operations, handle.hasAddresses)
+      : { edits: applyPatch(item, patch.operations).edits, program: undefined };
+    const read = readItem(Buffer.from(stringifyJson(item)), handle.wanted, handle.idBytesMax);
     // Concurrent increments may have added up to an invalid `ttl`. Check it only if this patch edits it.
     const ttlCheck = edits.some(({ path }) => path[0] === 'ttl') ? 'checked' : 'unchecked';
     const whole = putIntent(handle, read, conditions, inheritedRid(current.body), ttlCheck);
-    return { status: 200, intent: { ...whole, edits, update } };
+    const guard = condition === undefined ? whole.guard : 'condition';
+    return { status: 200, intent: { ...whole, edits, update: program && { program }, guard } };
   };
 }
 
 export function decideDelete(conditions: Preconditions): Decide {
   return (visible) => {
     checkMatch(requireVisible(visible), conditions);
-    return { status: 204, intent: { kind: 'delete' } };
+    return { status: 204, intent: { kind: 'delete', guard: guardOf(conditions) } };
   };
 }
 
@@ -176,7 +179,7 @@ export function requireVisible(visible: StoredPut | undefined): StoredPut {
 export function putIntent(
   handle: ContainerHandle,
   item: ReadItem,
-  choice: IndexingChoice,
+  choice: IndexingChoice & Preconditions,
   linkedRid?: string,
   ttlCheck: 'checked' | 'unchecked' = 'checked',
 ): PutIntent {
@@ -192,6 +195,7 @@ export function putIntent(
     contestsDeletes: handle.contestsDeletes,
     ttl: isInvalid && ttlCheck === 'checked' && handle.refusesInvalidTtl() ? itemTtl(members) : ttl,
     isUnindexed: isLeftOut(handle, choice) ? true : undefined,
+    guard: guardOf(choice),
     render: (stamp: Stamp) => {
       const itemRid = documentRid(rid, stamp.incarnation, stamp.partition);
       const ts = Math.floor(unixMs(stamp.time) / 1000);
@@ -199,6 +203,10 @@ export function putIntent(
       return withSystemProperties(text, { rid: itemRid, self, etag: formatEtag(stamp), ts });
     },
   };
+}
+
+function guardOf({ ifMatch }: Preconditions): Guard | undefined {
+  return ifMatch === undefined || ifMatch === '*' ? undefined : 'condition';
 }
 
 const ENDS_WITH_TIMESTAMP = /,"_ts":\d{1,10}\}$/;

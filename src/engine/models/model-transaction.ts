@@ -110,8 +110,8 @@ export class ModelTransaction implements ItemTransaction {
     const key = itemKey(this.#inner.epk, id);
     const old = this.#inner.get(key);
     const status = statusOf(change, old !== undefined);
-    if (change.kind === 'keep' && change.program !== undefined)
-      logIdleUpdate(this.#inner, key, change.program);
+    if (change.kind === 'keep' && (change.program !== undefined || change.isUpdate))
+      logIdleUpdate(this.#inner, key, change);
     if (status === 304 || change.kind === 'keep') return itemOf(this.#inner.get(key));
     const { retry } = this.#scope;
     const isOwnRecord = retry !== undefined && change.statement !== undefined;
@@ -119,7 +119,7 @@ export class ModelTransaction implements ItemTransaction {
       key,
       change.kind === 'put'
         ? this.#intentOf(id, change, old && inheritedRid(old.body))
-        : { kind: 'delete', isExpiry: change.isExpiry },
+        : { kind: 'delete', isExpiry: change.isExpiry, guard: change.guard },
       isOwnRecord ? { statement: change.statement, result: change.result ?? NO_RESULT } : undefined,
     );
     this.#charges.set(id, writeCharge(status, old?.body.length ?? 0, put?.body.length ?? 0));
@@ -140,7 +140,7 @@ export class ModelTransaction implements ItemTransaction {
 
   #intentOf(
     id: string,
-    { body, edits, program, ttl, isUnindexed, isUpdate, isRestored, isWellFormed }: PutChange,
+    { body, edits, program, ttl, isUnindexed, isUpdate, isRestored, isWellFormed, guard }: PutChange,
     linkedRid: string | undefined,
   ): PutIntent {
     const item =
@@ -157,11 +157,17 @@ export class ModelTransaction implements ItemTransaction {
         priority: CELLS_PRIORITY,
         ttl,
         isUnindexed: isUnindexed || undefined,
+        guard,
       };
     const [first] = edits ?? [];
     const uniqueKey = first?.kind === INITIAL_VALUE ? first.uniqueKey : undefined;
     const update = program && this.#handle.mayReplay ? { program, uniqueKey } : undefined;
-    if ((edits ?? update) === undefined && ttl === undefined && isUnindexed !== true && isUpdate !== true)
+    if (
+      (edits ?? update ?? guard) === undefined &&
+      ttl === undefined &&
+      isUnindexed !== true &&
+      isUpdate !== true
+    )
       return intent;
     // Built field by field: a spread of `intent` would take 2 % of a transaction's CPU.
     const { kind, render, priority, keeps, contestsDeletes } = intent;
@@ -176,6 +182,7 @@ export class ModelTransaction implements ItemTransaction {
       ttl: ttl === undefined ? intent.ttl : checkTtl(ttl, 'ttl'),
       isUnindexed: isUnindexed === true ? true : intent.isUnindexed,
       isUpdate: isUpdate || undefined,
+      guard,
     };
   }
 }

@@ -92,6 +92,7 @@ export class ScriptTransaction {
     this.#scope = scope;
     this.waits = new ThreadWaits(options.runtime);
     this.#transaction = scope.partition.writes.begin(scope.epk);
+    this.#transaction.isExplicit = true;
     this.#links = new ScriptLinks(scope);
     this.written = new WrittenItems(scope, this.#transaction);
   }

@@ -28,10 +28,10 @@ export interface RequestCounts {
 }
 
 /**
- * By cause, the acknowledged writes that have lost a conflict since the range was opened. Older nodes omit
- * them.
+ * By cause, the acknowledged writes that have lost a conflict since the range was opened, and the conditional
+ * writes that met a concurrent one. Older nodes omit them.
  */
-export type DiscardCounts = Readonly<Partial<Record<DiscardCause, number>>>;
+export type DiscardCounts = Readonly<Partial<Record<DiscardCause | 'conditionRaces', number>>>;
 
 /** With shared throughput, `provisioned`, `peak` and `throttled` describe the database's budget. */
 export interface RangeUsage extends DiscardCounts {

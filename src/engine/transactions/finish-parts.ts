@@ -46,6 +46,8 @@ function repeatWrites(joint: JointCommit, { handle, partition, prepared }: OpenP
     if (!partition.holds(itemKey(epk, ''))) return undefined;
     const inner = joint.join(partition, epk, pointRange(epk));
     inner.allowsDuplicates = true;
+    // A logged batch of Cassandra has read nothing.
+    inner.isExplicit = handle.record.definition.model?.mergeRule !== 'cells';
     const scope = { partitionKey, retry: prepared.retry };
     return new ModelTransaction(handle, scope, inner, (step) => joint.noteStep(partition, step));
   });

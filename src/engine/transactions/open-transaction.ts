@@ -127,7 +127,7 @@ export class OpenTransaction {
   stage(place: Place, { path, partitionKey, id }: ModifyTarget, change: Change): boolean {
     const { handle, partition, epk } = place;
     const key = itemKey(epk, id);
-    if (change.kind === 'keep' && !partition.writes.begin(epk).hasSteps(key)) return false;
+    if (change.kind === 'keep' && !partition.writes.begin(epk).isReplayed(key)) return false;
     this.demandUnchanged(partition, key);
     const containerRid = handle.record.rid;
     const name = `${containerRid} ${epk}`;

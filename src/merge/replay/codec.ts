@@ -21,7 +21,7 @@ import {
   encodeDot,
   encodeItemState,
 } from '../item-codec.ts';
-import type { Overwrite, Update, UpdateRole } from '../operation.ts';
+import type { IncludedUpdate, Overwrite, Update, UpdateRole } from '../operation.ts';
 import type { Run, Stamped, Step, UpdateHistory } from './history.ts';
 
 function encodeList<T>(writer: ByteWriter, list: readonly T[], encode: (one: T) => void): void {
@@ -36,6 +36,7 @@ function decodeList<T>(reader: ByteReader, decode: () => T): T[] {
 }
 
 const ROLES = ['plain', 'creation', 'run', 'checkpoint', 'cancellation'] as const;
+const ROLE_IN_TRAIL = 128;
 
 /** Program, turn, hashes, assigned paths, role, and the role's key name or write number. */
 export function encodeUpdate(
@@ -45,7 +46,7 @@ export function encodeUpdate(
   encodeProgram(writer, program);
   encodeList(writer.f64(turn), foundHashes, (hash) => writer.u32be(hash));
   encodePaths(writer, assigned);
-  writer.u8(ROLES.indexOf(role.kind));
+  writer.u8(ROLES.indexOf(role.kind) | (role.kind === 'run' && role.isInTrail ? ROLE_IN_TRAIL : 0));
   if (role.kind === 'creation') writer.string(role.uniqueKey ?? '');
   if (role.kind === 'run') writer.uint(role.first);
   if (role.kind === 'cancellation') writer.uint(role.target);
@@ -60,19 +61,29 @@ export function decodeUpdate(reader: ByteReader): Update {
 }
 
 function decodeRole(reader: ByteReader): UpdateRole {
-  const kind = ROLES[reader.u8()];
+  const code = reader.u8();
+  const kind = ROLES[code & ~ROLE_IN_TRAIL];
   if (kind === undefined) throw new RangeError('an update with an unknown role');
   if (kind === 'creation') return { kind, uniqueKey: reader.string() || undefined };
-  if (kind === 'run') return { kind, first: reader.uint() };
+  if (kind === 'run') return { kind, first: reader.uint(), isInTrail: (code & ROLE_IN_TRAIL) !== 0 };
   return kind === 'cancellation' ? { kind, target: reader.uint() } : { kind };
 }
 
 const OVERWRITE_CHANGES = 1;
 const OVERWRITE_COMPACTION = 2;
+const OVERWRITE_INCLUDED = 4;
+const INCLUDED_KINDS = ['assignment', 'move', 'other'] as const;
 
-/** Flags, [changes: path and dot of each], runs: first dot and amounts of each. */
-export function encodeOverwrite(writer: ByteWriter, { changes, runs, isCompaction }: Overwrite): void {
-  writer.u8((changes ? OVERWRITE_CHANGES : 0) | (isCompaction ? OVERWRITE_COMPACTION : 0));
+/** Flags, [changes: path and dot of each], runs: first dot and amounts of each, [included updates]. */
+export function encodeOverwrite(
+  writer: ByteWriter,
+  { changes, runs, included, isCompaction }: Overwrite,
+): void {
+  writer.u8(
+    (changes ? OVERWRITE_CHANGES : 0) |
+      (isCompaction ? OVERWRITE_COMPACTION : 0) |
+      (included ? OVERWRITE_INCLUDED : 0),
+  );
   if (changes !== undefined)
     encodeList(writer, changes, ({ path, by }) => {
       encodePath(writer, path);
@@ -82,6 +93,11 @@ export function encodeOverwrite(writer: ByteWriter, { changes, runs, isCompactio
     encodeDot(writer, first);
     encodePath(writer, amounts);
   });
+  if (included !== undefined)
+    encodeList(writer, included, ({ kind, turn, path, by }) => {
+      encodePath(writer.u8(INCLUDED_KINDS.indexOf(kind)).f64(turn), path);
+      encodeDot(writer, by);
+    });
 }
 
 export function decodeOverwrite(reader: ByteReader): Overwrite {
@@ -91,7 +107,14 @@ export function decodeOverwrite(reader: ByteReader): Overwrite {
       ? decodeList(reader, () => ({ path: decodePath(reader), by: decodeDot(reader) }))
       : undefined;
   const runs = decodeList(reader, () => ({ first: decodeDot(reader), amounts: decodePath(reader) }));
-  return { changes, runs, isCompaction: (flags & OVERWRITE_COMPACTION) !== 0 };
+  const included = flags & OVERWRITE_INCLUDED ? decodeList(reader, () => decodeIncluded(reader)) : undefined;
+  return { changes, runs, included, isCompaction: (flags & OVERWRITE_COMPACTION) !== 0 };
+}
+
+function decodeIncluded(reader: ByteReader): IncludedUpdate {
+  const kind = INCLUDED_KINDS[reader.u8()];
+  if (kind === undefined) throw new RangeError('an included update of an unknown kind');
+  return { kind, turn: reader.f64(), path: decodePath(reader), by: decodeDot(reader) };
 }
 
 function encodeStamp(writer: ByteWriter, { dot, context }: Stamped): void {
@@ -134,19 +157,23 @@ const STEP_RUN = 8;
 const STEP_CANCELLATION = 16;
 const STEP_REPORTED = 32;
 const STEP_ACQUISITION = 64;
+const STEP_PINS = 128;
+const RUN_TRAIL = 4;
 
 /**
- * Flags, dot, context, turn, incarnation, program, hashes, [acquisition], [body and key name], [body], [run].
+ * Flags, dot, context, turn, incarnation, program, hashes, [acquisition], [body and key name], [body], [run],
+ * [pins], [the reported range, for a run with a trail].
  */
 function encodeStep(writer: ByteWriter, step: Step): void {
-  const { creation, checkpoint, run } = step;
+  const { creation, checkpoint, run, pins, reported } = step;
   writer.u8(
     (step.isUnindexed ? STEP_UNINDEXED : 0) |
       (creation ? STEP_CREATION : 0) |
       (checkpoint ? STEP_CHECKPOINT : 0) |
       (run ? STEP_RUN : 0) |
       (step.isCancellation ? STEP_CANCELLATION : 0) |
-      (step.isReported ? STEP_REPORTED : 0) |
+      (reported ? STEP_REPORTED : 0) |
+      (pins ? STEP_PINS : 0) |
       (step.acquisition ? STEP_ACQUISITION : 0),
   );
   encodeStamp(writer, step);
@@ -155,15 +182,21 @@ function encodeStep(writer: ByteWriter, step: Step): void {
   if (step.acquisition) encodeAcquisition(writer, step.acquisition);
   if (creation) writer.bytes(creation.body).string(creation.uniqueKey ?? '');
   if (checkpoint) writer.bytes(checkpoint);
-  if (run === undefined) return;
+  if (run) encodeRun(writer, run);
+  if (pins) encodeList(writer, pins, (pin) => writer.f64(pin));
+  if (reported && run?.trail) writer.uint(reported.from).uint(reported.to);
+}
+
+function encodeRun(writer: ByteWriter, run: Run): void {
   writer.uint(run.first).uint(run.count).f64(run.lastTurn);
-  writer.u8(run.closedBy ? 2 : Number(run.isBroken));
+  writer.u8((run.closedBy ? 2 : Number(run.isBroken)) | (run.trail ? RUN_TRAIL : 0));
   if (run.closedBy) encodeDot(writer, run.closedBy);
+  if (run.trail) writer.uint(run.trail.count).string(run.trail.text);
 }
 
 function decodeStep(reader: ByteReader): Step {
   const flags = reader.u8();
-  return {
+  const step: Step = {
     dot: decodeDot(reader),
     context: VersionVector.decode(reader),
     turn: reader.f64(),
@@ -177,18 +210,24 @@ function decodeStep(reader: ByteReader): Step {
     checkpoint: flags & STEP_CHECKPOINT ? reader.bytes() : undefined,
     run: flags & STEP_RUN ? decodeRun(reader) : undefined,
     isCancellation: (flags & STEP_CANCELLATION) !== 0,
-    isReported: (flags & STEP_REPORTED) !== 0,
+    reported: undefined,
+    pins: flags & STEP_PINS ? decodeList(reader, () => reader.f64()) : undefined,
   };
+  if ((flags & STEP_REPORTED) === 0) return step;
+  const [from, to] = step.run?.trail ? [reader.uint(), reader.uint()] : [0, step.run?.count ?? 1];
+  return { ...step, reported: { from, to } };
 }
 
 /** The status is 0 for an open run, 1 for a broken one, and 2 for a closed one, which has a dot. */
 function decodeRun(reader: ByteReader): Run {
-  const [first, count, lastTurn, status] = [reader.uint(), reader.uint(), reader.f64(), reader.u8()];
+  const [first, count, lastTurn, code] = [reader.uint(), reader.uint(), reader.f64(), reader.u8()];
+  const status = code & ~RUN_TRAIL;
   return {
     first,
     count,
     lastTurn,
     isBroken: status > 0,
     closedBy: status === 2 ? decodeDot(reader) : undefined,
+    trail: code & RUN_TRAIL ? { count: reader.uint(), text: reader.string() } : undefined,
   };
 }

@@ -16,7 +16,7 @@ import type { ItemOperation } from '../operation.ts';
 import type { StoredPut } from '../register.ts';
 import { bytesOfSteps } from './history.ts';
 
-const HISTORY_MAX = { steps: 32_768, bytes: 32 << 20 };
+export const HISTORY_MAX = { steps: 32_768, bytes: 32 << 20 };
 
 export function isHistoryFull({ history }: ItemState): boolean {
   if (history === undefined) return false;

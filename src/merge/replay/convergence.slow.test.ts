@@ -1,11 +1,12 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { runs } from '../../../test/kit/properties.ts';
+import { serialPatch } from '../../../test/kit/replay-reference.ts';
 import { interleavings, ReplayWorld } from '../../../test/kit/replay-world.ts';
-import { applyPatch, parsePatch } from '../../resource/index.ts';
-import { isCollectible } from '../index.ts';
+import { parsePatch } from '../../resource/index.ts';
+import { bytesOfSteps, isCollectible } from '../index.ts';
 
-const START = { n: 0, f: 0.1, list: [1], o: { x: 1 } };
+const START = { n: 0, f: 0.1, list: [1, 1, { x: 1, list: [1, 2] }, { id: 1, x: 1 }], o: { x: 1 } };
 const small = fc.integer({ min: 1, max: 9 });
 const operation = fc.oneof(
   fc.record({ op: fc.constant('incr'), path: fc.constantFrom('/n', '/o/x', '/list/0'), value: small }),
@@ -22,45 +23,72 @@ const operation = fc.oneof(
     path: fc.constantFrom('/s', '/o/y'),
   }),
 );
-const patch = fc.array(operation, { minLength: 1, maxLength: 2 });
+const element = fc.constantFrom(
+  '/list/0',
+  '/list/1',
+  '/list/2',
+  '/list/3',
+  '/list/4',
+  '/list/2/x',
+  '/list/3/x',
+  '/list/2/list/1',
+);
+const onElements = fc.oneof(
+  fc.record({ op: fc.constantFrom('incr', 'incr', 'remove', 'add', 'set'), path: element, value: small }),
+  fc.record({ op: fc.constantFrom('add', 'set'), path: element, value: fc.record({ id: small, x: small }) }),
+  fc.record({ op: fc.constant('move'), from: element, path: fc.constantFrom('/list/1', '/list/3', '/s') }),
+  fc.record({ op: fc.constant('set'), path: fc.constant('/list'), value: fc.shuffledSubarray(START.list) }),
+);
+const patchOf = (operations) => fc.array(operations, { minLength: 1, maxLength: 2 });
+const patch = patchOf(fc.oneof(operation, onElements));
 
-function serialOutcome(patches) {
-  let item = START;
-  for (const operations of patches) {
-    try {
-      item = applyPatch(structuredClone(item), parsePatch(operations, []).operations).item;
-    } catch {
-      // A server refuses a patch that does not fit.
-    }
-  }
-  return JSON.stringify(item);
+function serialOutcome(patches, version) {
+  const run = (item, operations) => serialPatch(item, parsePatch(operations, []).operations, version >= 3);
+  return JSON.stringify(patches.reduce(run, START));
 }
 
-test('in every order of delivery, concurrent patches end as the serial run in the order of their times', () => {
-  const writes = fc.array(fc.tuple(fc.nat(2), patch), { minLength: 2, maxLength: 5 });
-  const property = fc.property(writes, (writes) => {
-    const world = new ReplayWorld(3);
-    world.regions[0].put(START);
-    world.heal();
-    const accepted = writes.filter(([at, operations]) => world.regions[at].patch(operations));
-    const expected = serialOutcome(accepted.map(([, operations]) => operations));
-    const senders = world.regions.map((region) =>
-      accepted.filter(([at]) => at === region.origin - 1).map(() => region),
-    );
-    for (const order of interleavings(senders)) {
-      const [reader] = new ReplayWorld(1).regions;
-      reader.pull(world.regions[0], 1);
-      for (const sender of order) reader.pull(sender, 1);
-      expect(JSON.stringify(reader.item)).toBe(expected);
-    }
-  });
-  fc.assert(property, { numRuns: runs(2000) });
-});
+// From cluster version 3 on, an index follows its element: see elements/tracker.slow.test.ts.
+test.each([
+  [2, patch],
+  [3, patchOf(operation.filter(({ op, path }) => op === 'add' || path !== '/list/0'))],
+])(
+  'at cluster version %i, in every order of delivery, concurrent patches end as the serial run',
+  (version, patch) => {
+    const writes = fc.array(fc.tuple(fc.nat(2), patch), { minLength: 2, maxLength: 5 });
+    const property = fc.property(writes, (writes) => {
+      const world = new ReplayWorld(3);
+      world.regions[0].put(START);
+      world.heal();
+      for (const region of world.regions) region.version = version;
+      const accepted = writes.filter(([at, operations]) => world.regions[at].patch(operations));
+      const expected = serialOutcome(
+        accepted.map(([, operations]) => operations),
+        version,
+      );
+      const senders = world.regions.map((region) =>
+        accepted.filter(([at]) => at === region.origin - 1).map(() => region),
+      );
+      for (const order of interleavings(senders)) {
+        const [reader] = new ReplayWorld(1).regions;
+        reader.pull(world.regions[0], 1);
+        for (const sender of order) reader.pull(sender, 1);
+        expect(JSON.stringify(reader.item)).toBe(expected);
+      }
+    });
+    fc.assert(property, { numRuns: runs(2000) });
+  },
+);
 
 const region = fc.nat(2);
 const weighted = (weight, fields) => ({ weight, arbitrary: fc.record({ at: region, ...fields }) });
 const action = fc.oneof(
-  weighted(8, { kind: fc.constant('patch'), patch, times: fc.constantFrom(1, 1, 1, 3) }),
+  weighted(8, {
+    kind: fc.constant('patch'),
+    patch,
+    times: fc.constantFrom(1, 1, 1, 3),
+    guard: fc.constantFrom(undefined, 'transaction'),
+  }),
+  weighted(1, { kind: fc.constant('version'), version: fc.constantFrom(2, 3) }),
   weighted(2, { kind: fc.constant('patch'), patch, times: fc.constant(130) }),
   weighted(2, { kind: fc.constant('upsert'), patch, isNew: fc.boolean() }),
   weighted(2, {
@@ -77,7 +105,9 @@ const action = fc.oneof(
 
 function play(world, { kind, at, ...action }) {
   const region = world.regions[at];
-  if (kind === 'patch') for (let left = action.times; left > 0; left--) region.patch(action.patch);
+  if (kind === 'patch')
+    for (let left = action.times; left > 0; left--) region.patch(action.patch, undefined, action);
+  if (kind === 'version') region.version = action.version;
   if (kind === 'upsert') region.patch(action.patch, START, action);
   if (kind === 'put') region.put({ ...(region.item ?? START), ...action.change }, action);
   if (kind === 'end') region.end(action);
@@ -90,24 +120,31 @@ function play(world, { kind, at, ...action }) {
   expect(region.text).toBe(text);
 }
 
-test('the visible bytes depend on the set of writes, and not on their order or on collection', () => {
-  const property = fc.property(fc.array(action, { minLength: 5, maxLength: 40, size: 'max' }), (actions) => {
-    const world = new ReplayWorld(3);
-    world.regions[0].put(START);
-    for (const one of actions) {
-      play(world, one);
-      if (one.kind === 'pull')
-        expect(world.regions[one.at].text).toBe(world.regions[one.at].uncollectedText());
-    }
-    world.heal();
-    const expected = world.regions[0].uncollectedText();
-    for (const region of world.regions) {
-      expect(region.text).toBe(expected);
-      expect(isCollectible(region.state)).toBe(false);
-    }
-  });
-  fc.assert(property, { numRuns: runs(2000) });
-});
+test.each(['replay', 'path'])(
+  'by %s, the visible bytes depend on the set of writes, and not on their order or on collection',
+  (rule) => {
+    const property = fc.property(
+      fc.array(action, { minLength: 5, maxLength: 40, size: 'max' }),
+      (actions) => {
+        const world = new ReplayWorld(3);
+        for (const region of world.regions) region.isOld = rule === 'path';
+        world.regions[0].put(START);
+        for (const one of actions) {
+          play(world, one);
+          if (one.kind === 'pull')
+            expect(world.regions[one.at].text).toBe(world.regions[one.at].uncollectedText());
+        }
+        world.heal();
+        const expected = world.regions[0].uncollectedText();
+        for (const region of world.regions) {
+          expect(region.text).toBe(expected);
+          expect(isCollectible(region.state)).toBe(false);
+        }
+      },
+    );
+    fc.assert(property, { numRuns: runs(2000) });
+  },
+);
 
 test('no increment is lost, whatever is delivered, collected or replaced around it', () => {
   const counting = action.filter(({ kind, isNew }) => kind !== 'end' && kind !== 'upsert' && !isNew);
@@ -130,4 +167,67 @@ test('no increment is lost, whatever is delivered, collected or replaced around 
     },
   );
   fc.assert(property, { numRuns: runs(400) });
+});
+
+test('increments and resets end as the serial run, however many increments share a run', () => {
+  const counting = action.filter(({ kind }) => ['patch', 'pull', 'collect', 'heal'].includes(kind));
+  const actions = fc.array(fc.tuple(counting, fc.nat(4)), { minLength: 5, maxLength: 30, size: 'max' });
+  const property = fc.property(actions, (actions) => {
+    const world = new ReplayWorld(3);
+    world.regions[0].put(START);
+    world.heal();
+    let n = 0;
+    for (const [one, value] of actions) {
+      play(world, {
+        ...one,
+        guard: undefined,
+        patch: [{ op: value === 0 ? 'set' : 'incr', path: '/n', value }],
+      });
+      if (one.kind === 'patch') n = value === 0 ? 0 : n + one.times * value;
+    }
+    world.heal();
+    for (const region of world.regions) expect([region.item.n, region.discards]).toEqual([n, []]);
+  });
+  fc.assert(property, { numRuns: runs(600) });
+});
+
+test('beyond the bound of a trail, an increment that cannot be ordered against a reset stays', () => {
+  const world = new ReplayWorld(2);
+  const [a, b] = world.regions;
+  const increment = (times) =>
+    play(world, { kind: 'patch', at: 1, times, patch: [{ op: 'incr', path: '/n', value: 1 }] });
+  a.put({ n: 0 });
+  world.heal();
+  increment(128 + 32_768 + 5);
+  a.patch([{ op: 'set', path: '/n', value: 0 }]);
+  increment(100);
+  expect(bytesOfSteps(b.state.history.steps)).toBeLessThan(300_000);
+  world.heal();
+  expect([a.item, b.item]).toEqual([{ n: 105 }, { n: 105 }]);
+});
+
+test('by path, every append stays once, in the order of the times, whatever the ranks', () => {
+  const appending = action.filter(({ kind }) => ['patch', 'pull', 'collect', 'heal'].includes(kind));
+  const actions = fc.array(fc.tuple(appending, small), { minLength: 5, maxLength: 40, size: 'max' });
+  const property = fc.property(actions, (actions) => {
+    const world = new ReplayWorld(3);
+    for (const region of world.regions) region.isOld = true;
+    world.regions[0].put({ list: [] });
+    world.heal();
+    const list = [];
+    for (const [value, [one, rank]] of actions.entries()) {
+      play(world, {
+        ...one,
+        times: 1,
+        patch: [
+          { op: 'add', path: '/list/-', value },
+          { op: 'set', path: '/rank', value: rank },
+        ],
+      });
+      if (one.kind === 'patch') list.push(value);
+    }
+    world.heal();
+    for (const region of world.regions) expect(region.item.list).toEqual(list);
+  });
+  fc.assert(property, { numRuns: runs(1000) });
 });

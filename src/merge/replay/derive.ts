@@ -10,7 +10,7 @@
  * body, so replay can start there. See history.ts.
  */
 import { compareDots, type Dot, sameDot } from '../../causality/index.ts';
-import type { Instruction, Interpreters } from '../../resource/index.ts';
+import type { Interpreters } from '../../resource/index.ts';
 import { marksOf, withdraw } from '../apply-write.ts';
 import type { DiscardCause, OnDiscard } from '../discards.ts';
 import { dotsOf, type ItemState, mergedBody, visiblePut } from '../item-state.ts';
@@ -18,42 +18,56 @@ import type { Incarnation } from '../operation.ts';
 import type { StoredPut } from '../register.ts';
 import { latestAcquisition } from '../unique-claims.ts';
 import { BaseFilter } from './base-filter.ts';
-import { displacersOf } from './displacement.ts';
-import {
-  compareSteps,
-  isRevoked,
-  type Stamped,
-  type Step,
-  type UpdateHistory,
-  updatesIn,
-} from './history.ts';
+import { type Tracker, trackerFor } from './elements/tracker.ts';
+import { isRevoked, type Stamped, type Step, type UpdateHistory, type UpdateRange } from './history.ts';
+import { type Part, partsOf } from './parts.ts';
 import { ReplayedItem } from './replayed-item.ts';
+import { updatesIn } from './run-trail.ts';
 
-/** A step's instructions at one turn. A run of several updates has two such parts. */
-interface Part extends Pick<Step, 'turn' | 'dot'> {
-  readonly step: Step;
-  readonly instructions: readonly Instruction[];
-  /** See `Workspace.run`. */
-  readonly isDisplaced?: boolean;
+/** What a replay has found out about its steps. */
+export class Findings {
+  /** The updates that lose a change, as one range for each step. */
+  readonly losers = new Map<Step, UpdateRange & { readonly cause: DiscardCause }>();
+  /** See `Tracker.pins`. */
+  pins: ReadonlyMap<Step, readonly number[]> | undefined;
+  /** What the base had seen. Updates of a run among these writes are overwritten, and not lost. */
+  overwritten: Stamped['context'] | undefined;
+
+  lose({ step, updates }: Part, cause: DiscardCause): void {
+    this.losers.set(step, { cause, ...spanOf(updates, this.losers.get(step)) });
+  }
 }
 
-/** The state with its visible version. Reports each step that loses, once. */
+function spanOf(a: UpdateRange, b: UpdateRange = a): UpdateRange {
+  return { from: Math.min(a.from, b.from), to: Math.max(a.to, b.to) };
+}
+
+/** The state with its visible version. Reports each update that loses, once. */
 export function derive(state: ItemState, interpreters: Interpreters, onDiscard?: OnDiscard): ItemState {
   const { history } = state;
   if (history?.isStale !== true) return state;
-  const losers = new Map<Step, DiscardCause>();
-  const visible = replay(history, history.steps, interpreters, losers);
-  for (const [step, cause] of losers)
-    if (!step.isReported) for (const dot of updatesIn(step)) onDiscard?.(cause, dot);
+  const findings = new Findings();
+  const visible = replay(history, history.steps, interpreters, findings);
   const steps =
-    losers.size === 0
+    findings.losers.size === 0
       ? history.steps
-      : history.steps.map((step) => (losers.has(step) ? { ...step, isReported: true } : step));
+      : history.steps.map((step) => report(step, findings, onDiscard));
   return {
     siblings: visible ? [visible] : [],
     tombstones: [],
     history: { ...history, steps, isStale: false },
   };
+}
+
+/** Reports the step's new losses, and returns it with a note of them. */
+function report(step: Step, { losers, overwritten }: Findings, onDiscard: OnDiscard | undefined): Step {
+  const [loss, known] = [losers.get(step), step.reported];
+  if (loss === undefined || (known && known.from <= loss.from && loss.to <= known.to)) return step;
+  const reported = spanOf(loss, known);
+  const isIn = (at: number, range?: UpdateRange) => range !== undefined && range.from <= at && at < range.to;
+  for (const [at, dot] of updatesIn(step).entries())
+    if (isIn(at, reported) && !isIn(at, known) && !overwritten?.covers(dot)) onDiscard?.(loss.cause, dot);
+  return { ...step, reported };
 }
 
 /** The register without the writes that these expiries had seen. */
@@ -64,22 +78,24 @@ export function expired(register: ItemState, expiries: readonly Stamped[]): Item
   );
 }
 
-/** Computes the item after `steps`, a prefix of the history. Adds the steps that lose to `losers`. */
+/** Computes the item after `steps`, a prefix of the history. */
 export function replay(
   history: UpdateHistory,
   steps: readonly Step[],
   interpreters: Interpreters,
-  losers = new Map<Step, DiscardCause>(),
+  findings = new Findings(),
 ): StoredPut | undefined {
   const expiries = history.expiries.filter((expiry) => !isRevoked(expiry, history.steps));
   const base = visiblePut(expired(history.register, expiries));
   const overwrite = base && history.overwrites.find(({ dot }) => sameDot(dot, base.dot));
   const earlier = overwrite === undefined ? expiries : [...expiries, overwrite];
   const live = steps.filter((step) => !earlier.some(({ context }) => context.covers(step.dot)));
-  const parts = partsOf(live, new BaseFilter(base, overwrite), losers);
+  const parts = partsOf(live, new BaseFilter(base, overwrite));
+  findings.overwritten = overwrite?.context;
+  for (const part of parts) if (part.isLost) findings.lose(part, 'fullWrite');
   const last = parts.at(-1);
   if (last === undefined) return base;
-  const result = run(base, parts, interpreters, losers);
+  const result = run(base, parts, interpreters, findings);
   if (result === undefined) return undefined;
   const { dot, step } = last;
   const time = Math.max(last.turn, base?.time ?? 0);
@@ -93,50 +109,49 @@ export function replay(
   return Object.assign(put, marksOf({ isUnindexed: step.isUnindexed || undefined, acquisition }));
 }
 
-function partsOf(steps: readonly Step[], filter: BaseFilter, losers: Map<Step, DiscardCause>): Part[] {
-  const parts: Part[] = [];
-  const displacers = displacersOf(steps);
-  for (const step of steps) {
-    const { dot, turn, run } = step;
-    const instructions = filter.instructionsOf(step);
-    if (instructions.length < step.program.instructions.length) losers.set(step, 'fullWrite');
-    const isDisplaced = displacers.has(step) || filter.isConcurrent(step);
-    if (run === undefined || run.count === 1) parts.push({ step, dot, turn, instructions, isDisplaced });
-    else {
-      const additions = instructions.filter(({ effect }) => effect === 'add');
-      const others = instructions.filter(({ effect }) => effect !== 'add');
-      parts.push(
-        { step, dot, turn, instructions: additions },
-        { step, dot, turn: run.lastTurn, instructions: others },
-      );
-    }
-  }
-  return parts.length > steps.length ? parts.sort(compareSteps) : parts;
-}
-
 function run(
   base: StoredPut | undefined,
   parts: readonly Part[],
   interpreters: Interpreters,
-  losers: Map<Step, DiscardCause>,
+  findings: Findings,
 ): { readonly item: ReplayedItem; readonly incarnation: Incarnation } | undefined {
   const startFrom = (body: Uint8Array, { incarnation }: Pick<Step, 'incarnation'>) => ({
     item: new ReplayedItem(body, interpreters),
     incarnation,
   });
   let result = base && startFrom(base.body, base);
-  const start = parts.findLastIndex(({ step }) => step.checkpoint !== undefined);
-  for (const { step, instructions, isDisplaced } of start < 0 ? parts : parts.slice(start)) {
-    const { language } = step.program;
+  const elements = trackerFor(parts, base?.incarnation);
+  findings.pins = elements?.pins;
+  // A tracker must also see the steps that a checkpoint's body includes.
+  const start = elements ? 0 : parts.findLastIndex(({ step }) => step.checkpoint !== undefined);
+  for (const part of start > 0 ? parts.slice(start) : parts) {
+    const { step } = part;
     const body = step.checkpoint ?? (result === undefined ? step.creation?.body : undefined);
-    if (body !== undefined) result = startFrom(body, step);
-    if (result === undefined) losers.set(step, 'delete');
-    else if (
-      !result.item.run({ language, instructions: body === undefined ? instructions : [] }, isDisplaced)
-    )
-      losers.set(step, 'operatorFailed');
+    const onLoss = (): void => {
+      if (body === undefined) findings.lose(part, result ? 'operatorFailed' : 'delete');
+    };
+    const isOtherItem = part.base === 'seen' && step.incarnation !== result?.incarnation;
+    elements?.begin(part, isOtherItem ? 'alike' : part.base, onLoss);
+    if (result === undefined) onLoss();
+    else if (elements || body === undefined) runPart(result.item, part, elements, onLoss);
+    if (body === undefined) continue;
+    result = startFrom(body, step);
+    result.item.run({ language: step.program.language, instructions: [] });
   }
   return result;
+}
+
+/** An update fails whole, as on one server, unless it is part of a transaction whose other parts stay. */
+function runPart(item: ReplayedItem, part: Part, elements: Tracker | undefined, onLoss: () => void): void {
+  const { language, version, isTransactional } = part.step.program;
+  const { instructions: all, isDisplaced } = part;
+  const onSkip = isTransactional ? onLoss : undefined;
+  const options = { elements, removesAbsent: version !== undefined, onSkip, isDisplaced };
+  for (const instructions of isTransactional && all.length > 1 ? all.map((one) => [one]) : [all]) {
+    const hasSucceeded = item.run({ language, instructions }, options);
+    elements?.end(instructions, hasSucceeded);
+    if (!hasSucceeded) onLoss();
+  }
 }
 
 function latestDots(dots: readonly Dot[]): Dot[] {

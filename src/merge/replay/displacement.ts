@@ -1,4 +1,6 @@
 /**
+ * Only steps of cluster version 2 need this file. Later ones have addresses (see elements/tracker.ts).
+ *
  * An update may address an array element that its origin found by a filter, as MongoDB's `$` does. When
  * regions replay the update (a *step*) after concurrent ones, no element may match any more. Either the
  * element was changed in place, and the update should use its old index; or another has taken that index, and
@@ -8,11 +10,9 @@
  */
 import type { Dot, Origin } from '../../causality/index.ts';
 import type { Instruction } from '../../resource/index.ts';
-import { hasSeen, type Step } from './history.ts';
+import { hasSeen, mayMoveElements, type Step } from './history.ts';
 
 const follows = ({ followsElement }: Instruction): boolean => followsElement === true;
-const mayMove = ({ effect, keepsElements }: Instruction): boolean =>
-  effect !== 'add' && keepsElements !== true;
 
 /** For each step that is displaced in this way, the index of the last step that displaces it. */
 export function displacersOf(steps: readonly Step[]): Map<Step, number> {
@@ -25,7 +25,7 @@ export function displacersOf(steps: readonly Step[]): Map<Step, number> {
     for (const [field] of instructions.filter(follows).flatMap(({ paths }) => paths))
       for (const mover of movers.get(field)?.values() ?? [])
         if (!hasSeen(step, mover.dot)) displacers.set(step, Math.max(mover.at, displacers.get(step) ?? 0));
-    for (const [field] of instructions.filter(mayMove).flatMap(({ paths }) => paths))
+    for (const [field] of instructions.filter(mayMoveElements).flatMap(({ paths }) => paths))
       movers.set(field, (movers.get(field) ?? new Map()).set(step.dot.origin, { dot: step.dot, at }));
   }
   return displacers;

@@ -9,13 +9,21 @@
  */
 
 import { assert } from '../../base/index.ts';
+import type { Dot } from '../../causality/index.ts';
 import type { Interpreters } from '../../resource/index.ts';
 import { collect } from '../collection.ts';
 import { dotsOf, EMPTY_ITEM, type ItemState } from '../item-state.ts';
 import type { StoredPut } from '../register.ts';
-import { expired, replay } from './derive.ts';
+import { expired, Findings, replay } from './derive.ts';
 import { displacersOf } from './displacement.ts';
-import { type IsStable, isRevoked, lastTurnOf, type Step, type UpdateHistory } from './history.ts';
+import {
+  hasAddresses,
+  type IsStable,
+  isRevoked,
+  lastTurnOf,
+  type Step,
+  type UpdateHistory,
+} from './history.ts';
 
 export interface FoldOptions {
   readonly isStable: IsStable;
@@ -86,7 +94,9 @@ function isQuiet({ siblings, tombstones, withdrawn }: ItemState, isStable: IsSta
 
 function folded(history: UpdateHistory, visible: StoredPut | undefined, options: FoldOptions): UpdateHistory {
   const { register, steps } = history;
-  const count = isQuiet(register, options.isStable) ? foldableCount(history, options.isStable) : 0;
+  if (!isQuiet(register, options.isStable)) return history;
+  const ends = finalPrefixes(steps, options.isStable);
+  const count = foldableCount(history, ends);
   if (count === 0) return history;
   const last = steps[count - 1];
   assert(last !== undefined && isFinal(last, options.isStable), 'only final steps are folded');
@@ -100,24 +110,50 @@ function folded(history: UpdateHistory, visible: StoredPut | undefined, options:
     ...(referred && { referred }),
   };
   const next = { siblings: base === undefined ? [] : [base], tombstones: [], ...book };
-  return { ...history, register: next, steps: steps.slice(count), overwrites: [] };
+  const rest = pinned(history, count, ends.at(-1) as number, options.interpreters);
+  return { ...history, register: next, steps: rest, overwrites: [] };
+}
+
+/** The steps from `count` on. Those before `end` are final, and get the pins for their addresses. */
+function pinned(history: UpdateHistory, count: number, end: number, interpreters: Interpreters): Step[] {
+  const { steps } = history;
+  if (!steps.slice(count, end).some(needsTracking)) return steps.slice(count);
+  const findings = new Findings();
+  replay(history, steps.slice(0, end), interpreters, findings);
+  return steps.slice(count).map((step) => {
+    const pins = findings.pins?.get(step);
+    return pins === undefined ? step : { ...step, pins };
+  });
+}
+
+function needsTracking(step: Step): boolean {
+  return step.pins === undefined && hasAddresses(step);
 }
 
 /**
- * The length of the prefix of steps that can be folded. Its steps are final, and no later step lies within
- * one of their runs. It includes all steps that are concurrent with the base, which share BaseFilter's
- * verdicts. It leaves each later step the one that displaces it.
+ * The longest of the prefixes `ends` that can be folded. It includes all steps that are concurrent with the
+ * base, which share BaseFilter's verdicts. Every step with addresses that cannot be pinned yet has seen it.
  */
-function foldableCount(
-  {
-    register: {
-      siblings: [base],
-    },
-    steps,
-  }: UpdateHistory,
-  isStable: IsStable,
-): number {
-  let count = 0;
+function foldableCount({ register, steps }: UpdateHistory, ends: readonly number[]): number {
+  const [base] = register.siblings;
+  if (ends.length === 0) return 0;
+  // An origin's first such step has seen the least.
+  const open = steps.slice(ends.at(-1)).filter(needsTracking).reverse();
+  const contexts = [...new Map(open.map(({ dot, context }) => [dot.origin, context])).values()];
+  const isSeen = (dot: Dot) => contexts.every((context) => context.covers(dot));
+  if (base !== undefined && !dotsOf(base).every(isSeen)) return 0;
+  const unseen = steps.findIndex(({ dot }) => !isSeen(dot));
+  const count = ends.findLast((end) => unseen < 0 || end <= unseen) ?? 0;
+  if (base === undefined || base.patch !== undefined) return count;
+  return steps.findLastIndex(({ context }) => !context.covers(base.dot)) < count ? count : 0;
+}
+
+/**
+ * The lengths of the prefixes whose steps are final, with no later step within one of their runs. Each
+ * leaves every later step the one that displaces it.
+ */
+function finalPrefixes(steps: readonly Step[], isStable: IsStable): number[] {
+  const ends: number[] = [];
   let lastTurn = 0;
   const displacers = displacersOf(steps);
   // The index of the last step that each step displaces.
@@ -129,8 +165,7 @@ function foldableCount(
     if (!isFinal(step, isStable)) break;
     heldUntil = Math.max(heldUntil, displaced.get(at) ?? 0);
     lastTurn = Math.max(lastTurn, lastTurnOf(step));
-    if (at >= heldUntil && lastTurn < (steps[at + 1]?.turn ?? Number.POSITIVE_INFINITY)) count = at + 1;
+    if (at >= heldUntil && lastTurn < (steps[at + 1]?.turn ?? Number.POSITIVE_INFINITY)) ends.push(at + 1);
   }
-  if (base === undefined || base.patch !== undefined) return count;
-  return steps.findLastIndex(({ context }) => !context.covers(base.dot)) < count ? count : 0;
+  return ends;
 }

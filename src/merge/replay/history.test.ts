@@ -110,7 +110,7 @@ test('concurrent upserts of an expired item begin one new item', () => {
   expectEverywhere(world, { n: 2 });
 });
 
-test('while a region is away, two others count in constant state, and the latest assignment wins', () => {
+test('while a region is away, two others count in few steps, and the latest assignment wins', () => {
   const [world, a, b, c] = worldWith({ n: 0 });
   repeat(300, (at) => {
     if (at === 250) c.patch([incr('/n', 0.25), set('/last', 'stale')]);
@@ -145,4 +145,89 @@ test('increments survive while one region still merges by path', () => {
   b.pull(a, 1);
   b.patch([incr('/n')]);
   expectEverywhere(world, { n: 5 });
+});
+
+test.each([
+  [3, 745],
+  [2, 350],
+])('at cluster version %i, three creates and their increments end at %i', (version, n) => {
+  const [world, ...regions] = worldWith(undefined);
+  for (const [at, amount] of [2, 3, 7].entries()) {
+    regions[at].version = version;
+    regions[at].put({ n: amount });
+    repeat(amount === 7 ? 49 : 79, () => regions[at].patch([incr('/n', amount)]));
+  }
+  expectEverywhere(world, { n });
+  expect(regions[2].discards).toEqual(expect.arrayContaining(['fullWrite 1:1', 'fullWrite 2:1']));
+});
+
+test('of two equal creates one is reported, and of two equal replaces none', () => {
+  const [world, a, b] = worldWith(undefined);
+  for (const n of [1, 2]) {
+    for (const region of [a, b]) region.put({ n });
+    expectEverywhere(world, { n });
+  }
+  expect(a.discards).toEqual(['fullWrite 1:1']);
+});
+
+test.each([
+  [3, 100],
+  [2, 0],
+])('at cluster version %i, a reset within a run leaves %i', (version, n) => {
+  const [world, a, b] = worldWith({ n: 0 });
+  b.version = version;
+  repeat(140, () => b.patch([incr('/n')]));
+  a.patch([set('/n', 0)]);
+  repeat(100, () => b.patch([incr('/n')]));
+  expectEverywhere(world, { n });
+});
+
+test('each increment of a run that fails is reported once, by its dot', () => {
+  const [world, a, b] = worldWith({ n: 0 });
+  repeat(140, () => b.patch([incr('/n')]));
+  a.patch([set('/n', 'text')]);
+  repeat(3, () => {
+    b.patch([incr('/n')]);
+    a.pull(b);
+    a.collect();
+  });
+  expectEverywhere(world, { n: 'text' });
+  expect(a.discards).toEqual([141, 142, 143].map((n) => `operatorFailed 2:${n}`));
+});
+
+test('an assignment does not undo the later updates that a full write includes', () => {
+  const [world, a, b] = worldWith({ n: 5 });
+  a.patch([set('/n', 0)]);
+  a.patch([set('/by', 'a')]);
+  b.patch([incr('/n'), set('/by', 'b')]);
+  b.put({ ...b.item, plan: 'paid' });
+  expectEverywhere(world, { n: 6, by: 'b', plan: 'paid' });
+  expect(a.discards).toEqual(['fullWrite 1:2']);
+});
+
+test('removing what is absent succeeds, and a transaction skips only the operator that fails', () => {
+  const [world, a, b, c] = worldWith({ n: 100, promo: 1, uses: 0 });
+  const pay = [incr('/n', -10), { op: 'remove', path: '/promo' }];
+  a.patch([...pay, set('/uses', 'none')]);
+  b.patch(pay);
+  c.patch([incr('/uses'), ...pay], undefined, { guard: 'transaction' });
+  expectEverywhere(world, { n: 70, uses: 'none' });
+  expect(a.discards).toEqual(['operatorFailed 3:1']);
+});
+
+test.each([
+  ['an append', [append('/l', 'a')], [append('/l', 'b')], []],
+  ['the same value', [set('/n', 1)], [set('/n', 1)], []],
+  ['another value', [set('/n', 1)], [set('/n', 2)], ['path 2:1']],
+  ['an increment', [set('/n', 1)], [incr('/n')], ['path 2:1']],
+  ['an append to an assigned array', [set('/l', [1])], [append('/l', 'b')], ['path 2:1']],
+  ['a change of an element', [append('/l', 'a')], [set('/l/0', 1)], ['path 2:1']],
+  ['the removal of a parent', [set('/o/x', 1)], [{ op: 'remove', path: '/o' }], ['path 1:2']],
+])('by path, every region reports what is lost when the lower rank has %s', (_, higher, lower, lost) => {
+  const [world, a, b] = worldWith({ n: 0, l: [0], o: {}, rank: 1 });
+  a.isOld = b.isOld = true;
+  a.patch([...higher, set('/rank', 2)]);
+  b.patch(lower);
+  world.heal();
+  for (const region of world.regions) expect(region.discards).toEqual(lost);
 });

@@ -8,10 +8,10 @@
  * before them.
  *
  * While a region is unreachable, nothing becomes stable. Repeats of one update then share one step, a *run*:
- * its additions are summed and applied at its first turn, and its latest assignments at its last turn. Replay
- * of a run can differ from what its origin wrote, for example in the rounding of a sum. So no region folds a
- * run until a stable write has *closed* it, and a *checkpoint* update gives all regions the same bytes to
- * continue from.
+ * replay sums its additions as far as their order does not matter, and applies its latest assignments at its
+ * last turn. That can differ from what its origin wrote, for example in the rounding of a sum. So no region
+ * folds a run until a stable write has *closed* it, and a *checkpoint* update gives all regions the same
+ * bytes to continue from.
  */
 import { type Dot, type HybridTime, sameDot, type VersionVector } from '../../causality/index.ts';
 import { type Instruction, isAtOrAbove, type UpdateProgram } from '../../resource/index.ts';
@@ -53,8 +53,22 @@ export interface Step extends Stamped {
   readonly checkpoint: Uint8Array | undefined;
   readonly run: Run | undefined;
   readonly isCancellation: boolean;
-  /** This region has reported that the step lost. */
-  readonly isReported: boolean;
+  /** The updates of the step whose loss this region has reported. */
+  readonly reported: UpdateRange | undefined;
+  /** Where the step's addresses lead, once steps before it are folded; see elements/tracker.ts. */
+  readonly pins: readonly number[] | undefined;
+}
+
+/** Some updates of a step, by their places in it, without `to`. */
+export interface UpdateRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** The first `count` updates of a run, one by one; see run-trail.ts. */
+export interface Trail {
+  readonly count: number;
+  readonly text: string;
 }
 
 export interface Run {
@@ -62,6 +76,8 @@ export interface Run {
   readonly first: number;
   readonly count: number;
   readonly lastTurn: HybridTime;
+  /** Undefined for a run of cluster version 2. */
+  readonly trail: Trail | undefined;
   /** This region has applied a write after which the run's origin must not continue the run. */
   readonly isBroken: boolean;
   /** A write that broke the run and had seen it. Once that write is stable, the run gets no more updates. */
@@ -94,9 +110,12 @@ export function firstDotOf({ dot, run }: Step): Dot {
   return run === undefined ? dot : { origin: dot.origin, n: run.first };
 }
 
-/** A dot for each update of the step. A run knows only its last. */
-export function updatesIn({ dot, run }: Step): Dot[] {
-  return new Array<Dot>(run?.count ?? 1).fill(dot);
+export function hasAddresses({ program }: Step): boolean {
+  return program.instructions.some(({ addresses }) => addresses !== undefined);
+}
+
+export function mayMoveElements({ effect, keepsElements }: Instruction): boolean {
+  return effect !== 'add' && keepsElements !== true;
 }
 
 /** Whether a concurrent update has renewed the item, which voids the expiry. Creating a new item does not. */
@@ -119,7 +138,9 @@ export function interferes(a: Instruction, b: Instruction): boolean {
 /** About how much memory and disk the steps take, without their bodies. */
 export function bytesOfSteps(steps: readonly Step[]): number {
   let bytes = 0;
-  for (const { program } of steps)
+  for (const { program, run } of steps) {
     for (const { operand } of program.instructions) bytes += 64 + operand.length;
+    bytes += run?.trail?.text.length ?? 0;
+  }
   return bytes;
 }

@@ -13,20 +13,29 @@
  * regions read them from the write.
  */
 import { type Dot, type HybridTime, sameDot } from '../../causality/index.ts';
-import { type Instruction, isSamePath, type UpdateProgram } from '../../resource/index.ts';
+import {
+  hashOfValue,
+  type Instruction,
+  isSamePath,
+  RULES_VERSION,
+  type UpdateProgram,
+} from '../../resource/index.ts';
 import { valueInBody } from '../body-value.ts';
 import { type ItemState, parseItem, visiblePut } from '../item-state.ts';
-import type { Overwrite, PathChange, Update, UpdateRole } from '../operation.ts';
+import type { IncludedUpdate, Overwrite, PathChange, Update, UpdateRole } from '../operation.ts';
 import type { StoredPut } from '../register.ts';
+import { HISTORY_MAX } from './compaction.ts';
 import {
   bytesOfSteps,
   firstDotOf,
   type IsStable,
   interferes,
+  lastTurnOf,
+  mayMoveElements,
   type Step,
   type UpdateHistory,
 } from './history.ts';
-import { changedPaths, hashOfValue } from './value-changes.ts';
+import { changedPaths } from './value-changes.ts';
 
 /**
  * Until a history reaches one of these sizes, every update is a step of its own and is ordered exactly by its
@@ -39,6 +48,8 @@ const RUNS_FROM = [
   { steps: 1, bytes: 1 << 20 },
 ];
 const RUNS_MAX = 4096;
+/** For the trails of one origin's runs. A compaction keeps runs, so trails alone must not fill a history. */
+const TRAILS_MAX = { count: HISTORY_MAX.steps, bytes: HISTORY_MAX.bytes / 32 };
 
 /** A write that its origin is about to log. */
 export interface PlannedWrite {
@@ -48,6 +59,8 @@ export interface PlannedWrite {
   /** The version that the writer saw; undefined if it creates the item. */
   readonly shown: StoredPut | undefined;
   readonly isStable: IsStable;
+  /** The account's cluster version. */
+  readonly version: number;
 }
 
 export function planUpdate(
@@ -85,16 +98,30 @@ function roleOf(
     (step) =>
       step.dot.origin === dot.origin && step.incarnation === shown?.incarnation && canContinue(step, program),
   )?.run;
-  if (own !== undefined) return { kind: 'run', first: own.first };
+  const isInTrail = program.version !== undefined && hasRoomInTrails(runs, dot);
+  if (own !== undefined) return { kind: 'run', first: own.first, isInTrail };
   const { instructions } = program;
   const canRun =
     isLong &&
     runs.length < RUNS_MAX &&
     instructions.every((a) => instructions.every((b) => !interferes(a, b)));
-  return canRun ? { kind: 'run', first: dot.n } : PLAIN;
+  return canRun ? { kind: 'run', first: dot.n, isInTrail } : PLAIN;
 }
 
-function canContinue({ run, program: own }: Step, { language, instructions }: UpdateProgram): boolean {
+function hasRoomInTrails(runs: readonly Step[], { origin }: Dot): boolean {
+  let count = 0;
+  let bytes = 0;
+  for (const { dot, run } of runs) {
+    if (dot.origin !== origin || run?.trail === undefined) continue;
+    count += run.trail.count;
+    bytes += run.trail.text.length;
+  }
+  return count < TRAILS_MAX.count && bytes < TRAILS_MAX.bytes;
+}
+
+function canContinue({ run, program: own }: Step, program: UpdateProgram): boolean {
+  const { language, instructions, version, isTransactional } = program;
+  if (own.version !== version || own.isTransactional !== isTransactional) return false;
   if (run?.isBroken !== false || own.language !== language || own.instructions.length !== instructions.length)
     return false;
   return own.instructions.every((first, at) => {
@@ -126,7 +153,8 @@ export function planOverwrite(
       first: firstDotOf(step),
       amounts: step.program.instructions.map(({ amount }) => amount ?? ''),
     }));
-  if (shown === undefined) return { changes: undefined, runs, isCompaction };
+  const included = write.version >= RULES_VERSION ? includedUpdates(history, write.isStable) : undefined;
+  if (shown === undefined) return { changes: undefined, runs, included, isCompaction };
   const own = isCompaction ? [] : changedPaths(parseItem(shown.body), parseItem(body));
   const byPath = new Map<string, PathChange>();
   for (const change of [
@@ -134,7 +162,7 @@ export function planOverwrite(
     ...own.map((path) => ({ path, by: dot })),
   ])
     byPath.set(JSON.stringify(change.path), change);
-  return { changes: [...byPath.values()], runs, isCompaction };
+  return { changes: [...byPath.values()], runs, included, isCompaction };
 }
 
 /** The current base's changes for which a concurrent update may still arrive. */
@@ -142,4 +170,21 @@ function inheritedChanges({ register, overwrites }: UpdateHistory, isStable: IsS
   const [base] = register.siblings;
   const changes = base && overwrites.find(({ dot }) => sameDot(dot, base.dot))?.changes;
   return changes?.filter(({ by }) => !isStable(by)) ?? [];
+}
+
+function includedUpdates({ steps, overwrites }: UpdateHistory, isStable: IsStable): IncludedUpdate[] {
+  const latest = new Map<string, IncludedUpdate>();
+  const note = (update: IncludedUpdate): void => {
+    const name = JSON.stringify([update.by.origin, update.kind, update.path]);
+    if (!isStable(update.by) && update.by.n > (latest.get(name)?.by.n ?? 0)) latest.set(name, update);
+  };
+  for (const { included = [] } of overwrites) included.forEach(note);
+  for (const step of steps) {
+    if (overwrites.some(({ included, context }) => included && context.covers(step.dot))) continue;
+    for (const one of step.program.instructions) {
+      const kind = one.effect === 'assign' ? 'assignment' : mayMoveElements(one) ? 'move' : 'other';
+      for (const path of one.paths) note({ path, by: step.dot, turn: lastTurnOf(step), kind });
+    }
+  }
+  return [...latest.values()];
 }

@@ -20,10 +20,12 @@ import {
   firstDotOf,
   hasSeen,
   interferes,
+  type Run,
   type Stamped,
   type Step,
   type UpdateHistory,
 } from './history.ts';
+import { amountsOf, extended } from './run-trail.ts';
 
 type UpdatePut = Put & { readonly update: Update };
 
@@ -57,6 +59,12 @@ export function record(state: ItemState, operation: ItemOperation): ItemState {
 
 function stale(history: UpdateHistory): ItemState {
   return { siblings: [], tombstones: [], history: { ...history, isStale: true, isAtRest: false } };
+}
+
+/** Whether no write of which the state has a trace is concurrent with `write`. */
+export function hasSeenItem(write: Stamped, state: ItemState): boolean {
+  const history = state.history ?? emptyHistory(state);
+  return hasSeenAll(write, history, history.steps);
 }
 
 /** Whether `write` has seen these steps, and every other write of which the history has a trace. */
@@ -135,7 +143,7 @@ function withUpdate(history: UpdateHistory, put: UpdatePut): UpdateHistory {
     const at = steps.findLastIndex(
       ({ dot, run }) => dot.origin === put.dot.origin && run?.first === role.first,
     );
-    step = continued(steps[at], put);
+    step = continued(steps[at], put, role.isInTrail);
     steps[at] = step;
   } else {
     step = stepOf(put, history);
@@ -168,32 +176,44 @@ function stepOf(put: UpdatePut, history: UpdateHistory): Step {
     // Copies, because a body is a view of a whole batch of the log.
     creation: role.kind === 'creation' ? { body: Buffer.from(body), uniqueKey: role.uniqueKey } : undefined,
     checkpoint: isCheckpoint ? Buffer.from(body) : undefined,
-    run:
-      role.kind === 'run'
-        ? { first: dot.n, count: 1, lastTurn: turn, isBroken: false, closedBy: undefined }
-        : undefined,
+    run: role.kind === 'run' ? runOf(put, role.isInTrail) : undefined,
     isCancellation: role.kind === 'cancellation',
-    isReported: false,
+    reported: undefined,
+    pins: undefined,
   };
 }
 
+function runOf({ dot, update: { program, turn } }: UpdatePut, isInTrail: boolean): Run {
+  let trail = program.version && { count: 0, text: '' };
+  if (trail && isInTrail)
+    trail = extended(trail, { n: 0, turn: 0, amounts: amountsOf(program.instructions) });
+  return { first: dot.n, count: 1, lastTurn: turn, trail, isBroken: false, closedBy: undefined };
+}
+
 /** The run with one more repeat: amounts add up, and other instructions take the latest operands. */
-function continued(step: Step | undefined, put: UpdatePut): Step {
+function continued(step: Step | undefined, put: UpdatePut, isInTrail: boolean): Step {
   assert(step?.run !== undefined, 'a run is kept until no update can continue it');
   const { program, turn } = put.update;
   const instructions = program.instructions.map((instruction, at) => {
-    const before = step.program.instructions[at]?.amount;
-    return before === undefined
+    const before = step.program.instructions[at];
+    return before?.amount === undefined
       ? instruction
-      : { ...instruction, amount: addAmounts(before, instruction.amount ?? '0') };
+      : { ...before, paths: instruction.paths, amount: addAmounts(before.amount, instruction.amount ?? '0') };
   });
+  const { run } = step;
+  const entry = {
+    n: put.dot.n - step.dot.n,
+    turn: turn - run.lastTurn,
+    amounts: amountsOf(program.instructions),
+  };
+  const trail = isInTrail && run.trail?.count === run.count ? extended(run.trail, entry) : run.trail;
   return {
     ...step,
     dot: put.dot,
-    program: { language: program.language, instructions },
+    program: { ...program, instructions },
     isUnindexed: put.isUnindexed === true,
     acquisition: put.acquisition,
-    run: { ...step.run, count: step.run.count + 1, lastTurn: turn },
+    run: { ...run, count: run.count + 1, lastTurn: turn, trail },
   };
 }
 

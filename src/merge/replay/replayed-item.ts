@@ -3,6 +3,7 @@ import {
   type Interpreters,
   type Language,
   openPatchWorkspace,
+  type ReplayOptions,
   type UpdateProgram,
   type Workspace,
 } from '../../resource/index.ts';
@@ -26,14 +27,17 @@ export class ReplayedItem {
   }
 
   /** See `Workspace.run`. */
-  run({ language, instructions }: UpdateProgram, isDisplaced = false): boolean {
+  run(
+    { language, instructions }: Pick<UpdateProgram, 'language' | 'instructions'>,
+    options?: ReplayOptions,
+  ): boolean {
     if (this.#open?.language !== language) {
       const open = language === 'patch' ? openPatchWorkspace : this.#interpreters[language];
       assert(open !== undefined, 'every host of partitions has the interpreters of its updates');
       const text = this.#open?.workspace.finish().text ?? asBuffer(this.#body).toString();
       this.#open = { language, workspace: open(text) };
     }
-    return this.#open.workspace.run(instructions, isDisplaced);
+    return this.#open.workspace.run(instructions, options);
   }
 
   finish(): ReturnType<Workspace['finish']> {

@@ -3,20 +3,8 @@
  *
  * The log records some values only by their hashes, so values are compared by hash here too.
  */
-import { doubleOf, fmix32, hashText, isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
-import { SYSTEM_PROPERTIES } from '../../resource/index.ts';
-
-/** Stored in the log, so the function must not change. A missing value has the hash 0. */
-export function hashOfValue(value: Json | undefined): number {
-  if (value === undefined) return 0;
-  if (typeof value === 'string') return hashText(value, 1) >>> 0;
-  if (Array.isArray(value))
-    return value.reduce<number>((hash, element) => fmix32(hash + hashOfValue(element)) >>> 0, 2);
-  if (!isJsonObject(value)) return hashText(String(doubleOf(value) ?? value), 3) >>> 0;
-  let hash = 4;
-  for (const name of Object.keys(value)) hash = (hash + hashText(name, hashOfValue(value[name]))) >>> 0;
-  return hash;
-}
+import { isJsonObject, type JsonObject } from '../../base/index.ts';
+import { hashOfValue, SYSTEM_PROPERTIES } from '../../resource/index.ts';
 
 /** The outermost paths at which two items differ. An array is one value. */
 export function changedPaths(

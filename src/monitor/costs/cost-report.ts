@@ -58,6 +58,8 @@ export interface CostReport {
   readonly hotKeys: readonly (KeyCosts & { readonly share: number })[];
   /** The acknowledged writes that have lost a conflict between regions. */
   readonly losingWrites: readonly { readonly container: string; readonly writes: number }[];
+  /** The conditional writes that met a concurrent write. Reports of earlier releases lack them. */
+  readonly conditionRaces?: CostReport['losingWrites'];
   readonly strictRefusals: readonly Finding[];
   readonly injectedFaults: readonly Finding[];
   /** Why the figures may be too low. */

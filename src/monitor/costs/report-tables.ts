@@ -14,7 +14,7 @@ const code = (text: string): ReportCell => (text === '' ? '' : { code: text });
 
 /** The totals, and each further table that has a row. */
 export function reportTables(report: CostReport): ReportTable[] {
-  const { totals, operations, hotKeys, losingWrites } = report;
+  const { totals, operations, hotKeys, losingWrites, conditionRaces = [] } = report;
   const tables: ReportTable[] = [
     {
       title: 'Totals',
@@ -51,6 +51,15 @@ export function reportTables(report: CostReport): ReportTable[] {
     },
     findingTable('What --strict would refuse', 'Reason', report.strictRefusals),
     findingTable('Injected faults', 'Fault', report.injectedFaults),
+    {
+      title: 'Conditions that held in one region only',
+      head: ['Container', 'Races', 'Advice'],
+      rows: conditionRaces.map(({ container, writes }) => [
+        code(container),
+        writes,
+        'Send its writes to one region',
+      ]),
+    },
   ];
   return tables.filter(({ rows }) => rows.length > 0);
 }

@@ -17,7 +17,7 @@ export type OnLoss = (loss: Loss) => void;
 /** Counts what concurrent writes have cost one partition since it was opened. */
 export class Losses {
   readonly counts = Object.fromEntries(DISCARD_CAUSES.map((one) => [one, 0])) as Record<DiscardCause, number>;
-  /** Conditional writes that met a concurrent write of their item. */
+  /** Conditional writes of other regions that found a concurrent write of their item here. */
   races = 0;
   readonly #partition: PartitionNumber;
   readonly #onLoss: OnLoss | undefined;

@@ -349,13 +349,17 @@ function toldOf(
     isExpired: false,
     ...((operation.update
       ? !isWholeItem(operation.update.assigned)
-      : (operation.patch && !operation.isReplacement) || operation.isUpdate) && { isPatch: true }),
+      : (operation.patch && !operation.isReplacement) || operation.isUpdate || operation.assigned) && {
+      isPatch: true,
+    }),
   };
 }
 
 function editsIn(operation: ItemOperation): Pick<Told, 'assigned'> {
   if (operation.kind !== 'put') return { assigned: [] };
-  return { assigned: operation.update?.assigned ?? assignedPaths(operation.patch?.edits) };
+  return {
+    assigned: operation.update?.assigned ?? operation.assigned ?? assignedPaths(operation.patch?.edits),
+  };
 }
 
 function endOf(version: Omit<ItemVersion, 'previous'>): ItemVersion {

@@ -38,7 +38,8 @@ import { decodeTwoPhaseRecord, encodeTwoPhaseRecord, type TwoPhaseRecord } from 
  *
  * Cluster version 2 adds two kinds: a revocable expiry, which has no fields, and a put whose fields begin
  * with an extension (see put-extension.ts). It also lets a change of a transaction have a retry record of its
- * own: 128 is added to its kind, and its fields follow the statement's number and result.
+ * own: 128 is added to its kind, and its fields follow the statement's number and result. Since
+ * cluster version 3, 64 is added to the kind of a conditional write.
  *
  * Format 1 had no patches, time to live, transactions or expiries; it is read like format 2.
  * Format 3 is used only by containers that keep a history of their items. After the time, it has for each
@@ -94,6 +95,7 @@ const KIND_EXPIRY = 5;
 const KIND_REFER = 6;
 const KIND_EXTENDED_PUT = 7;
 const KIND_REVOCABLE_EXPIRY = 8;
+const WITH_CONDITION = 64;
 const WITH_STATEMENT = 128;
 const FLAG_PRIORITY = 1;
 const FLAG_PATCH = 2;
@@ -203,13 +205,18 @@ function decodeReplaced(reader: ByteReader): (Dot | undefined)[] {
 }
 
 function kindOf(operation: ItemOperation): number {
-  if (operation.kind === 'put' && hasExtension(operation)) return KIND_EXTENDED_PUT;
-  return operation.kind === 'expire' && operation.isRevocable ? KIND_REVOCABLE_EXPIRY : KINDS[operation.kind];
+  const flag = operation.isConditional ? WITH_CONDITION : 0;
+  if (operation.kind === 'put' && hasExtension(operation)) return KIND_EXTENDED_PUT | flag;
+  if (operation.kind === 'expire' && operation.isRevocable) return KIND_REVOCABLE_EXPIRY | flag;
+  return KINDS[operation.kind] | flag;
 }
 
 function sizeOf(operation: ItemOperation): number {
   if (operation.kind === 'put')
-    return operation.body.length + ((operation.update ?? operation.patch) === undefined ? 0 : 128);
+    return (
+      operation.body.length +
+      ((operation.update ?? operation.patch ?? operation.assigned) === undefined ? 0 : 128)
+    );
   if (operation.kind === 'expire') return 0;
   return 16 * (operation.kind === 'delete' ? operation.incarnations : operation.conflicts).length;
 }
@@ -385,6 +392,8 @@ function decodeChange(keys: ByteReader, fields: ByteReader, kind: number, head: 
 }
 
 function decodeFields(reader: ByteReader, kind: number, head: EntryHead): ItemOperation {
+  if (kind & WITH_CONDITION)
+    return Object.assign(decodeFields(reader, kind - WITH_CONDITION, head), { isConditional: true });
   if (kind === KIND_DELETE) {
     const incarnations: number[] = [];
     for (let left = reader.uint(); left > 0; left--) incarnations.push(reader.uint());
@@ -468,8 +477,8 @@ function readKind(reader: ByteReader): { readonly format: number; readonly kind:
   if (
     format < FORMAT_OLDEST ||
     format > FORMAT_WITH_PARTS ||
-    kind < KIND_PUT ||
-    kind > KIND_REVOCABLE_EXPIRY
+    (kind & ~WITH_CONDITION) < KIND_PUT ||
+    (kind & ~WITH_CONDITION) > KIND_REVOCABLE_EXPIRY
   ) {
     throw new LogDamagedError(`log entry has unknown format ${format} or kind ${kind}`);
   }

@@ -77,6 +77,8 @@ export interface PartitionRules {
   readonly keepsHistory?: boolean;
   /** Whether this region now logs updates for replay (decision 054). Default: it merges them by path. */
   readonly replaysUpdates?: () => boolean;
+  /** See PartitionOptions. Default: false. */
+  readonly isOnlyRegion?: () => boolean;
   /** See PartitionOptions. Default: every form is allowed. */
   readonly clusterVersion?: () => number;
 }

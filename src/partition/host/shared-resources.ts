@@ -102,6 +102,7 @@ export async function loadPartition(
     uniqueKeys,
     interpreters: options.interpreters ?? {},
     replaysUpdates,
+    isOnlyRegion: rules.isOnlyRegion ?? (() => false),
     clusterVersion: rules.clusterVersion ?? (() => Number.POSITIVE_INFINITY),
     onLoss: options.onLoss,
     vectorViews: {

@@ -18,8 +18,15 @@ export interface Stamp {
   readonly partition: PartitionNumber;
 }
 
+/**
+ * A write is conditional if it had a `condition` (a filter beyond the key, or an etag), or is part of a
+ * client's `transaction`. Either holds only in the region that checks it.
+ */
+export type Guard = 'condition' | 'transaction';
+
 export interface PutIntent {
   readonly kind: 'put';
+  readonly guard?: Guard | undefined;
   /** The complete item as JSON text. */
   readonly render: (stamp: Stamp) => Buffer;
   /** See merge's Put. */
@@ -55,6 +62,7 @@ export interface UpdateIntent {
 /** With `isExpiry`, a concurrent write of another region survives: see merge's Expiry. */
 export interface DeleteIntent {
   readonly kind: 'delete';
+  readonly guard?: Guard | undefined;
   readonly isExpiry?: boolean | undefined;
 }
 

@@ -157,6 +157,10 @@ export class LocalWrites implements TransactionHost {
     return { lsn, defaultTtl, stamp };
   }
 
+  replaysUpdates(): boolean {
+    return this.#host.replay.isOn();
+  }
+
   takeNumber(): Incarnation {
     return this.#sequencer.applied.takeNumber();
   }

@@ -6,6 +6,7 @@
  *   again in a shared order, and the item keeps them meanwhile in a *history*;
  * - a *patch*, with its edits by path, if the container does not;
  * - a full write, which wins or loses as a whole. Over an item with a history, it records what it changed.
+ *   An account's only region logs every put in this way, because nothing is concurrent with it.
  *
  * A write also carries the unresolved *losers* that it supersedes, so that they stay in the conflicts feed.
  * `covered` is the item's state before the write.
@@ -33,14 +34,21 @@ import {
   type StoredPut,
   type UpdateRole,
   visiblePut,
+  withTails,
 } from '../../merge/index.ts';
-import { assignedPaths, INITIAL_VALUE, type Interpreters, type PathEdit } from '../../resource/index.ts';
+import {
+  assignedPaths,
+  INITIAL_VALUE,
+  type Interpreters,
+  RULES_VERSION,
+  type UpdateProgram,
+} from '../../resource/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
 import { needsWholeReport, WHOLE_ITEM } from '../changes/contested-items.ts';
 import type { Change } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import type { Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
+import type { Guard, Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
 import type { ItemDraft } from './transaction.ts';
 import type { UniqueIndex } from './unique-index.ts';
 
@@ -52,6 +60,7 @@ export interface ReplayRules {
   readonly interpreters: Interpreters;
   /** Whether the container and the account call for replay now. */
   readonly isOn: () => boolean;
+  readonly isOnlyRegion: () => boolean;
   /** The account's cluster version. */
   readonly version: () => number;
   readonly isStable: (dot: Dot) => boolean;
@@ -65,7 +74,7 @@ interface Items {
 }
 
 /** A put that has been decided. */
-interface Decided extends Pick<PutIntent, 'edits' | 'update'> {
+interface Decided extends Pick<PutIntent, 'edits' | 'update' | 'guard'> {
   readonly fields: PutMarks & Pick<PutIntent, 'priority' | 'ttl'>;
   readonly content: Pick<Put, 'incarnation' | 'body'>;
   /** The item's current state, which the put supersedes. */
@@ -74,7 +83,7 @@ interface Decided extends Pick<PutIntent, 'edits' | 'update'> {
 
 function putOperation(
   head: EntryStamp,
-  { fields, content, covered, edits, update }: Decided,
+  { fields, content, covered, edits, update, guard }: Decided,
   replay: ReplayRules,
 ): Put {
   const { priority, ttl } = fields;
@@ -84,14 +93,18 @@ function putOperation(
   const isWhole = covered !== undefined && needsWholeReport(covered.state);
   const hasHistory = covered?.state.history !== undefined;
   const isReplayed = isReplayedUpdate({ fields, covered, update }, replay);
+  const isAlone =
+    edits !== undefined && !isReplayed && replay.isOnlyRegion() && replay.version() >= RULES_VERSION;
   // Edits of paths cannot be merged with the steps of a history.
-  const patch = isReplayed || hasHistory ? undefined : patchOf(covered, edits, fields);
+  const patch =
+    isReplayed || hasHistory || isAlone ? undefined : patchOf(head, { covered, edits, fields }, replay);
   const put = { kind: 'put' as const, dot, context, time, incarnation, priority, ttl, patch, body };
   if (!isUnmarked(fields))
     Object.assign(put, marksOf(fields), fields.keeps && { losers: keptLosers(covered) });
   if (isWhole && fields.isUpdate) Object.assign(put, { isUpdate: undefined });
   // One write region replays nothing, but a forced failover leaves conflicts there too.
   if (isWhole && patch !== undefined) Object.assign(put, { isReplacement: true });
+  if (isAlone && !isWhole) Object.assign(put, { assigned: assignedPaths(edits) });
   if (!isReplayed && !hasHistory) return put;
   const shown = covered?.visible?.incarnation === incarnation ? covered.visible : undefined;
   const write: PlannedWrite = {
@@ -100,11 +113,13 @@ function putOperation(
     state: covered?.state ?? EMPTY_ITEM,
     shown,
     isStable: replay.isStable,
+    version: replay.version(),
   };
   if (isReplayed && update !== undefined && update.isCompaction !== true) {
     const assigned = isWhole || shown === undefined ? WHOLE_ITEM : assignedPaths(edits);
     const role = roleOf(update, shown);
-    return Object.assign(put, { update: planUpdate(write, { program: update.program, assigned, role }) });
+    const program = marked(update.program, write.version, guard);
+    return Object.assign(put, { update: planUpdate(write, { program, assigned, role }) });
   }
   const overwrite = planOverwrite(write, body, isReplayed);
   return Object.assign(put, { overwrite }, edits && !isWhole ? { isUpdate: true as const } : undefined);
@@ -121,6 +136,21 @@ function isReplayedUpdate(
   return (
     update !== undefined && fields.keeps !== true && (covered?.state.history !== undefined || replay.isOn())
   );
+}
+
+function marked(
+  { language, instructions }: UpdateProgram,
+  version: number,
+  guard: Guard | undefined,
+): UpdateProgram {
+  if (version < RULES_VERSION) return { language, instructions };
+  return { language, instructions, version: RULES_VERSION, isTransactional: guard === 'transaction' };
+}
+
+/** Marks a conditional write, so that other regions can count its races. */
+function guarded(operation: ItemOperation, guard: Guard | undefined, replay: ReplayRules): ItemOperation {
+  const isMarked = guard !== undefined && !replay.isOnlyRegion() && replay.version() >= RULES_VERSION;
+  return isMarked ? Object.assign(operation, { isConditional: true }) : operation;
 }
 
 function roleOf({ uniqueKey, cancels }: UpdateIntent, shown: StoredPut | undefined): UpdateRole | undefined {
@@ -145,9 +175,9 @@ function keptLosers(covered: HeldItem | undefined): readonly Loser[] | undefined
 
 /** The merge module's form of a patch; undefined for a full write. */
 function patchOf(
-  before: HeldItem | undefined,
-  edits: readonly PathEdit[] | undefined,
-  { keeps }: PutMarks,
+  { dot, time }: EntryStamp,
+  { covered: before, edits, fields: { keeps } }: Pick<Decided, 'covered' | 'edits' | 'fields'>,
+  { version, isStable }: ReplayRules,
 ): Patch | undefined {
   if (edits === undefined) return undefined;
   const [first] = edits;
@@ -157,7 +187,10 @@ function patchOf(
     first?.kind === INITIAL_VALUE
       ? creationBase(state, first.isDivisible === true && keeps !== true)
       : patchBase(state);
-  return base && { base, edits };
+  const body = before?.visible?.body;
+  // Where losers are kept, concurrent appends are a conflict.
+  if (!base || !body || keeps || version() < RULES_VERSION) return base && { base, edits };
+  return withTails({ base, edits }, { dot, time, body, pending: state.pending ?? [], isStable });
 }
 
 /** Removes the item as an expiry; see merge's Expiry. */
@@ -181,11 +214,14 @@ export function intendedOperation(
 ): ItemOperation {
   if (intent.kind === 'delete') {
     assert(before !== undefined, 'only a visible item is deleted');
-    return intent.isExpiry ? expiryOperation(head, before, replay) : deleteOperation(head, before);
+    return intent.isExpiry
+      ? expiryOperation(head, before, replay)
+      : guarded(deleteOperation(head, before), intent.guard, replay);
   }
   const content = { incarnation: stamp.incarnation, body: intent.render(stamp) };
-  const { edits, update } = intent;
-  return putOperation(head, { fields: intent, content, covered: before, edits, update }, replay);
+  const { edits, update, guard } = intent;
+  const put = putOperation(head, { fields: intent, content, covered: before, edits, update, guard }, replay);
+  return guarded(put, guard, replay);
 }
 
 /**
@@ -194,7 +230,7 @@ export function intendedOperation(
  */
 function draftedOperations(
   head: EntryStamp,
-  { key, endsOld, isExpiry, put, edits, update, verdict }: ItemDraft,
+  { key, endsOld, isExpiry, put, edits, update, verdict, guard }: ItemDraft,
   covered: HeldItem | undefined,
   { replay, items: { unique } }: Items,
 ): ItemOperation[] {
@@ -220,8 +256,12 @@ function draftedOperations(
       unique && put.keeps !== true && (replay.isOn() || present?.visible?.acquisition)
         ? { ...put, acquisition: acquisitionIn(head, { key, put }, present, unique) }
         : put;
-    operations.push(putOperation(head, { fields, content: put, covered: present, edits, update }, replay));
+    operations.push(
+      putOperation(head, { fields, content: put, covered: present, edits, update, guard }, replay),
+    );
   }
+  // The write of a merge procedure, which has a verdict, is no client's decision.
+  if (operations[0] && verdict === undefined) guarded(operations[0], guard, replay);
   if (verdict !== undefined) operations.push({ ...head, ...verdict });
   return operations;
 }

@@ -25,6 +25,7 @@ import type { Entry } from '../codec/entry.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import type { PartitionWriter } from '../partition-interfaces.ts';
 import { correctionIntent } from './correction-intent.ts';
+import type { Guard } from './intent.ts';
 import type { Transaction } from './transaction.ts';
 
 type Host = Pick<PartitionWriter, 'lookup' | 'shown' | 'items' | 'writes'>;
@@ -42,13 +43,19 @@ export async function compactHistories(partition: Host): Promise<void> {
 }
 
 /**
- * Logs an update that changed nothing, if the item has steps: replay may then run it on another version.
- * Without steps, the update counts as run before all concurrent ones, where it changes nothing.
+ * Logs an update that changed nothing here, because it may change what a concurrent write leaves. Without a
+ * program it is a full write. Change streams report neither.
  */
-export function logIdleUpdate(transaction: Transaction, key: ItemKey, program: UpdateProgram): void {
+export function logIdleUpdate(
+  transaction: Transaction,
+  key: ItemKey,
+  { program, guard }: { readonly program?: UpdateProgram | undefined; readonly guard?: Guard | undefined },
+): void {
   const visible = transaction.get(key);
-  if (visible !== undefined && program.instructions.length > 0 && transaction.hasSteps(key))
-    transaction.write(key, correctionIntent(visible, { ...rewriteOf(visible), program }));
+  if (visible === undefined || program?.instructions.length === 0 || !transaction.isReplayed(key)) return;
+  const intent = correctionIntent(visible, rewriteOf(visible));
+  const form = program ? { update: { program } } : { edits: undefined, isUpdate: true as const };
+  transaction.write(key, Object.assign(intent, form, { guard }));
 }
 
 /** Whether `applyKeepingVersion` has to apply this entry of another region. */
@@ -77,9 +84,10 @@ export function applyKeepingVersion(partition: Host, { changes: [change] }: Entr
   apply();
   if (!isCompaction(operation) || !outlivesCompaction(item.state, operation, origin)) return;
   const after = partition.shown(partition.lookup(key));
-  const compaction = compactionOf(before);
-  if (after?.incarnation === before.incarnation && rewriteOf(after).text !== compaction.text)
-    keep(compaction);
+  if (after === undefined) return;
+  // After concurrent creates, the item goes on under the winner's links.
+  const [compaction, { text }] = [compactionOf(after), rewriteOf(before)];
+  if (text !== compaction.text) keep({ ...compaction, text });
 }
 
 /** Applies the write before it returns. Resolves to false if this region may not write now. */

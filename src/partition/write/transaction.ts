@@ -33,7 +33,7 @@ import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import type { RetryRecord, StatementRecord } from '../codec/retry-record.ts';
 import type { KeyDeletions } from '../deletion/key-deletions.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
-import type { Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
+import type { Guard, Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
 import type { KeyWatch, KeyWatches } from './key-watches.ts';
 import { TakenValues } from './taken-values.ts';
 import type { UniqueIndex, UniqueValue } from './unique-index.ts';
@@ -69,6 +69,7 @@ export interface ItemDraft {
   /** The decision on the item's conflicts, if any. */
   readonly verdict: Verdict | undefined;
   readonly statement?: StatementRecord | undefined;
+  readonly guard?: Guard | undefined;
 }
 
 /** The partition, as transactions see it. */
@@ -79,6 +80,7 @@ export interface TransactionHost {
   readonly expiry: Pick<ExpiryRule, 'asOfNow'>;
   readonly deletions: Pick<KeyDeletions, 'hides'>;
   commitPoint(): CommitPoint;
+  replaysUpdates(): boolean;
   /** Reserves a new item's number. The commit keeps it, because a script may store the rid elsewhere. */
   takeNumber(): Incarnation;
   settled(lsn: Lsn): Promise<void> | undefined;
@@ -120,6 +122,7 @@ interface Touched {
   update: JoinedUpdate | undefined;
   verdict: Verdict | undefined;
   statement: StatementRecord | undefined;
+  guard: Guard | undefined;
 }
 
 type JoinedUpdate = UpdateIntent & { readonly program: { readonly instructions: Instruction[] } };
@@ -138,6 +141,8 @@ export class Transaction {
   entryBytesMax = ENTRY_BYTES_MAX;
   /** Set for prepared writes, which cannot fail. The merge rules then choose a unique value's holder. */
   allowsDuplicates = false;
+  /** Set if a client asked for the transaction, as opposed to writes that merely share an entry. */
+  isExplicit = false;
   readonly #host: TransactionHost;
   readonly #touched = new Map<ItemKey, Touched>();
   #values: TakenValues | undefined;
@@ -169,6 +174,7 @@ export class Transaction {
   write(key: ItemKey, given: Intent, statement?: StatementRecord): StoredPut | undefined {
     assert(!this.#isOver, 'a transaction takes no write after its commit or rollback');
     const touched = this.#touch(key);
+    touched.guard = this.isExplicit ? 'transaction' : (touched.guard ?? given.guard);
     // A patch on top of an update that was written whole is still an update to change streams.
     const staysUpdate = given.kind !== 'delete' && given.edits !== undefined && touched.intent?.isUpdate;
     const intent: Intent = staysUpdate ? { ...given, isUpdate: true } : given;
@@ -238,9 +244,9 @@ export class Transaction {
     return taken;
   }
 
-  /** Whether the item has updates that a concurrent one may still be ordered before. */
-  hasSteps(key: ItemKey): boolean {
-    return (this.#touch(key).before?.state.history?.steps.length ?? 0) > 0;
+  /** Whether another region may change the item concurrently, and regions would replay its updates. */
+  isReplayed(key: ItemKey): boolean {
+    return this.#host.replaysUpdates() || (this.#touch(key).before?.state.history?.steps.length ?? 0) > 0;
   }
 
   /** Closes conflicts of an item, independently of any write to the item. */
@@ -276,6 +282,7 @@ export class Transaction {
         update: undefined,
         verdict: undefined,
         statement: undefined,
+        guard: undefined,
       };
       this.#touched.set(key, touched);
     }
@@ -321,19 +328,10 @@ export class Transaction {
     const drafts: ItemDraft[] = [];
     const puts = new Map<ItemKey, StoredPut | undefined>();
     for (const [key, touched] of this.#touched) {
-      const { before, endsOld, isExpiry, intent, shown, edits, update, verdict, statement } = touched;
+      const { before, endsOld, isExpiry, intent, shown, edits, update, verdict, statement, guard } = touched;
       if (intent === undefined && !endsOld && verdict === undefined) continue;
-      drafts.push({
-        key,
-        before,
-        endsOld,
-        isExpiry,
-        put: intent && shown,
-        edits,
-        update,
-        verdict,
-        statement,
-      });
+      const put = intent && shown;
+      drafts.push({ key, before, endsOld, isExpiry, put, edits, update, verdict, statement, guard });
       if (intent !== undefined || endsOld) puts.set(key, shown);
     }
     return { drafts, puts };

@@ -135,9 +135,13 @@ function checkTarget(path: readonly string[], keyPaths: readonly (readonly strin
 export function applyPatch(
   item: JsonObject,
   operations: readonly PatchOperation[],
+  beforeEach?: (operation: PatchOperation) => void,
 ): { readonly item: JsonObject; readonly edits: PathEdit[] } {
   const edits: PathEdit[] = [];
-  for (const operation of operations) applyOne(item, operation, edits);
+  for (const operation of operations) {
+    beforeEach?.(operation);
+    applyOne(item, operation, edits);
+  }
   return { item, edits };
 }
 
@@ -154,19 +158,27 @@ function applyOne(item: JsonObject, operation: PatchOperation, edits: PathEdit[]
     appendEdit(edits, editOf(item, from));
     put(item, path, moved, true);
   } else applyInPlace(item, operation);
-  appendEdit(edits, editOf(item, path));
+  const edit = editOf(item, path);
+  const isAppend =
+    op !== 'move' &&
+    edit.kind === 'set' &&
+    edit.path.length === path.length - 1 &&
+    (op === 'add' || path.at(-1) === '-');
+  appendEdit(edits, isAppend ? Object.assign(edit, { isAppend }) : edit);
 }
 
 /** Functions that undo the changes made so far, when they are called from last to first. */
 export type UndoLog = (() => void)[];
 
-/** Changes `item` itself. @throws DatabaseError `BadRequest` when the operation does not fit the item. */
+/**
+ * Changes `item` itself by any operation but a move.
+ * @throws DatabaseError `BadRequest` when the operation does not fit the item.
+ */
 export function applyInPlace(item: JsonObject, operation: PatchOperation, undo?: UndoLog): void {
-  const { op, path, from = [], value = null } = operation;
-  if (op === 'replace' && get(item, path) === undefined) throw missing(path);
+  const { op, path, value = null } = operation;
+  if (op === 'replace' && pointedValue(item, path) === undefined) throw missing(path);
   if (op === 'incr') increment(item, path, value, undo);
   else if (op === 'remove') remove(item, path, undo);
-  else if (op === 'move') put(item, path, remove(item, from, undo), true, undo);
   // A copy, since later operations may change its contents, and a patch may be applied more than once.
   else put(item, path, cloneJson(value), op === 'add', undo);
 }
@@ -174,7 +186,7 @@ export function applyInPlace(item: JsonObject, operation: PatchOperation, undo?:
 /** The edit that reproduces the item's current value at `path`, or its absence. */
 function editOf(item: JsonObject, path: readonly string[]): PathEdit {
   const place = arrayAround(item, path) ?? path;
-  const value = get(item, place);
+  const value = pointedValue(item, place);
   // A copy through JSON, as other regions will read it: a later operation may change the original.
   return value === undefined
     ? { kind: 'remove', path: place }
@@ -206,7 +218,7 @@ function increment(
   amount: Json,
   undo?: UndoLog,
 ): { by: Json; from: Json } {
-  const current = get(item, path);
+  const current = pointedValue(item, path);
   const [by, from] = [operandOf(amount), current === undefined ? 0 : operandOf(current)];
   if (by === undefined || from === undefined) {
     throw new DatabaseError(
@@ -222,18 +234,18 @@ function increment(
   return { by, from };
 }
 
-function get(item: JsonObject, path: readonly string[]): Json | undefined {
-  let value: Json | undefined = item;
-  for (const segment of path) {
-    if (Array.isArray(value)) value = value[arrayIndex(segment, value.length - 1) ?? -1];
-    else if (isJsonObject(value)) value = Object.hasOwn(value, segment) ? value[segment] : undefined;
-    else return undefined;
-  }
-  return value;
+/** The value at a path, which may have indexes into arrays. */
+export function pointedValue(item: JsonObject, path: readonly string[]): Json | undefined {
+  return path.reduce<Json | undefined>(childOf, item);
+}
+
+export function childOf(value: Json | undefined, segment: string): Json | undefined {
+  if (Array.isArray(value)) return value[arrayIndex(segment, value.length - 1) ?? -1];
+  return isJsonObject(value) && Object.hasOwn(value, segment) ? value[segment] : undefined;
 }
 
 function parentOf(item: JsonObject, path: readonly string[]): Json[] | JsonObject {
-  const parent = get(item, path.slice(0, -1));
+  const parent = pointedValue(item, path.slice(0, -1));
   if (Array.isArray(parent) || isJsonObject(parent)) return parent;
   throw missing(path);
 }
@@ -255,7 +267,7 @@ function put(item: JsonObject, path: readonly string[], value: Json, inserts: bo
 
 /** Returns the removed value. */
 function remove(item: JsonObject, path: readonly string[], undo?: UndoLog): Json {
-  const [parent, old] = [parentOf(item, path), get(item, path)];
+  const [parent, old] = [parentOf(item, path), pointedValue(item, path)];
   const leaf = path.at(-1) ?? '';
   if (old === undefined) throw missing(path);
   if (Array.isArray(parent)) {

@@ -1,23 +1,48 @@
 /**
- * Turns NoSQL patches and Table merges into *programs*, and runs them. A program is an update in a form that
- * another region can run again on its own version of the item, to merge concurrent updates. Here each
+ * Turns NoSQL patches, Table merges and Gremlin's edits into *programs*. A program is an update in a form
+ * that another region can run again on its own version of the item, to merge concurrent updates. Here each
  * *instruction* is one patch operation. Its `effect` tells the merge how repeats of it combine, and its
- * `paths` what it touches. A *workspace* is a parsed item on which programs run, each all or nothing.
+ * `paths` what it touches. Its `addresses` are those of its path and, for a move, of its source.
  */
-import { isJsonObject, type Json, type JsonObject, parseExact, stringifyJson } from '../../base/index.ts';
-import { DatabaseError } from '../../errors/index.ts';
-import { ownTtl, SYSTEM_PROPERTIES } from '../item-text.ts';
-import { applyInPlace, arrayAround, type PatchOperation, type UndoLog } from './item-patch.ts';
-import { valueAt } from './path-edit.ts';
-import { type Instruction, isAmount, type UpdateProgram, type Workspace } from './update-program.ts';
+import { isJsonObject, type Json, type JsonObject, stringifyJson } from '../../base/index.ts';
+import { type Address, addressOf, isBeyondEnd, type ValueTree } from './element-address.ts';
+import {
+  applyInPlace,
+  applyPatch,
+  arrayAround,
+  childOf,
+  type PatchOperation,
+  type UndoLog,
+} from './item-patch.ts';
+import { type Instruction, isAmount, type UpdateProgram } from './update-program.ts';
+import { hashOfValue } from './value-hash.ts';
 
-/** The program of a patch of `item`. */
-export function programOfPatch(item: JsonObject, operations: readonly PatchOperation[]): UpdateProgram {
-  return { language: 'patch', instructions: operations.map((operation) => instructionOf(item, operation)) };
+/** Removes a property, and in no cluster version fails if it is missing. */
+export const UNSET = 'unset';
+export const APPEND = 'append';
+/** Sets a path that has no value. */
+export const ENSURE = 'ensure';
+/** Removes an object or an array that is empty. */
+export const PRUNE = 'prune';
+
+const namesOf = (value: Json): string[] => (isJsonObject(value) ? Object.keys(value) : []);
+
+export function jsonTree(root: JsonObject): ValueTree {
+  return { root, child: childOf, names: namesOf, hash: hashOfValue };
 }
 
-/** Unlike `remove`, it does not fail if the property is missing. */
-const UNSET = 'unset';
+/** As `applyPatch`, with the patch's program. Regions can read addresses from `RULES_VERSION` on. */
+export function recordPatch(
+  item: JsonObject,
+  operations: readonly PatchOperation[],
+  hasAddresses: boolean,
+): Pick<ReturnType<typeof applyPatch>, 'edits'> & { readonly program: UpdateProgram } {
+  const instructions: Instruction[] = [];
+  const { edits } = applyPatch(item, operations, (operation) => {
+    instructions.push((hasAddresses ? patchInstruction : unaddressed)(item, operation));
+  });
+  return { edits, program: { language: 'patch', instructions } };
+}
 
 /** The program that sets top-level properties, and removes those whose value is undefined. */
 export function programOfMerge(properties: readonly (readonly [string, Json | undefined])[]): UpdateProgram {
@@ -34,8 +59,6 @@ export function programOfMerge(properties: readonly (readonly [string, Json | un
   return { language: 'patch', instructions };
 }
 
-const APPEND = 'append';
-
 export interface Appendage {
   readonly elements: Json[];
   /** If set, an element is left out when the array has one with the same value of this member. */
@@ -45,23 +68,44 @@ export interface Appendage {
 /** The instruction that appends to a top-level array, which it creates if necessary. */
 export function appendInstruction(name: string, appendage: Appendage): Instruction {
   const operand = stringifyJson({ ...appendage });
-  return { operator: APPEND, target: [name], operand, effect: 'other', paths: [[name]] };
+  return { operator: APPEND, target: [name], operand, effect: 'other', paths: [[name]], keepsElements: true };
 }
 
-function append(item: JsonObject, { path, value }: PatchOperation, undo: UndoLog): void {
-  const { elements, key } = value as unknown as Appendage;
-  const keyOf = (element: Json, name: string): string =>
-    stringifyJson(isJsonObject(element) ? (element[name] ?? null) : null);
-  for (const element of elements) {
-    const array = valueAt(item, path);
-    if (array === undefined) applyInPlace(item, { op: 'set', path, from: undefined, value: [element] }, undo);
-    else if (!Array.isArray(array)) throw new DatabaseError('BadRequest', 'The property is not an array.');
-    else if (key === undefined || !array.some((other) => keyOf(other, key) === keyOf(element, key)))
-      applyInPlace(item, { op: 'add', path: [...path, '-'], from: undefined, value: element }, undo);
-  }
+type Operation = Omit<PatchOperation, 'op'> & {
+  readonly op: PatchOperation['op'] | typeof ENSURE | typeof PRUNE;
+};
+
+/** The instruction for an operation that is about to change `item`. */
+export function patchInstruction(item: JsonObject, operation: Operation): Instruction {
+  const { op, path, from, value } = operation;
+  const instruction = unaddressed(item, operation);
+  if (from === undefined && instruction.paths[0] === path) return instruction;
+  const addresses = addressesOf(item, operation);
+  const isScalar = !Array.isArray(value) && !isJsonObject(value);
+  const isInPlace = op === 'incr' || ((op === 'set' || op === 'replace') && isScalar);
+  return Object.assign(
+    instruction,
+    addresses.some(({ anchors }) => anchors.length > 0) ? { addresses } : undefined,
+    isInPlace || (op === 'add' && path.at(-1) === '-') ? { keepsElements: true } : undefined,
+    // The next such increment finds the element that this one makes, so the two cannot share an address.
+    op === 'incr' && addresses.some(isBeyondEnd)
+      ? { effect: 'other', amount: undefined, operand: stringifyJson(value ?? null) }
+      : undefined,
+  );
 }
 
-function instructionOf(item: JsonObject, { op, path, from, value }: PatchOperation): Instruction {
+function addressesOf(item: JsonObject, { op, path, from }: Operation): Address[] {
+  const tree = jsonTree(item);
+  if (from === undefined) return [addressOf(tree, path, { isInsertion: op === 'add' })];
+  // The target of a move is a path in the item without the source.
+  const [source, undo] = [addressOf(tree, from), [] as UndoLog];
+  applyInPlace(item, { op: 'remove', path: from, from: undefined, value: undefined }, undo);
+  const target = addressOf(tree, path, { isInsertion: true });
+  for (const restore of undo) restore();
+  return [target, source];
+}
+
+function unaddressed(item: JsonObject, { op, path, from, value }: Operation): Instruction {
   const array = arrayAround(item, path);
   const paths = [array ?? path];
   if (from !== undefined) paths.push(arrayAround(item, from) ?? from);
@@ -70,45 +114,4 @@ function instructionOf(item: JsonObject, { op, path, from, value }: PatchOperati
     return { operator: op, target: path, operand: '', effect: 'add', amount: operand, paths };
   const isAssignment = array === undefined && (op === 'set' || op === 'add' || op === 'replace');
   return { operator: op, target: path, operand, effect: isAssignment ? 'assign' : 'other', paths };
-}
-
-/** Caches parsed instructions, since a contended item replays the same ones whenever an update arrives. */
-const parsed = new WeakMap<Instruction, PatchOperation>();
-
-function operationOf(instruction: Instruction): PatchOperation {
-  let operation = parsed.get(instruction);
-  if (operation === undefined) {
-    const op = instruction.operator === UNSET ? 'remove' : (instruction.operator as PatchOperation['op']);
-    const value = parseExact(instruction.amount ?? instruction.operand);
-    operation = {
-      op,
-      path: instruction.target,
-      from: op === 'move' ? (value as string[]) : undefined,
-      value,
-    };
-    parsed.set(instruction, operation);
-  }
-  return operation;
-}
-
-export function openPatchWorkspace(itemText: string): Workspace {
-  const item = parseExact(itemText) as JsonObject;
-  for (const name of SYSTEM_PROPERTIES) delete item[name];
-  return {
-    run(instructions) {
-      const undo: UndoLog = [];
-      try {
-        for (const instruction of instructions) {
-          if (instruction.operator === UNSET && valueAt(item, instruction.target) === undefined) continue;
-          (instruction.operator === APPEND ? append : applyInPlace)(item, operationOf(instruction), undo);
-        }
-        return true;
-      } catch (error) {
-        if (!(error instanceof DatabaseError)) throw error;
-        for (const restore of undo.reverse()) restore();
-        return false;
-      }
-    },
-    finish: () => ({ text: stringifyJson(item), ttl: ownTtl(item) }),
-  };
 }

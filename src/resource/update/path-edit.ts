@@ -22,6 +22,9 @@ export type PathEdit = (
       readonly value: Json;
       /** If the writer changed only parts of an array: their paths within it. Only change streams read it. */
       readonly within?: readonly (readonly string[])[] | undefined;
+      /** The writer inserted into the array, maybe at its end. The log keeps only the `tail` that follows. */
+      readonly isAppend?: boolean | undefined;
+      readonly tail?: readonly TailPart[] | undefined;
     }
   | { readonly kind: 'remove' }
   /** Adds to the number at the path, which the writer saw as `from`. A missing number counts as 0. */
@@ -32,6 +35,13 @@ export type PathEdit = (
   /** A merge creates the missing objects on the path, as MongoDB's operators do. */
   readonly makesParents?: true | undefined;
 };
+
+/** The write that appended `count` of an array's last elements. `turn` orders concurrent ones. */
+export interface TailPart {
+  readonly dot: { readonly origin: number; readonly n: number };
+  readonly turn: number;
+  readonly count: number;
+}
 
 /** The first edit of an upsert that inserts: the item to which the other edits apply. Its path is empty. */
 export interface InitialValueEdit {
@@ -71,11 +81,15 @@ export function isAtOrAbove(above: readonly string[], path: readonly string[]): 
  * large array would replicate the array ten times.
  */
 export function appendEdit(edits: PathEdit[], edit: PathEdit): void {
+  const isAppend = (one: PathEdit) => one.kind === 'set' && one.isAppend === true;
+  // An append to an array that the same write has assigned is part of that assignment.
+  const isAssigned =
+    isAppend(edit) && edits.some((one) => !isAppend(one) && isAtOrAbove(one.path, edit.path));
   if (edit.kind !== 'increment') {
     const kept = edits.filter(({ path }) => !isAtOrAbove(edit.path, path));
     if (kept.length < edits.length) edits.splice(0, edits.length, ...kept);
   }
-  edits.push(edit);
+  edits.push(isAssigned && edit.kind === 'set' ? { ...edit, isAppend: false } : edit);
 }
 
 /** The value at a path; undefined if there is none. Arrays are not entered. */
@@ -141,6 +155,7 @@ const CODES = {
   [INITIAL_VALUE]: 4,
   incrementText: 5,
   setWithin: 6,
+  setWithTail: 7,
 } as const;
 const FLAG_MAKES_PARENTS = 128;
 
@@ -152,6 +167,7 @@ export function encodePathEdits(writer: ByteWriter, edits: readonly PathEdit[]):
     encodePath(writer, edit.path);
     if (edit.kind === 'set') writer.string(stringifyJson(edit.value));
     if (edit.kind === 'set' && edit.within) encodePaths(writer, edit.within);
+    else if (edit.kind === 'set' && edit.tail) encodeTail(writer, edit.tail);
     if (edit.kind === INITIAL_VALUE) encodeInitialValue(writer, edit);
     if (edit.kind !== 'increment') continue;
     for (const operand of edit.from === undefined ? [edit.by] : [edit.by, edit.from]) {
@@ -164,6 +180,7 @@ export function encodePathEdits(writer: ByteWriter, edits: readonly PathEdit[]):
 /** The operands of an increment are doubles, or long integers as `parseExact` returns them. */
 function codeOf(edit: PathEdit): number {
   if (edit.kind === 'set' && edit.within) return CODES.setWithin;
+  if (edit.kind === 'set' && edit.tail) return CODES.setWithTail;
   if (edit.kind !== 'increment' || edit.from === undefined) return CODES[edit.kind];
   return typeof edit.by === 'number' && typeof edit.from === 'number'
     ? CODES.incrementFrom
@@ -187,6 +204,8 @@ function decodeEdit(reader: ByteReader, code: number, path: readonly string[]): 
       return { kind: 'set', path, value: parseExact(reader.string()) };
     case CODES.setWithin:
       return { kind: 'set', path, value: parseExact(reader.string()), within: decodePaths(reader) };
+    case CODES.setWithTail:
+      return { kind: 'set', path, value: parseExact(reader.string()), tail: decodeTail(reader) };
     case CODES.remove:
       return { kind: 'remove', path };
     case CODES.increment:
@@ -200,6 +219,18 @@ function decodeEdit(reader: ByteReader, code: number, path: readonly string[]): 
     default:
       throw new RangeError('an edit of unknown kind');
   }
+}
+
+export function encodeTail(writer: ByteWriter, tail: readonly TailPart[]): void {
+  writer.uint(tail.length);
+  for (const { dot, turn, count } of tail) writer.uint(dot.origin).uint(dot.n).f64(turn).uint(count);
+}
+
+export function decodeTail(reader: ByteReader): TailPart[] {
+  const tail: TailPart[] = [];
+  for (let left = reader.uint(); left > 0; left--)
+    tail.push({ dot: { origin: reader.uint(), n: reader.uint() }, turn: reader.f64(), count: reader.uint() });
+  return tail;
 }
 
 export function encodeInitialValue(writer: ByteWriter, { value, uniqueKey = '' }: InitialValueEdit): void {

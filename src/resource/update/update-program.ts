@@ -3,7 +3,11 @@
  * (decision 054). Each API writes its operators in a language of its own, and `merge` only schedules them.
  */
 import type { ByteReader, ByteWriter } from '../../base/index.ts';
+import { type Address, decodeAddresses, type ElementTracker, encodeAddresses } from './element-address.ts';
 import { decodePath, decodePaths, encodePath, encodePaths } from './path-edit.ts';
+
+/** The cluster version from which writes carry what the present merge rules need. */
+export const RULES_VERSION = 3;
 
 const LANGUAGES = ['patch', 'mongo'] as const;
 const EFFECTS = ['other', 'assign', 'add', 'raise', 'lower'] as const;
@@ -26,7 +30,9 @@ export interface Instruction {
   readonly amount?: string | undefined;
   /** The paths of the stored item that the instruction reads or writes. Each ends at its first array. */
   readonly paths: readonly (readonly string[])[];
-  /** It looks for an array element that its origin chose, wherever that is now. */
+  /** The paths that have an index into an array. The language defines their order. */
+  readonly addresses?: readonly Address[];
+  /** The form of cluster version 2: the operand describes the element of MongoDB's positional `$`. */
   readonly followsElement?: true;
   /** It moves, removes and replaces no array element. It may change one in place, or append. */
   readonly keepsElements?: true;
@@ -35,15 +41,28 @@ export interface Instruction {
 export interface UpdateProgram {
   readonly language: Language;
   readonly instructions: readonly Instruction[];
+  /** The partition sets this when it logs the program. Without it, the rules of cluster version 2 apply. */
+  readonly version?: typeof RULES_VERSION | undefined;
+  /** Its transaction has written other items too, so replay skips only the operators that fail. */
+  readonly isTransactional?: boolean | undefined;
+}
+
+/** How a program runs on a version of the item that its writer may not have seen. */
+export interface ReplayOptions {
+  /** Without a tracker, each index is used as it stands. */
+  readonly elements?: ElementTracker | undefined;
+  /** Removing what is absent succeeds. */
+  readonly removesAbsent?: boolean | undefined;
+  /** If set, an instruction of several operators skips those that fail, and calls this. */
+  readonly onSkip?: (() => void) | undefined;
+  /** For `followsElement`: array elements may have moved since the writer saw them. */
+  readonly isDisplaced?: boolean | undefined;
 }
 
 /** An item that one language has parsed, to run many updates on it. */
 export interface Workspace {
-  /**
-   * Runs all instructions and returns true, or changes nothing and returns false if one of them fails.
-   * `isDisplaced` says that array elements may have moved since the update's origin saw them.
-   */
-  run(instructions: readonly Instruction[], isDisplaced?: boolean): boolean;
+  /** Runs all instructions and returns true, or changes nothing and returns false if one of them fails. */
+  run(instructions: readonly Instruction[], options?: ReplayOptions): boolean;
   /** The item's JSON text without system properties, and its own time to live. */
   finish(): { readonly text: string; readonly ttl: number | undefined };
 }
@@ -71,32 +90,43 @@ export function negateAmount(amount: string): string {
   return addAmounts('0', amount.startsWith('-') ? amount.slice(1) : `-${amount}`);
 }
 
-const EFFECT_BITS = 31;
+const LANGUAGE_BITS = 63;
+const FLAG_TRANSACTIONAL = 64;
+const FLAG_VERSION = 128;
+const EFFECT_BITS = 15;
+const FLAG_ADDRESSES = 16;
 const FLAG_KEEPS = 32;
 const FLAG_FOLLOWS = 64;
 const FLAG_OWN_PATHS = 128;
 
 /**
- * Language, count, then for each instruction: effect and flags, operator, target, operand, [amount], [paths].
+ * Language and flags, count, then for each instruction: effect and flags, operator, target, operand,
+ * [amount], [paths], [addresses].
  */
-export function encodeProgram(writer: ByteWriter, { language, instructions }: UpdateProgram): void {
-  writer.u8(LANGUAGES.indexOf(language)).uint(instructions.length);
+export function encodeProgram(writer: ByteWriter, program: UpdateProgram): void {
+  const { language, instructions, version, isTransactional } = program;
+  const marks = (version ? FLAG_VERSION : 0) | (isTransactional ? FLAG_TRANSACTIONAL : 0);
+  writer.u8(LANGUAGES.indexOf(language) | marks).uint(instructions.length);
   for (const instruction of instructions) {
-    const { operator, target, operand, effect, amount = '', paths } = instruction;
+    const { operator, target, operand, effect, amount = '', paths, addresses } = instruction;
     const flags =
-      (instruction.keepsElements ? FLAG_KEEPS : 0) | (instruction.followsElement ? FLAG_FOLLOWS : 0);
+      (instruction.keepsElements ? FLAG_KEEPS : 0) |
+      (instruction.followsElement ? FLAG_FOLLOWS : 0) |
+      (addresses ? FLAG_ADDRESSES : 0);
     const hasOwnPaths = paths.length !== 1 || !isSamePath(paths[0] ?? [], target);
     writer.u8(EFFECTS.indexOf(effect) | flags | (hasOwnPaths ? FLAG_OWN_PATHS : 0)).string(operator);
     encodePath(writer, target);
     writer.string(operand);
     if (effect === 'add') writer.string(amount);
     if (hasOwnPaths) encodePaths(writer, paths);
+    if (addresses) encodeAddresses(writer, addresses);
   }
 }
 
 /** @throws RangeError when the bytes are not a program. */
 export function decodeProgram(reader: ByteReader): UpdateProgram {
-  const language = LANGUAGES[reader.u8()];
+  const head = reader.u8();
+  const language = LANGUAGES[head & LANGUAGE_BITS];
   if (language === undefined) throw new RangeError('an update in an unknown language');
   const instructions: Instruction[] = [];
   for (let left = reader.uint(); left > 0; left--) {
@@ -117,9 +147,16 @@ export function decodeProgram(reader: ByteReader): UpdateProgram {
       paths,
       ...((code & FLAG_KEEPS) !== 0 && { keepsElements: true }),
       ...((code & FLAG_FOLLOWS) !== 0 && { followsElement: true }),
+      ...((code & FLAG_ADDRESSES) !== 0 && { addresses: decodeAddresses(reader) }),
     });
   }
-  return { language, instructions };
+  if ((head & FLAG_VERSION) === 0) return { language, instructions };
+  return {
+    language,
+    instructions,
+    version: RULES_VERSION,
+    isTransactional: (head & FLAG_TRANSACTIONAL) !== 0,
+  };
 }
 
 export function isSamePath(a: readonly string[], b: readonly string[]): boolean {

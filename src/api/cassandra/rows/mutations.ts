@@ -92,7 +92,7 @@ export async function commitMutations(
             )
           : (request.options.timestamp ?? now);
       apply(writer, group, time);
-      writer.flush();
+      writer.flush(isConditional ? 'condition' : undefined);
     };
     await transact(request, table, key._pk, body, isConditional);
     if (conditions) result = await conditions.outcome(request, failure, batch !== undefined);

@@ -136,7 +136,7 @@ export class PartitionWriter {
   }
 
   /** Writes the edited rows to the transaction. */
-  flush(): void {
+  flush(guard?: 'condition'): void {
     for (const [id, row] of this.#edited) {
       const { graceSeconds } = this.#table;
       const { ttl: cellsTtl, isUnindexed } = retentionOf(row, this.#retentionSeconds, graceSeconds);
@@ -144,7 +144,7 @@ export class PartitionWriter {
         cellsTtl < 0
           ? cellsTtl
           : Math.max(cellsTtl, tombstoneSecondsOf(row, this.#retentionSeconds, graceSeconds));
-      this.#transaction.write(id, { kind: 'put', body: this.#encode(row), ttl, isUnindexed });
+      this.#transaction.write(id, { kind: 'put', body: this.#encode(row), ttl, isUnindexed, guard });
     }
   }
 

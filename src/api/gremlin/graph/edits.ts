@@ -24,6 +24,8 @@ export interface Edit {
   readonly names: readonly string[];
   /** Set if the edit consists of `property()` calls on an element. */
   readonly assignments?: readonly Assignment[];
+  /** Set if the edit assigns meta-properties: the id of their value, and their names. */
+  readonly meta?: readonly [string, readonly string[]];
   apply(item: JsonObject): void;
 }
 
@@ -72,13 +74,14 @@ export class Editor {
       };
     }
     if (owner.key === 'ttl') fail('runtime', "The property 'ttl' cannot have meta-properties.");
-    return this.#editEntries(owner, (entries) => {
+    const edit = this.#editEntries(owner, (entries) => {
       for (const entry of entries.filter(({ id }) => String(id) === owner.id)) {
         this.#assignMeta(entry, assignments);
         owner.meta = entry._meta as JsonObject | undefined;
       }
       return entries;
     });
+    return { ...edit, meta: [owner.id, assignments.map(({ name }) => name)] };
   }
 
   /**

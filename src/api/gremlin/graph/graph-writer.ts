@@ -3,6 +3,7 @@
  * fails if what the traversal has read of that element differs in the stored item (see `read-set.ts`).
  */
 
+import { clusterVersionOf } from '../../../account/index.ts';
 import {
   isNumeric,
   isSharedDouble,
@@ -17,14 +18,14 @@ import {
 import { parseSessionTokens } from '../../../causality/index.ts';
 import type { Change, Item, ItemResult, ResultHead } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { checkItemId, MODEL_ID_BYTES_MAX, type PathEdit } from '../../../resource/index.ts';
+import { checkItemId, MODEL_ID_BYTES_MAX, type PathEdit, RULES_VERSION } from '../../../resource/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { imitatesAzure, refusesStrictly } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { TypedNumber } from '../language/typed-number.ts';
 import { Edge, type Element, elementKey, isScalar, stringOf, Vertex } from '../language/values.ts';
 import type { Budget } from '../traversal/budget.ts';
-import { programOfEdits } from './edit-program.ts';
+import { addsToList, programOfEdits } from './edit-program.ts';
 import { type Assignment, type Edit, Editor, storedValue } from './edits.ts';
 import type { Graph } from './graph.ts';
 import { BIRTH, type ItemKey } from './layout.ts';
@@ -194,7 +195,7 @@ export class GraphWriter {
         found.isStale =
           current !== undefined &&
           !this.#readsHold(element, parseWithLongs(current.body.toString()) as JsonObject);
-        return found.isStale ? KEEP : change;
+        return found.isStale ? KEEP : { ...change, guard: this.#conditionOn([element]) };
       });
       if (found.isStale) throw changedAfterRead(element);
       if (found.isGone) gone.add(element);
@@ -260,6 +261,13 @@ export class GraphWriter {
     this.#graph.known.forget(elementKey(key.partitionKey, key.id));
   }
 
+  /** A write is conditional if its traversal has read a property of the element other than its key. */
+  #conditionOn(copies: readonly Element[]): Change['guard'] {
+    const { layout, reads } = this.#graph;
+    const hasRead = copies.some((element) => reads.namesOf(element).some((name) => !layout.isFixed(name)));
+    return hasRead ? 'condition' : undefined;
+  }
+
   #readsHold(element: Element, current: JsonObject): boolean {
     const { layout, reads } = this.#graph;
     if (current._etag !== element.item._etag) {
@@ -294,19 +302,24 @@ export class GraphWriter {
       const edits = edited.map(
         (name): PathEdit =>
           Object.hasOwn(item, name)
-            ? { kind: 'set', path: [name], value: item[name] ?? null }
+            ? { kind: 'set', path: [name], value: item[name] ?? null, isAppend: addsToList(group, name) }
             : { kind: 'remove', path: [name] },
       );
       if (edits.length === 0) return KEEP;
       // The SQL API may have written numbers that a double does not hold.
       const untouched = parseExact(String(current?.body)) as JsonObject;
-      const program = programOfEdits(group, edited, untouched, item);
+      const { account } = this.#context.engine;
+      const program =
+        account.multipleWriteRegions && account.regions.length > 1
+          ? programOfEdits(group, edited, untouched, item, clusterVersionOf(account) >= RULES_VERSION)
+          : undefined;
       for (const name of edited) delete untouched[name];
       return {
         kind: 'put',
         body: this.#encode(restoreDigits(item, untouched), stringifyJson),
         edits,
         program,
+        guard: this.#conditionOn(copies),
       };
     });
     if (stale.length > 0) return stale;

@@ -1,4 +1,6 @@
 /**
+ * The form of cluster version 2, which the addresses of tracking.ts have replaced.
+ *
  * When regions merge, they replay updates in a common order, and a concurrent update may have moved the array
  * element that a positional `$` matched. An anchor describes that element, so that replay can find it again.
  */
@@ -29,10 +31,7 @@ export function anchorOf(
   if (!Array.isArray(elements)) return undefined;
   const element = elements[index];
   if (element === undefined) return undefined;
-  const names = fixedPaths
-    .filter((path) => isInside(path, array))
-    .flatMap((path) => path.slice(array.length, array.length + 1))
-    .filter((name) => isDoc(element) && element.has(name));
+  const names = fixedNames(element, array, fixedPaths);
   const identity = identityOf(element, names) as Value[];
   return doc({ array: [...array], index, length: elements.length, names, identity });
 }
@@ -59,4 +58,12 @@ export const isInside = (path: Path, prefix: Path): boolean => prefix.every((par
 
 function identityOf(element: MaybeValue, names: readonly string[]): MaybeValue[] {
   return names.length === 0 ? [element] : names.map((name) => childOf(element, name));
+}
+
+/** The fields of an element of the array at a path that a filter fixes. */
+export function fixedNames(element: MaybeValue, array: Path, fixedPaths: readonly Path[]): string[] {
+  return fixedPaths
+    .filter((path) => isInside(path, array))
+    .flatMap((path) => path.slice(array.length, array.length + 1))
+    .filter((name) => isDoc(element) && element.has(name));
 }

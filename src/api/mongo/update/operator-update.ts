@@ -1,6 +1,8 @@
 /**
  * Applies an update made of operators (`$set`, `$inc`…) to a document, and records which paths it changed.
  */
+
+import type { ElementTracker } from '../../../resource/index.ts';
 import { type Doc, fail, isIdentical, type MaybeValue, toNumber, type Value } from '../bson/index.ts';
 import { type Context, entryOf, needDoc, needString } from '../expression/index.ts';
 import type { Matcher } from '../match/index.ts';
@@ -8,13 +10,10 @@ import { Draft } from './draft.ts';
 import { outsideArrays, type Path, type Touch } from './edits.ts';
 import { MODIFIERS } from './modifiers.ts';
 import { alwaysModifies, changedPaths, reportedPaths } from './reported-paths.ts';
+import { announce, type Modification } from './tracking.ts';
 import { type ArrayFilters, expandPath, inPathOrder, isPositional, updatePath } from './update-paths.ts';
 
-interface Step extends Touch {
-  /** The operand of a `$push`. */
-  readonly pushed?: MaybeValue;
-  modify(old: MaybeValue, original: Doc): MaybeValue;
-}
+interface Step extends Touch, Modification {}
 
 /** Operators that refuse a path through a scalar even though they would create nothing. */
 export const NEEDS_VIABLE_PATH = new Set(['$pop', '$pull', '$pullAll']);
@@ -78,6 +77,7 @@ export function compileOperators(
 ): (
   original: Doc,
   isInsert: boolean,
+  elements?: ElementTracker,
 ) => { result: Doc; touches: Touch[]; reported: Path[]; position: number | undefined } {
   const steps = stepsOf(update, filters, context);
   const isPlain = !steps.some(({ parts }) => parts.some(isPositional));
@@ -87,7 +87,7 @@ export function compileOperators(
         expandPath(original, step.parts, filters, position, selected).map((parts) => ({ ...step, parts })),
       ),
     );
-  return (original, isInsert) => {
+  return (original, isInsert, elements) => {
     const draft = new Draft(original);
     const touches: Touch[] = [];
     const changed: Path[][] = [];
@@ -98,6 +98,7 @@ export function compileOperators(
       if (NEEDS_VIABLE_PATH.has(step.operator)) draft.checkViable(step.parts);
       const old = draft.get(step.parts);
       const value = step.modify(old, original);
+      if (elements) announce(elements, draft.root, step, [old, value]);
       if (isIdentical(old, value) && !alwaysModifies(step.pushed, old) && !computesNaN(step, value)) continue;
       if (value !== undefined && !isInsert) checkTopLevelName(step.parts[0] as string);
       draft.set(step.parts, value);

@@ -1,25 +1,35 @@
 /**
  * Translates an update's operators into a program that other regions can replay (decision 054). The writing
- * region fixes the element of the positional `$` and the value of `$currentDate`. Replay evaluates `$[]` and
- * array filters again.
+ * region fixes the element of each index and of the positional `$`, and the value of `$currentDate`. Replay
+ * evaluates `$[]` and array filters again, unless an index follows them.
  */
-import { type Effect, type Instruction, isAmount, type UpdateProgram } from '../../../resource/index.ts';
+import {
+  type Effect,
+  type Instruction,
+  isAmount,
+  isBeyondEnd,
+  type UpdateProgram,
+} from '../../../resource/index.ts';
 import {
   type Doc,
   doc,
   isDoc,
+  isIndex,
   isNumeric,
   itemPath,
+  type MaybeValue,
   toNumber,
   toProperties,
   typeName,
   type Value,
 } from '../bson/index.ts';
-import { type Context, isDecimal, splitPath } from '../expression/index.ts';
+import { type Context, childOf, isDecimal, splitPath } from '../expression/index.ts';
+import { Draft } from './draft.ts';
 import { outsideArrays, type Path, type Touch } from './edits.ts';
-import { anchorOf, isInside } from './element-anchor.ts';
+import { anchorOf, fixedNames, isInside } from './element-anchor.ts';
 import { MODIFIERS } from './modifiers.ts';
-import { inPathOrder, isArrayPart } from './update-paths.ts';
+import { addressIn, type Clause } from './tracking.ts';
+import { compileArrayFilters, expandPath, inPathOrder, isArrayPart } from './update-paths.ts';
 
 /** The operator of an instruction that holds a whole update, whose parts cannot run one after another. */
 export const WHOLE_UPDATE = 'update';
@@ -32,12 +42,6 @@ const EFFECTS: Readonly<Record<string, Effect>> = {
   $min: 'lower',
 };
 
-interface Clause {
-  readonly operator: string;
-  readonly parts: Path;
-  readonly operand: Value;
-}
-
 export interface ProgramSource {
   /** Must have compiled without an error. */
   readonly update: Doc;
@@ -47,22 +51,75 @@ export interface ProgramSource {
   readonly fixedPaths: () => Path[];
 }
 
-/**
- * The program for an update. `position` is the index for `$`; `touches` are the clauses that changed
- * `original`.
- */
-export function programOf(
+/** What an update has done in the writing region. */
+export interface Execution {
+  readonly original: Doc;
+  readonly result: Doc;
+  /** The index for `$`. */
+  readonly position: number | undefined;
+  /** The clauses that changed `original`. */
+  readonly touches: readonly Touch[];
+}
+
+const needsWhole = ({ operator, parts }: Clause): boolean =>
+  operator === '$rename' || parts.some(isArrayPart);
+const valueAt = (root: Doc, parts: Path): MaybeValue => parts.reduce<MaybeValue>(childOf, root);
+
+export function programOf(source: ProgramSource, execution: Execution): UpdateProgram {
+  const { original, result, touches } = execution;
+  const clauses = indexedClauses(source, execution);
+  if (clauses.some(needsWhole)) {
+    const whole = wholeInstruction(clauses, source, original, undefined);
+    const addresses = clauses.flatMap((clause) => addressIn(original, clause) ?? []);
+    return { language: 'mongo', instructions: [addresses.length > 0 ? { ...whole, addresses } : whole] };
+  }
+  // Replay runs the clauses in turn, so each address describes its element as the earlier clauses left it.
+  let draft: Draft | undefined;
+  const instructions = inPathOrder(clauses).map((clause, at) => {
+    const address = addressIn(draft?.root ?? original, clause);
+    if (address === undefined) return instructionOf(clause, source.context, original, touches);
+    const value = valueAt(result, clause.parts);
+    if (at < clauses.length - 1 && value !== valueAt(draft?.root ?? original, clause.parts)) {
+      draft ??= new Draft(original);
+      draft.set(clause.parts, value);
+    }
+    // The next such increment finds the element that this one makes, so the two cannot share an address.
+    const instruction = instructionOf(clause, source.context, original, touches, !isBeyondEnd(address));
+    return Object.assign(instruction, { addresses: [address] });
+  });
+  return { language: 'mongo', instructions };
+}
+
+/** The clauses, with an index for each `$`. */
+function indexedClauses(source: ProgramSource, { original, position }: Execution): Clause[] {
+  const clauses = clausesOf(source).map((clause) => {
+    const depth = clause.parts.indexOf('$');
+    if (depth < 0) return clause;
+    const { operator, parts, operand } = atPosition(clause, position);
+    const element = valueAt(original, parts.slice(0, depth + 1));
+    const names = fixedNames(element, parts.slice(0, depth), source.fixedPaths());
+    return { operator, parts, operand, chosenBy: { depth, names } };
+  });
+  const hasInnerIndex = ({ parts }: Clause) =>
+    parts.some(isArrayPart) && parts.findLastIndex(isIndex) > parts.findIndex(isArrayPart);
+  if (!clauses.some(hasInnerIndex)) return clauses;
+  const filters = compileArrayFilters(source.arrayFilters, source.context);
+  return clauses.flatMap((clause) =>
+    expandPath(original, clause.parts, filters, position, new Map()).map((parts) => ({ ...clause, parts })),
+  );
+}
+
+/** The program in the form of cluster version 2, which has no addresses. */
+export function unaddressedProgramOf(
   source: ProgramSource,
-  original: Doc,
-  position: number | undefined,
-  touches: readonly Touch[],
+  { original, position, touches }: Execution,
 ): UpdateProgram {
   const given = clausesOf(source);
   const array = positionalArrayOf(given);
   const anchor =
     array && position !== undefined ? anchorOf(original, array, position, source.fixedPaths()) : undefined;
   const clauses = anchor ? given : given.map((clause) => atPosition(clause, position));
-  if (clauses.some(({ operator, parts }) => operator === '$rename' || parts.some(isArrayPart)))
+  if (clauses.some(needsWhole))
     return { language: 'mongo', instructions: [wholeInstruction(clauses, source, original, anchor)] };
   // The clauses inside the array run together, because one of them may change what identifies the element.
   const anchored = anchor && array ? clauses.filter(({ parts }) => isInside(parts, array)) : [];
@@ -85,7 +142,7 @@ function atPosition(clause: Clause, position: number | undefined): Clause {
   return { ...clause, parts: clause.parts.map((part) => (part === '$' ? String(position) : part)) };
 }
 
-function clausesOf({ update, context }: ProgramSource): Clause[] {
+export function clausesOf({ update, context }: Pick<ProgramSource, 'update' | 'context'>): Clause[] {
   const clauses: Clause[] = [];
   for (const [operator, fields] of update) {
     if (operator === '$setOnInsert') continue;
@@ -106,10 +163,11 @@ function instructionOf(
   context: Context,
   original: Doc,
   touches: readonly Touch[],
+  mayCombine = true,
 ): Instruction {
   const outside = outsideArrays(original, parts);
   const paths = [itemPath(outside)];
-  const amount = operator === '$inc' ? amountOf(operand) : undefined;
+  const amount = operator === '$inc' && mayCombine ? amountOf(operand) : undefined;
   if (amount !== undefined)
     return { operator, target: parts, operand: typeName(operand), effect: 'add', amount, paths };
   const effect = (outside === parts && EFFECTS[operator]) || 'other';
@@ -143,20 +201,26 @@ function amountOf(operand: Value): string | undefined {
   return isAmount(text) ? text : undefined;
 }
 
+/** The inverse of `clausesOf`. */
+export function updateOf(clauses: readonly Clause[]): Doc {
+  const update: Doc = new Map();
+  for (const { operator, parts, operand } of clauses)
+    update.set(operator, ((update.get(operator) ?? new Map()) as Doc).set(parts.join('.'), operand));
+  return update;
+}
+
 function wholeInstruction(
   clauses: readonly Clause[],
   { arrayFilters, context }: ProgramSource,
   original: Doc,
   anchor: Doc | undefined,
 ): Instruction {
-  const update: Doc = new Map();
   const paths: Path[] = [];
   for (const { operator, parts, operand } of clauses) {
-    update.set(operator, ((update.get(operator) ?? new Map()) as Doc).set(parts.join('.'), operand));
     for (const path of operator === '$rename' ? [parts, splitPath(operand as string)] : [parts])
       paths.push(itemPath(outsideArrays(original, path)));
   }
-  const whole = doc({ update, arrayFilters: [...arrayFilters] });
+  const whole = doc({ update: updateOf(clauses), arrayFilters: [...arrayFilters] });
   if (anchor) whole.set('anchor', anchor);
   const operand = operandText(WHOLE_UPDATE, whole, context);
   return {

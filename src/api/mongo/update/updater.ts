@@ -22,7 +22,7 @@ import { isReportedAsUpdate } from './description.ts';
 import { Draft } from './draft.ts';
 import { editsOf } from './edits.ts';
 import { checkTopLevelName, compileOperators } from './operator-update.ts';
-import { programOf } from './program.ts';
+import { programOf, unaddressedProgramOf } from './program.ts';
 import { compileArrayFilters, inPathOrder } from './update-paths.ts';
 
 /** A compiled update. Its methods change nothing that they are given. */
@@ -47,7 +47,7 @@ export interface Updated {
   readonly edits: PathEdit[] | undefined;
   readonly isUpdate?: boolean;
   /** Set with `edits`. Only accounts with several write regions need the program. */
-  readonly program?: () => UpdateProgram;
+  readonly program?: (hasAddresses: boolean) => UpdateProgram;
 }
 
 export interface Creation {
@@ -185,9 +185,14 @@ export function compileUpdate(
         doc: checked(original, result),
         isModified: touches.length > 0,
         edits: editsOf(original, result, touches, reported),
-        program: () => {
+        program: (hasAddresses) => {
           stamp = used;
-          return programOf(source, original, position, touches);
+          return (hasAddresses ? programOf : unaddressedProgramOf)(source, {
+            original,
+            result,
+            position,
+            touches,
+          });
         },
       };
     },
@@ -206,7 +211,7 @@ export function compileUpdate(
       return {
         initial: toItem(checkStorable(draft.root)),
         edits: editsOf(draft.root, inserted, updates),
-        program: programOf(source, equalities, undefined, touches),
+        program: unaddressedProgramOf(source, { original: equalities, result, position: undefined, touches }),
         isIdGenerated: !result.has('_id'),
         searchedFields: equalities.has('_id')
           ? undefined

@@ -30,12 +30,16 @@ function execute(text, request, nowMs = 0) {
 function update(region, request, nowMs?) {
   const result = execute(region.text, request, nowMs);
   if (result?.isModified)
-    region.write(result.text, { edits: result.edits, update: { program: result.program() } });
+    region.write(result.text, {
+      edits: result.edits,
+      update: { program: result.program(region.version >= 3) },
+    });
   return result?.isModified === true;
 }
 
-function worldOf(count) {
+function worldOf(count, version = 3) {
   const world = new ReplayWorld(count, { mongo: openMongoWorkspace });
+  for (const region of world.regions) region.version = version;
   world.regions[0].write(START, {});
   world.heal();
   return world;
@@ -50,7 +54,7 @@ test('replay in one workspace gives the bytes that the updates gave one by one',
     for (const request of requests) {
       const result = execute(text, request);
       // An update that fails here may fit the first version.
-      const program = (result ?? execute(START, request))?.program();
+      const program = (result ?? execute(START, request))?.program(true);
       if (program !== undefined) expect(workspace.run(program.instructions)).toBe(result !== undefined);
       text = result?.text ?? text;
     }
@@ -59,22 +63,30 @@ test('replay in one workspace gives the bytes that the updates gave one by one',
   fc.assert(property, { numRuns: runs(8000) });
 });
 
-test('in every order of delivery, concurrent updates end as the serial run in the order of their times', () => {
-  const writes = fc.array(fc.tuple(fc.nat(2), operatorUpdate), { minLength: 2, maxLength: 5 });
-  const property = fc.property(writes, (writes) => {
-    const { regions } = worldOf(3);
-    const logged = writes.filter(([at, request]) => update(regions[at], request));
-    const expected = logged.reduce((text, [, request]) => execute(text, request)?.text ?? text, START);
-    const senders = regions.map((region, own) => logged.filter(([at]) => at === own).map(() => region));
-    for (const order of interleavings(senders)) {
-      const [reader] = new ReplayWorld(1, { mongo: openMongoWorkspace }).regions;
-      reader.pull(regions[0], 1);
-      for (const sender of order) reader.pull(sender, 1);
-      expect(documentIn(reader)).toBe(expected);
-    }
-  });
-  fc.assert(property, { numRuns: runs(3000) });
-});
+const hasIndex = ({ update }) => /[a-z]\.\d|position":1/.test(JSON.stringify(update));
+
+test.each([
+  [2, operatorUpdate],
+  [3, operatorUpdate.filter((one) => !hasIndex(one))],
+])(
+  'at cluster version %i, in every order of delivery, concurrent updates end as the serial run',
+  (version, updates) => {
+    const writes = fc.array(fc.tuple(fc.nat(2), updates), { minLength: 2, maxLength: 5 });
+    const property = fc.property(writes, (writes) => {
+      const { regions } = worldOf(3, version);
+      const logged = writes.filter(([at, request]) => update(regions[at], request));
+      const expected = logged.reduce((text, [, request]) => execute(text, request)?.text ?? text, START);
+      const senders = regions.map((region, own) => logged.filter(([at]) => at === own).map(() => region));
+      for (const order of interleavings(senders)) {
+        const [reader] = new ReplayWorld(1, { mongo: openMongoWorkspace }).regions;
+        reader.pull(regions[0], 1);
+        for (const sender of order) reader.pull(sender, 1);
+        expect(documentIn(reader)).toBe(expected);
+      }
+    });
+    fc.assert(property, { numRuns: runs(3000) });
+  },
+);
 
 test('runs of increments keep their types and digits, and a run of maximums its highest', () => {
   const world = worldOf(2);
@@ -95,7 +107,7 @@ test('runs of increments keep their types and digits, and a run of maximums its 
   for (const region of world.regions) expect(documentIn(region)).toBe(toItemText(parse(expected)));
 });
 
-const BY_KEY = { filter: { 'rows.k': 2 }, update: { $inc: { 'rows.$.q': 10, n: 1 } } };
+const BY_KEY = { filter: { 'rows.k': 2 }, update: { $inc: { 'rows.$.q': 10 } } };
 const PULL_FIRST = { $pull: { rows: { k: 1 } } };
 const PUSH_FRONT = { $push: { rows: { $each: [{ k: 0, q: 0 }], $position: 0 } } };
 const PUSH_BACK = { $push: { rows: { k: 3, q: 2 } } };
@@ -120,34 +132,40 @@ test.each([
     [{ $pop: { tags: -1 } }],
     { filter: { tags: 'B' }, update: { $set: { 'tags.$': 'c' } } },
   ],
+  ['it is changed in an assignment', [{ $set: { rows: [{ k: 2, q: 5 }, { k: 8 }] } }], BY_KEY],
   ['it is removed', [{ $pull: { rows: { k: 2 } } }], BY_KEY],
   ['another takes its index', [{ $pull: { rows: { k: 2 } } }, PUSH_BACK], BY_KEY],
   ['the array is replaced', [{ $set: { rows: [{ k: 7 }, { k: 8 }] } }], BY_KEY],
   ['a capped array drops it', [{ $push: { rows: { $each: [{ k: 7 }, { k: 8 }], $slice: -2 } } }], BY_KEY],
 ])('a positional $ reaches no other element if %s', (_, earlier, request) => {
-  const world = worldOf(2);
-  const [a, b] = world.regions;
-  for (const one of earlier) update(a, { update: one });
-  const serial = execute(a.text, request)?.text ?? a.text;
-  expect(update(b, request)).toBe(true);
-  world.heal();
-  for (const region of world.regions) expect(documentIn(region)).toBe(toItemText(fromItemText(serial)));
+  for (const version of [2, 3]) {
+    const world = worldOf(2, version);
+    const [a, b] = world.regions;
+    for (const one of earlier) update(a, { update: one });
+    const serial = execute(a.text, request)?.text ?? a.text;
+    expect(update(b, request)).toBe(true);
+    world.heal();
+    for (const region of world.regions) expect(documentIn(region)).toBe(toItemText(fromItemText(serial)));
+  }
 });
 
-test('a region that has folded the removal of an element still drops the positional $ that missed it', () => {
-  const world = worldOf(2);
-  const [a, b] = world.regions;
-  update(a, { update: { $pull: { rows: { k: 2 } } } });
-  update(a, { update: PUSH_BACK });
-  update(b, BY_KEY);
-  b.pull(a);
-  b.collect();
-  update(a, { update: { $set: { z: 1 } } });
-  const expected = documentIn(a);
-  world.heal();
-  for (const region of world.regions) expect(documentIn(region)).toBe(expected);
-  expect(b.discards).toEqual(['operatorFailed 2:1']);
-});
+test.each([2, 3])(
+  'at version %i, a region that has folded the removal of an element still drops a $ that missed it',
+  (version) => {
+    const world = worldOf(2, version);
+    const [a, b] = world.regions;
+    update(a, { update: { $pull: { rows: { k: 2 } } } });
+    update(a, { update: PUSH_BACK });
+    update(b, BY_KEY);
+    b.pull(a);
+    b.collect();
+    update(a, { update: { $set: { z: 1 } } });
+    const expected = documentIn(a);
+    world.heal();
+    for (const region of world.regions) expect(documentIn(region)).toBe(expected);
+    expect(b.discards).toEqual(['operatorFailed 2:1']);
+  },
+);
 
 test('replay of a positional $ beside other clauses gives the bytes that the update gave', () => {
   const property = fc.property(operatorUpdate, ({ update, ...rest }) => {
@@ -155,7 +173,7 @@ test('replay of a positional $ beside other clauses gives the bytes that the upd
     const result = execute(START, { ...rest, update: positional, filter: { 'rows.k': 2 } });
     fc.pre(result !== undefined);
     const workspace = openMongoWorkspace(START);
-    expect(workspace.run(result.program().instructions)).toBe(true);
+    expect(workspace.run(result.program(true).instructions)).toBe(true);
     expect(workspace.finish().text).toBe(result.text);
   });
   fc.assert(property, { numRuns: runs(2000) });
@@ -178,4 +196,85 @@ test('the region that takes an update settles its positional $ and its $currentD
     ],
     at: '1970-01-01T00:00:05.000Z',
   });
+});
+
+const front = (value) => ({ $push: { l: { $each: [value], $position: 0 } } });
+
+test.each([
+  ['equal values', [0, 0, 0], [{ $pop: { l: -1 } }], [{ $inc: { 'l.1': 1 } }], [1, 0]],
+  [
+    'a capped array',
+    [0, 0],
+    [{ $push: { l: { $each: [0], $slice: -2 } } }],
+    [{ $set: { 'l.1': 1 } }],
+    [1, 0],
+  ],
+  ['a sort', [3, 1, 2], [{ $push: { l: { $each: [], $sort: 1 } } }], [{ $mul: { 'l.0': 10 } }], [1, 2, 30]],
+  [
+    '$position',
+    [1, 2, 3],
+    [{ $pull: { l: 1 } }],
+    [{ $push: { l: { $each: [9], $position: 2 } } }],
+    [2, 9, 3],
+  ],
+  ['an index past the end', [1], [{ $push: { l: 2 } }], [{ $set: { 'l.1': 3 } }], [1, 2, 3]],
+  ['one index past the end twice', [1], [{ $inc: { 'l.1': 2 } }], [{ $inc: { 'l.1': 3 } }], [1, 5]],
+  [
+    'two fields of one element',
+    [{ a: 1 }],
+    [front({})],
+    [{ $set: { 'l.0.a': 2, 'l.0.b': 3 } }],
+    [{}, { a: 2, b: 3 }],
+  ],
+  [
+    'a $pop that replay gives another element',
+    [1, 2, 3],
+    [front(0)],
+    [{ $pop: { l: -1 } }, { $inc: { 'l.0': 5 } }],
+    [1, 7, 3],
+  ],
+  ['an index beside $rename', [1], [front(0)], [{ $inc: { 'l.0': 1 }, $rename: { n: 'm' } }], [0, 2]],
+  ['an index before $[]', [[1, 2]], [front([0])], [{ $inc: { 'l.0.$[]': 1 } }], [[0], [2, 3]]],
+  ['an index after $[]', [[1, 2]], [{ $pop: { 'l.0': -1 } }], [{ $inc: { 'l.$[].1': 5 } }], [[7]]],
+  ['an element that is gone', [{ a: 1 }], [{ $pop: { l: 1 } }], [{ $set: { 'l.0.q': 9 } }], []],
+])('an index names the element that its writer saw: %s', (_, l, earlier, later, expected) => {
+  const world = worldOf(2);
+  const [a, b] = world.regions;
+  update(a, { update: { $set: { l } } });
+  world.heal();
+  for (const one of earlier) update(a, { update: one });
+  for (const one of later) update(b, { update: one });
+  world.heal();
+  expect([a.item.l, b.item.l]).toEqual([expected, expected]);
+});
+
+test('in a transaction, an operator beside $[] or $rename fails alone', () => {
+  const world = worldOf(2);
+  const [a, b] = world.regions;
+  update(a, { update: { $set: { rows: 0, o: 0 } } });
+  const { text, program } = execute(b.text, {
+    update: { $inc: { n: 1, 'rows.$[].q': 1 }, $rename: { tags: 'o.y' } },
+  });
+  b.write(text, { update: { program: program(true) }, guard: 'transaction' });
+  world.heal();
+  expect(a.item).toMatchObject({ n: 2, rows: 0, tags: START_DOCUMENT.tags });
+  expect(a.discards).toEqual(['operatorFailed 2:1']);
+});
+
+test('updates of both cluster versions give the same bytes in any order, and across collection', () => {
+  const request = fc.oneof(operatorUpdate, operatorUpdate.filter(hasIndex), fc.constant(BY_KEY));
+  const action = fc.tuple(fc.nat(2), request, fc.constantFrom(2, 3, 3, 3), fc.subarray([0, 1, 2]));
+  const property = fc.property(fc.array(action, { minLength: 4, maxLength: 20 }), (actions) => {
+    const world = worldOf(3);
+    for (const [at, one, version, sources] of actions) {
+      const region = Object.assign(world.regions[at], { version });
+      update(region, one);
+      for (const source of sources) region.pull(world.regions[source]);
+      expect(region.text).toBe(region.uncollectedText());
+      region.collect();
+    }
+    world.heal();
+    for (const region of world.regions) expect(region.text).toBe(world.regions[0].uncollectedText());
+  });
+  fc.assert(property, { numRuns: runs(1200) });
 });

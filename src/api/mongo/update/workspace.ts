@@ -2,7 +2,7 @@
  * Replays the update programs of program.ts when regions merge concurrent updates. Every process that hosts
  * partitions needs this, even if it does not serve the MongoDB API.
  */
-import { type Instruction, ownTtl, type Workspace } from '../../../resource/index.ts';
+import { type Instruction, ownTtl, type ReplayOptions, type Workspace } from '../../../resource/index.ts';
 import {
   Decimal128,
   type Doc,
@@ -25,40 +25,78 @@ import { Draft } from './draft.ts';
 import { positionOf } from './element-anchor.ts';
 import { MODIFIERS, type Modifier } from './modifiers.ts';
 import { compileOperators, NEEDS_VIABLE_PATH } from './operator-update.ts';
-import { WHOLE_UPDATE } from './program.ts';
+import { clausesOf, updateOf, WHOLE_UPDATE } from './program.ts';
+import { announce, type Clause, relocated, treeOf } from './tracking.ts';
 import { compileArrayFilters } from './update-paths.ts';
 
 type Compiled =
-  | { readonly kind: 'whole'; readonly run: (document: Doc, isDisplaced: boolean) => Doc }
-  /** `appended` is set if the operator only adds elements at the end, which needs no copy of the array. */
-  | { readonly kind: 'field'; readonly modify: Modifier; readonly appended: readonly Value[] | undefined };
+  | { readonly kind: 'whole'; readonly run: (document: Doc, options: ReplayOptions) => Doc }
+  | CompiledClause;
+
+interface CompiledClause {
+  readonly kind: 'field';
+  readonly clause: Clause;
+  readonly context: Context;
+  readonly modify: Modifier;
+  /** Set if the operator only adds elements at the end, which needs no copy of the array. */
+  readonly appended: readonly Value[] | undefined;
+}
 
 /** A cache: a contended document replays the same instructions whenever another update arrives. */
 const compiled = new WeakMap<Instruction, Compiled>();
 
-function compile({ operator, target, operand: text, amount }: Instruction): Compiled {
+function compile({ operator, target, operand: text, amount, addresses }: Instruction): Compiled {
   const fields = amount === undefined ? fromProperties(JSON.parse(text)) : undefined;
   const operand = amount === undefined ? (fields?.get('v') as Value) : numberOf(amount, text);
   const context: Context = { nowMs: 0, random: () => 0, collation: parseCollation(fields?.get('c')) };
-  if (operator === WHOLE_UPDATE) {
-    const filters = compileArrayFilters((operand as Doc).get('arrayFilters') as Value[], context);
-    const anchor = (operand as Doc).get('anchor') as Doc | undefined;
-    let position: number | undefined;
-    const matcher = { position: () => position };
-    const run = compileOperators((operand as Doc).get('update') as Doc, filters, context, matcher);
-    return {
-      kind: 'whole',
-      run(document, isDisplaced) {
-        position = anchor && positionOf(anchor, document, isDisplaced);
-        return run(document, false).result;
-      },
-    };
+  if (operator === WHOLE_UPDATE) return compileWhole(operand as Doc, addresses, context);
+  return compileClause({ operator, parts: target, operand }, context);
+}
+
+function compileWhole(whole: Doc, addresses: Instruction['addresses'], context: Context): Compiled {
+  const filters = [...compileArrayFilters(whole.get('arrayFilters') as Value[], context)];
+  const anchor = whole.get('anchor') as Doc | undefined;
+  let position: number | undefined;
+  const runnerOf = (clauses: readonly Clause[]) => {
+    const used = filters.filter(([name]) => clauses.some(({ parts }) => parts.includes(name)));
+    return compileOperators(updateOf(clauses), new Map(used), context, { position: () => position });
+  };
+  const given = clausesOf({ update: whole.get('update') as Doc, context });
+  const runGiven = runnerOf(given);
+  return {
+    kind: 'whole',
+    run(document, { elements, onSkip, isDisplaced = false }) {
+      position = anchor && positionOf(anchor, document, isDisplaced);
+      const found = given.flatMap((clause) => relocated(clause, document, addresses, elements) ?? []);
+      const clauses = onSkip
+        ? found.filter((one) => succeeds(() => runnerOf([one])(document, false)))
+        : found;
+      if (clauses.length < found.length) onSkip?.();
+      const isGiven = given.every((clause, at) => clause === clauses[at]);
+      return (isGiven ? runGiven : runnerOf(clauses))(document, false, elements).result;
+    },
+  };
+}
+
+function succeeds(action: () => unknown): boolean {
+  try {
+    action();
+    return true;
+  } catch (error) {
+    if (error instanceof MongoError) return false;
+    throw error;
   }
+}
+
+function compileClause(clause: Clause, context: Context): CompiledClause {
+  const { operator, parts, operand } = clause;
   const build = MODIFIERS[operator] ?? fail('FailedToParse', `Unknown modifier: ${operator}`);
   const appends = operator === '$push' || (operator === '$addToSet' && context.collation === undefined);
   return {
     kind: 'field',
-    modify: build(operand, target.join('.'), context),
+    clause,
+    context,
+    modify: build(operand, parts.join('.'), context),
     appended: appends ? appendedBy(operand) : undefined,
   };
 }
@@ -91,44 +129,49 @@ class MongoWorkspace implements Workspace {
     this.#draft = new Draft(document);
   }
 
-  run(instructions: readonly Instruction[], isDisplaced = false): boolean {
+  run(instructions: readonly Instruction[], options: ReplayOptions = {}): boolean {
     const before = this.#draft;
     before.beginReplay();
-    try {
-      for (const instruction of instructions) this.#runOne(instruction, isDisplaced);
-      return true;
-    } catch (error) {
-      if (!(error instanceof MongoError)) throw error;
-      before.rollBack();
-      this.#draft = before;
-      this.#sets.clear();
-      return false;
-    }
+    const runAll = (): void => {
+      for (const instruction of instructions) this.#runOne(instruction, options);
+    };
+    if (succeeds(runAll)) return true;
+    before.rollBack();
+    this.#draft = before;
+    this.#sets.clear();
+    return false;
   }
 
-  #runOne(instruction: Instruction, isDisplaced: boolean): void {
-    const { operator, target } = instruction;
+  #runOne(instruction: Instruction, options: ReplayOptions): void {
     const step = compiled.get(instruction) ?? compile(instruction);
     compiled.set(instruction, step);
     if (step.kind === 'whole') {
-      this.#draft = new Draft(step.run(this.#draft.root, isDisplaced));
+      this.#draft = new Draft(step.run(this.#draft.root, options));
       this.#draft.beginReplay();
       return;
     }
+    const clause = relocated(step.clause, this.#draft.root, instruction.addresses, options.elements);
+    if (clause !== undefined)
+      this.#modify(clause === step.clause ? step : compileClause(clause, step.context), options);
+  }
+
+  #modify(step: CompiledClause, { elements }: ReplayOptions): void {
+    const { operator, parts: target, operand: pushed } = step.clause;
     const draft = this.#draft;
     if (operator !== '$addToSet' || step.appended === undefined) this.#sets.delete(target[0]);
     if (NEEDS_VIABLE_PATH.has(operator)) draft.checkViable(target);
     const old = draft.get(target);
     if (step.appended !== undefined && Array.isArray(old)) {
       const array = draft.extensibleArray(target);
-      for (const element of operator === '$push'
-        ? step.appended
-        : this.#missingIn(array, target[0], step.appended))
-        array.push(element);
+      const added = operator === '$push' ? step.appended : this.#missingIn(array, target[0], step.appended);
+      elements?.append(treeOf(draft.root), target, added.length);
+      for (const element of added) array.push(element);
       return;
     }
     this.#sets.delete(target[0]);
     const value = step.modify(old);
+    if (elements)
+      announce(elements, draft.root, { operator, parts: target, pushed, modify: step.modify }, [old, value]);
     if (value !== old) draft.set(target, value);
   }
 

@@ -7,7 +7,7 @@
  * that it takes effect only once (retry.ts).
  */
 
-import type { Change, ItemTransaction, PutChange } from '../../../engine/index.ts';
+import type { Change, Guard, ItemTransaction, PutChange } from '../../../engine/index.ts';
 import { ownTtl, type PathEdit, samePartitionKey, type UpdateProgram } from '../../../resource/index.ts';
 import {
   checkStorable,
@@ -48,6 +48,7 @@ export interface NewVersion {
 
 /** An update that leaves the document as it is. */
 interface IdleUpdate {
+  /** Undefined for a replacement or a pipeline. */
   readonly idle: UpdateProgram | undefined;
 }
 
@@ -146,6 +147,7 @@ export function putOf(
   collection: Collection,
   { document, edits, program, isUpdate }: NewVersion,
   before?: Doc,
+  guard?: Guard,
 ): PutChange {
   validate(operation, collection, document, before);
   checkParallelArrays(collection, document);
@@ -169,6 +171,7 @@ export function putOf(
     program: hasEdits ? program : undefined,
     ttl,
     isUpdate: isUpdate || (edits && !hasEdits),
+    guard,
   };
 }
 
@@ -178,11 +181,13 @@ export function changeOf(
   collection: Collection,
   decision: Decision,
   current: Doc | undefined,
+  guard: Guard | undefined,
 ): Change {
   if (decision === 'expire') return { kind: 'delete', isExpiry: true };
-  if (typeof decision === 'string') return { kind: decision };
-  if ('idle' in decision) return { kind: 'keep', program: decision.idle };
-  return putOf(operation, collection, decision, current);
+  if (typeof decision === 'string') return { kind: decision, guard };
+  if ('idle' in decision)
+    return { kind: 'keep', program: decision.idle, isUpdate: decision.idle === undefined, guard };
+  return putOf(operation, collection, decision, current, guard);
 }
 
 /** Options of `modifyDocument`. */
@@ -190,6 +195,7 @@ export interface ModifyOptions {
   readonly retry?: RetryableStatement | undefined;
   /** Decodes only some fields. Use it only if `decide` reads no others and returns no new version. */
   readonly decoder?: RowDecoder | undefined;
+  readonly guard?: Guard | undefined;
 }
 
 /** Atomic read-modify-write. `decide` may run more than once. @throws AlreadyExecuted */
@@ -198,7 +204,7 @@ export async function modifyDocument(
   collection: Collection,
   key: DocumentKey,
   decide: (current: Doc | undefined) => Decision,
-  { retry, decoder }: ModifyOptions = {},
+  { retry, decoder, guard }: ModifyOptions = {},
 ): Promise<void> {
   const { transaction, services } = operation;
   let written: Doc | undefined;
@@ -211,7 +217,7 @@ export async function modifyDocument(
       !samePartitionKey(collection.keyOf(written).partitionKey, key.partitionKey)
     )
       throw new MongoError('ImmutableField', `An update cannot change the shard key ${collection.shardKey}`);
-    return changeOf(operation, collection, decision, current);
+    return changeOf(operation, collection, decision, current, transaction ? 'transaction' : guard);
   };
   if (transaction !== undefined)
     return transaction.modify(operation, { collection, key }, (current) => [changeFor(current), written]);
@@ -232,7 +238,7 @@ export async function modifyDocument(
     if (retry?.claim !== undefined && isEngineError(error, 'RetryWith')) {
       await operation.pause();
       await retry.claimFirstAttempt(collection);
-      return modifyDocument(operation, collection, key, decide, { retry, decoder });
+      return modifyDocument(operation, collection, key, decide, { retry, decoder, guard });
     }
     throw asDuplicateKey(error, services.catalog.find(collection.path) ?? collection, written);
   }

@@ -1,5 +1,8 @@
 /** Updates and deletes: find candidates, then test the filter again inside each atomic write. */
 
+import { clusterVersionOf } from '../../../account/index.ts';
+import type { Guard } from '../../../engine/index.ts';
+import { RULES_VERSION } from '../../../resource/index.ts';
 import { RequestSteps } from '../../protocol/index.ts';
 import { CODES, checkStorable, type Doc, MongoError } from '../bson/index.ts';
 import type { DocumentKey } from '../catalog/collection.ts';
@@ -47,6 +50,7 @@ export async function writeMatches(
   const outcome: WriteOutcome = { matched: 0, modified: 0 };
   if (collection === undefined) return outcome;
   const decoder = typeof updater === 'string' && !readsDeleted ? decoderOf(query.testedFields) : undefined;
+  const guard = conditionOf(query);
   const write = async (key: DocumentKey) => {
     let before: Doc | undefined;
     let update: ReturnType<Updater['apply']> | undefined;
@@ -57,7 +61,7 @@ export async function writeMatches(
       update = updater.apply(before);
       return decisionOf(query, update);
     };
-    await modifyDocument(operation, collection, key, decide, { retry, decoder });
+    await modifyDocument(operation, collection, key, decide, { retry, decoder, guard });
     if (before === undefined) return false;
     outcome.matched++;
     if (update?.isModified) outcome.modified++;
@@ -77,10 +81,21 @@ export async function writeMatches(
   return outcome;
 }
 
+/** A filter on anything but the document's key is a condition, which only this region checks. */
+export function conditionOf({ collection, options }: Query): Guard | undefined {
+  for (const field of options.filter.keys())
+    if (field !== '_id' && field !== collection?.shardKey && field !== '$comment') return 'condition';
+  return undefined;
+}
+
 export function decisionOf({ operation }: Query, update: ReturnType<Updater['apply']>): Decision {
   const { edits, isUpdate } = update;
-  const program = operation.services.engine.account.multipleWriteRegions ? update.program?.() : undefined;
-  if (!update.isModified) return { idle: program };
+  const { account } = operation.services.engine;
+  // A region may join before a transaction commits.
+  const mayMerge =
+    account.multipleWriteRegions && (account.regions.length > 1 || operation.transaction !== undefined);
+  const program = mayMerge ? update.program?.(clusterVersionOf(account) >= RULES_VERSION) : undefined;
+  if (!update.isModified) return mayMerge ? { idle: program } : 'keep';
   return { document: checkStorable(update.doc), edits, program, isUpdate };
 }
 

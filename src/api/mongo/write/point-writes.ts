@@ -15,7 +15,7 @@ import type { Effect, PointWrite } from './blocks.ts';
 import { changeOf, putOf, withId } from './documents.ts';
 import { duplicateKey } from './duplicate-key.ts';
 import { isEquality, namesId } from './independence.ts';
-import { decisionOf } from './matches.ts';
+import { conditionOf, decisionOf } from './matches.ts';
 import { upsertOperators } from './merge-edits.ts';
 
 /** The result of a statement of `update` or `delete`. */
@@ -57,10 +57,11 @@ export function pointWriteOf(
       if (current !== undefined) throw duplicateKey(collection, document);
       return insertionOf(query, collection, updater, document);
     }
-    if (updater === 'delete') return { change: { kind: 'delete' }, result: { matched: 1, modified: 1 } };
+    if (updater === 'delete')
+      return { change: { kind: 'delete', guard: conditionOf(query) }, result: { matched: 1, modified: 1 } };
     const update = updater.apply(current);
     if (collection.shardKey !== undefined && !hasKey(collection, update.doc, key)) return undefined;
-    const change = changeOf(operation, collection, decisionOf(query, update), current);
+    const change = changeOf(operation, collection, decisionOf(query, update), current, conditionOf(query));
     return { change, document: update.doc, result: { matched: 1, modified: Number(update.isModified) } };
   };
   return { key, decide };
