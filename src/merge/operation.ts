@@ -157,7 +157,10 @@ export interface PathChange {
   readonly by: Dot;
 }
 
-/** An origin's last update of a path that assigned it, may have moved its elements, or did neither. */
+/**
+ * An origin's last update of a path that assigned it, may have moved its elements, or did neither. The empty
+ * path stands for its last create or replace, which only compaction.ts reads.
+ */
 export interface IncludedUpdate extends PathChange {
   readonly turn: HybridTime;
   readonly kind: 'assignment' | 'move' | 'other';

@@ -96,7 +96,9 @@ function replay({ put: base, merged }: ReferenceItem, updates: readonly Put[]) {
     const isOutdated = ({ effect, paths: [path] }) =>
       version &&
       effect === 'assign' &&
-      base.overwrite?.included?.some((one) => one.turn > update.turn && overlap(one.path, path));
+      base.overwrite?.included?.some(
+        (one) => one.path.length > 0 && one.turn > update.turn && overlap(one.path, path),
+      );
     const operations = update.program.instructions
       .filter(({ paths }) => !paths.map(isChanged).includes(true))
       .filter((one) => !isOutdated(one))

@@ -12,9 +12,9 @@
 import { type Origin, sameDot } from '../../causality/index.ts';
 import { type Correction, rewriteOf } from '../correction.ts';
 import type { ItemState } from '../item-state.ts';
-import type { ItemOperation } from '../operation.ts';
+import type { ItemOperation, Overwrite } from '../operation.ts';
 import type { StoredPut } from '../register.ts';
-import { bytesOfSteps } from './history.ts';
+import { bytesOfSteps, compareSteps } from './history.ts';
 
 export const HISTORY_MAX = { steps: 32_768, bytes: 32 << 20 };
 
@@ -38,11 +38,25 @@ export function wasCompaction({ history }: ItemState, put: StoredPut): boolean {
 
 /**
  * Whether the region `origin` must rewrite its visible version after another region's compaction, because
- * that competes with its own full write. Between two compactions only the lower origin acts: if both did,
- * their new compactions would compete again.
+ * that competes with its own full write. Between two compactions only one origin acts: if both did, their new
+ * compactions would compete again. That is the lower one, unless its version is already incomplete.
  */
 export function outlivesCompaction(state: ItemState, compaction: ItemOperation, origin: Origin): boolean {
   const own = (state.history?.register ?? state).siblings.find(({ dot }) => dot.origin === origin);
   if (own === undefined || compaction.context.covers(own.dot)) return false;
-  return !wasCompaction(state, own) || origin < compaction.dot.origin;
+  const record = state.history?.overwrites.find(({ dot }) => sameDot(dot, own.dot));
+  if (record?.isCompaction !== true || includesWinnerOver(record, compaction)) return true;
+  const other = compaction.kind === 'put' ? compaction.overwrite : undefined;
+  return origin < compaction.dot.origin && !includesWinnerOver(other, { ...record, time: own.time });
+}
+
+/** Whether it includes a full write that beats `rival`, and so hides the rival's updates in its region. */
+function includesWinnerOver(
+  overwrite: Overwrite | undefined,
+  { dot, context, time }: Pick<ItemOperation, 'dot' | 'context' | 'time'>,
+): boolean {
+  return (overwrite?.included ?? []).some(
+    ({ path, by, turn }) =>
+      path.length === 0 && !context.covers(by) && compareSteps({ turn, dot: by }, { turn: time, dot }) > 0,
+  );
 }

@@ -172,13 +172,19 @@ function inheritedChanges({ register, overwrites }: UpdateHistory, isStable: IsS
   return changes?.filter(({ by }) => !isStable(by)) ?? [];
 }
 
-function includedUpdates({ steps, overwrites }: UpdateHistory, isStable: IsStable): IncludedUpdate[] {
+function includedUpdates(
+  { register, steps, overwrites }: UpdateHistory,
+  isStable: IsStable,
+): IncludedUpdate[] {
   const latest = new Map<string, IncludedUpdate>();
   const note = (update: IncludedUpdate): void => {
     const name = JSON.stringify([update.by.origin, update.kind, update.path]);
     if (!isStable(update.by) && update.by.n > (latest.get(name)?.by.n ?? 0)) latest.set(name, update);
   };
   for (const { included = [] } of overwrites) included.forEach(note);
+  for (const { dot, time } of register.siblings)
+    if (!overwrites.some((one) => one.isCompaction && sameDot(one.dot, dot)))
+      note({ path: [], by: dot, turn: time, kind: 'other' });
   for (const step of steps) {
     if (overwrites.some(({ included, context }) => included && context.covers(step.dot))) continue;
     for (const one of step.program.instructions) {

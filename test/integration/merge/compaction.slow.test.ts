@@ -84,3 +84,15 @@ test.each(['before', 'after'])(
     expect(await expectAll(list)).toMatchObject({ plan: 'gold' });
   },
 );
+
+test('two regions that each create the item and compact it lose no update', async () => {
+  deployment = await RegionDeployment.open({ multipleWriteRegions: true });
+  for (const name of deployment.names) deployment.isolate(name);
+  const lists: string[][] = [];
+  for (const name of 'AB') {
+    await deployment.until(deployment.write(name, 'i', { list: [], pad: [0], n: 0 }));
+    lists.push(await append(name, ROUNDS));
+  }
+  deployment.heal();
+  await expectAll(...lists);
+});
