@@ -11,6 +11,8 @@
  * The region that wrote the loser last does this once the outcome is stable, and removes the loser in the
  * same log entry. Deriving the id from the unique value would avoid the second item, but applications read
  * the creation time from an ObjectId, and sort by it.
+ *
+ * From cluster version 3 on, only items that merge by path are combined here; see revision.ts for the others.
  */
 import { assert, cloneJson, doubleOf, stringifyJson } from '../base/index.ts';
 import {

@@ -6,6 +6,8 @@
 import { asBuffer, doubleOf, type JsonObject, stringifyJson } from '../base/index.ts';
 import { sameDot } from '../causality/index.ts';
 import {
+  isAtOrAbove,
+  isSamePath,
   type PathEdit,
   SYSTEM_PROPERTIES,
   setAt,
@@ -24,7 +26,10 @@ export interface Correction {
   readonly text: string;
   readonly rid: string;
   readonly self: string;
-  readonly edits: PathEdit[];
+  /** Undefined for a full write. */
+  readonly edits: PathEdit[] | undefined;
+  /** The item's own time to live, if the correction has computed it again. */
+  readonly ttl?: number | undefined;
   /** In place of edits, for an item with a history. */
   readonly program?: UpdateProgram;
   /** The write number of this region's update that the correction cancels. */
@@ -39,7 +44,10 @@ export function rewriteOf({ body }: StoredPut): Correction {
   return { text: withoutSystemProperties(asBuffer(body)), rid, self, edits: [] };
 }
 
-type DraftCorrection = Pick<Correction, 'rid' | 'self' | 'edits'> & { readonly item: JsonObject };
+type DraftCorrection = Pick<Correction, 'rid' | 'self'> & {
+  readonly item: JsonObject;
+  readonly edits: PathEdit[];
+};
 
 /** @internal */
 export function finishCorrection({ item, ...rest }: DraftCorrection): Correction {
@@ -66,13 +74,35 @@ export function withoutIncrementsOf(
   const [old, now] = [visiblePut(before), visiblePut(after)];
   const isOfLineage = (put: StoredPut) => isInLineage(put) && sameDot(put.patch.base, patch.base);
   if (old === undefined || now === undefined || !isOfLineage(old) || !isOfLineage(now)) return undefined;
-  const [earlier, correction] = [parseItem(old.body), beginCorrection(now)];
+  const termsAt = ({ body }: StoredPut, { path }: PathEdit) => termsOf(valueInBody(body, path));
+  const tookEffect = (edit: PathEdit) =>
+    exactSum([...termsAt(now, edit), ...negated(termsAt(old, edit))])[0] !== 0;
+  return subtracted(
+    now,
+    patch.edits.filter((edit) => edit.kind === 'increment' && tookEffect(edit)),
+  );
+}
+
+/** @internal Subtracts those of the increments whose numbers the item's patches have only added to. */
+export function withoutCounted(state: ItemState, increments: readonly PathEdit[]): Correction | undefined {
+  const now = increments.length === 0 ? undefined : visiblePut(state);
+  if (now === undefined || !isInLineage(now)) return undefined;
+  const own = state.pending?.filter(({ base }) => sameDot(base, now.patch.base)) ?? [];
+  const isCounted = ({ path }: PathEdit) => {
+    const counters = own.flatMap((one) => (one.kind === 'count' && isSamePath(one.path, path) ? one : []));
+    const origins = new Set(counters.flatMap((one) => one.increments).map(({ origin }) => origin));
+    return origins.size > 1 && !own.some((one) => one.kind === 'placed' && isAtOrAbove(one.path, path));
+  };
+  return subtracted(now, increments.filter(isCounted));
+}
+
+function subtracted(put: StoredPut, increments: readonly PathEdit[]): Correction | undefined {
+  const correction = beginCorrection(put);
   const { item, edits } = correction;
-  for (const edit of patch.edits) {
+  for (const edit of increments) {
     const { path } = edit;
     const from = valueAt(item, path);
     if (edit.kind !== 'increment' || doubleOf(from) === undefined) continue;
-    if (exactSum([...termsOf(from), ...negated(termsOf(valueAt(earlier, path)))])[0] === 0) continue;
     const by = negated(termsOf(edit.by));
     edits.push({ ...edit, by: shownSum(by), from });
     setAt(item, path, shownSum(exactSum([...termsOf(from), ...by])));

@@ -22,6 +22,7 @@ export const DISCARD_CAUSES = [
   'uniqueKey',
   'failover',
   'path',
+  'retry',
 ] as const;
 
 /** What an acknowledged write has lost against. */

@@ -20,6 +20,7 @@
  */
 
 export { absorb, uniqueUpsertOf } from './absorption.ts';
+export { acquiredBy, acquisitionOf, isOlderItem, withRace } from './acquisition.ts';
 export { withTails } from './appends.ts';
 export { isUnmarked, marksOf, type PutMarks } from './apply-write.ts';
 export { losesLastVersion } from './conflict.ts';
@@ -34,6 +35,7 @@ export {
   conflictsOf,
   decodeItemState,
   encodeItemState,
+  hiddenVersionOf,
   liveIncarnations,
   losersOf,
   recordOperation,
@@ -76,12 +78,15 @@ export type {
   Settle,
   UpdateRole,
 } from './operation.ts';
+export { recordValues, withRecordedValues } from './previous-values.ts';
 export type { StoredPut } from './register.ts';
 export { decodeOverwrite, decodeUpdate, encodeOverwrite, encodeUpdate } from './replay/codec.ts';
 export { compactionOf, isCompaction, isHistoryFull, outlivesCompaction } from './replay/compaction.ts';
 export { withoutRepeat } from './replay/corrections.ts';
 export { derive } from './replay/derive.ts';
 export { bytesOfSteps } from './replay/history.ts';
+export { placeOf } from './replay/history-edits.ts';
 export { type PlannedWrite, planOverwrite, planUpdate } from './replay/plan.ts';
 export { hasSeenItem } from './replay/record.ts';
-export { acquisitionOf, type Claim, losingClaims } from './unique-claims.ts';
+export { type Attempt, type Repeat, type Revision, reportAllWrites, revise } from './revision.ts';
+export { type Claim, losingClaims } from './unique-claims.ts';

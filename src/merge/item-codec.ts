@@ -323,15 +323,31 @@ export function decodePutHead(reader: ByteReader): PutHead {
   return Object.assign(head, marks);
 }
 
-export function encodeAcquisition(writer: ByteWriter, { dot, context, time, isInsert }: Acquisition): void {
+const ACQUISITION_INSERT = 1;
+const ACQUISITION_RACE = 2;
+const ACQUISITION_BY_POLICY = 4;
+
+/** Dot, context, time, flags, [beaten dots, dots of the previous values, their texts]. */
+export function encodeAcquisition(writer: ByteWriter, acquisition: Acquisition): void {
+  const { dot, context, time, isInsert, race } = acquisition;
   encodeDot(writer, dot);
   context.encode(writer);
-  writer.f64(time).u8(isInsert ? 1 : 0);
+  const raceFlags = race ? ACQUISITION_RACE | (race.ranksByPolicy ? ACQUISITION_BY_POLICY : 0) : 0;
+  writer.f64(time).u8((isInsert ? ACQUISITION_INSERT : 0) | raceFlags);
+  if (race === undefined) return;
+  for (const dots of [race.beaten, race.previous.map(({ by }) => by)]) encodeDots(writer, dots);
+  for (const { text } of race.previous) writer.string(text);
 }
 
 export function decodeAcquisition(reader: ByteReader): Acquisition {
-  const dot = decodeDot(reader);
-  return { dot, context: VersionVector.decode(reader), time: reader.f64(), isInsert: reader.u8() === 1 };
+  const [dot, context] = [decodeDot(reader), VersionVector.decode(reader)];
+  const [time, flags] = [reader.f64(), reader.u8()];
+  const isInsert = (flags & ACQUISITION_INSERT) !== 0;
+  if ((flags & ACQUISITION_RACE) === 0) return { dot, context, time, isInsert };
+  const beaten = decodeDots(reader);
+  const previous = decodeDots(reader).map((by) => ({ by, text: reader.string() }));
+  const race = { previous, beaten, ranksByPolicy: (flags & ACQUISITION_BY_POLICY) !== 0 };
+  return { dot, context, time, isInsert, race };
 }
 
 function decodePatch(reader: ByteReader, flags: number): StoredPatch {

@@ -30,6 +30,7 @@ import {
   tombstoneSecondsOf,
   withSystemProperties,
 } from '../resource/index.ts';
+import { latestAcquisition } from './acquisition.ts';
 import {
   CREATION_ORIGIN,
   DIVISIBLE_BASE_MIN,
@@ -205,6 +206,8 @@ function mergePatches(state: ItemState): StoredPut {
   const body = mergedBody(stringifyJson(item), links, merged, time);
   const ttl = ownTtl(item);
   const put = { dot, time, incarnation, priority, ttl, body, patch: { ...patch, merged } };
+  const racing = heads.filter(({ acquisition }) => acquisition?.race).sort(compareWinners);
+  if (racing.length > 0) Object.assign(put, { acquisition: latestAcquisition(racing) });
   return best.isUnindexed === true ? { ...put, isUnindexed: true } : put;
 }
 

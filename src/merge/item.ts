@@ -9,10 +9,17 @@
 import { assert, type ByteReader, type ByteWriter } from '../base/index.ts';
 import type { Dot } from '../causality/index.ts';
 import type { Interpreters } from '../resource/index.ts';
+import { isOlderItem } from './acquisition.ts';
 import { collect as collectRegister } from './collection.ts';
 import * as conflict from './conflict.ts';
 import * as codec from './item-codec.ts';
-import { type ItemState, liveIncarnations as incarnationsIn, isEmpty, registerOf } from './item-state.ts';
+import {
+  type ItemState,
+  liveIncarnations as incarnationsIn,
+  isEmpty,
+  registerOf,
+  visiblePut,
+} from './item-state.ts';
 import type { Incarnation, ItemOperation, Loser } from './operation.ts';
 import { decodeHistory, encodeHistory } from './replay/codec.ts';
 import { derive } from './replay/derive.ts';
@@ -66,7 +73,20 @@ export function losersOf(state: ItemState, isSuppressed = false): readonly Loser
 
 /** See conflict.ts. */
 export function conflictsOf(state: ItemState, isSuppressed = false): readonly Loser[] {
-  return conflict.conflictsOf(registerOf(state), isSuppressed);
+  const conflicts = conflict.conflictsOf(registerOf(state), isSuppressed);
+  const hidden = isSuppressed ? hiddenVersionOf(state) : undefined;
+  return hidden === undefined ? conflicts : [...conflicts, hidden];
+}
+
+/**
+ * For a suppressed item that is older than the value which it lost: its entry in the conflicts feed.
+ * Undefined if its container keeps all losers, which lists the item anyway.
+ */
+export function hiddenVersionOf(state: ItemState): Loser | undefined {
+  const version = visiblePut(state);
+  if (version === undefined || !isOlderItem(version) || state.siblings[0]?.keeps === true) return undefined;
+  const { dot, time, incarnation, body } = version;
+  return { dot, time, incarnation, isCreate: false, body };
 }
 
 /** See item-codec.ts. A history, if there is one, takes the remaining bytes. */

@@ -64,7 +64,7 @@ export interface Put extends Operation {
   readonly assigned?: readonly (readonly string[])[] | undefined;
   /** A patch that change streams report as a replacement. Only the log keeps it; no merge reads it. */
   readonly isReplacement?: true | undefined;
-  /** Set where the container has unique keys and replays updates. */
+  /** Set where the container has unique keys and several regions; see acquisition.ts. */
   readonly acquisition?: Acquisition | undefined;
   /** The losers that the origin had seen and that this write supersedes; see conflict.ts. */
   readonly losers?: readonly Loser[] | undefined;
@@ -79,6 +79,21 @@ export interface Acquisition {
   /** Always later than the time of the item's previous acquisition. */
   readonly time: HybridTime;
   readonly isInsert: boolean;
+  /** Since cluster version 3, under every policy but `Custom`. */
+  readonly race?: {
+    /** What the item goes back to if it loses a value, newest first. */
+    readonly previous: readonly PreviousValues[];
+    /** The acquisitions of the rivals that were hidden when the origin wrote. */
+    readonly beaten: readonly Dot[];
+    /** An update does not beat an insert: the container's policy ranks both alike. */
+    readonly ranksByPolicy: boolean;
+  };
+}
+
+/** An item's unique values before the write `by`; see previous-values.ts. */
+export interface PreviousValues {
+  readonly by: Dot;
+  readonly text: string;
 }
 
 /** A write that lost to a concurrent write and is kept for conflict resolution. */

@@ -7,9 +7,8 @@
  */
 
 import { assert } from '../base/index.ts';
-import { compareDots, VersionVector } from '../causality/index.ts';
+import { acquiredBy, hasBeaten } from './acquisition.ts';
 import { compareWinners } from './item-state.ts';
-import type { Acquisition, Put } from './operation.ts';
 import type { StoredPut } from './register.ts';
 
 /** An item that would be visible if no other item had its unique values. */
@@ -33,7 +32,10 @@ export function losingClaims(claims: readonly Claim[]): ReadonlySet<string> {
   for (const claim of claims)
     for (const value of claim.values) byValue.set(value, [...(byValue.get(value) ?? []), claim]);
   const ranked = claims.map((claim) => ({ ...claim, rank: rankOf(claim, byValue) }));
-  for (const { key, values } of ranked.sort((a, b) => b.rank - a.rank || compareClaims(b, a))) {
+  const since = ({ rank, put }: (typeof ranked)[number]) =>
+    (rank === RANKS.senior && put.acquisition?.time) || 0;
+  ranked.sort((a, b) => b.rank - a.rank || since(a) - since(b) || compareClaims(b, a));
+  for (const { key, values } of ranked) {
     if (values.some((value) => taken.has(value))) losing.add(key);
     else for (const value of values) taken.add(value);
   }
@@ -41,40 +43,22 @@ export function losingClaims(claims: readonly Claim[]): ReadonlySet<string> {
   return losing;
 }
 
-const RANKS = { insert: 0, update: 1, holder: 2 } as const;
-
 /**
- * An unchanged holder beats an update, which beats an insert. An item is such a holder if a rival had seen it
- * get its values. Items without an acquisition all rank as inserts, so `compareWinners` alone decides among
- * them.
+ * A *holder* is an item that a rival had seen get its values, and not lose them. If that rival is of cluster
+ * version 3, the holder is a *senior*, and the earlier of two seniors wins. A *winner* was written while a
+ * rival was hidden. Items without an acquisition rank as inserts.
  */
-function rankOf(claim: Claim, byValue: ReadonlyMap<string, readonly Claim[]>): number {
-  const { dot, isInsert } = claim.put.acquisition ?? { dot: claim.put.dot, isInsert: true };
-  const hasSeenIt = (rival: Claim) => rival.put.acquisition?.context.covers(dot) === true;
-  if (claim.values.some((value) => byValue.get(value)?.some(hasSeenIt))) return RANKS.holder;
-  return isInsert ? RANKS.insert : RANKS.update;
-}
+const RANKS = { insert: 0, update: 1, winner: 2, holder: 3, senior: 4 } as const;
 
-/** The acquisition of a new write. `shown` is the version that it replaces. */
-export function acquisitionOf(
-  { dot, context, time }: Pick<Put, 'dot' | 'context' | 'time'>,
-  shown: StoredPut | undefined,
-  keepsValues: boolean,
-): Acquisition {
-  if (shown === undefined) return { dot, context, time, isInsert: true };
-  if (!keepsValues)
-    return { dot, context, time: Math.max(time, (shown.acquisition?.time ?? 0) + 1), isInsert: false };
-  return shown.acquisition ?? { dot: shown.dot, context: new VersionVector(), time: 0, isInsert: true };
-}
-
-/** @internal The acquisition of the version that results from merging these writes. */
-export function latestAcquisition(writes: readonly Pick<Put, 'acquisition'>[]): Acquisition | undefined {
-  let latest: Acquisition | undefined;
-  for (const { acquisition: one } of writes) {
-    const order = one && latest && (one.time - latest.time || compareDots(one.dot, latest.dot));
-    if (latest === undefined || (order ?? 0) > 0) latest = one;
-  }
-  return latest;
+function rankOf({ put, values }: Claim, byValue: ReadonlyMap<string, readonly Claim[]>): number {
+  const [{ acquisition }, dot] = [put, acquiredBy(put)];
+  const rivals = values.flatMap((value) => byValue.get(value) ?? []).map((rival) => rival.put);
+  const later = rivals.filter(
+    (one) => one.acquisition?.context.covers(dot) && !hasBeaten(one.acquisition, dot),
+  );
+  if (later.length > 0) return later.some((one) => one.acquisition?.race) ? RANKS.senior : RANKS.holder;
+  if (rivals.some((rival) => hasBeaten(acquisition, acquiredBy(rival)))) return RANKS.winner;
+  return acquisition?.isInsert === false && !acquisition.race?.ranksByPolicy ? RANKS.update : RANKS.insert;
 }
 
 /** The writes of one transaction share a dot, so the item keys break the tie. */

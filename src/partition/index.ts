@@ -87,6 +87,7 @@ export {
   contestedItems,
   hasGivenWay,
   holdersOf,
+  isHiddenOlderItem,
   type OpenConflict,
   openConflicts,
 } from './read/open-conflicts.ts';

@@ -21,6 +21,7 @@ import type { Sequencer } from './write/sequencer.ts';
 /** For the writes that originate in this region. */
 export interface PartitionWriter extends PartitionReader {
   readonly modelKeys: UniqueKeyChanges;
+  readonly replay: ReplayRules;
   /**
    * Atomically calls `decide` with the visible item and applies the intent that it returns. Resolves when the
    * write is durable. An error from `decide` reaches the caller only once the state that it saw is durable.

@@ -37,6 +37,8 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly replaysUpdates: () => boolean;
   /** Whether the account has no other region, so that no write needs to be merged. */
   readonly isOnlyRegion: () => boolean;
+  /** See PartitionRules. */
+  readonly correctsRaces: () => boolean;
   /** The account's cluster version, which says what forms this region may write. */
   readonly clusterVersion: () => number;
   /** Told of each write that this region sees lose. */

@@ -18,7 +18,7 @@ import type { RetryTable } from './write/retry-table.ts';
 
 export interface ReadableItems
   extends Readonly<
-    Pick<PartitionItems, 'cache' | 'unique' | 'unsettled' | 'losses' | 'keyOf' | 'keepsHistory'>
+    Pick<PartitionItems, 'cache' | 'unique' | 'unsettled' | 'keyOf' | 'lookup' | 'losses' | 'keepsHistory'>
   > {
   readonly dirty: Pick<
     DirtyItems,

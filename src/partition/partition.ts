@@ -75,6 +75,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       ...options,
       applied: this.applied,
       fences: () => this.rollback.fences,
+      isRepeated: (key) => this.retries.repeats.involves(key),
       onReplaced: (key, old, now, isNew) => {
         if (now !== undefined) this.deletions.note(key, now.incarnation);
         options.versions?.note(this, key, this.deletions.ends(key, old?.incarnation) ? undefined : old, now);
@@ -90,6 +91,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       isOn: options.replaysUpdates,
       isOnlyRegion: options.isOnlyRegion,
       version: options.clusterVersion,
+      correctsRaces: options.correctsRaces,
       isStable,
     };
     this.prepared = new PreparedParts({

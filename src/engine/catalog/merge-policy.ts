@@ -1,4 +1,4 @@
-import type { AccountState } from '../../account/index.ts';
+import { type AccountState, clusterVersionOf } from '../../account/index.ts';
 import type { ContainerDefinition } from '../../resource/index.ts';
 
 /**
@@ -16,4 +16,13 @@ export function hasDefaultPolicy({ conflictResolutionPolicy: policy }: Container
 export function replaysUpdates(account: AccountState, definition: ContainerDefinition): boolean {
   const hasRivals = account.multipleWriteRegions && account.regions.length > 1;
   return hasRivals && hasDefaultPolicy(definition) && definition.model?.mergeRule !== 'cells';
+}
+
+/**
+ * Whether writes record what it takes to correct a race for a unique value, or a retry in another region
+ * (decisions 063 and 132). After a forced failover, an account with one write region has both too.
+ */
+export function correctsRaces(account: AccountState, definition: ContainerDefinition): boolean {
+  const isAutomatic = definition.conflictResolutionPolicy.mode !== 'Custom';
+  return account.regions.length > 1 && isAutomatic && clusterVersionOf(account) >= 3;
 }

@@ -22,7 +22,7 @@ import type {
 } from '../../partition/index.ts';
 import { historyMinutes, ttlPathOf, uniqueKeysOf } from '../../resource/index.ts';
 import { redirectTo } from '../routing/redirect.ts';
-import { replaysUpdates } from './merge-policy.ts';
+import { correctsRaces, replaysUpdates } from './merge-policy.ts';
 
 /** The policies of a container that its partitions apply. */
 export interface PartitionPolicies {
@@ -263,6 +263,7 @@ function rulesOf(
     keepsHistory,
     replaysUpdates: () => replaysUpdates(directory.state, definition),
     isOnlyRegion: () => directory.state.regions.length === 1,
+    correctsRaces: () => correctsRaces(directory.state, definition),
     clusterVersion: () => clusterVersionOf(directory.state),
     descent,
   };

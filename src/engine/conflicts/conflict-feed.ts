@@ -1,7 +1,7 @@
 /**
- * The conflicts feed: the concurrent writes that lost, in containers that keep them. It is a view of the
- * items' merge state, so regions with the same writes have the same feed. Deleting an entry is a replicated
- * write.
+ * The conflicts feed: the concurrent writes that lost, in containers that keep them, and in all containers
+ * the older items that a unique key hides. It is a view of the items' merge state, so regions with the same
+ * writes have the same feed. Deleting an entry is a replicated write.
  */
 import { type Directory, isInShard } from '../../account/index.ts';
 import { asBuffer, type JsonObject } from '../../base/index.ts';
@@ -66,7 +66,6 @@ export function createConflictFeed(options: {
   /** With `epk`, only the conflicts of that logical partition. */
   const entriesOf = async (handle: ContainerHandle, epk?: EffectivePartitionKey): Promise<Entry[]> => {
     const entries: Entry[] = [];
-    if (handle.keepsConflicts !== true) return entries;
     for (const record of handle.record.partitions) {
       if (!isInShard(options.directory.state, handle.record, record)) continue;
       const partition = await containers.partition(handle, record);

@@ -10,6 +10,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import {
   conflictsIn,
   epkOf,
+  isHiddenOlderItem,
   type OpenConflict,
   openConflicts,
   type PartitionWriter,
@@ -82,6 +83,7 @@ export class ConflictRetention {
       if (seconds === undefined) continue;
       for (const partition of partitions.flatMap(({ number }) => host.get(number) ?? [])) {
         for (const conflict of openConflicts(partition).conflicts) {
+          if (isHiddenOlderItem(partition, conflict.key)) continue;
           const name = `${rid} ${conflict.loser.dot.origin} ${conflict.loser.dot.n} ${conflict.key}`;
           const deadlineMs = known.get(name) ?? nowMs + seconds * 1000;
           this.#deadlines.set(name, deadlineMs);

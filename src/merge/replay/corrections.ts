@@ -3,7 +3,7 @@
  * recent updates as *steps*, each a program of instructions (history.ts). There are two cases:
  *
  * - Two regions upserted an item for the same unique value, and only one item can be visible. The other's
- *   steps are run on it (`absorbSteps`).
+ *   steps are run on it (`absorbSteps`). From cluster version 3 on, ../revision.ts joins the two instead.
  * - Two regions executed the same retried command. One of them undoes its own (`withoutRepeat`).
  */
 import { isDeepStrictEqual } from 'node:util';
@@ -20,7 +20,7 @@ import { type ItemState, visiblePut } from '../item-state.ts';
 import type { Update } from '../operation.ts';
 import type { StoredPut } from '../register.ts';
 import { replay } from './derive.ts';
-import type { Step, UpdateHistory } from './history.ts';
+import { hasAddresses, interferes, type Step, type UpdateHistory } from './history.ts';
 import { ReplayedItem } from './replayed-item.ts';
 
 /** The correction that runs the programs on `visible`, skipping those that fail or have another language. */
@@ -66,9 +66,17 @@ export function withoutRepeat(
 ): Correction | undefined {
   const [old, now, history] = [visiblePut(before), visiblePut(after), after.history];
   if (old === undefined || now === undefined || history === undefined) return undefined;
+  // Indexes into arrays rest on the steps that their writers saw. A revision keeps those of the retry.
+  if (history.steps.some(hasAddresses)) return undefined;
   const { language } = program;
   const steps = history.steps.filter(({ dot, run }) => run !== undefined || !sameDot(dot, own));
-  if (steps.length < history.steps.length && program.instructions.some(({ effect }) => effect === 'other')) {
+  // A later `$mul` or `$max` has used the sum, so a subtraction would not undo it.
+  const usesResult = (one: Instruction) =>
+    one.effect !== 'assign' && program.instructions.some((repeated) => interferes(one, repeated));
+  if (
+    steps.length < history.steps.length &&
+    steps.some((step) => step.program.instructions.some(usesResult))
+  ) {
     const kept = steps.map((step) => (step.context.covers(own) ? { ...step, checkpoint: undefined } : step));
     const result = replay({ ...history, steps: kept }, kept, interpreters);
     if (result?.incarnation === now.incarnation)

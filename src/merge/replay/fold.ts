@@ -60,7 +60,8 @@ function withRegister(history: UpdateHistory, register: ItemState): UpdateHistor
   return { ...history, register, overwrites };
 }
 
-function withoutExpiries(history: UpdateHistory): UpdateHistory {
+/** The history with its expiries applied, or dropped if an update has revoked them. */
+export function withoutExpiries(history: UpdateHistory): UpdateHistory {
   const expiries = history.expiries.filter((expiry) => !isRevoked(expiry, history.steps));
   const steps = history.steps.filter((step) => !expiries.some(({ context }) => context.covers(step.dot)));
   return withRegister({ ...history, steps, expiries: [] }, expired(history.register, expiries));

@@ -27,6 +27,7 @@ import type { StoredPut } from '../register.ts';
 import { HISTORY_MAX } from './compaction.ts';
 import {
   bytesOfSteps,
+  emptyHistory,
   firstDotOf,
   type IsStable,
   interferes,
@@ -141,11 +142,8 @@ export function planOverwrite(
   body: Uint8Array,
   isCompaction = false,
 ): Overwrite | undefined {
-  const {
-    dot,
-    shown,
-    state: { history },
-  } = write;
+  const { dot, shown, state } = write;
+  const history = state.history ?? (isCompaction ? emptyHistory(state) : undefined);
   if (history === undefined || (history.steps.length === 0 && !isCompaction)) return undefined;
   const runs = history.steps
     .filter(({ run }) => run !== undefined)

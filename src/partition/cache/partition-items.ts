@@ -1,6 +1,7 @@
 import { assert } from '../../base/index.ts';
 import type { Dot, VersionVector } from '../../causality/index.ts';
 import {
+  acquiredBy,
   collect,
   derive,
   EMPTY_ITEM,
@@ -12,6 +13,8 @@ import {
   type ItemState,
   isFenced,
   isHistoryFull,
+  isOlderItem,
+  reportAllWrites,
   reportDiscards,
   type StoredPut,
   visiblePut,
@@ -25,7 +28,8 @@ import { UnsettledItems } from '../gc/unsettled-items.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import { inheritedNumber } from '../read/inherited-links.ts';
 import { itemOf, stateRecord } from '../read/item-loader.ts';
-import { duplicatesOf } from '../unique/duplicates.ts';
+import { duplicatesOf, hiddenDuplicatesOf } from '../unique/duplicates.ts';
+import { reversalOf } from '../unique/lost-values.ts';
 import { applyChange } from '../write/apply-change.ts';
 import { loadUniqueIndex, UniqueIndex } from '../write/unique-index.ts';
 import { type DirtyItem, DirtyItems } from './dirty-item.ts';
@@ -50,6 +54,8 @@ export interface PartitionItemsOptions
   /** The in-memory position. This class updates the counts in it. */
   readonly applied: Counts;
   readonly fences: () => readonly Fence[];
+  /** See `OpenRepeats.involves`. */
+  readonly isRepeated: (key: ItemKey) => boolean;
   /** Called for each change of an item. `isNew` is true unless the item was already waiting for a flush. */
   readonly onReplaced: (
     key: ItemKey,
@@ -79,6 +85,8 @@ export class PartitionItems {
   keepsHistory = false;
   /** Items that a unique key has hidden or revealed, and that the all-versions feed has yet to report. */
   readonly #unreported = new Set<ItemKey>();
+  /** The hidden items that have changed since the last `judge`. */
+  readonly #wereHidden = new Set<ItemKey>();
   /** Undefined when the container has no unique keys. */
   unique: UniqueIndex | undefined;
   /** Whether the store has no records of the partition. */
@@ -214,6 +222,7 @@ export class PartitionItems {
   #setState(key: ItemKey, before: HeldItem | undefined, state: ItemState): void {
     const visible = visiblePut(state);
     if (this.unique !== undefined) this.unique.note(key, candidateOf(before), visible);
+    if (before !== undefined && isSuppressed(before)) this.#wereHidden.add(key);
     const { lsn } = this.#options.applied;
     this.#replace(before, { key, state, visible, lsn });
   }
@@ -222,6 +231,7 @@ export class PartitionItems {
   judge(suspects?: readonly ItemKey[]): void {
     if (this.unique === undefined) return;
     const { lsn } = this.#options.applied;
+    const losers: HeldItem[] = [];
     for (const [key, isLosing] of this.unique.judge(suspects)) {
       const item = this.lookup(key);
       assert(item !== undefined, 'the claimant of a unique value exists');
@@ -230,10 +240,28 @@ export class PartitionItems {
       const keepsHistory = this.keepsHistory;
       this.#replace(item, { key, state: withContested(item.state, keepsHistory), visible, lsn });
       if (keepsHistory) this.#unreported.add(key);
-      // The visible item will absorb the updates of a duplicate upsert, so those are not lost.
-      if (isLosing && duplicatesOf(item, this.unique).length === 0)
-        this.losses.report('uniqueKey', key, item.visible?.dot);
+      if (isLosing) losers.push(item);
     }
+    for (const item of losers) this.#reportHidden(item);
+    if (this.#wereHidden.size > 0) this.#wereHidden.clear();
+  }
+
+  /** An older item loses only the write that took the value, and a duplicate upsert is absorbed. */
+  #reportHidden(item: HeldItem): void {
+    const { key, visible } = item;
+    if (visible === undefined || duplicatesOf(item, this.unique).length > 0) return;
+    const report = (dot: Dot) => this.losses.report('uniqueKey', key, dot);
+    if (this.#wereHidden.has(key)) {
+      if (!isOlderItem(visible)) report(visible.dot);
+    } else if (isOlderItem(visible)) report(reversalOf(item, this)?.lost ?? acquiredBy(visible));
+    else reportAllWrites(item.state, report);
+  }
+
+  /** Whether a correction will need the item's merge state; see gc/corrector.ts. */
+  #awaitsCorrection(item: HeldItem): boolean {
+    if (this.#options.isRepeated(item.key)) return true;
+    if (this.unique === undefined) return false;
+    return duplicatesOf(item, this.unique).length > 0 || hiddenDuplicatesOf(item, this).length > 0;
   }
 
   /** Takes a batch of the items that need a notice; undefined if none do. Takes none if `admit` throws. */
@@ -281,8 +309,7 @@ export class PartitionItems {
    */
   collect(key: ItemKey, stable: VersionVector): boolean {
     const before = this.lookup(key);
-    // Keep the merge state of a duplicate upsert: absorbing it needs its edits (see duplicate-upserts.ts).
-    if (before === undefined || duplicatesOf(before, this.unique).length > 0) return false;
+    if (before === undefined || this.#awaitsCorrection(before)) return false;
     const isStable = (dot: Dot) => stable.covers(dot);
     const { interpreters } = this.#options;
     const left = collect(before.state, isStable, this.unique !== undefined, interpreters) ?? EMPTY_ITEM;

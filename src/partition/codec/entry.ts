@@ -45,7 +45,8 @@ import { decodeTwoPhaseRecord, encodeTwoPhaseRecord, type TwoPhaseRecord } from 
  * Format 3 is used only by containers that keep a history of their items. After the time, it has for each
  * change the origin and n of the replaced version, or 0.
  * Format 4 has flags after the time (1 = replaced versions, 2 = retry record, 4 = joint record, and since
- * cluster version 2, 8 = two-phase record), and then those parts.
+ * cluster version 2, 8 = two-phase record), and then those parts. Cluster version 3 adds 16: the retry record
+ * ends with the incarnations that the entry creates.
  */
 export interface Entry {
   /** At least one. All have the same dot, context and time; an item may be deleted and then put. */
@@ -86,6 +87,7 @@ const PART_REPLACED = 1;
 const PART_RETRY = 2;
 const PART_JOINT = 4;
 const PART_TWO_PHASE = 8;
+const PART_CREATED = 16;
 const NO_LINKS: EntryLinks = {};
 const KIND_PUT = 1;
 const KIND_DELETE = 2;
@@ -131,7 +133,7 @@ export function encodeEntry({ changes, replaced, retry, joint, twoPhase }: Entry
     bytes += 32 + one.itemKey.length + sizeOf(one.operation) + (one.statement?.result.length ?? 0);
   const writer = new ByteWriter(entries.take(bytes));
   const parts =
-    (retry === undefined ? 0 : PART_RETRY) |
+    (retry === undefined ? 0 : PART_RETRY | (retry.created ? PART_CREATED : 0)) |
     (joint === undefined ? 0 : PART_JOINT) |
     (twoPhase === undefined ? 0 : PART_TWO_PHASE);
   if (parts !== 0) writer.u8(FORMAT_WITH_PARTS);
@@ -177,14 +179,15 @@ function bodyOf(operation: ItemOperation): Uint8Array {
 /** The entry's retry records, each with the change that its statement made, or the first of them. */
 export function retryRecordsOf({ changes, retry }: Entry): { record: RetryRecord; change: Change }[] {
   if (retry === undefined) return [];
-  const { session, sequence } = retry;
+  const { session, sequence, created } = retry;
   const records = [];
   for (const change of changes) {
     if (change.statement === undefined) continue;
     const { statement, result } = change.statement;
-    records.push({ record: { session, sequence, statement, writeCount: 1, result }, change });
+    records.push({ record: { session, sequence, statement, writeCount: 1, result, created }, change });
   }
-  return records.length > 0 ? records : [{ record: retry, change: changes[0] as Change }];
+  // A statement's own change follows the removals that make room for it.
+  return records.length > 0 ? records : [{ record: retry, change: changes.at(created ? -1 : 0) as Change }];
 }
 
 function encodeReplaced(writer: ByteWriter, replaced: readonly (Dot | undefined)[]): void {
@@ -457,10 +460,10 @@ function readHead(reader: ByteReader): {
   const head = readStamp(reader);
   let parts = format === FORMAT_WITH_HISTORY ? PART_REPLACED : 0;
   if (format === FORMAT_WITH_PARTS) parts = reader.u8();
-  if (parts > (PART_REPLACED | PART_RETRY | PART_JOINT | PART_TWO_PHASE))
+  if (parts > (PART_REPLACED | PART_RETRY | PART_JOINT | PART_TWO_PHASE | PART_CREATED))
     throw new LogDamagedError(`log entry has unknown parts ${parts}`);
   const replaced = parts & PART_REPLACED ? decodeReplaced(reader) : undefined;
-  const retry = parts & PART_RETRY ? decodeRetryRecord(reader) : undefined;
+  const retry = parts & PART_RETRY ? decodeRetryRecord(reader, (parts & PART_CREATED) !== 0) : undefined;
   const joint = parts & PART_JOINT ? decodeJointRecord(reader) : undefined;
   const twoPhase = parts & PART_TWO_PHASE ? decodeTwoPhaseRecord(reader) : undefined;
   return { kind, head, replaced, retry, joint, twoPhase };

@@ -15,6 +15,11 @@ export interface RetryRecord extends RetryKey {
   readonly writeCount: number;
   /** What the API needs to repeat its reply; may be empty. */
   readonly result: Uint8Array;
+  /**
+   * The incarnations that the entry begins. Set from cluster version 3 on, if another region may execute the
+   * statement too; all regions then track such a repeat (write/open-repeats.ts).
+   */
+  readonly created?: readonly number[] | undefined;
 }
 
 /** In an entry that holds several statements of one command: the rest of one statement's retry record. */
@@ -23,15 +28,25 @@ export type StatementRecord = Pick<RetryRecord, 'statement' | 'result'>;
 export function encodeRetryRecord(writer: ByteWriter, record: RetryRecord): void {
   writer.string(record.session).uint(record.sequence).uint(record.statement);
   writer.uint(record.writeCount).bytes(record.result);
+  if (record.created === undefined) return;
+  writer.uint(record.created.length);
+  for (const incarnation of record.created) writer.uint(incarnation);
 }
 
 /** The result is a view of the reader's bytes. */
-export function decodeRetryRecord(reader: ByteReader): RetryRecord {
+export function decodeRetryRecord(reader: ByteReader, hasCreated: boolean): RetryRecord {
   return {
     session: reader.string(),
     sequence: reader.uint(),
     statement: reader.uint(),
     writeCount: reader.uint(),
     result: reader.bytes(),
+    created: hasCreated ? decodeCreated(reader) : undefined,
   };
+}
+
+function decodeCreated(reader: ByteReader): number[] {
+  const created: number[] = [];
+  for (let left = reader.uint(); left > 0; left--) created.push(reader.uint());
+  return created;
 }

@@ -21,9 +21,9 @@ import { decodeDocument } from '../codec/record.ts';
 import { documentKey } from '../codec/store-key.ts';
 import { sweepDeletions } from '../deletion/sweep.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
-import { DuplicateUpserts } from '../unique/duplicate-upserts.ts';
 import { isLostForGood } from '../write/cascaded-deletes.ts';
 import { compactHistories } from '../write/rewrites.ts';
+import { Corrector } from './corrector.ts';
 import type { Horizon } from './horizon.ts';
 import type { Leftovers } from './leftovers.ts';
 import { storedLeftovers } from './unsettled-items.ts';
@@ -63,7 +63,7 @@ export interface GarbageCollectorOptions {
 /** Drops causally stable merge state, and removes expired, deleted and permanently suppressed items. */
 export class GarbageCollector {
   readonly #options: GarbageCollectorOptions;
-  readonly #duplicates = new DuplicateUpserts();
+  readonly #correctors = new WeakMap<FlushablePartition, Corrector>();
   /** For the partitions that a round has visited. One that is still opening has no stable writes yet. */
   readonly #stabilities = new WeakMap<FlushablePartition, Stability>();
 
@@ -88,21 +88,32 @@ export class GarbageCollector {
       if (partition.isEnded) continue;
       const { expiry } = partition;
       const hasTtl = expiry.hides && expiry.building === undefined;
-      const isCollectible = partition.applied.unsettled > 0 || hasTtl;
+      const isCollectible = partition.applied.unsettled > 0 || hasTtl || partition.retries.repeats.size > 0;
       if (!isCollectible && partition.items.dirty.size === 0) continue;
       const stable = stableIn(partition);
       const horizon = { vector: stable, origins: members() };
       partition.stored.horizon.hear(horizon);
       if (!isCollectible) continue;
       if (hasTtl && this.#options.mayExpire?.() !== false) await this.#expire(partition, stable, isOurs);
-      if (partition.items.unique?.keepsSuppressed === false) {
-        const isLost = (key: ItemKey) => isLostHere(partition, key, stable, isOurs);
-        await this.#endItems(partition, partition.items.unsettled.suppressed(), isLost);
-      } else if (partition.items.unique !== undefined)
-        await this.#duplicates.absorbAll(partition, stable, isOurs);
+      if (partition.items.unsettled.hasSuppressed || partition.retries.repeats.size > 0)
+        await this.#endRaces(partition, stable, isOurs);
       if (partition.isEnded || !partition.stored.horizon.isWithin(stable)) continue;
       if (partition.items.unsettled.beginRound(stable)) await this.#dropMergeState(partition, horizon);
     }
+  }
+
+  /** Corrects what can be corrected, and removes the items that have lost for good. */
+  async #endRaces(
+    partition: FlushablePartition,
+    stable: VersionVector,
+    isOurs: Stability['isOurs'],
+  ): Promise<void> {
+    const { turn, backpressure } = this.#options;
+    const corrector = this.#correctors.get(partition) ?? new Corrector(partition);
+    this.#correctors.set(partition, corrector);
+    await corrector.run({ stable, isOurs, pause: () => turn().then(backpressure) });
+    const isLost = (key: ItemKey) => isLostHere(partition, key, stable, isOurs);
+    await this.#endItems(partition, partition.items.unsettled.suppressed(), isLost);
   }
 
   /** Drops the stable merge state of a partition's dirty items. It adds nothing to the flush backlog. */

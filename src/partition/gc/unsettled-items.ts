@@ -54,6 +54,10 @@ export class UnsettledItems {
     return [...this.#conflicted];
   }
 
+  get hasSuppressed(): boolean {
+    return this.#suppressed.size > 0;
+  }
+
   /** The keys of the items that are suppressed now. */
   suppressed(): ItemKey[] {
     return [...this.#suppressed];

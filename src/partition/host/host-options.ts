@@ -79,6 +79,8 @@ export interface PartitionRules {
   readonly replaysUpdates?: () => boolean;
   /** See PartitionOptions. Default: false. */
   readonly isOnlyRegion?: () => boolean;
+  /** Whether writes record what gc/corrector.ts needs. Default: they do not. */
+  readonly correctsRaces?: () => boolean;
   /** See PartitionOptions. Default: every form is allowed. */
   readonly clusterVersion?: () => number;
 }

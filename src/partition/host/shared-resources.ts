@@ -103,6 +103,7 @@ export async function loadPartition(
     interpreters: options.interpreters ?? {},
     replaysUpdates,
     isOnlyRegion: rules.isOnlyRegion ?? (() => false),
+    correctsRaces: rules.correctsRaces ?? (() => false),
     clusterVersion: rules.clusterVersion ?? (() => Number.POSITIVE_INFINITY),
     onLoss: options.onLoss,
     vectorViews: {

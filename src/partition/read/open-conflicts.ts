@@ -1,8 +1,8 @@
 import type { Dot } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
-import { conflictsOf, EMPTY_ITEM, type Loser, registerOf } from '../../merge/index.ts';
+import { conflictsOf, EMPTY_ITEM, isOlderItem, type Loser, registerOf } from '../../merge/index.ts';
 import type { EffectivePartitionKey } from '../../resource/index.ts';
-import { isSuppressed } from '../cache/item-cache.ts';
+import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import type { PartitionReader } from '../partition-reader.ts';
 
@@ -38,6 +38,12 @@ export function hasGivenWay(partition: PartitionReader, { key, loser }: OpenConf
   // creates, whose item may have left no trace. In doubt the answer is yes, because merge procedures drop a
   // write if they are told that its item is gone.
   return isSuppressed(item) || (loser.isCreate && siblings.length === 0);
+}
+
+/** Whether ending the item's conflicts would discard an item that is older than the value which it lost. */
+export function isHiddenOlderItem(partition: PartitionReader, key: ItemKey): boolean {
+  const item = partition.lookup(key);
+  return item !== undefined && isSuppressed(item) && isOlderItem(partition.expiry.shown(candidateOf(item)));
 }
 
 /** The loser's item, and the items that claim one of its unique values, whether visible or not. */

@@ -4,13 +4,14 @@
  * A region enforces a unique key only against the writes that it has. So two regions that upsert the same
  * value at once each insert an item. After replication, the unique index lists both as *claimants* of the
  * value, and only one stays visible. The visible item later absorbs the updates of the hidden one
- * (duplicate-upserts.ts). Until then, callers keep the merge state of both, and do not count the hidden item
+ * (gc/corrector.ts). Until then, callers keep the merge state of both, and do not count the hidden item
  * as a lost write.
  */
 import { uniqueUpsertOf } from '../../merge/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { UniqueIndex } from '../write/unique-index.ts';
+import { type Claimants, hiddenRivalsOf } from './lost-values.ts';
 
 /**
  * The other claimants of the value that an upsert searched for when it created `item`. There are none if no
@@ -24,4 +25,10 @@ export function duplicatesOf(item: HeldItem, unique: UniqueIndex | undefined): I
     .filter((value) => unique.keyNameOf(value) === upsert.uniqueKey)
     .map((value) => unique.claimants(value))
     .flatMap((keys) => (keys.includes(item.key) ? keys.filter((key) => key !== item.key) : []));
+}
+
+/** The hidden items that a visible one is to absorb. No upsert need have created the visible one. */
+export function hiddenDuplicatesOf({ key, visible }: HeldItem, items: Claimants): HeldItem[] {
+  const rivals = visible === undefined ? [] : hiddenRivalsOf(key, visible.body, items);
+  return rivals.filter((rival) => duplicatesOf(rival, items.unique).includes(key));
 }

@@ -16,7 +16,7 @@ import {
   SortKeyEncoder,
   sortedIndex,
 } from '../../index/index.ts';
-import { ANNOTATION, type ModelUniqueKey, shortText } from '../../resource/index.ts';
+import { ANNOTATION, type KeyCondition, type ModelUniqueKey, shortText } from '../../resource/index.ts';
 import { filterPredicate } from '../../scan/index.ts';
 
 /** Of a compound key over two different arrays, only about this many combinations are claimed. */
@@ -31,6 +31,9 @@ export class ModelKey {
   /** A hash of the definition. It prefixes the key's claims, so a changed key is a new key. */
   readonly id: string;
   readonly definition: ModelUniqueKey;
+  readonly paths: readonly Path[];
+  /** What the condition of a partial index reads. */
+  readonly conditionPaths: readonly Path[];
   readonly #sorted: SortedIndex | undefined;
   readonly #read: (text: Buffer) => JsonObject;
   readonly #applies: ((item: Json) => boolean) | undefined;
@@ -43,6 +46,8 @@ export class ModelKey {
       .digest('base64url')
       .slice(0, 12);
     this.definition = definition;
+    this.paths = paths;
+    this.conditionPaths = sorted?.where ? pathsIn(sorted.where) : [];
     this.#read = this.#sorted ? memberReader([this.#sorted]) : (text) => JSON.parse(text.toString());
     this.#applies = where && filterPredicate(where);
   }
@@ -86,6 +91,11 @@ export class ModelKey {
     }
     return tuples;
   }
+}
+
+function pathsIn(condition: KeyCondition): Path[] {
+  if ('terms' in condition) return condition.terms.flatMap(pathsIn);
+  return condition.kind === 'filter' ? condition.members.map((name) => [name]) : [condition.path];
 }
 
 /** For each value in a tuple from `tuplesOf`, the index of its path. `tuplesOf` groups the paths by name. */

@@ -2,19 +2,23 @@
  * Two regions may concurrently give one unique value to different items. All regions then show the same one,
  * and hide the other, which is *suppressed*. Both still *claim* the value. If a client deleted the visible
  * item, the hidden one would surprisingly appear. This file finds the hidden items that a write must
- * therefore remove, and those that garbage collection may.
+ * therefore remove, and those that garbage collection may. An item that is older than the value which it lost
+ * is never among them, unless it has expired.
  */
 import { assert } from '../../base/index.ts';
 import { type Dot, sameDot } from '../../causality/index.ts';
-import { dotsOf, registerOf, type StoredPut } from '../../merge/index.ts';
+import { dotsOf, hiddenVersionOf, isOlderItem, registerOf, type StoredPut } from '../../merge/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
+import { hiddenDuplicatesOf } from '../unique/duplicates.ts';
+import type { Claimants } from '../unique/lost-values.ts';
 import type { ItemDraft } from './transaction.ts';
 import type { UniqueIndex } from './unique-index.ts';
 
 interface Items {
+  readonly items: Claimants;
   lookup(key: ItemKey): HeldItem | undefined;
   readonly expiry: Pick<ExpiryRule, 'defaultTtl' | 'shown'>;
 }
@@ -31,17 +35,25 @@ export function cascadedDeletesOf(drafts: readonly ItemDraft[], index: UniqueInd
   const written = new Set<ItemKey>();
   for (const { key, put, endsOld } of drafts) if (put !== undefined || endsOld) written.add(key);
   const ended = new Set<ItemKey>();
-  for (const { key, put, verdict } of drafts) {
+  for (const { key, put, endsOld, isExpiry, verdict } of drafts) {
     const item = items.lookup(key);
     if (!written.has(key)) {
       // Settling a suppressed write means that the item must not reappear.
-      if (verdict?.kind === 'settle' && item !== undefined && isSuppressed(item)) {
+      if (
+        verdict?.kind === 'settle' &&
+        item !== undefined &&
+        isSuppressed(item) &&
+        !hiddenVersionOf(item.state)
+      ) {
         const settled = ({ dot }: StoredPut) => verdict.conflicts.some((one) => sameDot(one, dot));
         if (registerOf(item.state).siblings.some(settled)) ended.add(key);
       }
       continue;
     }
     endSuppressedBy([key], index, items, ended);
+    // Upserts of one unique value are one item, even before they are joined.
+    if (endsOld && !isExpiry && item?.visible?.acquisition?.race !== undefined)
+      for (const duplicate of hiddenDuplicatesOf(item, items.items)) ended.add(duplicate.key);
     if (put === undefined) continue;
     for (const value of index.valuesOf(key, put.body)) {
       for (const other of index.claimants(value)) {
@@ -60,9 +72,11 @@ export function cascadedDeletesOf(drafts: readonly ItemDraft[], index: UniqueInd
   return [...ended];
 }
 
-/** If suppressed items are kept, a write removes only the expired holders of its values. */
+/** Of the items that are kept while suppressed, a write removes only the expired holders of its values. */
 function isSpared(holder: HeldItem | undefined, index: UniqueIndex, { expiry }: Items): boolean {
-  return index.keepsSuppressed && expiry.shown(candidateOf(holder)) !== undefined;
+  const version = candidateOf(holder);
+  const isKept = index.keepsSuppressed || (holder?.visible === undefined && isOlderItem(version));
+  return isKept && expiry.shown(version) !== undefined;
 }
 
 /** Adds to `ended` the suppressed items that share a unique value with one of these items. */
@@ -79,7 +93,7 @@ export function endSuppressedBy(
     for (const value of index.valuesOf(key, visible.body)) {
       for (const other of index.claimants(value)) {
         const item = items.lookup(other);
-        if (item !== undefined && isSuppressed(item)) ended.add(other);
+        if (item !== undefined && isSuppressed(item) && !isOlderItem(candidateOf(item))) ended.add(other);
       }
     }
   }
@@ -92,13 +106,14 @@ export function endSuppressedBy(
 export function isLostForGood(
   key: ItemKey,
   index: UniqueIndex,
-  items: Pick<Items, 'lookup'>,
+  items: Items,
   isStable: (dot: Dot) => boolean,
 ): boolean {
   const item = items.lookup(key);
   const candidate = candidateOf(item);
   if (item === undefined || candidate === undefined || !isSuppressed(item)) return false;
   if (registerOf(item.state).siblings.some(({ keeps }) => keeps === true)) return false;
+  if (isOlderItem(candidate) ? items.expiry.shown(candidate) : index.keepsSuppressed) return false;
   return index
     .valuesOf(key, candidate.body)
     .flatMap((value) => index.claimants(value))

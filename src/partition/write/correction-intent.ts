@@ -21,7 +21,8 @@ export function correctionIntent(visible: StoredPut, correction: Correction): Pu
       etag: formatEtag(stamp),
       ts: Math.floor(unixMs(stamp.time) / 1000),
     });
-  const { priority, ttl, keeps, contestsDeletes, isUnindexed } = visible;
+  const { priority, keeps, contestsDeletes, isUnindexed } = visible;
+  const { ttl } = 'ttl' in correction ? correction : visible;
   return {
     kind: 'put',
     render,

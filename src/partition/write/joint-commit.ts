@@ -18,7 +18,7 @@ import type { PreparedPart, PrepareRecord, TwoPhaseRecord, Vote } from '../codec
 import type { PartitionWriter } from '../partition-interfaces.ts';
 import { preparerOf } from '../two-phase/two-phase-state.ts';
 import type { Delivery } from './delivery.ts';
-import { noticeChanges } from './put-operation.ts';
+import { loggedRetry, noticeChanges } from './put-operation.ts';
 import { type CommitPoint, type ItemDraft, type Transaction, tooLarge } from './transaction.ts';
 
 /** Beyond this size, an entry leaves out the versions that its own transaction has overwritten. */
@@ -165,7 +165,9 @@ function entryOf(
   const { partition, share, drafted } = written;
   const { replaced } = recorded(changes, partition);
   // A split gives the record to the child that holds the first change.
-  const retry = drafted.find(({ transaction }) => transaction.retry !== undefined)?.transaction.retry;
+  const record = drafted.find(({ transaction }) => transaction.retry !== undefined)?.transaction.retry;
+  // Unlike statements, the commit of a transaction never runs in two regions.
+  const retry = changes.some(({ statement }) => statement) ? loggedRetry(record, changes, partition) : record;
   const encode = (steps: readonly WriteStep[]) =>
     encodeEntry({ changes, replaced, retry, joint: { parts, steps }, twoPhase });
   const bytes = encode(stepsToLog(share.steps));

@@ -26,6 +26,7 @@ import {
   type EntryStamp,
   expiryChanges,
   intendedOperation,
+  loggedRetry,
   noticeChanges,
   type ReplayRules,
 } from './put-operation.ts';
@@ -168,11 +169,12 @@ export class LocalWrites implements TransactionHost {
   commitDrafts(
     drafts: readonly ItemDraft[],
     { stamp }: CommitPoint,
-    retry?: Entry['retry'],
+    record?: Entry['retry'],
     bytesMax = ENTRY_BYTES_MAX,
   ): Promise<Lsn> {
     const sequencer = this.#sequencer;
     const changes = this.changesOf([drafts], stamp);
+    const retry = loggedRetry(record, changes, this.#host);
     // Encode before applying, so that memory is unchanged if the entry cannot be made.
     const entry = encodeEntry({ changes, replaced: recorded(changes, this.#host).replaced, retry });
     const expectedTail = sequencer.applied.lsn;

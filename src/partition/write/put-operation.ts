@@ -12,12 +12,12 @@
  * `covered` is the item's state before the write.
  */
 import { assert } from '../../base/index.ts';
-import type { Dot } from '../../causality/index.ts';
+import { type Dot, sameDot } from '../../causality/index.ts';
 import {
-  acquisitionOf,
   applyOperation,
   creationBase,
   EMPTY_ITEM,
+  hiddenVersionOf,
   type ItemOperation,
   isUnmarked,
   type Loser,
@@ -48,9 +48,10 @@ import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
 import { needsWholeReport, WHOLE_ITEM } from '../changes/contested-items.ts';
 import type { Change } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
+import type { RetryRecord } from '../codec/retry-record.ts';
+import { acquisitionIn, type Claimants } from '../unique/lost-values.ts';
 import type { Guard, Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
 import type { ItemDraft } from './transaction.ts';
-import type { UniqueIndex } from './unique-index.ts';
 
 /** What the operations of one entry share. */
 export type EntryStamp = Pick<ItemOperation, 'dot' | 'context' | 'time'>;
@@ -63,13 +64,15 @@ export interface ReplayRules {
   readonly isOnlyRegion: () => boolean;
   /** The account's cluster version. */
   readonly version: () => number;
+  /** See PartitionRules. */
+  readonly correctsRaces: () => boolean;
   readonly isStable: (dot: Dot) => boolean;
 }
 
 /** Access to the current state of the items. */
 interface Items {
   readonly replay: ReplayRules;
-  readonly items: { readonly unique: Pick<UniqueIndex, 'valuesOf'> | undefined };
+  readonly items: Claimants;
   lookup(key: ItemKey): HeldItem | undefined;
 }
 
@@ -106,7 +109,8 @@ function putOperation(
   if (isWhole && patch !== undefined) Object.assign(put, { isReplacement: true });
   if (isAlone && !isWhole) Object.assign(put, { assigned: assignedPaths(edits) });
   if (!isReplayed && !hasHistory) return put;
-  const shown = covered?.visible?.incarnation === incarnation ? covered.visible : undefined;
+  const version = candidateOf(covered);
+  const shown = version?.incarnation === incarnation ? version : undefined;
   const write: PlannedWrite = {
     dot,
     time,
@@ -159,9 +163,8 @@ function roleOf({ uniqueKey, cancels }: UpdateIntent, shown: StoredPut | undefin
 }
 
 /** Deletes all live incarnations of the item. */
-function deleteOperation(head: EntryStamp, covered: HeldItem): ItemOperation {
+function deleteOperation(head: EntryStamp, covered: HeldItem, losers = keptLosers(covered)): ItemOperation {
   const incarnations = liveIncarnations(covered.state);
-  const losers = keptLosers(covered);
   const deletion = { kind: 'delete' as const, ...head, incarnations };
   return losers === undefined ? deletion : { ...deletion, losers };
 }
@@ -230,32 +233,22 @@ export function intendedOperation(
  */
 function draftedOperations(
   head: EntryStamp,
-  { key, endsOld, isExpiry, put, edits, update, verdict, guard }: ItemDraft,
+  draft: ItemDraft,
   covered: HeldItem | undefined,
-  { replay, items: { unique } }: Items,
+  { replay, items }: Items,
 ): ItemOperation[] {
-  const operations: ItemOperation[] = [];
-  let present = covered;
-  // Replay would run an inserting upsert on the item that has expired or is suppressed.
-  const replacesHidden =
-    put !== undefined &&
-    (candidateOf(covered)?.incarnation ?? put.incarnation) !== put.incarnation &&
-    isReplayedUpdate({ fields: put, covered, update }, replay);
-  if (endsOld || replacesHidden) {
-    assert(present !== undefined, 'only an existing item is removed');
-    const end =
-      endsOld && !isExpiry ? deleteOperation(head, present) : expiryOperation(head, present, replay);
-    operations.push(end);
-    if (put !== undefined) {
-      const state = applyOperation(present.state, end, replay.interpreters);
-      present = { ...present, state, visible: visiblePut(state) };
-    }
-  }
+  const { key, put, edits, update, verdict, guard } = draft;
+  assert(covered !== undefined || !draft.endsOld, 'only an existing item is removed');
+  const end = covered && removalOf(head, draft, covered, replay);
+  const operations = end === undefined ? [] : [end];
   if (put !== undefined) {
-    const fields =
-      unique && put.keeps !== true && (replay.isOn() || present?.visible?.acquisition)
-        ? { ...put, acquisition: acquisitionIn(head, { key, put }, present, unique) }
-        : put;
+    let present = covered;
+    if (covered !== undefined && end !== undefined) {
+      const state = applyOperation(covered.state, end, replay.interpreters);
+      present = { ...covered, state, visible: visiblePut(state) };
+    }
+    const acquisition = items.unique && acquisitionIn(head, { key, put, covered: present }, items, replay);
+    const fields = acquisition === undefined ? put : { ...put, acquisition };
     operations.push(
       putOperation(head, { fields, content: put, covered: present, edits, update, guard }, replay),
     );
@@ -266,19 +259,23 @@ function draftedOperations(
   return operations;
 }
 
-function acquisitionIn(
+/** The operation that removes the item's present incarnation, if the draft calls for one. */
+function removalOf(
   head: EntryStamp,
-  { key, put }: { readonly key: ItemKey; readonly put: StoredPut },
-  covered: HeldItem | undefined,
-  unique: Pick<UniqueIndex, 'valuesOf'>,
-): Put['acquisition'] {
-  const shown = covered?.visible?.incarnation === put.incarnation ? covered.visible : undefined;
-  const held = new Set(shown && unique.valuesOf(key, shown.body));
-  return acquisitionOf(
-    head,
-    shown,
-    unique.valuesOf(key, put.body).every((value) => held.has(value)),
-  );
+  { endsOld, isExpiry, put, update, verdict }: ItemDraft,
+  covered: HeldItem,
+  replay: ReplayRules,
+): ItemOperation | undefined {
+  if (endsOld) return isExpiry ? expiryOperation(head, covered, replay) : deleteOperation(head, covered);
+  const hidden = isSuppressed(covered) ? hiddenVersionOf(covered.state) : undefined;
+  if (hidden && verdict?.kind === 'settle' && verdict.conflicts.some((dot) => sameDot(dot, hidden.dot)))
+    return deleteOperation(head, covered);
+  if (put === undefined || (candidateOf(covered) ?? put).incarnation === put.incarnation) return undefined;
+  // A new item takes the id of an older one that is hidden, which stays in the conflicts feed.
+  if (hidden !== undefined) return deleteOperation(head, covered, [...(keptLosers(covered) ?? []), hidden]);
+  // Replay would run an inserting upsert on the item that has expired or is suppressed.
+  const isReplayed = isReplayedUpdate({ fields: put, covered, update }, replay);
+  return isReplayed ? expiryOperation(head, covered, replay) : undefined;
 }
 
 /** A transaction's effect, as changes of one entry. */
@@ -306,4 +303,20 @@ export function expiryChanges(head: EntryStamp, keys: Iterable<ItemKey>, items: 
     itemKey,
     operation: expiryOperation(head, items.lookup(itemKey), items.replay),
   }));
+}
+
+/** The retry record of an entry with these changes, which have not been applied yet. */
+export function loggedRetry(
+  retry: RetryRecord | undefined,
+  changes: readonly Change[],
+  items: Pick<Items, 'replay' | 'lookup'>,
+): RetryRecord | undefined {
+  if (retry === undefined || !items.replay.correctsRaces()) return retry;
+  const created: number[] = [];
+  for (const { itemKey, operation } of changes) {
+    if (operation.kind === 'put' && operation.incarnation !== items.lookup(itemKey)?.visible?.incarnation)
+      created.push(operation.incarnation);
+  }
+  const { session, sequence, statement, writeCount, result } = retry;
+  return { session, sequence, statement, writeCount, result, created };
 }

@@ -21,7 +21,7 @@ const ENTRIES_AT_ONCE = 32;
 /** An entry with several changes is applied whole. A piece ends once such entries have this many changes. */
 const JOINED_CHANGES_AT_ONCE = 8;
 
-interface Receiver extends PartitionWriter, Pick<FlushablePartition, 'replay'> {
+interface Receiver extends PartitionWriter {
   readonly stored: FlushablePartition['stored'];
   readonly rollback: Rollback;
 }

@@ -5,62 +5,69 @@
  * For example, a client sends "add 1" to region A, which logs it and is cut off before it answers. The client
  * retries in B, which knows nothing of it, and adds 1 too. When A's write arrives, B recognizes the command
  * by its retry record, and logs "subtract 1".
+ *
+ * If B may not write by then, or the undoing takes more than an update or a removal, the repeat stays open
+ * for gc/corrector.ts.
  */
-import type { Dot } from '../../causality/index.ts';
 import {
-  type ItemOperation,
+  EMPTY_ITEM,
   type ItemState,
   type Put,
+  placeOf,
+  type Repeat,
+  revise,
   withoutIncrementsOf,
   withoutRepeat,
 } from '../../merge/index.ts';
 import { type Entry, retryRecordsOf } from '../codec/entry.ts';
-import type { ItemKey } from '../codec/item-key.ts';
-import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
-import { correctionIntent } from './correction-intent.ts';
+import type { PartitionWriter } from '../partition-interfaces.ts';
+import { logRevision } from './revision-writes.ts';
 
-type Host = Pick<FlushablePartition, 'lookup' | 'shown' | 'retries' | 'replay'> &
-  Pick<PartitionWriter, 'write'>;
-
-/** Another region's patch that this region has executed again, and the item before the patch arrived. */
-interface Repeat {
-  readonly key: ItemKey;
+/** Another region's put that this region has executed again, and its item before it arrived. */
+interface Arrival {
+  readonly repeat: Repeat;
   readonly put: Put;
-  /** This region's write. */
-  readonly own: Dot;
   readonly before: ItemState;
 }
 
 /** Call it before the partition applies `entry`. */
-export function repeatsOf(partition: Host, entry: Entry): Repeat[] {
-  const { changes } = entry;
-  const repeats: Repeat[] = [];
-  if (!changes.some(({ operation }) => isPartial(operation))) return repeats;
+export function repeatsOf(partition: PartitionWriter, entry: Entry): Arrival[] {
+  const arrivals: Arrival[] = [];
   for (const { record, change } of retryRecordsOf(entry)) {
-    const { itemKey: key, operation: put, statement } = change;
-    const own = isPartial(put) && partition.retries.repeatOf(record, change);
-    // Only a statement that has made a single change can be undone.
-    if (!own || changes.some((one) => one !== change && (statement === undefined || one.itemKey === key)))
+    const { itemKey, operation: put } = change;
+    if (put.kind !== 'put' || record.writeCount !== 1) continue;
+    const repeat = partition.retries.repeatOf(record, change);
+    if (repeat === undefined || repeat.retry.dot.origin !== partition.writes.commitPoint().stamp.origin)
       continue;
-    const before = partition.lookup(key)?.state;
-    if (before !== undefined) repeats.push({ key, put, own, before });
+    arrivals.push({ repeat, put, before: partition.lookup(itemKey)?.state ?? EMPTY_ITEM });
   }
-  return repeats;
-}
-
-function isPartial(operation: ItemOperation): operation is Put {
-  return operation.kind === 'put' && (operation.patch ?? operation.update) !== undefined;
+  return arrivals;
 }
 
 /** Call it in the step that applies and logs the entry, so that no reader here sees both counted. */
-export function undoRepeat(partition: Host, { key, put: { patch, update }, own, before }: Repeat): void {
-  const item = partition.lookup(key);
-  const visible = partition.shown(item);
-  if (item === undefined || visible === undefined) return;
-  const correction = update
-    ? withoutRepeat({ update, own }, before, item.state, partition.replay.interpreters)
+export function undoRepeat(partition: PartitionWriter, arrival: Arrival): void {
+  const entry = undoingOf(partition, arrival);
+  // A failed append reaches the partition's owner by `onBroken`.
+  if (entry !== undefined) logRevision(partition, arrival.repeat.first.itemKey, entry).catch(() => undefined);
+}
+
+function undoingOf(
+  partition: PartitionWriter,
+  { repeat, put: { patch, update }, before }: Arrival,
+): Parameters<typeof logRevision>[2] | undefined {
+  const { first, retry } = repeat;
+  const { interpreters } = partition.replay;
+  const item = partition.lookup(first.itemKey);
+  if (item === undefined) return undefined;
+  const isOpen = partition.retries.repeats.has(repeat);
+  const revision =
+    isOpen && first.created !== undefined ? revise(item, [], [repeat], interpreters) : undefined;
+  // The repeat stays open, because updates that follow the first attempt may bring its item back.
+  if (typeof revision?.write === 'string') return revision;
+  if (first.itemKey !== retry.itemKey || partition.shown(item) === undefined) return undefined;
+  if (isOpen && update !== undefined && placeOf(item.state, retry.dot) !== 'step') return undefined;
+  const write = update
+    ? withoutRepeat({ update, own: retry.dot }, before, item.state, interpreters)
     : patch && withoutIncrementsOf(patch, before, item.state);
-  if (correction === undefined) return;
-  // A region that may not write keeps both. A failed append reaches the partition's owner by `onBroken`.
-  partition.write(key, () => correctionIntent(visible, correction)).catch(() => undefined);
+  return write && { write, closes: isOpen ? [repeat] : [] };
 }

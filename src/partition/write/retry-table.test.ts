@@ -74,7 +74,7 @@ test("a session's first command is kept until it is stable, to recognize another
   for (const sequence of [1, 2, 3]) add({ ...keyOf('s'), sequence }, 10);
   const hasRepeated = ({ sequence = 1, itemKey = 'AB/id', time = 5 }) => {
     const operation = { dot: { origin: 2, n: 1 }, time, context: new VersionVector() };
-    return reopen().repeatOf({ ...keyOf('s'), sequence }, { itemKey, operation }) !== undefined;
+    return reopen().repeatOf({ ...keyOf('s'), sequence }, { itemKey, operation })?.retry.dot.origin === 1;
   };
   const sweep = async (minute) => {
     add(keyOf('other'), minute * MINUTE);
@@ -85,7 +85,7 @@ test("a session's first command is kept until it is stable, to recognize another
   expect([{}, { sequence: 2 }, { itemKey: 'AB/other' }, { time: 10 }].map(hasRepeated)).toEqual([
     true,
     false,
-    false,
+    true,
     false,
   ]);
   isStable = true;

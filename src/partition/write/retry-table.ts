@@ -2,8 +2,9 @@
  * The retry records of each session's last command in one partition (decision 132). Like the items, the table
  * is a view of the log: it is flushed with them, and checkpoints carry it to rebuilds, splits and seeds.
  *
- * A session's first command in this region may be the retry of a write that a lost region holds. The table
- * keeps that command too, until it is stable, so that the write is recognized when it arrives.
+ * Where a session may have changed regions, its next command may be the retry of a write that a lost region
+ * holds. The table keeps the commands on both sides of such a *break* until they are stable, so that it
+ * recognizes the other attempt when that arrives.
  *
  * A flush writes a session's whole entry again. So a long command keeps its later statements in *pages*,
  * which are entries under names of their own. The session's entry has the first statement that arrives.
@@ -15,12 +16,12 @@
 import { ByteReader, ByteWriter } from '../../base/index.ts';
 import { type Dot, type HybridTime, type Origin, unixMs } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import { type Fence, isFenced } from '../../merge/index.ts';
+import { type Attempt, type Fence, isFenced, type Repeat } from '../../merge/index.ts';
 import { type Store, type StoreBatch, scanBatches } from '../../store/index.ts';
 import type { Change } from '../codec/entry.ts';
-import type { ItemKey } from '../codec/item-key.ts';
 import type { RetryKey, RetryRecord } from '../codec/retry-record.ts';
 import { boundKey, kindEnd, textKey } from '../codec/store-key.ts';
+import { OpenRepeats, REPEATS } from './open-repeats.ts';
 
 /** The minimum time for which a session's records are kept after its last write. */
 const RETENTION_MS = 30 * 60_000;
@@ -28,16 +29,16 @@ const RETENTION_MS = 30 * 60_000;
 const UNSTABLE_RETENTION_MS = 7 * 86_400_000;
 const SWEEP_INTERVAL_MS = 5 * 60_000;
 const PAGE_STATEMENTS = 512;
+/** A session that pauses for this long may have been in another region meanwhile. */
+const BREAK_MS = 2_000;
 
 /** A statement's first outcome, or `superseded` if its session has gone on to a later command. */
 export type EarlierOutcome = Pick<RetryRecord, 'writeCount' | 'result'> | 'superseded';
 
-interface Executed extends Pick<RetryRecord, 'writeCount' | 'result'> {
-  /** The dot and the item key tell whether a later fence has cancelled the write. */
-  readonly dot: Dot;
-  readonly itemKey: ItemKey;
-  /** 0 if the stored record has none; `itemKey` then has no id. */
-  readonly time: HybridTime;
+/** `time` is 0 if the stored record has none; `itemKey` then has no id. */
+interface Executed extends Pick<RetryRecord, 'writeCount' | 'result'>, Attempt {
+  /** Whether all regions track a repeat by this attempt; see `RetryRecord.created`. */
+  readonly isTracked: boolean;
 }
 
 interface Session {
@@ -45,8 +46,9 @@ interface Session {
   time: HybridTime;
   /** A sparse array by statement, which is cheaper than a map. Undefined while only the store has it. */
   executed: Executed[] | undefined;
-  /** `first`: this region executed the command. `next`: it executed the previous command too. Not stored. */
-  run?: 'first' | 'next' | undefined;
+  /** Where the command ran, and whether it followed the previous one without a break. Not stored. */
+  readonly origin?: Origin;
+  readonly isContinuation?: boolean | undefined;
 }
 
 export interface RetryTableOptions {
@@ -62,6 +64,7 @@ export interface RetryTableOptions {
 export type RetryChanges = ReadonlyMap<string, Buffer>;
 
 export class RetryTable {
+  readonly repeats: OpenRepeats;
   readonly #store: Pick<Store, 'get' | 'snapshot'>;
   readonly #partition: PartitionNumber;
   readonly #fences: () => readonly Fence[];
@@ -77,6 +80,7 @@ export class RetryTable {
     this.#origin = origin;
     this.#isStable = isStable;
     this.#fences = fences;
+    this.repeats = new OpenRepeats(store.get(textKey(number, 's', REPEATS)));
   }
 
   /** Undefined if the statement has not been executed here. Its write may still be in flight. */
@@ -105,27 +109,42 @@ export class RetryTable {
     return undefined;
   }
 
-  /**
-   * This region's write that repeated another region's statement: it is on the same item, later, and
-   * concurrent with that region's write. So at most one of the two regions finds a repeat.
-   */
-  repeatOf(key: RetryKey, change: Change): Dot | undefined {
-    const own = this.#repeatIn(key, change);
-    return own !== undefined || key.statement < PAGE_STATEMENTS ? own : this.#repeatIn(inPage(key), change);
+  /** The repeat that another region's change makes with a concurrent attempt. Call it before `add`. */
+  repeatOf(record: RetryRecord, change: Change): (Repeat & { readonly retry: Executed }) | undefined {
+    const { operation } = change;
+    const known =
+      this.#attemptOf(record) ??
+      (record.statement < PAGE_STATEMENTS ? undefined : this.#attemptOf(inPage(record)));
+    if (known === undefined || known.time === 0) return undefined;
+    if (known.dot.origin === operation.dot.origin || operation.context.covers(known.dot)) return undefined;
+    const arrived = executedOf(record, change);
+    const isKnownLater = (known.time - arrived.time || known.dot.origin - arrived.dot.origin) > 0;
+    const [first, retry] = isKnownLater ? [arrived, known] : [known, arrived];
+    const put = operation.kind === 'put' ? operation : undefined;
+    const increments = put?.patch?.edits.filter(({ kind }) => kind === 'increment') ?? [];
+    const repeat = { first, retry, program: put?.update?.program, increments };
+    return this.isFenced(repeat) ? undefined : repeat;
   }
 
-  #repeatIn(key: RetryKey, { itemKey, operation: { dot, time, context } }: Change): Dot | undefined {
+  /** Whether a failover has cancelled one of the attempts, so that nothing is left to undo. */
+  isFenced({ first, retry }: Repeat): boolean {
+    return [first, retry].some(({ itemKey, dot }) => isFenced(this.#fences(), itemKey, dot));
+  }
+
+  #attemptOf(key: RetryKey): Executed | undefined {
     const id = this.#idOf(key);
     const session = this.#sessions.get(id) ?? this.#load(id);
-    const own = session?.sequence === key.sequence ? this.#executedIn(id, session)[key.statement] : undefined;
-    if (own?.dot.origin !== this.#origin || own.itemKey !== itemKey || context.covers(own.dot))
-      return undefined;
-    const isLater = (own.time - time || own.dot.origin - dot.origin) > 0;
-    return isLater && !isFenced(this.#fences(), itemKey, own.dot) ? own.dot : undefined;
+    return session?.sequence === key.sequence ? this.#executedIn(id, session)[key.statement] : undefined;
   }
 
-  /** Takes the record of an applied entry; `change` is any of that entry's changes. */
+  /** Takes the record of an applied entry; see `retryRecordsOf`. */
   add(record: RetryRecord, change: Change): void {
+    if (record.session === REPEATS) {
+      this.repeats.close(record);
+      return;
+    }
+    const repeat = this.repeatOf(record, change);
+    if (repeat?.retry.isTracked) this.repeats.add(repeat);
     const isLater = record.statement >= PAGE_STATEMENTS;
     const head = isLater ? (this.#sessions.get(record.session) ?? this.#load(record.session)) : undefined;
     if (head?.sequence === record.sequence) this.#addTo(inPage(record), change, head);
@@ -133,18 +152,23 @@ export class RetryTable {
   }
 
   /** For a page, `head` is the session's own entry. */
-  #addTo(record: RetryRecord, { itemKey, operation: { dot, time } }: Change, head?: Session): void {
-    const { sequence, statement, writeCount, result } = record;
+  #addTo(record: RetryRecord, change: Change, head?: Session): void {
+    const { sequence, statement } = record;
+    const executed = executedOf(record, change);
+    const { itemKey, dot, time, isTracked } = executed;
     const id = this.#idOf(record);
     const known = this.#sessions.get(id) ?? this.#load(id);
-    if ((known === undefined && id !== record.session) || isFenced(this.#fences(), itemKey, dot)) return;
+    const isOutdated = known === undefined && id !== record.session && !isTracked;
+    if (isOutdated || isFenced(this.#fences(), itemKey, dot)) return;
     let session = known;
     if (session?.sequence !== sequence) {
-      if (known !== undefined && known.run !== 'next') this.#keepIfUnstable(id, known);
-      const run = dot.origin !== this.#origin ? undefined : known?.run === undefined ? 'first' : 'next';
-      session = { sequence, time, executed: [], run: head === undefined ? run : head.run };
+      const follows =
+        known?.origin === dot.origin && (!isTracked || unixMs(time) - unixMs(known.time) < BREAK_MS);
+      if (known !== undefined && !(follows && known.isContinuation)) this.#keepIfUnstable(id, known);
+      const isContinuation = head === undefined ? follows : head.isContinuation;
+      session = { sequence, time, executed: [], origin: dot.origin, isContinuation };
     }
-    this.#executedIn(id, session)[statement] = { writeCount, result, dot, itemKey, time };
+    this.#executedIn(id, session)[statement] = executed;
     session.time = Math.max(session.time, time);
     this.#put(id, session);
   }
@@ -163,7 +187,8 @@ export class RetryTable {
   }
 
   #isUnstable(executed: readonly Executed[] | undefined): boolean {
-    return executed?.some(({ dot }) => dot.origin === this.#origin && !this.#isStable(dot)) === true;
+    const matters = ({ dot, isTracked }: Executed) => isTracked || dot.origin === this.#origin;
+    return executed?.some((one) => matters(one) && !this.#isStable(one.dot)) === true;
   }
 
   #put(id: string, session: Session): void {
@@ -173,8 +198,10 @@ export class RetryTable {
 
   /** Takes the sessions that changed since the last flush; undefined if there are none. */
   takeChanges(): RetryChanges | undefined {
-    if (this.#dirty.size === 0) return undefined;
+    const repeats = this.repeats.takeChange();
+    if (this.#dirty.size === 0 && repeats === undefined) return undefined;
     const changes = new Map([...this.#dirty].map(([id, session]) => [id, encodeSession(session)]));
+    if (repeats !== undefined) changes.set(REPEATS, repeats);
     this.#dirty.clear();
     return changes;
   }
@@ -232,6 +259,14 @@ export class RetryTable {
   }
 }
 
+function executedOf(record: RetryRecord, { itemKey, operation }: Change): Executed {
+  const { writeCount, result } = record;
+  const { dot, time } = operation;
+  const isInsert = operation.kind === 'put' && record.created?.includes(operation.incarnation);
+  const created = isInsert ? operation.incarnation : undefined;
+  return { writeCount, result, dot, itemKey, time, created, isTracked: record.created !== undefined };
+}
+
 /** The key under which a statement is filed in its page. */
 function inPage<Key extends RetryKey>(key: Key): Key {
   const [page, statement] = [Math.floor(key.statement / PAGE_STATEMENTS), key.statement % PAGE_STATEMENTS];
@@ -242,15 +277,23 @@ function keptId(session: string, sequence: number): string {
   return `${session}/${sequence}`;
 }
 
+/** These bits, which are above every origin, are set in the origin field. */
+const ORIGIN_TRACKED = 1024;
+const ORIGIN_CREATED = 2048;
+
 /**
  * Time, sequence, then to the end: statement, write count, result, origin, n, item key and time. A record may
- * have an effective partition key, which holds no slash, in place of the last two.
+ * have an effective partition key, which holds no slash, in place of the last two. That of an insert ends
+ * with the incarnation.
  */
 function encodeSession({ time, sequence, executed }: Session): Buffer {
   const writer = new ByteWriter(64).f64(time).uint(sequence);
-  executed?.forEach(({ writeCount, result, dot, itemKey, time }, statement) => {
+  executed?.forEach(({ writeCount, result, dot, itemKey, time, created, isTracked }, statement) => {
+    const flags = (isTracked ? ORIGIN_TRACKED : 0) | (created === undefined ? 0 : ORIGIN_CREATED);
     writer.uint(statement).uint(writeCount).bytes(result);
-    writer.uint(dot.origin).uint(dot.n).string(itemKey).f64(time);
+    writer.uint(dot.origin | flags).uint(dot.n);
+    writer.string(itemKey).f64(time);
+    if (created !== undefined) writer.uint(created);
   });
   return writer.finish();
 }
@@ -259,10 +302,13 @@ function decodeSession(reader: ByteReader): Session {
   const session = { time: reader.f64(), sequence: reader.uint(), executed: [] as Executed[] };
   while (reader.remaining > 0) {
     const [statement, writeCount, result] = [reader.uint(), reader.uint(), reader.bytes()];
-    const dot = { origin: reader.uint(), n: reader.uint() };
+    const origin = reader.uint();
+    const dot = { origin: origin % ORIGIN_TRACKED, n: reader.uint() };
     const key = reader.string();
     const [itemKey, time] = key.includes('/') ? [key, reader.f64()] : [`${key}/`, 0];
-    session.executed[statement] = { writeCount, result, dot, itemKey, time };
+    const created = origin & ORIGIN_CREATED ? reader.uint() : undefined;
+    const isTracked = (origin & ORIGIN_TRACKED) !== 0;
+    session.executed[statement] = { writeCount, result, dot, itemKey, time, created, isTracked };
   }
   return session;
 }

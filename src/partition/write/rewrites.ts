@@ -60,9 +60,9 @@ export function logIdleUpdate(
 
 /** Whether `applyKeepingVersion` has to apply this entry of another region. */
 export function threatensVersion({ changes: [change, other] }: Entry): boolean {
-  if (change === undefined || other !== undefined) return false;
+  if (change === undefined) return false;
   const { operation } = change;
-  return isCompaction(operation) || (operation.kind === 'settle' && operation.conflicts.length > 0);
+  return isCompaction(operation) || (!other && operation.kind === 'settle' && operation.conflicts.length > 0);
 }
 
 /** Applies the entry by `apply`. In the same step, writes the item again if the entry would lose it. */

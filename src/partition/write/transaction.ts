@@ -110,7 +110,7 @@ export interface TransactionOverlay {
 interface Touched {
   readonly before: HeldItem | undefined;
   /** The visible version when the transaction first read the item. */
-  readonly initial: StoredPut | undefined;
+  initial: StoredPut | undefined;
   /** What the transaction sees now. */
   shown: StoredPut | undefined;
   endsOld: boolean;
@@ -254,8 +254,13 @@ export class Transaction {
     this.#touch(key).verdict = { kind: 'settle', conflicts };
   }
 
-  /** Removes a suppressed item, which `get` does not return. */
-  endSuppressed(key: ItemKey): void {
+  /** Lets a transaction that commits in this step write to a suppressed item, whose `version` this is. */
+  reveal(key: ItemKey, version: StoredPut): void {
+    Object.assign(this.#touch(key), { initial: version, shown: version });
+  }
+
+  /** Removes an item as an expiry, even a suppressed one, which `get` does not return. */
+  expire(key: ItemKey): void {
     endOld(this.#touch(key), true);
   }
 

@@ -150,6 +150,16 @@ export class UniqueIndex {
     return this.#modelKeyOf(value)?.definition.name ?? keyIdOf(value);
   }
 
+  /** The paths from which the key of this value reads. */
+  pathsOf(value: UniqueValue): Pick<ModelKey, 'paths' | 'conditionPaths'> {
+    return this.#modelKeyOf(value) ?? { paths: this.#keys[Number(keyIdOf(value))] ?? [], conditionPaths: [] };
+  }
+
+  /** The paths from which any key reads. */
+  allPaths(): ModelKey['paths'] {
+    return [...this.#keys.flat(), ...this.#modelKeys.flatMap((key) => [...key.paths, ...key.conditionPaths])];
+  }
+
   #modelKeyOf(value: UniqueValue): ModelKey | undefined {
     const id = keyIdOf(value);
     return [...this.#modelKeys, ...(this.#building?.keys ?? [])].find((key) => key.id === id);

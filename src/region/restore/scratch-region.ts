@@ -26,6 +26,7 @@ import { createLocalNetwork, type Disk, type Runtime, sleep } from '../../runtim
 import { createScriptPool } from '../../script/index.ts';
 import { openLevelStore, type Store } from '../../store/index.ts';
 import { openRegion } from '../region.ts';
+import type { Region } from '../region-interface.ts';
 import { sealedStore } from './sealed-store.ts';
 
 export interface ScratchOptions {
@@ -122,10 +123,24 @@ async function replay(
       await sleep(runtime, POLL_MS);
     if (isPreparing())
       failures.push(new DatabaseError('Conflict', 'A transaction of that moment has no outcome; move --at.'));
+    if (failures.length === 0) await correctRaces(region).catch((error: unknown) => failures.push(error));
     await (failures.length === 0 ? region.close() : region.abandon());
     if (failures.length > 0) throw failures[0];
   } finally {
     for (const close of closers.reverse()) await close();
+  }
+}
+
+/**
+ * Logs the corrections that the regions had yet to make, such as joining upserts of one unique value. Without
+ * peers every write is stable, but one correction may call for another.
+ */
+async function correctRaces(region: Region): Promise<void> {
+  const partitions = [...region.partitions.numbers()].flatMap((one) => region.partitions.get(one) ?? []);
+  const countEntries = () => partitions.reduce((sum, partition) => sum + partition.tail(), 0);
+  for (let known = -1; known < countEntries(); ) {
+    known = countEntries();
+    await region.collect();
   }
 }
 

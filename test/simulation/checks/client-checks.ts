@@ -93,10 +93,13 @@ function judgeTransactions(
   violations: Violations,
 ): void {
   const puts = new Map<string, Put>();
+  /** Each of these values stands for two versions, so it does not tell which one a reader saw. */
+  const rewritten = new Set<string>();
   const keysOf = new Map<string, string[]>();
   for (const change of changes) {
     if (change.operation.kind !== 'put') continue;
-    puts.set(valueIn(change), change.operation);
+    if (puts.has(valueIn(change)) && isRewrite(change.operation)) rewritten.add(valueIn(change));
+    else puts.set(valueIn(change), change.operation);
     const name = nameOf(change.operation.dot);
     const keys = keysOf.get(name);
     if (keys === undefined) keysOf.set(name, [change.key]);
@@ -122,7 +125,8 @@ function judgeTransactions(
     }
     if (written.length > 0) continue;
     const seen = parts.flatMap(({ key, outcome }): SeenItem[] => {
-      const put = outcome?.kind === 'ok' ? puts.get(outcome.value ?? '') : undefined;
+      const put =
+        outcome?.kind === 'ok' && !rewritten.has(outcome.value) ? puts.get(outcome.value ?? '') : undefined;
       return put === undefined ? [] : [{ key, transaction: nameOf(put.dot) }];
     });
     for (const problem of checkSnapshot(seen, { keysOf: (name) => keysOf.get(name) ?? [], isLater })) {

@@ -260,8 +260,13 @@ function judgeDeletes(records: readonly OperationRecord[], judgement: HistoryJud
   }
   for (const partition of ledger.partitions()) {
     const counts = new Map<string, number>();
-    for (const { key, operation } of ledger.changes(partition)) {
-      if (operation.kind === 'delete') counts.set(key, (counts.get(key) ?? 0) + 1);
+    for (const { changes } of ledger.universe(partition).values()) {
+      for (const [at, { key, operation }] of changes.entries()) {
+        // A hidden item is deleted with its conflict, or for a new item that takes its id.
+        const next = ledger.isUnique && changes[at + 1]?.key === key ? changes[at + 1].operation : undefined;
+        if (operation.kind !== 'delete' || next?.kind === 'settle' || (next && operation.losers)) continue;
+        counts.set(key, (counts.get(key) ?? 0) + 1);
+      }
     }
     for (const [key, count] of counts) {
       const asked = deletes.filter(

@@ -1,3 +1,4 @@
+import { sameDot } from '../../../src/causality/index.ts';
 import type { ItemOperation } from '../../../src/merge/index.ts';
 
 /** By body, which several regions and checks share: parsed once. */
@@ -18,7 +19,14 @@ export function valueIn(text: string): string {
   return String((JSON.parse(text) as { value?: unknown }).value);
 }
 
-/** Whether a region wrote a version again, unchanged, because deleted conflicts would have taken the last. */
+/**
+ * For a put that repeats a value: whether a region may have made it by itself, because deleted conflicts
+ * would have taken the last version, or to give the item its previous unique values.
+ */
 export function isRewrite(operation: ItemOperation): boolean {
-  return operation.kind === 'put' && operation.patch?.edits.length === 0;
+  if (operation.kind !== 'put') return false;
+  const [replaced] = operation.acquisition?.race?.previous ?? [];
+  return (
+    operation.patch?.edits.length === 0 || (replaced !== undefined && sameDot(replaced.by, operation.dot))
+  );
 }

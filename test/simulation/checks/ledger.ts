@@ -251,8 +251,11 @@ export class Ledger {
     this.#judge(followed, partition, log, entry, isWrittenHere);
     const isOwnClaim = this.#options.isUnique === true && isWrittenHere;
     const hidden = isOwnClaim ? log.hiddenKeys() : [];
+    // An older item returns when its value is free, and may then hide the winner of another.
+    const mayReturn = hidden.some((key) => log.items.get(key).isKeptHidden);
     log.append(entry);
-    for (const key of hidden) this.#judgeReturn(`${followed.region} partition ${partition}`, log, entry, key);
+    for (const key of mayReturn ? [] : hidden)
+      this.#judgeReturn(`${followed.region} partition ${partition}`, log, entry, key);
     this.#admit(partition, entry, followed.region);
   }
 
@@ -304,11 +307,15 @@ export class Ledger {
     const deleted = new Set<string>();
     for (const { key, operation } of changes.filter((change) => !this.isFenced(change))) {
       const item = log.items.get(key);
-      const before = operation.kind === 'expire' ? item?.candidate : item?.visible;
+      const before = operation.kind === 'expire' || item?.isKeptHidden ? item?.candidate : item?.visible;
       const visible = deleted.has(key) ? undefined : before;
       if (operation.kind === 'delete') deleted.add(key);
-      // What gave way for its unique values is taken away in the same manner, at any time.
-      const isCasualty = operation.kind === 'expire' && isUnique === true && visible !== undefined;
+      // What gave way for its unique values is taken away in the same manner, unless it is an older item.
+      const isCasualty =
+        operation.kind === 'expire' &&
+        isUnique === true &&
+        visible !== undefined &&
+        (!item.isKeptHidden || visible.keeps);
       const problem = isCasualty ? undefined : problemOf(operation, visible, log, this.lifetimes);
       if (problem !== undefined) {
         violations.report('I7 visible is a function of the set of operations', `${where} ${problem}`);

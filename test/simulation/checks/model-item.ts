@@ -1,7 +1,7 @@
 import type { Dot } from '../../../src/causality/index.ts';
 import type { Lsn } from '../../../src/log/index.ts';
 import type { Incarnation, ItemOperation, ItemState, Put } from '../../../src/merge/index.ts';
-import { type ReferenceItem, referenceOf } from '../../kit/item-reference.ts';
+import { beats, type ReferenceItem, referenceOf } from '../../kit/item-reference.ts';
 import { referenceReplay, usesReplay } from '../../kit/replay-reference.ts';
 import type { ModelPut } from './reference.ts';
 
@@ -43,6 +43,12 @@ export class ModelItem {
   /** Whether it is not visible because others have its unique values. */
   get isSuppressed(): boolean {
     return this.candidate !== undefined && this.visible === undefined;
+  }
+
+  /** Whether it is suppressed, but older than the value that it lost. Only a user may discard it. */
+  get isKeptHidden(): boolean {
+    const { race, isInsert } = this.candidate?.acquisition ?? {};
+    return this.isSuppressed && race !== undefined && !isInsert;
   }
 
   apply(operation: ItemOperation): void {
@@ -111,7 +117,8 @@ export class ModelItem {
     const winner = this.replayed ? modelPut(referenceOf(this.maximal, this.writes)) : this.candidate;
     const losing = losersAmong(this.maximal, this.isSuppressed ? undefined : winner);
     const open = new Set([...this.#carried, ...ended.map(({ dot }) => nameOf(dot)), ...losing]);
-    return [...open].filter((name) => !this.settled.has(name)).sort();
+    const hidden = this.isKeptHidden && !this.candidate.keeps ? [nameOf(this.candidate.dot)] : [];
+    return [...[...open].filter((name) => !this.settled.has(name)), ...hidden].sort();
   }
 
   judged(state: ItemState): void {
@@ -178,7 +185,14 @@ function modelPut(item: ReferenceItem | undefined): ModelPut | undefined {
   if (item?.merged === undefined) return item?.put;
   const parts = item.merged.puts.map(({ dot }) => dot);
   const time = Math.max(...item.merged.puts.map((put) => put.time));
-  return { ...item.put, time, body: Buffer.from(JSON.stringify(item.merged.item)), parts };
+  const acquisition = item.put.update
+    ? item.put.acquisition
+    : item.merged.puts
+        .toSorted((a, b) => (beats(a, b) ? 1 : -1))
+        .flatMap((put) => (put.acquisition?.race ? put.acquisition : []))
+        .sort((a, b) => a.time - b.time || a.dot.origin - b.dot.origin || a.dot.n - b.dot.n)
+        .at(-1);
+  return { ...item.put, time, acquisition, body: Buffer.from(JSON.stringify(item.merged.item)), parts };
 }
 
 function isSame(a: ModelPut | undefined, b: ModelPut | undefined): boolean {

@@ -187,7 +187,7 @@ export class Observer {
         for (const [key, model] of ledger.log(name, number).items) {
           const item = region.partition(number)?.lookup(key);
           const state = item?.state;
-          const gaveWay = model.isSuppressed && (state?.siblings.length ?? 0) > 0;
+          const gaveWay = model.isSuppressed && !model.isKeptHidden && (state?.siblings.length ?? 0) > 0;
           const visible = model.visible;
           const hasExpired = state !== undefined && lifetimes.isOver(visible, runtime.elapsedMs);
           const isLeft = state !== undefined && isCollectible(state) && !staysApart(state);

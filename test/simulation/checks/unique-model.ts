@@ -1,4 +1,5 @@
 import type { JsonObject } from '../../../src/base/index.ts';
+import { sameDot } from '../../../src/causality/index.ts';
 import { beats } from '../../kit/item-reference.ts';
 import type { ModelPut } from './reference.ts';
 
@@ -39,7 +40,9 @@ export function isSpared(one: Rival, rivals: readonly Rival[], losing: ReadonlyS
 /** Whether `other` is stronger and has a value of `one`. */
 function isRivalOf(other: Rival, one: Rival, rivals: readonly Rival[]): boolean {
   if (!sharesValue(other, one)) return false;
-  const lead = rankOf(other, rivals) - rankOf(one, rivals);
+  const [own, theirs] = [rankOf(one, rivals), rankOf(other, rivals)];
+  const since = ({ put }: Rival) => (own === SENIOR ? (put.acquisition?.time ?? 0) : 0);
+  const lead = theirs - own || since(one) - since(other);
   return lead === 0 ? isStronger(other, one) : lead > 0;
 }
 
@@ -47,11 +50,24 @@ function sharesValue(a: Rival, b: Rival): boolean {
   return valuesOf(a.put).some((value) => valuesOf(b.put).includes(value));
 }
 
-/** An unchanged holder, whose values a rival had seen it get, beats an update, which beats an insert. */
-function rankOf(one: Rival, rivals: readonly Rival[]): number {
-  const { dot, isInsert = true } = one.put.acquisition ?? one.put;
-  if (rivals.some((other) => sharesValue(one, other) && other.put.acquisition?.context.covers(dot))) return 2;
-  return isInsert ? 0 : 1;
+const SENIOR = 4;
+
+/**
+ * An unchanged holder, whose values a rival had seen it get and not lose, beats an item that was written
+ * after its rival had lost. That beats an update, which under the default policy beats an insert.
+ */
+function rankOf(one: Rival, all: readonly Rival[]): number {
+  const dotOf = ({ put }: Rival) => (put.acquisition ?? put).dot;
+  const sawLose = (winner: Rival, loser: Rival) =>
+    winner.put.acquisition?.race?.beaten.some((dot) => sameDot(dot, dotOf(loser)));
+  const rivals = all.filter((other) => sharesValue(one, other));
+  const later = rivals.filter(
+    (other) => other.put.acquisition?.context.covers(dotOf(one)) && !sawLose(other, one),
+  );
+  if (later.length > 0) return later.some(({ put }) => put.acquisition.race) ? SENIOR : 3;
+  if (rivals.some((other) => sawLose(one, other))) return 2;
+  const { isInsert = true, race } = one.put.acquisition ?? {};
+  return isInsert || race?.ranksByPolicy ? 0 : 1;
 }
 
 /** Items that one transaction wrote are told apart by their names. */

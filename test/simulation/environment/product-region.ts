@@ -180,8 +180,8 @@ export class ProductRegion implements RegionUnderTest {
     return entries.map(({ id, _etag: etag, content, operationType }) => {
       const { _etag: own } = JSON.parse(String(content)) as { readonly _etag?: unknown };
       assert(
-        operationType === 'delete' || own === etag,
-        'an entry of the feed has the etag of the losing write',
+        operationType === 'delete' || own === etag || dotOfEtag(String(own)).origin === 0,
+        'an entry of the feed has the etag of the losing write, unless it is a merged item that is hidden',
       );
       return { id: String(id), name: nameOf(dotOfEtag(String(etag))) };
     });

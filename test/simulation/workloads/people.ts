@@ -44,8 +44,8 @@ export class People {
 
   /** Where one region writes, whatever a failover left behind is there, too. */
   get #hasFeed(): boolean {
-    const { conflicts, account } = this.#options.swarm;
-    return conflicts !== 'lastWriter' || account !== 'multi';
+    const { conflicts, account, uniqueValues } = this.#options.swarm;
+    return conflicts !== 'lastWriter' || account !== 'multi' || uniqueValues > 0;
   }
 
   /** Somebody takes away one entry that the region shows; rejects as the region does. */

@@ -301,12 +301,14 @@ export class Tailers {
 
   #versionsIn(number: number): Map<string, Version> {
     const versions = new Map<string, Version>();
+    const seen = new Set<string>();
     for (const { operation } of this.#options.ledger.changes(number)) {
       if (operation.kind !== 'put') continue;
       const { dot, context, body } = operation;
       // A rewritten value stands for two versions, so it orders nothing.
-      if (isRewrite(operation)) versions.delete(itemValue(body));
+      if (isRewrite(operation) && seen.has(itemValue(body))) versions.delete(itemValue(body));
       else versions.set(itemValue(body), { ...dot, context: new Map(context.entries()) });
+      seen.add(itemValue(body));
     }
     return versions;
   }

@@ -198,3 +198,46 @@ test('a field of the visible document does not take the type of a duplicate', as
   const query = { v: { $type: 'int' }, own: { $type: 'long' }, n: { $eq: 2, $type: 'long' } };
   expect(await run('A', { count: c, query })).toMatchObject({ n: 1 });
 });
+
+test.each([1, 2, 3, 4, 5, 6])(
+  'upserts by a unique index end as the same upserts by id, story %i',
+  async (seed) => {
+    const { upsert, healed } = await collection({ key: { k: 1 }, unique: true, sparse: true });
+    const random = regions.random.split(`story ${seed}`);
+    cutAll();
+    for (let at = 1; at <= 12; at++) {
+      const name = random.pick(regions.names);
+      const u = random.pick([
+        { $inc: { n: at } },
+        { $set: { n: at } },
+        { $mul: { n: 2 } },
+        { $unset: { n: 1 } },
+      ]);
+      for (const q of [DAY, { k: 2 }])
+        await upsert(name, q, { ...u, $push: { l: at }, $setOnInsert: { by: at } });
+    }
+    const [one, ...others] = (await healed()).map(({ _id, k, ...fields }) => fields);
+    expect(others).toEqual([one]);
+  },
+);
+
+test('an inserted document takes the upserts of its unique value, and the updates in flight', async () => {
+  const { c, upsert, healed } = await collection({ key: { k: 1 }, unique: true });
+  cutAll();
+  await upsert('B', { k: 2 }, INC, 200);
+  await run('C', { insert: c, documents: [{ _id: 1, k: 2, n: 1000 }] });
+  await healed(300);
+  for (let at = 0; at < 600; at++) await upsert('BC'[at % 2], { k: 2 }, INC);
+  expect(await healed()).toEqual([{ _id: 1, k: 2, n: 1800 }]);
+});
+
+test('a delete ends the duplicates that are still to be joined', async () => {
+  const { c, upsert, healed } = await collection({ key: { k: 1 }, unique: true });
+  cutAll();
+  for (const name of ['A', 'B']) await upsert(name, { k: 2 }, INC);
+  regions.heal();
+  regions.isolate('C');
+  await regions.run(6_000);
+  await run('A', { delete: c, deletes: [{ q: { k: 2 }, limit: 1 }] });
+  expect(await healed()).toEqual([]);
+});

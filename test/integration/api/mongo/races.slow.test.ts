@@ -1,0 +1,294 @@
+import { afterEach, describe, expect, test } from 'vitest';
+import { openApiDeployment } from '../../../kit/api-deployment.ts';
+import { connectMongo } from '../../../kit/mongo-client.ts';
+
+let deployment: Awaited<ReturnType<typeof openApiDeployment>>;
+let regions: typeof deployment.regions;
+afterEach(async () => {
+  await regions.close();
+  expect(regions.failures).toEqual([]);
+});
+
+const INC = { $inc: { n: 1 } };
+const insert = (...documents) => ({ insert: 'c', documents });
+const update = (q, u) => ({ update: 'c', updates: [{ q, u }] });
+const upsert = (q, u) => ({ update: 'c', updates: [{ q, u, upsert: true }] });
+const remove = (q) => ({ delete: 'c', deletes: [{ q, limit: 1 }] });
+const set = (_id, $set) => update({ _id }, { $set });
+const unique = (key, more = {}) => ({
+  createIndexes: 'c',
+  indexes: [{ key, name: Object.keys(key).join(), unique: true, ...more }],
+});
+
+async function run(name, ...commands) {
+  const client = await regions.until(connectMongo(deployment.endpoint(name)));
+  let reply: object | undefined;
+  for (const command of commands) {
+    reply = await regions.until(client.run(command));
+  }
+  await regions.run(5);
+  return reply;
+}
+
+/** Runs the commands everywhere, and then cuts A off. */
+async function open(commands, options = {}) {
+  deployment = await openApiDeployment('mongo', options);
+  ({ regions } = deployment);
+  await run('A', { create: 'c' }, ...commands);
+  await regions.run(3_000);
+  regions.isolate('A');
+}
+
+async function read(name) {
+  const command = { find: 'c', sort: { _id: 1 }, batchSize: 10_000, $readPreference: { mode: 'nearest' } };
+  return (await run(name, command)).cursor.firstBatch;
+}
+
+async function healed() {
+  regions.heal();
+  await regions.run(15_000);
+  const documents = await read('A');
+  expect(await read('C')).toEqual(documents);
+  return documents;
+}
+
+/** A and B meet, but nothing becomes stable. */
+async function meet() {
+  regions.heal();
+  regions.isolate('C');
+  await regions.run(8_000);
+}
+
+async function restart(name, losesStore = false) {
+  deployment.crash(name);
+  if (losesStore) regions.loseStore(name);
+  await regions.start(name);
+}
+
+function sumOver(name, countIn) {
+  const { partitions } = regions.region(name);
+  return [...partitions.numbers()].reduce((sum, number) => sum + countIn(partitions.get(number)), 0);
+}
+
+const lossesOf = (cause, name = 'A') => sumOver(name, ({ items }) => items.losses.counts[cause]);
+
+describe('a race for a unique value', () => {
+  const BO = { _id: 1, name: 'bo', mail: 'b', credit: 500 };
+  const CY = { _id: 2, name: 'cy', mail: 'c' };
+  const ZED = { ...CY, name: 'zed' };
+  const PATH = { database: 'mongo', container: 'c' };
+  const conflicts = () => deployment.endpoint('B').engine.conflicts;
+  const listed = () => regions.until(conflicts().list(PATH));
+
+  async function race(...more) {
+    await open([unique({ name: 1 }), unique({ mail: 1 }), insert(BO, CY)]);
+    await run('A', set(1, { name: 'zed' }), ...more);
+    await run('B', set(2, { name: 'zed' }));
+  }
+
+  test('costs only the value of that key, and is counted once', async () => {
+    await race(set(1, { mail: 'new' }), update({ _id: 1 }, { $inc: { credit: 1 } }));
+    expect(await healed()).toEqual([{ ...BO, mail: 'new', credit: 501 }, ZED]);
+    expect(regions.names.map((name) => lossesOf('uniqueKey', name))).toEqual([1, 1, 1]);
+    expect(await listed()).toEqual([]);
+  });
+
+  test('leaves the value with a winner that changes another key, through restarts', async () => {
+    await race();
+    await meet();
+    await run('B', set(2, { mail: 'new' }));
+    for (const name of ['A', 'B']) await restart(name);
+    expect(await listed()).toHaveLength(1);
+    expect(await healed()).toEqual([BO, { ...ZED, mail: 'new' }]);
+  });
+
+  test('hides a document whose previous value is taken, until that is free', async () => {
+    await race(insert({ _id: 3, name: 'bo' }));
+    expect(await healed()).toEqual([ZED, { _id: 3, name: 'bo' }]);
+    await run('C', remove({ _id: 3 }));
+    expect(await healed()).toEqual([BO, ZED]);
+  });
+
+  test('discards a hidden document only with its entry in the conflicts feed', async () => {
+    await race(insert({ _id: 3, name: 'bo' }));
+    await healed();
+    await regions.until(conflicts().delete(PATH, (await listed())[0].id));
+    await run('B', remove({ _id: 3 }));
+    expect([await healed(), await listed()]).toEqual([[ZED], []]);
+  });
+
+  test('keeps a hidden document in the conflicts feed when an upsert takes its id', async () => {
+    await race();
+    await meet();
+    await run('B', upsert({ _id: 1 }, INC));
+    expect(await healed()).toEqual([{ _id: 1, n: 1 }, ZED]);
+    expect((await listed()).map(({ content }) => JSON.parse(content).credit)).toEqual([500]);
+  });
+
+  test('is corrected after a forced failover of the only write region', async () => {
+    await open([unique({ name: 1 }), insert(BO, CY)], { multipleWriteRegions: false });
+    await run('A', set(1, { name: 'zed' }));
+    await regions.until(regions.changes.takeOffline('A'));
+    await run('B', set(2, { name: 'zed' }));
+    regions.heal();
+    await regions.until(regions.changes.bringOnline('A'));
+    expect(await healed()).toEqual([BO, ZED]);
+  });
+
+  const long = (n) => ({ $numberLong: `900719925474099${n}` });
+  test.each([
+    ['a missing value', unique({ v: 1 }, { sparse: true }), () => ({}), { $set: { v: long(9) } }],
+    ['a typed value', unique({ 'in.v': 1 }), (n) => ({ in: { v: long(n + 2) } }), { $set: { 'in.v': 'x' } }],
+    ['an array', unique({ 'l.v': 1 }), (v) => ({ l: [{ v }] }), { $push: { l: { v: 9 } } }],
+    ['a compound value', unique({ a: 1, b: 1 }), (n) => ({ a: n, b: n }), { a: 9, b: 9 }],
+    ['a value that a pipeline replaced', unique({ v: 1 }), (v) => ({ v }), [{ $set: { v: 9 } }]],
+    [
+      'the condition of a partial index',
+      unique({ v: 1 }, { partialFilterExpression: { on: true } }),
+      () => ({ v: 1, on: false }),
+      { $set: { on: true } },
+    ],
+  ])('gives two losers back %s', async (_name, index, fieldsOf, change) => {
+    await open([index, insert(...[1, 2, 3].map((_id) => ({ _id, ...fieldsOf(_id) })))]);
+    regions.isolate('B');
+    const before = await read('A');
+    for (const [at, name] of regions.names.entries()) await run(name, update({ _id: at + 1 }, change));
+    const winner = (await read('C'))[2];
+    expect(await healed()).toEqual([before[0], before[1], winner]);
+  });
+});
+
+const ONE = { _id: 1 };
+const JOBS = insert({ _id: 1, todo: true }, { _id: 2, todo: true });
+const MANY = Array.from({ length: 600 }, (_, _id) => ({ _id }));
+const BUSY = Array(150).fill(update(ONE, INC));
+const made = (fields) => ({ _id: expect.anything(), ...fields });
+
+/** Other clients run `inA` and `inB` before the attempt there, and `thenInA` after it. */
+const RETRIES = {
+  'an insert that is then deleted': { retried: insert(ONE), later: [remove(ONE)], end: [] },
+  'an insert that the first region has deleted': { retried: insert(ONE), thenInA: [remove(ONE)], end: [] },
+  'an insert without an id': { retried: insert({ k: 3 }), end: [made({ k: 3 })] },
+  'a long insert': { retried: insert(...MANY), later: [remove({ _id: 599 })], end: MANY.slice(0, -1) },
+  'an upsert that is deleted and made again': {
+    retried: upsert(ONE, { ...INC, $set: { old: true } }),
+    later: [remove(ONE), upsert(ONE, INC)],
+    end: [{ _id: 1, n: 1 }],
+  },
+  'an upsert by a field': {
+    retried: upsert({ k: 3 }, INC),
+    later: [upsert({ k: 3 }, INC)],
+    end: [made({ k: 3, n: 2 })],
+  },
+  'an upsert by a unique field': {
+    earlier: [unique({ k: 1 })],
+    retried: upsert({ k: 3 }, INC),
+    end: [made({ k: 3, n: 1 })],
+  },
+  'such an upsert that others build on': {
+    earlier: [unique({ k: 1 })],
+    retried: upsert({ k: 3 }, INC),
+    thenInA: [update({ k: 3 }, INC)],
+    later: [update({ k: 3 }, INC)],
+    end: [made({ k: 3, n: 3 })],
+  },
+  'an update': {
+    earlier: [insert({ _id: 1, m: 3 })],
+    retried: update(ONE, { ...INC, $push: { l: 1 }, $mul: { m: 2 } }),
+    end: [{ _id: 1, n: 1, l: [1], m: 6 }],
+  },
+  'an increment that is then multiplied': {
+    earlier: [insert(ONE)],
+    retried: update(ONE, INC),
+    later: [update(ONE, { $mul: { n: 10 } })],
+    end: [{ _id: 1, n: 10 }],
+  },
+  'an append that a replacement includes': {
+    earlier: [insert(ONE)],
+    retried: update(ONE, { $push: { l: 1 } }),
+    later: [update(ONE, { l: [1], v: 2 })],
+    end: [{ _id: 1, l: [1], v: 2 }],
+  },
+  'an append whose element is then changed': {
+    earlier: [insert({ _id: 1, l: [{ q: 0 }] })],
+    retried: update(ONE, { $push: { l: { q: 1 } } }),
+    later: [set(1, { 'l.1.q': 9 })],
+    end: [{ _id: 1, l: [{ q: 0 }, { q: 9 }] }],
+  },
+  'an increment of an element that then moves': {
+    earlier: [insert({ _id: 1, l: [10, 20, 30] })],
+    retried: update(ONE, { $inc: { 'l.1': 1 } }),
+    later: [update(ONE, { $pop: { l: -1 } })],
+    end: [{ _id: 1, l: [21, 30] }],
+  },
+  'an increment of a busy counter': {
+    earlier: [insert(ONE)],
+    inA: BUSY,
+    inB: BUSY,
+    retried: update(ONE, INC),
+    later: BUSY,
+    end: [{ _id: 1, n: 451 }],
+  },
+  'a findAndModify that finds another document': {
+    earlier: [JOBS],
+    inB: [insert({ _id: 0, todo: true })],
+    retried: { findAndModify: 'c', query: { todo: true }, sort: ONE, update: { $set: { todo: false } } },
+    end: [0, 1, 2].map((_id) => ({ _id, todo: _id > 0 })),
+  },
+  'a delete': {
+    earlier: [JOBS],
+    retried: remove({ todo: true }),
+    later: [insert(ONE)],
+    end: [ONE, { _id: 2, todo: true }],
+  },
+  'a delete that finds another document': {
+    earlier: [JOBS],
+    inB: [set(1, { todo: false })],
+    retried: remove({ todo: true }),
+    end: [],
+    twice: 1,
+  },
+  'an upsert by a field that others build on': {
+    retried: upsert({ k: 3 }, INC),
+    thenInA: [set({ $exists: true }, { n: 1, seen: true })],
+    end: expect.arrayContaining([made({ k: 3, n: 1, seen: true })]),
+    twice: 1,
+  },
+};
+
+const inSession = (commands) => commands.map((one, at) => ({ ...one, lsid: { id: 's' }, txnNumber: at + 1 }));
+
+describe.each(['read-write', 'read'])('a retry in a region whose role is then %s', (role) => {
+  test.each(Object.entries(RETRIES))('counts once, or is reported: %s', async (_name, story) => {
+    const { earlier = [], inA = [], inB = [], retried, thenInA = [], later = [], end, twice = 0 } = story;
+    await open(earlier);
+    await run('A', ...inA, ...inSession([retried]), ...thenInA);
+    deployment.crash('A');
+    await run('B', ...inB, ...inSession([retried, ...later]));
+    if (role === 'read') await regions.until(regions.changes.changeRole('B', role));
+    await regions.start('A');
+    await meet();
+    await restart('A');
+    expect(await healed()).toEqual(end);
+    expect(lossesOf('retry')).toBe(twice);
+    await restart('A', true);
+    expect(await healed()).toEqual(end);
+    for (const name of regions.names) expect(sumOver(name, ({ retries }) => retries.repeats.size)).toBe(0);
+  });
+});
+
+test.each([
+  'an insert that is then deleted',
+  'an upsert by a unique field',
+  'an increment of a busy counter',
+])('with one write region, a retry counts once after another failover: %s', async (name) => {
+  const { earlier = [], inA = [], inB = [], retried, later = [], end } = RETRIES[name];
+  await open(earlier, { multipleWriteRegions: false });
+  await run('A', ...inA, ...inSession([retried]));
+  await regions.until(regions.changes.takeOffline('A'));
+  await run('B', ...inB, ...inSession([retried, ...later]));
+  await regions.until(regions.changes.failOver('C'));
+  regions.heal();
+  await regions.until(regions.changes.bringOnline('A'));
+  expect(await healed()).toEqual(end);
+});
