@@ -7,6 +7,7 @@ import { Editor } from '../ui/editor.tsx';
 import { formatMs, formatTime } from '../ui/format.ts';
 import { Badge, Button, Card, Empty, Loaded, type Tone } from '../ui/parts.tsx';
 import { useLoad } from '../ui/state.ts';
+import { HiddenItem } from './hidden-item.tsx';
 import {
   type Conflict,
   decodeVersions,
@@ -22,7 +23,6 @@ function explain({ rule, timeMs, winner }: Conflict['details'], path: string): s
     path: `The higher number at ${path} wins.`,
     order: 'A fixed order decided, the same in every region.',
     delete: 'A delete wins over a concurrent update.',
-    uniqueKey: 'Another item claimed the same unique key concurrently, and ranks higher.',
     failover: 'A forced failover fenced this write before it had replicated.',
     superseded: 'This write lost to a concurrent one, and the item has changed again since.',
   };
@@ -41,7 +41,13 @@ export function ConflictCard(props: Props) {
   const loading = useLoad(() => decodeVersions(source, conflict), [conflict.details.winner?.content]);
   return (
     <Loaded from={loading}>
-      {(versions) => <Comparison {...props} versions={versions} merge={merge} setMerge={setMerge} />}
+      {(versions) =>
+        conflict.details.rule === 'uniqueKey' && versions.loser ? (
+          <HiddenItem source={source} conflict={conflict} item={versions.loser} />
+        ) : (
+          <Comparison {...props} versions={versions} merge={merge} setMerge={setMerge} />
+        )
+      }
     </Loaded>
   );
 }

@@ -94,7 +94,7 @@ export function ConflictsPage({ topology, overview }: { topology: Topology; over
 function describePolicy({ mode, loserRetentionSeconds: seconds }: Policy): string {
   if (mode === 'Custom') return 'This container keeps losing versions until they are resolved.';
   if (seconds === undefined)
-    return 'This container discards losing versions, except after a forced failover.';
+    return 'This container discards losing versions, except hidden items and after a forced failover.';
   const time = seconds < 3600 ? formatCount(seconds, 'second') : formatCount(seconds / 3600, 'hour');
   return `This container keeps losing versions for ${time}.`;
 }

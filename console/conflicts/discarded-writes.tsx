@@ -7,18 +7,24 @@ interface Range {
   region: string;
   container: string;
   discarded?: Record<string, number>;
+  conditionRaces?: number;
 }
 
 const POLL_MS = 10_000;
+const RACE_ADVICE =
+  'A filter, an If-Match or a transaction holds only in the region that checks it, so two regions can both ' +
+  'sell the last seat. Where that matters, send all writes of the container to one region.';
 const CAUSES: Record<string, string> = {
   fullWrite: 'lost to a concurrent create or replace',
   delete: 'lost to a concurrent delete',
   operatorFailed: 'no longer fitted the item after a concurrent update',
   uniqueKey: 'lost a unique value to another item',
   failover: 'fenced by a forced failover',
+  path: 'lost to a higher-ranked patch of the same path',
+  retry: 'took effect twice after a retry in another region',
 };
 
-/** The writes that have lost in one region since it started, also in containers that keep no losers. */
+/** The writes that have lost or raced in one region since it started, also in containers that keep no losers. */
 export function DiscardedWrites({
   region,
   containers,
@@ -27,22 +33,45 @@ export function DiscardedWrites({
   containers: Overview['containers'];
 }) {
   const ranges = useLoad(() => manage<Range[]>('GET', 'replication'), [], POLL_MS).data ?? [];
-  const lines = containers.flatMap(({ rid, database, container }) => {
-    const own = ranges.filter((range) => range.region === region && range.container === rid);
-    return Object.entries(CAUSES).flatMap(([cause, text]) => {
-      const count = own.reduce((sum, { discarded }) => sum + (discarded?.[cause] ?? 0), 0);
+  const sumIn = (name: string, rid: string, countIn: (range: Range) => number | undefined) =>
+    ranges
+      .filter((range) => range.region === name && range.container === rid)
+      .reduce((sum, range) => sum + (countIn(range) ?? 0), 0);
+  const losses = containers.flatMap(({ rid, database, container }) =>
+    Object.entries(CAUSES).flatMap(([cause, text]) => {
+      const count = sumIn(region, rid, ({ discarded }) => discarded?.[cause]);
       return count === 0 ? [] : `${database} / ${container}: ${formatCount(count, 'write')} ${text}`;
-    });
+    }),
+  );
+  // A region counts only the conditional writes that it receives.
+  const regions = [...new Set(ranges.map((range) => range.region))];
+  const races = containers.flatMap(({ rid, database, container }) => {
+    const count = Math.max(0, ...regions.map((name) => sumIn(name, rid, (range) => range.conditionRaces)));
+    const writes = formatCount(count, 'conditional write');
+    return count === 0 ? [] : `${database} / ${container}: at least ${writes} met a concurrent write`;
   });
+  return (
+    <>
+      <Counts title="Losing writes" region={region} lines={losses} />
+      <Counts title="Races of conditions" region="the regions" lines={races} advice={RACE_ADVICE} />
+    </>
+  );
+}
+
+function Counts(props: { title: string; region: string; lines: string[]; advice?: string }) {
+  const { title, region, lines, advice } = props;
   if (lines.length === 0) return null;
   return (
-    <section class="card" aria-label="Losing writes">
-      <h2>Losing writes since {region} started</h2>
+    <section class="card" aria-label={title}>
+      <h2>
+        {title} since {region} started
+      </h2>
       <ul>
         {lines.map((line) => (
           <li key={line}>{line}</li>
         ))}
       </ul>
+      {advice && <p class="muted">{advice}</p>}
     </section>
   );
 }

@@ -106,10 +106,10 @@ async function writeItems(client, apis, n) {
     }
 }
 
-async function startServer(consistency) {
+async function startServer(consistency, write = 'single') {
   server = await start({
     regions: ['West US', 'North Europe'],
-    write: 'single',
+    write,
     consistency,
     probeSeconds: 0,
   });
@@ -287,5 +287,43 @@ describe('fenced writes', () => {
     await page.goto(`${server.management}#/conflicts?database=shop&container=orders&region=North+Europe`);
     await resolveBy('gone', 'Restore the loser');
     expect((await clients[1].ask('GET', `${DOCS}/gone`, { headers })).status).toBe(404);
+  });
+});
+
+describe('races between write regions', () => {
+  const mongo = (at, command) => run(clients[at], 'mongo', { text: JSON.stringify(command) });
+  const update = (at, q, $set) => mongo(at, { update: 'planets', updates: [{ q, u: { $set } }] });
+
+  beforeAll(async () => {
+    await startServer('Session', 'multi');
+    await mongo(0, { createIndexes: 'planets', indexes: [{ key: { name: 1 }, name: 'name', unique: true }] });
+    const documents = ['bo', 'cy', 'di'].map((name) => ({ _id: name, name, credit: 500 }));
+    await mongo(0, { insert: 'planets', documents });
+    await server.quiesce();
+    await manage('faults', { kind: 'isolate', region: 'West US' });
+    await update(0, { _id: 'bo' }, { name: 'zed' });
+    await update(0, { _id: 'di', credit: 500 }, { name: 'bo' });
+    await update(1, { _id: 'di', credit: 500 }, { credit: 0 });
+    await update(1, { _id: 'cy' }, { name: 'zed' });
+    await server.quiesce();
+    await visit('mongo');
+  });
+  afterAll(stopServer);
+
+  test('a hidden document is brought back under a name that is free', async () => {
+    await card('bo').getByText('Hidden', { exact: true }).waitFor();
+    await inspect(page, 'conflicts-hidden');
+    await choose('bo', 'Bring the item back');
+    expect(await submit()).toContain('duplicate key');
+    await click('Cancel');
+    await type('Hidden item', '{"_id":"bo","name":"bob","credit":500}');
+    await resolveBy('bo', 'Bring the item back');
+    await server.quiesce();
+    expect(await read(clients[0], 'mongo', 'bo')).toContain('"bob"');
+  });
+
+  test('the page names the container whose conditions have raced', async () => {
+    const races = page.getByRole('region', { name: 'Races of conditions' });
+    expect(await races.textContent()).toMatch(/sample_mongo \/ planets: at least \d conditional write/);
   });
 });
