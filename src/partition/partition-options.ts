@@ -39,6 +39,8 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly isOnlyRegion: () => boolean;
   /** See PartitionRules. */
   readonly correctsRaces: () => boolean;
+  /** See `ContainerModel`. */
+  readonly numberedFromMs?: (() => number | undefined) | undefined;
   /** The account's cluster version, which says what forms this region may write. */
   readonly clusterVersion: () => number;
   /** Told of each write that this region sees lose. */

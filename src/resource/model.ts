@@ -71,6 +71,8 @@ export interface ContainerModel extends Model {
   readonly mergeRule?: 'cells';
   /** Unlike the SQL API's `uniqueKeyPolicy`, these may change after the container is created. */
   readonly uniqueKeys?: readonly ModelUniqueKey[];
+  /** If set, item numbers rise with the time since then, so that they order the inserts of all regions. */
+  readonly numberedFromMs?: number;
   /** Indexes beside those of the indexing policy. */
   readonly sortedIndexes?: readonly SortedIndexDefinition[];
 }

@@ -250,7 +250,7 @@ function descentOf(record: PartitionRecord): SplitChild['rules']['descent'] {
 
 function rulesOf(
   directory: Pick<Directory, 'state'>,
-  { definition }: ContainerRecord,
+  { rid, definition }: ContainerRecord,
   record: PartitionRecord,
 ): PartitionRules {
   const descent = familyOf(record) === record.number ? undefined : descentOf(record);
@@ -265,6 +265,7 @@ function rulesOf(
     isOnlyRegion: () => directory.state.regions.length === 1,
     correctsRaces: () => correctsRaces(directory.state, definition),
     clusterVersion: () => clusterVersionOf(directory.state),
+    numberedFromMs: () => directory.state.containers[rid]?.definition.model?.numberedFromMs,
     descent,
   };
 }

@@ -73,6 +73,8 @@ export interface PartitionRules {
   readonly modelKeys?: readonly ModelUniqueKey[] | undefined;
   /** Undefined for a partition that was created with its container. */
   readonly descent?: SplitLineage | undefined;
+  /** See `ContainerModel`. */
+  readonly numberedFromMs?: () => number | undefined;
   /** Whether entries record the versions that they replace. */
   readonly keepsHistory?: boolean;
   /** Whether this region now logs updates for replay (decision 054). Default: it merges them by path. */

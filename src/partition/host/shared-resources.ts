@@ -104,6 +104,7 @@ export async function loadPartition(
     replaysUpdates,
     isOnlyRegion: rules.isOnlyRegion ?? (() => false),
     correctsRaces: rules.correctsRaces ?? (() => false),
+    numberedFromMs: rules.numberedFromMs,
     clusterVersion: rules.clusterVersion ?? (() => Number.POSITIVE_INFINITY),
     onLoss: options.onLoss,
     vectorViews: {

@@ -13,6 +13,18 @@ import { OtherParts } from './other-parts.ts';
  */
 const ORIGINS = ORIGIN_MAX + 1;
 
+/** Time may use up seven eighths of the sequence numbers. That leaves 2^40 for inserts alone. */
+const TIMED_SEQUENCE_MAX = (7 / 8) * (2 ** 53 / ORIGINS);
+const HALFWAY_MS = 4 * 365 * 86_400_000;
+
+/**
+ * The least sequence number of an item that is numbered by time. A constant rate would be too coarse for a
+ * burst of inserts, or run out. This one is 61 a millisecond at first, 15 after four years, and 1 after 27.
+ */
+function sequenceAt(ageMs: number): number {
+  return ageMs > 0 ? Math.floor(TIMED_SEQUENCE_MAX * (ageMs / (ageMs + HALFWAY_MS))) : 0;
+}
+
 /** A partition's in-memory position, which covers every entry submitted to the log, durable or not. */
 export class AppliedPosition implements Position {
   lsn: Lsn;
@@ -82,9 +94,12 @@ export class AppliedPosition implements Position {
     this.sequence = Math.max(this.sequence, Math.floor(number / ORIGINS));
   }
 
-  /** Reserves the number of a new item. It is not given out again, even if the item is never written. */
-  takeNumber(): Incarnation {
-    const next = Math.max(this.sequence, this.#taken) + 1;
+  /**
+   * Reserves the number of a new item. It is not given out again, even if the item is never written. `ageMs`
+   * is the age of a container that numbers its items by time, and otherwise 0.
+   */
+  takeNumber(ageMs: number): Incarnation {
+    const next = Math.max(this.sequence, this.#taken, sequenceAt(ageMs)) + 1;
     this.#taken = next + ((this.#share - (next % this.#stride) + this.#stride) % this.#stride);
     return this.#taken * ORIGINS + this.#origin;
   }

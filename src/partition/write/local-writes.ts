@@ -6,7 +6,7 @@
  * time. The `Sequencer` applies it in memory and appends it to the log. All of that is one synchronous step,
  * so no lock is needed. A transaction passes *drafts* instead: its net effect on each item.
  */
-import type { HybridTime, Origin } from '../../causality/index.ts';
+import { type HybridTime, type Origin, unixMs } from '../../causality/index.ts';
 import { ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import type { Incarnation, ItemOperation, StoredPut } from '../../merge/index.ts';
 import { creatorOf, type EffectivePartitionKey } from '../../resource/index.ts';
@@ -56,7 +56,7 @@ interface Host
   > {
   readonly replay: ReplayRules;
 }
-type Options = Pick<PartitionOptions, 'origin' | 'clock' | 'admitWrite' | 'admitEntry'>;
+type Options = Pick<PartitionOptions, 'origin' | 'clock' | 'admitWrite' | 'admitEntry' | 'numberedFromMs'>;
 
 export class LocalWrites implements TransactionHost {
   readonly expiry: Host['expiry'];
@@ -66,6 +66,8 @@ export class LocalWrites implements TransactionHost {
   readonly #items: PartitionItems;
   readonly #sequencer: Sequencer;
   readonly #options: Options;
+  /** The time of the latest commit point. Another reading of the clock would take a tick of that entry. */
+  #lastTime: HybridTime = 0;
 
   constructor(host: Host, items: PartitionItems, sequencer: Sequencer, options: Options) {
     this.expiry = host.expiry;
@@ -155,6 +157,7 @@ export class LocalWrites implements TransactionHost {
     const { lsn, vector } = this.#sequencer.applied;
     const stamp = { origin, n: vector.get(origin) + 1, time: clock.now(), partition: this.#host.family };
     const { defaultTtl } = this.expiry;
+    this.#lastTime = stamp.time;
     return { lsn, defaultTtl, stamp };
   }
 
@@ -163,7 +166,8 @@ export class LocalWrites implements TransactionHost {
   }
 
   takeNumber(): Incarnation {
-    return this.#sequencer.applied.takeNumber();
+    const fromMs = this.#options.numberedFromMs?.();
+    return this.#sequencer.applied.takeNumber(fromMs === undefined ? 0 : unixMs(this.#lastTime) - fromMs);
   }
 
   commitDrafts(

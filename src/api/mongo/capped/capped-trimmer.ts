@@ -1,7 +1,7 @@
 /**
- * Deletes the oldest documents of capped collections. Natural order is the same in every region, and a region
- * deletes a document only if it has enough newer ones, so regions that trim concurrently keep the same
- * documents.
+ * Deletes the oldest documents of capped collections. Their natural order is that of the times of insertion
+ * (see `ContainerModel.numberedFromMs`), and the same in every region. A region deletes a document only if it
+ * has enough newer ones, so regions that trim concurrently keep the same documents.
  */
 import { bsonSize, type Doc, doc } from '../bson/index.ts';
 import type { Cap, Collection } from '../catalog/collection.ts';

@@ -227,7 +227,7 @@ export class Catalog {
   }
 
   #modelOf(schema: Schema, options: ModelOptions = {}): Promise<ContainerModel> {
-    const model = containerModelOf(schema, options);
+    const model = containerModelOf(schema, options, this.#runtime.nowMs());
     const present = options.current?.record.definition.model?.uniqueKeys;
     return withUniqueTables(this.#runtime, model, schema, present);
   }

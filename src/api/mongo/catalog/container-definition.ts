@@ -121,7 +121,7 @@ export interface ModelOptions {
   readonly collatesIds?: boolean | undefined;
 }
 
-export function containerModelOf(schema: Schema, options: ModelOptions): ContainerModel {
+export function containerModelOf(schema: Schema, options: ModelOptions, nowMs: number): ContainerModel {
   const { indexes } = schema;
   const { current, collatesIds } = options;
   const present = current && (current.record.definition.model?.uniqueKeys ?? []);
@@ -133,6 +133,7 @@ export function containerModelOf(schema: Schema, options: ModelOptions): Contain
   const hasIdKey = collatesIds || (present?.some(({ name }) => name === ID_INDEX.name) ?? true);
   if (hasIdKey && collationOf(ID_INDEX, schema))
     uniqueKeys.push({ name: ID_INDEX.name, paths: [['_id']], sorted: sortedOf(ID_INDEX) });
+  const numberedFromMs = current?.record.definition.model?.numberedFromMs ?? current?.createdMs ?? nowMs;
   return {
     api: 'mongo',
     schema: encodeSchema(schema),
@@ -140,6 +141,7 @@ export function containerModelOf(schema: Schema, options: ModelOptions): Contain
     // duplicates.
     uniqueKeys: uniqueKeys.map((key) => present?.find((old) => isSameKey(old, key)) ?? key),
     sortedIndexes: indexes.filter(isSorted).map(sortedOf),
+    ...(schema.options.has('size') && { numberedFromMs }),
   };
 }
 

@@ -1,6 +1,7 @@
 /**
  * Upgrades indexes in the background: adds sorted indexes to collections that earlier releases created, and
- * rebuilds those whose stored collation table differs from this process's.
+ * rebuilds those whose stored collation table differs from this process's. It also makes their capped
+ * collections number documents by time.
  *
  * A *sorted index* is the engine's index in BSON order. With a collation, its definition stores a *collation
  * table*: the order of characters that ICU gave when the index was made. An upgrade only writes the
@@ -25,6 +26,7 @@ function lacksLanguages({ textIndex, record }: Collection): boolean {
 
 function isOutdated(collection: Collection): boolean {
   if (lacksLanguages(collection)) return true;
+  if (collection.cap && collection.record.definition.model?.numberedFromMs === undefined) return true;
   return [...sortedViewsOf(collection).values()].some(
     (view) => !view.isStored || view.collationName === undefined,
   );

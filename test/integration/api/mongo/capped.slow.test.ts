@@ -151,3 +151,26 @@ test.each([
   await run({ create: 'plain' });
   await expect(run(command)).rejects.toMatchObject({ code });
 });
+
+test.each(['this release', 'an earlier release'])(
+  'the newest documents stay, however many a region inserted before, in a collection of %s',
+  async (creator) => {
+    await capped({ max: 5 });
+    if (creator !== 'this release') {
+      const [{ resources }, path] = [endpoint('A').engine, { database: 'mongo', container: 'c' }];
+      const { numberedFromMs: _, ...model } = resources.containerOf(path).definition.model;
+      await regions.until(resources.replaceContainer(path, resources.readContainer(path), undefined, model));
+    }
+    await regions.run(5_000);
+    const other = await connect('B');
+    regions.isolate('A');
+    await run(insert(...range(2_000)));
+    await regions.run(100);
+    await other.run(insert(-1, -2, -3));
+    await run({ update: 'c', updates: [{ q: { _id: 1_995 }, u: { $set: { isChanged: true } } }] });
+    await regions.run(3_000);
+    regions.heal();
+    await regions.run(10_000);
+    for (const read of [find, other.find]) expect(idsOf(await read('c'))).toEqual([1_998, 1_999, -1, -2, -3]);
+  },
+);
