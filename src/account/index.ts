@@ -36,7 +36,9 @@ export { type NameReport, purgeTimeOf } from './commands/former-names.ts';
 export { dueReport, MERGED_PARTITIONS_MAX } from './commands/merges.ts';
 export { STAGING_DATABASE } from './commands/restores.ts';
 export {
+  expiryOf,
   INDEX_HEARTBEAT_MS,
+  ROW_EXPIRY,
   secondaryIndexFields,
   sourceOf,
 } from './commands/secondary-indexes.ts';
@@ -148,6 +150,7 @@ export type {
   DatabaseRecord,
   FormerName,
   IndexBuild,
+  IndexGap,
   MergeRecord,
   MovePart,
   MoveRecord,

@@ -202,6 +202,16 @@ export interface ContainerRecord {
   readonly staged?: { readonly databaseRid: string; readonly definition: ContainerDefinition };
   /** For a global secondary index: what its builder has last reported. */
   readonly build?: IndexBuild;
+  /** For a global secondary index: at most one for each region. Since cluster version 3. */
+  readonly gaps?: readonly IndexGap[];
+}
+
+/** A region may lack the writes or rows that a global secondary index needs, from `sinceMs` on. */
+export interface IndexGap {
+  readonly region: string;
+  readonly sinceMs: number;
+  /** Whether the index of other regions depends on this one. */
+  readonly affectsAll: boolean;
 }
 
 /** The state of the builder of a global secondary index. */
@@ -212,6 +222,8 @@ export interface IndexBuild {
   readonly lagSeconds: number;
   /** The time of this report, in Unix milliseconds. */
   readonly reportedMs?: number;
+  /** Set for good once the source has had a time to live: rows then expire by `ROW_EXPIRY`. */
+  readonly expiresRows?: true;
   /** The circumstances in which the positions below are valid. */
   readonly basis: string;
   /** Positions in the two containers' change feeds. */

@@ -49,7 +49,7 @@ import { decidePolicy } from './policies.ts';
 import { decideRegions, markWiped, renewAllOrigins, renewOrigin } from './region-commands.ts';
 import { renameContainer } from './rename-container.ts';
 import { decideRestore, type RestoreCommand, staging, withStaged } from './restores.ts';
-import { reportIndexBuild, withoutIndex, withSource } from './secondary-indexes.ts';
+import { reportOnIndex, withoutIndex, withSource } from './secondary-indexes.ts';
 import { beginSplit, finishSplit, holdSplit, reportSplit } from './splits.ts';
 import { checkThroughputLimit } from './throughput-limit.ts';
 import { decideTrim } from './trims.ts';
@@ -151,7 +151,8 @@ function decideAny(view: AccountView, command: Command): Decision {
 function decideUpkeep(
   view: AccountView,
   command:
-    | Of<'inShard' | 'changeBalancing' | 'completeSerialHandover' | 'truncateContainer' | 'reportIndexBuild'>
+    | Of<'inShard' | 'changeBalancing' | 'completeSerialHandover' | 'truncateContainer'>
+    | Of<'reportIndexBuild' | 'reportIndexGap'>
     | FormerNameCommand
     | RestoreCommand
     | MoveCommand
@@ -167,7 +168,8 @@ function decideUpkeep(
     case 'completeSerialHandover':
       return completeSerialHandover(view.state, command.revision);
     case 'reportIndexBuild':
-      return reportIndexBuild(view.state, command.rid, command.build);
+    case 'reportIndexGap':
+      return reportOnIndex(view.state, command);
     case 'truncateContainer':
       return truncateContainer(view, command);
     case 'reportFormerName':

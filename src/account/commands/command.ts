@@ -9,6 +9,7 @@ import type {
   DatabaseRecord,
   Handover,
   IndexBuild,
+  IndexGap,
   MergeRecord,
   MoveRecord,
   OfferRecord,
@@ -213,6 +214,12 @@ export type Command =
     }
   | ({ readonly kind: 'reportMerge'; readonly containerRid: string } & MergeReport)
   | { readonly kind: 'reportIndexBuild'; readonly rid: string; readonly build: IndexBuild }
+  | {
+      readonly kind: 'reportIndexGap';
+      readonly rid: string;
+      readonly region: string;
+      readonly gap: IndexGap | undefined;
+    }
   | { readonly kind: 'changeBalancing'; readonly isOn: boolean }
   | MoveCommand
   | TrimCommand
@@ -304,6 +311,7 @@ export interface CommandResults {
   readonly replaceContainer: ContainerRecord;
   readonly renameContainer: ContainerRecord;
   readonly reportIndexBuild: undefined;
+  readonly reportIndexGap: undefined;
   readonly truncateContainer: ContainerRecord;
   readonly deleteContainer: undefined;
   readonly replaceOffer: OfferRecord;

@@ -5,11 +5,14 @@
  * *source* container. The index names its source in `secondaryIndex`, and the source lists its indexes in
  * `indexedBy`.
  */
+
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { ContainerDefinition } from '../../resource/index.ts';
+import { type ContainerDefinition, ttlPathOf } from '../../resource/index.ts';
 import type { AccountView } from '../account-view.ts';
-import type { AccountState, ContainerRecord, IndexBuild } from '../state.ts';
+import type { AccountState, ContainerRecord } from '../state.ts';
+import { servingRegions } from '../topology/region-roles.ts';
+import type { Command } from './command.ts';
 import { type Decision, find, step } from './decision.ts';
 
 const INDEXES_MAX = 5;
@@ -17,6 +20,9 @@ const INDEXES_MAX = 5;
 export const INDEX_HEARTBEAT_MS = 30_000;
 /** A builder that has not reported for this long counts as down. */
 const SILENCE_MS_MAX = INDEX_HEARTBEAT_MS + 10_000;
+
+/** The property of a row that has the last Unix second of its item's time to live. */
+export const ROW_EXPIRY = '_expires';
 
 const refuse = (message: string): DatabaseError => new DatabaseError('BadRequest', message);
 
@@ -61,24 +67,60 @@ function redefined(record: ContainerRecord, fields: Partial<ContainerDefinition>
 }
 
 /** Keeps the container's etag: progress is no change of its definition. */
-export function reportIndexBuild(state: AccountState, rid: string, build: IndexBuild): Decision<undefined> {
-  const put = [{ ...find(state.containers, rid), build }];
+export function reportOnIndex(
+  state: AccountState,
+  report: Extract<Command, { kind: 'reportIndexBuild' | 'reportIndexGap' }>,
+): Decision<undefined> {
+  const record = find(state.containers, report.rid);
+  const { gaps = [] } = record;
+  const fields =
+    report.kind === 'reportIndexBuild'
+      ? { build: report.build }
+      : { gaps: gaps.filter(({ region }) => region !== report.region).concat(report.gap ?? []) };
+  const put = [{ ...record, ...fields }];
   return { change: { ...step(state), containers: { put } }, result: undefined };
 }
 
+/** The time to live of a container's partitions. Each region hides the expired rows of an index by itself. */
+export function expiryOf({ definition, build }: ContainerRecord): {
+  defaultTtl: number | undefined;
+  ttlPath: string | undefined;
+} {
+  if (build?.expiresRows) return { defaultTtl: -1, ttlPath: `/${ROW_EXPIRY}` };
+  return { defaultTtl: definition.defaultTtl, ttlPath: ttlPathOf(definition) };
+}
+
+/** Where and when a resource is read. Without a `region`, the lag is that of the region furthest behind. */
+interface Reading {
+  readonly state: AccountState;
+  readonly nowMs: number;
+  readonly region?: string;
+}
+
+function lagSecondsOf({ build, gaps = [], ts }: ContainerRecord, { state, nowMs, region }: Reading): number {
+  const silentMs = nowMs - (build?.reportedMs ?? 1000 * ts);
+  const builderMs = 1000 * (build?.lagSeconds ?? 0) + (silentMs > SILENCE_MS_MAX ? silentMs : 0);
+  const serving = servingRegions(state).map(({ name }) => name);
+  const felt = gaps.filter(
+    (gap) =>
+      gap.region === region || (serving.includes(gap.region) && (gap.affectsAll || region === undefined)),
+  );
+  return Math.floor(Math.max(builderMs, ...felt.map(({ sinceMs }) => nowMs - sinceMs)) / 1000);
+}
+
 /** What the resource of an index or of its source shows. Clients know the definition under two names. */
-export function secondaryIndexFields({ definition, build, ts }: ContainerRecord, nowMs: number): JsonObject {
+export function secondaryIndexFields(record: ContainerRecord, reading: Reading): JsonObject {
+  const { definition, build } = record;
   const { secondaryIndex, indexedBy = [] } = definition;
   if (indexedBy.length > 0) return { materializedViews: indexedBy.map(({ id, rid }) => ({ id, _rid: rid })) };
   if (secondaryIndex === undefined) return {};
-  const silentMs = nowMs - (build?.reportedMs ?? 1000 * ts);
   const shown = {
     sourceCollectionRid: secondaryIndex.sourceRid ?? null,
     sourceCollectionId: secondaryIndex.sourceId,
     definition: secondaryIndex.query,
     status: build?.status ?? 'Initializing',
     progressPercent: build?.percent ?? 0,
-    lagSeconds: (build?.lagSeconds ?? 0) + (silentMs > SILENCE_MS_MAX ? Math.floor(silentMs / 1000) : 0),
+    lagSeconds: lagSecondsOf(record, reading),
   };
   return { globalSecondaryIndexDefinition: shown, materializedViewDefinition: shown };
 }

@@ -5,12 +5,13 @@ import {
   clusterVersionOf,
   type DatabaseRecord,
   type Directory,
+  expiryOf,
   isHiddenDatabase,
   type PartitionRecord,
 } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionReader, PartitionWriter } from '../../partition/index.ts';
-import { historyMinutes, traitsOf, ttlPathOf } from '../../resource/index.ts';
+import { historyMinutes, traitsOf } from '../../resource/index.ts';
 import type { ContainerPath } from '../messages.ts';
 import type { StrictContext } from '../strict-refusals.ts';
 import type { AccountTraits } from './container-handle.ts';
@@ -109,8 +110,7 @@ export class Containers {
     const keepsHistory = historyMinutes(definition) > 0;
     return {
       indexer: this.handle(now).indexer,
-      defaultTtl: definition.defaultTtl,
-      ttlPath: ttlPathOf(definition),
+      ...expiryOf(now),
       keepsHistory,
     };
   }

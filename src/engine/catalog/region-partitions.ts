@@ -2,6 +2,7 @@ import {
   type ContainerRecord,
   clusterVersionOf,
   type Directory,
+  expiryOf,
   familyOf,
   isSealed,
   type PartitionRecord,
@@ -20,7 +21,7 @@ import type {
   PartitionWriter,
   SplitChild,
 } from '../../partition/index.ts';
-import { historyMinutes, ttlPathOf, uniqueKeysOf } from '../../resource/index.ts';
+import { historyMinutes, uniqueKeysOf } from '../../resource/index.ts';
 import { redirectTo } from '../routing/redirect.ts';
 import { correctsRaces, replaysUpdates } from './merge-policy.ts';
 
@@ -250,14 +251,14 @@ function descentOf(record: PartitionRecord): SplitChild['rules']['descent'] {
 
 function rulesOf(
   directory: Pick<Directory, 'state'>,
-  { rid, definition }: ContainerRecord,
+  container: ContainerRecord,
   record: PartitionRecord,
 ): PartitionRules {
+  const { rid, definition } = container;
   const descent = familyOf(record) === record.number ? undefined : descentOf(record);
   const keepsHistory = historyMinutes(definition) > 0;
   return {
-    defaultTtl: definition.defaultTtl,
-    ttlPath: ttlPathOf(definition),
+    ...expiryOf(container),
     uniqueKeys: uniqueKeysOf(definition),
     modelKeys: definition.model?.uniqueKeys,
     keepsHistory,

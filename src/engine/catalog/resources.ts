@@ -75,6 +75,11 @@ class AccountResources implements Resources {
     this.#proposing = options;
   }
 
+  #resourceOf(record: ContainerRecord): JsonObject {
+    const reading = { state: this.#state, nowMs: this.#runtime.nowMs(), region: this.#region };
+    return containerResource(record, secondaryIndexFields(record, reading));
+  }
+
   get #state(): AccountState {
     return this.#directory.state;
   }
@@ -151,13 +156,11 @@ class AccountResources implements Resources {
 
   listContainers(database: string): JsonObject[] {
     const { rid } = this.#owner(database);
-    return this.#directory
-      .containersOf(rid)
-      .map((record) => containerResource(record, this.#runtime.nowMs()));
+    return this.#directory.containersOf(rid).map((record) => this.#resourceOf(record));
   }
 
   readContainer(path: ContainerPath): JsonObject {
-    return containerResource(this.#containers.container(path), this.#runtime.nowMs());
+    return this.#resourceOf(this.#containers.container(path));
   }
 
   missingIndexes(path: ContainerPath, query: QuerySpec | Filter): MissingIndexes {
@@ -195,7 +198,7 @@ class AccountResources implements Resources {
     );
     // Open the partitions first, so that the client can use the container as soon as it has the response.
     await this.#partitions.openAll(record, () => this.#containers.policiesNow(record));
-    return containerResource(record, this.#runtime.nowMs());
+    return this.#resourceOf(record);
   }
 
   async replaceContainer(
@@ -224,7 +227,7 @@ class AccountResources implements Resources {
       });
       // Start reindexing before the response, so that a client that reads the new policy sees its progress.
       await this.#partitions.openAll(record, () => this.#containers.policiesNow(record));
-      return containerResource(record, this.#runtime.nowMs());
+      return this.#resourceOf(record);
     });
   }
 
@@ -341,10 +344,10 @@ function databaseBody(database: DatabaseRecord): JsonObject {
   return { id, _rid: rid, _self: selfLink(rid), _etag: etag, _colls: 'colls/', _users: 'users/', _ts: ts };
 }
 
-function containerResource(record: ContainerRecord, nowMs: number): JsonObject {
+function containerResource(record: ContainerRecord, indexFields: JsonObject): JsonObject {
   return {
     ...containerBody(record.definition),
-    ...secondaryIndexFields(record, nowMs),
+    ...indexFields,
     _rid: record.rid,
     _ts: record.ts,
     _self: selfLink(record.rid),

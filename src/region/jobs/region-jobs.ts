@@ -66,6 +66,7 @@ export class RegionJobs {
       ...{ runtime, directory, origin, region: options.region },
       engine: () => (directory.state.shard !== undefined && options.accountEngine) || parts.engine,
       mayWrite: () => region.mayWrite() && region.isServing(),
+      exposure: () => peers.sampleExposure(),
       warn: (message) => options.warn?.(message),
     });
   }

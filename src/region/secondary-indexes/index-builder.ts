@@ -22,7 +22,13 @@
  *   hold another version.
  */
 import { createHash } from 'node:crypto';
-import { type AccountState, type ContainerRecord, type IndexBuild, sourceOf } from '../../account/index.ts';
+import {
+  type AccountState,
+  type ContainerRecord,
+  clusterVersionOf,
+  type IndexBuild,
+  sourceOf,
+} from '../../account/index.ts';
 import { isJsonObject, type JsonObject } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import type { ChangeResult, ChangeStart, Engine } from '../../engine/index.ts';
@@ -74,10 +80,13 @@ export class IndexBuilder {
     const index = engine.account.containers[this.#rid];
     const source = index && sourceOf(engine.account, index.definition);
     if (index === undefined || source === undefined) return false;
-    const step = { engine, index, source, rows: new IndexRows({ items: engine.items, index, source, warn }) };
+    const expiresRows = hasExpiringRows(engine.account, source);
+    const rows = new IndexRows({ items: engine.items, index, source, expiresRows, warn });
+    const step = { engine, index, source, rows };
     const startMs = runtime.nowMs();
     const before = this.#build;
-    const isValid = before?.basis === this.#basisOf(engine.account, source);
+    const isValid =
+      before?.basis === this.#basisOf(engine.account, source) && (before.expiresRows || !expiresRows);
     let build = before !== undefined && isValid ? before : await this.#begin(step, before);
     this.#build = build;
     const followed = await this.#follow(step, build);
@@ -105,7 +114,9 @@ export class IndexBuilder {
     const sourceEtag = (await changesOf(step, source, { kind: 'now' })).etag;
     const indexEtag = (await changesOf(step, index, { kind: 'now' })).etag;
     const status = isRestored ? 'InitialBuildAfterRestore' : (before?.status ?? 'InitialBuildAfterCreate');
-    return withPass({ status, basis, sourceEtag, indexEtag, percent: 0, lagSeconds: 0 });
+    const expiresRows = before?.expiresRows ?? hasExpiringRows(engine.account, source);
+    const build = { status, basis, sourceEtag, indexEtag, percent: 0, lagSeconds: 0 };
+    return withPass(expiresRows ? { ...build, expiresRows } : build);
   }
 
   /** Reconciles the items that have changed, and those whose rows an earlier builder has written late. */
@@ -179,6 +190,10 @@ interface Step {
   readonly index: ContainerRecord;
   readonly source: ContainerRecord;
   readonly rows: IndexRows;
+}
+
+function hasExpiringRows(account: AccountState, source: ContainerRecord): boolean {
+  return source.definition.defaultTtl !== undefined && clusterVersionOf(account) >= 3;
 }
 
 function withPass(build: IndexBuild): IndexBuild {

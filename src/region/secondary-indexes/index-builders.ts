@@ -1,16 +1,20 @@
 /** Runs the builders of the global secondary indexes in this shard's charge, and saves their state. */
+
 import { isDeepStrictEqual } from 'node:util';
 import {
   type ContainerRecord,
+  clusterVersionOf,
   type Directory,
   hubOf,
   INDEX_HEARTBEAT_MS,
   isInShard,
   takesWrites,
 } from '../../account/index.ts';
+import type { Exposure } from '../../api/management/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { IndexBuilder, type IndexBuilderOptions } from './index-builder.ts';
+import { gapOf } from './replication-gap.ts';
 
 /** The least time between two reports of one status. After a crash, a builder repeats this much work. */
 const REPORT_MS = 5_000;
@@ -20,6 +24,7 @@ export interface IndexBuildersOptions extends IndexBuilderOptions {
   readonly directory: Directory;
   readonly region: string;
   readonly mayWrite: () => boolean;
+  readonly exposure: () => readonly Exposure[];
 }
 
 interface Running {
@@ -33,10 +38,13 @@ export class IndexBuilders {
   /** By the index's rid. */
   readonly #running = new Map<string, Running>();
   #indexes: { readonly among: unknown; readonly records: readonly ContainerRecord[] } | undefined;
+  readonly #startedMs: number;
+  #isReportingGaps = false;
   #isStopped = false;
 
   constructor(options: IndexBuildersOptions) {
     this.#options = options;
+    this.#startedMs = options.runtime.nowMs();
   }
 
   /** Lets each idle builder work until it has caught up. */
@@ -48,7 +56,29 @@ export class IndexBuilders {
     }
     for (const [rid, { isBusy }] of this.#running)
       if (!isBusy && !this.#isOurs(rid)) this.#running.delete(rid);
-    await Promise.all(this.#indexes.records.filter(({ rid }) => this.#isOurs(rid)).map(this.#run));
+    const { records } = this.#indexes;
+    await Promise.all([
+      this.#reportGaps(records),
+      ...records.filter(({ rid }) => this.#isOurs(rid)).map(this.#run),
+    ]);
+  }
+
+  /** In each region, the shard of an index's first partition reports for that region. */
+  async #reportGaps(indexes: readonly ContainerRecord[]): Promise<void> {
+    const { runtime, directory, region, exposure } = this.#options;
+    const { state } = directory;
+    if (indexes.length === 0 || this.#isReportingGaps || clusterVersionOf(state) < 3) return;
+    const observed = { nowMs: runtime.nowMs(), exposure: exposure(), startedMs: this.#startedMs };
+    this.#isReportingGaps = true;
+    for (const index of indexes) {
+      const [first] = index.partitions;
+      if (this.#isStopped || first === undefined || !isInShard(state, index, first)) continue;
+      const reported = index.gaps?.find((one) => one.region === region);
+      const gap = gapOf(state, region, observed, reported);
+      if (gap !== reported)
+        await unlessRefused(directory.execute({ kind: 'reportIndexGap', rid: index.rid, region, gap }));
+    }
+    this.#isReportingGaps = false;
   }
 
   stop(): void {
@@ -89,7 +119,8 @@ export class IndexBuilders {
     if (build === undefined || !this.#isOurs(rid)) return;
     const isSame = isDeepStrictEqual({ ...build, reportedMs: 0 }, { ...saved, reportedMs: 0 });
     const pauseMs = isSame ? INDEX_HEARTBEAT_MS : REPORT_MS;
-    if (build.status === saved?.status && runtime.monotonicMs() - running.reportedMs < pauseMs) return;
+    const isUrgent = build.status !== saved?.status || build.expiresRows !== saved.expiresRows;
+    if (!isUrgent && runtime.monotonicMs() - running.reportedMs < pauseMs) return;
     running.reportedMs = runtime.monotonicMs();
     await directory.execute({
       kind: 'reportIndexBuild',

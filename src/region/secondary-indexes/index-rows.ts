@@ -1,15 +1,18 @@
 /** Makes the rows of a global secondary index agree with the items that its source has now. */
 import { createHash } from 'node:crypto';
-import type { ContainerRecord } from '../../account/index.ts';
+import { type ContainerRecord, ROW_EXPIRY } from '../../account/index.ts';
 import { doubleOf, type Json, type JsonObject, parseExact, stringifyJson } from '../../base/index.ts';
 import type { Change, ContainerPath, Items } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
   extractPartitionKey,
   type KeyComponent,
+  ownTtl,
   type PartitionKey,
+  RESTORED_TTL_PATH,
   SYSTEM_PROPERTIES,
   splitPath,
+  ttlPathOf,
   valueAt,
 } from '../../resource/index.ts';
 import { projectedPaths } from '../../sql/index.ts';
@@ -24,6 +27,8 @@ export interface IndexRowsOptions {
   readonly items: Items;
   readonly index: ContainerRecord;
   readonly source: ContainerRecord;
+  /** Whether the rows of items with a time to live get their deadlines. */
+  readonly expiresRows: boolean;
   readonly warn: (message: string) => void;
 }
 
@@ -117,7 +122,17 @@ export class IndexRows {
       ([name, value]) => value !== undefined && !NOT_COPIED.includes(name),
     );
     const own = { id: rowIdOf(key), _id: key.id, _sourceKey: storedKeyOf(key) };
-    return { ...Object.fromEntries(copied), ...own } as JsonObject;
+    const row = { ...Object.fromEntries(copied), ...own } as JsonObject;
+    return this.#options.expiresRows ? this.#withExpiry(row, item) : row;
+  }
+
+  #withExpiry({ [ROW_EXPIRY]: _copied, ...row }: JsonObject, item: JsonObject): JsonObject {
+    const { definition } = this.#options.source;
+    const seconds = ownTtl(item) ?? definition.defaultTtl ?? -1;
+    if (seconds === -1) return row;
+    const path = ttlPathOf(definition) ?? RESTORED_TTL_PATH;
+    const start = path === RESTORED_TTL_PATH ? undefined : doubleOf(valueAt(item, splitPath(path)));
+    return { ...row, [ROW_EXPIRY]: Math.floor(start ?? Number(item._ts)) + seconds };
   }
 
   /** Removes first, so that a query never finds an item under two keys in one region. */
@@ -128,8 +143,10 @@ export class IndexRows {
       else await this.remove(row);
     }
     if (wanted === undefined || (same !== undefined && textOf(same) === textOf(wanted))) return;
+    // A row lasts to the end of its last second. A `ttl` among the copied properties must not count.
+    const ttl = this.#options.expiresRows && ROW_EXPIRY in wanted ? 1 : -1;
     try {
-      await this.#write(wanted, same?._etag, { kind: 'put', body: Buffer.from(textOf(wanted)) });
+      await this.#write(wanted, same?._etag, { kind: 'put', ttl, body: Buffer.from(textOf(wanted)) });
     } catch (error) {
       if (!isUnstorable(error)) throw error;
       const { index, warn } = this.#options;

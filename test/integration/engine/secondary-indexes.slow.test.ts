@@ -111,6 +111,54 @@ test('the lag grows while the builder is down, and not while it is idle', async 
   await regions.close();
 });
 
+test.each([
+  { isolated: 'A', multipleWriteRegions: true, lagging: 'ABC' },
+  { isolated: 'C', multipleWriteRegions: true, lagging: 'ABC' },
+  { isolated: 'A', multipleWriteRegions: false, lagging: 'BC' },
+  { isolated: 'C', multipleWriteRegions: false, lagging: 'C' },
+  { isolated: 'B', topology: { kind: 'star', hub: 'B' }, lagging: 'ABC' },
+])('the lag includes a cut between regions: %j', async ({ isolated, lagging, ...options }) => {
+  const { regions, resources, create } = await open(options);
+  const lagIn = (name) => resources(name).readContainer(INDEX_PATH).materializedViewDefinition.lagSeconds;
+  await create();
+  await regions.run(5_000);
+  regions.isolate(isolated);
+  await regions.run(15_000);
+  for (const name of regions.names)
+    expect(lagging.includes(name) ? [15, 16] : [0], name).toContain(lagIn(name));
+  regions.heal();
+  await regions.run(8_000);
+  expect(regions.names.map(lagIn)).toEqual([0, 0, 0]);
+  await regions.close();
+});
+
+test('rows expire with their items while a region is offline and the builder is cut off', async () => {
+  const { regions, resources, create, put } = await open({ multipleWriteRegions: true });
+  const setTtl = (defaultTtl) => regions.until(resources().replaceContainer(PATH, { ...SOURCE, defaultTtl }));
+  const expectRows = async (afterMs, count) => {
+    await regions.run(afterMs);
+    const { actual, expected } = await regions.until(rowsOf(regions.items('B')));
+    expect([actual, actual.length]).toEqual([expected, count]);
+  };
+  await setTtl(undefined);
+  await create(indexBody('SELECT c.g, c.ttl FROM c'));
+  regions.crash('C');
+  await regions.until(regions.changes.takeOffline('C'));
+  for (const [id, ttl] of [['plain'], ['renewed'], ['brief', 1], ['lasting', -1]])
+    await put({ id, pk: 'p', g: 1, ttl });
+  await expectRows(4_000, 4);
+  await setTtl(10);
+  await put({ id: 'renewed', pk: 'p', g: 1 });
+  await expectRows(4_000, 3);
+  regions.isolate('A');
+  await expectRows(3_500, 2);
+  await expectRows(4_000, 1);
+  regions.heal();
+  await setTtl(undefined);
+  await expectRows(8_000, 4);
+  await regions.close();
+});
+
 const SEEDS = Array.from({ length: Number(process.env.ORRERY_INDEX_SEEDS ?? 4) }, (_, at) => at + 1);
 
 test.each(SEEDS)('seed %i: an index converges after cuts, crashes, splits and failovers', async (seed) => {

@@ -53,9 +53,9 @@ export const SQL: Family = {
     if (isUnchanged(body, definition)) return;
     await callSql(hosted, { method: 'PUT', path: ['dbs', database, 'colls', container], body });
   },
-  describe: ({ timeMs }, record) => ({
+  describe: ({ hosted, timeMs }, record) => ({
     ...containerBody(record.definition),
-    ...secondaryIndexFields(record, timeMs),
+    ...secondaryIndexFields(record, { state: hosted.directory.state, nowMs: timeMs }),
   }),
 };
 
