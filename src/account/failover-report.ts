@@ -1,5 +1,8 @@
 import type { Origin } from '../causality/index.ts';
 
+/** How many log entries of the lost region its successor had, by container rid and range. */
+export type ReplicatedEntries = Readonly<Record<string, number>>;
+
 /** What a forced failover put at risk: the writes of the lost region that its successor lacked. */
 export interface FailoverReport {
   /** The account's revision at the failover. */
@@ -10,10 +13,10 @@ export interface FailoverReport {
   readonly successor: string;
   /** Absent if the whole region failed over. */
   readonly shard?: number | undefined;
-  /** The number of writes at risk. While `replicated` is present, only those known at the last contact. */
+  /** The number of writes at risk. While `replicated` is present, an estimate. */
   readonly writes: number;
   /** The time before `atMs` in which those writes were made; null if the successor cannot tell. */
   readonly windowMs: number | null;
-  /** Until the lost region answers: how many of its writes the successor had, by container rid and range. */
-  readonly replicated?: Readonly<Record<string, number>> | undefined;
+  /** Present until the lost region has counted its writes. */
+  readonly replicated?: ReplicatedEntries | undefined;
 }

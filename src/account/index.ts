@@ -73,7 +73,7 @@ export {
   owesReport,
   writesUnder,
 } from './dropped-containers.ts';
-export type { FailoverReport } from './failover-report.ts';
+export type { FailoverReport, ReplicatedEntries } from './failover-report.ts';
 export { type AccountPlan, initialAccountState } from './initial-state.ts';
 export { isHiddenDatabase, isProbeContainer, PROBE_PATH, userContainers } from './probe-container.ts';
 export {

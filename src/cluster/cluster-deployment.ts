@@ -9,7 +9,14 @@
  * `awaitFence` until a former write region can no longer write. A shard can fail over alone, so an account
  * with several has a further `ClusterDeployment` for each, whose `whole` is the account's.
  */
-import { type Directory, findRegion, shardDirectory, shardLogOf, shardNumbers } from '../account/index.ts';
+import {
+  type Directory,
+  findRegion,
+  type ReplicatedEntries,
+  shardDirectory,
+  shardLogOf,
+  shardNumbers,
+} from '../account/index.ts';
 import {
   type BackupRequest,
   type Deployment,
@@ -19,6 +26,7 @@ import {
   type RegionMetrics,
   type RegionStatus,
   SeedingWatch,
+  type WriteCount,
 } from '../api/management/index.ts';
 import { assert, type Logger } from '../base/index.ts';
 import { AutomaticFailover, RegionChanges, type RegionHosts, waitAtMost } from '../deployment/index.ts';
@@ -228,6 +236,10 @@ export class ClusterDeployment implements Deployment {
     return this.readings.gather(region, (address) =>
       peers.call(address, 'costs', mode).catch(() => undefined),
     );
+  }
+
+  countUnreplicated(region: string, replicated: ReplicatedEntries): Promise<WriteCount | undefined> {
+    return this.readings.countUnreplicated(region, replicated);
   }
 
   /** The leader of the first shard routes the items. */

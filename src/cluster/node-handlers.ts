@@ -40,6 +40,7 @@ export function nodeHandlers(node: Answering, parts: HandlerParts): Partial<Node
   return {
     backup: ({ shard, request }) => leased(shard)?.region?.storage?.backup(request),
     load: (load) => leased(0)?.load(load),
+    countUnreplicated: ({ shard, replicated }) => leased(shard)?.region?.countUnreplicated(replicated),
     request: node.router.serveRequest,
     operate: placement.serve,
     askApi: apiNodes.serve,

@@ -1,5 +1,6 @@
 /** Calls between nodes. */
 
+import type { ReplicatedEntries } from '../account/index.ts';
 import type {
   BackupRequest,
   ItemLoad,
@@ -7,6 +8,7 @@ import type {
   RegionMetrics,
   RegionStatus,
   ShardFill,
+  WriteCount,
 } from '../api/management/index.ts';
 import type { ApiName, NodeOutcome } from '../api/protocol/index.ts';
 import type { ShardCall, ShardOutcome } from '../engine/index.ts';
@@ -52,6 +54,11 @@ export interface NodeCalls {
   backup(call: { readonly shard: number; readonly request: BackupRequest }): Buffer | undefined;
   /** To the leader of a region's first shard. */
   load(load: ItemLoad): LoadOutcome | undefined;
+  /** Since cluster version 3. */
+  countUnreplicated(call: {
+    readonly shard: number;
+    readonly replicated: ReplicatedEntries;
+  }): WriteCount | undefined;
   horizons(shard: number): readonly CollectedHorizon[];
   /** From a standby. */
   holdLog(call: StandbyProgress & { readonly shard: number }): void;

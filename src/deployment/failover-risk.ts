@@ -3,9 +3,9 @@
  *
  * The writes at risk are those of the lost region that its successor lacked. The first report is an estimate
  * from the other regions' last contact with it (their `exposure`), and records what the successor had
- * (`replicated`). When the lost region answers again, the difference gives the exact count.
+ * (`replicated`). When the lost region answers again, it counts the writes in its later entries.
  */
-import { type AccountState, type Directory, type FailoverReport, servingRegions } from '../account/index.ts';
+import { type Directory, type FailoverReport, servingRegions } from '../account/index.ts';
 import type { Deployment, PartitionStatus, RegionStatus } from '../api/management/index.ts';
 import type { Logger } from '../base/index.ts';
 import { type Origin, VersionVector } from '../causality/index.ts';
@@ -16,7 +16,7 @@ export interface FailoverRiskOptions {
   readonly logger: Logger;
   readonly directory: Pick<Directory, 'state' | 'execute'>;
   /** Absent: no reports are made. */
-  readonly observer?: Pick<Deployment, 'status' | 'metrics'>;
+  readonly observer?: Pick<Deployment, 'status' | 'metrics' | 'countUnreplicated'>;
   readonly shard?: number | undefined;
 }
 
@@ -52,10 +52,10 @@ export async function reportRisk(options: FailoverRiskOptions, region: string): 
     const windowMs = exposure === undefined ? null : Math.max(...exposure.map((one) => one.windowMs));
     const positions = successorStatus?.partitions.map((one) => [
       `${one.container} ${one.pkRangeId}`,
-      writesOf(origin, one),
+      entriesOf(origin, one),
     ]);
     const replicated = Object.fromEntries(positions ?? []);
-    report = counted({ ...report, writes, windowMs, replicated }, lost, directory.state);
+    report = await counted(options, { ...report, writes, windowMs, replicated }, lost);
   }
   logger.warn(describe(report));
   await directory.execute({ kind: 'reportFailover', report });
@@ -70,35 +70,28 @@ export async function completeReports(options: FailoverRiskOptions): Promise<voi
   for (const { origin, name, phase } of directory.state.regions) {
     const open = own.findLast((report) => report.origin === origin);
     if (open?.replicated === undefined || phase === undefined) continue;
-    const report = counted(open, await observer?.status(name), directory.state);
+    const report = await counted(options, open, await observer?.status(name));
     if (report === open) continue;
     logger.info(describe(report));
     await directory.execute({ kind: 'reportFailover', report });
   }
 }
 
-function counted(
+async function counted(
+  { observer }: FailoverRiskOptions,
   report: FailoverReport,
   lost: RegionStatus | undefined,
-  state: AccountState,
-): FailoverReport {
+): Promise<FailoverReport> {
   const { replicated = {}, ...exact } = report;
   if (lost?.origin !== report.origin || !lost.isSettled || lost.role !== 'read') return report;
-  // The children of a later split share their parent's writes, which count once.
-  const lacking = new Map<string, number>();
-  for (const partition of lost.partitions) {
-    const { container, pkRangeId } = partition;
-    const parents = state.containers[container]?.partitions.find(({ id }) => id === pkRangeId)?.parents ?? [];
-    const keys = [pkRangeId, ...parents].map((id) => `${container} ${id}`);
-    const key = keys.find((one) => one in replicated) ?? `${container} ${pkRangeId}`;
-    lacking.set(key, Math.max(0, writesOf(report.origin, partition) - (replicated[key] ?? 0)));
-  }
-  const writes = [...lacking.values()].reduce((sum, count) => sum + count, 0);
+  const { writes = 0, isExact = false } =
+    (await observer?.countUnreplicated?.(report.region, replicated)) ?? {};
+  if (!isExact) return writes > report.writes ? { ...report, writes } : report;
   // A link that lasted under a second was never sampled. If no write is missing, no time is at risk.
   return { ...exact, writes, windowMs: exact.windowMs ?? (writes === 0 ? 0 : null) };
 }
 
-function writesOf(origin: Origin, { vector }: PartitionStatus): number {
+function entriesOf(origin: Origin, { vector }: PartitionStatus): number {
   return new VersionVector(vector).get(origin);
 }
 

@@ -2,7 +2,7 @@
  * Runs all regions of an account in this process, connected by an in-memory network with injectable faults.
  */
 
-import { type Directory, servingRegions } from '../account/index.ts';
+import { type Directory, type ReplicatedEntries, servingRegions } from '../account/index.ts';
 import {
   type BackupRequest,
   type Deployment,
@@ -11,6 +11,7 @@ import {
   type RegionMetrics,
   type RegionStatus,
   SeedingWatch,
+  type WriteCount,
 } from '../api/management/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { ListenerCounts, RecordedCosts, SlowOperation } from '../monitor/index.ts';
@@ -219,6 +220,10 @@ export class LocalDeployment implements Deployment {
 
   async backup(region: string, request: BackupRequest): Promise<Buffer | undefined> {
     return this.#member(region).region?.storage?.backup(request);
+  }
+
+  async countUnreplicated(region: string, replicated: ReplicatedEntries): Promise<WriteCount | undefined> {
+    return this.#member(region).region?.countUnreplicated(replicated);
   }
 
   async load(region: string, load: ItemLoad): Promise<LoadOutcome | undefined> {

@@ -1,6 +1,7 @@
 /** The interface of a region's node. */
 
-import type { RegionMetrics, RegionStatus } from '../api/management/index.ts';
+import type { ReplicatedEntries } from '../account/index.ts';
+import type { RegionMetrics, RegionStatus, WriteCount } from '../api/management/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { Engine, PartitionLoad } from '../engine/index.ts';
 import type { PartitionTable } from '../partition/index.ts';
@@ -26,6 +27,8 @@ export interface Region {
   readonly addresses: RegionAddresses;
   status(): NodeStatus;
   metrics(): NodeMetrics;
+  /** For the report of a forced failover: this region's own writes beyond `replicated`. */
+  countUnreplicated(replicated: ReplicatedEntries): Promise<WriteCount>;
   /** For the balancer: the loads of the partitions since the previous call. */
   takeLoads(): PartitionLoad[];
   /** Garbage-collects the merge state that, by current knowledge, no region can still need. */

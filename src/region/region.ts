@@ -3,7 +3,13 @@
  * is injected, so the simulator opens exactly this.
  */
 
-import { type AccountChange, type AccountState, shownRole } from '../account/index.ts';
+import {
+  type AccountChange,
+  type AccountState,
+  type ReplicatedEntries,
+  shownRole,
+} from '../account/index.ts';
+import type { WriteCount } from '../api/management/index.ts';
 import type { Dot, Origin } from '../causality/index.ts';
 import { createEngine, type Engine, type EngineParts, type PartitionLoad } from '../engine/index.ts';
 import { PartitionHost, type PartitionReader, type PartitionTable } from '../partition/index.ts';
@@ -22,6 +28,7 @@ import type { RegionAddresses, RegionMemory, RegionOptions } from './region-opti
 import { RegionPeers } from './region-peers.ts';
 import { RegionStorage } from './storage/region-storage.ts';
 import { Takeover } from './takeover.ts';
+import { countUnreplicated } from './unreplicated-writes.ts';
 import { WritePermission } from './write-permission.ts';
 
 const MEMORY_DEFAULT: RegionMemory = { cacheBytesMax: 64 << 20, dirtyBytesMax: 48 << 20 };
@@ -240,6 +247,10 @@ class RegionNode implements Region {
       storage: this.storage?.status(),
       ...this.#host.memory(),
     };
+  }
+
+  countUnreplicated(replicated: ReplicatedEntries): Promise<WriteCount> {
+    return countUnreplicated(this.#options.directory.state, this.#host, this.origin, replicated);
   }
 
   takeLoads(): PartitionLoad[] {

@@ -1,4 +1,4 @@
-import type { Directory, RegionRole, ShownRole } from '../../account/index.ts';
+import type { Directory, RegionRole, ReplicatedEntries, ShownRole } from '../../account/index.ts';
 import type { HistogramSnapshot } from '../../base/index.ts';
 import type { ClockSkew, Origin } from '../../causality/index.ts';
 import type { OperationCounts, RegionUsage } from '../../engine/index.ts';
@@ -37,6 +37,8 @@ export interface Deployment {
   backup?(region: string, request: BackupRequest): Promise<Buffer | undefined>;
   /** Has a region write the items of a restore. Undefined if the region is down. */
   load?(region: string, load: ItemLoad): Promise<LoadOutcome | undefined>;
+  /** Counts the region's own writes beyond `replicated`. Undefined if the region is down. */
+  countUnreplicated?(region: string, replicated: ReplicatedEntries): Promise<WriteCount | undefined>;
   /** Whether the region's live processes have applied that revision of the account; cheaper than `status`. */
   hasRevision?(region: string, revision: number): Promise<boolean>;
   /** Undefined if the region is down or unresponsive. */
@@ -139,6 +141,12 @@ export interface RegionStatus {
   readonly partitions: readonly PartitionStatus[];
   readonly storage?: StorageStatus | undefined;
   readonly clockSkews?: readonly ClockSkew[] | undefined;
+}
+
+export interface WriteCount {
+  readonly writes: number;
+  /** False if some log entries could not be read. Each of those counts as one write. */
+  readonly isExact: boolean;
 }
 
 export interface PartitionStatus {

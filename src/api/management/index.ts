@@ -19,6 +19,7 @@ export type {
   PeerMetrics,
   RegionMetrics,
   RegionStatus,
+  WriteCount,
 } from './deployment.ts';
 export {
   awaitConvergence,

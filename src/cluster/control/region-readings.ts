@@ -3,8 +3,8 @@
  * partitions) has its own leader, so this asks every leader for status, metrics or backups, and combines the
  * answers.
  */
-import { type Directory, findRegion, shardNumbers } from '../../account/index.ts';
-import type { BackupRequest, RegionMetrics, RegionStatus } from '../../api/management/index.ts';
+import { type Directory, findRegion, type ReplicatedEntries, shardNumbers } from '../../account/index.ts';
+import type { BackupRequest, RegionMetrics, RegionStatus, WriteCount } from '../../api/management/index.ts';
 import {
   combineStatus,
   MetricsSum,
@@ -18,6 +18,9 @@ import type { Member } from '../membership/member.ts';
 import type { Peers } from '../peers.ts';
 import { RELAY_TIMEOUT_MS } from '../routing/client-router.ts';
 import { WRITE_FENCE_MS } from '../write-lease.ts';
+
+/** A leader reads its log to count writes. */
+const COUNT_TIMEOUT_MS = 20_000;
 
 export interface ReadingsOptions {
   readonly runtime: Runtime;
@@ -121,13 +124,30 @@ export class RegionReadings {
     name: N,
     timeoutMs?: number,
   ) {
-    const { peers, shard: only } = this.#options;
-    const answers = (only === undefined ? shardNumbers(this.#options.directory.state) : [only]).map(
-      (shard) => {
-        const leader = this.leaderOf(region, shard);
-        return leader && peers.call(leader.address, name, shard, timeoutMs).catch(() => undefined);
-      },
+    return this.#askLeaders(region, (address, shard) =>
+      this.#options.peers.call(address, name, shard, timeoutMs),
     );
+  }
+
+  /** Undefined unless every shard answers. */
+  async countUnreplicated(region: string, replicated: ReplicatedEntries): Promise<WriteCount | undefined> {
+    const counts = await this.#askLeaders(region, (address, shard) =>
+      this.#options.peers.call(address, 'countUnreplicated', { shard, replicated }, COUNT_TIMEOUT_MS),
+    );
+    return counts.reduce(
+      (a, b) => a && b && { writes: a.writes + b.writes, isExact: a.isExact && b.isExact },
+    );
+  }
+
+  #askLeaders<T>(
+    region: string,
+    ask: (address: string, shard: number) => Promise<T>,
+  ): Promise<(T | undefined)[]> {
+    const { directory, shard: only } = this.#options;
+    const answers = (only === undefined ? shardNumbers(directory.state) : [only]).map((shard) => {
+      const leader = this.leaderOf(region, shard);
+      return leader && ask(leader.address, shard).catch(() => undefined);
+    });
     return Promise.all(answers);
   }
 
