@@ -195,4 +195,5 @@ export {
 } from './topology/region-roles.ts';
 export { hasSerialOperations, serialPredecessors, serialRegionOf } from './topology/serial-region.ts';
 export { topologyEdges } from './topology/topology.ts';
+export { regionsWithOwnWrites } from './topology/unshared-writes.ts';
 export { lastWriterOf, writesUpTo } from './topology/writer-terms.ts';

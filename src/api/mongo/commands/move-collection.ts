@@ -3,9 +3,9 @@
  * a shard key or a cap. The source stays available until the copy is nearly done. It is then parked (see
  * catalog/parking.ts) while its last changes are copied.
  */
+
 import { servingRegions } from '../../../account/index.ts';
-import { DatabaseError } from '../../../errors/index.ts';
-import { sleep } from '../../../runtime/index.ts';
+import { isJsonObject } from '../../../base/index.ts';
 import { type Doc, doc, MongoError } from '../bson/index.ts';
 import {
   type Collection,
@@ -22,12 +22,9 @@ import type { Operation } from '../operation.ts';
 import { patientOperation } from '../patient-operation.ts';
 import { Query, wholeCollection } from '../query/query.ts';
 import { insertDocument, modifyDocument } from '../write/documents.ts';
+import { awaitLateWrites, demandWritersOnline, SETTLE_MS_MAX } from '../write/late-writes.ts';
 import { settleAll, WRITES_AT_ONCE } from '../write/write-batch.ts';
-import { hasReached, onceReplicated } from '../write/write-concern.ts';
-
-const POLL_MS = 20;
-/** How long the source may stay parked while a region does not answer. */
-const SETTLE_MS_MAX = 10_000;
+import { onceReplicated } from '../write/write-concern.ts';
 
 export interface Move {
   readonly to: Namespace;
@@ -44,6 +41,7 @@ export async function moveCollection(request: Operation, source: Collection, mov
   const { to, dropsTarget = false, changed, keepsSource } = move;
   checkNewName(to);
   if (keepsSource || nameOf(to) !== nameOf(source.path)) catalog.checkRenameTarget(to, dropsTarget);
+  if (!keepsSource) demandWritersOnline(request, source);
   // Bypass validation: the source may have documents that predate its validator.
   const command = doc({ insert: source.name, bypassDocumentValidation: true, $db: source.path.database });
   const operation = patientOperation(
@@ -87,45 +85,38 @@ async function awaitReplicas(operation: Operation): Promise<void> {
 }
 
 async function park(operation: Operation, source: Collection, copy: Namespace): Promise<Collection> {
-  const { catalog } = operation.services;
+  const { catalog, engine } = operation.services;
   const container = parkedNameFor(copy);
   await catalog.rename(source, container, { dropsTarget: false });
   const parked = catalog.require({ ...source.path, container });
   if (schemaTextOf(parked) !== schemaTextOf(source))
     throw new MongoError('ConflictingOperationInProgress', 'The options or indexes changed during the copy');
-  await awaitAllRegions(operation, parked);
+  // A region that knows the parked name accepts no more writes.
+  await awaitLateWrites(
+    operation,
+    parked,
+    servingRegions(engine.account).map(({ name }) => name),
+  );
+  await demandNoHiddenDocuments(operation, parked);
   return parked;
+}
+
+/** A copy would leave out the documents that a race for a unique value has hidden. */
+async function demandNoHiddenDocuments(
+  { services }: Operation,
+  { path, indexes }: Collection,
+): Promise<void> {
+  if (!indexes.some(({ isUnique }) => isUnique)) return;
+  const conflicts = await services.engine.conflicts.list(path, true);
+  if (conflicts.some(({ details }) => isJsonObject(details) && details.rule === 'uniqueKey'))
+    throw new MongoError(
+      'ConflictingOperationInProgress',
+      "A conflict over a unique value hides a document. Retry once the console's Conflicts page lists none",
+    );
 }
 
 function unlessDuplicate(error: unknown): void {
   if (!(error instanceof MongoError) || error.codeName !== 'DuplicateKey') throw error;
-}
-
-/**
- * Waits until every region knows the parked name, and so accepts no more writes, and its writes have arrived
- * here.
- */
-async function awaitAllRegions(operation: Operation, { path }: Collection): Promise<void> {
-  const { engine, runtime } = operation.services;
-  const endMs = runtime.monotonicMs() + SETTLE_MS_MAX;
-  const scope = { path, partitionKey: UNSHARDED };
-  const isSettled = async (servedBy: string): Promise<boolean> => {
-    try {
-      const head = await engine.items.scan({ ...scope, servedBy, consistency: 'Eventual', itemCountMax: 1 });
-      return await hasReached(operation.services, engine.region, { scope, head });
-    } catch (error) {
-      if (error instanceof DatabaseError) return false;
-      throw error;
-    }
-  };
-  for (const { name } of servingRegions(engine.account)) {
-    while (!(await isSettled(name))) {
-      if (runtime.monotonicMs() > endMs)
-        throw new MongoError('ExceededTimeLimit', `The region ${name} may have writes that the copy lacks`);
-      await sleep(runtime, POLL_MS);
-      await operation.pause();
-    }
-  }
 }
 
 /**

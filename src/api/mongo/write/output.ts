@@ -1,4 +1,5 @@
 /** `$out` fills a temporary collection, which then takes the place of the target in one step. */
+
 import { securityOf, servingRegions } from '../../../account/index.ts';
 import { type Doc, doc, keyOf, MongoError } from '../bson/index.ts';
 import {
@@ -19,6 +20,7 @@ import type { Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
 import { Query } from '../query/query.ts';
 import { type Insertion, insertInto, putOf, withId } from './documents.ts';
+import { awaitLateWrites } from './late-writes.ts';
 import { onceReplicated } from './write-concern.ts';
 
 const CHUNK_BYTES = 1 << 20;
@@ -45,6 +47,8 @@ export async function replaceAll(
   if (target?.options.get('capped') === true)
     throw new MongoError(17152, `namespace '${nameOf(namespace)}' is capped so it can't be used for $out`);
   const schema = schemaOf(target, timeseries);
+  // This comes before the first read of `input`, which may be made from the target.
+  if (target !== undefined) await awaitLateWrites(operation, target);
   if (!securityOf(engine.account).disableKeyBasedMetadataWriteAccess)
     await replaceByRename(operation, namespace, target, schema, input);
   else await replaceInPlace(operation, await catalog.ensure(namespace, schema), input);

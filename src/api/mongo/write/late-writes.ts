@@ -1,0 +1,62 @@
+/**
+ * A command that puts one collection in the place of another drops the old container, and with it the writes
+ * that have yet to arrive from other regions. So such a command first waits for those, or refuses.
+ */
+import { regionsWithOwnWrites } from '../../../account/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
+import { sleep } from '../../../runtime/index.ts';
+import { MongoError } from '../bson/index.ts';
+import { type Collection, UNSHARDED } from '../catalog/collection.ts';
+import type { Operation, WritePosition } from '../operation.ts';
+import { hasReached } from './write-concern.ts';
+
+const POLL_MS = 20;
+/** How long a command waits for a region that does not answer. */
+export const SETTLE_MS_MAX = 10_000;
+
+/**
+ * The names of the regions that may have writes of their own to the collection.
+ * @throws MongoError if one of them is not online.
+ */
+export function demandWritersOnline({ services }: Operation, { record }: Collection): string[] {
+  const writers = regionsWithOwnWrites(services.engine.account, record);
+  const absent = writers.find(({ phase }) => phase !== undefined);
+  if (absent === undefined) return writers.map(({ name }) => name);
+  throw new MongoError(
+    'ConflictingOperationInProgress',
+    `The region ${absent.name} is ${absent.phase}, and may have writes that this command would discard. ` +
+      'Retry once that region is online or removed',
+  );
+}
+
+/**
+ * Waits until this region has the collection's writes that the write regions, and those in `also`, have now.
+ * Each of them then knows the collection by its present name.
+ * @throws MongoError that names a region which is not online, or does not answer.
+ */
+export async function awaitLateWrites(
+  operation: Operation,
+  collection: Collection,
+  also: readonly string[] = [],
+): Promise<void> {
+  const { services } = operation;
+  const { engine, runtime } = services;
+  const endMs = runtime.monotonicMs() + SETTLE_MS_MAX;
+  const scope = { path: collection.path, partitionKey: UNSHARDED };
+  const headIn = (servedBy: string) =>
+    engine.items
+      .scan({ ...scope, servedBy, consistency: 'Eventual', itemCountMax: 1 })
+      .catch((error: unknown) => (error instanceof DatabaseError ? undefined : Promise.reject(error)));
+  const others = demandWritersOnline(operation, collection).filter((name) => name !== engine.region);
+  for (const name of new Set([...others, ...also])) {
+    // The first answer is the goal: under constant writes, this region would never reach the latest one.
+    for (let head: WritePosition['head'] | undefined; ; ) {
+      head ??= await headIn(name);
+      if (head !== undefined && (await hasReached(services, engine.region, { scope, head }))) break;
+      if (runtime.monotonicMs() > endMs)
+        throw new MongoError('ExceededTimeLimit', `The region ${name} may have writes that the copy lacks`);
+      await sleep(runtime, POLL_MS);
+      await operation.pause();
+    }
+  }
+}

@@ -1,0 +1,112 @@
+import { describe, expect, test } from 'vitest';
+import { openApiDeployment } from '../../../kit/api-deployment.ts';
+import { connectMongo } from '../../../kit/mongo-client.ts';
+import { idsOf, withIds } from '../../../kit/mongo-regions.ts';
+
+const admin = { $db: 'admin' };
+/** Each replaces the collection `c`. */
+const COMMANDS = {
+  shardCollection: { shardCollection: 'mongo.c', key: { _id: 'hashed' }, ...admin },
+  convertToCapped: { convertToCapped: 'c', size: 10_000 },
+  'a rename to another database': { renameCollection: 'mongo.c', to: 'other.c', ...admin },
+  'a rename over it': { renameCollection: 'mongo.new', to: 'mongo.c', dropTarget: true, ...admin },
+  $out: { aggregate: 'c', pipeline: [{ $set: { version: 2 } }, { $out: 'c' }], cursor: {} },
+};
+
+async function open(options = {}) {
+  const { regions, endpoint } = await openApiDeployment('mongo', options);
+  const run = (name, command) =>
+    regions.until(connectMongo(endpoint(name)).then((client) => client.run(command)));
+  const ids = async (find = 'c') => idsOf((await run('B', { find, sort: { _id: 1 } })).cursor.firstBatch);
+  for (const insert of ['c', 'new']) await run('A', { insert, documents: withIds(1) });
+  await regions.run(1_000);
+  const writeBehindCut = () => {
+    regions.isolate('A');
+    return run('A', { insert: 'c', documents: withIds(2) });
+  };
+  const bringBack = async () => {
+    regions.heal();
+    await regions.until(regions.changes.bringOnline('A'));
+    await regions.run(5_000);
+  };
+  return { regions, run, ids, writeBehindCut, bringBack };
+}
+
+describe.each(Object.entries(COMMANDS))('%s', (_name, command) => {
+  test.each([true, false])(
+    'names an offline region that may have writes, multi-write: %s',
+    async (multipleWriteRegions) => {
+      const { regions, run, ids, writeBehindCut, bringBack } = await open({ multipleWriteRegions });
+      await writeBehindCut();
+      if (multipleWriteRegions)
+        await expect(run('B', command)).rejects.toThrow('The region A may have writes');
+      await regions.until(regions.changes.takeOffline('A'));
+      await expect(run('B', command)).rejects.toThrow('The region A is offline');
+      await bringBack();
+      expect(await ids()).toEqual([1, 2]);
+      expect(await run('B', command)).toMatchObject({ ok: 1 });
+      await regions.close();
+    },
+  );
+
+  test('goes ahead without an offline read region', async () => {
+    const { regions, run } = await open({ multipleWriteRegions: false });
+    regions.isolate('C');
+    await regions.until(regions.changes.takeOffline('C'));
+    expect(await run('A', command)).toMatchObject({ ok: 1 });
+    await regions.close();
+  });
+});
+
+test.each(['shardCollection', 'convertToCapped', '$out'])(
+  '%s waits for writes behind a short cut',
+  async (name) => {
+    const { regions, run, ids, writeBehindCut } = await open();
+    await writeBehindCut();
+    void regions.runtime.sleep(3_000, 'cut').then(() => regions.heal());
+    await run('B', COMMANDS[name]);
+    expect(await ids()).toEqual([1, 2]);
+    await regions.close();
+  },
+);
+
+test('a rename over a sharded collection goes ahead once all regions answer', async () => {
+  const { regions, run } = await open();
+  await run('B', COMMANDS.shardCollection);
+  expect(await run('B', COMMANDS['a rename over it'])).toMatchObject({ ok: 1 });
+  await regions.close();
+});
+
+test('late writes follow a rename within the database, and enter a new index', async () => {
+  const { regions, run, writeBehindCut, bringBack } = await open();
+  await writeBehindCut();
+  await regions.until(regions.changes.takeOffline('A'));
+  await run('B', { renameCollection: 'mongo.c', to: 'mongo.renamed', ...admin });
+  await run('B', { createIndexes: 'renamed', indexes: [{ key: { a: 1, _id: 1 }, name: 'a', unique: true }] });
+  await bringBack();
+  expect((await run('B', { find: 'renamed', hint: 'a' })).cursor.firstBatch).toEqual(withIds(1, 2));
+  await regions.close();
+});
+
+test('a copy does not leave out a document that a unique value hides', async () => {
+  const { regions, run, ids } = await open();
+  const name = (_id, to) => ({
+    update: 'c',
+    updates: [{ q: { _id }, u: { $set: { name: to } }, upsert: true }],
+  });
+  await run('A', { createIndexes: 'c', indexes: [{ key: { name: 1 }, name: 'name', unique: true }] });
+  for (const id of [1, 2]) await run('A', name(id, id));
+  await regions.run(3_000);
+  regions.isolate('A');
+  // Each side also gives the previous name away, so the loser cannot get it back.
+  for (const [region, id] of [
+    ['A', 1],
+    ['B', 2],
+  ])
+    for (const command of [name(id, 'zed'), name(10 + id, id)]) await run(region, command);
+  regions.heal();
+  await regions.run(8_000);
+  expect(await ids()).toHaveLength(3);
+  await expect(run('B', COMMANDS.convertToCapped)).rejects.toThrow('hides a document');
+  await regions.close();
+});
