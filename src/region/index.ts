@@ -42,6 +42,7 @@ export type { Region } from './region-interface.ts';
 export type { RegionMedia } from './region-media.ts';
 export { DIRTY_BYTES } from './region-memory.ts';
 export type { RegionAddresses, RegionOptions } from './region-options.ts';
+export { loadItems } from './restore/load-items.ts';
 export { type ScratchItems, withScratchItems } from './restore/scratch-region.ts';
 export { AccountSpace } from './storage/account-space.ts';
 export { copyBlob, PIECE_BYTES } from './storage/copy-blob.ts';

@@ -15,6 +15,7 @@ export const KEYS = { primary: btoa('the primary key'), primaryReadOnly: btoa('t
 export interface ApiEndpoint {
   readonly region: string;
   readonly engine: Region['engine'];
+  readonly runtime: Region['runtime'];
   nowMs(): number;
   /** `port` is the one that the client has dialed. */
   connect(port?: number): MemoryConnection;
@@ -24,11 +25,15 @@ export interface ApiEndpoint {
 
 /** Regions A, B and C, all writable. Time passes only inside `regions.until` and `regions.run`. */
 export async function openApiDeployment(
-  api: ApiName,
+  names: ApiName | readonly ApiName[],
   options: RegionDeploymentOptions & { settings?: Settings; context?: Partial<ApiContext> } = {},
 ) {
   // Simulated time must not wait for a module to load.
-  const create = await API_LOADERS[api]();
+  const loaders = {};
+  for (const api of [names].flat()) {
+    const create = await API_LOADERS[api]();
+    loaders[api] = async () => create;
+  }
   const regions = await RegionDeployment.open({ multipleWriteRegions: true, ...options });
   const running = new Map<Region, RegionApis>();
   const apisOf = (region: Region) =>
@@ -38,18 +43,19 @@ export async function openApiDeployment(
       settings: options.settings,
       apiAddressOf: (_api, name) => ({ port: 1 + regions.names.indexOf(name) }),
       ...options.context,
-      loaders: { [api]: async () => create },
+      loaders,
       keys: () => KEYS,
       admits: () => regions.isUp(region.name),
       onFault: (error) => running.has(region) && regions.failures.push(error),
     });
-  const endpoint = (name: string): ApiEndpoint => {
+  const endpoint = (name: string, api = [names].flat()[0]): ApiEndpoint => {
     const region = regions.region(name);
     const apis = running.get(region) ?? apisOf(region);
     running.set(region, apis);
     return {
       region: name,
       engine: region.engine,
+      runtime: region.runtime,
       nowMs: () => region.runtime.nowMs(),
       connect: (port) => new MemoryConnection((connection) => apis.accept(api, connection), port),
       handle: async (request) => apis.handle(api, request),

@@ -72,9 +72,11 @@ export interface RegionDeploymentOptions extends Partial<Omit<AccountPlan, 'id'>
   readonly scriptCallMs?: number;
   /** How long a script waits before it begins, as for a thread; not at all unless given. */
   readonly threadWaitMs?: (kind: ScriptKind) => number;
+  /** Restarts a region that has copied checkpoints, as a server does. Otherwise that is one of `failures`. */
+  readonly loadsSeeds?: boolean;
   /** Policies of the container. */
   readonly container?: JsonObject;
-  /** What each life of a region gets in the place of its log and of the directory. */
+  /** What each life of a region gets in the place of its log and of the directory, and further options. */
   readonly interpose?: (own: Belongings, region: string, machine: SimulatedMachine) => Belongings;
 }
 
@@ -115,6 +117,7 @@ export class RegionDeployment {
   readonly runtime: SimulatedRuntime;
   readonly network: SimulatedNetwork;
   readonly directory: Directory;
+  readonly accountLog: Log;
   readonly random: SeededRandom;
   readonly failures: unknown[] = [];
   /** What the account's regions go through; here a region takes part once `changes` says so. */
@@ -128,16 +131,17 @@ export class RegionDeployment {
 
   private constructor(
     options: RegionDeploymentOptions,
-    parts: Pick<RegionDeployment, 'runtime' | 'network' | 'directory' | 'random'>,
+    parts: Pick<RegionDeployment, 'runtime' | 'network' | 'directory' | 'accountLog' | 'random'>,
   ) {
     this.#options = options;
     this.runtime = parts.runtime;
     this.network = parts.network;
     this.directory = parts.directory;
+    this.accountLog = parts.accountLog;
     this.random = parts.random;
     const runtime = this.runtime.forRegion('server');
     this.changes = this.#newChanges();
-    const latest = (region: string) => this.#statusOf(region);
+    const latest = (region: string) => this.statusOf(region);
     const marks = {
       get: async (region: string) => this.#caughtUp.get(region),
       set: async (region: string, origin: Origin) => void this.#caughtUp.set(region, origin),
@@ -162,7 +166,7 @@ export class RegionDeployment {
     return this.until(this.changes.resume());
   }
 
-  #statusOf(name: string): RegionStatus | undefined {
+  statusOf(name: string): RegionStatus | undefined {
     const node = this.#nodes.get(name);
     if (node === undefined || node.machine.isHalted || node.machine.isPaused) return undefined;
     return { ...node.region.status(), isServing: node.isAdmitted };
@@ -170,7 +174,7 @@ export class RegionDeployment {
 
   #hosts(): RegionHosts {
     return {
-      status: async (name) => this.#statusOf(name),
+      status: async (name) => this.statusOf(name),
       clear: async (name) => {
         this.#nodes.delete(name);
         this.#caughtUp.delete(name);
@@ -219,9 +223,10 @@ export class RegionDeployment {
     const link = { delayMs: 20, jitterMs: 0, loss: 0, duplicate: 0, reorder: 0, ...options.link };
     network.setAllLinks(link);
     const machine = runtime.forRegion('directory');
+    const accountLog = createMemoryLog({ runtime: machine });
     const opening = openEmbeddedDirectory({
       runtime: machine,
-      log: createMemoryLog({ runtime: machine }),
+      log: accountLog,
       initial: {
         ...initialAccountState({
           id: 'tested',
@@ -238,7 +243,7 @@ export class RegionDeployment {
       },
     });
     const directory = await settle(runtime, opening);
-    const deployment = new RegionDeployment(options, { runtime, network, directory, random });
+    const deployment = new RegionDeployment(options, { runtime, network, directory, accountLog, random });
     await deployment.until(deployment.#createContainer(machine.nowMs()));
     for (const { name } of directory.state.regions) await deployment.start(name);
     // Sessions, leases and clocks need a moment to come up.
@@ -309,11 +314,22 @@ export class RegionDeployment {
       awaitsAdmission,
       onFailed: (reason) => {
         // A crashed region's objects still receive account changes, and then find their store taken over.
-        if (!machine.isHalted) this.failures.push(reason);
+        if (machine.isHalted) return;
+        if (this.#options.loadsSeeds && reason.name === 'SeedsReadyError')
+          machine.after(0, () => void this.#loadSeeds(name));
+        else this.failures.push(reason);
       },
     });
     const region = await opening;
     this.#nodes.set(name, { machine, region, log, store, life, isAdmitted: !awaitsAdmission });
+  }
+
+  async #loadSeeds(name: string): Promise<void> {
+    const { life, isAdmitted } = this.#node(name);
+    this.crash(name);
+    await this.launch(name, { awaitsAdmission: !isAdmitted });
+    // An admission that is under way goes on.
+    this.#nodes.set(name, { ...this.#node(name), life });
   }
 
   /** The region's machine loses power; what was synced is there at the next start. */

@@ -3,6 +3,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { openApiDeployment } from '../../kit/api-deployment.ts';
+import { applyEvent } from '../../kit/change-events.ts';
 import { connectMongo } from '../../kit/mongo-client.ts';
 import { operatorUpdate, START_DOCUMENT } from '../../kit/mongo-updates.ts';
 import { seeds } from '../../kit/properties.ts';
@@ -10,27 +11,6 @@ import { seeds } from '../../kit/properties.ts';
 const IDS = [1, 2, 3, 4, 5, 6];
 const TIMEOUT_MS = 4_000;
 const PAD = 'x'.repeat(200);
-
-/** Applies an event as a pipeline does that has no access to the collection. */
-function apply(copy: Map<number, object>, { operationType, documentKey, fullDocument, updateDescription }) {
-  if (operationType === 'delete') return void copy.delete(documentKey._id);
-  if (operationType !== 'update') return void copy.set(documentKey._id, fullDocument);
-  const edit = (path: string, change) => {
-    const names = path.split('.');
-    const last = names.pop();
-    const parent = names.reduce((value, name) => value?.[name], copy.get(documentKey._id));
-    // A repeated event can name a place that a later event has removed.
-    if (typeof parent === 'object' && parent !== null) change(parent, last);
-  };
-  for (const { field, newSize } of updateDescription.truncatedArrays)
-    edit(field, (parent, name) => parent[name]?.splice?.(newSize));
-  for (const path of updateDescription.removedFields) edit(path, (parent, name) => delete parent[name]);
-  for (const [path, value] of Object.entries(updateDescription.updatedFields))
-    edit(path, (parent, name) => {
-      while (Array.isArray(parent) && parent.length < Number(name)) parent.push(null);
-      parent[name] = value;
-    });
-}
 
 function writesOf(seed: number, random) {
   const updates = fc.sample(operatorUpdate, { seed, numRuns: 200 });
@@ -134,7 +114,7 @@ async function play(seed: number, isMulti: boolean): Promise<void> {
         const { id, firstBatch, nextBatch = firstBatch, postBatchResumeToken } = reply.cursor;
         const taken = random.next() < 0.15 ? Math.floor(random.next() * nextBatch.length) : undefined;
         for (const event of nextBatch.slice(0, taken)) {
-          apply(copy, event);
+          applyEvent(copy, event);
           seen[event.operationType]++;
           token = event._id;
         }
