@@ -61,6 +61,14 @@ function noteNewSeed(testName: string, seed: number): void {
   writeFileSync(KNOWN_SEEDS, `${JSON.stringify(Object.fromEntries(entries), null, 2)}\n`);
 }
 
+/** The seeds for the running test, the known one first. Tell `noteFound` which one finds the fault. */
+export function seedsToTry(count: number) {
+  const name = expect.getState().currentTestName?.split(' > ').at(-1) ?? '';
+  const known = knownSeed(name);
+  const noteFound = (seed: number) => seed === known || noteNewSeed(name, seed);
+  return { seeds: new Set([known, ...Array(count).keys()]), noteFound };
+}
+
 /** Violations after a crash do not count: a mock that merely throws would cause them too. */
 export function breaks(violations: readonly Violation[], expected: Expected): boolean {
   const decisive = violations.find(({ invariant }) => invariant === CRASH || invariant === expected);
@@ -76,13 +84,12 @@ export async function expectFound(
   scale: Scale = SCALES.brief,
 ): Promise<void> {
   const simulate = await loadSimulation(options);
-  const name = expect.getState().currentTestName?.split(' > ').at(-1) ?? '';
-  const known = knownSeed(name);
+  const { seeds, noteFound } = seedsToTry(SEEDS_MAX);
   const others = new Map<Invariant, string>();
-  for (const seed of new Set([known, ...Array(SEEDS_MAX).keys()])) {
+  for (const seed of seeds) {
     const violations = await simulate(seed, adjust, scale);
     if (breaks(violations, expected)) {
-      if (seed !== known) noteNewSeed(name, seed);
+      noteFound(seed);
       if (adjust !== asDrawn) noticed.set(adjust, { seed, scale });
       return;
     }
