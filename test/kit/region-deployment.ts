@@ -3,6 +3,7 @@ import {
   type ContainerRecord,
   type Directory,
   initialAccountState,
+  namesOfVersion,
   openEmbeddedDirectory,
 } from '../../src/account/index.ts';
 import type { RegionStatus } from '../../src/api/management/index.ts';
@@ -63,6 +64,8 @@ function impatientRunner(machine: SimulatedMachine, options: RegionDeploymentOpt
 
 export interface RegionDeploymentOptions extends Partial<Omit<AccountPlan, 'id'>> {
   readonly seed?: number;
+  /** Default: this release's. */
+  readonly clusterVersion?: number;
   readonly settings?: Settings;
   readonly link?: Partial<LinkQuality>;
   readonly operationTimeoutMs?: number;
@@ -240,6 +243,7 @@ export class RegionDeployment {
           },
           ...(options.topology === undefined ? {} : { topology: options.topology }),
         }),
+        ...(options.clusterVersion && { features: namesOfVersion(options.clusterVersion) }),
       },
     });
     const directory = await settle(runtime, opening);

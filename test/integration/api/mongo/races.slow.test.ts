@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
+import { raiseClusterVersion } from '../../../../src/account/index.ts';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { connectMongo } from '../../../kit/mongo-client.ts';
 
@@ -290,5 +291,16 @@ test.each([
   await regions.until(regions.changes.failOver('C'));
   regions.heal();
   await regions.until(regions.changes.bringOnline('A'));
+  expect(await healed()).toEqual(end);
+});
+
+test('writes of cluster version 2 give what they gave, also when an upgraded store is rebuilt', async () => {
+  await open([unique({ k: 1 }), insert(...[1, 2, 3].map((k) => ({ _id: k, k })))], { clusterVersion: 2 });
+  for (const [name, _id] of Object.entries({ A: 2, B: 3 }))
+    await run(name, ...inSession([update(ONE, INC)]), set(_id, { k: 8 }), upsert({ k: 9 }, INC));
+  const end = [{ _id: 1, k: 1, n: 1 }, { _id: 3, k: 8 }, made({ k: 9, n: 2 })];
+  expect(await healed()).toEqual(end);
+  await regions.until(raiseClusterVersion(regions.directory));
+  await restart('A', true);
   expect(await healed()).toEqual(end);
 });
