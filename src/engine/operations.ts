@@ -75,7 +75,8 @@ const NAMES = Object.keys(OPERATIONS) as (keyof Items)[];
 /** The reads of `Items`, those of a container's usage and conflicts feed, and proposals of unique keys. */
 const READS: ReadonlySet<string> = new Set([
   ...NAMES.filter((name) => OPERATIONS[name].isRead),
-  ...['usage', 'listConflicts', 'readConflict', 'proposeKeys', 'renewKeys', 'withdrawKeys'],
+  ...['usage', 'listConflicts', 'readConflict', 'awaitsCorrection'],
+  ...['proposeKeys', 'renewKeys', 'withdrawKeys'],
 ]);
 
 /** Whether the operation changes nothing. */

@@ -82,6 +82,7 @@ export type { PartitionReader } from './partition-reader.ts';
 export type { EarlierVersions, ShardSnapshot } from './read/earlier-versions.ts';
 export type { KeyedText } from './read/listed-scan.ts';
 export {
+  awaitsCorrection,
   conflictsIn,
   contendersOf,
   contestedItems,

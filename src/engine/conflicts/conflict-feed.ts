@@ -8,6 +8,7 @@ import { asBuffer, type JsonObject } from '../../base/index.ts';
 import { sameDot, unixMs } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
+  awaitsCorrection,
   conflictsIn,
   epkOf,
   type OpenConflict,
@@ -42,6 +43,8 @@ export interface Conflicts {
   read(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<JsonObject>;
   /** Ends the conflict in every region. @throws DatabaseError as `read`. */
   delete(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<void>;
+  /** Whether a correction of concurrent upserts or of a retry is still to come. From cluster version 3 on. */
+  awaitsCorrection(path: ContainerPath): Promise<boolean>;
 }
 
 interface Entry extends OpenConflict {
@@ -79,6 +82,17 @@ export function createConflictFeed(options: {
       }
     }
     return entries.sort((a, b) => a.loser.time - b.loser.time || (idOf(a) < idOf(b) ? -1 : 1));
+  };
+
+  const hasCorrectionsDue = async (handle: ContainerHandle): Promise<boolean> => {
+    for (const record of handle.record.partitions) {
+      if (!isInShard(options.directory.state, handle.record, record)) continue;
+      const partition = await containers.partition(handle, record);
+      containers.requireOpen(handle, record, partition);
+      if (awaitsCorrection(partition)) return true;
+      await partition.settled(partition.applied.lsn);
+    }
+    return false;
   };
 
   const find = async (handle: ContainerHandle, id: string, named?: PartitionKey): Promise<Entry> => {
@@ -129,6 +143,7 @@ export function createConflictFeed(options: {
       ),
     read: (path, id, key) => run(path, async (handle) => resourceOf(handle, await find(handle, id, key))),
     delete: (path, id, key) => run(path, (handle) => settle(handle, id, key)),
+    awaitsCorrection: (path) => run(path, hasCorrectionsDue),
   };
 }
 

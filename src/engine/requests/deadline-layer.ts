@@ -84,5 +84,6 @@ export function timedConflicts(runner: OperationRunner, inner: Conflicts): Confl
     list: (path, withDetails) => runner.runUncharged('listConflicts', () => inner.list(path, withDetails)),
     read: (path, id, key) => runner.runUncharged('readConflict', () => inner.read(path, id, key)),
     delete: (path, id, key) => runner.runUncharged('deleteConflict', () => inner.delete(path, id, key)),
+    awaitsCorrection: (path) => runner.runUncharged('listConflicts', () => inner.awaitsCorrection(path)),
   };
 }

@@ -14,7 +14,7 @@ import { TokenSeal } from '../requests/token-seal.ts';
 import type { CrossShardOptions } from './cross-shard-writes.ts';
 import { routeJoint } from './joint-calls.ts';
 import { demandFit, demandShallow } from './message-size.ts';
-import { listConflicts, readMany, readRetry, usage, whereFound } from './scatter-gather.ts';
+import { awaitsCorrection, listConflicts, readMany, readRetry, usage, whereFound } from './scatter-gather.ts';
 import { ShardRouter, type ShardRouterOptions } from './shard-router.ts';
 import { withKeysInAllShards } from './unique-keys.ts';
 import { decodeError, withErrors } from './wire-error.ts';
@@ -61,6 +61,7 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
     pay: (request, units) => router.call('pay', request, units),
     conflicts: {
       list: (path, withDetails) => listConflicts(router, path, withDetails),
+      awaitsCorrection: (path) => awaitsCorrection(router, path),
       read: (path, id, key) =>
         throughSplits(() => whereFound(router, path, (one) => router.call('readConflict', one, id, key))),
       delete: (path, id, key) =>

@@ -51,6 +51,10 @@ export async function listConflicts(
   return parts.flat().sort((a, b) => Number(a._ts) - Number(b._ts));
 }
 
+export async function awaitsCorrection(router: ShardRouter, path: ContainerPath): Promise<boolean> {
+  return (await askAll(router, path, (one) => router.call('awaitsCorrection', one))).includes(true);
+}
+
 /** The answer of the first shard that does not say `NotFound`. */
 export async function whereFound<R>(
   router: ShardRouter,

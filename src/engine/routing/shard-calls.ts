@@ -43,6 +43,7 @@ export function shardOperations({ items, scripts, resources, conflicts, keyPropo
       demandFit(rows.map((row) => JSON.stringify(row)));
       return rows;
     },
+    awaitsCorrection: ({ path }: Addressed) => conflicts.awaitsCorrection(path),
     readConflict: ({ path }: Addressed, id: string, key?: PartitionKey) => conflicts.read(path, id, key),
     deleteConflict: ({ path }: Addressed, id: string, key?: PartitionKey) => conflicts.delete(path, id, key),
     execute: (execution: ScriptExecution) => scripts.execute(execution),

@@ -94,7 +94,7 @@ export class ShardRouter {
       const outcome = await this.#send({ name, request, rest }, startMs);
       if (outcome !== undefined) {
         // These results cover whatever the shard holds, so the caller must first learn of any finished move.
-        const isOfShard = name === 'usage' || name === 'listConflicts';
+        const isOfShard = name === 'usage' || name === 'listConflicts' || name === 'awaitsCorrection';
         if (name === 'replaceContainer' || (isOfShard && movesOf(directory.state).length > 0))
           await awaitRevision(runtime, directory, outcome.revision);
         return outcome.result as Result<N>;

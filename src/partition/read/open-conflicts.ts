@@ -5,6 +5,7 @@ import type { EffectivePartitionKey } from '../../resource/index.ts';
 import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import type { PartitionReader } from '../partition-reader.ts';
+import { duplicatesOf } from '../unique/duplicates.ts';
 
 /** An unresolved losing write, and the key of its item. */
 export interface OpenConflict {
@@ -44,6 +45,17 @@ export function hasGivenWay(partition: PartitionReader, { key, loser }: OpenConf
 export function isHiddenOlderItem(partition: PartitionReader, key: ItemKey): boolean {
   const item = partition.lookup(key);
   return item !== undefined && isSuppressed(item) && isOlderItem(partition.expiry.shown(candidateOf(item)));
+}
+
+/** Whether gc/corrector.ts has yet to join duplicate upserts, or to take back a repeated write. */
+export function awaitsCorrection(partition: PartitionReader): boolean {
+  const { unique, unsettled } = partition.items;
+  const hasAbsorber = (key: ItemKey): boolean => {
+    const item = partition.lookup(key);
+    if (item === undefined || partition.expiry.shown(candidateOf(item)) === undefined) return false;
+    return duplicatesOf(item, unique).some((other) => partition.shown(partition.lookup(other)) !== undefined);
+  };
+  return partition.retries.repeats.all().length > 0 || unsettled.suppressed().some(hasAbsorber);
 }
 
 /** The loser's item, and the items that claim one of its unique values, whether visible or not. */

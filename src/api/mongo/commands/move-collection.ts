@@ -5,7 +5,6 @@
  */
 
 import { servingRegions } from '../../../account/index.ts';
-import { isJsonObject } from '../../../base/index.ts';
 import { type Doc, doc, MongoError } from '../bson/index.ts';
 import {
   type Collection,
@@ -97,22 +96,7 @@ async function park(operation: Operation, source: Collection, copy: Namespace): 
     parked,
     servingRegions(engine.account).map(({ name }) => name),
   );
-  await demandNoHiddenDocuments(operation, parked);
   return parked;
-}
-
-/** A copy would leave out the documents that a race for a unique value has hidden. */
-async function demandNoHiddenDocuments(
-  { services }: Operation,
-  { path, indexes }: Collection,
-): Promise<void> {
-  if (!indexes.some(({ isUnique }) => isUnique)) return;
-  const conflicts = await services.engine.conflicts.list(path, true);
-  if (conflicts.some(({ details }) => isJsonObject(details) && details.rule === 'uniqueKey'))
-    throw new MongoError(
-      'ConflictingOperationInProgress',
-      "A conflict over a unique value hides a document. Retry once the console's Conflicts page lists none",
-    );
 }
 
 function unlessDuplicate(error: unknown): void {

@@ -2,7 +2,8 @@
  * A command that puts one collection in the place of another drops the old container, and with it the writes
  * that have yet to arrive from other regions. So such a command first waits for those, or refuses.
  */
-import { regionsWithOwnWrites } from '../../../account/index.ts';
+import { clusterVersionOf, regionsWithOwnWrites } from '../../../account/index.ts';
+import { isJsonObject } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { sleep } from '../../../runtime/index.ts';
 import { MongoError } from '../bson/index.ts';
@@ -11,6 +12,7 @@ import type { Operation, WritePosition } from '../operation.ts';
 import { hasReached } from './write-concern.ts';
 
 const POLL_MS = 20;
+const CORRECTION_POLL_MS = 250;
 /** How long a command waits for a region that does not answer. */
 export const SETTLE_MS_MAX = 10_000;
 
@@ -32,7 +34,7 @@ export function demandWritersOnline({ services }: Operation, { record }: Collect
 /**
  * Waits until this region has the collection's writes that the write regions, and those in `also`, have now.
  * Each of them then knows the collection by its present name.
- * @throws MongoError that names a region which is not online, or does not answer.
+ * @throws MongoError that names a region which is not online, or does not answer; and as `awaitCorrections`.
  */
 export async function awaitLateWrites(
   operation: Operation,
@@ -59,4 +61,35 @@ export async function awaitLateWrites(
       await operation.pause();
     }
   }
+  await awaitCorrections(operation, collection);
+}
+
+/**
+ * Until a race is corrected, its writes are hidden or count twice, and a copy would keep them so.
+ * @throws MongoError if one remains.
+ */
+async function awaitCorrections(operation: Operation, collection: Collection): Promise<void> {
+  const { runtime } = operation.services;
+  const endMs = runtime.monotonicMs() + SETTLE_MS_MAX;
+  for (;;) {
+    const race = await openRaceIn(operation, collection);
+    if (race === undefined) return;
+    if (runtime.monotonicMs() > endMs) throw new MongoError('ConflictingOperationInProgress', race);
+    await sleep(runtime, CORRECTION_POLL_MS);
+    await operation.pause();
+  }
+}
+
+/** The message for a race that is not corrected, if there is one. */
+async function openRaceIn(
+  { services }: Operation,
+  { path, indexes }: Collection,
+): Promise<string | undefined> {
+  const { account, conflicts } = services.engine;
+  if (clusterVersionOf(account) >= 3 && (await conflicts.awaitsCorrection(path)))
+    return 'Concurrent upserts or retries have yet to be merged. Retry once every region is online';
+  const listed = indexes.some(({ isUnique }) => isUnique) ? await conflicts.list(path, true) : [];
+  return listed.some(({ details }) => isJsonObject(details) && details.rule === 'uniqueKey')
+    ? "A conflict over a unique value hides a document. Retry once the console's Conflicts page lists none"
+    : undefined;
 }

@@ -107,6 +107,23 @@ test('a copy does not leave out a document that a unique value hides', async () 
   regions.heal();
   await regions.run(8_000);
   expect(await ids()).toHaveLength(3);
-  await expect(run('B', COMMANDS.convertToCapped)).rejects.toThrow('hides a document');
+  for (const command of ['convertToCapped', '$out', 'a rename over it'])
+    await expect(run('B', COMMANDS[command])).rejects.toThrow('hides a document');
   await regions.close();
 });
+
+test.each(['convertToCapped', '$out'].flatMap((name) => [0, 3_000].map((ms) => [name, ms])))(
+  '%s waits until upserts by a unique key are joined, with a heal after %i ms',
+  async (name, ms) => {
+    const { regions, run } = await open();
+    await run('A', { createIndexes: 'c', indexes: [{ key: { k: 1 }, name: 'k', unique: true }] });
+    await regions.run(3_000);
+    regions.isolate('A');
+    for (const region of 'AB')
+      await run(region, { update: 'c', updates: [{ q: { k: 1 }, u: { $inc: { n: 1 } }, upsert: true }] });
+    void regions.runtime.sleep(ms, 'cut').then(() => regions.heal());
+    await run('B', COMMANDS[name]);
+    expect((await run('B', { find: 'c', filter: { k: 1 } })).cursor.firstBatch).toMatchObject([{ n: 2 }]);
+    await regions.close();
+  },
+);
