@@ -37,8 +37,8 @@ export class Trimmer {
   readonly #pinnedUntilMs = new WeakMap<Checkpoint, number>();
   /** Checkpoints that may become the base although a region lacks their writes. */
   readonly #announced = new WeakSet<Checkpoint>();
-  /** Checkpoints that may become the base although a standby lacks their entries. */
-  readonly #pastStandbys = new WeakSet<Checkpoint>();
+  /** Checkpoints that may become the base although a standby or a failover's report needs their entries. */
+  readonly #pastLimit = new WeakSet<Checkpoint>();
   /** The logs that are kept only for a backup, each with a revision of the account that no longer has it. */
   readonly deleted = new Map<PartitionNumber, number>();
   readonly holders: LogHolders;
@@ -176,13 +176,25 @@ export class Trimmer {
     if (checkpoint.position.lsn === partition.history.base.lsn) return false;
     const isBackedUp = this.#backups.allows(partition.number, this.#ownLsn(partition, checkpoint));
     return (
-      !isBackedUp || this.#awaitsStandbys(partition, checkpoint) || this.#awaitsRegions(partition, checkpoint)
+      !isBackedUp ||
+      this.#awaitsCount(checkpoint) ||
+      this.#awaitsStandbys(partition, checkpoint) ||
+      this.#awaitsRegions(partition, checkpoint)
     );
+  }
+
+  /** After a forced failover, the lost region counts its writes at risk from its log. */
+  #awaitsCount(checkpoint: Checkpoint): boolean {
+    const { origin, directory } = this.#context;
+    const { failovers, regions } = directory.state;
+    const isOpen = failovers?.findLast((report) => report.origin === origin)?.replicated !== undefined;
+    if (!isOpen || this.#pastLimit.has(checkpoint)) return false;
+    return regions.some((region) => region.origin === origin && region.phase === 'offline');
   }
 
   #awaitsStandbys({ number }: PartitionReader, checkpoint: Checkpoint): boolean {
     return (
-      !this.#pastStandbys.has(checkpoint) && this.standbys.lacking(number, checkpoint.position.lsn).length > 0
+      !this.#pastLimit.has(checkpoint) && this.standbys.lacking(number, checkpoint.position.lsn).length > 0
     );
   }
 
@@ -205,7 +217,7 @@ export class Trimmer {
     const wanted = this.#candidates(container, partition).at(-1);
     if (wanted === undefined || !this.#isHeld(partition, wanted)) return this.limit.release(partition);
     if (!(await this.limit.isExceededBy(partition)) || partition.isEnded) return;
-    this.#pastStandbys.add(wanted);
+    this.#pastLimit.add(wanted);
     if (await this.#backups.releaseSilent(partition.number, this.#ownLsn(partition, wanted)))
       warn('the log has passed --log-keep, and is no longer kept for a backup that has stopped reporting');
     const mayAnnounce = this.#announcer.isFinal(partition, wanted);
@@ -266,6 +278,7 @@ export class Trimmer {
     partition: PartitionReader,
     wanted: Checkpoint,
   ): LogHolder['kind'] | undefined {
+    if (this.#awaitsCount(wanted)) return 'failover';
     if (this.isPastRetention(container, partition, wanted)) return this.#reshaping(container);
     return mayRollBack(this.#context, partition, wanted) ? 'failover' : 'retention';
   }
