@@ -58,8 +58,12 @@ describe.each([
   test('the next region is the primary while the first is down', async () => {
     const options = { serverSelectionTimeoutMS: 8000 };
     const db = connect(replicaSetUri(server.apis.mongo), options).db('d');
+    const monitored = new Set();
+    db.client.on('serverHeartbeatStarted', (event) => event.awaited && monitored.add(event.connectionId));
     const counter = db.collection('counter');
     await counter.insertOne({ _id: 1, n: 0 });
+    // A new driver cannot notice a crash for half a second, and would spend its retries on the dead primary.
+    await expect.poll(() => monitored.size).toBeGreaterThanOrEqual(2);
     const stream = counter.watch([{ $match: { operationType: 'delete' } }], { maxAwaitTimeMS: 50 });
     await stream.tryNext();
     await server.faults.quiesce();
