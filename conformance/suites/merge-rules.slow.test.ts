@@ -174,6 +174,85 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
       expect(await west.findOne()).toEqual({ _id: 1, door: 'open' });
     });
 
+    test('a replacement or pipeline that changes nothing takes its turn among other writes', async () => {
+      const [west, east] = collections('turns');
+      const update = (change, options?) => (side, _id) => side.updateOne({ _id }, change, options);
+      const replace = (side, _id) => side.findOneAndReplace({ _id }, { door: 'shut', n: 1 });
+      const shut = update([{ $set: { door: '$$state' } }], { let: { state: 'shut' } });
+      const open = update({ $set: { door: 'open' }, $inc: { n: 1 } });
+      const cases = [
+        [open, replace, { door: 'shut', n: 1 }],
+        [replace, open, { door: 'open', n: 2 }],
+        [open, shut, { door: 'shut', n: 2 }],
+        [update([{ $set: { n: 99 } }]), shut, { door: 'shut', n: 99 }],
+        [shut, update([{ $set: { door: 'open' } }]), { door: 'open', n: 1 }],
+        [open, update([{ $set: { n: { $max: ['$n', 0] } } }]), { door: 'open', n: 2 }],
+      ];
+      await west.insertMany(cases.map((_, _id) => ({ _id, door: 'shut', n: 1 })));
+      await inBoth([0, 1], (at) =>
+        Promise.all(cases.map((writes, _id) => writes[at]([west, east][at], _id))),
+      );
+      for (const side of [west, east])
+        expect(await side.find().sort({ _id: 1 }).project({ _id: 0 }).toArray()).toEqual(
+          cases.map((one) => one[2]),
+        );
+    });
+
+    test('an update that changes nothing in a transaction outlasts a write beside that transaction', async () => {
+      const [west, east] = collections('beside');
+      await west.insertOne({ _id: 1, door: 'shut', n: 0 });
+      await concurrently(
+        () => west.updateOne({ _id: 1 }, { $set: { door: 'open' } }),
+        () =>
+          east.db.client.withSession(async (session) => {
+            session.startTransaction();
+            await east.updateOne({ _id: 1 }, { $set: { door: 'shut', n: 0 } }, { session });
+            await east.updateOne({ _id: 1 }, { $inc: { n: 1 } });
+            await session.commitTransaction();
+          }),
+      );
+      for (const side of [west, east]) expect(await side.findOne()).toEqual({ _id: 1, door: 'shut', n: 1 });
+    });
+
+    test('a write that changes nothing keeps the etag and the time to live, and disturbs no transaction', async () => {
+      const [west] = collections('idle');
+      await west.insertOne({ _id: 'a', door: 'shut' });
+      const { items } = server.pinned(SDKS[0].sdk)[0].database('d').container('idle');
+      const stored = async () => (await items.readAll().fetchAll()).resources;
+      const touch = async () => {
+        await west.replaceOne({ _id: 'a' }, { door: 'shut' });
+        return (await west.updateOne({ _id: 'a' }, { $set: { door: 'shut' } })).matchedCount;
+      };
+      const before = await stored();
+      await west.db.client.withSession(async (session) => {
+        session.startTransaction();
+        await west.findOne({}, { session });
+        await touch();
+        await west.deleteOne({ _id: 'a' }, { session });
+        expect(await touch()).toBe(1);
+        await session.abortTransaction();
+      });
+      expect(await stored()).toEqual(before);
+      await west.createIndex({ _ts: 1 }, { expireAfterSeconds: 1 });
+      await expect.poll(touch, { timeout: 20_000 }).toBe(0);
+    });
+
+    test('an update follows an element without an id through a swap', async () => {
+      const [pen, tv] = [{ s: 'pen' }, { s: 'tv' }];
+      const { items } = await containerWith({ l: [pen, tv] });
+      const [west, east] = collections('swaps');
+      await west.insertOne({ _id: 1, l: [pen, tv] });
+      await concurrently(
+        () => west.updateOne({}, { $set: { 'l.0': tv, 'l.1': pen } }),
+        () => items[0].patch([set('/l/0', tv), set('/l/1', pen)]),
+        () => east.updateOne({}, { $set: { 'l.0.q': 9 } }),
+        () => items[1].patch([set('/l/0/q', 9)]),
+      );
+      const l = [tv, { ...pen, q: 9 }];
+      await expectItems(items, { l });
+      for (const side of [west, east]) expect(await side.findOne()).toEqual({ _id: 1, l });
+    });
+
     test('a reset drops the increments before it, and keeps those after it', async () => {
       const { items } = await containerWith({ n: 0 });
       const sides = collections('counters');

@@ -38,7 +38,6 @@ export { STAGING_DATABASE } from './commands/restores.ts';
 export {
   expiryOf,
   INDEX_HEARTBEAT_MS,
-  ROW_EXPIRY,
   secondaryIndexFields,
   sourceOf,
 } from './commands/secondary-indexes.ts';

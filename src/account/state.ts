@@ -222,7 +222,7 @@ export interface IndexBuild {
   readonly lagSeconds: number;
   /** The time of this report, in Unix milliseconds. */
   readonly reportedMs?: number;
-  /** Set for good once the source has had a time to live: rows then expire by `ROW_EXPIRY`. */
+  /** Set for good once the source has had a time to live: rows then expire with their items. */
   readonly expiresRows?: true;
   /** The circumstances in which the positions below are valid. */
   readonly basis: string;

@@ -49,6 +49,8 @@ export interface Item {
   readonly etag: string;
   /** The hybrid time of the write. For a row or a result, use `timeOfEtag`. */
   readonly time: number;
+  /** See `PutChange.ttl`. */
+  readonly ttl?: number | undefined;
 }
 
 interface Write {
@@ -100,8 +102,6 @@ interface KeepChange extends Pick<Write, 'guard'> {
    * An update that changed nothing here. Replayed after a concurrent update, it may still change the item.
    */
   readonly program?: UpdateProgram | undefined;
-  /** A write of the whole item that changed nothing here. It must still beat an earlier concurrent one. */
-  readonly isUpdate?: boolean | undefined;
 }
 
 /** What to do with an item. Deleting a missing item does nothing. */
@@ -113,7 +113,7 @@ export interface PartitionScope extends RequestContext {
   readonly partitionKey: PartitionKey;
   /** A read region passes a `modify` or `transact` on to the write region. Not for use with `retry`. */
   readonly isForwardable?: boolean;
-  /** Only its builder may write to a global secondary index. */
+  /** Only its builder may write to a global secondary index, and give a `ttl` from `ttlUntil`. */
   readonly isIndexBuilder?: boolean;
   /** Makes a write idempotent: once an operation with this key has written, a second has no effect. */
   readonly retry?: RetryKey | undefined;

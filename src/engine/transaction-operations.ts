@@ -153,7 +153,7 @@ export interface TransactionOperations {
   releaseReplies(request: OpenTransactionRequest): Promise<unknown>;
   /**
    * Keeps a write for the commit, and locks its key and unique values. It keeps an update that changed
-   * nothing only if `logIdleUpdate` would log it.
+   * nothing only if `logIdleUpdate` would log it, and then neither checks nor locks its item.
    * @throws DatabaseError `PreconditionFailed` if the item has changed since the snapshot, or another writer
    * holds a lock; UniqueViolation.
    */

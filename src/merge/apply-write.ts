@@ -227,13 +227,17 @@ function alone(put: StoredPut): StoredPut {
 }
 
 /** The optional markers of a put. */
-export type PutMarks = Pick<Put, 'keeps' | 'contestsDeletes' | 'isUnindexed' | 'isUpdate' | 'acquisition'>;
+export type PutMarks = Pick<
+  Put,
+  'keeps' | 'contestsDeletes' | 'isUnindexed' | 'isUpdate' | 'isIdle' | 'acquisition'
+>;
 
 export function isUnmarked({
   keeps,
   contestsDeletes,
   isUnindexed,
   isUpdate,
+  isIdle,
   acquisition,
 }: PutMarks): boolean {
   return (
@@ -241,17 +245,26 @@ export function isUnmarked({
     contestsDeletes !== true &&
     isUnindexed !== true &&
     isUpdate !== true &&
+    isIdle !== true &&
     acquisition === undefined
   );
 }
 
 /** Copies the markers that are set, and omits the others. */
-export function marksOf({ keeps, contestsDeletes, isUnindexed, isUpdate, acquisition }: PutMarks): PutMarks {
+export function marksOf({
+  keeps,
+  contestsDeletes,
+  isUnindexed,
+  isUpdate,
+  isIdle,
+  acquisition,
+}: PutMarks): PutMarks {
   return {
     ...(keeps === true ? { keeps } : {}),
     ...(contestsDeletes === true ? { contestsDeletes } : {}),
     ...(isUnindexed === true ? { isUnindexed } : {}),
     ...(isUpdate === true ? { isUpdate } : {}),
+    ...(isIdle === true ? { isIdle } : {}),
     ...(acquisition === undefined ? {} : { acquisition }),
   };
 }

@@ -86,6 +86,7 @@ export { withoutRepeat } from './replay/corrections.ts';
 export { derive } from './replay/derive.ts';
 export { bytesOfSteps } from './replay/history.ts';
 export { placeOf } from './replay/history-edits.ts';
+export { idlePartOf, mayKeepVersion } from './replay/idle.ts';
 export { type PlannedWrite, planOverwrite, planUpdate } from './replay/plan.ts';
 export { hasSeenItem } from './replay/record.ts';
 export { type Attempt, type Repeat, type Revision, reportAllWrites, revise } from './revision.ts';

@@ -271,8 +271,9 @@ const PUT_KEEPS = 32;
 const PUT_UNINDEXED = 64;
 const PUT_CONTESTS_DELETES = 128;
 
-/** The flags have no bit left, so this bit, which is above every origin, is set in the origin field. */
+/** The flags have no bit left, so these bits, which are above every origin, are set in the origin field. */
 const ORIGIN_ACQUISITION = 1024;
+const ORIGIN_IDLE = 2048;
 
 /**
  * Flags, origin, n, time, then by flags: acquisition, priority, time to live + 1, base, context, merged dots.
@@ -290,7 +291,7 @@ export function encodePutHead(writer: ByteWriter, put: PutHead): void {
       (put.contestsDeletes === true ? PUT_CONTESTS_DELETES : 0),
   );
   writer
-    .uint(dot.origin | (acquisition ? ORIGIN_ACQUISITION : 0))
+    .uint(dot.origin | (acquisition ? ORIGIN_ACQUISITION : 0) | (put.isIdle ? ORIGIN_IDLE : 0))
     .uint(dot.n)
     .f64(time);
   if (acquisition) encodeAcquisition(writer, acquisition);
@@ -306,16 +307,18 @@ export function encodePutHead(writer: ByteWriter, put: PutHead): void {
 export function decodePutHead(reader: ByteReader): PutHead {
   const flags = reader.u8();
   const origin = reader.uint();
-  const dot = { origin: origin & ~ORIGIN_ACQUISITION, n: reader.uint() };
+  const dot = { origin: origin & ~(ORIGIN_ACQUISITION | ORIGIN_IDLE), n: reader.uint() };
   const time = reader.f64();
-  const acquisition = origin === dot.origin ? undefined : decodeAcquisition(reader);
+  const acquisition = origin & ORIGIN_ACQUISITION ? decodeAcquisition(reader) : undefined;
   const priority = (flags & PUT_PRIORITY) !== 0 ? decodePriority(reader) : undefined;
   const ttl = (flags & PUT_TTL) !== 0 ? reader.uint() - 1 : undefined;
   const patch = (flags & PUT_PATCH) !== 0 ? decodePatch(reader, flags) : undefined;
   const head = { dot, time, priority, ttl, patch };
-  if ((flags & (PUT_KEEPS | PUT_UNINDEXED | PUT_CONTESTS_DELETES)) === 0 && !acquisition) return head;
+  if ((flags & (PUT_KEEPS | PUT_UNINDEXED | PUT_CONTESTS_DELETES)) === 0 && origin === dot.origin)
+    return head;
   const marks: PutMarks = {
     ...(acquisition && { acquisition }),
+    ...((origin & ORIGIN_IDLE) === 0 ? {} : { isIdle: true }),
     ...((flags & PUT_KEEPS) === 0 ? {} : { keeps: true }),
     ...((flags & PUT_UNINDEXED) === 0 ? {} : { isUnindexed: true }),
     ...((flags & PUT_CONTESTS_DELETES) === 0 ? {} : { contestsDeletes: true }),

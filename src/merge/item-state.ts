@@ -216,7 +216,8 @@ export function joinsCells({ siblings }: ItemState): boolean {
   return siblings.length > 1 && siblings[0]?.priority === CELLS_PRIORITY;
 }
 
-const secondsOf = (time: number): number => Math.floor(unixMs(time) / 1000);
+/** @internal */
+export const secondsOf = (time: number): number => Math.floor(unixMs(time) / 1000);
 
 /** @internal The join of all siblings, as one write that lists their dots like a merge of patches. */
 export function joinCells({ siblings }: ItemState): StoredPut {
@@ -252,13 +253,14 @@ export function mergedBody(
   { rid, self }: { rid: unknown; self: unknown },
   merged: readonly Dot[],
   time: number,
+  ts = secondsOf(time),
 ): Buffer {
   const text = Buffer.from(itemText);
   const system = {
     rid: String(rid),
     self: String(self),
     etag: mergedEtag(merged, time, text),
-    ts: Math.floor(unixMs(time) / 1000),
+    ts,
   };
   return withSystemProperties(text, system);
 }
@@ -269,10 +271,10 @@ export function parseItem(body: Uint8Array): JsonObject {
 }
 
 /** The put's etag, which equals the one in its text and is the same in every region. */
-export function etagOf({ dot, time, patch, body }: StoredPut): string {
-  if (patch?.merged === undefined) return formatEtag({ origin: dot.origin, n: dot.n, time });
+export function etagOf({ dot, time, patch, body, isIdle }: StoredPut): string {
+  if (patch?.merged === undefined && !isIdle) return formatEtag({ origin: dot.origin, n: dot.n, time });
   const etag = etagWithin(body);
-  assert(etag !== undefined, 'a merged body contains its etag');
+  assert(etag !== undefined, 'a body contains its etag');
   return etag;
 }
 

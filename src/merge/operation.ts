@@ -58,6 +58,8 @@ export interface Put extends Operation {
   readonly contestsDeletes?: true | undefined;
   /** Excludes this version of the item from indexes; queries skip it. */
   readonly isUnindexed?: true | undefined;
+  /** The body keeps the `_etag` and `_ts` of an earlier write; see replay/idle.ts. */
+  readonly isIdle?: true | undefined;
   /** A full write that change streams report as an update. Only the log keeps it; no merge reads it. */
   readonly isUpdate?: true | undefined;
   /** Set for an update that no other region could meet, and that is logged whole: see `Update.assigned`. */

@@ -102,10 +102,10 @@ export {
   rangeNameOf,
   requiredPartsOf,
 } from './two-phase/two-phase-state.ts';
+export { logIdleUpdate, logsIdleUpdates } from './write/idle-updates.ts';
 export type { Guard, Intent, PutIntent, Stamp } from './write/intent.ts';
 export { JointCommit } from './write/joint-commit.ts';
 export { LocalWrites } from './write/local-writes.ts';
 export { draftedChanges } from './write/put-operation.ts';
 export type { EarlierOutcome } from './write/retry-table.ts';
-export { logIdleUpdate } from './write/rewrites.ts';
 export { Transaction, type TransactionOutcome, type TransactionOverlay } from './write/transaction.ts';

@@ -272,3 +272,4 @@ export {
   type Workspace,
 } from './update/update-program.ts';
 export { hashOfValue } from './update/value-hash.ts';
+export { deadlineMsOf, ttlUntil } from './deadline.ts';

@@ -1,11 +1,12 @@
 import { ByteReader, ByteWriter, cloneJson, parseExact, stringifyJson } from '../../src/base/index.ts';
-import { VersionVector } from '../../src/causality/index.ts';
+import { unixMs, VersionVector } from '../../src/causality/index.ts';
 import {
   collect,
   decodeItemState,
   derive,
   EMPTY_ITEM,
   encodeItemState,
+  mayKeepVersion,
   recordOperation,
   reportDiscards,
   visiblePut,
@@ -94,7 +95,7 @@ export class ReplayRegion {
       rid: `r${incarnation}`,
       self: `s${incarnation}`,
       etag: formatEtag({ ...head.dot, time: head.time }),
-      ts: 1,
+      ts: Math.floor(unixMs(head.time) / 1000),
     };
     const put = {
       incarnation,
@@ -102,6 +103,13 @@ export class ReplayRegion {
       body: withSystemProperties(Buffer.from(text), system),
     };
     this.#commit(head, { put, edits, update, guard });
+  }
+
+  /** Logs a program that leaves the visible item as it is. */
+  idle(program) {
+    if (!mayKeepVersion(this.state)) return;
+    const { incarnation, body } = this.visible;
+    this.#commit(this.#head(), { put: { incarnation, body, isIdle: true }, update: { program } });
   }
 
   end({ isExpiry = false } = {}) {

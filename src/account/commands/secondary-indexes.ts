@@ -21,9 +21,6 @@ export const INDEX_HEARTBEAT_MS = 30_000;
 /** A builder that has not reported for this long counts as down. */
 const SILENCE_MS_MAX = INDEX_HEARTBEAT_MS + 10_000;
 
-/** The property of a row that has the last Unix second of its item's time to live. */
-export const ROW_EXPIRY = '_expires';
-
 const refuse = (message: string): DatabaseError => new DatabaseError('BadRequest', message);
 
 /** A new container, and its source if it is an index. Each of the two then names the other. */
@@ -86,7 +83,7 @@ export function expiryOf({ definition, build }: ContainerRecord): {
   defaultTtl: number | undefined;
   ttlPath: string | undefined;
 } {
-  if (build?.expiresRows) return { defaultTtl: -1, ttlPath: `/${ROW_EXPIRY}` };
+  if (build?.expiresRows) return { defaultTtl: -1, ttlPath: undefined };
   return { defaultTtl: definition.defaultTtl, ttlPath: ttlPathOf(definition) };
 }
 

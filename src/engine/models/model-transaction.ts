@@ -47,7 +47,7 @@ function stepOf(change: Change, status: ItemResult['status']): Pick<WriteStep, '
 }
 
 function itemOf(put: StoredPut | undefined): Item | undefined {
-  return put && { body: asBuffer(put.body), etag: etagOf(put), time: put.time };
+  return put && { body: asBuffer(put.body), etag: etagOf(put), time: put.time, ttl: put.ttl };
 }
 
 export class ModelTransaction implements ItemTransaction {
@@ -110,8 +110,8 @@ export class ModelTransaction implements ItemTransaction {
     const key = itemKey(this.#inner.epk, id);
     const old = this.#inner.get(key);
     const status = statusOf(change, old !== undefined);
-    if (change.kind === 'keep' && (change.program !== undefined || change.isUpdate))
-      logIdleUpdate(this.#inner, key, change);
+    if (change.kind === 'keep' && change.program !== undefined)
+      logIdleUpdate(this.#inner, key, change.program, change.guard);
     if (status === 304 || change.kind === 'keep') return itemOf(this.#inner.get(key));
     const { retry } = this.#scope;
     const isOwnRecord = retry !== undefined && change.statement !== undefined;
@@ -179,7 +179,7 @@ export class ModelTransaction implements ItemTransaction {
       contestsDeletes,
       edits,
       update,
-      ttl: ttl === undefined ? intent.ttl : checkTtl(ttl, 'ttl'),
+      ttl: ttl === undefined || this.#scope.isIndexBuilder ? (ttl ?? intent.ttl) : checkTtl(ttl, 'ttl'),
       isUnindexed: isUnindexed === true ? true : intent.isUnindexed,
       isUpdate: isUpdate || undefined,
       guard,

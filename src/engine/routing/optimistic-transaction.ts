@@ -154,8 +154,7 @@ export class OptimisticTransaction implements ItemTransaction {
   write(id: string, change: Change): Item | undefined {
     if (change.kind === 'keep') {
       const kept = this.get(id);
-      if (change.program !== undefined || change.isUpdate)
-        this.#record(`keep ${id}`, { id, change }, undefined);
+      if (change.program !== undefined) this.#record(`keep ${id}`, { id, change }, undefined);
       return kept;
     }
     const count = (this.#writeCounts.get(id) ?? 0) + 1;

@@ -12,6 +12,7 @@ import { DatabaseError, uniqueViolationOf } from '../../errors/index.ts';
 import {
   type ItemKey,
   itemKey,
+  logsIdleUpdates,
   type PartitionReader,
   type PartitionWriter,
   type ShardSnapshot,
@@ -127,8 +128,7 @@ export class OpenTransaction {
   stage(place: Place, { path, partitionKey, id }: ModifyTarget, change: Change): boolean {
     const { handle, partition, epk } = place;
     const key = itemKey(epk, id);
-    if (change.kind === 'keep' && !partition.writes.begin(epk).isReplayed(key)) return false;
-    this.demandUnchanged(partition, key);
+    if (change.kind === 'keep' && !logsIdleUpdates(partition.writes.begin(epk), key)) return false;
     const containerRid = handle.record.rid;
     const name = `${containerRid} ${epk}`;
     const scope = { path, partitionKey, intendedContainerRid: containerRid };
@@ -138,6 +138,12 @@ export class OpenTransaction {
       containerRid,
       keys: new Set(),
     };
+    if (change.kind === 'keep') {
+      this.#drafts.set(name, draft);
+      this.#writes.push({ draft, id, hasItem: true, change });
+      return true;
+    }
+    this.demandUnchanged(partition, key);
     const { inner, model } = this.#scratchOf(draft, place);
     const staged = this.#staged.get(partition.family) ?? new Map<ItemKey, StagedItem>();
     const replaces = staged.has(key) ? staged.get(key)?.replaces : inner.get(key)?.incarnation;

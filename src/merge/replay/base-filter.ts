@@ -3,6 +3,7 @@
  * *step*, on top of the full write, the *base*. An instruction is dropped if the full write changed its path,
  * and applies otherwise. For example, if the replace changed only /name, a concurrent "set /name, add 1 to
  * /n" still adds 1. A create changes nothing, so the updates of a create that lost apply to the winner.
+ * An instruction on the whole item applies only if it is later than the base, as a full write would.
  *
  * A *run* is repeats of one update that share a step, with their amounts summed. A full write's `Overwrite`
  * record lists the paths that it changed, and how much of each run its body already includes.
@@ -92,6 +93,13 @@ export class BaseFilter {
     let [hashed, isLost, worst] = [0, false, KNOWLEDGE.indexOf('alike')];
     for (const instruction of instructions) {
       const { paths, effect, addresses } = instruction;
+      if (paths[0]?.length === 0) {
+        hashed++;
+        const isLater = lastTurnOf(step) > base.time;
+        (isLater ? kept : dropped).push(instruction);
+        isLost ||= !isLater;
+        continue;
+      }
       const differs = paths
         .map((path) => this.#isChanged(base, step, path, step.foundHashes[hashed++]))
         .includes(true);

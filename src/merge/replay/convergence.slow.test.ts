@@ -3,7 +3,8 @@ import { expect, test } from 'vitest';
 import { runs } from '../../../test/kit/properties.ts';
 import { serialPatch } from '../../../test/kit/replay-reference.ts';
 import { interleavings, ReplayWorld } from '../../../test/kit/replay-world.ts';
-import { parsePatch } from '../../resource/index.ts';
+import { hybridTime } from '../../causality/index.ts';
+import { parsePatch, programOfMerge } from '../../resource/index.ts';
 import { bytesOfSteps, isCollectible } from '../index.ts';
 
 const START = { n: 0, f: 0.1, list: [1, 1, { x: 1, list: [1, 2] }, { id: 1, x: 1 }], o: { x: 1 } };
@@ -100,13 +101,29 @@ const action = fc.oneof(
   weighted(10, { kind: fc.constant('pull'), from: region, count: fc.constantFrom(1, 2, 129, 1000, 1000) }),
   weighted(6, { kind: fc.constant('collect') }),
   weighted(2, { kind: fc.constant('heal') }),
-  weighted(1, { kind: fc.constant('skew'), by: fc.constantFrom(-5000, 0, 5000) }),
+  weighted(1, { kind: fc.constant('skew'), by: fc.constantFrom(-5000, 0, 5000, hybridTime(3000)) }),
+  weighted(2, { kind: fc.constant('wait') }),
+  weighted(3, { kind: fc.constant('idle'), repeats: fc.constantFrom(1, 1, 130) }),
+  weighted(3, { kind: fc.constant('swap'), places: fc.tuple(fc.nat(3), fc.nat(3)), isSplit: fc.boolean() }),
 );
+
+function swap(region, { places, isSplit }) {
+  const halves = places.map((to, at) => ({
+    op: 'set',
+    path: `/list/${to}`,
+    value: region.item?.list[places[1 - at]] ?? 0,
+  }));
+  for (const operations of isSplit ? halves.map((one) => [one]) : [halves]) region.patch(operations);
+}
 
 function play(world, { kind, at, ...action }) {
   const region = world.regions[at];
   if (kind === 'patch')
     for (let left = action.times; left > 0; left--) region.patch(action.patch, undefined, action);
+  if (kind === 'wait') world.time += hybridTime(1000);
+  if (kind === 'swap') swap(region, action);
+  if (kind === 'idle' && region.item && region.version >= 3 && !region.isOld)
+    for (let left = action.repeats; left > 0; left--) region.idle(programOfMerge([['s', region.item.s]]));
   if (kind === 'version') region.version = action.version;
   if (kind === 'upsert') region.patch(action.patch, START, action);
   if (kind === 'put') region.put({ ...(region.item ?? START), ...action.change }, action);
@@ -230,4 +247,22 @@ test('by path, every append stays once, in the order of the times, whatever the 
     for (const region of world.regions) expect(region.item.list).toEqual(list);
   });
   fc.assert(property, { numRuns: runs(1000) });
+});
+
+test('an update that changes nothing renews no item, and revokes no expiry', () => {
+  const world = new ReplayWorld(2);
+  const [a, b] = world.regions;
+  const shut = programOfMerge([['door', 'shut']]);
+  a.put({ door: 'shut' });
+  world.heal();
+  a.patch([{ op: 'set', path: '/door', value: 'open' }]);
+  const { _ts } = JSON.parse(a.text);
+  world.time += hybridTime(5000);
+  b.idle(shut);
+  world.heal();
+  expect([JSON.parse(a.text), a.visible.isIdle]).toMatchObject([{ door: 'shut', _ts }, true]);
+  a.end({ isExpiry: true });
+  b.idle(shut);
+  world.heal();
+  expect([a.item, b.item]).toEqual([undefined, undefined]);
 });

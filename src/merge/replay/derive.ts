@@ -20,6 +20,7 @@ import type { StoredPut } from '../register.ts';
 import { BaseFilter } from './base-filter.ts';
 import { type Tracker, trackerFor } from './elements/tracker.ts';
 import { isRevoked, type Stamped, type Step, type UpdateHistory, type UpdateRange } from './history.ts';
+import { keptTimestamp } from './idle.ts';
 import { type Part, partsOf } from './parts.ts';
 import { ReplayedItem } from './replayed-item.ts';
 import { updatesIn } from './run-trail.ts';
@@ -100,13 +101,14 @@ export function replay(
   const { dot, step } = last;
   const time = Math.max(last.turn, base?.time ?? 0);
   const { text, ttl } = result.item.finish();
+  const { isIdle } = step.program;
   // Only the last dot goes into the etag, because regions have folded different numbers of earlier steps.
-  const body = mergedBody(text, result.item.links, [dot], time);
+  const body = mergedBody(text, result.item.links, [dot], time, isIdle && keptTimestamp(base, parts));
   const merged = latestDots([...(base ? dotsOf(base) : []), ...live.map((one) => one.dot)]);
   const patch = { base: dot, context: undefined, merged };
   const put = { dot, time, incarnation: result.incarnation, priority: undefined, ttl, body, patch };
   const acquisition = latestAcquisition(base === undefined ? live : [base, ...live]);
-  return Object.assign(put, marksOf({ isUnindexed: step.isUnindexed || undefined, acquisition }));
+  return Object.assign(put, marksOf({ isUnindexed: step.isUnindexed || undefined, isIdle, acquisition }));
 }
 
 function run(

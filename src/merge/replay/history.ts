@@ -120,7 +120,7 @@ export function mayMoveElements({ effect, keepsElements }: Instruction): boolean
 
 /** Whether a concurrent update has renewed the item, which voids the expiry. Creating a new item does not. */
 export function isRevoked(expiry: Stamped, steps: readonly Step[]): boolean {
-  const unseen = steps.filter(({ dot }) => !expiry.context.covers(dot));
+  const unseen = steps.filter(({ dot, program }) => !expiry.context.covers(dot) && !program.isIdle);
   const created = new Set(unseen.filter(({ creation }) => creation).map(({ incarnation }) => incarnation));
   return unseen.some((step) => !hasSeen(step, expiry.dot) && !created.has(step.incarnation));
 }

@@ -83,9 +83,12 @@ function additionsOf(whole: Part, rivals: PartsByField, filter: BaseFilter): Par
 function cutsOf({ step, instructions }: Part, rivals: PartsByField): Part[] {
   const end = { turn: (step.run as Run).lastTurn, dot: step.dot };
   const cuts = instructions.filter(adds).flatMap((addition) => {
-    const parts = rivals.get(addition.paths[0]?.[0]) ?? [];
-    const placeOf = (bound: typeof end) => firstWhere(parts, (part) => compareSteps(part, bound) >= 0);
-    const within = parts.slice(placeOf(step), placeOf(end));
+    // Instructions on the whole item have no field.
+    const within = [addition.paths[0]?.[0], undefined].flatMap((field) => {
+      const parts = rivals.get(field) ?? [];
+      const placeOf = (bound: typeof end) => firstWhere(parts, (part) => compareSteps(part, bound) >= 0);
+      return parts.slice(placeOf(step), placeOf(end));
+    });
     return within.filter((part) => part.instructions.some((other) => interferes(addition, other)));
   });
   return cuts.sort(compareSteps);

@@ -81,7 +81,8 @@ export function planUpdate(
   const foundHashes: number[] = [];
   if (shown !== undefined && !isContinuation)
     for (const { paths } of program.instructions)
-      for (const path of paths) foundHashes.push(hashOfValue(valueInBody(shown.body, path)));
+      for (const path of paths)
+        foundHashes.push(path.length === 0 ? 0 : hashOfValue(valueInBody(shown.body, path)));
   return { program, turn, foundHashes, assigned, role };
 }
 
@@ -121,8 +122,9 @@ function hasRoomInTrails(runs: readonly Step[], { origin }: Dot): boolean {
 }
 
 function canContinue({ run, program: own }: Step, program: UpdateProgram): boolean {
-  const { language, instructions, version, isTransactional } = program;
-  if (own.version !== version || own.isTransactional !== isTransactional) return false;
+  const { language, instructions, version, isTransactional, isIdle } = program;
+  if (own.version !== version || own.isTransactional !== isTransactional || own.isIdle !== isIdle)
+    return false;
   if (run?.isBroken !== false || own.language !== language || own.instructions.length !== instructions.length)
     return false;
   return own.instructions.every((first, at) => {
@@ -187,7 +189,8 @@ function includedUpdates(
     if (overwrites.some(({ included, context }) => included && context.covers(step.dot))) continue;
     for (const one of step.program.instructions) {
       const kind = one.effect === 'assign' ? 'assignment' : mayMoveElements(one) ? 'move' : 'other';
-      for (const path of one.paths) note({ path, by: step.dot, turn: lastTurnOf(step), kind });
+      for (const path of one.paths)
+        if (path.length > 0) note({ path, by: step.dot, turn: lastTurnOf(step), kind });
     }
   }
   return [...latest.values()];

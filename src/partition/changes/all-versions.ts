@@ -164,7 +164,7 @@ class AllVersions implements ChangeScan {
       this.basedOn = Math.max(this.basedOn, item?.lsn ?? 0);
       const shown = candidateOf(item);
       const tick = tickOf(operation.time, place);
-      if (operation.kind !== 'settle') {
+      if (operation.kind !== 'settle' && !isSilent(operation)) {
         const isNew = replaced !== undefined && replaced[place] === undefined;
         const doubt = shown === undefined ? doubtIn(itemKey, operation, this.#request.seen) : undefined;
         const told = toldOf(operation, isNew);
@@ -353,6 +353,11 @@ function toldOf(
       isPatch: true,
     }),
   };
+}
+
+/** An idle update is no new version. After a conflict it is reported whole, in place of an echo. */
+function isSilent(operation: ItemOperation): boolean {
+  return operation.kind === 'put' && operation.isIdle === true && operation.update?.assigned.length === 0;
 }
 
 function editsIn(operation: ItemOperation): Pick<Told, 'assigned'> {

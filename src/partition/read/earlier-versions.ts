@@ -160,5 +160,9 @@ function bytesOf({ item, put }: Version): number {
 /** The dot alone would not do: a merge of concurrent edits changes the body under the winner's dot. */
 function isSameVersion(a: StoredPut | undefined, b: StoredPut | undefined): boolean {
   if (a === b || a === undefined || b === undefined) return a === b;
-  return sameDot(a.dot, b.dot) && a.incarnation === b.incarnation && Buffer.compare(a.body, b.body) === 0;
+  return (
+    (b.isIdle || sameDot(a.dot, b.dot)) &&
+    a.incarnation === b.incarnation &&
+    Buffer.compare(a.body, b.body) === 0
+  );
 }

@@ -53,7 +53,7 @@ export async function buildExpiryIndex({ partition, store, batchEnd }: ExpiryBui
       // The flusher indexes the items that changed since the read, and writes later changes after this batch.
       const visible = partition.lookup(key)?.visible;
       const isSame =
-        visible !== undefined && etagOf(visible) === etagOf(put) && !partition.items.dirty.has(key);
+        visible?.time === put.time && etagOf(visible) === etagOf(put) && !partition.items.dirty.has(key);
       if (isSame) writeExpiry(number, undefined, put, batch, basis);
     }
     if (found.length < CHUNK) batch.set(expiryMarkKey(number), mark);

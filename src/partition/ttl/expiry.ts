@@ -14,7 +14,13 @@ import { asBuffer } from '../../base/index.ts';
 import { unixMs } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
-import { RESTORED_TTL_PATH, splitPath, timestampWithin, valueAt } from '../../resource/index.ts';
+import {
+  deadlineMsOf,
+  RESTORED_TTL_PATH,
+  splitPath,
+  timestampWithin,
+  valueAt,
+} from '../../resource/index.ts';
 import type { StoreBatch, StoreSnapshot } from '../../store/index.ts';
 import { expiryBound, expiryKey, trailingNumber } from '../codec/store-key.ts';
 
@@ -31,11 +37,19 @@ export interface ExpiryBasis {
 
 /** When an item's time to live starts: at the Unix seconds at `ttlPath`, or else at its last write. */
 function startMs(put: StoredPut, ttlPath: string | undefined): number {
-  if (ttlPath === RESTORED_TTL_PATH)
-    return Math.min(unixMs(put.time), timestampWithin(asBuffer(put.body)) * 1000 + 999 || START_MS_MAX);
+  if (ttlPath === RESTORED_TTL_PATH) return shownTimeMs(put);
   const seconds = ttlPath && valueAt(JSON.parse(asBuffer(put.body).toString()), splitPath(ttlPath));
-  if (typeof seconds !== 'number') return unixMs(put.time);
+  if (typeof seconds !== 'number') return put.isIdle ? shownTimeMs(put) : unixMs(put.time);
   return Math.min(START_MS_MAX, Math.max(0, Math.floor(seconds * 1000)));
+}
+
+/** For a write that may have kept an earlier `_ts`. */
+function shownTimeMs({ time, body }: StoredPut): number {
+  return Math.min(unixMs(time), timestampWithin(asBuffer(body)) * 1000 + 999 || START_MS_MAX);
+}
+
+function endMs(put: StoredPut, ttl: number, ttlPath: string | undefined): number {
+  return deadlineMsOf(ttl) ?? startMs(put, ttlPath) + ttl * 1000;
 }
 
 /**
@@ -44,7 +58,7 @@ function startMs(put: StoredPut, ttlPath: string | undefined): number {
  */
 function isExpired(put: StoredPut, defaultTtl: number, nowMs: number, ttlPath: string | undefined): boolean {
   const seconds = put.ttl ?? defaultTtl;
-  return seconds !== NEVER && nowMs >= startMs(put, ttlPath) + seconds * 1000;
+  return seconds !== NEVER && nowMs >= endMs(put, seconds, ttlPath);
 }
 
 export interface ExpiryOptions {
@@ -113,7 +127,7 @@ interface ExpiryPosition {
 function placeOf(put: StoredPut, basis: ExpiryBasis | undefined): ExpiryPosition | undefined {
   const { ttl } = put;
   if (ttl === NEVER) return undefined;
-  return { isOwn: ttl !== undefined, ms: startMs(put, basis?.ttlPath) + (ttl ?? 0) * 1000 };
+  return { isOwn: ttl !== undefined, ms: endMs(put, ttl ?? 0, basis?.ttlPath) };
 }
 
 /** Updates an item's record in the expiry index. */

@@ -41,6 +41,8 @@ export interface PutIntent {
   readonly isUnindexed?: true | undefined;
   /** See merge's Put. */
   readonly isUpdate?: true | undefined;
+  /** See merge's Put. */
+  readonly isIdle?: true | undefined;
   /** For a patch: its edits to the item that the decision saw. Absent for a full write. */
   readonly edits?: readonly PathEdit[] | undefined;
   /**

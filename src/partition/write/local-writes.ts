@@ -161,8 +161,8 @@ export class LocalWrites implements TransactionHost {
     return { lsn, defaultTtl, stamp };
   }
 
-  replaysUpdates(): boolean {
-    return this.#host.replay.isOn();
+  get replay(): ReplayRules {
+    return this.#host.replay;
   }
 
   takeNumber(): Incarnation {

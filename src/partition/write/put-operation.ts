@@ -122,7 +122,7 @@ function putOperation(
   if (isReplayed && update !== undefined && update.isCompaction !== true) {
     const assigned = isWhole || shown === undefined ? WHOLE_ITEM : assignedPaths(edits);
     const role = roleOf(update, shown);
-    const program = marked(update.program, write.version, guard);
+    const program = marked(update.program, write.version, guard, fields);
     return Object.assign(put, { update: planUpdate(write, { program, assigned, role }) });
   }
   const overwrite = planOverwrite(write, body, isReplayed);
@@ -146,9 +146,10 @@ function marked(
   { language, instructions }: UpdateProgram,
   version: number,
   guard: Guard | undefined,
+  { isIdle }: PutMarks,
 ): UpdateProgram {
   if (version < RULES_VERSION) return { language, instructions };
-  return { language, instructions, version: RULES_VERSION, isTransactional: guard === 'transaction' };
+  return { language, instructions, version: RULES_VERSION, isTransactional: guard === 'transaction', isIdle };
 }
 
 /** Marks a conditional write, so that other regions can count its races. */

@@ -20,13 +20,10 @@ import {
   rewriteOf,
   type StoredPut,
 } from '../../merge/index.ts';
-import type { UpdateProgram } from '../../resource/index.ts';
 import type { Entry } from '../codec/entry.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import type { PartitionWriter } from '../partition-interfaces.ts';
 import { correctionIntent } from './correction-intent.ts';
-import type { Guard } from './intent.ts';
-import type { Transaction } from './transaction.ts';
 
 type Host = Pick<PartitionWriter, 'lookup' | 'shown' | 'items' | 'writes'>;
 
@@ -40,22 +37,6 @@ export async function compactHistories(partition: Host): Promise<void> {
     return visible === undefined ? [] : rewrite(partition, key, visible, compactionOf(visible));
   });
   await Promise.all(compactions);
-}
-
-/**
- * Logs an update that changed nothing here, because it may change what a concurrent write leaves. Without a
- * program it is a full write. Change streams report neither.
- */
-export function logIdleUpdate(
-  transaction: Transaction,
-  key: ItemKey,
-  { program, guard }: { readonly program?: UpdateProgram | undefined; readonly guard?: Guard | undefined },
-): void {
-  const visible = transaction.get(key);
-  if (visible === undefined || program?.instructions.length === 0 || !transaction.isReplayed(key)) return;
-  const intent = correctionIntent(visible, rewriteOf(visible));
-  const form = program ? { update: { program } } : { edits: undefined, isUpdate: true as const };
-  transaction.write(key, Object.assign(intent, form, { guard }));
 }
 
 /** Whether `applyKeepingVersion` has to apply this entry of another region. */

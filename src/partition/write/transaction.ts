@@ -35,6 +35,7 @@ import type { KeyDeletions } from '../deletion/key-deletions.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
 import type { Guard, Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
 import type { KeyWatch, KeyWatches } from './key-watches.ts';
+import type { ReplayRules } from './put-operation.ts';
 import { TakenValues } from './taken-values.ts';
 import type { UniqueIndex, UniqueValue } from './unique-index.ts';
 
@@ -80,7 +81,7 @@ export interface TransactionHost {
   readonly expiry: Pick<ExpiryRule, 'asOfNow'>;
   readonly deletions: Pick<KeyDeletions, 'hides'>;
   commitPoint(): CommitPoint;
-  replaysUpdates(): boolean;
+  readonly replay: ReplayRules;
   /** Reserves a new item's number. The commit keeps it, because a script may store the rid elsewhere. */
   takeNumber(): Incarnation;
   settled(lsn: Lsn): Promise<void> | undefined;
@@ -237,16 +238,20 @@ export class Transaction {
     const taken: string[] = [];
     for (const key of keys) {
       const { intent, endsOld } = this.#touch(key);
-      if (intent === undefined && !endsOld) continue;
+      if ((intent === undefined || intent.isIdle) && !endsOld) continue;
       taken.push(key);
       for (const value of this.#values?.of(key) ?? []) taken.push(value);
     }
     return taken;
   }
 
-  /** Whether another region may change the item concurrently, and regions would replay its updates. */
-  isReplayed(key: ItemKey): boolean {
-    return this.#host.replaysUpdates() || (this.#touch(key).before?.state.history?.steps.length ?? 0) > 0;
+  get replay(): ReplayRules {
+    return this.#host.replay;
+  }
+
+  /** The item before this transaction, and the transaction's last put of it. */
+  peek(key: ItemKey): Readonly<Pick<Touched, 'before' | 'intent'>> {
+    return this.#touch(key);
   }
 
   /** Closes conflicts of an item, independently of any write to the item. */

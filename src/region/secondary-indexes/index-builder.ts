@@ -80,7 +80,7 @@ export class IndexBuilder {
     const index = engine.account.containers[this.#rid];
     const source = index && sourceOf(engine.account, index.definition);
     if (index === undefined || source === undefined) return false;
-    const expiresRows = hasExpiringRows(engine.account, source);
+    const expiresRows = this.#build?.expiresRows ?? hasExpiringRows(engine.account, source);
     const rows = new IndexRows({ items: engine.items, index, source, expiresRows, warn });
     const step = { engine, index, source, rows };
     const startMs = runtime.nowMs();

@@ -1,8 +1,8 @@
 /** Makes the rows of a global secondary index agree with the items that its source has now. */
 import { createHash } from 'node:crypto';
-import { type ContainerRecord, ROW_EXPIRY } from '../../account/index.ts';
+import type { ContainerRecord } from '../../account/index.ts';
 import { doubleOf, type Json, type JsonObject, parseExact, stringifyJson } from '../../base/index.ts';
-import type { Change, ContainerPath, Items } from '../../engine/index.ts';
+import type { Change, ContainerPath, Item, Items } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
   extractPartitionKey,
@@ -13,6 +13,7 @@ import {
   SYSTEM_PROPERTIES,
   splitPath,
   ttlPathOf,
+  ttlUntil,
   valueAt,
 } from '../../resource/index.ts';
 import { projectedPaths } from '../../sql/index.ts';
@@ -27,7 +28,7 @@ export interface IndexRowsOptions {
   readonly items: Items;
   readonly index: ContainerRecord;
   readonly source: ContainerRecord;
-  /** Whether the rows of items with a time to live get their deadlines. */
+  /** Whether rows get, or may still have, the deadlines of their items. */
   readonly expiresRows: boolean;
   readonly warn: (message: string) => void;
 }
@@ -87,8 +88,8 @@ export class IndexRows {
     const byRowId = new Map(keys.map((key) => [rowIdOf(key), key]));
     const present = await this.#rowsWith([...byRowId.keys()]);
     const { rows } = await items.readMany({ ...requestOn(source), keys: [...byRowId.values()] });
-    const wanted = new Map(rows.map((text) => this.#rowOf(parseItem(text))).map((row) => [row.id, row]));
-    const work = [...byRowId.keys()].map((id) => () => this.#settle(wanted.get(id), present.get(id) ?? []));
+    const found = new Map(rows.map(parseItem).map((item) => [rowIdOf(this.keyOfItem(item)), item]));
+    const work = [...byRowId.keys()].map((id) => () => this.#settle(found.get(id), present.get(id) ?? []));
     for (let first = 0; first < work.length; first += WRITES_AT_ONCE) {
       const outcomes = await Promise.allSettled(
         work.slice(first, first + WRITES_AT_ONCE).map((run) => run()),
@@ -98,7 +99,7 @@ export class IndexRows {
   }
 
   remove(row: JsonObject): Promise<void> {
-    return this.#write(row, row._etag, { kind: 'delete' });
+    return this.#write(row, row._etag, () => ({ kind: 'delete' }));
   }
 
   /** The rows by id. They may lie under any partition key. */
@@ -122,31 +123,38 @@ export class IndexRows {
       ([name, value]) => value !== undefined && !NOT_COPIED.includes(name),
     );
     const own = { id: rowIdOf(key), _id: key.id, _sourceKey: storedKeyOf(key) };
-    const row = { ...Object.fromEntries(copied), ...own } as JsonObject;
-    return this.#options.expiresRows ? this.#withExpiry(row, item) : row;
+    return { ...Object.fromEntries(copied), ...own } as JsonObject;
   }
 
-  #withExpiry({ [ROW_EXPIRY]: _copied, ...row }: JsonObject, item: JsonObject): JsonObject {
+  /** A row lasts to the end of its item's last second. A `ttl` among its copied properties must not count. */
+  #ttlOf(item: JsonObject): number {
     const { definition } = this.#options.source;
-    const seconds = ownTtl(item) ?? definition.defaultTtl ?? -1;
-    if (seconds === -1) return row;
+    if (!this.#options.expiresRows || definition.defaultTtl === undefined) return -1;
+    const seconds = ownTtl(item) ?? definition.defaultTtl;
+    if (seconds === -1) return -1;
     const path = ttlPathOf(definition) ?? RESTORED_TTL_PATH;
     const start = path === RESTORED_TTL_PATH ? undefined : doubleOf(valueAt(item, splitPath(path)));
-    return { ...row, [ROW_EXPIRY]: Math.floor(start ?? Number(item._ts)) + seconds };
+    return ttlUntil(Math.floor(start ?? Number(item._ts)) + seconds + 1);
   }
 
   /** Removes first, so that a query never finds an item under two keys in one region. */
-  async #settle(wanted: JsonObject | undefined, present: readonly JsonObject[]): Promise<void> {
+  async #settle(item: JsonObject | undefined, present: readonly JsonObject[]): Promise<void> {
+    const wanted = item && this.#rowOf(item);
     let same: JsonObject | undefined;
     for (const row of present) {
       if (wanted !== undefined && this.#haveSameKey(row, wanted)) same = row;
       else await this.remove(row);
     }
-    if (wanted === undefined || (same !== undefined && textOf(same) === textOf(wanted))) return;
-    // A row lasts to the end of its last second. A `ttl` among the copied properties must not count.
-    const ttl = this.#options.expiresRows && ROW_EXPIRY in wanted ? 1 : -1;
+    if (item === undefined || wanted === undefined) return;
+    const [text, ttl] = [textOf(wanted), this.#ttlOf(item)];
+    const hasText = same !== undefined && textOf(same) === text;
+    if (hasText && !this.#options.expiresRows) return;
     try {
-      await this.#write(wanted, same?._etag, { kind: 'put', ttl, body: Buffer.from(textOf(wanted)) });
+      await this.#write(wanted, same?._etag, (current) =>
+        hasText && (current?.ttl ?? -1) === ttl
+          ? { kind: 'keep' }
+          : { kind: 'put', ttl, body: Buffer.from(text) },
+      );
     } catch (error) {
       if (!isUnstorable(error)) throw error;
       const { index, warn } = this.#options;
@@ -170,12 +178,16 @@ export class IndexRows {
     return extractPartitionKey(this.#options.index.definition.partitionKey, row);
   }
 
-  async #write(row: JsonObject, etag: Json | undefined, change: Change): Promise<void> {
+  async #write(
+    row: JsonObject,
+    etag: Json | undefined,
+    decide: (current: Item | undefined) => Change,
+  ): Promise<void> {
     const { items, index } = this.#options;
     const target = { ...requestOn(index), partitionKey: this.#keyIn(row), id: String(row.id) };
     await items.modify({ ...target, isForwardable: true, isIndexBuilder: true }, (current) => {
       if (current?.etag !== etag) throw new DatabaseError('PreconditionFailed', 'The row has changed.');
-      return change;
+      return decide(current);
     });
   }
 }

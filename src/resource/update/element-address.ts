@@ -45,8 +45,8 @@ export interface ElementTracker {
    * that `isRemoval` too.
    */
   locate(tree: ValueTree, address: Address, isRemoval: boolean): Path | undefined;
-  /** The path gets this value, or with undefined loses its member. */
-  assign(tree: ValueTree, path: Path, value: unknown): void;
+  /** The path gets this value, or with undefined loses its member. `isGiven`: it is the operand itself. */
+  assign(tree: ValueTree, path: Path, value: unknown, isGiven?: boolean): void;
   /** The array gets this many elements at its end. */
   append(tree: ValueTree, path: Path, count: number): void;
   /** `arrange` gets a token for each element, and returns the new order, with undefined for a new element. */

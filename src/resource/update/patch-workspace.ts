@@ -110,7 +110,7 @@ class PatchWorkspace implements Workspace {
         elements.rearrange(this.#tree, parent, <T>(tokens: readonly (T | undefined)[]) =>
           op === 'add' ? tokens.toSpliced(Number(leaf), 0, undefined) : tokens.toSpliced(Number(leaf), 1),
         );
-      else elements.assign(this.#tree, path, value);
+      else elements.assign(this.#tree, path, value, op !== 'incr');
     }
     applyInPlace(this.#item, { op, path, from: undefined, value }, this.#undo);
   }

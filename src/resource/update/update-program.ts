@@ -28,7 +28,10 @@ export interface Instruction {
   readonly effect: Effect;
   /** For `add`: a number for which `isAmount` holds. */
   readonly amount?: string | undefined;
-  /** The paths of the stored item that the instruction reads or writes. Each ends at its first array. */
+  /**
+   * The paths of the stored item that the instruction reads or writes. Each ends at its first array. One
+   * empty path stands for the whole item.
+   */
   readonly paths: readonly (readonly string[])[];
   /** The paths that have an index into an array. The language defines their order. */
   readonly addresses?: readonly Address[];
@@ -45,6 +48,8 @@ export interface UpdateProgram {
   readonly version?: typeof RULES_VERSION | undefined;
   /** Its transaction has written other items too, so replay skips only the operators that fail. */
   readonly isTransactional?: boolean | undefined;
+  /** It changed nothing in its region, and does not renew the item. */
+  readonly isIdle?: true | undefined;
 }
 
 /** How a program runs on a version of the item that its writer may not have seen. */
@@ -90,7 +95,8 @@ export function negateAmount(amount: string): string {
   return addAmounts('0', amount.startsWith('-') ? amount.slice(1) : `-${amount}`);
 }
 
-const LANGUAGE_BITS = 63;
+const LANGUAGE_BITS = 31;
+const FLAG_IDLE = 32;
 const FLAG_TRANSACTIONAL = 64;
 const FLAG_VERSION = 128;
 const EFFECT_BITS = 15;
@@ -104,8 +110,9 @@ const FLAG_OWN_PATHS = 128;
  * [amount], [paths], [addresses].
  */
 export function encodeProgram(writer: ByteWriter, program: UpdateProgram): void {
-  const { language, instructions, version, isTransactional } = program;
-  const marks = (version ? FLAG_VERSION : 0) | (isTransactional ? FLAG_TRANSACTIONAL : 0);
+  const { language, instructions, version, isTransactional, isIdle } = program;
+  const marks =
+    (version ? FLAG_VERSION : 0) | (isTransactional ? FLAG_TRANSACTIONAL : 0) | (isIdle ? FLAG_IDLE : 0);
   writer.u8(LANGUAGES.indexOf(language) | marks).uint(instructions.length);
   for (const instruction of instructions) {
     const { operator, target, operand, effect, amount = '', paths, addresses } = instruction;
@@ -156,6 +163,7 @@ export function decodeProgram(reader: ByteReader): UpdateProgram {
     instructions,
     version: RULES_VERSION,
     isTransactional: (head & FLAG_TRANSACTIONAL) !== 0,
+    isIdle: head & FLAG_IDLE ? true : undefined,
   };
 }
 

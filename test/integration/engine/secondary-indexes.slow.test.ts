@@ -150,6 +150,9 @@ test('rows expire with their items while a region is offline and the builder is 
   await setTtl(10);
   await put({ id: 'renewed', pk: 'p', g: 1 });
   await expectRows(4_000, 3);
+  const { rows } = await regions.until(regions.items('B').scan({ path: INDEX_PATH }));
+  const names = new Set(rows.flatMap((row) => Object.keys(JSON.parse(row.toString()))));
+  expect([...names].sort().join()).toBe('_attachments,_etag,_id,_rid,_self,_sourceKey,_ts,g,id,ttl');
   regions.isolate('A');
   await expectRows(3_500, 2);
   await expectRows(4_000, 1);

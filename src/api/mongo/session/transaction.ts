@@ -113,12 +113,9 @@ export class Transaction implements OpenTransaction {
     // account gains a shard meanwhile and the documents move, the commit fails as a conflict.
     const found = this.#tracksReads ? fingerprintOf(rows[0]) : undefined;
     if (change.kind === 'keep') {
-      if (change.program === undefined && change.isUpdate !== true) return;
+      if (change.program === undefined) return;
       this.reserve(
-        (change.program?.instructions ?? []).reduce(
-          (sum, { operand }) => sum + operand.length,
-          key.id.length,
-        ),
+        change.program.instructions.reduce((sum, { operand }) => sum + operand.length, key.id.length),
       );
       const updates = this.#idleUpdates.get(nameOf(place)) ?? [];
       updates.push({ ...place, change, found });
@@ -158,11 +155,7 @@ export class Transaction implements OpenTransaction {
     for (const name of names) this.#idleUpdates.delete(name);
     for (const update of updates) {
       const first = this.#firstWrite ?? this.#footprint.writes[0] ?? update;
-      if (!mayCommitTogether(operation.services.engine, first, update)) continue;
-      await this.#stage(operation, update).catch((error: unknown) => {
-        // The update then counts as run at the snapshot, before the write that it conflicts with.
-        if (!isEngineError(error, 'PreconditionFailed')) throw error;
-      });
+      if (mayCommitTogether(operation.services.engine, first, update)) await this.#stage(operation, update);
     }
   }
 

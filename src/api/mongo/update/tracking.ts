@@ -77,7 +77,8 @@ export function announce(
 ): void {
   if (old === undefined && value === undefined) return;
   if (!ON_ARRAYS.has(operator)) {
-    if (value !== old) elements.assign(treeOf(root), parts, value);
+    if (value !== old || operator === '$set')
+      elements.assign(treeOf(root), parts, value, operator === '$set');
     return;
   }
   elements.rearrange(treeOf(root), parts, (tokens) => {

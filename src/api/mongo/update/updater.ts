@@ -23,6 +23,7 @@ import { Draft } from './draft.ts';
 import { editsOf } from './edits.ts';
 import { checkTopLevelName, compileOperators } from './operator-update.ts';
 import { programOf, unaddressedProgramOf } from './program.ts';
+import { reshapeProgramOf } from './reshape-program.ts';
 import { compileArrayFilters, inPathOrder } from './update-paths.ts';
 
 /** A compiled update. Its methods change nothing that they are given. */
@@ -48,6 +49,8 @@ export interface Updated {
   readonly isUpdate?: boolean;
   /** Set with `edits`. Only accounts with several write regions need the program. */
   readonly program?: (hasAddresses: boolean) => UpdateProgram;
+  /** In place of `program`, for a replacement or a pipeline that has changed nothing. */
+  readonly idleProgram?: (shardKey: string | undefined) => UpdateProgram | undefined;
 }
 
 export interface Creation {
@@ -125,7 +128,9 @@ function withId(document: Doc, idOf: () => MaybeValue): Doc {
   return id === undefined ? document : new Map([['_id', id], ...document]);
 }
 
-function wholeUpdater(kind: Updater['kind'], reshape: Reshape): Updater {
+function wholeUpdater(update: Doc | Value[], context: Context, reshape: Reshape): Updater {
+  const kind = Array.isArray(update) ? 'pipeline' : 'replacement';
+  const idleProgram: Updated['idleProgram'] = (shardKey) => reshapeProgramOf(update, context, shardKey);
   const run = (original: Doc): Doc =>
     checked(
       original,
@@ -136,7 +141,13 @@ function wholeUpdater(kind: Updater['kind'], reshape: Reshape): Updater {
     apply(original) {
       const result = run(original);
       const isUpdate = kind === 'pipeline' && isReportedAsUpdate(original, result);
-      return { doc: result, isModified: !isIdentical(original, result), edits: undefined, isUpdate };
+      return {
+        doc: result,
+        isModified: !isIdentical(original, result),
+        edits: undefined,
+        isUpdate,
+        idleProgram,
+      };
     },
     upsert: (filter, newId) => withId(run(initialValueOf(filter, kind === 'replacement')), newId),
   };
@@ -152,10 +163,10 @@ export function compileUpdate(
   if (Array.isArray(update)) {
     if (filters.size > 0)
       fail('FailedToParse', 'arrayFilters may not be specified for pipeline-style updates');
-    return wholeUpdater('pipeline', compileReshapes(update, context));
+    return wholeUpdater(update, context, compileReshapes(update, context));
   }
   if (!isOperatorDoc(update)) {
-    const replacing = wholeUpdater('replacement', () =>
+    const replacing = wholeUpdater(update, context, () =>
       keepsEmptyTimestamps || !context.newTimestamp ? update : withTimestamps(update, context.newTimestamp),
     );
     return {

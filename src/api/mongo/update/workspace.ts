@@ -12,6 +12,7 @@ import {
   fromItemText,
   fromProperties,
   isDoc,
+  isIdentical,
   isInt32,
   jsonOf,
   keyOf,
@@ -26,6 +27,7 @@ import { positionOf } from './element-anchor.ts';
 import { MODIFIERS, type Modifier } from './modifiers.ts';
 import { compileOperators, NEEDS_VIABLE_PATH } from './operator-update.ts';
 import { clausesOf, updateOf, WHOLE_UPDATE } from './program.ts';
+import { compileReshape, RESHAPE } from './reshape-program.ts';
 import { announce, type Clause, relocated, treeOf } from './tracking.ts';
 import { compileArrayFilters } from './update-paths.ts';
 
@@ -47,10 +49,24 @@ const compiled = new WeakMap<Instruction, Compiled>();
 
 function compile({ operator, target, operand: text, amount, addresses }: Instruction): Compiled {
   const fields = amount === undefined ? fromProperties(JSON.parse(text)) : undefined;
+  if (operator === RESHAPE) return tracked(compileReshape(fields as Doc));
   const operand = amount === undefined ? (fields?.get('v') as Value) : numberOf(amount, text);
   const context: Context = { nowMs: 0, random: () => 0, collation: parseCollation(fields?.get('c')) };
   if (operator === WHOLE_UPDATE) return compileWhole(operand as Doc, addresses, context);
   return compileClause({ operator, parts: target, operand }, context);
+}
+
+function tracked(reshape: (document: Doc) => Doc): Compiled {
+  return {
+    kind: 'whole',
+    run(document, { elements }) {
+      const result = reshape(document);
+      for (const name of elements ? new Set([...document.keys(), ...result.keys()]) : [])
+        if (!isIdentical(document.get(name), result.get(name)))
+          elements?.assign(treeOf(document), [name], result.get(name));
+      return result;
+    },
+  };
 }
 
 function compileWhole(whole: Doc, addresses: Instruction['addresses'], context: Context): Compiled {

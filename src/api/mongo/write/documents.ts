@@ -48,8 +48,7 @@ export interface NewVersion {
 
 /** An update that leaves the document as it is. */
 interface IdleUpdate {
-  /** Undefined for a replacement or a pipeline. */
-  readonly idle: UpdateProgram | undefined;
+  readonly idle: UpdateProgram;
 }
 
 export type Decision = NewVersion | IdleUpdate | 'keep' | 'delete' | 'expire';
@@ -185,8 +184,10 @@ export function changeOf(
 ): Change {
   if (decision === 'expire') return { kind: 'delete', isExpiry: true };
   if (typeof decision === 'string') return { kind: decision, guard };
-  if ('idle' in decision)
-    return { kind: 'keep', program: decision.idle, isUpdate: decision.idle === undefined, guard };
+  if ('idle' in decision) {
+    const fits = decision.idle.instructions.every(({ operand }) => operand.length <= EDITED_BYTES_MAX);
+    return { kind: 'keep', program: fits ? decision.idle : undefined, guard };
+  }
   return putOf(operation, collection, decision, current, guard);
 }
 

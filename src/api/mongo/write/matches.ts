@@ -88,15 +88,17 @@ export function conditionOf({ collection, options }: Query): Guard | undefined {
   return undefined;
 }
 
-export function decisionOf({ operation }: Query, update: ReturnType<Updater['apply']>): Decision {
+export function decisionOf({ operation, collection }: Query, update: ReturnType<Updater['apply']>): Decision {
   const { edits, isUpdate } = update;
   const { account } = operation.services.engine;
   // A region may join before a transaction commits.
   const mayMerge =
     account.multipleWriteRegions && (account.regions.length > 1 || operation.transaction !== undefined);
-  const program = mayMerge ? update.program?.(clusterVersionOf(account) >= RULES_VERSION) : undefined;
-  if (!update.isModified) return mayMerge ? { idle: program } : 'keep';
-  return { document: checkStorable(update.doc), edits, program, isUpdate };
+  const hasRules = clusterVersionOf(account) >= RULES_VERSION;
+  const program = mayMerge ? update.program?.(hasRules) : undefined;
+  if (update.isModified) return { document: checkStorable(update.doc), edits, program, isUpdate };
+  const idle = program ?? (mayMerge && hasRules ? update.idleProgram?.(collection?.shardKey) : undefined);
+  return idle === undefined ? 'keep' : { idle };
 }
 
 /** `write` resolves with whether the document still matched. */

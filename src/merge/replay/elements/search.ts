@@ -72,6 +72,14 @@ export class ElementSearch {
     return only(view, (one) => this.#seenHash(one, values.get(one)) === this.#anchor.hash);
   }
 
+  /** The slot with the element that `start` had at the event `at`; undefined if that was pushed out. */
+  follow(start: Slot, at: number): Slot | undefined {
+    let slot: Slot | undefined = start;
+    for (const { event, endedAt, targets } of this.#list.exchanges?.all ?? [])
+      if (slot && endedAt > at && targets.has(slot) && !this.#hasSeen(event)) slot = targets.get(slot);
+    return slot;
+  }
+
   /**
    * The one element with the anchor's key or value, for a writer whose slot is not there any more. After an
    * operator has `removed` the slot, only the write that did so can have put it back, as a move does.

@@ -4,6 +4,7 @@
  * stays in its place, because a concurrent writer still counted it. Nodes are made at their first use.
  */
 import { hashOfKey, idNamesOf, isArrayIndex, type ValueTree } from '../../../resource/index.ts';
+import type { ElementKey, Exchanges, Replacement } from './exchanges.ts';
 import { type ReplayEvent, Timeline } from './timeline.ts';
 
 /** Bounds the cost of an event in an array that is a queue. Beyond it, elements are found by value. */
@@ -37,7 +38,11 @@ export interface SlotList {
   /** An index beyond the end added elements. */
   extendedAt: number;
   assigned: ReplayEvent | undefined;
+  exchanges?: Exchanges<Slot>;
 }
+
+/** The replacements of the current write, by array. */
+export type Replacements = Map<SlotList, Replacement<Slot>[]>;
 
 const newSlot = (inserted?: ReplayEvent): Slot => ({ inserted, removed: undefined });
 const elementsOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
@@ -65,24 +70,28 @@ export class ShadowEdit {
   readonly #event: ReplayEvent;
   /** Gets functions that take the edit back, when they are called from last to first. */
   readonly #undo: (() => void)[];
+  readonly #replacements: Replacements;
 
-  constructor(tree: ValueTree, event: ReplayEvent, undo: (() => void)[]) {
+  constructor(tree: ValueTree, event: ReplayEvent, undo: (() => void)[], replacements: Replacements) {
+    this.#replacements = replacements;
     this.#tree = tree;
     this.#event = event;
     this.#undo = undo;
   }
 
-  assign(root: ShadowNode, path: readonly string[], value: unknown): void {
+  /** `given` is set if the writer supplied the value, with the hash of the one that it saw there, if known. */
+  assign(
+    root: ShadowNode,
+    path: readonly string[],
+    value: unknown,
+    given?: { seenHash: number | undefined },
+  ): void {
     const [parent, container] = this.#enter(root, this.#tree.root, path.slice(0, -1));
     const [node, old] = this.#enter(parent, container, path.slice(-1));
-    const [oldId, newId] = [this.#idOf(old), this.#idOf(value)];
-    if (!Array.isArray(container) || oldId === undefined || (newId ?? oldId) === oldId)
-      this.#reassign(node, old, value);
-    else {
-      // A value with another id is another element.
-      const list = listOf(parent, container);
-      const order = list.live.map((slot) => (slot === node ? undefined : slot));
-      this.#arrange(list, container, order, true);
+    this.#reassign(node, old, value);
+    if (given && Array.isArray(container) && old !== undefined) {
+      const [from, to] = [this.#keyOf(old, given.seenHash), this.#keyOf(value)];
+      this.#noteReplacement(listOf(parent, container), { slot: node as Slot, from, to });
     }
   }
 
@@ -141,6 +150,13 @@ export class ShadowEdit {
     this.#undo.push(slot.changes.add({ hash: this.#tree.hash(old), ...this.#event }));
   }
 
+  #noteReplacement(list: SlotList, replacement: Omit<Replacement<Slot>, 'event'>): void {
+    const own = this.#replacements.get(list) ?? [];
+    this.#replacements.set(list, own);
+    own.push({ event: this.#event, ...replacement });
+    this.#undo.push(() => own.pop());
+  }
+
   #arrange(list: SlotList, old: readonly unknown[], order: (Slot | undefined)[], isAssigned: boolean): void {
     const kept = order.filter((slot) => slot !== undefined);
     const stays = new Set(kept);
@@ -148,6 +164,7 @@ export class ShadowEdit {
     for (const [index, slot] of list.live.entries()) {
       if (stays.has(slot)) continue;
       this.#noteChange(slot, old[index]);
+      if (!isAssigned) this.#noteReplacement(list, { slot, from: this.#keyOf(old[index]), to: undefined });
       this.#set(slot, { removed: { order: ++removals, isAssigned, ...this.#event } });
     }
     const live = order.map((slot) => slot ?? newSlot(this.#event));
@@ -188,7 +205,7 @@ export class ShadowEdit {
 
   /** For each new element, the index of the old one with the same unique id or value; or -1. */
   #sourcesOf(before: readonly unknown[], after: readonly unknown[]): number[] {
-    const keyOf = (element: unknown): number => this.#idOf(element) ?? this.#tree.hash(element);
+    const keyOf = (element: unknown): number => this.#keyOf(element).hash;
     const [oldKeys, newKeys] = [before.map(keyOf), after.map(keyOf)];
     if (oldKeys.length === newKeys.length && oldKeys.every((key, index) => key === newKeys[index]))
       return [...newKeys.keys()];
@@ -196,9 +213,12 @@ export class ShadowEdit {
     return newKeys.map((key) => (newPlaces.get(key) === -1 ? -1 : (oldPlaces.get(key) ?? -1)));
   }
 
-  #idOf(element: unknown): number | undefined {
-    const names = idNamesOf(this.#tree, element);
-    return names.length === 0 ? undefined : hashOfKey(this.#tree, element, names);
+  #keyOf(element: unknown, hash?: number): ElementKey {
+    const tree = this.#tree;
+    const names = idNamesOf(tree, element);
+    if (names.length > 0) return { kind: 'id', hash: hashOfKey(tree, element, names) };
+    const isComposite = elementsOf(element).length > 0 || [...tree.names(element)].length > 0;
+    return { kind: isComposite ? 'composite' : 'scalar', hash: hash ?? tree.hash(element) };
   }
 
   #set<T extends object>(target: T, fields: Partial<T>): void {

@@ -48,6 +48,59 @@ test.each([
   for (const region of world.regions) expect([region.item, region.discards.length]).toEqual([{ l }, losses]);
 });
 
+const [PEN, INK, TV] = ['pen', 'ink', 'tv'].map((s) => ({ s }));
+const SWAP = [set('/0', TV), set('/2', PEN)];
+const marked = (element) => ({ ...element, q: 10 });
+
+test.each([
+  ['a swap', [SWAP], [TV, INK, marked(PEN)], 0],
+  ['a swap in two writes', SWAP.map((one) => [one]), [TV, INK, marked(PEN)], 0],
+  ['two swaps', [SWAP, [set('/1', PEN), set('/2', INK)]], [TV, marked(PEN), INK], 0],
+  ['a swap and a shift', [SWAP, [remove('/1')]], [TV, marked(PEN)], 0],
+  ['a rotation', [[set('/0', TV), set('/1', PEN), set('/2', INK)]], [TV, marked(PEN), INK], 0],
+  ['a swap that changes it', [[set('/0', TV), set('/2', { s: 'PEN' })]], [TV, INK, { s: 'PEN' }], 2],
+  ['the move of another onto it', [[set('/0', TV), remove('/2')]], [TV, INK], 2],
+  ['a change in place', [[set('/0', { s: 'PEN' })]], [marked({ s: 'PEN' }), INK, TV], 0],
+])('updates reach an element without an id, or are counted, after %s', (_, patches, l, losses) => {
+  const [world, a, b] = worldWith([PEN, INK, TV]);
+  for (const patch of patches) a.patch(patch);
+  b.patch([set('/0/q', 9)]);
+  b.patch([incr('/0/q', 1)]);
+  world.heal();
+  for (const region of world.regions) expect([region.item, region.discards.length]).toEqual([{ l }, losses]);
+});
+
+test.each([
+  [[set('/0', 2), set('/1', 1)], '102,1'],
+  [[set('/0', 2), set('/1', 3)], '2,103'],
+  [[incr('/0', 1), incr('/1', -1)], '2,101'],
+])('numbers move only if assignments permute them: %j', (patch, l) => {
+  const [world, a, b] = worldWith([1, 2]);
+  a.patch(patch);
+  b.patch([incr('/1', 100)]);
+  world.heal();
+  expect(a.item.l.join()).toBe(l);
+});
+
+test.each(['s', 'id'])('concurrent swaps keep every element, named by %s', (name) => {
+  const [x, y, z] = [1, 2, 3].map((value) => ({ [name]: value }));
+  const [world, a, b] = worldWith([x, y, z]);
+  a.patch([set('/0', y), set('/1', x)]);
+  b.patch([set('/1', z), set('/2', y)]);
+  world.heal();
+  expect([a.item.l, a.discards]).toEqual([[z, x, y], []]);
+});
+
+test('a run of increments follows its element through a swap', () => {
+  const [world, a, b] = worldWith([PEN, INK, TV]);
+  for (let count = 0; count < 300; count++) {
+    if (count === 200) a.patch(SWAP);
+    b.patch([incr('/0/q', 1)]);
+  }
+  world.heal();
+  expect(a.item.l).toEqual([TV, INK, { ...PEN, q: 100 }]);
+});
+
 test('a step of cluster version 2 keeps its plain index, and shifts the index of a later version', () => {
   const [world, a, b, c] = worldWith([1, 2, 3, 4]);
   a.version = b.version = 2;

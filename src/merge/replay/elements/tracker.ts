@@ -8,8 +8,17 @@ import { assert } from '../../../base/index.ts';
 import type { Address, Anchor, ElementTracker, Instruction, ValueTree } from '../../../resource/index.ts';
 import { firstDotOf, hasAddresses, mayMoveElements, type Step } from '../history.ts';
 import type { Part } from '../parts.ts';
+import { Exchanges } from './exchanges.ts';
 import { type BaseKnowledge, ElementSearch, type Sight } from './search.ts';
-import { listOf, memberOf, ShadowEdit, type ShadowNode, type Slot, type SlotList } from './shadow.ts';
+import {
+  listOf,
+  memberOf,
+  type Replacements,
+  ShadowEdit,
+  type ShadowNode,
+  type Slot,
+  type SlotList,
+} from './shadow.ts';
 import { type ReplayEvent, type SeenCount, Timeline } from './timeline.ts';
 
 type Path = readonly string[];
@@ -51,7 +60,10 @@ export class Tracker implements ElementTracker {
   /** See `Sight.droppedAt`; by top-level field. */
   readonly #droppedAt = new Map<string | undefined, number>();
   /** The slots that the anchors of runs have found, for their later parts. */
-  readonly #slotsOfRuns = new Map<Step, Map<Anchor, Slot>>();
+  readonly #slotsOfRuns = new Map<Step, Map<Anchor, { readonly slot: Slot; readonly at: number }>>();
+  readonly #replacements: Replacements = new Map();
+  /** The hashes of the elements that the current part's addresses end at, by their present paths. */
+  readonly #seenHashes = new Map<string, number>();
   #undo: (() => void)[] = [];
   #clock = 0;
   /** `sight` is undefined if the part's writer had seen all that is before it. */
@@ -63,6 +75,7 @@ export class Tracker implements ElementTracker {
 
   /** Call it for every part, before its instructions run. */
   begin(part: Part, base: BaseKnowledge, onLoss: () => void): void {
+    this.#endPart();
     const { step } = part;
     const own = firstDotOf(step);
     const seenCount: SeenCount = (origin) => (origin === own.origin ? own.n : step.context.get(origin));
@@ -73,6 +86,15 @@ export class Tracker implements ElementTracker {
     this.#parts.add(this.#nextEvent());
     this.#noteDropped(part.dropped);
     if (hasAddresses(step) && !this.pins.has(step)) this.pins.set(step, []);
+  }
+
+  #endPart(): void {
+    for (const [list, replacements] of this.#replacements) {
+      list.exchanges ??= new Exchanges();
+      if (replacements.length > 0) list.exchanges.add(replacements);
+    }
+    this.#replacements.clear();
+    this.#seenHashes.clear();
   }
 
   /** Call it after each run of instructions. If they have failed, it takes their events back. */
@@ -89,8 +111,9 @@ export class Tracker implements ElementTracker {
       for (const [field] of paths) this.#droppedAt.set(field, ++this.#clock);
   }
 
-  assign(tree: ValueTree, path: Path, value: unknown): void {
-    this.#edit(tree, path)?.assign(this.#root, path, value);
+  assign(tree: ValueTree, path: Path, value: unknown, isGiven = false): void {
+    const given = isGiven ? { seenHash: this.#seenHashes.get(JSON.stringify(path)) } : undefined;
+    this.#edit(tree, path)?.assign(this.#root, path, value, given);
   }
 
   append(tree: ValueTree, path: Path, count: number): void {
@@ -102,7 +125,9 @@ export class Tracker implements ElementTracker {
   }
 
   #edit(tree: ValueTree, [field]: Path): ShadowEdit | undefined {
-    return this.#fields.has(field) ? new ShadowEdit(tree, this.#nextEvent(), this.#undo) : undefined;
+    return this.#fields.has(field)
+      ? new ShadowEdit(tree, this.#nextEvent(), this.#undo, this.#replacements)
+      : undefined;
   }
 
   #nextEvent(): ReplayEvent {
@@ -138,6 +163,7 @@ export class Tracker implements ElementTracker {
       }
       if (found.isRecognized) sight &&= { ...sight, base: 'moved' };
       path[depth] = String(found.index);
+      if (depth === path.length - 1 && !anchor.isGap) this.#seenHashes.set(JSON.stringify(path), anchor.hash);
     }
     return path;
   }
@@ -149,15 +175,23 @@ export class Tracker implements ElementTracker {
     if (index >= anchor.length)
       return { index: search?.isUnshifted === false ? live.length + index - anchor.length : index };
     const known = this.#slotsOfRuns.get(step);
-    const traced = known?.get(anchor) ?? (search ? search.trace(index) : live[index]);
-    const slot = traced && !traced.removed ? traced : search?.recognize(traced?.removed);
+    const { slot: start, at } = known?.get(anchor) ?? {
+      slot: search ? search.trace(index) : live[index],
+      at: 0,
+    };
+    const traced = start && search ? search.follow(start, at) : start;
+    // Only a key can find an element that was pushed out. An equal value is another element.
+    const isGone = start !== undefined && traced === undefined && anchor.keyNames.length === 0;
+    const slot = isGone || (traced && !traced.removed) ? traced : search?.recognize(traced?.removed);
     if (slot !== undefined) {
-      if (step.run !== undefined) this.#slotsOfRuns.set(step, (known ?? new Map()).set(anchor, slot));
-      return { index: live.indexOf(slot) + Number(anchor.isGap), isRecognized: slot !== traced };
+      if (step.run !== undefined)
+        this.#slotsOfRuns.set(step, (known ?? new Map()).set(anchor, { slot, at: this.#clock }));
+      return { index: live.indexOf(slot) + Number(anchor.isGap), isRecognized: slot !== start };
     }
     if (!anchor.isGap) return { index: traced?.removed?.isAssigned === false ? REMOVED : NOT_FOUND };
     // An insertion is never lost. It goes where its predecessor was.
-    const before = traced && all.slice(0, all.indexOf(traced)).filter(({ removed }) => !removed);
+    const place = traced ?? start;
+    const before = place && all.slice(0, all.indexOf(place) + 1).filter(({ removed }) => !removed);
     return { index: before?.length ?? Math.min(given, live.length) };
   }
 }

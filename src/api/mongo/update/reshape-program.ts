@@ -1,0 +1,67 @@
+/**
+ * The program of a replacement or a pipeline that changed nothing in its region. Logged as a full write, it
+ * would erase a concurrent one, and undo no concurrent update. So regions run it again in its turn.
+ */
+import type { UpdateProgram } from '../../../resource/index.ts';
+import {
+  checkStorable,
+  type Doc,
+  doc,
+  fail,
+  isIdentical,
+  parseCollation,
+  type Timestamp,
+  toNumber,
+  toProperties,
+  type Value,
+  valueAtPath,
+} from '../bson/index.ts';
+import { type Context, splitPath } from '../expression/index.ts';
+import { compileReshapes, type Reshape } from '../projection/index.ts';
+
+export const RESHAPE = 'reshape';
+
+/** Undefined for a pipeline that draws random numbers, which no region could repeat. */
+export function reshapeProgramOf(
+  update: Doc | Value[],
+  { nowMs, clusterTime, collation, variables }: Context,
+  shardKey: string | undefined,
+): UpdateProgram | undefined {
+  const isPipeline = Array.isArray(update);
+  if (isPipeline && isRandom(update)) return undefined;
+  const inputs = isPipeline ? { nowMs, clusterTime, collation: collation?.spec, variables, shardKey } : {};
+  const operand = JSON.stringify(toProperties(doc({ v: update, ...inputs })));
+  const effect = isPipeline ? 'other' : 'assign';
+  return {
+    language: 'mongo',
+    instructions: [{ operator: RESHAPE, target: [], operand, effect, paths: [[]] }],
+  };
+}
+
+function isRandom(value: Value): boolean {
+  if (value instanceof Map) return value.has('$rand') || [...value.values()].some(isRandom);
+  return Array.isArray(value) && value.some(isRandom);
+}
+
+/** `fields` is the instruction's operand. The document keeps its `_id` and its shard key. */
+export function compileReshape(fields: Doc): Reshape {
+  const update = fields.get('v') as Doc | Value[];
+  const shardKey = fields.get('shardKey') as string | undefined;
+  const reshape = Array.isArray(update)
+    ? compileReshapes(update, {
+        nowMs: toNumber(fields.get('nowMs')),
+        random: () => 0,
+        clusterTime: fields.get('clusterTime') as Timestamp | undefined,
+        collation: parseCollation(fields.get('collation')),
+        variables: fields.get('variables') as Doc | undefined,
+      })
+    : () => update;
+  const shardValueOf = (document: Doc) => shardKey && valueAtPath(document, splitPath(shardKey));
+  return (original) => {
+    const id = original.get('_id') as Value;
+    const result: Doc = new Map([['_id', id], ...reshape(original)]).set('_id', id);
+    if (!isIdentical(shardValueOf(original), shardValueOf(result)))
+      fail('ImmutableField', 'The pipeline would change the shard key');
+    return checkStorable(result);
+  };
+}

@@ -1,0 +1,42 @@
+/** Logs the updates that change nothing in this region; see merge/replay/idle.ts. */
+import { idlePartOf, mayKeepVersion, rewriteOf } from '../../merge/index.ts';
+import { RULES_VERSION, type UpdateProgram } from '../../resource/index.ts';
+import type { ItemKey } from '../codec/item-key.ts';
+import { correctionIntent } from './correction-intent.ts';
+import type { Guard } from './intent.ts';
+import type { Transaction } from './transaction.ts';
+
+/**
+ * Does nothing unless another region can write. In a client's transaction, the update has read a snapshot and
+ * holds no lock. It counts as run before the writes since then, so it omits what they have overwritten.
+ */
+export function logIdleUpdate(
+  transaction: Transaction,
+  key: ItemKey,
+  given: UpdateProgram,
+  guard: Guard | undefined,
+): void {
+  const visible = transaction.get(key);
+  if (visible === undefined || !logsIdleUpdates(transaction, key)) return;
+  const isStaged = guard === 'transaction' || transaction.isExplicit;
+  const program = isStaged ? idlePartOf(given, visible, transaction.replay.interpreters) : given;
+  if (program.instructions.length === 0) return;
+  const intent = correctionIntent(visible, { ...rewriteOf(visible), program });
+  const body = keepsVersion(transaction, key) ? Buffer.from(visible.body) : undefined;
+  transaction.write(key, Object.assign(intent, { guard }, body && { render: () => body, isIdle: true }));
+}
+
+/** Before cluster version 3, only an item with steps takes them. */
+export function logsIdleUpdates(transaction: Transaction, key: ItemKey): boolean {
+  const { isOn, version } = transaction.replay;
+  if (isOn() && version() >= RULES_VERSION) return true;
+  return (transaction.peek(key).before?.state.history?.steps.length ?? 0) > 0;
+}
+
+function keepsVersion(transaction: Transaction, key: ItemKey): boolean {
+  const { before, intent } = transaction.peek(key);
+  if (intent !== undefined) return intent.isIdle === true;
+  return (
+    before !== undefined && transaction.replay.version() >= RULES_VERSION && mayKeepVersion(before.state)
+  );
+}
