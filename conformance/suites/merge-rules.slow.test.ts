@@ -314,6 +314,17 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
       await expectCounts(id, { lost: 1, races: 0 });
     });
 
+    test('with a resolution path, increments and inner appends outlive the create that lost', async () => {
+      const conflictResolutionPolicy = { mode: 'LastWriterWins', conflictResolutionPath: '/v' };
+      const { id, containers, items } = await containerWith(undefined, { conflictResolutionPolicy });
+      await inBoth([0, 1], async (at) => {
+        await containers[at].items.create({ id: 'a', pk: 'p', v: 9 - at, n: 0, rows: [{ tags: [] }] });
+        await items[at].patch([{ op: 'add', path: '/rows/0/tags/-', value: at }, incr('/n', 1)]);
+      });
+      await expectItems(items, { v: 9, n: 2, rows: [{ tags: [0, 1] }] });
+      await expectCounts(id, { lost: 1, races: 0 });
+    });
+
     test('a condition that holds in two regions is counted as a race, and the report names its container', async () => {
       const { id, etag, items } = await containerWith({ n: 100 });
       const sides = collections('awards');

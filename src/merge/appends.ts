@@ -1,48 +1,122 @@
 /**
  * Where patches merge by path, an array is one value, and the higher-ranked edit of it wins. But concurrent
- * appends must all stay. So an edit that appends also logs its array's *tail*: which recent writes added the
- * last elements. If it wins, it takes from each loser's tail the elements that it had not seen.
+ * appends must all stay, also those to arrays inside it. So an edit that appends also logs its value's
+ * *tail*: which recent writes added the last elements of each array. If it wins, it takes from each loser's
+ * tail the elements that it had not seen.
  */
-import { type Json, stringifyJson } from '../base/index.ts';
-import { compareDots, type Dot, sameDot } from '../causality/index.ts';
-import { isAtOrAbove, isSamePath, type PathEdit, type TailPart } from '../resource/index.ts';
+import { cloneJson, isJsonObject, type Json, stringifyJson } from '../base/index.ts';
+import { compareDots, type Dot } from '../causality/index.ts';
+import {
+  hashOfValue,
+  isAtOrAbove,
+  isSamePath,
+  type PathEdit,
+  pointedValue,
+  type TailPart,
+} from '../resource/index.ts';
 import { valueInBody } from './body-value.ts';
 import type { PendingEdit, PlacedEdit } from './edit-kinds.ts';
 import type { Patch } from './operation.ts';
 
-/** The elements that one write appended. */
-interface Appended extends Omit<TailPart, 'count'> {
+type Path = readonly string[];
+type Tailed = Pick<PlacedEdit, 'value' | 'tail' | 'context'>;
+
+/** The elements that one write appended to one array of `source`. */
+interface Appended extends TailPart {
   readonly elements: readonly Json[];
+  readonly source: Split;
 }
 
-function appendedIn({ value, tail = [] }: PlacedEdit): Appended[] {
-  if (!Array.isArray(value)) return [];
-  let end = value.length - tail.reduce((sum, { count }) => sum + count, 0);
-  return tail.map(({ count, ...part }) => {
-    end += count;
-    return { ...part, elements: value.slice(end - count, end) };
-  });
+/** An edit's value, taken apart. `owners` has the write that appended each element, by the element's path. */
+interface Split {
+  readonly edit: Tailed;
+  readonly head: Json;
+  readonly parts: Appended[];
+  readonly owners: Map<string, { readonly dot: Dot; readonly offset: number }>;
 }
 
-/** The winner's tail with the concurrent appends to its path, in the order of their turns. */
-function joinedTail(winner: PlacedEdit, pending: readonly PendingEdit[]): Appended[] {
-  const unseen = new Map<string, Appended>();
-  for (const edit of pending) {
-    if (edit === winner || edit.kind !== 'placed' || !isSamePath(edit.path, winner.path)) continue;
-    for (const part of appendedIn(edit))
-      if (!winner.context.covers(part.dot)) unseen.set(`${part.dot.origin} ${part.dot.n}`, part);
+const nameOf = ({ origin, n }: Dot, path: Path = []): string => JSON.stringify([origin, n, path]);
+
+function split(edit: Tailed, isNested: boolean): Split {
+  const source: Split = { edit, head: cloneJson(edit.value ?? []), parts: [], owners: new Map() };
+  for (const { dot, turn, count, within } of edit.tail?.toReversed() ?? []) {
+    const array = pointedValue(source.head, within) as Json[];
+    source.parts.push({ dot, turn, count, within, source, elements: array.splice(array.length - count) });
+    for (let offset = 0; isNested && offset < count; offset++)
+      source.owners.set(JSON.stringify([...within, String(array.length + offset)]), { dot, offset });
   }
-  return [...appendedIn(winner), ...unseen.values()].sort(
-    (a, b) => a.turn - b.turn || compareDots(a.dot, b.dot),
+  source.parts.reverse();
+  return source;
+}
+
+/** The winner with its rivals' appends, in the order of their turns. `lost` are those that found no array. */
+export function joinAppends(
+  winner: Tailed,
+  rivals: readonly Tailed[],
+): { readonly value: Json; readonly tail: TailPart[]; readonly lost: Dot[] } {
+  const isNested = [winner, ...rivals].some(({ tail }) => tail?.some(({ within }) => within.length > 0));
+  const { head: value, parts } = split(winner, isNested);
+  const [tail, lost]: [TailPart[], Dot[]] = [[], []];
+  const sources = new Map<string, Tailed>();
+  for (const rival of rivals) {
+    const mayHaveMoved = missesAssignment(winner, rival) || missesAssignment(rival, winner);
+    for (const part of split(rival, isNested).parts) {
+      if (winner.context.covers(part.dot) || (sources.get(nameOf(part.dot)) ?? rival) !== rival) continue;
+      sources.set(nameOf(part.dot), rival);
+      if (mayHaveMoved && part.within.length > 0) lost.push(part.dot);
+      else parts.push(part);
+    }
+  }
+  const starts = new Map<string, number>();
+  for (const part of parts.sort((a, b) => a.turn - b.turn || compareDots(a.dot, b.dot))) {
+    const { dot, turn, count, elements } = part;
+    const within = placeOf(part, value, starts);
+    const array = within && pointedValue(value, within);
+    if (within === undefined || !Array.isArray(array)) {
+      lost.push(dot);
+      continue;
+    }
+    if (isNested) starts.set(nameOf(dot, within), array.length);
+    for (const element of elements) array.push(element);
+    tail.push({ dot, turn, count, within });
+  }
+  return { value, tail, lost };
+}
+
+function missesAssignment({ context }: Tailed, { tail = [] }: Tailed): boolean {
+  return tail.some(({ dot, count }) => count === 0 && !context.covers(dot));
+}
+
+/** The path of the part's array in `value`, where each write's elements begin at `starts`. */
+function placeOf({ within, source }: Appended, value: Json, starts: Map<string, number>): Path | undefined {
+  const place: string[] = [];
+  for (const [depth, name] of within.entries()) {
+    const seen = within.slice(0, depth + 1);
+    const owner = source.owners.get(JSON.stringify(seen));
+    const start = owner && starts.get(nameOf(owner.dot, place));
+    place.push(owner && start !== undefined ? String(start + owner.offset) : name);
+    const [was, is] = [pointedValue(source.edit.value ?? null, seen), pointedValue(value, place)];
+    if (hashWithoutArrays(was) !== hashWithoutArrays(is)) return undefined;
+  }
+  return place;
+}
+
+/** No append changes this hash, so it confirms an element. */
+function hashWithoutArrays(value: Json | undefined): number {
+  if (!isJsonObject(value)) return hashOfValue(Array.isArray(value) ? [] : value);
+  return hashOfValue(
+    Object.fromEntries(Object.keys(value).map((name) => [name, hashWithoutArrays(value[name])])),
   );
 }
 
-/** The value of an edit that has won its path among the `pending` edits of its lineage. */
-export function winningValue(winner: PlacedEdit, pending: readonly PendingEdit[]): Json | undefined {
-  const { value, tail } = winner;
-  if (tail === undefined || !Array.isArray(value)) return value;
-  const head = value.slice(0, value.length - tail.reduce((sum, { count }) => sum + count, 0));
-  return [...head, ...joinedTail(winner, pending).flatMap(({ elements }) => elements)];
+function editsAt(path: Path, pending: readonly PendingEdit[]): PlacedEdit[] {
+  return pending.filter((one): one is PlacedEdit => one.kind === 'placed' && isSamePath(one.path, path));
+}
+
+/** An edit that has won its path among the `pending` edits of its lineage, with their appends. */
+export function asWinner(winner: PlacedEdit, pending: readonly PendingEdit[]): Omit<Tailed, 'context'> {
+  const rivals = winner.tail && editsAt(winner.path, pending).filter((one) => one !== winner && one.tail);
+  return rivals?.length ? joinAppends(winner, rivals) : winner;
 }
 
 interface Appender {
@@ -50,42 +124,58 @@ interface Appender {
   readonly time: number;
   /** The item before the patch. */
   readonly body: Uint8Array;
-  readonly pending: readonly PendingEdit[];
+  /** The edits of the patch's lineage. */
+  readonly pending: () => readonly PendingEdit[];
   readonly isStable: (dot: Dot) => boolean;
 }
 
 /** The patch that a region logs, with a tail for each edit that only appends. */
 export function withTails({ base, edits }: Patch, appender: Appender): Patch {
-  const pending = appender.pending.filter((edit) => sameDot(edit.base, base));
-  return { base, edits: edits.map((edit) => withTail(edit, { ...appender, pending })) };
+  return { base, edits: edits.map((edit) => withTail(edit, appender)) };
 }
 
-function withTail(edit: PathEdit, { dot, time, body, pending, isStable }: Appender): PathEdit {
+function withTail(edit: PathEdit, appender: Appender): PathEdit {
   if (edit.kind !== 'set' || edit.isAppend !== true || !Array.isArray(edit.value)) return edit;
+  const { dot, time, body, isStable } = appender;
   const old = valueInBody(body, edit.path) ?? [];
-  const text = stringifyJson(old);
-  if (!Array.isArray(old) || stringifyJson(edit.value.slice(0, old.length)) !== text) return edit;
-  const shown = pending
-    .filter((one): one is PlacedEdit => one.kind === 'placed' && isSamePath(one.path, edit.path))
-    .find((one) => stringifyJson(winningValue(one, pending) ?? null) === text);
+  const added: Growth[] = [];
+  if (!hasOnlyGrown(old, edit.value, [], added) || added.length === 0) return edit;
+  const [text, pending] = [stringifyJson(old), appender.pending()];
+  const shown = editsAt(edit.path, pending).find(
+    (one) => stringifyJson(asWinner(one, pending).value ?? null) === text,
+  );
   // A write that set the array is a part without elements, so that its loss can be reported.
-  const earlier = shown?.tail
-    ? joinedTail(shown, pending)
-    : shown
-      ? [{ dot: shown.dot, turn: 0, elements: [] }]
-      : [];
+  const earlier = shown
+    ? (asWinner(shown, pending).tail ?? [{ dot: shown.dot, turn: 0, count: 0, within: [] }])
+    : [];
   const from = earlier.findIndex((part) => !isStable(part.dot));
-  const tail = (from < 0 ? [] : earlier.slice(from)).map(({ elements, ...part }) => ({
-    ...part,
-    count: elements.length,
-  }));
   const turn = Math.max(time, (earlier.at(-1)?.turn ?? 0) + 1);
-  return { ...edit, tail: [...tail, { dot, turn, count: edit.value.length - old.length }] };
+  const own = added.map(({ count, within }) => ({ dot, turn, count, within }));
+  return { ...edit, tail: from < 0 ? own : [...earlier.slice(from), ...own] };
+}
+
+type Growth = Pick<TailPart, 'within' | 'count'>;
+
+/** Whether appends alone turn `old` into `now`. It lists them in `added`. */
+function hasOnlyGrown(old: Json | undefined, now: Json | undefined, within: Path, added: Growth[]): boolean {
+  if (old === now || old === undefined || now === undefined) return old === now;
+  if (Array.isArray(old) && Array.isArray(now)) {
+    if (now.length > old.length) added.push({ within, count: now.length - old.length });
+    return old.every((one, at) => hasOnlyGrown(one, now[at], [...within, String(at)], added));
+  }
+  if (!isJsonObject(old) || !isJsonObject(now)) return stringifyJson(old) === stringifyJson(now);
+  const names = Object.keys(old);
+  return (
+    isSamePath(names, Object.keys(now)) &&
+    names.every((name) => hasOnlyGrown(old[name], now[name], [...within, name], added))
+  );
 }
 
 /** The writes whose changes are lost when `winner` beats `loser`. */
 export function beatenWrites(loser: PlacedEdit, winner: PlacedEdit): Dot[] {
   const isJoined = winner.tail !== undefined && isAtOrAbove(loser.path, winner.path);
   const dots = loser.tail?.flatMap(({ dot, count }) => (isJoined && count > 0 ? [] : dot)) ?? [loser.dot];
-  return dots.filter((dot) => !winner.context.covers(dot));
+  const isNested = isJoined && loser.tail?.some(({ within }) => within.length > 0);
+  const homeless = isNested ? joinAppends(winner, [loser]).lost : [];
+  return [...dots, ...homeless].filter((dot) => !winner.context.covers(dot));
 }

@@ -13,7 +13,6 @@ import { collectConflicts } from './conflict.ts';
 import type { Counter } from './edit-kinds.ts';
 import { termsOf } from './exact-sum.ts';
 import {
-  compareWinners,
   hasConflictBook,
   headsOf,
   type ItemState,
@@ -25,8 +24,10 @@ import {
   visiblePut,
   writesOf,
 } from './item-state.ts';
+import { compareWinners } from './ranking.ts';
 import { includesDeleted, joinParts } from './lineage-parts.ts';
 import { isSeenBy, withoutDone } from './pending-edit.ts';
+import { rebased } from './ranked-creates.ts';
 import type { StoredPut, WithdrawnHead } from './register.ts';
 
 type IsStable = (dot: Dot) => boolean;
@@ -155,6 +156,7 @@ function withoutDoneEdits(state: ItemState, isStable: IsStable): ItemState {
     // initial value.
     if (own.some((one) => one.kind === 'deleted' || (one.kind === INITIAL_VALUE && !isDone(one.dot))))
       return own;
+    if (!rebased(own, base).outranked.every(({ dot }) => isDone(dot))) return own;
     return withoutDone(
       joinParts(own, base),
       isDone,

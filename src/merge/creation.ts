@@ -21,16 +21,32 @@
  * new lineage, which wins over concurrent patches of the old one. Two such upserts compete if only one region
  * has collected that item.
  */
-import { asBuffer, type JsonObject } from '../base/index.ts';
+import { asBuffer, type JsonObject, parseExact } from '../base/index.ts';
 import { type Dot, sameDot } from '../causality/index.ts';
-import { INITIAL_VALUE, type InitialValueEdit, numberAt } from '../resource/index.ts';
+import {
+  INITIAL_VALUE,
+  type InitialValueEdit,
+  numberAt,
+  withoutSystemProperties,
+} from '../resource/index.ts';
 import type { ItemLinks, PendingEdit, PendingInitialValue } from './edit-kinds.ts';
 import { exactSum, termsOf } from './exact-sum.ts';
-import type { PatchPut } from './operation.ts';
+import type { Patch, PatchPut } from './operation.ts';
+import { compareWinners } from './ranking.ts';
+import type { Register } from './register.ts';
 
 export const CREATION_ORIGIN = 0;
 /** Creation bases from this number on are divisible. The base tells every region which rule applies. */
 export const DIVISIBLE_BASE_MIN = 2 ** 20;
+
+/** The base of creates under a resolution path (ranked-creates.ts). It has parts, but is not divisible. */
+export const RANKED_BASE: Dot = { origin: CREATION_ORIGIN, n: DIVISIBLE_BASE_MIN / 2 };
+
+/** The patch of such a create, whose body is its initial value. Undefined while an older item is kept. */
+export function rankedCreateOf({ siblings, withdrawn, contested }: Register): Patch | undefined {
+  if (siblings.length > 0 || (withdrawn ?? contested) !== undefined) return undefined;
+  return { base: RANKED_BASE, edits: [{ kind: INITIAL_VALUE, path: [], value: {} }] };
+}
 
 export function isCreationBase(base: Dot): boolean {
   return base.origin === CREATION_ORIGIN;
@@ -47,12 +63,13 @@ export function initialValuesOf(pending: readonly PendingEdit[], base: Dot): Pen
   );
 }
 
-/** The earliest initial value of a lineage. */
+/** The initial value that wins: the earliest of upserts, or the best ranked of creates. */
 export function initialValueOf(pending: readonly PendingEdit[], base: Dot): PendingInitialValue | undefined {
   return initialValuesOf(pending, base).sort(compareInitialValues)[0];
 }
 
 function compareInitialValues(a: PendingInitialValue, b: PendingInitialValue): number {
+  if (sameDot(a.base, RANKED_BASE)) return compareWinners(b, a);
   return a.time - b.time || a.dot.origin - b.dot.origin;
 }
 
@@ -62,11 +79,15 @@ function compareInitialValues(a: PendingInitialValue, b: PendingInitialValue): n
  */
 export function withInitialValue(
   pending: readonly PendingEdit[],
-  { dot, time, incarnation, body, patch: { base } }: PatchPut,
+  { dot, time, incarnation, priority, body, patch: { base } }: PatchPut,
   { value, uniqueKey }: InitialValueEdit,
 ): readonly PendingEdit[] {
   const initial: PendingInitialValue = { kind: INITIAL_VALUE, base, path: [], value, uniqueKey, dot, time };
   if (isDivisible(base)) return [...pending, { ...initial, part: incarnation, links: linksOf(body) }];
+  if (sameDot(base, RANKED_BASE)) {
+    const item = parseExact(withoutSystemProperties(asBuffer(body))) as JsonObject;
+    return [...pending, { ...initial, value: item, priority, part: incarnation, links: linksOf(body) }];
+  }
   const known = initialValueOf(pending, base);
   if (known === undefined) return [...pending, initial];
   if (compareInitialValues(known, initial) < 0) return pending;

@@ -6,10 +6,11 @@
  * counted.
  */
 import { type Dot, sameDot } from '../causality/index.ts';
-import { CELLS_PRIORITY } from '../resource/index.ts';
+import { CELLS_PRIORITY, hasInitialValue } from '../resource/index.ts';
 import { type ItemState, isDeleted, isRival, parseItem, registerOf } from './item-state.ts';
 import { lostEdits } from './lost-edits.ts';
 import type { ItemOperation, PatchPut } from './operation.ts';
+import { losingCreates } from './ranked-creates.ts';
 import type { StoredPut } from './register.ts';
 import { wasCompaction } from './replay/compaction.ts';
 import { updatesIn } from './replay/run-trail.ts';
@@ -56,7 +57,7 @@ export function reportDiscards(
   const [winner, second] = register.siblings;
   if (isDeleted(operation, register)) onDiscard('delete', operation.dot);
   else if (operation.patch !== undefined)
-    for (const dot of lostEdits(registerOf(before), operation as PatchPut, register)) onDiscard('path', dot);
+    reportMerge(registerOf(before), operation as PatchPut, register, onDiscard);
   if (operation.update !== undefined || winner === undefined || second === undefined) return;
   const loserDot = sameDot(winner.dot, operation.dot) ? siblings[0]?.dot : operation.dot;
   const loser = loserDot && register.siblings.find(({ dot }) => sameDot(dot, loserDot));
@@ -65,6 +66,14 @@ export function reportDiscards(
   // Of two equal creates, one server would have refused the second, and its writer would have acted on that.
   const isRepeat = () => winner.incarnation === loser.incarnation && hasSameContent(winner, loser);
   if (isRival(winner, loser) && !isRepeat()) onDiscard('fullWrite', loser.dot);
+}
+
+function reportMerge(before: ItemState, put: PatchPut, after: ItemState, onDiscard: OnDiscard): void {
+  for (const dot of lostEdits(before, put, after)) onDiscard('path', dot);
+  if (!hasInitialValue(put.patch.edits)) return;
+  const known = losingCreates(before.pending);
+  for (const dot of losingCreates(after.pending))
+    if (!known.some((one) => sameDot(one, dot))) onDiscard('fullWrite', dot);
 }
 
 function hasSameContent(a: StoredPut, b: StoredPut): boolean {

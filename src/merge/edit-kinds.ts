@@ -71,6 +71,8 @@ export interface PendingInitialValue {
   readonly part?: Incarnation;
   /** With `part`: the `_rid` and `_self` of that incarnation, which may outlast all of its own bodies. */
   readonly links?: ItemLinks;
+  /** The rank of a create; see ranked-creates.ts. */
+  readonly priority?: number | bigint | undefined;
 }
 
 export interface ItemLinks {

@@ -43,11 +43,9 @@ export {
 export {
   decodeAcquisition,
   decodeLosers,
-  decodePriority,
   decodePutHead,
   encodeAcquisition,
   encodeLosers,
-  encodePriority,
   encodePutHead,
 } from './item-codec.ts';
 export {
@@ -91,3 +89,6 @@ export { type PlannedWrite, planOverwrite, planUpdate } from './replay/plan.ts';
 export { hasSeenItem } from './replay/record.ts';
 export { type Attempt, type Repeat, type Revision, reportAllWrites, revise } from './revision.ts';
 export { type Claim, losingClaims } from './unique-claims.ts';
+export { decodePriority, encodePriority } from './priority-codec.ts';
+export { rankedCreateOf } from './creation.ts';
+export { joinParts } from './lineage-parts.ts';

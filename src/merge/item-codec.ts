@@ -1,13 +1,5 @@
-import {
-  assert,
-  type ByteReader,
-  type ByteWriter,
-  isLong,
-  numberOfText,
-  parseExact,
-  stringifyJson,
-} from '../base/index.ts';
-import { type Dot, VersionVector } from '../causality/index.ts';
+import { assert, type ByteReader, type ByteWriter, parseExact, stringifyJson } from '../base/index.ts';
+import { type Dot, sameDot, VersionVector } from '../causality/index.ts';
 import {
   decodeInitialValue,
   decodePath,
@@ -18,6 +10,8 @@ import {
   INITIAL_VALUE,
 } from '../resource/index.ts';
 import type { PutMarks } from './apply-write.ts';
+import { RANKED_BASE } from './creation.ts';
+import { decodePriority, decodeRank, encodePriority, encodeRank } from './priority-codec.ts';
 import type { Counter, PendingEdit, PlacedEdit } from './edit-kinds.ts';
 import { type ItemState, writesOf } from './item-state.ts';
 import type { Acquisition, Loser } from './operation.ts';
@@ -39,7 +33,7 @@ import type { ContestedLineage, StoredPatch, StoredPut, Tombstone, WithdrawnHead
  * - buried, if flagged: see `encodeLosers`
  * - pending edit: kind, base, [part, if flagged], then a counter; or dot, index, context, priority, time,
  *   path, value, counters (each after its part, if flagged), [tail]; or dot, time, initial value, [rid,
- *   self]; or dot, deletes
+ *   self], [rank]; or dot, deletes
  * - counter: [an empty path, if it makes its parents], path, terms, increments
  *
  * An item is *settled* here (`FLAG_SETTLED`) if it has one sibling, no tombstone and no pending edit.
@@ -248,17 +242,6 @@ export function decodeLosers(reader: ByteReader): Loser[] {
   return losers;
 }
 
-/** A double; or, for a long, NaN and its digits. Only accounts with `exactIntegers` write those. */
-export function encodePriority(writer: ByteWriter, priority: number | bigint): void {
-  if (isLong(priority)) writer.f64(Number.NaN).string(String(priority));
-  else writer.f64(priority);
-}
-
-export function decodePriority(reader: ByteReader): number | bigint {
-  const double = reader.f64();
-  return Number.isNaN(double) ? numberOfText(reader.string()) : double;
-}
-
 /** A put's metadata: everything except its incarnation and its body. */
 export type PutHead = Omit<StoredPut, 'incarnation' | 'body'>;
 
@@ -393,12 +376,12 @@ function encodePending(writer: ByteWriter, edit: PendingEdit): void {
   if (edit.kind === INITIAL_VALUE) {
     encodeInitialValue(writer.f64(edit.time), edit);
     if (edit.links !== undefined) writer.string(edit.links.rid).string(edit.links.self);
+    if (sameDot(edit.base, RANKED_BASE)) encodeRank(writer, edit.priority);
     return;
   }
   writer.uint(edit.index);
   edit.context.encode(writer);
-  writer.u8(edit.priority === undefined ? 0 : 1);
-  if (edit.priority !== undefined) encodePriority(writer, edit.priority);
+  encodeRank(writer, edit.priority);
   writer.f64(edit.time);
   encodePath(writer, edit.path);
   if (edit.value !== undefined) writer.string(stringifyJson(edit.value));
@@ -421,14 +404,15 @@ function decodePending(reader: ByteReader): PendingEdit {
     return { kind: 'deleted', base, path: [], dot, part: tag.part, by: decodeDots(reader) };
   }
   if (kind === PENDING_INITIAL_VALUE) {
-    const initial = { base, path: [] as const, dot, time: reader.f64(), ...decodeInitialValue(reader) };
-    return code === kind
-      ? initial
-      : { ...initial, ...tag, links: { rid: reader.string(), self: reader.string() } };
+    const [time, isRanked] = [reader.f64(), sameDot(base, RANKED_BASE)];
+    const initial = { base, path: [] as const, dot, time, ...decodeInitialValue(reader, isRanked) };
+    if (code === kind) return initial;
+    const links = { rid: reader.string(), self: reader.string() };
+    return { ...initial, ...tag, links, ...(isRanked && { priority: decodeRank(reader) }) };
   }
   const index = reader.uint();
   const context = VersionVector.decode(reader);
-  const priority = reader.u8() === 1 ? decodePriority(reader) : undefined;
+  const priority = decodeRank(reader);
   const time = reader.f64();
   const path = decodePath(reader);
   const value = kind === PENDING_REMOVED ? undefined : parseExact(reader.string());

@@ -9,7 +9,7 @@
 import {
   asBuffer,
   assert,
-  compareNumeric,
+  cloneJson,
   type JsonObject,
   murmur3x64Hash128,
   parseExact,
@@ -38,11 +38,14 @@ import {
   initialValuesOf,
   isCreationBase,
   linksOf,
+  RANKED_BASE,
 } from './creation.ts';
 import type { ItemLinks } from './edit-kinds.ts';
 import { includesDeleted, initialValuesSeenBy, joinParts } from './lineage-parts.ts';
 import type { Incarnation, Put } from './operation.ts';
 import { applyPending, isSeenBy } from './pending-edit.ts';
+import { losingCreates, rebased } from './ranked-creates.ts';
+import { compareWinners } from './ranking.ts';
 import type { Register, StoredPatch, StoredPut } from './register.ts';
 import type { UpdateHistory } from './replay/history.ts';
 
@@ -62,22 +65,6 @@ export interface ItemState extends Register {
 
 /** The state of an item that was never written or has been fully garbage-collected. */
 export const EMPTY_ITEM: ItemState = { siblings: [], tombstones: [] };
-
-type Ranked = Pick<Put, 'priority' | 'time' | 'dot'>;
-
-/**
- * Positive when `a` beats `b`, negative when `b` beats `a`; 0 only for the same write.
- * Any number at the conflict resolution path beats none; then the later hybrid time, the higher origin, the
- * higher n. The last two are unique together, so every region finds the same winner.
- */
-export function compareWinners(a: Ranked, b: Ranked): number {
-  if (a.priority !== b.priority) {
-    if (a.priority === undefined) return -1;
-    if (b.priority === undefined) return 1;
-    return compareNumeric(a.priority, b.priority) > 0 ? 1 : -1;
-  }
-  return a.time - b.time || a.dot.origin - b.dot.origin || a.dot.n - b.dot.n;
-}
 
 /** The item as readers see it; undefined when it is deleted or was never written. */
 export function visiblePut(state: ItemState): StoredPut | undefined {
@@ -135,7 +122,11 @@ export function isMerged(state: ItemState): boolean {
   if (joinsCells(state)) return true;
   const [best] = siblings;
   if (best === undefined || !isInLineage(best)) return false;
-  return headsOf(state, best.patch.base).length > 1 || isOutdated(best, state);
+  const heads = headsOf(state, best.patch.base);
+  if (heads.length < 2) return isOutdated(best, state);
+  // A create that lost adds nothing by itself.
+  const losers = losingCreates(state.pending);
+  return heads.some((head) => head !== best && !losers.some((dot) => sameDot(dot, head.dot)));
 }
 
 function isOutdated(head: StoredPut, state: ItemState): boolean {
@@ -163,8 +154,12 @@ export function visibleIncarnation(state: ItemState): Incarnation | undefined {
   return best && (isInLineage(best) ? eldestOf(state, best) : best).incarnation;
 }
 
-/** Merged upserts differ in their incarnations. All regions continue with the lowest. */
+/** Merged upserts differ in their incarnations. All regions continue with the lowest, or the best ranked. */
 function eldestOf(state: ItemState, best: StoredPut): LiveIncarnation {
+  if (isOfBase(best, RANKED_BASE)) {
+    const { part, links } = initialValueOf(state.pending ?? [], RANKED_BASE) ?? {};
+    return part === undefined || links === undefined ? best : { incarnation: part, links };
+  }
   return state.siblings
     .filter((put) => !isRival(best, put))
     .flatMap((put): LiveIncarnation[] =>
@@ -196,10 +191,11 @@ function mergePatches(state: ItemState): StoredPut {
   const own = joinParts(state.pending ?? [], patch.base);
   const initial = initialValueOf(own, patch.base);
   let shown = { dot, context: patch.context };
-  if (initial !== undefined && (!isSeenBy(initial.dot, shown) || isOutdated(best, state))) {
-    // The body started from a losing initial value, or includes a deleted part, so rebuild it from the
-    // winning initial value.
-    item = structuredClone(initial.value);
+  const needed = initial ? [initial, ...rebased(state.pending ?? [], patch.base).outranked] : [];
+  if (initial !== undefined && (needed.some((one) => !isSeenBy(one.dot, shown)) || isOutdated(best, state))) {
+    // The body started from a losing initial value, or may include a deleted part or a replaced edit. So
+    // rebuild it from the winning initial value.
+    item = cloneJson(initial.value) as JsonObject;
     shown = { dot: patch.base, context: new VersionVector() };
   }
   applyPending(item, own, shown, compareWinners);

@@ -27,6 +27,7 @@ import { exactSum, termsOf } from './exact-sum.ts';
 import type { Delete } from './operation.ts';
 import { PathTree } from './path-tree.ts';
 import { compareEdits, comparePlaces, isSeenBy, makingParents } from './pending-edit.ts';
+import { rebased } from './ranked-creates.ts';
 import type { Register, StoredPut, Tombstone } from './register.ts';
 
 function hasSeen({ dot, patch }: StoredPut, other: Dot): boolean {
@@ -96,7 +97,7 @@ export function joinParts(pending: readonly PendingEdit[], base: Dot): readonly 
   const own = pending.filter((edit) => edit.kind !== 'deleted' && sameDot(edit.base, base));
   const initial = initialValueOf(own, base);
   if (initial?.part === undefined) return own;
-  const placed = own.filter((edit) => edit.kind === 'placed');
+  const placed = rebased(own, base).kept;
   const byPlace = new PathTree(placed);
   const joined: PendingEdit[] = [initial];
   for (const { part, ...edit } of placed) {

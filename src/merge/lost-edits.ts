@@ -3,7 +3,11 @@ import { type Dot, sameDot } from '../causality/index.ts';
 import { canSetAt, hashOfValue, isAtOrAbove, valueAt } from '../resource/index.ts';
 import { beatenWrites } from './appends.ts';
 import type { PendingEdit, PlacedEdit } from './edit-kinds.ts';
-import { compareWinners, headsOf, type ItemState } from './item-state.ts';
+import { headsOf, type ItemState } from './item-state.ts';
+import { compareWinners } from './ranking.ts';
+import { RANKED_BASE } from './creation.ts';
+import { joinParts } from './lineage-parts.ts';
+import { rebased } from './ranked-creates.ts';
 import type { PatchPut } from './operation.ts';
 import { PathTree } from './path-tree.ts';
 import { isSeenBy, survivorsOf } from './pending-edit.ts';
@@ -14,10 +18,13 @@ const nameOf = ({ origin, n }: Dot): string => `${origin} ${n}`;
 export function lostEdits(before: ItemState, put: PatchPut, after: ItemState): Dot[] {
   const { base, edits } = put.patch;
   if (headsOf(after, base).length < 2) return [];
-  const editsIn = ({ pending = [] }: ItemState) => pending.filter((edit) => sameDot(edit.base, base));
+  const editsIn = ({ pending = [] }: ItemState) =>
+    sameDot(base, RANKED_BASE)
+      ? joinParts(pending, base)
+      : pending.filter((edit) => sameDot(edit.base, base));
   const [old, now] = [editsIn(before), editsIn(after)];
   const winners = new PathTree(survivorsOf(now, compareWinners));
-  const lost = losersAmong(now, winners);
+  const lost = losersAmong(now, winners).concat(rebased(after.pending ?? [], base).lost);
   for (const { kind, path } of edits) {
     const winner = winners.atOrAbove(path).at(-1);
     if (winner === undefined) continue;
@@ -29,6 +36,7 @@ export function lostEdits(before: ItemState, put: PatchPut, after: ItemState): D
         lost.push(...counter.increments.filter((dot) => !isSeenBy(dot, put)));
   }
   const known = new Set(losersAmong(old, new PathTree(survivorsOf(old, compareWinners))).map(nameOf));
+  for (const dot of rebased(before.pending ?? [], base).lost) known.add(nameOf(dot));
   return lost.filter((dot) => known.size < known.add(nameOf(dot)).size);
 }
 

@@ -29,9 +29,9 @@ import {
   setAt,
   valueAt,
 } from '../resource/index.ts';
-import { winningValue } from './appends.ts';
+import { asWinner } from './appends.ts';
 import { valueInBody } from './body-value.ts';
-import { initialValueOf, isDivisible, withInitialValue } from './creation.ts';
+import { initialValueOf, isDivisible, RANKED_BASE, withInitialValue } from './creation.ts';
 import type { CountEdit, Counter, PendingEdit, PlacedEdit } from './edit-kinds.ts';
 import { exactSum, shownSum, termsOf } from './exact-sum.ts';
 import type { Incarnation, PatchPut, Put } from './operation.ts';
@@ -49,7 +49,8 @@ export function withPatch(
   let next = pending;
   const { base, edits } = put.patch;
   const isInParts =
-    isDivisible(base) && (hasInitialValue(edits) || initialValueOf(pending, base) !== undefined);
+    (isDivisible(base) || sameDot(base, RANKED_BASE)) &&
+    (hasInitialValue(edits) || initialValueOf(pending, base) !== undefined);
   const part = isInParts ? put.incarnation : undefined;
   for (const [index, edit] of edits.entries()) {
     if (edit.kind === INITIAL_VALUE) next = withInitialValue(next, put, edit);
@@ -229,7 +230,7 @@ export function applyPending(
   for (const edit of due.sort(compareOrder)) {
     const { path, makesParents } = edit;
     if (!canSetAt(item, path, makesParents)) continue;
-    const value = winningValue(edit, pending);
+    const { value } = asWinner(edit, pending);
     if (value === undefined) removeAt(item, path);
     else setAt(item, path, cloneJson(value));
   }

@@ -8,7 +8,7 @@
 
 import { assert } from '../base/index.ts';
 import { acquiredBy, hasBeaten } from './acquisition.ts';
-import { compareWinners } from './item-state.ts';
+import { compareWinners } from './ranking.ts';
 import type { StoredPut } from './register.ts';
 
 /** An item that would be visible if no other item had its unique values. */

@@ -220,7 +220,7 @@ export {
   isBeyondEnd,
   type ValueTree,
 } from './update/element-address.ts';
-export { applyPatch, type Patch, parsePatch } from './update/item-patch.ts';
+export { applyPatch, type Patch, parsePatch, pointedValue } from './update/item-patch.ts';
 export {
   appendInstruction,
   ENSURE,

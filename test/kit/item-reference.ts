@@ -106,9 +106,42 @@ export function referenceOf(
   const puts = lineage.filter(
     ({ dot }) => lineage.findLast(({ context }) => context.covers(dot)) === undefined,
   );
+  const [winner, ...losers] = lineage.filter(isCreate).sort((a, b) => (beats(a, b) ? -1 : 1));
+  if (winner !== undefined && puts.some((put) => put !== best && !losers.includes(put))) {
+    const item = replay(withoutSystem(winner), editsOnWinner(editsOf(lineage), winner));
+    return { put: { ...best, incarnation: winner.incarnation }, merged: { puts, item } };
+  }
   const root = known.find((one) => one.kind === 'put' && puts.length > 1 && isBaseOf(one, best));
   if (root?.kind !== 'put') return { put: best, merged: undefined };
   return { put: best, merged: { puts, item: replay(withoutSystem(root), editsOf(lineage)) } };
+}
+
+/** Under a resolution path, concurrent creates and their patches are one lineage, whose base is no write. */
+function isCreate({ patch }: Put): boolean {
+  return patch?.edits[0]?.kind === 'seed';
+}
+
+/** Appends go to the winning create's arrays. Other edits that had not seen it must outrank its values. */
+function editsOnWinner(all: readonly Edit[], winner: Put): Edit[] {
+  const item = withoutSystem(winner);
+  const isPlaced = ({ edit }: Edit) => edit.kind !== 'increment';
+  const isReplaced = (one: Edit, over: Edit) =>
+    isPlaced(over) && over.by.incarnation === one.by.incarnation && isAbove(over, one);
+  const placed = all.filter(
+    (one) => isPlaced(one) && !all.some((over) => isReplaced(one, over) && hasSeen(over, one)),
+  );
+  const kept = placed.flatMap((one) => {
+    const { path, value, tail } = one.edit;
+    const own = one.by.context.covers(winner.dot) ? undefined : path.reduce(member, item);
+    const isAssigned = placed.some((over) => isAbove(over, one) && !isAbove(one, over) && hasSeen(one, over));
+    if (!Array.isArray(own) || isAssigned || !tail?.every(({ count }) => count > 0))
+      return own === undefined || beats(one.by, winner) ? one : [];
+    const added = value.slice(-tail.reduce((sum, { count }) => sum + count, 0));
+    return { ...one, edit: { ...one.edit, value: [...own, ...added] } };
+  });
+  const counts = (one: Edit) =>
+    kept.some((over) => isAbove(over, one)) || !placed.some((over) => isReplaced(one, over));
+  return [...kept, ...all.filter((one) => !isPlaced(one) && counts(one))];
 }
 
 /** Whether no other patch of its base can be merged with it: so it is nearly always, and soon told. */
@@ -125,7 +158,9 @@ export function yields({ patch, context }: Put, to: Put): boolean {
   if (patch === undefined || to.patch === undefined) return false;
   const [own, other] = [patch.base, to.patch.base];
   return (
-    context.covers(other) && to.context.covers(own) && (own.origin - other.origin || own.n - other.n) < 0
+    context.covers(other) &&
+    (own.origin === 0 || to.context.covers(own)) &&
+    (own.origin - other.origin || own.n - other.n) < 0
   );
 }
 
@@ -161,7 +196,14 @@ function lineageOf(put: Put, known: readonly ItemOperation[]): PatchPut[] | unde
     if (one.dot.n > (wholes.get(one.dot.origin)?.n ?? 0)) wholes.set(one.dot.origin, one.dot);
   }
   const dots = [...wholes.values()];
-  const hasSeenAll = ({ context }: Put) => dots.every((dot) => context.covers(dot));
+  // A lineage of creates also ends at the delete of any incarnation, and at a create that has seen it.
+  const deletes = base.origin === 0 ? known.filter(({ kind }) => kind === 'delete') : [];
+  const creates = base.origin === 0 ? known.filter(isCreate) : [];
+  const ended = endedIn(deletes);
+  const hasSeenAll = ({ context, dot: own }: Put) =>
+    dots.every((dot) => context.covers(dot)) &&
+    !creates.some((create) => create.context.covers(own)) &&
+    endedIn(deletes.filter(({ dot }) => context.covers(dot))).size === ended.size;
   if (!hasSeenAll(put)) return undefined;
   const lineage = known.filter(
     (one): one is PatchPut =>
@@ -175,7 +217,9 @@ function lineageOf(put: Put, known: readonly ItemOperation[]): PatchPut[] | unde
 }
 
 function editsOf(lineage: readonly PatchPut[]): Edit[] {
-  return lineage.flatMap((by) => by.patch.edits.map((edit, index): Edit => ({ by, index, edit })));
+  return lineage
+    .filter((put) => !isCreate(put))
+    .flatMap((by) => by.patch.edits.map((edit, index): Edit => ({ by, index, edit })));
 }
 
 function hasSeen(later: Edit, earlier: Edit): boolean {

@@ -127,6 +127,7 @@ export class ReplayRegion {
       interpreters: this.world.interpreters,
       isOn: () => !this.isOld,
       version: () => this.version,
+      correctsRaces: () => this.version >= 3,
       isOnlyRegion: () => false,
       isStable: (dot) => this.stable.covers(dot),
     };

@@ -20,6 +20,7 @@ import {
   hiddenVersionOf,
   type ItemOperation,
   isUnmarked,
+  joinParts,
   type Loser,
   liveIncarnations,
   losersOf,
@@ -31,6 +32,7 @@ import {
   patchBase,
   planOverwrite,
   planUpdate,
+  rankedCreateOf,
   type StoredPut,
   type UpdateRole,
   visiblePut,
@@ -38,6 +40,7 @@ import {
 } from '../../merge/index.ts';
 import {
   assignedPaths,
+  CELLS_PRIORITY,
   INITIAL_VALUE,
   type Interpreters,
   RULES_VERSION,
@@ -180,12 +183,16 @@ function keptLosers(covered: HeldItem | undefined): readonly Loser[] | undefined
 /** The merge module's form of a patch; undefined for a full write. */
 function patchOf(
   { dot, time }: EntryStamp,
-  { covered: before, edits, fields: { keeps } }: Pick<Decided, 'covered' | 'edits' | 'fields'>,
-  { version, isStable }: ReplayRules,
+  { covered: before, edits, fields: { keeps, priority } }: Pick<Decided, 'covered' | 'edits' | 'fields'>,
+  { version, isStable, isOn, correctsRaces }: ReplayRules,
 ): Patch | undefined {
-  if (edits === undefined) return undefined;
-  const [first] = edits;
   const state = before?.state ?? EMPTY_ITEM;
+  if (edits === undefined) {
+    // Of the containers that several regions write, only those with a resolution path are left.
+    const isRanked = !keeps && priority !== CELLS_PRIORITY && !isOn() && correctsRaces();
+    return isRanked ? rankedCreateOf(state) : undefined;
+  }
+  const [first] = edits;
   // Writes that are kept when they lose must be able to conflict, which those of a divisible lineage cannot.
   const base =
     first?.kind === INITIAL_VALUE
@@ -194,7 +201,10 @@ function patchOf(
   const body = before?.visible?.body;
   // Where losers are kept, concurrent appends are a conflict.
   if (!base || !body || keeps || version() < RULES_VERSION) return base && { base, edits };
-  return withTails({ base, edits }, { dot, time, body, pending: state.pending ?? [], isStable });
+  return withTails(
+    { base, edits },
+    { dot, time, body, pending: () => joinParts(state.pending ?? [], base), isStable },
+  );
 }
 
 /** Removes the item as an expiry; see merge's Expiry. */

@@ -162,7 +162,7 @@ function applyOne(item: JsonObject, operation: PatchOperation, edits: PathEdit[]
   const isAppend =
     op !== 'move' &&
     edit.kind === 'set' &&
-    edit.path.length === path.length - 1 &&
+    edit.path.length < path.length &&
     (op === 'add' || path.at(-1) === '-');
   appendEdit(edits, isAppend ? Object.assign(edit, { isAppend }) : edit);
 }
@@ -235,7 +235,7 @@ function increment(
 }
 
 /** The value at a path, which may have indexes into arrays. */
-export function pointedValue(item: JsonObject, path: readonly string[]): Json | undefined {
+export function pointedValue(item: Json, path: readonly string[]): Json | undefined {
   return path.reduce<Json | undefined>(childOf, item);
 }
 

@@ -41,6 +41,8 @@ export interface TailPart {
   readonly dot: { readonly origin: number; readonly n: number };
   readonly turn: number;
   readonly count: number;
+  /** The path of that array in the edit's value. */
+  readonly within: readonly string[];
 }
 
 /** The first edit of an upsert that inserts: the item to which the other edits apply. Its path is empty. */
@@ -223,13 +225,19 @@ function decodeEdit(reader: ByteReader, code: number, path: readonly string[]): 
 
 export function encodeTail(writer: ByteWriter, tail: readonly TailPart[]): void {
   writer.uint(tail.length);
-  for (const { dot, turn, count } of tail) writer.uint(dot.origin).uint(dot.n).f64(turn).uint(count);
+  for (const { dot, turn, count, within } of tail)
+    encodePath(writer.uint(dot.origin).uint(dot.n).f64(turn).uint(count), within);
 }
 
 export function decodeTail(reader: ByteReader): TailPart[] {
   const tail: TailPart[] = [];
   for (let left = reader.uint(); left > 0; left--)
-    tail.push({ dot: { origin: reader.uint(), n: reader.uint() }, turn: reader.f64(), count: reader.uint() });
+    tail.push({
+      dot: { origin: reader.uint(), n: reader.uint() },
+      turn: reader.f64(),
+      count: reader.uint(),
+      within: decodePath(reader),
+    });
   return tail;
 }
 
@@ -237,8 +245,11 @@ export function encodeInitialValue(writer: ByteWriter, { value, uniqueKey = '' }
   writer.string(stringifyJson(value)).string(uniqueKey);
 }
 
-export function decodeInitialValue(reader: ByteReader): Required<Omit<InitialValueEdit, 'isDivisible'>> {
-  const value = JSON.parse(reader.string()) as JsonObject;
+export function decodeInitialValue(
+  reader: ByteReader,
+  isExact = false,
+): Required<Omit<InitialValueEdit, 'isDivisible'>> {
+  const value = (isExact ? parseExact : JSON.parse)(reader.string()) as JsonObject;
   return { kind: INITIAL_VALUE, value, uniqueKey: reader.string() || undefined };
 }
 
