@@ -96,8 +96,9 @@ function isQuiet({ siblings, tombstones, withdrawn }: ItemState, isStable: IsSta
 function folded(history: UpdateHistory, visible: StoredPut | undefined, options: FoldOptions): UpdateHistory {
   const { register, steps } = history;
   if (!isQuiet(register, options.isStable)) return history;
-  const ends = finalPrefixes(steps, options.isStable);
-  const count = foldableCount(history, ends);
+  const isAllFinal = steps.every((step) => isFinal(step, options.isStable));
+  const ends = isAllFinal ? [steps.length] : finalPrefixes(steps, options.isStable);
+  const count = isAllFinal ? steps.length : foldableCount(history, ends);
   if (count === 0) return history;
   const last = steps[count - 1];
   assert(last !== undefined && isFinal(last, options.isStable), 'only final steps are folded');

@@ -94,6 +94,7 @@ function roleOf(
   isLong: boolean,
 ): UpdateRole {
   const runs = state.history?.steps.filter(({ run }) => run !== undefined) ?? [];
+  if (runs.length === 0 && !isLong) return PLAIN;
   if (runs.some((step) => step.run?.closedBy === undefined && isStable(firstDotOf(step))))
     return { kind: 'checkpoint' };
   const own = runs.findLast(
