@@ -24,10 +24,10 @@ import {
   visiblePut,
   writesOf,
 } from './item-state.ts';
-import { compareWinners } from './ranking.ts';
 import { includesDeleted, joinParts } from './lineage-parts.ts';
 import { isSeenBy, withoutDone } from './pending-edit.ts';
-import { rebased } from './ranked-creates.ts';
+import { losingCreates } from './ranked-creates.ts';
+import { compareWinners } from './ranking.ts';
 import type { StoredPut, WithdrawnHead } from './register.ts';
 
 type IsStable = (dot: Dot) => boolean;
@@ -64,7 +64,10 @@ export function collect(state: ItemState, isStable: IsStable, mayGiveWay = false
   // A conflict may be the only trace of a rival that still wins elsewhere: a patch of a deleted item leaves
   // no marker when it supersedes a write. A region that sees the patches lose may settle just one of them.
   const mayLose = mayGiveWay || !isAgreed || state.conflicts !== undefined;
-  const staysApart = decided.siblings[0]?.keeps === true && mayLose;
+  // Such a region may also see another of several ranked creates win.
+  const staysApart =
+    (decided.siblings[0]?.keeps === true && mayLose) ||
+    (!isAgreed && losingCreates(decided.pending).length > 0);
   const writes = withoutDoneEdits(asOneWrite(decided, isStable, staysApart), isStable);
   const left = isSameWrites(state, writes) ? state : writesOf(writes);
   const next = hasConflictBook(state) ? collectConflicts(state, left, isStable) : left;
@@ -156,7 +159,8 @@ function withoutDoneEdits(state: ItemState, isStable: IsStable): ItemState {
     // initial value.
     if (own.some((one) => one.kind === 'deleted' || (one.kind === INITIAL_VALUE && !isDone(one.dot))))
       return own;
-    if (!rebased(own, base).outranked.every(({ dot }) => isDone(dot))) return own;
+    // Until the heads are one stable write, some region may see another create win.
+    if (losingCreates(own).length > 0 && shown.some(({ context }) => context !== undefined)) return own;
     return withoutDone(
       joinParts(own, base),
       isDone,

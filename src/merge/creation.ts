@@ -69,7 +69,7 @@ export function initialValueOf(pending: readonly PendingEdit[], base: Dot): Pend
 }
 
 function compareInitialValues(a: PendingInitialValue, b: PendingInitialValue): number {
-  if (sameDot(a.base, RANKED_BASE)) return compareWinners(b, a);
+  if (sameDot(a.base, RANKED_BASE)) return Number(b.isLive) - Number(a.isLive) || compareWinners(b, a);
   return a.time - b.time || a.dot.origin - b.dot.origin;
 }
 

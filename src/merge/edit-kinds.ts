@@ -71,6 +71,8 @@ export interface PendingInitialValue {
   readonly part?: Incarnation;
   /** With `part`: the `_rid` and `_self` of that incarnation, which may outlast all of its own bodies. */
   readonly links?: ItemLinks;
+  /** See `withLiveCreates`. It is derived, and not stored. */
+  readonly isLive?: boolean;
   /** The rank of a create; see ranked-creates.ts. */
   readonly priority?: number | bigint | undefined;
 }

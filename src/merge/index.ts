@@ -25,6 +25,7 @@ export { withTails } from './appends.ts';
 export { isUnmarked, marksOf, type PutMarks } from './apply-write.ts';
 export { losesLastVersion } from './conflict.ts';
 export { type Correction, rewriteOf, withoutIncrementsOf } from './correction.ts';
+export { rankedCreateOf } from './creation.ts';
 export { DISCARD_CAUSES, type DiscardCause, type OnDiscard, reportDiscards } from './discards.ts';
 export { editsBetween } from './edits-between.ts';
 export { exactSum } from './exact-sum.ts';
@@ -64,6 +65,7 @@ export {
   visibleIncarnation,
   visiblePut,
 } from './item-state.ts';
+export { joinParts } from './lineage-parts.ts';
 export type {
   Delete,
   Expiry,
@@ -77,6 +79,7 @@ export type {
   UpdateRole,
 } from './operation.ts';
 export { recordValues, withRecordedValues } from './previous-values.ts';
+export { decodePriority, encodePriority } from './priority-codec.ts';
 export type { StoredPut } from './register.ts';
 export { decodeOverwrite, decodeUpdate, encodeOverwrite, encodeUpdate } from './replay/codec.ts';
 export { compactionOf, isCompaction, isHistoryFull, outlivesCompaction } from './replay/compaction.ts';
@@ -89,6 +92,3 @@ export { type PlannedWrite, planOverwrite, planUpdate } from './replay/plan.ts';
 export { hasSeenItem } from './replay/record.ts';
 export { type Attempt, type Repeat, type Revision, reportAllWrites, revise } from './revision.ts';
 export { type Claim, losingClaims } from './unique-claims.ts';
-export { decodePriority, encodePriority } from './priority-codec.ts';
-export { rankedCreateOf } from './creation.ts';
-export { joinParts } from './lineage-parts.ts';

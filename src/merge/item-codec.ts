@@ -11,11 +11,11 @@ import {
 } from '../resource/index.ts';
 import type { PutMarks } from './apply-write.ts';
 import { RANKED_BASE } from './creation.ts';
-import { decodePriority, decodeRank, encodePriority, encodeRank } from './priority-codec.ts';
 import type { Counter, PendingEdit, PlacedEdit } from './edit-kinds.ts';
 import { type ItemState, writesOf } from './item-state.ts';
 import type { Acquisition, Loser } from './operation.ts';
 import { inPart, makingParents } from './pending-edit.ts';
+import { decodePriority, decodeRank, encodePriority, encodeRank } from './priority-codec.ts';
 import type { ContestedLineage, StoredPatch, StoredPut, Tombstone, WithdrawnHead } from './register.ts';
 
 /**

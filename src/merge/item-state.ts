@@ -40,11 +40,11 @@ import {
   linksOf,
   RANKED_BASE,
 } from './creation.ts';
-import type { ItemLinks } from './edit-kinds.ts';
+import type { ItemLinks, PendingInitialValue } from './edit-kinds.ts';
 import { includesDeleted, initialValuesSeenBy, joinParts } from './lineage-parts.ts';
 import type { Incarnation, Put } from './operation.ts';
 import { applyPending, isSeenBy } from './pending-edit.ts';
-import { losingCreates, rebased } from './ranked-creates.ts';
+import { losingCreates, rebased, withLiveCreates } from './ranked-creates.ts';
 import { compareWinners } from './ranking.ts';
 import type { Register, StoredPatch, StoredPut } from './register.ts';
 import type { UpdateHistory } from './replay/history.ts';
@@ -191,8 +191,7 @@ function mergePatches(state: ItemState): StoredPut {
   const own = joinParts(state.pending ?? [], patch.base);
   const initial = initialValueOf(own, patch.base);
   let shown = { dot, context: patch.context };
-  const needed = initial ? [initial, ...rebased(state.pending ?? [], patch.base).outranked] : [];
-  if (initial !== undefined && (needed.some((one) => !isSeenBy(one.dot, shown)) || isOutdated(best, state))) {
+  if (initial !== undefined && needsRebuild(best, initial, state)) {
     // The body started from a losing initial value, or may include a deleted part or a replaced edit. So
     // rebuild it from the winning initial value.
     item = cloneJson(initial.value) as JsonObject;
@@ -205,6 +204,15 @@ function mergePatches(state: ItemState): StoredPut {
   const racing = heads.filter(({ acquisition }) => acquisition?.race).sort(compareWinners);
   if (racing.length > 0) Object.assign(put, { acquisition: latestAcquisition(racing) });
   return best.isUnindexed === true ? { ...put, isUnindexed: true } : put;
+}
+
+function needsRebuild(best: StoredPut, initial: PendingInitialValue, state: ItemState): boolean {
+  if (isOutdated(best, state) || (isOfBase(best, RANKED_BASE) && initial.part !== best.incarnation))
+    return true;
+  const shown = { dot: best.dot, context: best.patch?.context };
+  return [initial, ...rebased(state.pending ?? [], initial.base).outranked].some(
+    ({ dot }) => !isSeenBy(dot, shown),
+  );
 }
 
 /** @internal Whether the siblings are concurrent versions of a row under the `cells` rule. */
@@ -376,7 +384,7 @@ export function writesOf({
   contested,
 }: ItemState): ItemState {
   const state: { -readonly [Name in keyof ItemState]: ItemState[Name] } = { siblings, tombstones };
-  if (pending !== undefined && pending.length > 0) state.pending = pending;
+  if (pending !== undefined && pending.length > 0) state.pending = withLiveCreates(pending, siblings);
   if (wholes !== undefined && wholes.length > 0) state.wholes = wholes;
   if (withdrawn !== undefined && withdrawn.length > 0) state.withdrawn = withdrawn;
   if (contested !== undefined && contested.length > 0) state.contested = contested;

@@ -2,15 +2,15 @@
 import { type Dot, sameDot } from '../causality/index.ts';
 import { canSetAt, hashOfValue, isAtOrAbove, valueAt } from '../resource/index.ts';
 import { beatenWrites } from './appends.ts';
+import { RANKED_BASE } from './creation.ts';
 import type { PendingEdit, PlacedEdit } from './edit-kinds.ts';
 import { headsOf, type ItemState } from './item-state.ts';
-import { compareWinners } from './ranking.ts';
-import { RANKED_BASE } from './creation.ts';
 import { joinParts } from './lineage-parts.ts';
-import { rebased } from './ranked-creates.ts';
 import type { PatchPut } from './operation.ts';
 import { PathTree } from './path-tree.ts';
 import { isSeenBy, survivorsOf } from './pending-edit.ts';
+import { rebased } from './ranked-creates.ts';
+import { compareWinners } from './ranking.ts';
 
 const nameOf = ({ origin, n }: Dot): string => `${origin} ${n}`;
 

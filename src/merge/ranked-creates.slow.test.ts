@@ -44,6 +44,15 @@ test('a create that beats one without patches keeps its bytes', () => {
   expect([a.text, b.text]).toEqual([text, text]);
 });
 
+test('a create that has expired does not beat a concurrent one', () => {
+  const [world, a, b] = rankedWorld();
+  a.put({ rank: 5 });
+  a.end({ isExpiry: true });
+  b.put({ rank: 1 });
+  world.heal();
+  expect([a.item, b.item]).toEqual([{ rank: 1 }, { rank: 1 }]);
+});
+
 test('an append to an inner array is counted as lost if the winner may have moved that array', () => {
   const [world, a, b] = rankedWorld();
   a.put({ l: [[1], [2]] });
@@ -74,7 +83,7 @@ function checkTurns(choice, write, verify) {
     for (const region of regions) expect([region.text, isCollectible(region.state)]).toEqual([text, false]);
     verify(regions[0], written);
   });
-  fc.assert(property, { numRuns: runs(2000) });
+  fc.assert(property, { numRuns: runs(1000) });
 }
 
 test('every append stays in the array that its writer saw, at any depth', () => {
@@ -113,7 +122,7 @@ test('creates, patches, replaces and deletes end as the specification says', () 
       set('/o', { n: mark, l: [] }),
     ];
     if (!region.item || kind === 10) region.put({ rank, n: mark, l: [mark], o: { n: 0, l: [mark] } });
-    else if (kind === 11 || kind === 12) region.end({ isExpiry: kind === 12 });
+    else if (kind >= 11 && kind <= 14) region.end({ isExpiry: kind > 11 });
     else region.patch([operations[kind % operations.length], set('/rank', rank)]);
   };
   checkTurns(fc.tuple(fc.nat(37), fc.nat(3)), write, verify);

@@ -6,11 +6,12 @@
  * winning create by rank, at the paths where it has a value.
  */
 import { type Dot, sameDot, VersionVector } from '../causality/index.ts';
-import { hashOfValue, isAtOrAbove, valueAt } from '../resource/index.ts';
+import { hashOfValue, INITIAL_VALUE, isAtOrAbove, valueAt } from '../resource/index.ts';
 import { joinAppends } from './appends.ts';
 import { initialValueOf, initialValuesOf, RANKED_BASE } from './creation.ts';
 import type { PendingEdit, PlacedEdit } from './edit-kinds.ts';
 import { compareWinners } from './ranking.ts';
+import type { StoredPut } from './register.ts';
 
 interface Rebased {
   /** The placed edits that apply to the winning create. */
@@ -27,7 +28,7 @@ export function rebased(pending: readonly PendingEdit[], base: Dot): Rebased {
   if (winner === undefined) return { kept: placed, outranked: [], lost: [] };
   const { kept, outranked, lost }: Rebased = { kept: [], outranked: [], lost: [] };
   for (const edit of placed) {
-    const own = edit.context.covers(winner.dot) ? undefined : valueAt(winner.value, edit.path);
+    const own = edit.part === winner.part ? undefined : valueAt(winner.value, edit.path);
     if (Array.isArray(own) && onlyAppends(edit, placed)) {
       const joined = joinAppends({ value: own, context: new VersionVector() }, [edit]);
       kept.push({ ...edit, value: joined.value, tail: joined.tail });
@@ -53,4 +54,18 @@ function onlyAppends({ tail, path, context }: PlacedEdit, placed: readonly Place
 export function losingCreates(pending: readonly PendingEdit[] = []): Dot[] {
   const winner = initialValueOf(pending, RANKED_BASE);
   return initialValuesOf(pending, RANKED_BASE).flatMap((one) => (one === winner ? [] : one.dot));
+}
+
+/** Only a create whose incarnation still has a sibling can win. One that has expired must not come back. */
+export function withLiveCreates(
+  pending: readonly PendingEdit[],
+  siblings: readonly StoredPut[],
+): readonly PendingEdit[] {
+  let next = pending;
+  for (const [at, one] of pending.entries()) {
+    if (one.kind !== INITIAL_VALUE || !sameDot(one.base, RANKED_BASE)) continue;
+    const isLive = siblings.some(({ incarnation }) => incarnation === one.part);
+    if (isLive !== one.isLive) next = next.with(at, { ...one, isLive });
+  }
+  return next;
 }

@@ -15,7 +15,7 @@ import type { EarlierVersions } from './read/earlier-versions.ts';
 import type { UniqueKeyChanges } from './unique/key-changes.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
 import type { LocalWrites } from './write/local-writes.ts';
-import type { ReplayRules } from './write/put-operation.ts';
+import type { ReplayRules } from './write/replay-rules.ts';
 import type { Sequencer } from './write/sequencer.ts';
 
 /** For the writes that originate in this region. */

@@ -35,7 +35,7 @@ import { AppliedPosition } from './write/applied-position.ts';
 import type { DurableLog } from './write/durable-log.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
 import { LocalWrites } from './write/local-writes.ts';
-import type { ReplayRules } from './write/put-operation.ts';
+import type { ReplayRules } from './write/replay-rules.ts';
 import { pieceAt, receive } from './write/receive.ts';
 import { RetryTable } from './write/retry-table.ts';
 import { Rollback } from './write/rollback.ts';

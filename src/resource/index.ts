@@ -100,6 +100,7 @@ export {
   uniqueKeysOf,
   uniqueTexts,
 } from './container/unique-keys.ts';
+export { deadlineMsOf, ttlUntil } from './deadline.ts';
 export {
   effectivePartitionKey,
   initialRangeCount,
@@ -272,4 +273,3 @@ export {
   type Workspace,
 } from './update/update-program.ts';
 export { hashOfValue } from './update/value-hash.ts';
-export { deadlineMsOf, ttlUntil } from './deadline.ts';

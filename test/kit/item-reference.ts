@@ -1,7 +1,7 @@
 import type { Json, JsonObject } from '../../src/base/index.ts';
 import type { Dot } from '../../src/causality/index.ts';
 import { exactSum, type ItemOperation, type Loser, type Patch, type Put } from '../../src/merge/index.ts';
-import type { PathEdit } from '../../src/resource/index.ts';
+import { ownTtl, type PathEdit } from '../../src/resource/index.ts';
 
 /**
  * The specification of one item: no state and no order, just the set of operations that a region has. Written
@@ -106,10 +106,12 @@ export function referenceOf(
   const puts = lineage.filter(
     ({ dot }) => lineage.findLast(({ context }) => context.covers(dot)) === undefined,
   );
-  const [winner, ...losers] = lineage.filter(isCreate).sort((a, b) => (beats(a, b) ? -1 : 1));
+  const creates = lineage.filter(isCreate).sort((a, b) => (beats(a, b) ? -1 : 1));
+  const winner = creates.find((one) => maximal.some(({ incarnation }) => incarnation === one.incarnation));
+  const losers = creates.filter((one) => one !== winner);
   if (winner !== undefined && puts.some((put) => put !== best && !losers.includes(put))) {
     const item = replay(withoutSystem(winner), editsOnWinner(editsOf(lineage), winner));
-    return { put: { ...best, incarnation: winner.incarnation }, merged: { puts, item } };
+    return { put: { ...best, incarnation: winner.incarnation, ttl: ownTtl(item) }, merged: { puts, item } };
   }
   const root = known.find((one) => one.kind === 'put' && puts.length > 1 && isBaseOf(one, best));
   if (root?.kind !== 'put') return { put: best, merged: undefined };
@@ -121,7 +123,7 @@ function isCreate({ patch }: Put): boolean {
   return patch?.edits[0]?.kind === 'seed';
 }
 
-/** Appends go to the winning create's arrays. Other edits that had not seen it must outrank its values. */
+/** Appends go to the winning create's arrays. Other edits of the losers must outrank its values. */
 function editsOnWinner(all: readonly Edit[], winner: Put): Edit[] {
   const item = withoutSystem(winner);
   const isPlaced = ({ edit }: Edit) => edit.kind !== 'increment';
@@ -132,7 +134,7 @@ function editsOnWinner(all: readonly Edit[], winner: Put): Edit[] {
   );
   const kept = placed.flatMap((one) => {
     const { path, value, tail } = one.edit;
-    const own = one.by.context.covers(winner.dot) ? undefined : path.reduce(member, item);
+    const own = one.by.incarnation === winner.incarnation ? undefined : path.reduce(member, item);
     const isAssigned = placed.some((over) => isAbove(over, one) && !isAbove(one, over) && hasSeen(one, over));
     if (!Array.isArray(own) || isAssigned || !tail?.every(({ count }) => count > 0))
       return own === undefined || beats(one.by, winner) ? one : [];

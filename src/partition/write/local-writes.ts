@@ -28,8 +28,8 @@ import {
   intendedOperation,
   loggedRetry,
   noticeChanges,
-  type ReplayRules,
 } from './put-operation.ts';
+import type { ReplayRules } from './replay-rules.ts';
 import type { Sequencer } from './sequencer.ts';
 import {
   type CommitPoint,

@@ -12,7 +12,7 @@
  * `covered` is the item's state before the write.
  */
 import { assert } from '../../base/index.ts';
-import { type Dot, sameDot } from '../../causality/index.ts';
+import { sameDot } from '../../causality/index.ts';
 import {
   applyOperation,
   creationBase,
@@ -42,7 +42,6 @@ import {
   assignedPaths,
   CELLS_PRIORITY,
   INITIAL_VALUE,
-  type Interpreters,
   RULES_VERSION,
   type UpdateProgram,
 } from '../../resource/index.ts';
@@ -54,23 +53,11 @@ import type { ItemKey } from '../codec/item-key.ts';
 import type { RetryRecord } from '../codec/retry-record.ts';
 import { acquisitionIn, type Claimants } from '../unique/lost-values.ts';
 import type { Guard, Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
+import type { ReplayRules } from './replay-rules.ts';
 import type { ItemDraft } from './transaction.ts';
 
 /** What the operations of one entry share. */
 export type EntryStamp = Pick<ItemOperation, 'dot' | 'context' | 'time'>;
-
-/** How a partition merges updates. */
-export interface ReplayRules {
-  readonly interpreters: Interpreters;
-  /** Whether the container and the account call for replay now. */
-  readonly isOn: () => boolean;
-  readonly isOnlyRegion: () => boolean;
-  /** The account's cluster version. */
-  readonly version: () => number;
-  /** See PartitionRules. */
-  readonly correctsRaces: () => boolean;
-  readonly isStable: (dot: Dot) => boolean;
-}
 
 /** Access to the current state of the items. */
 interface Items {

@@ -35,7 +35,7 @@ import type { KeyDeletions } from '../deletion/key-deletions.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
 import type { Guard, Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
 import type { KeyWatch, KeyWatches } from './key-watches.ts';
-import type { ReplayRules } from './put-operation.ts';
+import type { ReplayRules } from './replay-rules.ts';
 import { TakenValues } from './taken-values.ts';
 import type { UniqueIndex, UniqueValue } from './unique-index.ts';
 

@@ -79,7 +79,7 @@ export class ShadowEdit {
     this.#undo = undo;
   }
 
-  /** `given` is set if the writer supplied the value, with the hash of the one that it saw there, if known. */
+  /** `given` is set if the writer supplied the value, with the hash of the one that it saw there. */
   assign(
     root: ShadowNode,
     path: readonly string[],

@@ -1,0 +1,15 @@
+import type { Dot } from '../../causality/index.ts';
+import type { Interpreters } from '../../resource/index.ts';
+
+/** How a partition merges updates. */
+export interface ReplayRules {
+  readonly interpreters: Interpreters;
+  /** Whether the container and the account call for replay now. */
+  readonly isOn: () => boolean;
+  readonly isOnlyRegion: () => boolean;
+  /** The account's cluster version. */
+  readonly version: () => number;
+  /** See PartitionRules. */
+  readonly correctsRaces: () => boolean;
+  readonly isStable: (dot: Dot) => boolean;
+}
