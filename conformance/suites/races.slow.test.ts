@@ -20,6 +20,14 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('races
     expect(run.code, run.stderr).toBe(0);
   }
 
+  /** Restores the container's present state beside it, and returns the copy's name. */
+  async function restored(path) {
+    const folder = `${await makeDataFolder()}/backup`;
+    await orrery('backup', `--to=${folder}`);
+    await orrery('restore', path, '--as', `${path}Copy`, `--from=${folder}`);
+    return `${path.split('/')[1]}Copy`;
+  }
+
   async function isolateA() {
     await server.faults.quiesce();
     await server.faults.add({ kind: 'isolate', region: 'A' });
@@ -37,8 +45,29 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('races
     await b.updateOne({ _id: 11 }, { $set: { name: 'zed' } });
     await server.faults.quiesce();
     for (const side of [a, b])
-      await eventually(() => fieldsIn(side)).toEqual([{ name: 'bo', credit: 500 }, { name: 'zed' }]);
+      expect(await fieldsIn(side)).toEqual([{ name: 'bo', credit: 500 }, { name: 'zed' }]);
   });
+
+  test('a hidden document keeps its id, takes upserts, and is restored', async () => {
+    const [a, b] = [0, 1].map((at) => collectionIn(at, 'hidden'));
+    await a.createIndex({ name: 1 }, { unique: true });
+    await a.insertMany(['bo', 'cy'].map((name) => ({ _id: name, name, n: 500 })));
+    await isolateA();
+    await a.updateOne({ _id: 'bo' }, { $set: { name: 'zed' } });
+    await a.insertOne({ _id: 'new', name: 'bo' });
+    await b.updateOne({ _id: 'cy' }, { $set: { name: 'zed' } });
+    await server.faults.quiesce();
+    await expect(a.insertOne({ _id: 'bo' })).rejects.toMatchObject({ keyPattern: { _id: 1 } });
+    expect(await a.updateOne({ _id: 'bo' }, INC, { upsert: true })).toMatchObject({ modifiedCount: 1 });
+    for (const side of [a, collectionIn(0, await restored('d/hidden'))]) {
+      await side.deleteOne({ _id: 'new' });
+      await server.faults.quiesce();
+      expect(await fieldsIn(side)).toEqual([
+        { name: 'bo', n: 501 },
+        { name: 'zed', n: 500 },
+      ]);
+    }
+  }, 120_000);
 
   test.each([{}, { conflictResolutionPath: '/rank' }, { loserRetentionSeconds: 1 }])(
     'a race for a unique value costs a NoSQL item only the value, under the policy %j',
@@ -67,11 +96,23 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('races
       const query = 'SELECT VALUE CONCAT(c.id, " ", c.name, " ", ToString(c.credit)) FROM c ORDER BY c.id';
       const users = async () => (await b.items.query(query, { partitionKey: 'p' }).fetchAll()).resources;
       await eventually(users).toEqual(['bo bo 501', 'cy zed 500', 'ed yan 502', 'new di 0']);
-      const { resources } = await b.conflicts.readAll().fetchAll();
-      expect(resources.map(({ content }) => JSON.parse(content).id)).toContain('di');
+      await expect(b.items.create({ id: 'di', pk: 'p', name: 'free' })).rejects.toMatchObject({ code: 409 });
+      const listed = async (initialHeaders = {}) =>
+        (await b.conflicts.readAll({ initialHeaders }).fetchAll()).resources.map(
+          ({ content }) => JSON.parse(content).id,
+        );
+      expect(await listed()).not.toContain('di');
+      expect(await listed({ 'x-orrery-hidden-items': 'true' })).toContain('di');
+      const copy = b.database.container(await restored(`${database.id}/users`));
+      await copy.item('ed', 'p').patch([{ op: 'incr', path: '/credit', value: 1 }]);
+      expect((await copy.item('di', 'p').read()).statusCode).toBe(404);
+      await copy.item('new', 'p').delete();
+      await server.faults.quiesce();
+      expect((await copy.item('di', 'p').read()).resource).toMatchObject({ name: 'di', credit: 500 });
       await b.item('new', 'p').delete();
       await eventually(users).toContain('di di 500');
     },
+    120_000,
   );
 
   test('upserts by a unique key end as on one server, also in a restore from before the regions met', async () => {
@@ -90,7 +131,7 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('races
       const at = new Date(Date.now() + 1);
       await server.faults.quiesce();
       const expected = [{ k: 2, n: 2, all: 10 }];
-      await eventually(() => fieldsIn(b)).toEqual(expected);
+      expect(await fieldsIn(b)).toEqual(expected);
       await eventually(coveredUntil).toBeGreaterThan(Date.now());
       await orrery(
         'restore',
@@ -153,7 +194,7 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('races
       await server.faults.quiesce(60_000);
       for (const { name, end } of stories)
         for (const side of [0, 1].map((at) => collectionIn(at, name)))
-          await eventually(() => fieldsIn(side)).toEqual(end);
+          expect(await fieldsIn(side)).toEqual(end);
     },
     180_000,
   );

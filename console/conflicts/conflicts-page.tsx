@@ -107,7 +107,8 @@ function Feed({ scope }: { scope: Scope }) {
     [],
   );
   const policy = definition.data?.body.conflictResolutionPolicy;
-  const options = { size: 10, continuation: trail.at(-1), headers: { 'x-orrery-conflict-details': 'true' } };
+  const headers = { 'x-orrery-conflict-details': 'true', 'x-orrery-hidden-items': 'true' };
+  const options = { size: 10, continuation: trail.at(-1), headers };
   const page = useLoad(
     () => readPage<Conflict>(scope.reader, pathOf(scope, 'conflicts'), options),
     [trail],

@@ -65,12 +65,19 @@ export async function resolve(
 ): Promise<void> {
   const { scope } = source;
   const base = winner ?? undefined;
-  if (typeof outcome === 'string') await source.save(outcome, base);
+  const isHidden = conflict.details.rule === 'uniqueKey';
+  if (
+    (isHidden || !outcome) &&
+    !winner &&
+    loser &&
+    (await source.read(scope.writer, source.addressOf(loser)))
+  )
+    throw new Error('The item was created again. Review the conflict first.');
+  if (typeof outcome === 'string')
+    await ((isHidden && loser && source.replaceHidden?.(outcome, loser)) || source.save(outcome, base));
   // Even an unchanged winner is saved: a disconnected region may be discarding it as its own loser.
   else if (outcome) await (source.restore?.(outcome, base) ?? source.save(jsonOf(outcome), base));
   else if (winner) await source.remove(winner);
-  else if (loser && (await source.read(scope.writer, source.addressOf(loser))))
-    throw new Error('The item was created again. Review the conflict first.');
   const headers = keyHeader(keyOf(scope, parseItem(conflict.content)));
   await sql(scope.writer, 'DELETE', pathOf(scope, 'conflicts', conflict.id), undefined, headers).catch(
     tolerate(404),

@@ -1,4 +1,4 @@
-import { deleteItem, keyOf, readItem, type Scope, saveItem, segmentsOf } from '../api/items.ts';
+import { deleteItem, keyOf, readItem, type Scope, saveItem, segmentsOf, upsertItem } from '../api/items.ts';
 import { type Item, parseItem, pretty } from '../api/json.ts';
 import { type Page, pathOf, readPage } from '../api/sql.ts';
 
@@ -35,6 +35,8 @@ export interface ItemSource {
   decode(stored: string): Promise<Item | null>;
   /** Like `save`, for a decoded version that has more than its text shows. */
   restore?(version: Item, base?: Item): Promise<unknown>;
+  /** Like `save`, in place of an item that a unique key hides. */
+  replaceHidden?(text: string, hidden: Item): Promise<unknown>;
   /** Deletes the item if this version is still current. */
   remove(item: Item): Promise<unknown>;
 }
@@ -117,6 +119,11 @@ export function sqlItems(scope: Scope): ItemSource {
     },
     read: (region, { id, key }) => readItem(region, scope, id, key, LOCAL_READ),
     save: (text, base) => saveItem(scope.writer, scope, parseItem(text), base),
+    async replaceHidden(text, hidden) {
+      const item = parseItem(text);
+      const [given, own] = [item, hidden].map((one) => JSON.stringify([one.id, keyOf(scope, one)]));
+      await (given === own ? upsertItem : saveItem)(scope.writer, scope, item);
+    },
     decode: async (stored) => parseItem(stored),
     remove: (item) => deleteItem(scope.writer, scope, item),
   };

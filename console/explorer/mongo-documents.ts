@@ -162,6 +162,13 @@ export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
       if (saved === null) throw new Error('The document was saved, and has since been deleted.');
       return saved;
     },
+    async replaceHidden(text, hidden) {
+      const key = keyIn(jsonOf(hidden));
+      const json = documentOf(text, key[0]);
+      await write(`{"update":${name},"updates":[{"q":{${match(key)}},"u":${json},"upsert":true}]}`);
+      if ((await read(scope.writer, key)) === null)
+        throw new Error('The document still has a duplicate key.');
+    },
     decode: async (stored) =>
       itemOf(
         (await runStatement(scope.reader, 'mongo', scope, stored, { stored: true, typed: true })).rows[0],

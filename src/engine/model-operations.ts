@@ -88,6 +88,10 @@ export interface PutChange extends Write {
   readonly isUpdate?: boolean | undefined;
   /** `body` comes from a backup or another account, and keeps the `_ts` with which it ends. */
   readonly isRestored?: boolean | undefined;
+  /** For a restored item that a unique key hid: see `PutIntent.previousValues`. Its rival must be there. */
+  readonly previousValues?: readonly string[] | undefined;
+  /** The unique key by whose value the update found the item. */
+  readonly searchedKey?: string | undefined;
 }
 
 interface DeleteChange extends Write {
@@ -113,6 +117,8 @@ export interface PartitionScope extends RequestContext {
   readonly partitionKey: PartitionKey;
   /** A read region passes a `modify` or `transact` on to the write region. Not for use with `retry`. */
   readonly isForwardable?: boolean;
+  /** The callback also finds the older items that a unique key hides. */
+  readonly findsHidden?: boolean | undefined;
   /** Only its builder may write to a global secondary index, and give a `ttl` from `ttlUntil`. */
   readonly isIndexBuilder?: boolean;
   /** Makes a write idempotent: once an operation with this key has written, a second has no effect. */

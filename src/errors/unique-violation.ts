@@ -15,7 +15,12 @@ export class UniqueViolation extends DatabaseError {
   readonly values: JsonObject | undefined;
 
   constructor(keyName: string, holderId: string, values?: JsonObject) {
-    super('Conflict', 'Unique index constraint violation.');
+    super(
+      'Conflict',
+      keyName === HIDDEN_ID
+        ? 'An item with this id exists, but a conflict over a unique value hides it.'
+        : 'Unique index constraint violation.',
+    );
     this.keyName = keyName;
     this.holderId = holderId;
     this.values = values;
@@ -25,4 +30,11 @@ export class UniqueViolation extends DatabaseError {
 /** The violation that caused an error of the engine, if any. */
 export function uniqueViolationOf(error: unknown): UniqueViolation | undefined {
   return findCause(error, UniqueViolation);
+}
+
+/** In place of a key's name: the write would create an item with the id of one that a unique key hides. */
+export const HIDDEN_ID = '\0id';
+
+export function isHiddenIdViolation(error: unknown): boolean {
+  return uniqueViolationOf(error)?.keyName === HIDDEN_ID;
 }

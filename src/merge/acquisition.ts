@@ -10,8 +10,11 @@ const PREVIOUS_MAX = { count: 4, length: 64 << 10 };
 
 /** What the origin of a write knows for the fields that cluster version 3 added. */
 export interface RaceFacts {
-  /** The text of the unique values that the write replaces; undefined if it keeps them, or inserts. */
-  readonly replaced: string | undefined;
+  /** The texts of the unique values that the write replaces; none if it keeps them, or inserts. */
+  readonly replaced: readonly string[];
+  /** The write's context, if it leaves its item hidden. */
+  readonly concedes: VersionVector | undefined;
+  readonly searchedKey: string | undefined;
   /** The hidden items that claim a value of the write. */
   readonly hidden: readonly StoredPut[];
   readonly ranksByPolicy: boolean;
@@ -32,19 +35,27 @@ export function acquisitionOf(
 
 /** Adds `race` to the result of `acquisitionOf`. */
 export function withRace(own: Acquisition, shown: StoredPut | undefined, facts: RaceFacts): Acquisition {
-  const { dot, context, isInsert, race } = own;
-  const { replaced, ranksByPolicy } = facts;
-  const previous = shown?.acquisition?.race?.previous.filter(({ by }) => !facts.isStable(by)) ?? [];
-  if (replaced !== undefined) previous.unshift({ by: dot, text: replaced });
+  const { dot, context, race } = own;
+  const { replaced, concedes, ranksByPolicy, isStable } = facts;
+  const previous = shown?.acquisition?.race?.previous.filter(({ by }) => concedes || !isStable(by)) ?? [];
+  previous.unshift(...replaced.map((text) => ({ by: dot, text })));
   const beaten = facts.hidden.map(acquiredBy);
   // A later time lets this copy prevail over concurrent ones that have beaten nothing.
-  const hasNews = beaten.some((one) => !hasBeaten(own, one));
+  const hasNews = concedes !== undefined || beaten.some((one) => !hasBeaten(own, one));
+  const isInsert = own.isInsert && concedes === undefined;
+  const searchedKey = isInsert && shown && !isStable(dot) ? facts.searchedKey : undefined;
   return {
     dot,
-    context,
+    // An item that has seen its rival hold the value ranks below it, however late it is written.
+    context: concedes ?? context,
     time: hasNews ? own.time + 1 : own.time,
     isInsert,
-    race: { previous: bounded(previous), beaten: hasNews ? beaten : (race?.beaten ?? []), ranksByPolicy },
+    race: {
+      previous: bounded(previous),
+      beaten: hasNews ? beaten : (race?.beaten ?? []),
+      ranksByPolicy,
+      searchedKey,
+    },
   };
 }
 

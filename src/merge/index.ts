@@ -65,6 +65,7 @@ export {
   visibleIncarnation,
   visiblePut,
 } from './item-state.ts';
+export { keyedUpdateOf, splitKeyedUpdates } from './keyed-updates.ts';
 export { joinParts } from './lineage-parts.ts';
 export type {
   Delete,

@@ -312,6 +312,7 @@ export function decodePutHead(reader: ByteReader): PutHead {
 const ACQUISITION_INSERT = 1;
 const ACQUISITION_RACE = 2;
 const ACQUISITION_BY_POLICY = 4;
+const ACQUISITION_SEARCHED = 8;
 
 /** Dot, context, time, flags, [beaten dots, dots of the previous values, their texts]. */
 export function encodeAcquisition(writer: ByteWriter, acquisition: Acquisition): void {
@@ -319,10 +320,13 @@ export function encodeAcquisition(writer: ByteWriter, acquisition: Acquisition):
   encodeDot(writer, dot);
   context.encode(writer);
   const raceFlags = race ? ACQUISITION_RACE | (race.ranksByPolicy ? ACQUISITION_BY_POLICY : 0) : 0;
-  writer.f64(time).u8((isInsert ? ACQUISITION_INSERT : 0) | raceFlags);
+  writer
+    .f64(time)
+    .u8((isInsert ? ACQUISITION_INSERT : 0) | raceFlags | (race?.searchedKey ? ACQUISITION_SEARCHED : 0));
   if (race === undefined) return;
   for (const dots of [race.beaten, race.previous.map(({ by }) => by)]) encodeDots(writer, dots);
   for (const { text } of race.previous) writer.string(text);
+  if (race.searchedKey) writer.string(race.searchedKey);
 }
 
 export function decodeAcquisition(reader: ByteReader): Acquisition {
@@ -332,7 +336,8 @@ export function decodeAcquisition(reader: ByteReader): Acquisition {
   if ((flags & ACQUISITION_RACE) === 0) return { dot, context, time, isInsert };
   const beaten = decodeDots(reader);
   const previous = decodeDots(reader).map((by) => ({ by, text: reader.string() }));
-  const race = { previous, beaten, ranksByPolicy: (flags & ACQUISITION_BY_POLICY) !== 0 };
+  const searchedKey = flags & ACQUISITION_SEARCHED ? reader.string() : undefined;
+  const race = { previous, beaten, searchedKey, ranksByPolicy: (flags & ACQUISITION_BY_POLICY) !== 0 };
   return { dot, context, time, isInsert, race };
 }
 

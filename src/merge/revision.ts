@@ -10,6 +10,8 @@
 import { assert, stringifyJson } from '../base/index.ts';
 import { type Dot, type HybridTime, sameDot, VersionVector } from '../causality/index.ts';
 import { ANNOTATION, type Interpreters, type PathEdit, type UpdateProgram } from '../resource/index.ts';
+import { uniqueUpsertOf } from './absorption.ts';
+import { splitKeyedUpdates } from './keyed-updates.ts';
 import { beginCorrection, type Correction, rewriteOf, withoutCounted } from './correction.ts';
 import { type DiscardCause, reportDiscards } from './discards.ts';
 import { applyOperation, liveIncarnations } from './item.ts';
@@ -63,13 +65,7 @@ export function revise(
   const items = [item, ...duplicates];
   const shown = visiblePut(item.state);
   const increments: PathEdit[] = [];
-  let state =
-    duplicates.length === 0
-      ? item.state
-      : joinHistories(
-          items.map((one) => one.state),
-          onDiscard,
-        );
+  let state = duplicates.length === 0 ? item.state : joinHistories(statesToJoin(item, duplicates), onDiscard);
   for (const repeat of repeats) {
     const { first, retry } = repeat;
     const isOneItem = items.some(({ key }) => key === retry.itemKey);
@@ -95,6 +91,18 @@ export function revise(
   if (state === item.state) return { write: withoutCounted(state, increments), losses };
   const result = visiblePut(derive(state, interpreters, onDiscard));
   return { write: result === undefined ? 'delete' : replacementOf(shown, result), losses };
+}
+
+/** A losing insert brings only its keyed updates, unless no other item has a full write for them to run on. */
+function statesToJoin(item: KeyedItem, duplicates: readonly KeyedItem[]): ItemState[] {
+  const states = [item.state];
+  for (const { state } of duplicates) {
+    const { history } = splitKeyedUpdates(state).keyed;
+    if (history === undefined || uniqueUpsertOf(state) !== undefined) states.push(state);
+    else if (states.some((one) => registerOf(one).siblings.length > 0)) states.push({ ...state, history });
+    else states.push({ ...state, history: { ...history, ...state.history, steps: history.steps } });
+  }
+  return states;
 }
 
 function isOnlyWrite(state: ItemState, dot: Dot): boolean {

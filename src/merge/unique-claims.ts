@@ -50,9 +50,11 @@ export function losingClaims(claims: readonly Claim[]): ReadonlySet<string> {
  */
 const RANKS = { insert: 0, update: 1, winner: 2, holder: 3, senior: 4 } as const;
 
-function rankOf({ put, values }: Claim, byValue: ReadonlyMap<string, readonly Claim[]>): number {
+function rankOf({ key, put, values }: Claim, byValue: ReadonlyMap<string, readonly Claim[]>): number {
   const [{ acquisition }, dot] = [put, acquiredBy(put)];
-  const rivals = values.flatMap((value) => byValue.get(value) ?? []).map((rival) => rival.put);
+  const rivals = values
+    .flatMap((value) => byValue.get(value) ?? [])
+    .flatMap((rival) => (rival.key === key ? [] : rival.put));
   const later = rivals.filter(
     (one) => one.acquisition?.context.covers(dot) && !hasBeaten(one.acquisition, dot),
   );

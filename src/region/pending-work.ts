@@ -2,7 +2,7 @@
 import { type AccountState, hubOf } from '../account/index.ts';
 import type { Origin } from '../causality/index.ts';
 import { servingPartition } from '../engine/index.ts';
-import type { PartitionHost } from '../partition/index.ts';
+import { awaitsCorrection, type PartitionHost } from '../partition/index.ts';
 
 /**
  * Whether this region is the hub and has conflicts to resolve. A new hub may not be allowed to resolve them
@@ -17,6 +17,24 @@ export function owesDecisions(state: AccountState, region: string, host: Partiti
     partitions.some((range) => {
       const partition = servingPartition(host, range);
       return partition !== undefined && partition.items.unsettled.counts.undecided > 0;
+    }),
+  );
+}
+
+/**
+ * Whether this is the first region, and a race for a unique value or a retry awaits its correction. While a
+ * region is offline no race is stable, so none is due.
+ */
+export function owesCorrections(
+  { regions, containers }: AccountState,
+  region: string,
+  host: PartitionHost,
+): boolean {
+  if (regions[0]?.name !== region || regions.some(({ phase }) => phase === 'offline')) return false;
+  return Object.values(containers).some(({ partitions }) =>
+    partitions.some((range) => {
+      const partition = servingPartition(host, range);
+      return partition !== undefined && awaitsCorrection(partition);
     }),
   );
 }

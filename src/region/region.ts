@@ -20,7 +20,7 @@ import { dropForgotten } from './forgotten-partitions.ts';
 import { RegionJobs } from './jobs/region-jobs.ts';
 import type { PartsQuestion } from './part-arrivals.ts';
 import { partitionStatuses } from './partition-status.ts';
-import { isWriting, owesDecisions } from './pending-work.ts';
+import { isWriting, owesCorrections, owesDecisions } from './pending-work.ts';
 import { INTERPRETERS } from './protocols.ts';
 import { RegionClock } from './region-clock.ts';
 import type { NodeMetrics, NodeStatus, Region } from './region-interface.ts';
@@ -208,7 +208,9 @@ class RegionNode implements Region {
 
   status(): NodeStatus {
     const { directory } = this.#options;
-    const isOwing = owesDecisions(directory.state, this.name, this.#host) || !this.#takeover.allowsWrites;
+    const isOwing =
+      [owesDecisions, owesCorrections].some((owes) => owes(directory.state, this.name, this.#host)) ||
+      !this.#takeover.allowsWrites;
     return {
       region: this.name,
       origin: this.origin,

@@ -15,6 +15,8 @@ export interface RestoredItem {
   readonly body: Buffer;
   readonly ttl?: number | undefined;
   readonly isUnindexed?: boolean | undefined;
+  /** Set for an item that a unique key hides: what it can go back to. It comes in a later load than its rival. */
+  readonly previousValues?: readonly string[] | undefined;
 }
 
 export interface ItemLoad {

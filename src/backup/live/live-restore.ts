@@ -119,9 +119,9 @@ function copyItems({ runtime, disk, plan, rids, call, during }: Copying): Promis
       counts[rid] = 0;
       for await (const { items, bytes } of batchesOf(scratch, container)) {
         await call('load', { rid, items });
-        counts[rid] += items.length;
+        counts[rid] += items.filter(({ previousValues }) => previousValues === undefined).length;
         doneBytes += bytes;
-        during('restoring')(doneBytes, scratch.totalBytes);
+        during('restoring')(Math.min(doneBytes, scratch.totalBytes), scratch.totalBytes);
       }
     }
     return counts;
@@ -132,7 +132,8 @@ async function* batchesOf(scratch: ScratchItems, container: ContainerRecord) {
   let batch = { items: [] as RestoredItem[], bytes: 0 };
   for await (const item of scratch.of(container)) {
     const isFull = batch.items.length === BATCH.items || batch.bytes + item.body.length > BATCH.bytes;
-    if (isFull && batch.items.length > 0) {
+    const isOtherKind = !item.previousValues !== !batch.items[0]?.previousValues;
+    if ((isFull || isOtherKind) && batch.items.length > 0) {
       yield batch;
       batch = { items: [], bytes: 0 };
     }

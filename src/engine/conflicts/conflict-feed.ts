@@ -1,5 +1,5 @@
 /**
- * The conflicts feed: the concurrent writes that lost, in containers that keep them, and in all containers
+ * The conflicts feed: the concurrent writes that lost, in containers that keep them, and on request
  * the older items that a unique key hides. It is a view of the items' merge state, so regions with the same
  * writes have the same feed. Deleting an entry is a replicated write.
  */
@@ -11,6 +11,7 @@ import {
   awaitsCorrection,
   conflictsIn,
   epkOf,
+  isHiddenOlderItem,
   type OpenConflict,
   openConflicts,
   type PartitionWriter,
@@ -37,18 +38,22 @@ import { conflictDetails } from './conflict-details.ts';
  * finds only the entries of items with that key.
  */
 export interface Conflicts {
-  /** In the order in which the losing writes were made. `withDetails` adds each entry's `details`. */
-  list(path: ContainerPath, withDetails?: boolean): Promise<JsonObject[]>;
+  /**
+   * In the order in which the losing writes were made. `withDetails` adds each entry's `details`. Hidden older
+   * items are listed only `withHidden`, so that a program which empties the feed discards none.
+   */
+  list(path: ContainerPath, withDetails?: boolean, withHidden?: boolean): Promise<JsonObject[]>;
   /** @throws DatabaseError `NotFound`; `BadRequest` for a rid that several conflicts have. */
   read(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<JsonObject>;
   /** Ends the conflict in every region. @throws DatabaseError as `read`. */
   delete(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<void>;
-  /** Whether a correction of concurrent upserts or of a retry is still to come. From cluster version 3 on. */
+  /** Whether a correction of a race for a unique value or of a retry is still to come. From cluster version 3 on. */
   awaitsCorrection(path: ContainerPath): Promise<boolean>;
 }
 
 interface Entry extends OpenConflict {
   readonly partition: PartitionWriter;
+  readonly isHiddenItem: boolean;
 }
 
 /**
@@ -66,34 +71,29 @@ export function createConflictFeed(options: {
 }): Conflicts {
   const { containers, items } = options;
 
-  /** With `epk`, only the conflicts of that logical partition. */
-  const entriesOf = async (handle: ContainerHandle, epk?: EffectivePartitionKey): Promise<Entry[]> => {
-    const entries: Entry[] = [];
+  /** Reads each partition of this shard, and waits until what it has read is durable. */
+  const readEach = async <A>(
+    handle: ContainerHandle,
+    read: (partition: PartitionWriter) => A,
+  ): Promise<A[]> => {
+    const results: A[] = [];
     for (const record of handle.record.partitions) {
       if (!isInShard(options.directory.state, handle.record, record)) continue;
       const partition = await containers.partition(handle, record);
       containers.requireOpen(handle, record, partition);
-      const { conflicts, basedOn } = openConflicts(partition, epk);
-      await partition.settled(basedOn);
-      for (const conflict of conflicts) {
-        // Hide a conflict from clients until the merge procedure has failed to resolve it.
-        const isShown = handle.mergeProcedure === undefined || conflict.loser.isReferred === true;
-        if (isShown) entries.push({ ...conflict, partition });
-      }
-    }
-    return entries.sort((a, b) => a.loser.time - b.loser.time || (idOf(a) < idOf(b) ? -1 : 1));
-  };
-
-  const hasCorrectionsDue = async (handle: ContainerHandle): Promise<boolean> => {
-    for (const record of handle.record.partitions) {
-      if (!isInShard(options.directory.state, handle.record, record)) continue;
-      const partition = await containers.partition(handle, record);
-      containers.requireOpen(handle, record, partition);
-      if (awaitsCorrection(partition)) return true;
+      results.push(read(partition));
       await partition.settled(partition.applied.lsn);
     }
-    return false;
+    return results;
   };
+
+  /** With `epk`, only the conflicts of that logical partition. */
+  const entriesOf = async (handle: ContainerHandle, epk?: EffectivePartitionKey): Promise<Entry[]> =>
+    (await readEach(handle, (partition) => entriesIn(partition, epk)))
+      .flat()
+      // Hide a conflict from clients until the merge procedure has failed to resolve it.
+      .filter(({ loser }) => handle.mergeProcedure === undefined || loser.isReferred === true)
+      .sort((a, b) => a.loser.time - b.loser.time || (idOf(a) < idOf(b) ? -1 : 1));
 
   const find = async (handle: ContainerHandle, id: string, named?: PartitionKey): Promise<Entry> => {
     // An id begins with the effective partition key, which spares a scan of all conflicts for each lookup.
@@ -132,19 +132,26 @@ export function createConflictFeed(options: {
     throughSplits(async () => work(containers.owner(path)));
 
   return {
-    list: (path, withDetails) =>
+    list: (path, withDetails, withHidden) =>
       run(path, async (handle) =>
-        (await entriesOf(handle)).map((entry) => {
+        (await entriesOf(handle)).flatMap((entry) => {
+          if (entry.isHiddenItem && !withHidden) return [];
           const resource = resourceOf(handle, entry);
           if (withDetails)
             resource.details = conflictDetails(options.directory.state, entry.partition, entry);
-          return resource;
+          return [resource];
         }),
       ),
     read: (path, id, key) => run(path, async (handle) => resourceOf(handle, await find(handle, id, key))),
     delete: (path, id, key) => run(path, (handle) => settle(handle, id, key)),
-    awaitsCorrection: (path) => run(path, hasCorrectionsDue),
+    awaitsCorrection: (path) =>
+      run(path, async (handle) => (await readEach(handle, awaitsCorrection)).includes(true)),
   };
+}
+
+function entriesIn(partition: PartitionWriter, epk: EffectivePartitionKey | undefined): Entry[] {
+  const { conflicts } = openConflicts(partition, epk);
+  return conflicts.map((one) => ({ ...one, partition, isHiddenItem: isHiddenOlderItem(partition, one) }));
 }
 
 function notFound(): DatabaseError {

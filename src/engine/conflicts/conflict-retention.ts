@@ -83,7 +83,7 @@ export class ConflictRetention {
       if (seconds === undefined) continue;
       for (const partition of partitions.flatMap(({ number }) => host.get(number) ?? [])) {
         for (const conflict of openConflicts(partition).conflicts) {
-          if (isHiddenOlderItem(partition, conflict.key)) continue;
+          if (isHiddenOlderItem(partition, conflict)) continue;
           const name = `${rid} ${conflict.loser.dot.origin} ${conflict.loser.dot.n} ${conflict.key}`;
           const deadlineMs = known.get(name) ?? nowMs + seconds * 1000;
           this.#deadlines.set(name, deadlineMs);

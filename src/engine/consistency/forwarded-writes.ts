@@ -127,7 +127,13 @@ async function forward(
     const { state } = directory;
     const write = {
       kind: 'write',
-      scope: { path, partitionKey, ...(isSerial && { isSerial }), ...(isIndexBuilder && { isIndexBuilder }) },
+      scope: {
+        path,
+        partitionKey,
+        ...(isSerial && { isSerial }),
+        ...(isIndexBuilder && { isIndexBuilder }),
+        ...(given.findsHidden && { findsHidden: true }),
+      },
       attempt,
       revision: state.revision,
       sender: { region, holdMs },

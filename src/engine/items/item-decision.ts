@@ -50,6 +50,7 @@ import {
 } from '../../resource/index.ts';
 import { type ContainerHandle, priorityOf } from '../catalog/container-handle.ts';
 import type { IndexingChoice, ItemResult, Preconditions } from '../messages.ts';
+import type { PutChange } from '../model-operations.ts';
 import { createCharge, replaceCharge } from '../requests/charge.ts';
 import type { PatchCondition } from './patch-condition.ts';
 
@@ -95,7 +96,8 @@ export function decideUpsert(
   return (visible) => {
     if (visible !== undefined) checkMatch(visible, conditions);
     const intent = putIntent(handle, item, conditions, visible && inheritedRid(visible.body));
-    return { status: visible === undefined ? 201 : 200, intent };
+    if (visible !== undefined) return { status: 200, intent };
+    return { status: 201, intent: Object.assign(intent, { replacesHidden: true }) };
   };
 }
 
@@ -215,7 +217,7 @@ const ENDS_WITH_TIMESTAMP = /,"_ts":\d{1,10}\}$/;
 export function restoredIntent(
   { record }: ContainerHandle,
   intent: PutIntent,
-  { body, isUnindexed }: { readonly body: Buffer; readonly isUnindexed: boolean | undefined },
+  { body, isUnindexed, previousValues }: PutChange,
 ): PutIntent {
   const { showsEtagTime } = traitsOf(record.definition.model);
   const tail = body.subarray(-32).toString('latin1');
@@ -223,7 +225,7 @@ export function restoredIntent(
     throw new DatabaseError('BadRequest', 'A restored or copied item must end with the time of its write.');
   const keepTime = showsEtagTime ? withVersionOf : withTimestampOf;
   const render: PutIntent['render'] = (stamp) => keepTime(intent.render(stamp), body);
-  return { ...intent, render, isUnindexed: isUnindexed || undefined };
+  return { ...intent, render, isUnindexed: isUnindexed || undefined, replacesHidden: true, previousValues };
 }
 
 /** Only a policy without automatic indexing leaves a choice: in Azure, `Exclude` hides nothing otherwise. */

@@ -32,7 +32,7 @@ import type { Claimant, Reservations } from './reservations.ts';
 
 const NO_RESULT = Buffer.alloc(0);
 
-type Scope = Pick<PartitionScope, 'partitionKey' | 'retry' | 'isIndexBuilder'>;
+type Scope = Pick<PartitionScope, 'partitionKey' | 'retry' | 'isIndexBuilder' | 'findsHidden'>;
 
 export function statusOf({ kind }: Change, exists: boolean): ItemResult['status'] {
   if (kind === 'put') return exists ? 200 : 201;
@@ -100,7 +100,9 @@ export class ModelTransaction implements ItemTransaction {
   }
 
   get(id: string): Item | undefined {
-    const put = this.#inner.get(itemKey(this.#inner.epk, id));
+    const key = itemKey(this.#inner.epk, id);
+    if (this.#scope.findsHidden) this.#inner.reveal(key);
+    const put = this.#inner.get(key);
     if (!this.#charges.has(id)) this.#charges.set(id, readCharge(put?.body.length ?? 0));
     return itemOf(put);
   }
@@ -138,18 +140,15 @@ export class ModelTransaction implements ItemTransaction {
     return itemOf(put);
   }
 
-  #intentOf(
-    id: string,
-    { body, edits, program, ttl, isUnindexed, isUpdate, isRestored, isWellFormed, guard }: PutChange,
-    linkedRid: string | undefined,
-  ): PutIntent {
+  #intentOf(id: string, change: PutChange, linkedRid: string | undefined): PutIntent {
+    const { body, edits, program, ttl, isUnindexed, isUpdate, isRestored, isWellFormed, guard } = change;
     const item =
       isWellFormed && this.#handle.priorityPath === undefined
         ? { members: { id }, text: body }
         : readReplacement(this.#handle, body, { id, partitionKey: this.#scope.partitionKey }, this.#limits);
     // In other data models `ttl` may be an ordinary field, so an invalid value is no error.
     const fresh = putIntent(this.#handle, item, {}, linkedRid, 'unchecked');
-    const intent = isRestored ? restoredIntent(this.#handle, fresh, { body, isUnindexed }) : fresh;
+    const intent = isRestored ? restoredIntent(this.#handle, fresh, change) : fresh;
     if (this.#handle.record.definition.model?.mergeRule === 'cells')
       return {
         kind: 'put',
@@ -160,7 +159,7 @@ export class ModelTransaction implements ItemTransaction {
         guard,
       };
     const [first] = edits ?? [];
-    const uniqueKey = first?.kind === INITIAL_VALUE ? first.uniqueKey : undefined;
+    const uniqueKey = first?.kind === INITIAL_VALUE ? first.uniqueKey : change.searchedKey;
     const update = program && this.#handle.mayReplay ? { program, uniqueKey } : undefined;
     if (
       (edits ?? update ?? guard) === undefined &&
@@ -170,13 +169,15 @@ export class ModelTransaction implements ItemTransaction {
     )
       return intent;
     // Built field by field: a spread of `intent` would take 2 % of a transaction's CPU.
-    const { kind, render, priority, keeps, contestsDeletes } = intent;
+    const { kind, render, priority, keeps, contestsDeletes, replacesHidden, previousValues } = intent;
     return {
       kind,
       render,
       priority,
       keeps,
       contestsDeletes,
+      replacesHidden,
+      previousValues,
       edits,
       update,
       ttl: ttl === undefined || this.#scope.isIndexBuilder ? (ttl ?? intent.ttl) : checkTtl(ttl, 'ttl'),

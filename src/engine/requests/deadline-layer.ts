@@ -81,7 +81,8 @@ function chargedParts(inner: Items, runner: OperationRunner): OtherShards {
 /** The conflicts feed under the same deadlines. It is charged as metadata. */
 export function timedConflicts(runner: OperationRunner, inner: Conflicts): Conflicts {
   return {
-    list: (path, withDetails) => runner.runUncharged('listConflicts', () => inner.list(path, withDetails)),
+    list: (path, withDetails, withHidden) =>
+      runner.runUncharged('listConflicts', () => inner.list(path, withDetails, withHidden)),
     read: (path, id, key) => runner.runUncharged('readConflict', () => inner.read(path, id, key)),
     delete: (path, id, key) => runner.runUncharged('deleteConflict', () => inner.delete(path, id, key)),
     awaitsCorrection: (path) => runner.runUncharged('listConflicts', () => inner.awaitsCorrection(path)),

@@ -60,7 +60,7 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
     },
     pay: (request, units) => router.call('pay', request, units),
     conflicts: {
-      list: (path, withDetails) => listConflicts(router, path, withDetails),
+      list: (path, withDetails, withHidden) => listConflicts(router, path, withDetails, withHidden),
       awaitsCorrection: (path) => awaitsCorrection(router, path),
       read: (path, id, key) =>
         throughSplits(() => whereFound(router, path, (one) => router.call('readConflict', one, id, key))),

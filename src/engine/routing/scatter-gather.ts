@@ -46,8 +46,11 @@ export async function listConflicts(
   router: ShardRouter,
   path: ContainerPath,
   withDetails?: boolean,
+  withHidden?: boolean,
 ): Promise<JsonObject[]> {
-  const parts = await askAll(router, path, (one) => router.call('listConflicts', one, withDetails));
+  const parts = await askAll(router, path, (one) =>
+    router.call('listConflicts', one, withDetails, withHidden),
+  );
   return parts.flat().sort((a, b) => Number(a._ts) - Number(b._ts));
 }
 

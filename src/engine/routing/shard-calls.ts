@@ -38,8 +38,8 @@ export function shardOperations({ items, scripts, resources, conflicts, keyPropo
       return result;
     },
     usage: ({ path }: Addressed, rangeId?: string) => resources.usage(path, rangeId),
-    async listConflicts({ path }: Addressed, withDetails?: boolean) {
-      const rows = await conflicts.list(path, withDetails);
+    async listConflicts({ path }: Addressed, withDetails?: boolean, withHidden?: boolean) {
+      const rows = await conflicts.list(path, withDetails, withHidden);
       demandFit(rows.map((row) => JSON.stringify(row)));
       return rows;
     },

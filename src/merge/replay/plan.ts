@@ -62,6 +62,8 @@ export interface PlannedWrite {
   readonly isStable: IsStable;
   /** The account's cluster version. */
   readonly version: number;
+  /** See `Acquisition`. All updates of a run have the same. */
+  readonly searchedKey?: string | undefined;
 }
 
 export function planUpdate(
@@ -89,7 +91,7 @@ export function planUpdate(
 const PLAIN: UpdateRole = { kind: 'plain' };
 
 function roleOf(
-  { dot, state, shown, isStable }: PlannedWrite,
+  { dot, state, shown, isStable, searchedKey }: PlannedWrite,
   program: UpdateProgram,
   isLong: boolean,
 ): UpdateRole {
@@ -99,7 +101,10 @@ function roleOf(
     return { kind: 'checkpoint' };
   const own = runs.findLast(
     (step) =>
-      step.dot.origin === dot.origin && step.incarnation === shown?.incarnation && canContinue(step, program),
+      step.dot.origin === dot.origin &&
+      step.incarnation === shown?.incarnation &&
+      step.acquisition?.race?.searchedKey === searchedKey &&
+      canContinue(step, program),
   )?.run;
   const isInTrail = program.version !== undefined && hasRoomInTrails(runs, dot);
   if (own !== undefined) return { kind: 'run', first: own.first, isInTrail };

@@ -1,5 +1,5 @@
 import { assert } from '../../base/index.ts';
-import type { Dot, VersionVector } from '../../causality/index.ts';
+import { type Dot, sameDot, type VersionVector } from '../../causality/index.ts';
 import {
   acquiredBy,
   collect,
@@ -17,6 +17,7 @@ import {
   reportAllWrites,
   reportDiscards,
   type StoredPut,
+  splitKeyedUpdates,
   visiblePut,
 } from '../../merge/index.ts';
 import { isContestedAfter, withContested } from '../changes/contested-items.ts';
@@ -251,10 +252,13 @@ export class PartitionItems {
     const { key, visible } = item;
     if (visible === undefined || duplicatesOf(item, this.unique).length > 0) return;
     const report = (dot: Dot) => this.losses.report('uniqueKey', key, dot);
+    const isAbsorbed = duplicatesOf({ ...item, visible: undefined }, this.unique).length > 0;
+    const lost = isAbsorbed ? splitKeyedUpdates(item.state).rest : item.state;
     if (this.#wereHidden.has(key)) {
-      if (!isOlderItem(visible)) report(visible.dot);
+      if (isAbsorbed) reportAllWrites(lost, (dot) => sameDot(dot, visible.dot) && report(dot));
+      else if (!isOlderItem(visible)) report(visible.dot);
     } else if (isOlderItem(visible)) report(reversalOf(item, this)?.lost ?? acquiredBy(visible));
-    else reportAllWrites(item.state, report);
+    else reportAllWrites(lost, report);
   }
 
   /** Whether a correction will need the item's merge state; see gc/corrector.ts. */

@@ -7,7 +7,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { PartitionReader } from '../partition-reader.ts';
-import type { ItemDraft } from '../write/transaction.ts';
+import type { ItemDraft } from '../write/item-draft.ts';
 
 export function deleteDraft(key: ItemKey, before: HeldItem | undefined): ItemDraft {
   const nothing = { put: undefined, edits: undefined, update: undefined, verdict: undefined };

@@ -10,13 +10,22 @@
  * next round tries again.
  */
 import type { Dot, Origin, VersionVector } from '../../causality/index.ts';
-import { absorb, dotsOf, EMPTY_ITEM, etagOf, isOlderItem, type Repeat, revise } from '../../merge/index.ts';
+import {
+  absorb,
+  acquiredBy,
+  dotsOf,
+  EMPTY_ITEM,
+  etagOf,
+  isOlderItem,
+  type Repeat,
+  revise,
+} from '../../merge/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
-import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
+import { candidateOf } from '../cache/item-cache.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
 import { duplicatesOf, hiddenDuplicatesOf } from '../unique/duplicates.ts';
-import { reversalOf, rivalsOf } from '../unique/lost-values.ts';
+import { hiddenVersion, reversalOf, rivalsOf } from '../unique/lost-values.ts';
 import { logRevision } from '../write/revision-writes.ts';
 
 /** No region has this origin, so `isOurs` gives it to the first region. */
@@ -27,7 +36,8 @@ const OPEN_ROUNDS_MAX = 3600;
 
 /** A version of a hidden item, and writes that hide it in every region that has them. */
 interface Suppression {
-  readonly etag: string;
+  /** Names the version, or for an older item the write that gave it its values. */
+  readonly claim: string;
   readonly by: readonly Dot[];
 }
 
@@ -146,18 +156,21 @@ export class Corrector {
 
   /** Whether a unique key hides the item, and nothing else does. */
   #isHidden(item: HeldItem): boolean {
-    return isSuppressed(item) && this.#partition.shown({ ...item, visible: candidateOf(item) }) !== undefined;
+    return hiddenVersion(item, this.#partition) !== undefined;
   }
 
-  /** If so, no region can write to the item any more. */
+  /** If so, only an upsert by the id of an older item can still write to it, and that merges with a correction. */
   #isHiddenEverywhere(item: HeldItem, stable: VersionVector): boolean {
     const version = candidateOf(item);
     if (version === undefined) return false;
-    const [known, etag] = [this.#suppressions.get(item.key), etagOf(version)];
-    const winners = () => rivalsOf(item.key, version.body, this.#partition.items);
-    const by = known?.etag === etag ? known.by : winners().flatMap(({ visible }) => visible?.dot ?? []);
-    this.#suppressions.set(item.key, { etag, by });
-    return [...by, ...item.state.siblings.flatMap(dotsOf)].every((dot) => stable.covers(dot));
+    const { origin, n } = acquiredBy(version);
+    const claim = isOlderItem(version) ? `${origin}.${n}` : etagOf(version);
+    const known = this.#suppressions.get(item.key);
+    const winners = () =>
+      rivalsOf(item.key, version.body, this.#partition.items).flatMap(({ visible }) => visible?.dot ?? []);
+    const by = known?.claim === claim ? known.by : [...winners(), ...item.state.siblings.flatMap(dotsOf)];
+    this.#suppressions.set(item.key, { claim, by });
+    return by.every((dot) => stable.covers(dot));
   }
 }
 

@@ -27,6 +27,8 @@ export type LeftoverCounts = Readonly<Pick<Leftovers, Count>>;
 export class UnsettledItems {
   /** The items whose history was full after an update of this region. */
   readonly overgrown = new Set<ItemKey>();
+  /** The LSN of this region's latest correction. */
+  correctedLsn = 0;
   #size: number;
   readonly #counts: Record<Count, number> = { siblings: 0, tombstones: 0, conflicts: 0, undecided: 0 };
   readonly #conflicted = new Set<ItemKey>();

@@ -1,11 +1,12 @@
-import type { Dot } from '../../causality/index.ts';
+import { type Dot, sameDot } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { conflictsOf, EMPTY_ITEM, isOlderItem, type Loser, registerOf } from '../../merge/index.ts';
 import type { EffectivePartitionKey } from '../../resource/index.ts';
-import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
+import { isSuppressed } from '../cache/item-cache.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import type { PartitionReader } from '../partition-reader.ts';
 import { duplicatesOf } from '../unique/duplicates.ts';
+import { hiddenOlderVersion, hiddenVersion, reversalOf } from '../unique/lost-values.ts';
 
 /** An unresolved losing write, and the key of its item. */
 export interface OpenConflict {
@@ -41,21 +42,28 @@ export function hasGivenWay(partition: PartitionReader, { key, loser }: OpenConf
   return isSuppressed(item) || (loser.isCreate && siblings.length === 0);
 }
 
-/** Whether ending the item's conflicts would discard an item that is older than the value which it lost. */
-export function isHiddenOlderItem(partition: PartitionReader, key: ItemKey): boolean {
+/** Whether ending the conflict would discard an item that is older than the value which it lost. */
+export function isHiddenOlderItem(partition: PartitionReader, { key, loser }: OpenConflict): boolean {
   const item = partition.lookup(key);
-  return item !== undefined && isSuppressed(item) && isOlderItem(partition.expiry.shown(candidateOf(item)));
+  const isCarried = item && registerOf(item.state).conflicts?.some(({ dot }) => sameDot(dot, loser.dot));
+  return !isCarried && hiddenOlderVersion(item, partition) !== undefined;
 }
 
-/** Whether gc/corrector.ts has yet to join duplicate upserts, or to take back a repeated write. */
+/** Whether gc/corrector.ts has yet to give a value back, join duplicates, or take back a repeated write. */
 export function awaitsCorrection(partition: PartitionReader): boolean {
-  const { unique, unsettled } = partition.items;
-  const hasAbsorber = (key: ItemKey): boolean => {
+  const { items } = partition;
+  if (items.unsettled.correctedLsn > partition.durable.lsn) return true;
+  const isShown = (key: ItemKey) => partition.shown(partition.lookup(key)) !== undefined;
+  const isCorrectable = (key: ItemKey): boolean => {
     const item = partition.lookup(key);
-    if (item === undefined || partition.expiry.shown(candidateOf(item)) === undefined) return false;
-    return duplicatesOf(item, unique).some((other) => partition.shown(partition.lookup(other)) !== undefined);
+    const version = hiddenVersion(item, partition);
+    if (item === undefined || version === undefined) return false;
+    return (
+      duplicatesOf(item, items.unique).some(isShown) ||
+      (isOlderItem(version) && reversalOf(item, items) !== undefined)
+    );
   };
-  return partition.retries.repeats.all().length > 0 || unsettled.suppressed().some(hasAbsorber);
+  return partition.retries.repeats.size > 0 || items.unsettled.suppressed().some(isCorrectable);
 }
 
 /** The loser's item, and the items that claim one of its unique values, whether visible or not. */

@@ -6,11 +6,14 @@
  * that such a deletion has ended. `fences` name the writes that a failover has cancelled.
  */
 import type { PartitionNumber } from '../../log/index.ts';
-import type { Fence, StoredPut } from '../../merge/index.ts';
+import { type Fence, isOlderItem, type StoredPut } from '../../merge/index.ts';
 import { type Store, scanBatches } from '../../store/index.ts';
 import { decodeDocument, decodePosition, START } from '../codec/record.ts';
 import { boundKey, kindEnd, positionKey, trailingNumber } from '../codec/store-key.ts';
 import { endedBy, KeyDeletions } from '../deletion/key-deletions.ts';
+import { candidateOf } from '../cache/item-cache.ts';
+import { storedLeftovers } from '../gc/unsettled-items.ts';
+import { loadItem } from './item-loader.ts';
 
 /** The size of the items that the store has of a partition. */
 export function storedItemBytes(store: Store, partition: PartitionNumber): number {
@@ -18,12 +21,15 @@ export function storedItemBytes(store: Store, partition: PartitionNumber): numbe
   return stored === undefined ? 0 : decodePosition(stored).itemBytes;
 }
 
-/** The items of a closed partition in insertion order, with those that have expired or are not indexed. */
+/**
+ * The items of a closed partition in insertion order, with those that have expired or are not indexed. Then
+ * come the older items that a unique key hides, with their `previousValues`.
+ */
 export async function* storedItems(
   store: Store,
   partition: PartitionNumber,
   fences: readonly Fence[],
-): AsyncGenerator<StoredPut> {
+): AsyncGenerator<StoredPut & { readonly previousValues?: readonly string[] | undefined }> {
   const stored = store.get(positionKey(partition));
   const { inForce } = new KeyDeletions(stored === undefined ? START : decodePosition(stored), () => fences);
   const snapshot = store.snapshot();
@@ -33,6 +39,13 @@ export async function* storedItems(
       for (const [storeKey, value] of records) {
         const { key, put } = decodeDocument(value, trailingNumber(storeKey));
         if (!endedBy(inForce, key, put.incarnation)) yield put;
+      }
+    }
+    for await (const found of storedLeftovers(store, partition)) {
+      for (const [key, { isSuppressed }] of found) {
+        const put = isSuppressed ? candidateOf(loadItem(snapshot, partition, key)) : undefined;
+        if (put === undefined || !isOlderItem(put) || endedBy(inForce, key, put.incarnation)) continue;
+        yield { ...put, previousValues: put.acquisition?.race?.previous.map(({ text }) => text) };
       }
     }
   } finally {

@@ -7,7 +7,7 @@
  * (gc/corrector.ts). Until then, callers keep the merge state of both, and do not count the hidden item
  * as a lost write.
  */
-import { uniqueUpsertOf } from '../../merge/index.ts';
+import { keyedUpdateOf, uniqueUpsertOf } from '../../merge/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { UniqueIndex } from '../write/unique-index.ts';
@@ -16,9 +16,11 @@ import { type Claimants, hiddenRivalsOf } from './lost-values.ts';
 /**
  * The other claimants of the value that an upsert searched for when it created `item`. There are none if no
  * such upsert created it, or if it has stopped claiming the value, as after an update of that property.
+ * A hidden insert counts as such an upsert if it has keyed updates; see merge/keyed-updates.ts.
  */
 export function duplicatesOf(item: HeldItem, unique: UniqueIndex | undefined): ItemKey[] {
-  const upsert = unique && uniqueUpsertOf(item.state);
+  const upsert =
+    unique && (uniqueUpsertOf(item.state) ?? (item.visible ? undefined : keyedUpdateOf(item.state)));
   if (unique === undefined || upsert === undefined) return [];
   return unique
     .valuesOf(item.key, upsert.body)

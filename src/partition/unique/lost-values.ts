@@ -6,6 +6,7 @@ import type { Dot } from '../../causality/index.ts';
 import {
   acquisitionOf,
   type Correction,
+  isOlderItem,
   type Put,
   recordValues,
   type StoredPut,
@@ -15,6 +16,7 @@ import {
 import type { HeldItem } from '../cache/held-item.ts';
 import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
 import type { ItemKey } from '../codec/item-key.ts';
+import type { ItemDraft } from '../write/item-draft.ts';
 import type { UniqueIndex } from '../write/unique-index.ts';
 
 /** A partition's items and their claims. */
@@ -37,29 +39,57 @@ export function hiddenRivalsOf(key: ItemKey, body: Uint8Array, items: Claimants)
   return items.unsettled.hasSuppressed ? rivalsOf(key, body, items).filter(isSuppressed) : [];
 }
 
+interface Reader {
+  shown(item: HeldItem): StoredPut | undefined;
+}
+
+/** The item's version if a unique key hides it, and nothing else does. */
+export function hiddenVersion(item: HeldItem | undefined, reader: Reader): StoredPut | undefined {
+  return item && isSuppressed(item) ? reader.shown({ ...item, visible: candidateOf(item) }) : undefined;
+}
+
+/** The same, but only for an item that is older than the value which it lost. */
+export function hiddenOlderVersion(item: HeldItem | undefined, reader: Reader): StoredPut | undefined {
+  const version = hiddenVersion(item, reader);
+  return isOlderItem(version) ? version : undefined;
+}
+
+interface AcquiringWrite {
+  readonly draft: Pick<ItemDraft, 'key' | 'update' | 'previousValues'>;
+  readonly put: StoredPut;
+  readonly covered: HeldItem | undefined;
+}
+
 /** The acquisition of a write of `put` over `covered`; undefined if the container needs none. */
 export function acquisitionIn(
   head: Pick<Put, 'dot' | 'context' | 'time'>,
-  {
-    key,
-    put,
-    covered,
-  }: { readonly key: ItemKey; readonly put: StoredPut; readonly covered: HeldItem | undefined },
+  { draft: { key, update, previousValues }, put, covered }: AcquiringWrite,
   items: Claimants,
   rules: { isOn(): boolean; correctsRaces(): boolean; readonly isStable: (dot: Dot) => boolean },
 ): Put['acquisition'] {
   const { unique } = items;
   if (unique === undefined) return undefined;
-  const [version, isCorrected] = [candidateOf(covered), rules.correctsRaces()];
-  if (!isCorrected && (put.keeps === true || !(rules.isOn() || version?.acquisition))) return undefined;
+  const version = candidateOf(covered);
   const shown = version?.incarnation === put.incarnation ? version : undefined;
+  const hidden = hiddenRivalsOf(key, put.body, items).flatMap((rival) => candidateOf(rival) ?? []);
+  const wasHidden = previousValues !== undefined || (covered?.visible === undefined && isOlderItem(shown));
+  // A hidden item can outlast the other regions, or be restored into an account that has only one.
+  const isCorrected = rules.correctsRaces() || wasHidden || hidden.some(isOlderItem);
+  if (!isCorrected && (put.keeps === true || !(rules.isOn() || version?.acquisition))) return undefined;
   const held = new Set(shown && unique.valuesOf(key, shown.body));
-  const keepsValues = unique.valuesOf(key, put.body).every((value) => held.has(value));
-  const acquisition = acquisitionOf(head, shown, keepsValues);
+  const values = unique.valuesOf(key, put.body);
+  const gained = values.filter((value) => !held.has(value));
+  const acquisition = acquisitionOf(head, shown, gained.length === 0);
   if (!isCorrected) return acquisition;
+  const added = values.length - gained.length === held.size ? gained : [];
+  const staysHidden = wasHidden && rivalsOf(key, put.body, items).some(({ visible }) => visible);
   return withRace(acquisition, shown, {
-    replaced: shown && !keepsValues ? recordValues(shown.body, unique.allPaths()) : undefined,
-    hidden: hiddenRivalsOf(key, put.body, items).flatMap((rival) => candidateOf(rival) ?? []),
+    replaced:
+      previousValues ??
+      (shown && gained.length > 0 ? [recordValues(shown.body, unique.allPaths(), added)] : []),
+    concedes: staysHidden ? head.context : undefined,
+    searchedKey: update?.uniqueKey,
+    hidden,
     ranksByPolicy: !rules.isOn(),
     isStable: rules.isStable,
   });
@@ -76,16 +106,25 @@ export function reversalOf(
   const [{ unique }, version] = [items, candidateOf(item)];
   if (unique === undefined || version === undefined) return undefined;
   const isHolder = (other: ItemKey) => other !== item.key && items.lookup(other)?.visible !== undefined;
-  const takenIn = (body: Uint8Array) =>
-    unique.valuesOf(item.key, body).filter((value) => unique.claimants(value).some(isHolder));
-  const keys = [...new Set(takenIn(version.body).map((value) => unique.pathsOf(value)))];
+  const claims = {
+    valuesOf: (body: Uint8Array) => unique.valuesOf(item.key, body),
+    isTaken: (value: string) => unique.claimants(value).some(isHolder),
+  };
+  const keys = [
+    ...new Set(
+      claims
+        .valuesOf(version.body)
+        .filter(claims.isTaken)
+        .map((value) => unique.pathsOf(value)),
+    ),
+  ];
   const own = keys.flatMap(({ paths }) => paths);
   const conditions = keys.flatMap(({ conditionPaths }) => conditionPaths);
   // An item can also get a value by starting to meet the condition of a partial index.
   for (const paths of conditions.length === 0 ? [own] : [own, [...own, ...conditions]]) {
     for (const { by, text } of version.acquisition?.race?.previous ?? []) {
-      const correction = withRecordedValues(version, text, paths);
-      if (takenIn(Buffer.from(correction.text)).length === 0) return { correction, lost: by };
+      const correction = withRecordedValues(version, text, paths, claims);
+      if (correction !== undefined) return { correction, lost: by };
     }
   }
   return undefined;

@@ -14,7 +14,7 @@ import type { ItemKey } from '../codec/item-key.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
 import { hiddenDuplicatesOf } from '../unique/duplicates.ts';
 import type { Claimants } from '../unique/lost-values.ts';
-import type { ItemDraft } from './transaction.ts';
+import type { ItemDraft } from './item-draft.ts';
 import type { UniqueIndex } from './unique-index.ts';
 
 interface Items {
@@ -35,7 +35,7 @@ export function cascadedDeletesOf(drafts: readonly ItemDraft[], index: UniqueInd
   const written = new Set<ItemKey>();
   for (const { key, put, endsOld } of drafts) if (put !== undefined || endsOld) written.add(key);
   const ended = new Set<ItemKey>();
-  for (const { key, put, endsOld, isExpiry, verdict } of drafts) {
+  for (const { key, put, endsOld, isExpiry, verdict, previousValues } of drafts) {
     const item = items.lookup(key);
     if (!written.has(key)) {
       // Settling a suppressed write means that the item must not reappear.
@@ -54,7 +54,7 @@ export function cascadedDeletesOf(drafts: readonly ItemDraft[], index: UniqueInd
     // Upserts of one unique value are one item, even before they are joined.
     if (endsOld && !isExpiry && item?.visible?.acquisition?.race !== undefined)
       for (const duplicate of hiddenDuplicatesOf(item, items.items)) ended.add(duplicate.key);
-    if (put === undefined) continue;
+    if (put === undefined || previousValues !== undefined) continue;
     for (const value of index.valuesOf(key, put.body)) {
       for (const other of index.claimants(value)) {
         const holder = items.lookup(other);

@@ -43,6 +43,10 @@ export interface PutIntent {
   readonly isUpdate?: true | undefined;
   /** See merge's Put. */
   readonly isIdle?: true | undefined;
+  /** An upsert of the whole item, which may replace an older item that a unique key hides. */
+  readonly replacesHidden?: true | undefined;
+  /** Restores an item that a unique key hid, with the texts of its `PreviousValues`. */
+  readonly previousValues?: readonly string[] | undefined;
   /** For a patch: its edits to the item that the decision saw. Absent for a full write. */
   readonly edits?: readonly PathEdit[] | undefined;
   /**
@@ -53,7 +57,7 @@ export interface PutIntent {
 
 export interface UpdateIntent {
   readonly program: UpdateProgram;
-  /** See merge's UpdateRole: the key that an inserting upsert searched by. */
+  /** The unique key that the update searched by; see merge's UpdateRole and Acquisition. */
   readonly uniqueKey?: string | undefined;
   /** See merge's UpdateRole: the write number of the update that this one cancels. */
   readonly cancels?: number | undefined;

@@ -31,13 +31,8 @@ import {
 } from './put-operation.ts';
 import type { ReplayRules } from './replay-rules.ts';
 import type { Sequencer } from './sequencer.ts';
-import {
-  type CommitPoint,
-  type ItemDraft,
-  Transaction,
-  type TransactionHost,
-  tooLarge,
-} from './transaction.ts';
+import type { ItemDraft } from './item-draft.ts';
+import { type CommitPoint, Transaction, type TransactionHost, tooLarge } from './transaction.ts';
 import type { UniqueIndex } from './unique-index.ts';
 
 interface Host

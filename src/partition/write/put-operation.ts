@@ -54,7 +54,7 @@ import type { RetryRecord } from '../codec/retry-record.ts';
 import { acquisitionIn, type Claimants } from '../unique/lost-values.ts';
 import type { Guard, Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
 import type { ReplayRules } from './replay-rules.ts';
-import type { ItemDraft } from './transaction.ts';
+import type { ItemDraft } from './item-draft.ts';
 
 /** What the operations of one entry share. */
 export type EntryStamp = Pick<ItemOperation, 'dot' | 'context' | 'time'>;
@@ -108,6 +108,7 @@ function putOperation(
     shown,
     isStable: replay.isStable,
     version: replay.version(),
+    searchedKey: fields.acquisition?.race?.searchedKey,
   };
   if (isReplayed && update !== undefined && update.isCompaction !== true) {
     const assigned = isWhole || shown === undefined ? WHOLE_ITEM : assignedPaths(edits);
@@ -235,7 +236,7 @@ function draftedOperations(
   covered: HeldItem | undefined,
   { replay, items }: Items,
 ): ItemOperation[] {
-  const { key, put, edits, update, verdict, guard } = draft;
+  const { put, edits, update, verdict, guard } = draft;
   assert(covered !== undefined || !draft.endsOld, 'only an existing item is removed');
   const end = covered && removalOf(head, draft, covered, replay);
   const operations = end === undefined ? [] : [end];
@@ -245,7 +246,7 @@ function draftedOperations(
       const state = applyOperation(covered.state, end, replay.interpreters);
       present = { ...covered, state, visible: visiblePut(state) };
     }
-    const acquisition = items.unique && acquisitionIn(head, { key, put, covered: present }, items, replay);
+    const acquisition = items.unique && acquisitionIn(head, { draft, put, covered: present }, items, replay);
     const fields = acquisition === undefined ? put : { ...put, acquisition };
     operations.push(
       putOperation(head, { fields, content: put, covered: present, edits, update, guard }, replay),
@@ -269,7 +270,7 @@ function removalOf(
   if (hidden && verdict?.kind === 'settle' && verdict.conflicts.some((dot) => sameDot(dot, hidden.dot)))
     return deleteOperation(head, covered);
   if (put === undefined || (candidateOf(covered) ?? put).incarnation === put.incarnation) return undefined;
-  // A new item takes the id of an older one that is hidden, which stays in the conflicts feed.
+  // The writer has not seen the hidden version that it replaces, so that one stays in the conflicts feed.
   if (hidden !== undefined) return deleteOperation(head, covered, [...(keptLosers(covered) ?? []), hidden]);
   // Replay would run an inserting upsert on the item that has expired or is suppressed.
   const isReplayed = isReplayedUpdate({ fields: put, covered, update }, replay);
@@ -312,7 +313,7 @@ export function loggedRetry(
   if (retry === undefined || !items.replay.correctsRaces()) return retry;
   const created: number[] = [];
   for (const { itemKey, operation } of changes) {
-    if (operation.kind === 'put' && operation.incarnation !== items.lookup(itemKey)?.visible?.incarnation)
+    if (operation.kind === 'put' && operation.incarnation !== candidateOf(items.lookup(itemKey))?.incarnation)
       created.push(operation.incarnation);
   }
   const { session, sequence, statement, writeCount, result } = retry;

@@ -20,7 +20,7 @@ interface RevisionEntry extends Partial<Revision> {
  * nothing if this region may not write now.
  */
 export async function logRevision(
-  partition: Pick<PartitionWriter, 'lookup' | 'items' | 'writes'>,
+  partition: Pick<PartitionWriter, 'lookup' | 'items' | 'writes' | 'applied'>,
   key: ItemKey,
   { write, losses = [], absorbed = [], closes = [] }: RevisionEntry,
 ): Promise<void> {
@@ -41,7 +41,9 @@ export async function logRevision(
     if (closes.length > 0) transaction.retry = closingRecord(closes);
     // An entry needs a change: this one is a notice about an id that no item can have.
     if (write === undefined) transaction.settle(itemKey(epkOf(key), ''), []);
-    await transaction.commit();
+    const durable = transaction.commit();
+    partition.items.unsettled.correctedLsn = partition.applied.lsn;
+    await durable;
     for (const { cause, dot } of losses) partition.items.losses.report(cause, key, dot);
   } catch (error) {
     if (!(error instanceof DatabaseError)) throw error;

@@ -20,13 +20,15 @@ export class TakenValues {
   }
 
   /**
-   * Takes the values of a put, and releases those that the item had earlier in the transaction.
+   * Takes the values of a put, and releases those that the item had earlier in the transaction. The values of
+   * `hiddenBody` may be duplicates.
    * @throws DatabaseError `Conflict`, without any effect, if another item has one of the values.
    */
-  take(key: ItemKey, body: Uint8Array, allowsDuplicates: boolean): void {
+  take(key: ItemKey, body: Uint8Array, allowsDuplicates: boolean, hiddenBody?: Uint8Array): void {
     const unique = this.#unique;
     const values = unique.valuesOf(key, body);
     for (const value of values) {
+      if (hiddenBody !== undefined && unique.valuesOf(key, hiddenBody).includes(value)) continue;
       const holder = this.#holderOf(value) ?? key;
       if (holder !== key && !allowsDuplicates && !unique.tolerates(value, key))
         throw unique.violation(value, holder, body, (one) => (this.#holderOf(one) ?? key) !== key);

@@ -18,7 +18,7 @@
 
 import { assert } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
-import { DatabaseError } from '../../errors/index.ts';
+import { DatabaseError, HIDDEN_ID, UniqueViolation } from '../../errors/index.ts';
 import { ENTRY_BYTES_MAX, LARGE_ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import { etagOf, type Incarnation, isUnmarked, marksOf, type StoredPut } from '../../merge/index.ts';
 import {
@@ -29,11 +29,13 @@ import {
   type PathEdit,
 } from '../../resource/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
-import { epkOf, type ItemKey } from '../codec/item-key.ts';
+import { epkOf, type ItemKey, idIn } from '../codec/item-key.ts';
 import type { RetryRecord, StatementRecord } from '../codec/retry-record.ts';
 import type { KeyDeletions } from '../deletion/key-deletions.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
+import { hiddenOlderVersion } from '../unique/lost-values.ts';
 import type { Guard, Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
+import type { ItemDraft, Verdict } from './item-draft.ts';
 import type { KeyWatch, KeyWatches } from './key-watches.ts';
 import type { ReplayRules } from './replay-rules.ts';
 import { TakenValues } from './taken-values.ts';
@@ -46,31 +48,6 @@ export interface CommitPoint {
   /** The container's time to live at that moment: see ExpiryRule. */
   readonly defaultTtl: number | undefined;
   readonly stamp: Omit<Stamp, 'incarnation'>;
-}
-
-/** Conflicts of one item to close (`settle`), or to hand to the conflicts feed (`refer`). */
-export interface Verdict {
-  readonly kind: 'settle' | 'refer';
-  readonly conflicts: readonly Dot[];
-}
-
-/** A transaction's net effect on one item. */
-export interface ItemDraft {
-  readonly key: ItemKey;
-  readonly before: HeldItem | undefined;
-  /** Whether the existing incarnation is removed, even if a new one takes its place. */
-  readonly endsOld: boolean;
-  /** Whether that removal is an expiry, and not a delete. */
-  readonly isExpiry: boolean;
-  readonly put: StoredPut | undefined;
-  /** The put as a patch of the previous version; undefined for a full write. */
-  readonly edits: readonly PathEdit[] | undefined;
-  /** The same patch as a program for replay. */
-  readonly update: UpdateIntent | undefined;
-  /** The decision on the item's conflicts, if any. */
-  readonly verdict: Verdict | undefined;
-  readonly statement?: StatementRecord | undefined;
-  readonly guard?: Guard | undefined;
 }
 
 /** The partition, as transactions see it. */
@@ -199,7 +176,7 @@ export class Transaction {
     const put = rendered(this.#commitPoint, created ?? touched.initial?.incarnation, intent);
     const bytes = this.#writtenBytes + put.body.length - writtenBytes(touched);
     if (bytes > this.entryBytesMax) throw tooLarge();
-    this.#takeValues(key, put);
+    this.#takeValues(key, put, intent);
     this.#writtenBytes = bytes;
     // Patches of one item are concatenated. If there is a full write among them, the result is a full write.
     const isPatch =
@@ -259,9 +236,14 @@ export class Transaction {
     this.#touch(key).verdict = { kind: 'settle', conflicts };
   }
 
-  /** Lets a transaction that commits in this step write to a suppressed item, whose `version` this is. */
-  reveal(key: ItemKey, version: StoredPut): void {
-    Object.assign(this.#touch(key), { initial: version, shown: version });
+  /** Lets a transaction that commits in this step write to a suppressed item: by default, only an older one. */
+  reveal(key: ItemKey, version = this.#hiddenVersion(key)): void {
+    if (version !== undefined) Object.assign(this.#touch(key), { initial: version, shown: version });
+  }
+
+  #hiddenVersion(key: ItemKey): StoredPut | undefined {
+    const { before, initial, intent } = this.#touch(key);
+    return (initial ?? intent) ? undefined : hiddenOlderVersion(before, this.#host);
   }
 
   /** Removes an item as an expiry, even a suppressed one, which `get` does not return. */
@@ -299,11 +281,17 @@ export class Transaction {
     return touched;
   }
 
-  #takeValues(key: ItemKey, put: StoredPut): void {
+  #takeValues(key: ItemKey, put: StoredPut, intent: PutIntent): void {
     const { unique } = this.#host;
     if (unique === undefined) return;
+    const isForced = this.allowsDuplicates || intent.previousValues !== undefined;
+    if (!isForced && !intent.replacesHidden && this.#hiddenVersion(key))
+      throw new UniqueViolation(HIDDEN_ID, idIn(key));
+    // An update of a revealed item may keep the values that the item has lost.
+    const { before, initial } = this.#touch(key);
+    const isHiddenUpdate = initial && before?.visible === undefined && (intent.edits || intent.isUpdate);
     this.#values ??= new TakenValues(unique, (other) => isUnchanged(this.#touch(other)));
-    this.#values.take(key, put.body, this.allowsDuplicates);
+    this.#values.take(key, put.body, isForced, isHiddenUpdate ? initial.body : undefined);
   }
 
   /**
@@ -341,7 +329,20 @@ export class Transaction {
       const { before, endsOld, isExpiry, intent, shown, edits, update, verdict, statement, guard } = touched;
       if (intent === undefined && !endsOld && verdict === undefined) continue;
       const put = intent && shown;
-      drafts.push({ key, before, endsOld, isExpiry, put, edits, update, verdict, statement, guard });
+      const previousValues = intent?.previousValues;
+      drafts.push({
+        key,
+        before,
+        endsOld,
+        isExpiry,
+        put,
+        edits,
+        update,
+        verdict,
+        statement,
+        guard,
+        previousValues,
+      });
       if (intent !== undefined || endsOld) puts.set(key, shown);
     }
     return { drafts, puts };
@@ -456,7 +457,7 @@ function joinedEdits(first: readonly PathEdit[] = [], more: readonly PathEdit[] 
 
 /** Joins an item's updates into one. Undefined if the transaction also writes it whole or deletes it. */
 function joinedUpdate(
-  { intent, update, endsOld }: Touched,
+  { intent, update, endsOld, created }: Touched,
   next: UpdateIntent | undefined,
 ): JoinedUpdate | undefined {
   if (next === undefined || endsOld) return undefined;
@@ -464,7 +465,7 @@ function joinedUpdate(
   if (intent === undefined) return { ...next, program: { language, instructions: [...instructions] } };
   if (update?.program.language !== language) return undefined;
   for (const instruction of instructions) update.program.instructions.push(instruction);
-  return update;
+  return update.uniqueKey === next.uniqueKey || created !== undefined ? update : { program: update.program };
 }
 
 function writtenBytes({ intent, shown }: Touched): number {

@@ -79,8 +79,12 @@ function itemsIn(store: Store, { containers, fencing }: AccountState): ScratchIt
     async *of(container) {
       for (const record of container.partitions) {
         const fences = fencesOver(fencing.fences[familyOf(record)] ?? [], record.range);
-        for await (const { body, ttl, isUnindexed } of storedItems(store, record.number, fences))
-          yield { body: asBuffer(body), ttl, isUnindexed };
+        for await (const { body, ttl, isUnindexed, previousValues } of storedItems(
+          store,
+          record.number,
+          fences,
+        ))
+          yield { body: asBuffer(body), ttl, isUnindexed, previousValues };
       }
     },
   };

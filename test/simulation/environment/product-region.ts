@@ -176,7 +176,7 @@ export class ProductRegion implements RegionUnderTest {
   }
 
   async conflicts(): Promise<Conflict[]> {
-    const entries = await this.#region.engine.conflicts.list(PATH);
+    const entries = await this.#region.engine.conflicts.list(PATH, false, true);
     return entries.map(({ id, _etag: etag, content, operationType }) => {
       const { _etag: own } = JSON.parse(String(content)) as { readonly _etag?: unknown };
       assert(

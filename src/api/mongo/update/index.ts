@@ -2,5 +2,5 @@
 // Regions load this file at their start, and need the filters of partial indexes as early as the updates.
 export { compileStoredFilter } from '../match/index.ts';
 export { describeUpdate } from './description.ts';
-export { compileUpdate, type Updater } from './updater.ts';
+export { compileUpdate, equalitiesOf, type Updater } from './updater.ts';
 export { openMongoWorkspace } from './workspace.ts';

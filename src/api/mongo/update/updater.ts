@@ -77,7 +77,7 @@ interface UpdateOptions {
 }
 
 /** The values that a filter fixes by equality. */
-function equalitiesOf(filter: Doc): { parts: string[]; value: Value }[] {
+export function equalitiesOf(filter: Doc): { parts: string[]; value: Value }[] {
   const equalities: { parts: string[]; value: Value }[] = [];
   for (const [path, condition] of filter) {
     if (Array.isArray(condition) && (path === '$and' || (path === '$or' && condition.length === 1)))

@@ -17,7 +17,7 @@ import {
   partitionOfKey,
   type Retried,
 } from '../../../engine/index.ts';
-import { DatabaseError } from '../../../errors/index.ts';
+import { DatabaseError, isHiddenIdViolation } from '../../../errors/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import { isEngineError } from '../error-reply.ts';
@@ -264,7 +264,8 @@ class Lane<Result> {
         outcomes.push(effect);
       } catch (error) {
         statement.write.onMiss?.();
-        if (statement.write.onMiss !== undefined) return { outcomes, isLast: true };
+        if (statement.write.onMiss !== undefined || isHiddenIdViolation(error))
+          return { outcomes, isLast: true };
         outcomes.push({ error: this.#errorOf(error, effect?.document) });
         if (isOrdered) return { outcomes, isLast: true };
       }

@@ -44,6 +44,8 @@ export interface NewVersion {
   readonly program?: UpdateProgram | undefined;
   /** Change streams report an update, although the document is written whole. */
   readonly isUpdate?: boolean | undefined;
+  /** The unique index by whose value the update found the document. */
+  readonly searchedKey?: string | undefined;
 }
 
 /** An update that leaves the document as it is. */
@@ -144,7 +146,7 @@ function checkParallelArrays(collection: Collection, document: Doc): void {
 export function putOf(
   operation: Operation,
   collection: Collection,
-  { document, edits, program, isUpdate }: NewVersion,
+  { document, edits, program, isUpdate, searchedKey }: NewVersion,
   before?: Doc,
   guard?: Guard,
 ): PutChange {
@@ -168,6 +170,7 @@ export function putOf(
     isWellFormed: true,
     edits: hasEdits ? storedEdits(edits) : undefined,
     program: hasEdits ? program : undefined,
+    searchedKey,
     ttl,
     isUpdate: isUpdate || (edits && !hasEdits),
     guard,
@@ -197,6 +200,8 @@ export interface ModifyOptions {
   /** Decodes only some fields. Use it only if `decide` reads no others and returns no new version. */
   readonly decoder?: RowDecoder | undefined;
   readonly guard?: Guard | undefined;
+  /** See `PartitionScope.findsHidden`. A transaction reads a snapshot, which has no hidden documents. */
+  readonly findsHidden?: boolean | undefined;
 }
 
 /** Atomic read-modify-write. `decide` may run more than once. @throws AlreadyExecuted */
@@ -205,7 +210,7 @@ export async function modifyDocument(
   collection: Collection,
   key: DocumentKey,
   decide: (current: Doc | undefined) => Decision,
-  { retry, decoder, guard }: ModifyOptions = {},
+  { retry, decoder, guard, findsHidden }: ModifyOptions = {},
 ): Promise<void> {
   const { transaction, services } = operation;
   let written: Doc | undefined;
@@ -224,7 +229,8 @@ export async function modifyDocument(
     return transaction.modify(operation, { collection, key }, (current) => [changeFor(current), written]);
   try {
     const place = operation.stamped(collection, collection.target(key, retry?.key));
-    const target = retry?.claim === undefined ? place : { ...place, claim: retry.claim };
+    const target =
+      retry?.claim === undefined && !findsHidden ? place : { ...place, claim: retry?.claim, findsHidden };
     const head = await throughOverload(operation, () =>
       services.engine.items.modify(target, (item) => {
         const current = item && (decoder?.decode(item.body) ?? fromItemText(item.body.toString()));
@@ -239,7 +245,7 @@ export async function modifyDocument(
     if (retry?.claim !== undefined && isEngineError(error, 'RetryWith')) {
       await operation.pause();
       await retry.claimFirstAttempt(collection);
-      return modifyDocument(operation, collection, key, decide, { retry, decoder, guard });
+      return modifyDocument(operation, collection, key, decide, { retry, decoder, guard, findsHidden });
     }
     throw asDuplicateKey(error, services.catalog.find(collection.path) ?? collection, written);
   }

@@ -13,7 +13,7 @@ import type { Updater } from '../update/index.ts';
 import { type Decision, insertDocument, modifyDocument, withId } from './documents.ts';
 import type { InsertTurn } from './independence.ts';
 import type { JointSearch } from './joint-search.ts';
-import { upsertOperators } from './merge-edits.ts';
+import { searchedIndexOf, upsertOperators } from './merge-edits.ts';
 import type { RetryableStatement } from './retry.ts';
 import { settleAll, WRITES_AT_ONCE } from './write-batch.ts';
 
@@ -27,6 +27,8 @@ export interface Selection {
   /** For an upsert that runs beside others of its batch. */
   readonly turn?: InsertTurn | undefined;
   readonly search?: JointSearch | undefined;
+  /** The document that an upsert could not insert. It is tried last, even if a unique index hides it. */
+  readonly duplicate?: DocumentKey | undefined;
 }
 
 export interface WriteOutcome {
@@ -44,7 +46,7 @@ export interface WriteOutcome {
 export async function writeMatches(
   query: Query,
   updater: Updater | 'delete' | 'expire',
-  { isMulti, sort, retry, readsDeleted }: Selection,
+  { isMulti, sort, retry, readsDeleted, duplicate }: Selection,
 ): Promise<WriteOutcome> {
   const { operation, collection, matcher, plan } = query;
   const outcome: WriteOutcome = { matched: 0, modified: 0 };
@@ -61,7 +63,12 @@ export async function writeMatches(
       update = updater.apply(before);
       return decisionOf(query, update);
     };
-    await modifyDocument(operation, collection, key, decide, { retry, decoder, guard });
+    await modifyDocument(operation, collection, key, decide, {
+      retry,
+      decoder,
+      guard,
+      findsHidden: key === duplicate,
+    });
     if (before === undefined) return false;
     outcome.matched++;
     if (update?.isModified) outcome.modified++;
@@ -78,6 +85,7 @@ export async function writeMatches(
   } else {
     await writeAll(query, write);
   }
+  if (outcome.matched === 0 && duplicate !== undefined) await write(duplicate);
   return outcome;
 }
 
@@ -88,7 +96,10 @@ export function conditionOf({ collection, options }: Query): Guard | undefined {
   return undefined;
 }
 
-export function decisionOf({ operation, collection }: Query, update: ReturnType<Updater['apply']>): Decision {
+export function decisionOf(
+  { operation, collection, options }: Query,
+  update: ReturnType<Updater['apply']>,
+): Decision {
   const { edits, isUpdate } = update;
   const { account } = operation.services.engine;
   // A region may join before a transaction commits.
@@ -96,7 +107,9 @@ export function decisionOf({ operation, collection }: Query, update: ReturnType<
     account.multipleWriteRegions && (account.regions.length > 1 || operation.transaction !== undefined);
   const hasRules = clusterVersionOf(account) >= RULES_VERSION;
   const program = mayMerge ? update.program?.(hasRules) : undefined;
-  if (update.isModified) return { document: checkStorable(update.doc), edits, program, isUpdate };
+  const searchedKey = program && collection && searchedIndexOf(options.filter, collection);
+  if (update.isModified)
+    return { document: checkStorable(update.doc), edits, program, isUpdate, searchedKey };
   const idle = program ?? (mayMerge && hasRules ? update.idleProgram?.(collection?.shardKey) : undefined);
   return idle === undefined ? 'keep' : { idle };
 }
@@ -163,7 +176,10 @@ export async function upsert(query: Query, updater: Updater, selection: Selectio
     return { ...outcome, after };
   } catch (error) {
     if (!(error instanceof MongoError) || error.code !== CODES.DuplicateKey) throw error;
-    const retried = await writeMatches(new Query(operation, collection, options), updater, selection);
+    const retried = await writeMatches(new Query(operation, collection, options), updater, {
+      ...selection,
+      duplicate: collection.keyOf(after),
+    });
     if (retried.matched === 0) throw error;
     return retried;
   }

@@ -10,7 +10,7 @@ import { INITIAL_VALUE, type PathEdit, type UpdateProgram } from '../../../resou
 import type { Doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Operation } from '../operation.ts';
-import type { Updater } from '../update/index.ts';
+import { equalitiesOf, type Updater } from '../update/index.ts';
 
 /**
  * The edits in their stored form. `makesParents` lets a merge create missing parent documents, as operators
@@ -47,4 +47,17 @@ export function upsertOperators(
     ],
     program,
   };
+}
+
+/**
+ * The name of the unique index whose value is all that the filter asks for. An update with such a filter is
+ * meant for whichever document has that value.
+ */
+export function searchedIndexOf(filter: Doc, { indexes }: Collection): string | undefined {
+  if (filter.has('_id')) return undefined;
+  const index = indexes.find(
+    ({ isUnique, fields }) =>
+      isUnique && fields.length === filter.size && fields.every((one) => filter.has(one)),
+  );
+  return index && equalitiesOf(filter).length === filter.size ? index.name : undefined;
 }

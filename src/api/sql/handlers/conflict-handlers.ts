@@ -16,7 +16,7 @@ export function handleConflicts(exchange: Exchange): Reply {
   const path = containerPath(route);
   const ownerRid = resources.containerOf(path).rid;
   return conflicts
-    .list(path, isSet(request, 'x-orrery-conflict-details'))
+    .list(path, isSet(request, 'x-orrery-conflict-details'), isSet(request, 'x-orrery-hidden-items'))
     .then((entries) => metadataFeed(exchange, { ownerRid, name: 'Conflicts', resources: entries }));
 }
 

@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { raiseClusterVersion } from '../../../../src/account/index.ts';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
+import { applyEvent } from '../../../kit/change-events.ts';
 import { connectMongo } from '../../../kit/mongo-client.ts';
 
 let deployment: Awaited<ReturnType<typeof openApiDeployment>>;
@@ -79,7 +80,7 @@ describe('a race for a unique value', () => {
   const ZED = { ...CY, name: 'zed' };
   const PATH = { database: 'mongo', container: 'c' };
   const conflicts = () => deployment.endpoint('B').engine.conflicts;
-  const listed = () => regions.until(conflicts().list(PATH));
+  const listed = () => regions.until(conflicts().list(PATH, false, true));
 
   async function race(...more) {
     await open([unique({ name: 1 }), unique({ mail: 1 }), insert(BO, CY)]);
@@ -110,20 +111,117 @@ describe('a race for a unique value', () => {
     expect(await healed()).toEqual([BO, ZED]);
   });
 
-  test('discards a hidden document only with its entry in the conflicts feed', async () => {
+  test('discards a hidden document only with its entry, which the conflicts feed lists on request', async () => {
     await race(insert({ _id: 3, name: 'bo' }));
     await healed();
+    expect(await regions.until(conflicts().list(PATH, true))).toEqual([]);
     await regions.until(conflicts().delete(PATH, (await listed())[0].id));
     await run('B', remove({ _id: 3 }));
     expect([await healed(), await listed()]).toEqual([[ZED], []]);
   });
 
-  test('keeps a hidden document in the conflicts feed when an upsert takes its id', async () => {
+  const UPSERT = upsert({ _id: 1 }, INC);
+  test.each([
+    ['operators', UPSERT, { n: 1 }],
+    ['a batch', { ...UPSERT, updates: Array(20).fill(UPSERT.updates[0]) }, { n: 20 }],
+    ['findAndModify', { findAndModify: 'c', query: { _id: 1 }, update: INC, upsert: true }, { n: 1 }],
+    ['a pipeline', upsert({ _id: 1 }, [{ $set: { n: '$credit' } }]), { n: 500 }],
+    ['no change', upsert({ _id: 1 }, { $setOnInsert: { credit: 0 } }), {}],
+    ['another unique value', upsert({ _id: 1 }, { $set: { mail: 'new' } }), { mail: 'new' }],
+  ])('a hidden document keeps its id, and takes an upsert with %s', async (_name, command, changed) => {
     await race();
     await meet();
-    await run('B', upsert({ _id: 1 }, INC));
-    expect(await healed()).toEqual([{ _id: 1, n: 1 }, ZED]);
-    expect((await listed()).map(({ content }) => JSON.parse(content).credit)).toEqual([500]);
+    const copy = new Map([[2, ZED]]);
+    const watch = (resumeAfter?) =>
+      run('B', { aggregate: 'c', pipeline: [{ $changeStream: { resumeAfter } }], cursor: {} });
+    const start = (await watch()).cursor.postBatchResumeToken;
+    const copied = async () => {
+      for (const event of (await watch(start)).cursor.firstBatch) applyEvent(copy, event);
+      return [...copy.values()].filter(({ _id }) => _id === 1);
+    };
+    await expect(run('B', insert({ _id: 1 }))).rejects.toThrow('index: _id_ dup key');
+    await run('B', command);
+    await meet();
+    expect([await read('A'), await copied()]).toEqual([[ZED], []]);
+    expect(await healed()).toEqual([{ ...BO, ...changed }, ZED]);
+    expect([await listed(), await copied()]).toEqual([[], [{ ...BO, ...changed }]]);
+  });
+
+  test('an upsert that gives a hidden document a free value brings it back', async () => {
+    await race(insert({ _id: 3, name: 'bo' }));
+    await healed();
+    await expect(run('B', upsert({ _id: 1 }, { $set: { name: 'bo' } }))).rejects.toThrow('index: name');
+    await run('B', upsert({ _id: 1 }, { $set: { name: 'bob' } }));
+    expect((await read('B'))[0]).toEqual({ ...BO, name: 'bob' });
+  });
+
+  test('constant upserts neither put off the correction nor lose by it', async () => {
+    await race();
+    await meet();
+    regions.heal();
+    for (let n = 0; n < 200; n++) {
+      await run('AB'[n % 2], UPSERT);
+      await regions.run(40);
+    }
+    expect(await read('B')).toHaveLength(2);
+    expect(await healed()).toEqual([{ ...BO, n: 200 }, ZED]);
+  });
+
+  test('the first region is not idle until it has corrected the race', async () => {
+    await race();
+    await meet();
+    regions.heal();
+    while (!regions.region('A').status().isIdle) await regions.run(10);
+    expect(await read('A')).toEqual([BO, ZED]);
+  });
+
+  const DAY = { $date: '2020-01-01T00:00:00Z' };
+  test.each([
+    ['an earlier push', { C: { $push: { k: 'c' } }, A: { $push: { k: 'z' } } }, ['a', 'b', 'c']],
+    [
+      'a later, typed push',
+      { A: { $push: { k: 'z' } }, C: { $push: { k: DAY } } },
+      ['a', 'b', { $date: expect.anything() }],
+    ],
+    ['a pull', { A: { $push: { k: 'z' } }, C: { $pull: { k: 'a' } } }, ['b']],
+    [
+      'a push beside an assigned element',
+      { A: { $set: { 'k.0': 'z' } }, C: { $push: { k: 'c' } } },
+      ['a', 'b', 'c'],
+    ],
+  ])('an array gives up only the element that lost, and keeps %s', async (_name, updates, k) => {
+    await open([unique({ k: 1 }), insert({ _id: 1, k: ['a', 'b'] }, { _id: 2, k: ['y'] })]);
+    regions.isolate('B');
+    for (const [name, change] of Object.entries(updates)) await run(name, update({ _id: 1 }, change));
+    await run('B', update({ _id: 2 }, { $push: { k: 'z' } }));
+    expect((await healed()).map((one) => one.k)).toEqual([k, ['y', 'z']]);
+  });
+
+  test.each([1, 150])(
+    '%i updates by the value outlive an insert that lost, unlike one by its id',
+    async (count) => {
+      await open([unique({ k: 1 })]);
+      regions.isolate('B');
+      for (const _id of regions.names)
+        await run(
+          _id,
+          insert({ _id, k: 1, n: 0, by: _id }),
+          ...Array(count).fill(update({ k: 1 }, INC)),
+          update({ _id }, INC),
+          upsert({ k: 1 }, INC),
+        );
+      await meet();
+      await restart('A');
+      expect(await healed()).toEqual([{ _id: 'C', k: 1, n: 3 * count + 4, by: 'C' }]);
+      expect(lossesOf('uniqueKey', 'C')).toBe(4);
+    },
+  );
+
+  test('an upsert that wins builds on the insert that lost and its updates by the value', async () => {
+    await open([unique({ k: 1 })]);
+    await run('A', insert({ k: 1, n: 10 }), update({ k: 1 }, INC));
+    await run('B', upsert({ k: 1 }, INC));
+    expect(await healed()).toMatchObject([{ k: 1, n: 12 }]);
   });
 
   test('is corrected after a forced failover of the only write region', async () => {
