@@ -4,7 +4,6 @@ import { type Doc, doc, MongoError } from '../bson/index.ts';
 import { ID_INDEX } from '../catalog/index-definition.ts';
 import { type Namespace, nameOf, namespaceOf, parseNamespace } from '../catalog/namespace.ts';
 import type { Commands, Operation } from '../operation.ts';
-import { awaitLateWrites } from '../write/late-writes.ts';
 import { moveCollection } from './move-collection.ts';
 import { requireAdmin } from './operations.ts';
 
@@ -25,8 +24,6 @@ async function renameCollection(operation: Operation): Promise<Doc> {
     throw new MongoError('CommandNotSupportedOnView', `cannot rename time series: ${nameOf(from)}`);
   if (catalog.findAny(to)?.timeSeries !== undefined)
     throw new MongoError('NamespaceExists', `a time series already exists with that name: ${nameOf(to)}`);
-  const replaced = dropsTarget ? catalog.checkRenameTarget(to, dropsTarget) : undefined;
-  if (replaced !== undefined) await awaitLateWrites(operation, replaced);
   if (from.database === to.database) await catalog.rename(source, to.container, { dropsTarget });
   else if (source.shardKey === undefined) await moveCollection(operation, source, { to, dropsTarget });
   else throw new MongoError('CommandFailed', 'A sharded collection can be renamed only within its database');

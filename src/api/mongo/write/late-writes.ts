@@ -1,5 +1,5 @@
 /**
- * A command that puts one collection in the place of another drops the old container, and with it the writes
+ * A command that replaces a collection by a copy of it drops the old container, and with it the writes
  * that have yet to arrive from other regions. So such a command first waits for those, or refuses.
  */
 import { clusterVersionOf, regionsWithOwnWrites } from '../../../account/index.ts';

@@ -19,6 +19,7 @@ import { Fields } from '../fields.ts';
 import type { Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
 import { Query } from '../query/query.ts';
+import { sourcesOf } from '../views/resolve-view.ts';
 import { type Insertion, insertInto, putOf, withId } from './documents.ts';
 import { awaitLateWrites } from './late-writes.ts';
 import { onceReplicated } from './write-concern.ts';
@@ -47,11 +48,25 @@ export async function replaceAll(
   if (target?.options.get('capped') === true)
     throw new MongoError(17152, `namespace '${nameOf(namespace)}' is capped so it can't be used for $out`);
   const schema = schemaOf(target, timeseries);
-  // This comes before the first read of `input`, which may be made from the target.
-  if (target !== undefined) await awaitLateWrites(operation, target);
+  // This comes before the first read of `input`. If that is not made from the target, `$out` is a drop.
+  if (target !== undefined && isReadBy(operation, target)) await awaitLateWrites(operation, target);
   if (!securityOf(engine.account).disableKeyBasedMetadataWriteAccess)
     await replaceByRename(operation, namespace, target, schema, input);
   else await replaceInPlace(operation, await catalog.ensure(namespace, schema), input);
+}
+
+/** Whether the command's pipeline reads the collection: as its input, in a join, or through a view. */
+function isReadBy(operation: Operation, { path }: Collection): boolean {
+  const pending = sourcesOf(operation.value('pipeline'), operation.database);
+  if (typeof operation.value(operation.name) === 'string') pending.push(operation.namespace);
+  const read = new Set<string>();
+  for (const source of pending) {
+    const view = read.has(nameOf(source)) ? undefined : operation.services.catalog.findAny(source)?.view;
+    read.add(nameOf(source));
+    if (view)
+      pending.push({ ...source, container: view.viewOn }, ...sourcesOf(view.pipeline, source.database));
+  }
+  return read.has(nameOf(path));
 }
 
 /** The target's options and indexes, or those of a new collection. */

@@ -4,12 +4,16 @@ import { connectMongo } from '../../../kit/mongo-client.ts';
 import { idsOf, withIds } from '../../../kit/mongo-regions.ts';
 
 const admin = { $db: 'admin' };
-/** Each replaces the collection `c`. */
+/** Each replaces the collection `c` by a copy of it. */
 const COMMANDS = {
   shardCollection: { shardCollection: 'mongo.c', key: { _id: 'hashed' }, ...admin },
   convertToCapped: { convertToCapped: 'c', size: 10_000 },
   'a rename to another database': { renameCollection: 'mongo.c', to: 'other.c', ...admin },
-  'a rename over it': { renameCollection: 'mongo.new', to: 'mongo.c', dropTarget: true, ...admin },
+  '$out that joins a view of it': {
+    aggregate: 'none',
+    pipeline: [{ $unionWith: 'view' }, { $out: 'c' }],
+    cursor: {},
+  },
   $out: { aggregate: 'c', pipeline: [{ $set: { version: 2 } }, { $out: 'c' }], cursor: {} },
 };
 
@@ -19,6 +23,7 @@ async function open(options = {}) {
     regions.until(connectMongo(endpoint(name)).then((client) => client.run(command)));
   const ids = async (find = 'c') => idsOf((await run('B', { find, sort: { _id: 1 } })).cursor.firstBatch);
   for (const insert of ['c', 'new']) await run('A', { insert, documents: withIds(1) });
+  await run('A', { create: 'view', viewOn: 'c', pipeline: [] });
   await regions.run(1_000);
   const writeBehindCut = () => {
     regions.isolate('A');
@@ -70,10 +75,17 @@ test.each(['shardCollection', 'convertToCapped', '$out'])(
   },
 );
 
-test('a rename over a sharded collection goes ahead once all regions answer', async () => {
-  const { regions, run } = await open();
-  await run('B', COMMANDS.shardCollection);
-  expect(await run('B', COMMANDS['a rename over it'])).toMatchObject({ ok: 1 });
+test.each([
+  { renameCollection: 'mongo.new', to: 'mongo.c', dropTarget: true, ...admin },
+  { aggregate: 'new', pipeline: [{ $out: 'c' }], cursor: {} },
+])('a command that drops its target unread goes ahead without a region: %j', async (command) => {
+  const { regions, run, ids, writeBehindCut, bringBack } = await open();
+  await writeBehindCut();
+  await regions.until(regions.changes.takeOffline('A'));
+  await run('B', { insert: 'new', documents: withIds(3) });
+  await run('B', command);
+  await bringBack();
+  expect(await ids()).toEqual([1, 3]);
   await regions.close();
 });
 
@@ -107,7 +119,7 @@ test('a copy does not leave out a document that a unique value hides', async () 
   regions.heal();
   await regions.run(8_000);
   expect(await ids()).toHaveLength(3);
-  for (const command of ['convertToCapped', '$out', 'a rename over it'])
+  for (const command of ['convertToCapped', '$out'])
     await expect(run('B', COMMANDS[command])).rejects.toThrow('hides a document');
   await regions.close();
 });
