@@ -132,11 +132,11 @@ function coreReads(
   forwarder: Forwarder | undefined,
 ): Pick<Items, Exclude<ReadName, keyof TransactionOperations>> {
   const { items } = context;
-  const { origin, gate, runner, otherShards, onFailed } = options;
+  const { origin, gate, runner, otherShards, peersOf, onFailed } = options;
   const strictness = strictContextOf(options);
   const feeds = new Feeds({ ...context, strictness, otherShards, runner, seal, openSource, suspended });
   const changes = new ChangeFeed({ ...context, origin, otherShards, gate, seal, news, onFailed });
-  const reads = new ModelReads({ ...context, otherShards, forwarder, seal, transactions, prepared });
+  const reads = new ModelReads({ ...context, peersOf, otherShards, forwarder, seal, transactions, prepared });
   return {
     read: (target) => items.read(target),
     list: (scope) => feeds.list(scope),

@@ -100,10 +100,11 @@ interface DeleteChange extends Write {
   readonly isExpiry?: boolean | undefined;
 }
 
-interface KeepChange extends Pick<Write, 'guard'> {
+interface KeepChange extends Write, Pick<PutChange, 'searchedKey'> {
   readonly kind: 'keep';
   /**
    * An update that changed nothing here. Replayed after a concurrent update, it may still change the item.
+   * With a `result`, it gets a retry record.
    */
   readonly program?: UpdateProgram | undefined;
 }
@@ -151,6 +152,8 @@ export interface RetryRequest extends RequestContext {
   readonly fence?: 'set' | 'lift';
   /** A number that is unique to this attempt. From now on, attempts with lower claims cannot write. */
   readonly claim?: number | undefined;
+  /** Logs a witness of this write of the statement in each partition; see partition/write/retry-witness.ts. */
+  readonly witnessOf?: { readonly partitionKey: PartitionKey; readonly time: HybridTime } | undefined;
   /** The keys that the router expects in this shard, which redirects if one has moved. By default, all. */
   readonly epkRanges?: readonly EpkRange[];
 }
@@ -160,6 +163,8 @@ export interface RetryResult extends FeedResult {
   readonly rows: readonly Buffer[];
   /** With a `claim`: the command's highest. Infinity once a later command of the session has made one. */
   readonly highestClaim?: number | undefined;
+  /** Whether a region that may hold an earlier attempt is offline or out of reach. From cluster version 3 on. */
+  readonly lacksWriter?: boolean | undefined;
 }
 
 export interface ModifyTarget extends PartitionScope {

@@ -91,5 +91,12 @@ export { placeOf } from './replay/history-edits.ts';
 export { idlePartOf, mayKeepVersion } from './replay/idle.ts';
 export { type PlannedWrite, planOverwrite, planUpdate } from './replay/plan.ts';
 export { hasSeenItem } from './replay/record.ts';
-export { type Attempt, type Repeat, type Revision, reportAllWrites, revise } from './revision.ts';
+export {
+  type Attempt,
+  isElsewhere,
+  type Repeat,
+  type Revision,
+  reportAllWrites,
+  revise,
+} from './revision.ts';
 export { type Claim, losingClaims } from './unique-claims.ts';

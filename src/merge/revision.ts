@@ -20,7 +20,7 @@ import type { Delete, Incarnation } from './operation.ts';
 import type { StoredPut } from './register.ts';
 import { compactionOf } from './replay/compaction.ts';
 import { derive } from './replay/derive.ts';
-import { joinHistories, placeOf, withoutUpdate } from './replay/history-edits.ts';
+import { isInRun, joinHistories, placeOf, withoutUpdate } from './replay/history-edits.ts';
 
 /** One execution of a retryable statement. */
 export interface Attempt {
@@ -29,6 +29,11 @@ export interface Attempt {
   readonly time: HybridTime;
   /** The incarnation that it began, if it inserted an item. */
   readonly created: Incarnation | undefined;
+}
+
+/** Whether the attempt wrote to another partition. Its item key then has no id. */
+export function isElsewhere({ itemKey }: Attempt): boolean {
+  return itemKey.indexOf('/') === itemKey.length - 1;
 }
 
 /** Two concurrent executions of one statement. The client got no reply to the first. */
@@ -133,13 +138,14 @@ function blindDelete(incarnations: readonly Incarnation[]): Delete {
 /** The attempt to leave out of replay; undefined if at most one of them still has an effect. */
 function surplusOf(
   state: ItemState,
-  { first, retry }: Repeat,
+  { first, retry, program }: Repeat,
   isOneItem: boolean,
 ): Attempt | 'irreversible' | undefined {
   const firstPlace = placeOf(state, first.dot);
   // The updates that followed an inserting attempt need its item.
   const mayDropFirst = firstPlace === 'step' && first.created === undefined;
-  if (!isOneItem) return mayDropFirst ? first : 'irreversible';
+  if (!isOneItem)
+    return mayDropFirst && (program !== undefined || !isInRun(state, first.dot)) ? first : 'irreversible';
   const retryPlace = placeOf(state, retry.dot);
   if (firstPlace === undefined || retryPlace === undefined) return undefined;
   if (retryPlace === 'step') return mayDropFirst ? first : retry;

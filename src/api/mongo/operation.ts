@@ -154,6 +154,8 @@ export class Operation extends Fields {
   completed: Map<number, unknown> | undefined;
   /** Set for a retryable write or a commit, whose writes then carry retry records. */
   retry: Omit<RetryKey, 'statement'> | undefined;
+  /** For a retryable write: whether its session may just have come from another region. */
+  mayHaveMoved = false;
   /** Distinguishes this attempt of a retryable write from other attempts; see `RetryRequest.claim`. */
   claim: number | undefined;
   /** The last write to each physical partition, including those of earlier attempts. */

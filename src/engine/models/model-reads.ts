@@ -49,6 +49,7 @@ import type { TokenSeal } from '../requests/token-seal.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
 import type { PreparedTransactions } from '../transactions/prepared-transactions.ts';
 import type { AttemptFences } from './attempt-fences.ts';
+import { lacksWriter, logWitnesses, type WitnessOptions } from './retry-witnesses.ts';
 import { versionOf } from './container-versions.ts';
 import { scanDistinct } from './distinct-scan.ts';
 import { compileRegex } from './filter-regex.ts';
@@ -68,7 +69,7 @@ import { requiredFilter } from './sorted-request.ts';
 import { type SortedPosition, SortedScan } from './sorted-scan.ts';
 import { scanUnordered } from './unordered-scan.ts';
 
-export interface ModelReadsOptions {
+export interface ModelReadsOptions extends WitnessOptions {
   readonly runtime: Runtime;
   readonly attempts: AttemptFences;
   readonly transactions: OpenTransactions;
@@ -178,7 +179,8 @@ export class ModelReads {
     const records = new Set(epkRanges.flatMap((range) => partitionsOverlapping(handle, range)));
     const parts = await this.#reach(handle, records, { kind: 'readRetry', request });
     if (!Array.isArray(parts)) return parts as RetryResult;
-    const { retry, fence, claim } = request;
+    const { retry, fence, claim, witnessOf } = request;
+    if (witnessOf !== undefined) await logWitnesses(this.#options, handle, records, request);
     const highestClaim = claim === undefined ? undefined : this.#options.attempts.claims.make(retry, claim);
     if (fence !== undefined) this.#options.attempts[fence](retry);
     await this.#options.prepared.awaitRetry(retry);
@@ -194,6 +196,7 @@ export class ModelReads {
       ...this.#headOf(handle, parts, 0),
       rows,
       highestClaim,
+      lacksWriter: parts[0] && lacksWriter(this.#options, handle, parts[0].partition),
       continuation: undefined,
       metrics: undefined,
     };

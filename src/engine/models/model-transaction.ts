@@ -112,32 +112,34 @@ export class ModelTransaction implements ItemTransaction {
     const key = itemKey(this.#inner.epk, id);
     const old = this.#inner.get(key);
     const status = statusOf(change, old !== undefined);
-    if (change.kind === 'keep' && change.program !== undefined)
-      logIdleUpdate(this.#inner, key, change.program, change.guard);
+    const isOwnRecord = this.#scope.retry !== undefined && change.statement !== undefined;
+    const record = isOwnRecord
+      ? { statement: change.statement, result: change.result ?? NO_RESULT }
+      : undefined;
+    if (change.kind === 'keep' && change.program !== undefined) {
+      logIdleUpdate(this.#inner, key, change.program, change, record);
+      if (change.result !== undefined) this.#recordRetry(change);
+    }
     if (status === 304 || change.kind === 'keep') return itemOf(this.#inner.get(key));
-    const { retry } = this.#scope;
-    const isOwnRecord = retry !== undefined && change.statement !== undefined;
     const put = this.#inner.write(
       key,
       change.kind === 'put'
         ? this.#intentOf(id, change, old && inheritedRid(old.body))
         : { kind: 'delete', isExpiry: change.isExpiry, guard: change.guard },
-      isOwnRecord ? { statement: change.statement, result: change.result ?? NO_RESULT } : undefined,
+      record,
     );
     this.#charges.set(id, writeCharge(status, old?.body.length ?? 0, put?.body.length ?? 0));
     this.#onStep?.({ itemKey: key, ...stepOf(change, status), body: put?.body ?? NO_RESULT });
-    if (retry !== undefined) {
-      const { session, sequence, statement } = retry;
-      const { writeCount = 0, result = NO_RESULT } = this.#inner.retry ?? {};
-      this.#inner.retry = {
-        session,
-        sequence,
-        statement,
-        writeCount: writeCount + 1,
-        result: isOwnRecord ? result : (change.result ?? result),
-      };
-    }
+    this.#recordRetry(change);
     return itemOf(put);
+  }
+
+  #recordRetry(change: Change): void {
+    if (this.#scope.retry === undefined) return;
+    const { session, sequence, statement } = this.#scope.retry;
+    const { writeCount = 0, result: earlier = NO_RESULT } = this.#inner.retry ?? {};
+    const result = change.statement === undefined ? (change.result ?? earlier) : earlier;
+    this.#inner.retry = { session, sequence, statement, writeCount: writeCount + 1, result };
   }
 
   #intentOf(id: string, change: PutChange, linkedRid: string | undefined): PutIntent {

@@ -104,7 +104,13 @@ export async function readRetry(router: ShardRouter, request: RetryRequest): Pro
   );
   const sessionToken = answers.map((answer) => answer.sessionToken).join(',');
   const highestClaim = Math.max(...answers.map((answer) => answer.highestClaim ?? 0));
-  return { ...answers.reduce((a, b) => (a.rows.length > 0 ? a : b)), sessionToken, highestClaim };
+  const lacksWriter = answers.some((answer) => answer.lacksWriter);
+  return {
+    ...answers.reduce((a, b) => (a.rows.length > 0 ? a : b)),
+    sessionToken,
+    highestClaim,
+    lacksWriter,
+  };
 }
 
 /** Asks each shard for its own keys. */

@@ -57,6 +57,11 @@ export function placeOf({ history }: ItemState, dot: Dot): 'step' | 'fullWrite' 
   return history?.steps.some((step) => spans(step, dot)) ? 'step' : undefined;
 }
 
+/** Whether the update shares its step, so that only its program tells how to take it back. */
+export function isInRun({ history }: ItemState, dot: Dot): boolean {
+  return history?.steps.some((step) => (step.run?.count ?? 1) === 1 && sameDot(step.dot, dot)) === false;
+}
+
 function spans(step: Step, { origin, n }: Dot): boolean {
   return step.dot.origin === origin && firstDotOf(step).n <= n && n <= step.dot.n;
 }

@@ -1,4 +1,5 @@
-import type { ByteReader, ByteWriter } from '../../base/index.ts';
+import { ByteReader, ByteWriter } from '../../base/index.ts';
+import type { HybridTime } from '../../causality/index.ts';
 
 /** Identifies a write that a client may send again. */
 export interface RetryKey {
@@ -49,4 +50,26 @@ function decodeCreated(reader: ByteReader): number[] {
   const created: number[] = [];
   for (let left = reader.uint(); left > 0; left--) created.push(reader.uint());
   return created;
+}
+
+/** What a record without writes holds in place of a result; see write/retry-witness.ts. */
+export interface Witness {
+  /** The time of the attempt's write. */
+  readonly time: HybridTime;
+  /** Whether this partition has that write. */
+  readonly isBesideWrite: boolean;
+}
+
+export function isWitness({ writeCount }: Pick<RetryRecord, 'writeCount'>): boolean {
+  return writeCount === 0;
+}
+
+export function witnessRecord({ session, sequence, statement }: RetryKey, witness: Witness): RetryRecord {
+  const result = new ByteWriter(16).f64(witness.time).u8(Number(witness.isBesideWrite)).finish();
+  return { session, sequence, statement, writeCount: 0, result };
+}
+
+export function readWitness({ result }: RetryRecord): Witness {
+  const reader = new ByteReader(result);
+  return { time: reader.f64(), isBesideWrite: reader.u8() === 1 };
 }

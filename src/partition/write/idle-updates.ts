@@ -2,6 +2,7 @@
 import { idlePartOf, mayKeepVersion, rewriteOf } from '../../merge/index.ts';
 import { RULES_VERSION, type UpdateProgram } from '../../resource/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
+import type { StatementRecord } from '../codec/retry-record.ts';
 import { correctionIntent } from './correction-intent.ts';
 import type { Guard } from './intent.ts';
 import type { Transaction } from './transaction.ts';
@@ -14,16 +15,18 @@ export function logIdleUpdate(
   transaction: Transaction,
   key: ItemKey,
   given: UpdateProgram,
-  guard: Guard | undefined,
+  { guard, searchedKey }: { readonly guard?: Guard | undefined; readonly searchedKey?: string | undefined },
+  statement: StatementRecord | undefined,
 ): void {
   const visible = transaction.get(key);
   if (visible === undefined || !logsIdleUpdates(transaction, key)) return;
   const isStaged = guard === 'transaction' || transaction.isExplicit;
   const program = isStaged ? idlePartOf(given, visible, transaction.replay.interpreters) : given;
   if (program.instructions.length === 0) return;
-  const intent = correctionIntent(visible, { ...rewriteOf(visible), program });
+  const intent = correctionIntent(visible, rewriteOf(visible));
   const body = keepsVersion(transaction, key) ? Buffer.from(visible.body) : undefined;
-  transaction.write(key, Object.assign(intent, { guard }, body && { render: () => body, isIdle: true }));
+  Object.assign(intent, { guard, update: { program, uniqueKey: searchedKey } });
+  transaction.write(key, Object.assign(intent, body && { render: () => body, isIdle: true }), statement);
 }
 
 /** Before cluster version 3, only an item with steps takes them. */

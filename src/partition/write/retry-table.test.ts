@@ -68,6 +68,28 @@ test('a session is forgotten once it has been idle for 30 minutes', async () => 
   expect(['s0', 's10', 's39'].map((id) => table.find(keyOf(id)))).toEqual([undefined, outcome, outcome]);
 });
 
+test('unstable commands share records, which go once they are stable', async () => {
+  let isStable = false;
+  const { table, add, flush, reopen } = open(() => isStable);
+  const sequences = Array.from({ length: 200 }, (_, at) => at);
+  const operation = { dot: { origin: 2, n: 1 }, time: 5, context: new VersionVector() };
+  const known = () =>
+    sequences.filter((sequence) =>
+      reopen().repeatOf({ ...keyOf('s'), sequence }, { itemKey: 'AB/id', operation }),
+    );
+  for (const sequence of sequences) add({ ...keyOf('many'), sequence, created: [] }, 10);
+  expect(table.takeChanges().size).toBe(5);
+  for (const sequence of sequences) {
+    add({ ...keyOf('s'), sequence, created: [] }, 10);
+    if (sequence % 10 === 9) await flush();
+  }
+  expect(known()).toEqual(sequences);
+  isStable = true;
+  add(keyOf('other'), 6 * MINUTE);
+  await flush(6 * MINUTE);
+  expect(known()).toEqual([199]);
+});
+
 test("a session's first command is kept until it is stable, to recognize another region's attempt", async () => {
   let isStable = false;
   const { add, flush, reopen } = open(() => isStable);

@@ -2,9 +2,9 @@
  * The retry records of each session's last command in one partition (decision 132). Like the items, the table
  * is a view of the log: it is flushed with them, and checkpoints carry it to rebuilds, splits and seeds.
  *
- * Where a session may have changed regions, its next command may be the retry of a write that a lost region
- * holds. The table keeps the commands on both sides of such a *break* until they are stable, so that it
- * recognizes the other attempt when that arrives.
+ * Any command may be the retry of a write that another region holds. So a session's earlier commands stay in
+ * its *trail*, without their results, until they are stable. The table then recognizes the other attempt when
+ * that arrives. Of untracked commands it keeps only those on both sides of a change of regions.
  *
  * A flush writes a session's whole entry again. So a long command keeps its later statements in *pages*,
  * which are entries under names of their own. The session's entry has the first statement that arrives.
@@ -14,13 +14,13 @@
  * finds its record gets that result, and writes nothing.
  */
 import { ByteReader, ByteWriter } from '../../base/index.ts';
-import { type Dot, type HybridTime, type Origin, unixMs } from '../../causality/index.ts';
+import { type Dot, type HybridTime, type Origin, sameDot, unixMs } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import { type Attempt, type Fence, isFenced, type Repeat } from '../../merge/index.ts';
+import { type Attempt, type Fence, isElsewhere, isFenced, type Repeat } from '../../merge/index.ts';
 import { type Store, type StoreBatch, scanBatches } from '../../store/index.ts';
 import type { Change } from '../codec/entry.ts';
-import type { RetryKey, RetryRecord } from '../codec/retry-record.ts';
-import { boundKey, kindEnd, textKey } from '../codec/store-key.ts';
+import { isWitness, type RetryKey, type RetryRecord, readWitness } from '../codec/retry-record.ts';
+import { boundKey, keyText, kindEnd, textKey } from '../codec/store-key.ts';
 import { OpenRepeats, REPEATS } from './open-repeats.ts';
 
 /** The minimum time for which a session's records are kept after its last write. */
@@ -29,8 +29,10 @@ const RETENTION_MS = 30 * 60_000;
 const UNSTABLE_RETENTION_MS = 7 * 86_400_000;
 const SWEEP_INTERVAL_MS = 5 * 60_000;
 const PAGE_STATEMENTS = 512;
-/** A session that pauses for this long may have been in another region meanwhile. */
-const BREAK_MS = 2_000;
+/** Begins the names of a trail's entries. The first statements of `TRAIL_COMMANDS` commands share one. */
+const TRAIL = '\u0001';
+const TRAIL_COMMANDS = 64;
+const NO_RESULT = new Uint8Array();
 
 /** A statement's first outcome, or `superseded` if its session has gone on to a later command. */
 export type EarlierOutcome = Pick<RetryRecord, 'writeCount' | 'result'> | 'superseded';
@@ -39,6 +41,8 @@ export type EarlierOutcome = Pick<RetryRecord, 'writeCount' | 'result'> | 'super
 interface Executed extends Pick<RetryRecord, 'writeCount' | 'result'>, Attempt {
   /** Whether all regions track a repeat by this attempt; see `RetryRecord.created`. */
   readonly isTracked: boolean;
+  /** Whether the other partitions have a witness of this attempt; see retry-witness.ts. */
+  readonly hasWitnesses: boolean;
 }
 
 interface Session {
@@ -46,9 +50,11 @@ interface Session {
   time: HybridTime;
   /** A sparse array by statement, which is cheaper than a map. Undefined while only the store has it. */
   executed: Executed[] | undefined;
-  /** Where the command ran, and whether it followed the previous one without a break. Not stored. */
+  /** Where the command ran, and whether it followed the previous one there. Not stored. */
   readonly origin?: Origin;
   readonly isContinuation?: boolean | undefined;
+  /** The last write, if all are of one origin. Once it is stable, nobody needs to load them. Not stored. */
+  last?: Dot | undefined;
 }
 
 export interface RetryTableOptions {
@@ -94,7 +100,8 @@ export class RetryTable {
     if (session === undefined || session.sequence < sequence) return undefined;
     if (session.sequence > sequence) return 'superseded';
     const executed = this.#executedIn(id, session)[statement];
-    if (executed === undefined || isFenced(this.#fences(), executed.itemKey, executed.dot)) return undefined;
+    if (executed === undefined || isWitness(executed)) return undefined;
+    if (isFenced(this.#fences(), executed.itemKey, executed.dot)) return undefined;
     return { writeCount: executed.writeCount, result: executed.result };
   }
 
@@ -112,14 +119,15 @@ export class RetryTable {
   /** The repeat that another region's change makes with a concurrent attempt. Call it before `add`. */
   repeatOf(record: RetryRecord, change: Change): (Repeat & { readonly retry: Executed }) | undefined {
     const { operation } = change;
-    const known =
-      this.#attemptOf(record) ??
-      (record.statement < PAGE_STATEMENTS ? undefined : this.#attemptOf(inPage(record)));
-    if (known === undefined || known.time === 0) return undefined;
-    if (known.dot.origin === operation.dot.origin || operation.context.covers(known.dot)) return undefined;
+    const known = this.#attemptOf(record);
+    if (known === undefined || known.time === 0 || known.dot.origin === operation.dot.origin)
+      return undefined;
     const arrived = executedOf(record, change);
+    // A witness is logged after its write, so it may have seen an attempt that the write had not.
+    if (isWitness(arrived) ? isWitness(known) : operation.context.covers(known.dot)) return undefined;
     const isKnownLater = (known.time - arrived.time || known.dot.origin - arrived.dot.origin) > 0;
     const [first, retry] = isKnownLater ? [arrived, known] : [known, arrived];
+    if (isWitness(first) && retry.hasWitnesses) return undefined;
     const put = operation.kind === 'put' ? operation : undefined;
     const increments = put?.patch?.edits.filter(({ kind }) => kind === 'increment') ?? [];
     const repeat = { first, retry, program: put?.update?.program, increments };
@@ -132,9 +140,25 @@ export class RetryTable {
   }
 
   #attemptOf(key: RetryKey): Executed | undefined {
-    const id = this.#idOf(key);
+    return (
+      this.#attemptIn(key) ?? (key.statement < PAGE_STATEMENTS ? undefined : this.#attemptIn(inPage(key)))
+    );
+  }
+
+  #attemptIn(key: RetryKey): Executed | undefined {
+    return this.#isEarlier(key)
+      ? (this.#at(inTrail(key, true)) ?? this.#at(inTrail(key, false)))
+      : this.#at(key);
+  }
+
+  #at({ session: id, sequence, statement }: RetryKey): Executed | undefined {
     const session = this.#sessions.get(id) ?? this.#load(id);
-    return session?.sequence === key.sequence ? this.#executedIn(id, session)[key.statement] : undefined;
+    return session?.sequence === sequence ? this.#executedIn(id, session)[statement] : undefined;
+  }
+
+  /** Whether the session has a later command. */
+  #isEarlier({ session: id, sequence }: RetryKey): boolean {
+    return ((this.#sessions.get(id) ?? this.#load(id))?.sequence ?? sequence) > sequence;
   }
 
   /** Takes the record of an applied entry; see `retryRecordsOf`. */
@@ -143,53 +167,67 @@ export class RetryTable {
       this.repeats.close(record);
       return;
     }
+    if (isWitness(record) && readWitness(record).isBesideWrite) {
+      this.#noteWitnesses(record, change.operation.dot);
+      return;
+    }
     const repeat = this.repeatOf(record, change);
     if (repeat?.retry.isTracked) this.repeats.add(repeat);
-    const isLater = record.statement >= PAGE_STATEMENTS;
-    const head = isLater ? (this.#sessions.get(record.session) ?? this.#load(record.session)) : undefined;
-    if (head?.sequence === record.sequence) this.#addTo(inPage(record), change, head);
-    else this.#addTo(record, change);
+    if (!isWitness(record) || this.#attemptOf(record) === undefined)
+      this.#file(record, executedOf(record, change));
+  }
+
+  /** The partition of an earlier attempt will take that one back, so this partition has nothing to count. */
+  #noteWitnesses(key: RetryKey, { origin }: Dot): void {
+    const own = this.#attemptOf(key);
+    if (own?.dot.origin !== origin) return;
+    this.#file(key, { ...own, hasWitnesses: true });
+    for (const repeat of this.repeats.all())
+      if (isElsewhere(repeat.first) && sameDot(repeat.retry.dot, own.dot)) this.repeats.delete(repeat);
+  }
+
+  #file(key: RetryKey, executed: Executed): void {
+    if (isFenced(this.#fences(), executed.itemKey, executed.dot)) return;
+    const isLater = key.statement >= PAGE_STATEMENTS;
+    const head = isLater ? (this.#sessions.get(key.session) ?? this.#load(key.session)) : undefined;
+    if (head?.sequence === key.sequence) this.#addTo(inPage(key), executed, head);
+    else if (!this.#isEarlier(key)) this.#addTo(key, executed);
+    else if (executed.isTracked || this.#attemptIn(key)) this.#addToTrail(key, executed);
   }
 
   /** For a page, `head` is the session's own entry. */
-  #addTo(record: RetryRecord, change: Change, head?: Session): void {
-    const { sequence, statement } = record;
-    const executed = executedOf(record, change);
-    const { itemKey, dot, time, isTracked } = executed;
-    const id = this.#idOf(record);
+  #addTo({ session: id, sequence, statement }: RetryKey, executed: Executed, head?: Session): void {
+    const { dot, time, isTracked } = executed;
     const known = this.#sessions.get(id) ?? this.#load(id);
-    const isOutdated = known === undefined && id !== record.session && !isTracked;
-    if (isOutdated || isFenced(this.#fences(), itemKey, dot)) return;
     let session = known;
     if (session?.sequence !== sequence) {
-      const follows =
-        known?.origin === dot.origin && (!isTracked || unixMs(time) - unixMs(known.time) < BREAK_MS);
-      if (known !== undefined && !(follows && known.isContinuation)) this.#keepIfUnstable(id, known);
+      const follows = known?.origin === dot.origin && !isTracked;
+      if (known !== undefined && !(follows && known.isContinuation)) this.#keepUnstable(id, known);
       const isContinuation = head === undefined ? follows : head.isContinuation;
-      session = { sequence, time, executed: [], origin: dot.origin, isContinuation };
+      session = { sequence, time, executed: [], origin: dot.origin, isContinuation, last: dot };
     }
     this.#executedIn(id, session)[statement] = executed;
     session.time = Math.max(session.time, time);
+    session.last = session.last?.origin === dot.origin && session.last.n <= dot.n ? dot : undefined;
     this.#put(id, session);
   }
 
-  /** The table key of a command: its session id, or a separate key if the session has a later command. */
-  #idOf({ session: id, sequence }: RetryKey): string {
-    const latest = this.#sessions.get(id) ?? this.#load(id);
-    return latest !== undefined && latest.sequence > sequence ? keptId(id, sequence) : id;
+  #keepUnstable(id: string, session: Session): void {
+    const { sequence, last } = session;
+    if (last !== undefined && this.#isStable(last)) return;
+    this.#executedIn(id, session).forEach((one, statement) => {
+      if (this.#mayRepeat(one)) this.#addToTrail({ session: id, sequence, statement }, one);
+    });
   }
 
-  #keepIfUnstable(id: string, session: Session): void {
-    const executed = this.#executedIn(id, session);
-    if (!this.#isUnstable(executed)) return;
-    const withoutResults = executed.map((one) => ({ ...one, result: new Uint8Array() }));
-    this.#put(keptId(id, session.sequence), { ...session, executed: withoutResults });
+  #addToTrail(key: RetryKey, executed: Executed): void {
+    const withoutResult = executed.result.length === 0 ? executed : { ...executed, result: NO_RESULT };
+    this.#addTo(inTrail(key, executed.isTracked), withoutResult);
   }
 
-  #isUnstable(executed: readonly Executed[] | undefined): boolean {
-    const matters = ({ dot, isTracked }: Executed) => isTracked || dot.origin === this.#origin;
-    return executed?.some((one) => matters(one) && !this.#isStable(one.dot)) === true;
-  }
+  /** Whether a concurrent attempt may still arrive, and this region would act on it. */
+  readonly #mayRepeat = ({ dot, isTracked }: Executed): boolean =>
+    (isTracked || dot.origin === this.#origin) && !this.#isStable(dot);
 
   #put(id: string, session: Session): void {
     this.#sessions.set(id, session);
@@ -200,7 +238,9 @@ export class RetryTable {
   takeChanges(): RetryChanges | undefined {
     const repeats = this.repeats.takeChange();
     if (this.#dirty.size === 0 && repeats === undefined) return undefined;
-    const changes = new Map([...this.#dirty].map(([id, session]) => [id, encodeSession(session)]));
+    const changes = new Map<string, Buffer>();
+    for (const [id, session] of this.#dirty)
+      changes.set(id, encodeSession(session, id.startsWith(TRAIL) ? this.#mayRepeat : undefined));
     if (repeats !== undefined) changes.set(REPEATS, repeats);
     this.#dirty.clear();
     return changes;
@@ -232,14 +272,20 @@ export class RetryTable {
       for await (const records of scanBatches(snapshot, range)) {
         for (const [key, bytes] of records) {
           const ageMs = nowMs - unixMs(new ByteReader(bytes).f64());
-          if (ageMs <= RETENTION_MS) continue;
-          const { executed } = decodeSession(new ByteReader(bytes));
-          if (ageMs > UNSTABLE_RETENTION_MS || !this.#isUnstable(executed)) batch.set(key, undefined);
+          if (ageMs <= RETENTION_MS && !keyText(key).startsWith(TRAIL)) continue;
+          if (ageMs > UNSTABLE_RETENTION_MS || !this.#mayRepeatAny(bytes)) batch.set(key, undefined);
         }
       }
     } finally {
       await snapshot.close();
     }
+  }
+
+  #mayRepeatAny(bytes: Buffer): boolean {
+    const reader = new ByteReader(bytes);
+    for (decodeHead(reader); reader.remaining > 0; )
+      if (this.#mayRepeat(decodeStatement(reader)[1])) return true;
+    return false;
   }
 
   #load(id: string): Session | undefined {
@@ -261,10 +307,20 @@ export class RetryTable {
 
 function executedOf(record: RetryRecord, { itemKey, operation }: Change): Executed {
   const { writeCount, result } = record;
-  const { dot, time } = operation;
+  const { dot } = operation;
+  const { time } = isWitness(record) ? readWitness(record) : operation;
   const isInsert = operation.kind === 'put' && record.created?.includes(operation.incarnation);
   const created = isInsert ? operation.incarnation : undefined;
-  return { writeCount, result, dot, itemKey, time, created, isTracked: record.created !== undefined };
+  return {
+    writeCount,
+    result,
+    dot,
+    itemKey,
+    time,
+    created,
+    isTracked: record.created !== undefined,
+    hasWitnesses: false,
+  };
 }
 
 /** The key under which a statement is filed in its page. */
@@ -273,25 +329,32 @@ function inPage<Key extends RetryKey>(key: Key): Key {
   return { ...key, session: `${key.session}#${page}`, statement };
 }
 
-function keptId(session: string, sequence: number): string {
-  return `${session}/${sequence}`;
+/** The key under which a statement is filed once its session has a later command. */
+function inTrail({ session, sequence, statement }: RetryKey, isTracked: boolean): RetryKey {
+  if (!isTracked || statement > 0)
+    return { session: `${isTracked ? TRAIL : ''}${session}/${sequence}`, sequence, statement };
+  const first = sequence - (sequence % TRAIL_COMMANDS);
+  return { session: `${TRAIL}${session}@${first}`, sequence: first, statement: sequence - first };
 }
 
 /** These bits, which are above every origin, are set in the origin field. */
 const ORIGIN_TRACKED = 1024;
 const ORIGIN_CREATED = 2048;
+const ORIGIN_WITNESSED = 4096;
 
 /**
  * Time, sequence, then to the end: statement, write count, result, origin, n, item key and time. A record may
  * have an effective partition key, which holds no slash, in place of the last two. That of an insert ends
  * with the incarnation.
  */
-function encodeSession({ time, sequence, executed }: Session): Buffer {
+function encodeSession({ time, sequence, executed }: Session, isWanted?: (one: Executed) => boolean): Buffer {
   const writer = new ByteWriter(64).f64(time).uint(sequence);
-  executed?.forEach(({ writeCount, result, dot, itemKey, time, created, isTracked }, statement) => {
+  executed?.forEach((one, statement) => {
+    if (isWanted?.(one) === false) return;
+    const { writeCount, result, dot, itemKey, time, created, isTracked, hasWitnesses } = one;
     const flags = (isTracked ? ORIGIN_TRACKED : 0) | (created === undefined ? 0 : ORIGIN_CREATED);
     writer.uint(statement).uint(writeCount).bytes(result);
-    writer.uint(dot.origin | flags).uint(dot.n);
+    writer.uint(dot.origin | flags | (hasWitnesses ? ORIGIN_WITNESSED : 0)).uint(dot.n);
     writer.string(itemKey).f64(time);
     if (created !== undefined) writer.uint(created);
   });
@@ -299,16 +362,26 @@ function encodeSession({ time, sequence, executed }: Session): Buffer {
 }
 
 function decodeSession(reader: ByteReader): Session {
-  const session = { time: reader.f64(), sequence: reader.uint(), executed: [] as Executed[] };
+  const session = decodeHead(reader);
   while (reader.remaining > 0) {
-    const [statement, writeCount, result] = [reader.uint(), reader.uint(), reader.bytes()];
-    const origin = reader.uint();
-    const dot = { origin: origin % ORIGIN_TRACKED, n: reader.uint() };
-    const key = reader.string();
-    const [itemKey, time] = key.includes('/') ? [key, reader.f64()] : [`${key}/`, 0];
-    const created = origin & ORIGIN_CREATED ? reader.uint() : undefined;
-    const isTracked = (origin & ORIGIN_TRACKED) !== 0;
-    session.executed[statement] = { writeCount, result, dot, itemKey, time, created, isTracked };
+    const [statement, executed] = decodeStatement(reader);
+    session.executed[statement] = executed;
   }
   return session;
+}
+
+function decodeHead(reader: ByteReader): Session & { readonly executed: Executed[] } {
+  return { time: reader.f64(), sequence: reader.uint(), executed: [] };
+}
+
+function decodeStatement(reader: ByteReader): [statement: number, executed: Executed] {
+  const [statement, writeCount, result] = [reader.uint(), reader.uint(), reader.bytes()];
+  const origin = reader.uint();
+  const dot = { origin: origin % ORIGIN_TRACKED, n: reader.uint() };
+  const key = reader.string();
+  const [itemKey, time] = key.includes('/') ? [key, reader.f64()] : [`${key}/`, 0];
+  const created = origin & ORIGIN_CREATED ? reader.uint() : undefined;
+  const isTracked = (origin & ORIGIN_TRACKED) !== 0;
+  const hasWitnesses = (origin & ORIGIN_WITNESSED) !== 0;
+  return [statement, { writeCount, result, dot, itemKey, time, created, isTracked, hasWitnesses }];
 }

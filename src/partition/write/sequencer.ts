@@ -12,6 +12,7 @@ import type { HeldItem } from '../cache/held-item.ts';
 import type { PartitionItems } from '../cache/partition-items.ts';
 import { type Entry, retryRecordsOf } from '../codec/entry.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
+import { isWitness } from '../codec/retry-record.ts';
 import { isWholeKey } from '../codec/key-deletion-record.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import type { PartitionReader } from '../partition-reader.ts';
@@ -74,7 +75,7 @@ export class Sequencer {
     this.#items.judge();
     if (retry !== undefined)
       for (const { record, change } of retryRecordsOf({ changes, retry }))
-        if (this.#host.holds(change.itemKey)) this.#host.retries.add(record, change);
+        if (this.#host.holds(change.itemKey) || isWitness(record)) this.#host.retries.add(record, change);
     if (twoPhase !== undefined) this.#host.prepared.apply(twoPhase, dot);
   }
 

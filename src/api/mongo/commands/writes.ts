@@ -121,9 +121,10 @@ async function update(operation: Operation): Promise<Doc> {
       const { matched, modified, after } = await write(query, updater, { isMulti, retry, turn, search });
       return { matched, modified, upsertedId: matched === 0 ? after?.get('_id') : undefined };
     } catch (error) {
-      const upsertedId = earlierAttempt(error).result.get('upserted');
+      const { result, isIdle } = earlierAttempt(error);
+      const upsertedId = result.get('upserted');
       const matched = upsertedId === undefined ? 1 : 0;
-      return { matched, modified: matched, upsertedId };
+      return { matched, modified: isIdle ? 0 : matched, upsertedId };
     } finally {
       turn?.leave();
     }

@@ -25,6 +25,8 @@ const ID_LENGTH_MAX = 256;
 interface Session {
   readonly id: string;
   readonly txnNumber: number;
+  /** Whether this node also got the previous number. */
+  readonly isConsecutive: boolean;
   readonly startedMs: number;
   readonly transaction: Transaction | undefined;
   readonly completed: Map<number, unknown>;
@@ -56,8 +58,9 @@ export class Sessions implements SessionTable {
     operation.completed = session.completed;
     const attempt = async () => {
       try {
-        if (command.access === 'write' && this.#moved.mayHaveMoved(operation, session.knownMs))
-          await this.#moved.takeOver(operation);
+        const isTakeover = command.access === 'write' && this.#moved.mayHaveMoved(operation, session.knownMs);
+        if (isTakeover) await this.#moved.takeOver(operation);
+        operation.mayHaveMoved = isTakeover || !session.isConsecutive;
         session.knownMs = operation.startedMs;
         return await command.run(operation);
       } catch (error) {
@@ -113,6 +116,7 @@ export class Sessions implements SessionTable {
     const session = {
       id,
       txnNumber,
+      isConsecutive: known?.txnNumber === txnNumber - 1,
       startedMs,
       transaction,
       written,

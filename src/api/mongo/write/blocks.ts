@@ -24,7 +24,7 @@ import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { asDuplicateKey } from './duplicate-key.ts';
 import { throughOverload } from './overload.ts';
-import { encodeResult } from './retry.ts';
+import { encodeResult, isLogged } from './retry.ts';
 
 /** A block ends with the document that takes it past this size. */
 const BYTES_MAX = { local: 96 << 10, remote: 1 << 20 };
@@ -275,8 +275,9 @@ class Lane<Result> {
   }
 
   #recorded({ position, write }: Placed<Result>, { change, recorded }: Effect<Result>): Change {
-    if (this.#window.operation.retry === undefined || change.kind === 'keep') return change;
-    return { statement: position, result: encodeResult(recorded, write.key.partitionKey), ...change };
+    if (this.#window.operation.retry === undefined || !isLogged(change)) return change;
+    const result = encodeResult(recorded, write.key.partitionKey, change.kind === 'keep');
+    return { statement: position, result, ...change };
   }
 
   #errorOf(error: unknown, document: Doc | undefined): unknown {

@@ -32,7 +32,7 @@ import { checkDocumentSize } from './document-size.ts';
 import { asDuplicateKey, duplicateKey } from './duplicate-key.ts';
 import { storedEdits } from './merge-edits.ts';
 import { throughOverload } from './overload.ts';
-import { type RetryableStatement, recordAttempt } from './retry.ts';
+import { isLogged, type RetryableStatement, recordAttempt } from './retry.ts';
 import { checkSearchKeys } from './search-indexes.ts';
 import { warnOfInvalid } from './validation-warnings.ts';
 
@@ -49,7 +49,7 @@ export interface NewVersion {
 }
 
 /** An update that leaves the document as it is. */
-interface IdleUpdate {
+interface IdleUpdate extends Pick<NewVersion, 'searchedKey'> {
   readonly idle: UpdateProgram;
 }
 
@@ -189,7 +189,12 @@ export function changeOf(
   if (typeof decision === 'string') return { kind: decision, guard };
   if ('idle' in decision) {
     const fits = decision.idle.instructions.every(({ operand }) => operand.length <= EDITED_BYTES_MAX);
-    return { kind: 'keep', program: fits ? decision.idle : undefined, guard };
+    return {
+      kind: 'keep',
+      program: fits ? decision.idle : undefined,
+      searchedKey: decision.searchedKey,
+      guard,
+    };
   }
   return putOf(operation, collection, decision, current, guard);
 }
@@ -231,14 +236,18 @@ export async function modifyDocument(
     const place = operation.stamped(collection, collection.target(key, retry?.key));
     const target =
       retry?.claim === undefined && !findsHidden ? place : { ...place, claim: retry?.claim, findsHidden };
+    let hasLogged = false;
     const head = await throughOverload(operation, () =>
       services.engine.items.modify(target, (item) => {
         const current = item && (decoder?.decode(item.body) ?? fromItemText(item.body.toString()));
         const change = changeFor(current);
+        hasLogged = isLogged(change);
         return retry?.withResult(change, key.partitionKey, current, written) ?? change;
       }),
     );
     recordAttempt(operation, target, head);
+    if (retry?.needsWitnesses && hasLogged)
+      await retry.logWitnesses(collection, { partitionKey: key.partitionKey, time: head.lastTime ?? 0 });
   } catch (error) {
     // Another attempt has claimed the command, or the shard lost the claim in a leader change or a move.
     // Claim it again.

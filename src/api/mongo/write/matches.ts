@@ -111,7 +111,7 @@ export function decisionOf(
   if (update.isModified)
     return { document: checkStorable(update.doc), edits, program, isUpdate, searchedKey };
   const idle = program ?? (mayMerge && hasRules ? update.idleProgram?.(collection?.shardKey) : undefined);
-  return idle === undefined ? 'keep' : { idle };
+  return idle === undefined ? 'keep' : { idle, searchedKey };
 }
 
 /** `write` resolves with whether the document still matched. */

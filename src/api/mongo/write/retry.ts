@@ -9,7 +9,15 @@
  */
 
 import { asBuffer } from '../../../base/index.ts';
-import type { Change, PartitionScope, Retried, RetryKey, RetryResult } from '../../../engine/index.ts';
+import type {
+  Change,
+  PartitionScope,
+  Retried,
+  RetryKey,
+  RetryRequest,
+  RetryResult,
+} from '../../../engine/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
 import { type Doc, decodeDocument, encodeDocument, MongoError } from '../bson/index.ts';
 import { type Collection, UNSHARDED } from '../catalog/collection.ts';
@@ -17,14 +25,19 @@ import type { Operation } from '../operation.ts';
 
 /** In the result of a write to a sharded collection: its shard key value, as JSON text. */
 const SHARD_KEY = '$key';
+/** In the result of an update that changed nothing. */
+const IDLE = '$idle';
 
 /** Thrown in place of a write that an earlier attempt has made. */
 export class AlreadyExecuted {
   readonly writeCount: number;
   readonly result: Doc;
+  /** Whether it was an update that changed nothing. */
+  readonly isIdle: boolean;
 
   constructor(writeCount: number, result: Doc) {
     this.writeCount = writeCount;
+    this.isIdle = result.delete(IDLE);
     this.result = result;
   }
 }
@@ -43,6 +56,8 @@ export class RetryableStatement {
   readonly key: RetryKey;
   /** The claim under which the statement last found no earlier attempt, if it has made one. */
   claim: number | undefined;
+  /** Whether the last search of all partitions could have missed an attempt in another region. */
+  needsWitnesses = false;
   readonly #operation: Operation;
   readonly #describe: Describe | undefined;
 
@@ -61,8 +76,9 @@ export class RetryableStatement {
 
   /** Returns `change` with the statement's result attached, for the retry record. */
   withResult(change: Change, partitionKey: PartitionKey, before?: Doc, after?: Doc): Change {
-    if (change.kind === 'keep') return change;
-    const result = encodeResult(this.#describe?.(before, after), partitionKey);
+    if (!isLogged(change)) return change;
+    const isIdle = change.kind === 'keep';
+    const result = encodeResult(this.#describe?.(before, isIdle ? before : after), partitionKey, isIdle);
     return result === undefined ? change : { result, ...change };
   }
 
@@ -102,7 +118,18 @@ export class RetryableStatement {
     }
   }
 
-  async #requireNoRecord(collection: Collection, { rows: [row] }: RetryResult): Promise<void> {
+  /** Tells all partitions of the statement's write, so that the one with an earlier attempt takes that back. */
+  async logWitnesses({ path }: Collection, witnessOf: RetryRequest['witnessOf']): Promise<void> {
+    try {
+      await this.#operation.services.engine.items.readRetry({ path, retry: this.key, witnessOf });
+    } catch (error) {
+      // The write has taken effect, so its client must not get a refusal.
+      if (!(error instanceof DatabaseError)) throw error;
+    }
+  }
+
+  async #requireNoRecord(collection: Collection, { rows: [row], lacksWriter }: RetryResult): Promise<void> {
+    this.needsWitnesses = lacksWriter === true && this.#operation.mayHaveMoved;
     const { items } = this.#operation.services.engine;
     if (row === undefined) return;
     const text = resultOf(row).get(SHARD_KEY);
@@ -113,8 +140,18 @@ export class RetryableStatement {
   }
 }
 
+/** An update that changes nothing is logged too, if other regions are to replay it. */
+export function isLogged(change: Change): boolean {
+  return change.kind !== 'keep' || change.program !== undefined;
+}
+
 /** The stored form of a write's result. */
-export function encodeResult(given: Doc | undefined, [shardValue]: PartitionKey): Buffer | undefined {
+export function encodeResult(
+  own: Doc | undefined,
+  [shardValue]: PartitionKey,
+  isIdle = false,
+): Buffer | undefined {
+  const given = isIdle ? new Map(own).set(IDLE, true) : own;
   const result = shardValue === undefined ? given : new Map(given).set(SHARD_KEY, JSON.stringify(shardValue));
   return result && encodeDocument(result);
 }

@@ -334,6 +334,12 @@ const RETRIES = {
     retried: { findAndModify: 'c', query: { todo: true }, sort: ONE, update: { $set: { todo: false } } },
     end: [0, 1, 2].map((_id) => ({ _id, todo: _id > 0 })),
   },
+  'an update that changes nothing the second time': {
+    earlier: [insert({ _id: 1, l: [] })],
+    inA: [set(1, { l: [1, 2, 3] })],
+    retried: update(ONE, { $pop: { l: 1 } }),
+    end: [{ _id: 1, l: [1, 2] }],
+  },
   'a delete': {
     earlier: [JOBS],
     retried: remove({ todo: true }),
@@ -390,6 +396,74 @@ test.each([
   regions.heal();
   await regions.until(regions.changes.bringOnline('A'));
   expect(await healed()).toEqual(end);
+});
+
+const POP = { $pop: { l: 1 } };
+test.each([
+  [update(ONE, POP), { n: 1, nModified: 0 }],
+  [
+    { update: 'c', updates: [1, 2].map((_id) => ({ q: { _id }, u: POP })) },
+    { n: 2, nModified: 0 },
+  ],
+  [{ findAndModify: 'c', query: ONE, update: POP, new: true }, { value: { l: [] } }],
+])('an update that changed nothing is not run again: %j', async (command, reply) => {
+  await open([insert({ _id: 1, l: [] }, { _id: 2, l: [] })]);
+  await run('B', ...inSession([command]), set(1, { l: [1] }));
+  await regions.run(1_000);
+  expect(await run('C', ...inSession([command]))).toMatchObject(reply);
+  expect((await healed())[0].l).toEqual([1]);
+});
+
+test.each([3, 70])('a retry counts once amid %i writes of its session in each region', async (count) => {
+  await open([insert(ONE)]);
+  const commands = inSession(Array(4 * count + 1).fill(update(ONE, INC)));
+  const part = (at) => commands.slice(at * count + Number(at > 1)).slice(0, count);
+  for (const [at, name] of ['B', 'A'].entries()) await run(name, ...part(at));
+  for (const [at, name] of ['A', 'B'].entries()) await run(name, commands[2 * count], ...part(2 + at));
+  await regions.run(3_000);
+  for (const name of regions.names) await restart(name);
+  expect(await healed()).toEqual([{ _id: 1, n: commands.length }]);
+});
+
+describe.each(['A is cut off', 'A has crashed'])('a retry in another partition, while %s', (fault) => {
+  const take = (more) => ({ findAndModify: 'c', query: { todo: true }, sort: ONE, ...more });
+  const jobs = MANY.slice(0, 24).map(({ _id }) => ({ _id, todo: true }));
+
+  /** B has finished the jobs that the first attempts find, so each retry finds another. */
+  async function retryEach(command) {
+    const shard = {
+      customAction: 'CreateCollection',
+      collection: 'c',
+      shardKey: '_id',
+      offerThroughput: 40_000,
+    };
+    await open([{ drop: 'c' }, shard, insert(...jobs)]);
+    expect(sumOver('A', ({ applied }) => Number(applied.itemCount > 0))).toBeGreaterThan(2);
+    if (fault === 'A is cut off') await regions.run(10_000);
+    const commands = jobs.slice(0, 8).map(({ _id }) => ({ ...command, lsid: { id: _id }, txnNumber: 1 }));
+    await run('A', ...commands);
+    if (fault === 'A has crashed') deployment.crash('A');
+    await regions.run(10_000);
+    await run('B', ...jobs.slice(0, 8).map(({ _id }) => set(_id, { todo: false })), ...commands);
+    if (fault === 'A has crashed') await regions.start('A');
+    return healed();
+  }
+
+  test('takes back the first update', async () => {
+    const documents = await retryEach(take({ update: { ...INC, $set: { todo: false } } }));
+    expect(documents.filter(({ n }) => n).map(({ _id }) => _id)).toEqual([8, 9, 10, 11, 12, 13, 14, 15]);
+    expect(lossesOf('retry')).toBe(0);
+  });
+
+  test('takes back the first insert under a generated id', async () => {
+    expect(await retryEach(insert({ k: 1 }))).toHaveLength(jobs.length + 8);
+    expect(lossesOf('retry')).toBe(0);
+  });
+
+  test('counts two deletes', async () => {
+    expect(await retryEach(take({ remove: true }))).toEqual(jobs.slice(16));
+    expect(lossesOf('retry')).toBe(8);
+  });
 });
 
 test('writes of cluster version 2 give what they gave, also when an upgraded store is rebuilt', async () => {

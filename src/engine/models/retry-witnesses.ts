@@ -1,0 +1,49 @@
+/** Tells when a retryable statement needs witnesses, and logs them; see partition/write/retry-witness.ts. */
+import {
+  clusterVersionOf,
+  type Directory,
+  type PartitionRecord,
+  regionsWithOwnWrites,
+} from '../../account/index.ts';
+import { logWitness, type PartitionReader } from '../../partition/index.ts';
+import { type ContainerHandle, effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
+import type { EngineOptions } from '../engine-options.ts';
+import type { ItemOperations } from '../items/item-operations.ts';
+import type { RetryRequest } from '../model-operations.ts';
+
+export interface WitnessOptions extends Pick<EngineOptions, 'peersOf'> {
+  readonly directory: Directory;
+  readonly items: ItemOperations;
+}
+
+/** See `RetryResult.lacksWriter`. */
+export function lacksWriter(
+  { directory: { state }, peersOf }: WitnessOptions,
+  { record }: ContainerHandle,
+  partition: PartitionReader,
+): boolean {
+  if (state.regions.length === 1 || record.partitions.length === 1 || clusterVersionOf(state) < 3)
+    return false;
+  const peers = peersOf(partition);
+  return regionsWithOwnWrites(state, record).some(
+    ({ origin, phase }) => phase !== undefined || peers.get(origin)?.isConnected === false,
+  );
+}
+
+/** See `RetryRequest.witnessOf`. */
+export async function logWitnesses(
+  { items }: WitnessOptions,
+  handle: ContainerHandle,
+  records: Iterable<PartitionRecord>,
+  request: RetryRequest,
+): Promise<void> {
+  const { retry, witnessOf } = request;
+  if (witnessOf === undefined) return;
+  const written = partitionFor(handle, effectiveKeyOf(handle, witnessOf.partitionKey));
+  const logIn = async (record: PartitionRecord): Promise<void> => {
+    const { partition } = await items.openForTransaction(handle, record, record.range.min, request, true);
+    const isBesideWrite = record.number === written.number;
+    await logWitness(partition, record.range.min, retry, { time: witnessOf.time, isBesideWrite });
+  };
+  await Promise.all([...records].map(logIn));
+}
