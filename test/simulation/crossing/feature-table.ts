@@ -10,7 +10,7 @@ import {
   uniqueNames,
 } from './features/documents.ts';
 import { hops } from './features/gremlin.ts';
-import { capped, copies, searches, upserts, withStream } from './features/mongo.ts';
+import { capped, copies, retries, searches, upserts, withStream } from './features/mongo.ts';
 import { ranked, withFeed, withIndex } from './features/nosql.ts';
 import { entities } from './features/table.ts';
 
@@ -32,6 +32,7 @@ export const FEATURES = {
   mongoTransfers: ['mongo', transfers],
   mongoExpiry: ['mongo', expiry],
   mongoUpserts: ['mongo', upserts],
+  mongoRetries: ['mongo', retries],
   mongoCapped: ['mongo', capped],
   mongoCopies: ['mongo', copies],
   mongoSearches: ['mongo', searches],

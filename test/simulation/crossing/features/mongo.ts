@@ -24,6 +24,32 @@ export function upserts(name: string): Feature {
   };
 }
 
+/** A driver loses the reply to a write, and sends it again to whichever region comes next. */
+export function retries(name: string): Feature {
+  const unanswered = [];
+  const sessions = [];
+  return {
+    setUp: ({ create }) => create(),
+    steps: {
+      async sendOrRetry({ record, updateWhere, round, random }) {
+        const send = ({ item, mark, session }) =>
+          updateWhere({ _id: item }, deposit(mark), { upsert: true }, session);
+        const earlier = unanswered.shift();
+        if (earlier !== undefined) return send(earlier).then(() => sessions.push(earlier.session));
+        const item = `${name}${round >> 2}`;
+        await record({ item }, (mark) => {
+          const { lsid = { id: numberOf(mark) }, txnNumber = 0 } = sessions.pop() ?? {};
+          const attempt = { item, mark, session: { lsid, txnNumber: txnNumber + 1 } };
+          return send(attempt).finally(() =>
+            random.chance(0.6) ? unanswered.push(attempt) : sessions.push(attempt.session),
+          );
+        });
+      },
+    },
+    always: expectBalanced,
+  };
+}
+
 /** A capped collection that regions fill at different rates. */
 export function capped(name: string): Feature {
   const max = 30;
