@@ -93,6 +93,18 @@ async function shardKeyOf(scope: Scope): Promise<string | undefined> {
   return Object.keys(described.rows[0]?.shardKeyDefinition ?? {})[0];
 }
 
+function equalitiesOf(fields: readonly string[], key: unknown[]): string {
+  return fields
+    .map((field, at) => `${JSON.stringify(field)}:{"$eq":${JSON.stringify(key[at] ?? null)}}`)
+    .join();
+}
+
+async function decodeStored(scope: Scope, stored: string): Promise<Item> {
+  return itemOf(
+    (await runStatement(scope.reader, 'mongo', scope, stored, { stored: true, typed: true })).rows[0],
+  );
+}
+
 export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
   const name = JSON.stringify(scope.container);
   const write = async (command: string) => (await runCommand(scope.writer, scope, command)).rows[0]?.n;
@@ -103,10 +115,7 @@ export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
     const child = (parent: unknown, field: string) => (isItem(parent) ? parent[field] : undefined);
     return keyFields.map((path) => path.split('.').reduce(child, document) ?? null);
   };
-  const match = (key: unknown[]) =>
-    keyFields
-      .map((field, at) => `${JSON.stringify(field)}:{"$eq":${JSON.stringify(key[at] ?? null)}}`)
-      .join();
+  const match = (key: unknown[]) => equalitiesOf(keyFields, key);
   const find = (region: string, filter: string, continuation?: string, size = PAGE_SIZE, sort = {}) =>
     runCommand(
       region,
@@ -169,10 +178,7 @@ export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
       if ((await read(scope.writer, key)) === null)
         throw new Error('The document still has a duplicate key.');
     },
-    decode: async (stored) =>
-      itemOf(
-        (await runStatement(scope.reader, 'mongo', scope, stored, { stored: true, typed: true })).rows[0],
-      ),
+    decode: (stored) => decodeStored(scope, stored),
     remove: (item) =>
       writeIfCurrent(item, (condition) => `{"delete":${name},"deletes":[{${condition},"limit":1}]}`),
   };

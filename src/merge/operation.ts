@@ -89,7 +89,7 @@ export interface Acquisition {
     readonly beaten: readonly Dot[];
     /** An update does not beat an insert: the container's policy ranks both alike. */
     readonly ranksByPolicy: boolean;
-    /** For an update of a new item: the unique key by which it found the item. Later writes do not copy it. */
+    /** For an update of a new item: the unique key that it searched by. Later writes do not copy it. */
     readonly searchedKey?: string | undefined;
   };
 }

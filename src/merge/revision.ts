@@ -11,11 +11,11 @@ import { assert, stringifyJson } from '../base/index.ts';
 import { type Dot, type HybridTime, sameDot, VersionVector } from '../causality/index.ts';
 import { ANNOTATION, type Interpreters, type PathEdit, type UpdateProgram } from '../resource/index.ts';
 import { uniqueUpsertOf } from './absorption.ts';
-import { splitKeyedUpdates } from './keyed-updates.ts';
 import { beginCorrection, type Correction, rewriteOf, withoutCounted } from './correction.ts';
 import { type DiscardCause, reportDiscards } from './discards.ts';
 import { applyOperation, liveIncarnations } from './item.ts';
 import { type ItemState, isDeleted, registerOf, visiblePut } from './item-state.ts';
+import { splitKeyedUpdates } from './keyed-updates.ts';
 import type { Delete, Incarnation } from './operation.ts';
 import type { StoredPut } from './register.ts';
 import { compactionOf } from './replay/compaction.ts';
@@ -98,7 +98,7 @@ export function revise(
   return { write: result === undefined ? 'delete' : replacementOf(shown, result), losses };
 }
 
-/** A losing insert brings only its keyed updates, unless no other item has a full write for them to run on. */
+/** A losing insert brings only its keyed updates, unless no other item has a base to run them on. */
 function statesToJoin(item: KeyedItem, duplicates: readonly KeyedItem[]): ItemState[] {
   const states = [item.state];
   for (const { state } of duplicates) {

@@ -108,5 +108,5 @@ export { JointCommit } from './write/joint-commit.ts';
 export { LocalWrites } from './write/local-writes.ts';
 export { draftedChanges } from './write/put-operation.ts';
 export type { EarlierOutcome } from './write/retry-table.ts';
-export { Transaction, type TransactionOutcome, type TransactionOverlay } from './write/transaction.ts';
 export { logWitness } from './write/retry-witness.ts';
+export { Transaction, type TransactionOutcome, type TransactionOverlay } from './write/transaction.ts';

@@ -15,7 +15,7 @@ export interface RestoredItem {
   readonly body: Buffer;
   readonly ttl?: number | undefined;
   readonly isUnindexed?: boolean | undefined;
-  /** Set for an item that a unique key hides: what it can go back to. It comes in a later load than its rival. */
+  /** For an item that a unique key hides: what it can go back to. Its rival comes in an earlier load. */
   readonly previousValues?: readonly string[] | undefined;
 }
 

@@ -39,15 +39,15 @@ import { conflictDetails } from './conflict-details.ts';
  */
 export interface Conflicts {
   /**
-   * In the order in which the losing writes were made. `withDetails` adds each entry's `details`. Hidden older
-   * items are listed only `withHidden`, so that a program which empties the feed discards none.
+   * In the order in which the losing writes were made. `withDetails` adds each entry's `details`. Hidden
+   * older items are listed only `withHidden`, so that a program which empties the feed discards none.
    */
   list(path: ContainerPath, withDetails?: boolean, withHidden?: boolean): Promise<JsonObject[]>;
   /** @throws DatabaseError `NotFound`; `BadRequest` for a rid that several conflicts have. */
   read(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<JsonObject>;
   /** Ends the conflict in every region. @throws DatabaseError as `read`. */
   delete(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<void>;
-  /** Whether a correction of a race for a unique value or of a retry is still to come. From cluster version 3 on. */
+  /** Whether a race for a unique value, or a retry, awaits its correction. From cluster version 3 on. */
   awaitsCorrection(path: ContainerPath): Promise<boolean>;
 }
 

@@ -49,7 +49,6 @@ import type { TokenSeal } from '../requests/token-seal.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
 import type { PreparedTransactions } from '../transactions/prepared-transactions.ts';
 import type { AttemptFences } from './attempt-fences.ts';
-import { lacksWriter, logWitnesses, type WitnessOptions } from './retry-witnesses.ts';
 import { versionOf } from './container-versions.ts';
 import { scanDistinct } from './distinct-scan.ts';
 import { compileRegex } from './filter-regex.ts';
@@ -57,6 +56,7 @@ import { scanInKeyOrder } from './key-order-scan.ts';
 import { type NearestTarget, scanNearest } from './nearest-scan.ts';
 import { chooseOrderIndex } from './order-index.ts';
 import { OrderedScan, type OrderPosition } from './ordered-scan.ts';
+import { lacksWriter, logWitnesses, type WitnessOptions } from './retry-witnesses.ts';
 import { ScanPage } from './scan-page.ts';
 import {
   keyOrderWindow,

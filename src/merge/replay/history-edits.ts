@@ -6,7 +6,7 @@ import { assert } from '../../base/index.ts';
 import { type Dot, type HybridTime, sameDot, VersionVector } from '../../causality/index.ts';
 import { negateAmount, type UpdateProgram } from '../../resource/index.ts';
 import type { OnDiscard } from '../discards.ts';
-import { type ItemState } from '../item-state.ts';
+import type { ItemState } from '../item-state.ts';
 import { compareWinners } from '../ranking.ts';
 import { withoutExpiries } from './fold.ts';
 import { compareSteps, emptyHistory, firstDotOf, type Step, type UpdateHistory } from './history.ts';

@@ -159,7 +159,7 @@ export class Corrector {
     return hiddenVersion(item, this.#partition) !== undefined;
   }
 
-  /** If so, only an upsert by the id of an older item can still write to it, and that merges with a correction. */
+  /** If so, only an upsert of an older item can still write to it, and that merges with a correction. */
   #isHiddenEverywhere(item: HeldItem, stable: VersionVector): boolean {
     const version = candidateOf(item);
     if (version === undefined) return false;

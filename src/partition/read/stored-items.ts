@@ -8,10 +8,10 @@
 import type { PartitionNumber } from '../../log/index.ts';
 import { type Fence, isOlderItem, type StoredPut } from '../../merge/index.ts';
 import { type Store, scanBatches } from '../../store/index.ts';
+import { candidateOf } from '../cache/item-cache.ts';
 import { decodeDocument, decodePosition, START } from '../codec/record.ts';
 import { boundKey, kindEnd, positionKey, trailingNumber } from '../codec/store-key.ts';
 import { endedBy, KeyDeletions } from '../deletion/key-deletions.ts';
-import { candidateOf } from '../cache/item-cache.ts';
 import { storedLeftovers } from '../gc/unsettled-items.ts';
 import { loadItem } from './item-loader.ts';
 

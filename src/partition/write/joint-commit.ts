@@ -18,8 +18,8 @@ import type { PreparedPart, PrepareRecord, TwoPhaseRecord, Vote } from '../codec
 import type { PartitionWriter } from '../partition-interfaces.ts';
 import { preparerOf } from '../two-phase/two-phase-state.ts';
 import type { Delivery } from './delivery.ts';
-import { loggedRetry, noticeChanges } from './put-operation.ts';
 import type { ItemDraft } from './item-draft.ts';
+import { loggedRetry, noticeChanges } from './put-operation.ts';
 import { type CommitPoint, type Transaction, tooLarge } from './transaction.ts';
 
 /** Beyond this size, an entry leaves out the versions that its own transaction has overwritten. */

@@ -21,6 +21,7 @@ import type { PartitionOptions } from '../partition-options.ts';
 import type { PartitionReader } from '../partition-reader.ts';
 import { cascadedDeletesOf, endSuppressedBy } from './cascaded-deletes.ts';
 import type { Intent, WriteOutcome } from './intent.ts';
+import type { ItemDraft } from './item-draft.ts';
 import {
   draftedChanges,
   type EntryStamp,
@@ -31,7 +32,6 @@ import {
 } from './put-operation.ts';
 import type { ReplayRules } from './replay-rules.ts';
 import type { Sequencer } from './sequencer.ts';
-import type { ItemDraft } from './item-draft.ts';
 import { type CommitPoint, Transaction, type TransactionHost, tooLarge } from './transaction.ts';
 import type { UniqueIndex } from './unique-index.ts';
 

@@ -236,7 +236,7 @@ export class Transaction {
     this.#touch(key).verdict = { kind: 'settle', conflicts };
   }
 
-  /** Lets a transaction that commits in this step write to a suppressed item: by default, only an older one. */
+  /** Lets a transaction that commits in this step write to a suppressed item, by default an older one. */
   reveal(key: ItemKey, version = this.#hiddenVersion(key)): void {
     if (version !== undefined) Object.assign(this.#touch(key), { initial: version, shown: version });
   }

@@ -87,7 +87,7 @@ async function openRaceIn(
 ): Promise<string | undefined> {
   const { account, conflicts } = services.engine;
   if (clusterVersionOf(account) >= 3 && (await conflicts.awaitsCorrection(path)))
-    return 'A race for a unique value, or a retry, has yet to be corrected. Retry once every region is online';
+    return 'A race for a unique value, or a retry, is not corrected yet. Retry once every region is online';
   const listed = indexes.some(({ isUnique }) => isUnique) ? await conflicts.list(path, true, true) : [];
   return listed.some(({ details }) => isJsonObject(details) && details.rule === 'uniqueKey')
     ? "A conflict over a unique value hides a document. Retry once the console's Conflicts page lists none"

@@ -118,7 +118,7 @@ export class RetryableStatement {
     }
   }
 
-  /** Tells all partitions of the statement's write, so that the one with an earlier attempt takes that back. */
+  /** Tells all partitions of the write, so that the one with an earlier attempt takes that back. */
   async logWitnesses({ path }: Collection, witnessOf: RetryRequest['witnessOf']): Promise<void> {
     try {
       await this.#operation.services.engine.items.readRetry({ path, retry: this.key, witnessOf });
