@@ -251,14 +251,8 @@ export function isUnmarked({
 }
 
 /** Copies the markers that are set, and omits the others. */
-export function marksOf({
-  keeps,
-  contestsDeletes,
-  isUnindexed,
-  isUpdate,
-  isIdle,
-  acquisition,
-}: PutMarks): PutMarks {
+export function marksOf(put: PutMarks): PutMarks {
+  const { keeps, contestsDeletes, isUnindexed, isUpdate, isIdle, acquisition } = put;
   return {
     ...(keeps === true ? { keeps } : {}),
     ...(contestsDeletes === true ? { contestsDeletes } : {}),

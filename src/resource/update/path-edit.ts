@@ -66,9 +66,13 @@ export function hasInitialValue(edits: readonly PathEdit[] | undefined): boolean
 
 /** The paths that the edits assigned, including those within arrays. */
 export function assignedPaths(edits: readonly PathEdit[] = []): (readonly string[])[] {
-  return edits.flatMap((edit) =>
-    edit.kind === 'set' && edit.within ? edit.within.map((inner) => [...edit.path, ...inner]) : [edit.path],
-  );
+  // A loop, because `flatMap` takes almost 1 % of a patch's CPU.
+  const paths: (readonly string[])[] = [];
+  for (const edit of edits) {
+    if (edit.kind !== 'set' || !edit.within) paths.push(edit.path);
+    else for (const inner of edit.within) paths.push([...edit.path, ...inner]);
+  }
+  return paths;
 }
 
 /** Whether `above` equals `path` or is a prefix of it. */
