@@ -31,6 +31,8 @@ export interface Indexer {
    * the policy and on `text`, a JSON object. The list is valid until the next call on any indexer.
    */
   termsOf(text: Buffer): TermList;
+  /** `termsOf` for just these two versions of an item. It may leave out terms that both of them have. */
+  touchedTerms(old: Buffer, now: Buffer): (text: Buffer) => TermList;
   coverage(segments: readonly PathSegment[]): Coverage;
   /** The policy's vector indexes. They have codes in place of terms. */
   readonly vectors: readonly VectorRule[];
@@ -148,6 +150,7 @@ const NO_TERMS = new TermList();
 const NO_INDEX: Indexer = {
   rules: NO_RULES,
   termsOf: () => NO_TERMS,
+  touchedTerms: () => () => NO_TERMS,
   coverage: () => ({ indexed: false, explicit: false }),
   vectors: [],
   composites: [],

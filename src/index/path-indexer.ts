@@ -22,6 +22,7 @@ import {
   valueIn,
 } from '../base/index.ts';
 import { type CompositeIndex, compositeValue, PLACES_BYTES_MAX, placesOf } from './composite.ts';
+import { IndexedMembers, TIMESTAMP } from './indexed-members.ts';
 import { NameTable, quotedName } from './name-table.ts';
 import { ARRAY_ELEMENT, PATH_ID_BYTES, type PathSegment, SORT_KEYS } from './path-id.ts';
 import type { PathRules } from './path-rules.ts';
@@ -68,6 +69,7 @@ export class PathIndexer {
   #members: JsonObject = {};
   readonly #compositeFields: FieldExtractor | undefined;
   readonly #pathRules: PathRules;
+  readonly #indexedMembers: IndexedMembers;
   #tree: PathTree;
   /** The number of objects entered so far, which gives each an id for `seenIn`. */
   #objects = 0;
@@ -93,6 +95,8 @@ export class PathIndexer {
     this.#tree = this.#newTree();
     const names = memberNamesOf(parts.sorted);
     this.#memberNames = names.size > 0 ? new NameTable(names) : undefined;
+    const combined = [...names.keys(), ...paths.flatMap((path) => path.slice(0, 1))];
+    this.#indexedMembers = new IndexedMembers(this.#tree.root, combined);
   }
 
   #newTree(): PathTree {
@@ -117,6 +121,17 @@ export class PathIndexer {
     if (this.sorted.length > 0) addSorted(this.sorted, this.#members);
     if (this.#tree.hasTwins) dropRepeatedTerms();
     return terms;
+  }
+
+  touchedTerms(old: Buffer, now: Buffer): (text: Buffer) => TermList {
+    const node = this.#tree.root.children.get(TIMESTAMP);
+    const places = this.#tree.hasTwins ? undefined : this.#indexedMembers.timestampsIfUntouched(old, now);
+    if (node === undefined || places === undefined) return (text) => this.termsOf(text);
+    return (text) => {
+      terms.clear();
+      this.#enter(node, text, places[text === old ? 0 : 1], false);
+      return terms;
+    };
   }
 
   #walk(text: Buffer, isWary: boolean): void {

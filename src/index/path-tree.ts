@@ -209,7 +209,7 @@ export class PathTree {
 }
 
 /** Whether the node, or anything below it, has terms. */
-function isEntered({ isIndexed, leadsOn, words, cells }: PathNode): boolean {
+export function isEntered({ isIndexed, leadsOn, words, cells }: PathNode): boolean {
   return isIndexed || leadsOn || words !== undefined || cells !== undefined;
 }
 

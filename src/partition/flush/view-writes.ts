@@ -113,7 +113,9 @@ function writePostings({ before, after }: ItemChange, { indexerOf, postings }: I
   const old = isIndexed(before?.visible) ? before?.visible : undefined;
   const now = isIndexed(after.visible) ? after.visible : undefined;
   if (old !== undefined && old.incarnation === now?.incarnation) {
-    postings.replaceAll(termsOf(old), () => termsOf(now), now.incarnation);
+    const [oldText, text] = [asBuffer(old.body), asBuffer(now.body)];
+    const touchedTerms = indexerOf(now.incarnation).touchedTerms(oldText, text);
+    postings.replaceAll(touchedTerms(oldText), () => touchedTerms(text), now.incarnation);
     return;
   }
   if (old !== undefined) postings.removeAll(termsOf(old), old.incarnation);

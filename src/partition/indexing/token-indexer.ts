@@ -16,6 +16,11 @@ export function withDerivedTokens(inner: Indexer, columns: readonly KeyColumn[])
   return {
     rules: PREFIX + JSON.stringify([columns, inner.rules]),
     termsOf: (text) => inner.termsOf(addToken(text)),
+    touchedTerms(old, now) {
+      const [before, after] = [addToken(old), addToken(now)];
+      const termsOf = inner.touchedTerms(before, after);
+      return (text) => termsOf(text === old ? before : after);
+    },
     coverage: (segments) =>
       segments[0] === TOKEN_PROPERTY ? { ...inner.coverage(segments), analysis } : inner.coverage(segments),
     vectors: inner.vectors,

@@ -1,0 +1,57 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { runs } from '../../test/kit/properties.ts';
+import { compileIndexingPolicy } from './indexer.ts';
+
+const paths = (list) => list.map((path) => ({ path }));
+const indexerOf = (included, excluded, more = {}, sorted = []) =>
+  compileIndexingPolicy(
+    { indexingMode: 'consistent', includedPaths: paths(included), excludedPaths: paths(excluded), ...more },
+    {},
+    sorted,
+  );
+const INDEXERS = [
+  indexerOf(['/*'], ['/b/*']),
+  indexerOf(['/a/?', '/c/d/?'], ['/*']),
+  indexerOf(['/a/*'], ['/*', '/_ts/?']),
+  indexerOf([], ['/*'], { compositeIndexes: [paths(['/a', '/c/d'])] }),
+  indexerOf([], ['/*'], { compositeIndexes: [paths(['/a', '/_ts'])] }),
+  indexerOf([], ['/*'], {}, [{ parts: [{ path: ['a'] }] }]),
+];
+const differenceOf = (old, now) =>
+  [old.filter((term) => !now.includes(term)), now.filter((term) => !old.includes(term))].map((terms) =>
+    terms.sort(),
+  );
+
+test('an update changes the same terms whether or not its untouched members are indexed', () => {
+  const member = fc.tuple(
+    fc.constantFrom('"a"', '"\\u0061"', '"b"', '"c"', '"e"'),
+    fc.constantFrom('1', '"x"', '[1, 2]', '{"d":1}'),
+  );
+  const textOf = (members, ts) =>
+    Buffer.from(`{ ${[...members, ['"_ts"', ts]].map((pair) => pair.join(' : ')).join(' , ')} }`);
+  const update = fc.tuple(fc.nat(4), fc.nat(1), fc.array(member, { maxLength: 1 }));
+  fc.assert(
+    fc.property(
+      fc.array(member, { maxLength: 4 }),
+      update,
+      fc.nat(1),
+      (members, [at, removed, added], ts) => {
+        const texts = [textOf(members, 0), textOf(members.toSpliced(at, removed, ...added), ts)];
+        for (const indexer of INDEXERS) {
+          const terms = (termsOf) => texts.map((text) => [...termsOf(text).texts()]);
+          const whole = differenceOf(...terms((text) => indexer.termsOf(text)));
+          expect(differenceOf(...terms(indexer.touchedTerms(...texts)))).toEqual(whole);
+        }
+      },
+    ),
+    { numRuns: runs(600) },
+  );
+});
+
+test('an update of an unindexed member computes only the term of its timestamp', () => {
+  const texts = [1, 2].map((n) => Buffer.from(JSON.stringify({ id: 'x', a: 1, b: n, _ts: n })));
+  expect(INDEXERS.map((indexer) => indexer.touchedTerms(...texts)(texts[1]).count)).toEqual([
+    1, 1, 0, 1, 3, 1,
+  ]);
+});
