@@ -23,7 +23,9 @@ export async function startScript(path: string, read: (path: string) => Promise<
   const isDynamic = all('DynamicUser')[0] === 'yes';
   const [user = isDynamic ? DYNAMIC_ID : 'root'] = all('User');
   const credentials = `/run/credentials/${basename(path)}`;
-  const variables = all('Environment').flatMap((line) => assignmentsOf(line.replaceAll(' ', '\n')));
+  const variables = all('Environment').flatMap((line) =>
+    assignmentsOf(/^"(.*)"$/.exec(line)?.[1] ?? line.replaceAll(' ', '\n')),
+  );
   for (const file of all('EnvironmentFile')) variables.push(...assignmentsOf(await read(file)));
   const env = { CREDENTIALS_DIRECTORY: credentials, ...Object.fromEntries(variables) };
   const words = all('ExecStart')[0]

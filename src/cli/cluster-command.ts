@@ -1,3 +1,4 @@
+import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { engineWarnings, initCluster, LocalCluster, renewCredentials, startNode } from '../cluster/index.ts';
 import {
@@ -61,6 +62,8 @@ const up = command({ table: UP_OPTIONS }, async (flags, terminal) => {
     flags,
     env: environment(),
     entry: fileURLToPath(new URL('launch.cjs', import.meta.url)),
+    // The launcher lies beside this file's bundle.
+    nodeFlags: createRequire(import.meta.url)('./server-launcher.cjs').V8_FLAGS,
     logger: createLogger(flags.start, terminal.err),
   });
   try {

@@ -4,7 +4,7 @@ import type { ChildProcess } from 'node:child_process';
 const { spawn }: typeof import('node:child_process') = require('node:child_process');
 
 /** The same as in `npm start`; docs/operating/operating.md gives the reasons. */
-const V8_FLAGS = ['--v8-pool-size=1', '--initial-old-space-size=128', '--max-semi-space-size=4'];
+const V8_FLAGS = ['--v8-pool-size=1', '--initial-old-space-size=128', '--max-semi-space-size=32'];
 
 /** The command is `start` or `emulator`. The child stops when its standard input closes, so it never outlives this process. */
 function spawnServer(
@@ -40,4 +40,4 @@ function supervise(argv: readonly string[]): void {
   });
 }
 
-module.exports = { spawnServer, supervise };
+module.exports = { spawnServer, supervise, V8_FLAGS };

@@ -73,14 +73,14 @@ export class LocalNodes {
   /** Starts one more node in a region. `site` is the region's index. */
   async add(region: string, site: number, postgres: LocalPostgres): Promise<LocalNode> {
     const workspace = this.#workspace;
-    const { entry, detour } = workspace.options;
+    const { entry, detour, nodeFlags = [] } = workspace.options;
     const { host, launcher } = workspace.site(site);
     const number = this.all.filter((node) => node.region === region).length + 1;
     const node = await this.#plan(`${slug(region)}-${number}`, region, host);
     const { name, address } = node;
     const { 'global-cassandra': globalCassandra, ...ports } = node.ports;
     const argv = [
-      ...[...launcher, process.execPath, entry, 'node', '--json', `--advertise=${address}`],
+      ...[...launcher, process.execPath, ...nodeFlags, entry, 'node', '--json', `--advertise=${address}`],
       `--cluster=${credentialsPath('credentials', region)}`,
       `--data=nodes/${name}`,
       ...(workspace.options.flags.values.allowFaults ? ['--allow-faults'] : []),

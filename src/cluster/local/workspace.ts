@@ -23,6 +23,8 @@ export interface LocalClusterOptions {
   readonly logger: Logger;
   /** The script of the `orrery` command. */
   readonly entry: string;
+  /** The flags of Node.js for each node. */
+  readonly nodeFlags?: readonly string[];
   /** Where the nodes and the etcd member of each region run: an address, and a command such as `nsenter`. */
   readonly sites?: readonly { readonly host: string; readonly launcher: readonly string[] }[];
   readonly postgresHost?: string;
