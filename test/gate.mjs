@@ -20,7 +20,7 @@ export const GATE_FILES = {
     'src/partition/host/',
     'src/partition/write/',
     'src/region/jobs/',
-    'src/store/table-verification.',
+    'src/store/',
     'test/integration/api/cassandra/lightweight-transactions.',
     'test/integration/api/cassandra/logged-batches.',
     'test/integration/api/gremlin/concurrent-writes.',
@@ -41,6 +41,7 @@ export const GATE_FILES = {
     'test/integration/replication/levels.',
     'test/integration/replication/region-roles.',
     'test/integration/replication/write-mode.',
+    'test/integration/store/',
     'test/simulation/cluster/full-stop.',
   ],
   /** `kill -9`, a restore, and the data and interfaces of the releases. */

@@ -113,7 +113,11 @@ const BANNED: readonly Ban[] = [
     use: 'the Disk, Network and HTTP interfaces of runtime',
   },
   { text: /'node:(child_process|cluster)'/, only: ['runtime', ...CLIENTS], use: 'runtime' },
-  { text: /from 'classic-level'/, only: ['store', 'runtime/disk/file-lock.ts'], use: 'Store' },
+  {
+    text: /from 'classic-level'/,
+    only: ['store/leveldb/level-records.ts', 'runtime/disk/file-lock.ts'],
+    use: 'Store',
+  },
   {
     text: /\.strict\b(?!\.ts)|(?:const|\() ?\{[^{}]*\bstrict\b[^{}]*\}(?: =|:)/,
     only: ['config', 'region/region-apis.ts', 'engine/strict-refusals.ts', 'api/management'],

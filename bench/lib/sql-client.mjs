@@ -42,17 +42,19 @@ export class SqlClient {
     return body.Documents ?? [body];
   }
 
-  /** Checks that the response is successful and complete, and discards its body. */
-  async send(request) {
+  /** Checks that the response is complete, and successful or one of `expected`. Returns its status. */
+  async send(request, expected = []) {
     const line = this.#idle.pop() ?? this.#connect();
     const status = await new Promise((resolve, reject) => {
       Object.assign(line, { resolve, reject });
       line.connection.send(requestBytes(request));
     });
     this.#idle.push(line);
-    if (status >= 300) throw new Error(`${request.method} ${request.target}: ${status}`);
+    if (status >= 300 && !expected.includes(status))
+      throw new Error(`${request.method} ${request.target}: ${status}`);
     if (/^x-ms-continuation:/im.test(line.connection.head))
       throw new Error(`${request.body}: a partial page`);
+    return status;
   }
 
   #connect() {

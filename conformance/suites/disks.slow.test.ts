@@ -186,12 +186,16 @@ test('damage to a running store gives no wrong answer in any API, and spares the
   await first.stop();
   const server = await ServerProcess.start({ data: first.data, flags });
   const store = `${server.data}/regions/A/store`;
-  const [table] = readdirSync(store).filter((name) => name.endsWith('.ldb'));
-  const damaged = readFileSync(`${store}/${table}`).fill(0, 512, 1024);
-  writeFileSync(`${store}/${table}`, damaged, { flag: 'r+' });
+  const files = () => readdirSync(store).flatMap((name) => (name.endsWith('.run') ? `${store}/${name}` : []));
+  for (const path of files()) writeFileSync(path, readFileSync(path).fill('damage'), { flag: 'r+' });
   const reads = Object.values(apisOf(server)).map((api) => eventually(api.list));
   expect((await sendTo(server.region(1).endpoint, 'GET /dbs/d/colls/c/docs')).status).toBe(200);
   for (const ids of await Promise.all(reads)) expect(ids).toEqual(['a', 'b']);
-  await eventually(() => expect(bytesOf(`${store}/${table}`), 'the store is rebuilt').toBe(0));
+  await eventually(() =>
+    expect(
+      files().filter((path) => readFileSync(path).includes('damage')),
+      'the store is rebuilt',
+    ).toEqual([]),
+  );
   expect((await server.stop()).code).toBe(0);
 });

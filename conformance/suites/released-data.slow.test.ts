@@ -24,12 +24,13 @@ async function expectConverged(account, { answers, bank, carts }) {
   await expect.poll(async () => (await observeCarts(one)).indexed[2]).toBe(1_033);
 }
 
-test('a data directory of b77b74bc merges its pending updates, with and without its stores', async () => {
+test('a data directory of b77b74bc merges its pending updates, without its stores or without its checkpoints', async () => {
   const data = await makeDataFolder();
   const recorded = unpack(fixture('data'), data);
   expect(readFileSync(`${data}/format`, 'utf8')).toBe('5\n');
-  for (const store of ['store', 'shards/1/store'])
-    rmSync(`${data}/regions/Two/${store}`, { recursive: true });
+  // The logs are trimmed, so the stores of One are its only copy.
+  for (const lost of ['Two/store', 'Two/shards/1/store', 'One/checkpoints', 'One/shards/1/checkpoints'])
+    rmSync(`${data}/regions/${lost}`, { recursive: true });
   await expectConverged(await openAt(data), recorded);
 });
 

@@ -1,13 +1,11 @@
-import { DIRTY_BYTES, type StoreMemory } from '../region/index.ts';
+import { DIRTY_BYTES, STORE_CACHE_BYTES, type StoreMemory } from '../region/index.ts';
 
 const MIB = 1 << 20;
 
 /** A node's total budgets, and the most and the least of each that one shard gets. */
 const BUDGETS = {
   dirty: { total: DIRTY_BYTES, max: DIRTY_BYTES, min: MIB },
-  /** LevelDB may hold two write buffers for each store. */
-  writeBuffer: { total: 96 * MIB, max: 48 * MIB, min: MIB },
-  blockCache: { total: 64 * MIB, max: 8 * MIB, min: MIB / 2 },
+  storeCache: { total: STORE_CACHE_BYTES, max: STORE_CACHE_BYTES / 2, min: MIB },
   recentEntries: { total: 128 * MIB, max: 16 * MIB, min: MIB },
   standbyCache: { total: 64 * MIB, max: 16 * MIB, min: MIB / 2 },
 };
@@ -35,9 +33,9 @@ export class NodeMemory {
     return this.#share('standbyCache');
   }
 
-  /** For a store that opens now. LevelDB cannot resize either afterwards. */
+  /** For a store that opens now. */
   get store(): StoreMemory {
-    return { writeBufferBytes: this.#share('writeBuffer'), cacheBytes: this.#share('blockCache') };
+    return { cacheBytes: this.#share('storeCache') };
   }
 
   #share(use: keyof typeof BUDGETS): number {

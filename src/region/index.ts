@@ -36,7 +36,13 @@ export { API_LOADERS, INTERPRETERS } from './protocols.ts';
 export { openRegion } from './region.ts';
 export { type ApiAddressOf, RegionApis, UNAVAILABLE } from './region-apis.ts';
 export { damageReport, openUndamaged, RegionDamagedError, regionDamage } from './region-damage.ts';
-export { checkpointFolder, openRegionLog, openRegionStore, type StoreMemory } from './region-disk.ts';
+export {
+  checkpointFolder,
+  openRegionLog,
+  openRegionStore,
+  STORE_CACHE_BYTES,
+  type StoreMemory,
+} from './region-disk.ts';
 export { caughtUpOrigin, markCaughtUp, wipeRegion } from './region-files.ts';
 export type { Region } from './region-interface.ts';
 export type { RegionMedia } from './region-media.ts';

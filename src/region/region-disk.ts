@@ -3,7 +3,7 @@ import type { Settings } from '../base/index.ts';
 import { createFileBlobStore, type FileLog, openFileLog } from '../log/index.ts';
 import { STORE_FORMAT } from '../partition/index.ts';
 import { type Disk, type Runtime, retryWhenFull } from '../runtime/index.ts';
-import { destroyLevelStore, openLevelStore, type Store, StoreFailedError } from '../store/index.ts';
+import { destroyStore, openStore, type Store, StoreFailedError } from '../store/index.ts';
 import { originOf } from './account-facts.ts';
 import type { LocalRegionOptions } from './local-region-options.ts';
 import type { RegionDisk } from './region-media.ts';
@@ -18,14 +18,12 @@ const BUSY_LOG_BYTES = 64 << 20;
 const SEGMENT_BYTES_MAX = 64 << 20;
 /** On a disk with less room, a log frees its trimmed segments at once. */
 const SPARES_ROOM_BYTES = 1 << 30;
-/** With a larger write buffer, a store rewrites its first level less often. Below the minimum, it stalls. */
-const WRITE_BUFFER_BYTES = 48 << 20;
-const WRITE_BUFFER_BYTES_MIN = 16 << 20;
+/** The stores of a process share this for their index blocks. It holds those of about 20 GB of 1 KB items. */
+export const STORE_CACHE_BYTES = 256 << 20;
 
-/** What LevelDB may keep in memory for one store. */
+/** What one store may keep in memory. */
 export interface StoreMemory {
-  readonly writeBufferBytes: number;
-  readonly cacheBytes?: number;
+  readonly cacheBytes: number;
 }
 
 /** The folder of a region's checkpoints. */
@@ -98,20 +96,22 @@ export async function openRegionLog(options: RegionLogOptions): Promise<FileLog>
 
 /** The store is only a view: one that cannot be opened is deleted, and rebuilt when its partitions open. */
 export async function openRegionStore(
-  options: Pick<LocalRegionOptions, 'disk' | 'logger' | 'region' | 'regionsInProcess' | 'media'> & {
+  options: Pick<
+    LocalRegionOptions,
+    'runtime' | 'disk' | 'logger' | 'region' | 'regionsInProcess' | 'media'
+  > & {
     readonly paths: { readonly store: string };
     /** Replaces the share that follows from `regionsInProcess`. */
     readonly memory?: StoreMemory;
   },
 ): Promise<Store> {
   if (options.media !== undefined) return options.media.openStore();
-  const { disk, paths, logger, region } = options;
-  const share = Math.floor(WRITE_BUFFER_BYTES / options.regionsInProcess());
-  const { memory = { writeBufferBytes: Math.max(WRITE_BUFFER_BYTES_MIN, share) } } = options;
-  const open = async () => {
-    await disk.makeDirectory(paths.store, 'owner');
-    return openLevelStore({ directory: paths.store, formatVersion: STORE_FORMAT, ...memory });
-  };
+  const { runtime, disk, paths, logger, region } = options;
+  const folder = { disk, directory: paths.store };
+  const cacheBytes =
+    options.memory?.cacheBytes ?? STORE_CACHE_BYTES / Math.max(1, options.regionsInProcess());
+  const report = (line: string) => logger.info(`region ${region}: ${line}`, { region });
+  const open = () => openStore({ ...folder, runtime, formatVersion: STORE_FORMAT, cacheBytes, report });
   try {
     return await open();
   } catch (error) {
@@ -119,7 +119,7 @@ export async function openRegionStore(
     logger.warn(
       `region ${region}: the store cannot be opened (${error.message}); rebuilding it from the log`,
     );
-    await destroyLevelStore(paths.store);
+    await destroyStore(folder);
     return open();
   }
 }

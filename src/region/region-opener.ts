@@ -5,7 +5,7 @@ import { guardDefinitions, type UnservedRequests } from '../engine/index.ts';
 import type { LogDamagedError } from '../log/index.ts';
 import type { SlowLog } from '../monitor/index.ts';
 import { type Cancel, isDiskFull, SpillFolder, sleep } from '../runtime/index.ts';
-import { openingBytes, type Store, StoreFailedError, scrubTables } from '../store/index.ts';
+import { destroyStore, type Store, StoreFailedError } from '../store/index.ts';
 import { AccountAccess } from './access/account-access.ts';
 import { LogScrub } from './jobs/log-scrub.ts';
 import type { LocalRegionOptions } from './local-region-options.ts';
@@ -32,7 +32,7 @@ interface Open extends RegionDisk {
   /** Reaches all shards of the region. */
   readonly engine: Region['engine'];
   readonly scrub: LogScrub;
-  readonly stopTableScrub: () => void;
+  readonly stopStoreScrub: Cancel | undefined;
   /** The store has run out of space, and serves reads until there is room to reopen it. */
   awaitsRoom?: true;
 }
@@ -66,7 +66,13 @@ export class RegionOpener {
     this.#host = host;
     this.#spillFolder = new SpillFolder(options.disk, `${paths.root}/spill`);
     const openStore = () => openRegionStore(options);
-    this.#recovery = new StoreRecovery({ runtime, logger, region, path: paths.store, openStore });
+    this.#recovery = new StoreRecovery({
+      runtime,
+      logger,
+      region,
+      openStore,
+      destroyStore: () => destroyStore({ disk: options.disk, directory: paths.store }),
+    });
   }
 
   /** Call this, `close` and `abandon` in a turn of `Host.turns`. */
@@ -126,11 +132,11 @@ export class RegionOpener {
       }
       void store.files?.damaged.then(fail);
       const { api, apis, engine } = this.#createApis(region, fail, isOver);
-      const { runtime, disk, paths } = this.#options;
-      const stopTableScrub = scrubTables({ disk, directory: paths.store }, runtime, fail);
+      const { runtime } = this.#options;
+      const stopStoreScrub = store.files?.scrub();
       const scrub = new LogScrub({ runtime, log, onDamage: (damage) => this.#warnOfRot(damage) });
       this.#addresses = region.addresses;
-      open = { region, storage, log, store, api, apis, engine, scrub, stopTableScrub };
+      open = { region, storage, log, store, api, apis, engine, scrub, stopStoreScrub };
       if (failure !== undefined) void this.#awaitRoom(open);
       return open;
     } catch (error) {
@@ -200,7 +206,7 @@ export class RegionOpener {
   async #awaitRoom(open: Open): Promise<void> {
     if (open.awaitsRoom) return;
     open.awaitsRoom = true;
-    await open.storage.space.awaitRetry(await openingBytes(this.#options.paths.store));
+    await open.storage.space.awaitRetry(open.store.files?.lackingBytes());
     this.#recover(async () => {
       if (this.current !== open) return;
       // Reopening is brief, so new requests wait for it, and those in flight get time to finish.
@@ -277,11 +283,11 @@ export class RegionOpener {
     await open.store.close();
   }
 
-  #detach({ storage, apis, scrub, stopTableScrub }: Open): void {
+  #detach({ storage, apis, scrub, stopStoreScrub }: Open): void {
     this.current = undefined;
     apis.close();
     scrub.stop();
     storage.space.stop();
-    stopTableScrub();
+    stopStoreScrub?.();
   }
 }

@@ -1,14 +1,14 @@
 import type { Logger } from '../base/index.ts';
 import { ViewsForgetfulError } from '../partition/index.ts';
 import { isDiskFull, type Runtime, sleep } from '../runtime/index.ts';
-import { destroyLevelStore, type Store, StoreDamagedError, StoreFailedError } from '../store/index.ts';
+import { type Store, StoreDamagedError, StoreFailedError } from '../store/index.ts';
 import { SeedsReadyError } from './storage/seeder.ts';
 
 interface StoreRecoveryOptions {
   readonly runtime: Runtime;
   readonly logger: Logger;
   readonly region: string;
-  readonly path: string;
+  readonly destroyStore: () => Promise<void>;
   readonly openStore: () => Promise<Store>;
 }
 
@@ -50,15 +50,15 @@ export class StoreRecovery {
 
   /** Gives `use` the store, and an empty one if the first is damaged. A failing `use` must close it. */
   async open<T>(remedy: StoreRemedy, use: (store: Store) => Promise<T>): Promise<T> {
-    const { logger, region, path, openStore } = this.#options;
-    if (this.#mustRebuild(remedy)) await destroyLevelStore(path);
+    const { logger, region, destroyStore, openStore } = this.#options;
+    if (this.#mustRebuild(remedy)) await destroyStore();
     this.#isRebuildDue = false;
     try {
       return await use(await openStore());
     } catch (error) {
       if (!(error instanceof StoreFailedError)) throw error;
       logger.warn(`region ${region}: the store is damaged (${error.message}); rebuilding it from the log`);
-      await destroyLevelStore(path);
+      await destroyStore();
       return use(await openStore());
     }
   }

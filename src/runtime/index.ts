@@ -22,12 +22,10 @@ export { type AdjustableClocks, createAdjustableClocks } from './clock/adjustabl
 export { CooperativeScheduler } from './clock/cooperative-scheduler.ts';
 export { SliceQueue } from './clock/slice-queue.ts';
 export { CLAIM_AWAITED } from './clock/waiting-tasks.ts';
-export { BlockingFile, type FileStatus, watchFile } from './disk/blocking-file.ts';
-export type { Disk, DiskFile } from './disk/disk.ts';
+export type { BlockingFile, Disk, DiskFile } from './disk/disk.ts';
 export { folderBytes } from './disk/folder-size.ts';
 export { isDiskFull, retryWhenFull } from './disk/full-disk.ts';
-export { GradualDeletion } from './disk/gradual-deletion.ts';
-export { createHardLink, createNodeDisk } from './disk/node-disk.ts';
+export { createNodeDisk } from './disk/node-disk.ts';
 export { renameFileBlocking } from './disk/rename.ts';
 export { type SpillExtent, type SpillFile, SpillFolder } from './disk/spill-folder.ts';
 export { readWholeFile, replaceFile } from './disk/whole-files.ts';

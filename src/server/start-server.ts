@@ -439,7 +439,7 @@ class Server {
     if (clusterVersionOf(directory.state) > CLUSTER_VERSION)
       throw new DataDirectoryError('a newer version of Orrery has upgraded this account; use that version');
     checkSameAccount(directory.state, this.#options);
-    await data.raiseFormat();
+    await data.raiseFormat(runtime, (line) => this.#around.terminal.logger.info(line));
     await raiseClusterVersion(directory);
     if (tenant === undefined) await guardPublicKey(directory, this.#options, this.#around.terminal.logger);
     else if (!tenant.isKeyPublic) await rememberOwnKey(directory);

@@ -1,9 +1,17 @@
 import { assert } from '../base/index.ts';
+import { isDiskFull } from '../runtime/index.ts';
 import { StoreDamagedError, StoreFailedError } from './store.ts';
+
+/** Whether the system lacks disk space, descriptors or memory, which says nothing about the store's files. */
+export function isShortage(error: unknown): boolean {
+  return isDiskFull(error) || ['EMFILE', 'ENFILE', 'ENOMEM'].includes(Object(error).code);
+}
 
 /** Tracks whether a store is usable, and counts the users that its closing must wait for. */
 export class StoreLife {
   #failure: { readonly cause: unknown } | undefined;
+  /** After a write has found the disk full, the store can only be read until it is reopened. */
+  #full: { readonly error: StoreFailedError; readonly bytes: number } | undefined;
   #isClosing = false;
   #users = 0;
   #onUnused: (() => void)[] = [];
@@ -15,6 +23,27 @@ export class StoreLife {
 
   get hasFailed(): boolean {
     return this.#failure !== undefined;
+  }
+
+  get isWritable(): boolean {
+    return !this.hasFailed && this.#full === undefined;
+  }
+
+  get lackingBytes(): number {
+    return this.#full?.bytes ?? 0;
+  }
+
+  /** @throws StoreFailedError unless `isWritable`. */
+  checkWritable(): void {
+    this.checkFailure();
+    if (this.#full !== undefined) throw this.#full.error;
+  }
+
+  /** Like `fail`, for a write of about `bytes`. */
+  failWrite(cause: unknown, bytes: number): StoreFailedError {
+    if (!isDiskFull(cause)) return this.fail(cause);
+    this.#full ??= { error: new StoreFailedError('the store failed: the disk is full', { cause }), bytes };
+    return this.#full.error;
   }
 
   /** @throws StoreFailedError once the store failed or was closed. */
@@ -35,7 +64,7 @@ export class StoreLife {
     return this.#failedError();
   }
 
-  /** Keeps the engine open until the matching `leave`. */
+  /** Keeps the store open until the matching `leave`. */
   enter(): void {
     this.#users += 1;
   }
@@ -46,10 +75,11 @@ export class StoreLife {
     if (this.#users === 0) for (const resolve of this.#onUnused.splice(0)) resolve();
   }
 
-  /** Rejects new users, and resolves once all current ones have left. */
+  /** Rejects new users, and resolves once all current ones have left. Those of a failed store read no more. */
   async end(): Promise<void> {
     this.#isClosing = true;
-    if (this.#users > 0) await new Promise<void>((resolve) => this.#onUnused.push(resolve));
+    if (this.#users > 0 && !this.hasFailed)
+      await new Promise<void>((resolve) => this.#onUnused.push(resolve));
   }
 
   #failedError(): StoreFailedError {

@@ -1,3 +1,5 @@
+import type { Cancel } from '../runtime/index.ts';
+
 /** One change of a batch; `value: undefined` deletes. */
 export interface StoreWrite {
   readonly key: Uint8Array;
@@ -31,15 +33,28 @@ export class StoreLockedError extends Error {
   override name = 'StoreLockedError';
 }
 
-/** The system lacks the resources to open the store. It is not corrupt and must not be destroyed. */
-export class StoreShortageError extends Error {
-  override name = 'StoreShortageError';
+/** The store of an earlier release cannot be migrated for now. It is whole and must not be destroyed. */
+export class StoreMigrationError extends Error {
+  override name = 'StoreMigrationError';
+}
+
+/** @throws StoreVersionError for a newer format, and StoreFailedError for one that has to be rebuilt. */
+export function demandFormat(
+  version: number,
+  wanted: { readonly directory: string; readonly formatVersion: number },
+): void {
+  const { directory, formatVersion } = wanted;
+  if (version === formatVersion) return;
+  const found = `${directory} has format version ${version}`;
+  if (version > formatVersion)
+    throw new StoreVersionError(`${found}, but this program knows versions up to ${formatVersion}`);
+  throw new StoreFailedError(`${found}, which is too old`);
 }
 
 /**
  * Ordered key-value store for materialized views, which can be discarded and rebuilt from the log. Every
- * method rejects (or throws) with StoreFailedError once the engine has reported a failure, such as damage or
- * a full disk, and after `close`.
+ * method rejects (or throws) with StoreFailedError after damage or an I/O error, and after `close`. After
+ * a full disk only writes do.
  *
  * Keys must have at least one byte, and sort below eight 0xFF bytes. Callers must not mutate the arguments of
  * `write` or `getMany` until the call resolves, and must never mutate a buffer that the store returns.
@@ -59,10 +74,7 @@ export interface Store {
   write(writes: readonly StoreWrite[]): Promise<void>;
   /** Like `write`, but built incrementally, so that a large batch is not held in memory twice. */
   batch(): StoreBatch;
-  /**
-   * Durably deletes every key in [from, to) written by earlier calls. Idempotent, but not atomic. Do not
-   * write to the range until the promise resolves.
-   */
+  /** Durably deletes every key in [from, to) written by earlier calls. A large range is freed unread. */
   clear(from: Uint8Array, to: Uint8Array): Promise<void>;
   /** Completes in-flight writes and waits until every snapshot is closed. */
   close(): Promise<void>;
@@ -72,14 +84,16 @@ export interface Store {
 export interface StoreFiles {
   /** Resolves when the store finds damage, in a read or in the background. */
   readonly damaged: Promise<StoreDamagedError>;
-  /** About how much disk the keys in [from, to) take, deleted ones included and recent writes excluded. */
-  sizeOf(from: Uint8Array, to: Uint8Array): Promise<number>;
-  /** The size of the records that `clear` has deleted since the store was opened. */
-  clearedBytes(): number;
-  /** Makes `sizeOf` count the recent writes too. */
-  flush(): Promise<void>;
-  /** Frees the space of deleted and overwritten records in [from, to). Waits for the open snapshots. */
-  compact(from: Uint8Array, to: Uint8Array): Promise<void>;
+  /** The size of the write that has found the disk full, or 0. */
+  lackingBytes(): number;
+  /** About how much disk the keys in [from, to) take, overwritten ones included. */
+  sizeOf(from: Uint8Array, to: Uint8Array): number;
+  /** Frees the space of deleted and overwritten records in [from, to), in the background. */
+  compact(from: Uint8Array, to: Uint8Array): void;
+  /** Resolves when no compaction can go on for now, and the replaced files are deleted. */
+  settled(): Promise<void>;
+  /** Verifies all files in slow passes, and reports through `damaged`. Cancel it before closing the store. */
+  scrub(): Cancel;
 }
 
 /** An atomic write batch. Call either `commit` or `abandon`, exactly once. */

@@ -80,8 +80,8 @@ describe('the store is only a view', () => {
 
   test('damaged where its items lie, it is found out and made again', async () => {
     const ids = await fill();
-    const tables = (await readdir(storeOf('One'))).filter((name) => /\.(ldb|log)$/.test(name));
-    for (const name of tables) {
+    const files = (await readdir(storeOf('One'))).filter((name) => name.endsWith('.run'));
+    for (const name of files) {
       const path = join(storeOf('One'), name);
       const { size } = await stat(path);
       await writeFile(path, Buffer.alloc(size, 0xab));
@@ -92,9 +92,7 @@ describe('the store is only a view', () => {
 
   test('damaged beyond opening, it is thrown away and made again', async () => {
     const ids = await fill();
-    for (const name of await readdir(storeOf('One'))) {
-      if (/^(MANIFEST|CURRENT)/.test(name)) await writeFile(join(storeOf('One'), name), 'garbage');
-    }
+    await writeFile(join(storeOf('One'), 'runs.manifest'), 'garbage');
     const { ready, server } = await start();
     await expectEverywhere(ready, ids);
     expect(server.stderr).toContain('rebuilding it from the log');
@@ -321,9 +319,9 @@ test('a write region that takes long to start again is replaced without waiting 
   await manage(ready, 'POST', '/faults/kill', { region: 'One' });
   const others = server.children();
   // A pipe that nobody writes to: its store never opens.
-  const current = join(own.data, 'regions', 'One', 'store', 'CURRENT');
-  await rm(current);
-  execFileSync('mkfifo', [current]);
+  const manifest = join(own.data, 'regions', 'One', 'store', 'runs.manifest');
+  await rm(manifest);
+  execFileSync('mkfifo', [manifest]);
   manage(ready, 'POST', '/faults/start', { region: 'One' }).catch(() => undefined);
   await expect.poll(() => server.children(), { timeout: 10_000 }).toHaveLength(2);
   const stuck = server.children().filter((pid) => !others.includes(pid));

@@ -28,7 +28,7 @@ const noise = (outputLength: number) =>
   createHash('shake128', { outputLength }).update(`${SEED} ${draws++}`).digest();
 const below = (limit: number) => noise(4).readUInt32LE() % Math.max(1, limit);
 
-const FILES = { table: /\.ldb$/, manifest: /^MANIFEST-/, current: /^CURRENT$/, log: /^\d+\.log$/ };
+const FILES = { run: /\.run$/, manifest: /^runs\.manifest$/ };
 const HARMS = {
   overwritten(path: string) {
     const content = readFileSync(path);
@@ -110,7 +110,7 @@ async function work({ a, b }, versions: Map<string, number>, label: string) {
 
 test.each([
   ['one process', [], EVERY_DAMAGE],
-  ['workers', ['--workers', '2'], SEED ? EVERY_DAMAGE : [['table', 'overwritten']]],
+  ['workers', ['--workers', '2'], SEED ? EVERY_DAMAGE : [['run', 'overwritten']]],
 ])(
   'with %s, damage to any file of a store gives right answers or none',
   async (_, flags, damages) => {

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { flipInTables } from '../kit/bit-flips.ts';
+import { flipInStore } from '../kit/bit-flips.ts';
 import { ownServers } from './kit/own-servers.ts';
 import { ServerProcess } from './kit/server-process.ts';
 import { keyHeader, SqlClient } from './kit/sql-client.ts';
@@ -19,11 +19,11 @@ async function start() {
   return { server, client };
 }
 
-/** A server that has the item in a table file and in no cache. */
+/** A server that has the item in a run file and in no cache. */
 async function startWithStoredItem() {
   const { server, client } = await start();
   await client.makeContainer('d', 'c');
-  // Each item fills a block, so that what a start reads does not bring the middle one into the block cache.
+  // Each item fills a block, so that a start does not read the middle one.
   const filler = '.'.repeat(9000);
   for (const id of ['a', 'b', ID, 'y', 'z'])
     await client.create(DOCS, id, { balance: id === ID ? BALANCE : 0, filler });
@@ -41,22 +41,26 @@ test.each([
   ['key', ID],
 ])("a bit flipped in an item's %s while the server is down is neither read nor patched", async (_, text) => {
   await (await startWithStoredItem()).server.stop();
-  flipInTables(storeDirectory(), text);
+  flipInStore(storeDirectory(), text);
   const { server, client } = await start();
+  await expect.poll(async () => (await client.read(DOCS, ID)).status, { timeout: 30_000 }).not.toBe(503);
   expect((await client.read(DOCS, ID)).json.balance).toBe(BALANCE);
   expect((await increment(client)).json.balance).toBe(BALANCE + 1);
   expect(server.stderr).toContain('does not match its checksum');
 });
 
 test.each([
-  ['read', (client: SqlClient) => client.read(DOCS, ID)],
-  ['patch', increment],
-  ['list', (client: SqlClient) => client.ask('GET', DOCS)],
-])('a %s that meets a bit flipped while the server runs gets 503 and starts a rebuild', async (_, ask) => {
-  const { server, client } = await startWithStoredItem();
-  flipInTables(storeDirectory(), String(BALANCE));
-  expect((await ask(client)).status).toBe(503);
-  await expect.poll(async () => (await client.read(DOCS, ID)).status, { timeout: 30_000 }).not.toBe(503);
-  expect((await client.read(DOCS, ID)).json.balance).toBe(BALANCE);
-  expect(server.stderr).toContain('does not match its checksum');
-});
+  ['read', 503, (client: SqlClient) => client.read(DOCS, ID)],
+  ['patch', 408, increment],
+  ['list', 503, (client: SqlClient) => client.ask('GET', DOCS)],
+])(
+  'a %s that meets a bit flipped while the server runs gets %i and starts a rebuild',
+  async (_, status, ask) => {
+    const { server, client } = await startWithStoredItem();
+    flipInStore(storeDirectory(), String(BALANCE));
+    expect((await ask(client)).status).toBe(status);
+    await expect.poll(async () => (await client.read(DOCS, ID)).status, { timeout: 30_000 }).not.toBe(503);
+    expect((await client.read(DOCS, ID)).json.balance).toBe(BALANCE);
+    expect(server.stderr).toContain('does not match its checksum');
+  },
+);

@@ -1,7 +1,6 @@
 import { assert, SerialQueue } from '../../src/base/index.ts';
 import { type Runtime, sleep } from '../../src/runtime/index.ts';
 import {
-  clearRange,
   type ScanRange,
   type Store,
   type StoreBatch,
@@ -100,7 +99,9 @@ class MemoryStore implements Store {
   }
 
   async clear(from: Uint8Array, to: Uint8Array): Promise<void> {
-    await clearRange(this, from, to);
+    await this.write([]);
+    const pairs = treeScan(this.#state.tree.root, { from, to }, Number.POSITIVE_INFINITY);
+    await this.write(pairs.map(([key]) => ({ key, value: undefined })));
   }
 
   async close(): Promise<void> {

@@ -27,7 +27,7 @@ import {
 } from '../../runtime/index.ts';
 import { createScriptPool } from '../../script/index.ts';
 import { watchServerCertificate } from '../../server/index.ts';
-import { destroyLevelStore } from '../../store/index.ts';
+import { destroyStore } from '../../store/index.ts';
 import { AccountNode } from '../account-node.ts';
 import type { AccountNodeOptions } from '../account-node-options.ts';
 import { DIRECTORY_SERVICE } from '../coordinator-link.ts';
@@ -130,7 +130,7 @@ class ChildNode {
       memory: new NodeMemory(),
       openStore: (store, memory) =>
         openRegionStore({ ...machine, paths: { store }, memory, regionsInProcess: () => 1 }),
-      dropStore: destroyLevelStore,
+      dropStore: (directory) => destroyStore({ disk: machine.disk, directory }),
       onFatal: this.#onProblem,
     };
   }

@@ -14,7 +14,7 @@ import {
   unproxied,
 } from '../../runtime/index.ts';
 import { createScriptPool } from '../../script/index.ts';
-import { destroyLevelStore } from '../../store/index.ts';
+import { destroyStore } from '../../store/index.ts';
 import { ClusterError, reasonOf } from '../cluster-error.ts';
 import { ClusterNode, type ClusterNodeOptions } from '../cluster-node.ts';
 import { createNodeManagement } from '../node-management.ts';
@@ -223,8 +223,8 @@ async function nodeOptions(
     },
     seed: (copy) => (values.restoreDirectory ? copy : cluster.account),
     openStore: (store, memory) =>
-      openRegionStore({ disk, logger, region, paths: { store }, memory, regionsInProcess: () => 1 }),
-    dropStore: destroyLevelStore,
+      openRegionStore({ runtime, disk, logger, region, paths: { store }, memory, regionsInProcess: () => 1 }),
+    dropStore: (directory) => destroyStore({ disk, directory }),
     onRouteChange: clients.onRouteChange,
     openTenantFront: tenantFronts(
       listening,

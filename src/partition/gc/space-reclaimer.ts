@@ -10,7 +10,9 @@ const WORTHWHILE_WHEN_FULL = { bytes: 1 << 20, share: 1 / 32 };
  * On a full disk, a compaction waits for deletions to stop, because it needs room for the remaining items.
  */
 const QUIET_ROUNDS = 3;
-const NUMBER_MAX = 0xffff_ffff;
+/** Without deletions, a store may hold this many versions of an item, each with this much beside its text. */
+const STORED_FACTOR = 2;
+const STORED_OVERHEAD_BYTES = 128;
 
 export interface SpaceReclaimerOptions {
   readonly store: Store;
@@ -27,17 +29,12 @@ interface Size {
 }
 
 /**
- * Compacts the store where partitions or many items were deleted. LevelDB compacts only where new writes
- * arrive. The reclaimer persists nothing: after a restart the store's size shows what is left to do.
+ * Compacts the store where many items were deleted: tombstones are too small to start a compaction by
+ * themselves. The reclaimer persists nothing: after a restart the store's size shows what is left to do.
  */
 export class SpaceReclaimer {
   readonly #options: SpaceReclaimerOptions;
   readonly #sizes = new WeakMap<FlushablePartition, Size>();
-  /** The size that each gap between partitions still had after its compaction, by the gap's first number. */
-  readonly #residues = new Map<number, number>();
-  /** The store's `clearedBytes` when its write buffer was last flushed. */
-  #flushedBytes = 0;
-  #examined: { readonly clearedBytes: number; readonly bytesMin: number } | undefined;
   /** Rounds since a partition last shrank. */
   #quietRounds = 0;
   #isRunning = false;
@@ -53,48 +50,9 @@ export class SpaceReclaimer {
     this.#isRunning = true;
     try {
       const worthwhile = space?.isFull ? WORTHWHILE_WHEN_FULL : WORTHWHILE;
-      await this.#reclaimGaps(store.files, worthwhile.bytes);
       await this.#reclaimItems(store.files, worthwhile);
     } finally {
       this.#isRunning = false;
-    }
-  }
-
-  /** Compacts the *gaps*: the key ranges between open partitions, where dropped ones have left dead data. */
-  async #reclaimGaps(files: StoreFiles, bytesMin: number): Promise<void> {
-    const { host, space } = this.#options;
-    const clearedBytes = files.clearedBytes();
-    if (clearedBytes === this.#examined?.clearedBytes && bytesMin === this.#examined.bytesMin) return;
-    if (clearedBytes - this.#flushedBytes >= bytesMin) {
-      await space?.spendReserve();
-      await files.flush();
-      this.#flushedBytes = clearedBytes;
-    }
-    const gaps: Gap[] = [];
-    let total = 0;
-    for (const gap of gapsBetween([...host.numbers()])) {
-      const bytes = (await files.sizeOf(gap.from, gap.to)) - (this.#residues.get(gap.first) ?? 0);
-      // A partition that is still being built or cleared has keys, although it is not open.
-      if (bytes <= 0 || (await this.#hasKeys(gap))) continue;
-      gaps.push(gap);
-      total += bytes;
-    }
-    for (const { first, from, to } of total >= bytesMin ? gaps : []) {
-      await space?.spendReserve();
-      await files.compact(from, to);
-      this.#residues.set(first, await files.sizeOf(from, to));
-    }
-    this.#examined = { clearedBytes, bytesMin };
-  }
-
-  async #hasKeys(gap: Gap): Promise<boolean> {
-    const snapshot = this.#options.store.snapshot();
-    const cursor = snapshot.scan(gap);
-    try {
-      return (await cursor.next(1)).length > 0;
-    } finally {
-      await cursor.close();
-      await snapshot.close();
     }
   }
 
@@ -104,7 +62,7 @@ export class SpaceReclaimer {
     const due: [FlushablePartition, Size][] = [];
     this.#quietRounds += 1;
     for (const partition of [...host.numbers()].flatMap((number) => host.get(number) ?? [])) {
-      const size = this.#sizes.get(partition) ?? (await this.#measure(files, partition));
+      const size = this.#sizes.get(partition) ?? this.#measure(files, partition);
       const { itemBytes } = partition.applied;
       if (itemBytes < size.last) this.#quietRounds = 0;
       // While deletions go on, compacting at each halving keeps the total work linear.
@@ -121,33 +79,24 @@ export class SpaceReclaimer {
     for (const [partition, size] of due) {
       const { from, to } = partitionBounds(partition.number);
       await host.flush(partition);
-      await files.compact(from, to);
+      files.compact(from, to);
       onShrunk?.(partition, size.peak - size.last);
       size.peak = size.last;
     }
   }
 
-  async #measure(files: StoreFiles, partition: FlushablePartition): Promise<Size> {
+  #measure(files: StoreFiles, partition: FlushablePartition): Size {
     const { number, history } = partition;
-    const stored = await files.sizeOf(boundKey(number, 'd'), kindEnd(number, 'd'));
+    const stored = files.sizeOf(boundKey(number, 'd'), kindEnd(number, 'd'));
     const earlier = history.checkpoints().map(({ position }) => position.itemBytes);
-    const size = { peak: Math.max(stored, ...earlier), last: 0 };
+    const size = {
+      peak: Math.max(
+        stored / STORED_FACTOR - STORED_OVERHEAD_BYTES * partition.applied.itemCount,
+        ...earlier,
+      ),
+      last: 0,
+    };
     this.#sizes.set(partition, size);
     return size;
-  }
-}
-
-interface Gap {
-  readonly first: number;
-  readonly from: Buffer;
-  readonly to: Buffer;
-}
-
-/** The key ranges that belong to none of these partitions. */
-function* gapsBetween(numbers: number[]): Generator<Gap> {
-  let first = 0;
-  for (const next of [...numbers.sort((a, b) => a - b), NUMBER_MAX]) {
-    if (first < next) yield { first, from: partitionBounds(first).from, to: partitionBounds(next).from };
-    first = next + 1;
   }
 }

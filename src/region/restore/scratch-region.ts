@@ -24,7 +24,7 @@ import { fencesOver, STORE_FORMAT, storedItemBytes, storedItems } from '../../pa
 import { normalizeContainer } from '../../resource/index.ts';
 import { createLocalNetwork, type Disk, type Runtime, sleep } from '../../runtime/index.ts';
 import { createScriptPool } from '../../script/index.ts';
-import { openLevelStore, type Store } from '../../store/index.ts';
+import { openStore, type Store } from '../../store/index.ts';
 import { openRegion } from '../region.ts';
 import type { Region } from '../region-interface.ts';
 import { sealedStore } from './sealed-store.ts';
@@ -60,9 +60,13 @@ export async function withScratchItems<T>(
   await disk.makeDirectory(folder, 'owner');
   let store: Store | undefined;
   try {
-    await disk.makeDirectory(`${folder}/store`, 'owner');
     const key = new TemporaryKey(options.runtime);
-    const stored = await openLevelStore({ directory: `${folder}/store`, formatVersion: STORE_FORMAT });
+    const stored = await openStore({
+      disk,
+      runtime: options.runtime,
+      directory: `${folder}/store`,
+      formatVersion: STORE_FORMAT,
+    });
     store = sealedStore(stored, key);
     await replay(options, store, key);
     return await use(itemsIn(store, state));

@@ -2,6 +2,7 @@ import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { unpack } from '../../../test/fixtures/recorded-data.ts';
 import { createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
 import { DataDirectory, DataDirectoryError } from './data-directory.ts';
 
@@ -29,8 +30,15 @@ test('an older format stays until a server raises it', async () => {
   await writeFile(join(path, 'format'), '3\n');
   const data = await DataDirectory.open(disk, path);
   expect(await readFile(join(path, 'format'), 'utf8')).toBe('3\n');
-  await data.raiseFormat();
+  await data.raiseFormat(runtime, () => undefined);
   expect(await readFile(join(path, 'format'), 'utf8')).toBe('6\n');
+});
+
+test('the format stays if the disk lacks the room to migrate the stores', async () => {
+  unpack(new URL('../../../test/fixtures/b00cc59f-data.json.br', import.meta.url), path);
+  const data = await DataDirectory.open({ ...disk, freeBytes: async () => 1 << 19 }, path);
+  await expect(data.raiseFormat(runtime, () => undefined)).rejects.toThrow(/needs \d+ MiB of free space/);
+  expect(await readFile(join(path, 'format'), 'utf8')).toBe('2\n');
 });
 
 test('an interrupted first start does not block the next', async () => {

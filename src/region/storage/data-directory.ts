@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { assert } from '../../base/index.ts';
 import { type FileLog, hasFileLog, LogLockedError, openFileLog } from '../../log/index.ts';
 import type { Disk, Runtime } from '../../runtime/index.ts';
+import { demandMigrationRoom } from '../../store/index.ts';
 import { DiskReserve } from './disk-reserve.ts';
 
 /**
@@ -72,9 +73,18 @@ export class DataDirectory {
     await disk.syncDirectory(path);
   }
 
-  /** Makes older releases refuse the directory. Await it after `openAccount`, before any region opens. */
-  async raiseFormat(): Promise<void> {
-    if (this.#format < FORMAT) await writeFormat(this.#disk, this.path, FORMAT);
+  /**
+   * Makes older releases refuse the directory. Await it after `openAccount`, before any region opens.
+   * @throws StoreMigrationError, and changes nothing, if the disk lacks the room to migrate the stores.
+   */
+  async raiseFormat(runtime: Runtime, report: (line: string) => void): Promise<void> {
+    if (this.#format === FORMAT) return;
+    const disk = this.#disk;
+    await demandMigrationRoom(
+      { runtime, disk, directory: this.path, report },
+      await storesIn(disk, this.path),
+    );
+    await writeFormat(disk, this.path, FORMAT);
     this.#format = FORMAT;
   }
 
@@ -134,7 +144,7 @@ export class DataDirectoryError extends Error {
 /**
  * 2: resources may have a model, and logs may be trimmed. 3: partitions may move.
  * 4: log entries may hold retry records and merging upserts. 5: the account has cluster version 2.
- * 6: it has cluster version 3.
+ * 6: it has cluster version 3, and the stores consist of runs.
  */
 const FORMAT = 6;
 
@@ -142,6 +152,17 @@ const FORMAT = 6;
 const RESTORING = 'unfinished-orrery-restore';
 
 const MOVED = 'moved to a cluster';
+
+/** The stores of all regions, shards and further accounts in a folder. */
+async function storesIn(disk: Disk, path: string): Promise<string[]> {
+  // A file of the user's, as with `--data .`, cannot be listed.
+  const list = (folder: string) => disk.list(folder).catch((): string[] => []);
+  const stores = (await list(`${path}/store`)).length > 0 ? [`${path}/store`] : [];
+  for (const kind of ['regions', 'shards', 'tenants'])
+    for (const name of await list(`${path}/${kind}`))
+      stores.push(...(await storesIn(disk, `${path}/${kind}/${name}`)));
+  return stores;
+}
 
 /** Replaces the format file atomically. */
 async function writeFormat(disk: Disk, path: string, format: number | string): Promise<void> {

@@ -1,61 +1,54 @@
 import * as fs from 'node:fs';
-import type { Cancel } from '../runtime.ts';
+import { assert } from '../../base/index.ts';
+import type { BlockingFile } from './disk.ts';
 
-export type FileStatus = Pick<fs.Stats, 'size' | 'nlink' | 'mtimeMs' | 'ctimeMs'>;
-
-/** A file that is read on the calling thread, for callers that cannot await. */
-export class BlockingFile {
+export class NodeBlockingFile implements BlockingFile {
   readonly #descriptor: number;
+  /** Reads in the thread pool. Closing waits for them, or they could read the descriptor's next file. */
+  #pending = 0;
+  #isClosed = false;
 
-  private constructor(descriptor: number) {
-    this.#descriptor = descriptor;
+  constructor(path: string) {
+    this.#descriptor = fs.openSync(path, 'r');
   }
 
-  /** Undefined for a missing file. */
-  static open(path: string): BlockingFile | undefined {
+  size(): number {
+    return fs.fstatSync(this.#descriptor).size;
+  }
+
+  readNow(position: number, length: number, target: Buffer): number {
+    assert(!this.#isClosed, 'a closed file is not read');
+    return this.#readFrom(0, position, length, target);
+  }
+
+  async read(position: number, length: number, target: Buffer): Promise<number> {
+    assert(!this.#isClosed, 'a closed file is not read');
+    this.#pending += 1;
     try {
-      return new BlockingFile(fs.openSync(path, 'r'));
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-      throw error;
+      const filled = await new Promise<number>((resolve, reject) =>
+        fs.read(this.#descriptor, target, 0, length, position, (error, bytes) =>
+          error ? reject(error) : resolve(bytes),
+        ),
+      );
+      return this.#readFrom(filled, position, length, target);
+    } finally {
+      if (--this.#pending === 0 && this.#isClosed) fs.closeSync(this.#descriptor);
     }
   }
 
-  /**
-   * Fills `target` from `position`. Returns the number of bytes read, which is smaller at the end of the
-   * file.
-   */
-  read(position: number, target: Buffer): number {
-    let filled = 0;
-    while (filled < target.length) {
-      const bytes = fs.readSync(this.#descriptor, target, filled, target.length - filled, position + filled);
+  close(): void {
+    assert(!this.#isClosed, 'a file is closed once');
+    this.#isClosed = true;
+    if (this.#pending === 0) fs.closeSync(this.#descriptor);
+  }
+
+  #readFrom(start: number, position: number, length: number, target: Buffer): number {
+    let filled = start;
+    while (filled < length) {
+      const bytes = fs.readSync(this.#descriptor, target, filled, length - filled, position + filled);
       if (bytes === 0) break;
       filled += bytes;
     }
     return filled;
-  }
-
-  status(): FileStatus {
-    return fs.fstatSync(this.#descriptor);
-  }
-
-  close(): void {
-    fs.closeSync(this.#descriptor);
-  }
-
-  /** For a deleted file: closing its last descriptor frees its blocks, which can take milliseconds. */
-  closeInBackground(): Promise<void> {
-    return new Promise((resolve) => fs.close(this.#descriptor, () => resolve()));
-  }
-}
-
-/** Reports changes of a file's content or attributes, as far as the system can. Keeps no process running. */
-export function watchFile(path: string, onChange: () => void): Cancel {
-  try {
-    const watcher = fs.watch(path, { persistent: false }, onChange).on('error', () => undefined);
-    return () => watcher.close();
-  } catch {
-    // The file is gone, or the user has reached the system's limit of watches.
-    return () => undefined;
   }
 }

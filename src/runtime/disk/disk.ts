@@ -1,5 +1,5 @@
 /**
- * The file system operations that the log engine needs. Written bytes are durable only after `sync` of the
+ * The file system operations that logs and stores need. Written bytes are durable only after `sync` of the
  * file; a create, rename or remove only after `syncDirectory` of its directory. The simulated disk discards
  * unsynced changes on power loss.
  *
@@ -11,6 +11,8 @@ export interface Disk {
    * of a new file; the default is `all`.
    */
   open(path: string, mode: 'read' | 'write' | 'create', readers?: Readers): Promise<DiskFile>;
+  /** Opens an existing file on the calling thread, for readers that cannot await. */
+  openBlocking(path: string): BlockingFile;
   /** The sorted entry names (not paths) of a directory; empty if it does not exist. */
   list(directory: string): Promise<string[]>;
   /**
@@ -46,4 +48,14 @@ export interface DiskFile {
   truncate(length: number): Promise<void>;
   size(): Promise<number>;
   close(): Promise<void>;
+}
+
+/** A file that is read into the caller's buffer. Reads return fewer than `length` bytes only at its end. */
+export interface BlockingFile {
+  size(): number;
+  /** Reads on the calling thread. */
+  readNow(position: number, length: number, target: Buffer): number;
+  read(position: number, length: number, target: Buffer): Promise<number>;
+  /** Reads in flight still complete. */
+  close(): void;
 }

@@ -30,6 +30,7 @@ export function retryWhenFull(disk: Disk, onFull: () => Promise<void> | undefine
   return {
     open: (path, mode, readers) => retry(() => disk.open(path, mode, readers)).then(wrap),
     rename: (from, to) => retry(() => disk.rename(from, to)),
+    openBlocking: (path) => disk.openBlocking(path),
     list: (directory) => disk.list(directory),
     makeDirectory: (directory, readers) => disk.makeDirectory(directory, readers),
     remove: (path) => disk.remove(path),

@@ -1,6 +1,7 @@
 import * as fs from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { assert } from '../../base/index.ts';
+import { NodeBlockingFile } from './blocking-file.ts';
 import type { Disk, DiskFile } from './disk.ts';
 import { lockFile } from './file-lock.ts';
 import { renameFile } from './rename.ts';
@@ -9,16 +10,12 @@ const FLAGS = { read: 'r', write: 'r+', create: 'wx+' } as const;
 const PERMISSIONS = { all: 0o644, owner: 0o600 } as const;
 const FOLDER_PERMISSIONS = { all: 0o777, owner: 0o700 } as const;
 
-/** Creates `path` as a second name of the file `existing`. */
-export function createHardLink(existing: string, path: string): Promise<void> {
-  return fs.promises.link(existing, path);
-}
-
 /** The disks of this machine. Files opened to write or create can be read as well. */
 export function createNodeDisk(): Disk {
   return {
     open: async (path, mode, readers = 'all') =>
       new NodeFile(await call<number>((done) => fs.open(path, FLAGS[mode], PERMISSIONS[readers], done))),
+    openBlocking: (path) => new NodeBlockingFile(path),
     list: async (directory) => {
       try {
         return (await fs.promises.readdir(directory)).sort();

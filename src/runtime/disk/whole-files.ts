@@ -12,12 +12,17 @@ export async function readWholeFile(disk: Disk, path: string): Promise<Buffer> {
 }
 
 /** Creates or replaces a file atomically and durably. */
-export async function replaceFile(disk: Disk, path: string, text: string, readers: Readers): Promise<void> {
+export async function replaceFile(
+  disk: Disk,
+  path: string,
+  content: string | Uint8Array,
+  readers: Readers,
+): Promise<void> {
   const fresh = `${path}.new`;
   await disk.remove(fresh);
   const file = await disk.open(fresh, 'create', readers);
   try {
-    await file.write(0, [Buffer.from(text)]);
+    await file.write(0, [typeof content === 'string' ? Buffer.from(content) : content]);
     await file.sync();
   } finally {
     await file.close();

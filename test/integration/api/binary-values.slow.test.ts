@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { openFileLog } from '../../../src/log/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../../src/runtime/index.ts';
-import { openLevelStore } from '../../../src/store/index.ts';
+import { openStore } from '../../../src/store/index.ts';
 import { type ApiEndpoint, openApiDeployment } from '../../kit/api-deployment.ts';
 import { CREATE_KEYSPACE, cqlRows, errorCodeOf, queryFrame, signIn } from '../../kit/cql-client.ts';
 import { connectMongo, messageOf, replyOf } from '../../kit/mongo-client.ts';
@@ -116,23 +116,26 @@ test('a CQL blob is a string once on its way in, and not on its way out', async 
   expectAtMost(deletion.counts, { parsed: 1, strings: 1, copied: 0 });
 });
 
-test('the log and the store each copy a value once, and checksum it once for each layer that reads it', async () => {
+test('the log and the store pass over a value only to copy it into place and to checksum it', async () => {
   const directory = await mkdtemp(`${tmpdir()}/orrery-passes-`);
   const [runtime, disk] = [createNodeRuntime(), createNodeDisk()];
   const log = await openFileLog({ runtime, disk, directory: `${directory}/log`, tailCacheBytes: 0 });
-  const store = await openLevelStore({ directory: `${directory}/store` });
+  const store = await openStore({ runtime, disk, formatVersion: 1, directory: `${directory}/store` });
   onTestFinished(async () => {
     await Promise.all([log.close(), store.close()]);
     await rm(directory, { recursive: true });
   });
-  // Snappy cannot shrink it, and so a block of the store is as long as the value.
   const value = createHash('shake128', { outputLength: 340_000 }).digest();
   const copies = async (work) => (await countPasses(value.length, work)).counts.copied;
 
   expect.soft(await copies(() => log.append(1, 0, [value]))).toBe(2);
   await log.append(1, 1, [Buffer.of(1)]);
   expect.soft(await copies(() => log.read(1, 1, 1))).toBe(1);
-  expect.soft(await copies(() => store.write([{ key: Buffer.of(1), value }]))).toBe(2);
-  await store.files.flush();
+  expect
+    .soft(
+      await copies(() => store.write([{ key: Buffer.of(1), value }])),
+      'into the batch, then into its sorted block',
+    )
+    .toBe(3);
   expect.soft(await copies(() => store.getMany([Buffer.of(1)]))).toBe(2);
 });

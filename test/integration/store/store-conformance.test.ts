@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, describe, expect, test } from 'vitest';
-import { openLevelStore, type Store, StoreFailedError } from '../../../src/store/index.ts';
+import { createNodeDisk, createNodeRuntime } from '../../../src/runtime/index.ts';
+import { openStore, type Store, StoreFailedError } from '../../../src/store/index.ts';
 import { createMemoryStore } from '../../kit/memory-store.ts';
 import { runs } from '../../kit/properties.ts';
 
@@ -19,9 +20,15 @@ async function openMemory(): Promise<Store> {
   return store;
 }
 
-async function openLevel(): Promise<Store> {
+async function openRuns(): Promise<Store> {
   const directory = await mkdtemp(join(tmpdir(), 'orrery-store-'));
-  const store = await openLevelStore({ directory, writeBufferBytes: 1 << 20 });
+  const store = await openStore({
+    runtime: createNodeRuntime(),
+    disk: createNodeDisk(),
+    directory,
+    formatVersion: 1,
+    unitBytes: 1 << 16,
+  });
   closers.push(
     () => rm(directory, { recursive: true }),
     () => store.close(),
@@ -54,7 +61,7 @@ async function scan(
 
 describe.each([
   ['memory', openMemory],
-  ['level', openLevel],
+  ['disk', openRuns],
 ])('%s store', (_name, open) => {
   test('reads what was written, and the last write of a key in a batch wins', async () => {
     const store = await open();

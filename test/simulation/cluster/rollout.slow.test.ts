@@ -52,11 +52,11 @@ story("a node waits for a tenant's shards, but not for ever", REGION, async (clu
 });
 
 story("the stores of all accounts share the node's memory", { ...REGION, shards: 8 }, async (cluster) => {
-  const buffers = () =>
-    [...cluster.running.get('A1').storeMemory.values()].map(({ writeBufferBytes }) => writeBufferBytes >> 20);
-  await cluster.until(() => buffers().length === 8);
-  expect(buffers()).toEqual(Array(8).fill(12));
+  const caches = () =>
+    [...cluster.running.get('A1').storeMemory.values()].map(({ cacheBytes }) => cacheBytes >> 20);
+  await cluster.until(() => caches().length === 8);
+  expect(caches()).toEqual(Array(8).fill(32));
   await createTenant(cluster);
-  await cluster.until(() => buffers().length === 16);
-  expect(buffers().slice(8)).toEqual(Array(8).fill(6));
+  await cluster.until(() => caches().length === 16);
+  expect(caches().slice(8)).toEqual(Array(8).fill(16));
 });

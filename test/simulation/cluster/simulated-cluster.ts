@@ -17,11 +17,11 @@ import {
 import { createRoutedEngine } from '../../../src/engine/index.ts';
 import { createMemoryLog, ObjectEngine } from '../../../src/log/index.ts';
 import type { ItemClient } from '../../kit/cluster-history.ts';
-import { createMemoryStore, MemoryStoreState } from '../../kit/memory-store.ts';
 import { SeededRandom } from '../environment/seeded-random.ts';
 import { SimulatedDisk } from '../environment/simulated-disk.ts';
 import { PERFECT_LINK, SimulatedNetwork } from '../environment/simulated-network.ts';
 import { SimulatedRuntime } from '../environment/simulated-runtime.ts';
+import { SimulatedStore } from '../environment/simulated-store.ts';
 import { Trace } from '../environment/trace.ts';
 import { SimulatedEngine } from './simulated-engine.ts';
 import type { SimulatedObjects } from './simulated-objects.ts';
@@ -215,7 +215,7 @@ export class SimulatedCluster {
     const tenants = new Map();
     const storeMemory = new Map();
     const disk = new SimulatedDisk({ random: this.random.split(`disk ${this.#lives}`) }).mount(runtime);
-    // The stores are in memory, but a node finds their folders on its disk.
+    // Each store has a disk of its own, but a node finds their folders on this one.
     const listFiles = disk.list.bind(disk);
     disk.list = async (folder) => [
       ...(await listFiles(folder)),
@@ -257,8 +257,8 @@ export class SimulatedCluster {
       canGrow: true,
       openStore: async (path, memory) => {
         storeMemory.set(path, memory);
-        if (!stores.has(path)) stores.set(path, new MemoryStoreState());
-        return createMemoryStore({ state: stores.get(path), runtime });
+        if (!stores.has(path)) stores.set(path, new SimulatedStore(this.random.split(path)));
+        return stores.get(path).open(runtime);
       },
       dropStore: async (path) => void stores.delete(path),
       onFatal: (reason) => this.fatal.push(reason),

@@ -141,6 +141,7 @@ story("one tenant's overload and broken invariant stop no other account", { shar
     expect([await loud.read('A', '0'), ...(await others())]).toEqual([503, 201, 201]);
   }
   expect(cluster.lines.join('\n')).toMatch(/account loud: its shards on this node stop: .*planted/);
+  for (const [, store] of stores) store.disk.mend();
   isBroken = false;
   await succeeds(cluster, () => loud.read('A', '0'));
 });
@@ -155,10 +156,14 @@ story("a tenant's failing stores and hanging logs stop no other account", { shar
   expect(await sick.write('A')).toBe(201);
   const stores = ['A1', 'A2'].flatMap((name) => [...cluster.running.get(name).stores]);
   for (let round = 0; round < 10; round++) {
-    for (const [path, store] of stores) if (path.includes(sick.instanceId)) store.failStore('planted');
+    for (const [path, store] of stores)
+      if (path.includes(sick.instanceId))
+        store.disk.failNext({ operation: 'rename', code: 'planted', path: /\.run/ });
+    void sick.write('A', `sick ${round}`);
     await expectOthersToWork();
   }
   expect(cluster.lines.join('\n')).toMatch(/account sick: .*planted/);
+  for (const [, store] of stores) store.disk.mend();
   await succeeds(cluster, () => sick.read('A'));
 
   cluster.logs.A.hangs = (stream) => stream.includes(sick.instanceId);

@@ -9,6 +9,7 @@ import type { DeploymentUnderTest, RegionUnderTest, Succession } from './region-
 import type { SimulatedDisk } from './simulated-disk.ts';
 import type { SimulatedNetwork } from './simulated-network.ts';
 import type { SimulatedMachine, SimulatedRuntime } from './simulated-runtime.ts';
+import type { SimulatedStore } from './simulated-store.ts';
 
 /** One life of one region, from power-on to crash or close. */
 export interface RegionLife {
@@ -209,7 +210,9 @@ export class DeploymentDriver {
     const life: Life = { name, machine, region: undefined, ended, end };
     driven.life = life;
     runtime.note(`${name} starts life ${driven.lives}`);
-    if (this.disk(name)?.isFailing === true) this.#failing.add(machine);
+    const store = this.store(name);
+    if (this.disk(name)?.isFailing || store?.disk.isFailing || store?.damage === 'hidden')
+      this.#failing.add(machine);
     const onFailed = (reason: unknown) => {
       if (machine.isHalted) return;
       if (this.#failing.has(machine)) this.crash(name);
@@ -323,11 +326,18 @@ export class DeploymentDriver {
     return this.#options.deployment.disk?.(name);
   }
 
-  /** Mends the region's disk; a region that may have failed meanwhile is powered off. */
+  store(name: string): SimulatedStore | undefined {
+    return this.#options.deployment.store?.(name);
+  }
+
+  /** Mends the region's disks; a region that may have failed meanwhile is powered off. */
   recover(name: string): void {
     this.disk(name)?.mend();
+    this.store(name)?.disk.mend();
     const { life } = this.#of(name);
     if (life !== undefined && this.expectsFailure(life)) this.crash(name);
+    // In the product, the scrub finds the damage that no read has met.
+    if (this.store(name)?.damage === 'hidden') this.loseStore(name);
   }
 
   /** Cuts the power. Nothing when there is none. */

@@ -8,11 +8,10 @@ import {
   openFileLog,
   type UnsyncedFate,
 } from '../../../src/log/index.ts';
-import type { Store } from '../../../src/store/index.ts';
-import { createMemoryStore, MemoryStoreState } from '../../kit/memory-store.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 import type { SimulatedMachine } from './simulated-runtime.ts';
+import { SimulatedStore } from './simulated-store.ts';
 
 const FATES: readonly UnsyncedFate[] = ['lost', 'torn', 'kept'];
 const SYNC_MS_MAX = 10;
@@ -25,11 +24,10 @@ const TAIL_CACHE_BYTES = 16 << 10;
 interface Medium {
   /** What faults can strike at; undefined when there is none. */
   readonly disk: SimulatedDisk | undefined;
-  mount(machine: SimulatedMachine): Promise<{ log: Log; store: Store }>;
+  mount(machine: SimulatedMachine): Promise<Log>;
   /** What became of the writes that were not synced, if there were any. */
   crash(): UnsyncedFate[];
-  loseStore(): void;
-  /** A copy of what is safe now, without the store. */
+  /** A copy of what is safe now. */
   copy(): Medium;
 }
 
@@ -37,7 +35,6 @@ interface Medium {
 class LogMedium implements Medium {
   readonly disk = undefined;
   readonly #random: SeededRandom;
-  #store = new MemoryStoreState();
   #log: MemoryMedium | undefined;
   #mounted: MemoryLog | undefined;
 
@@ -46,23 +43,19 @@ class LogMedium implements Medium {
     this.#log = log;
   }
 
-  async mount(machine: SimulatedMachine): Promise<{ log: Log; store: Store }> {
+  async mount(machine: SimulatedMachine): Promise<Log> {
     const syncMs = this.#random.between(0, SYNC_MS_MAX);
     const medium = this.#log === undefined ? {} : { medium: this.#log };
     const log = createMemoryLog({ runtime: machine, syncMs, ...medium });
     this.#mounted = log;
     this.#log = log.medium;
-    return { log, store: createMemoryStore({ state: this.#store, runtime: machine }) };
+    return log;
   }
 
   crash(): UnsyncedFate[] {
     if (this.#mounted === undefined) return [];
     const fate = this.#random.pick(FATES);
     return this.#mounted.powerLoss(fate) ? [fate] : [];
-  }
-
-  loseStore(): void {
-    this.#store = new MemoryStoreState();
   }
 
   copy(): LogMedium {
@@ -73,7 +66,6 @@ class LogMedium implements Medium {
 /** The file log, over a disk that keeps what was synced and any part of the rest. */
 class DiskMedium implements Medium {
   readonly disk: SimulatedDisk;
-  #store = new MemoryStoreState();
 
   constructor(disk: SimulatedDisk) {
     this.disk = disk;
@@ -84,7 +76,7 @@ class DiskMedium implements Medium {
     return new DiskMedium(new SimulatedDisk({ random: () => random.next(), latency }));
   }
 
-  async mount(machine: SimulatedMachine): Promise<{ log: Log; store: Store }> {
+  async mount(machine: SimulatedMachine): Promise<Log> {
     const disk = this.disk.mount(machine);
     const log = await openFileLog({
       disk,
@@ -94,15 +86,11 @@ class DiskMedium implements Medium {
       tailCacheBytes: TAIL_CACHE_BYTES,
       hasRoomForSpares: () => true,
     });
-    return { log, store: createMemoryStore({ state: this.#store, runtime: machine }) };
+    return log;
   }
 
   crash(): UnsyncedFate[] {
     return this.disk.crash();
-  }
-
-  loseStore(): void {
-    this.#store = new MemoryStoreState();
   }
 
   copy(): DiskMedium {
@@ -115,6 +103,7 @@ export class Media {
   readonly #options: { readonly random: SeededRandom; readonly hasFileLogs: boolean };
   /** Apart from the log's disk, since logs in memory have none. */
   readonly #checkpointDisks = new Map<string, SimulatedDisk>();
+  readonly #stores = new Map<string, SimulatedStore>();
   readonly #media = new Map<string, Medium>();
   /** How often crashes met writes that were not synced, by what became of those. */
   readonly counts = new Map<string, number>();
@@ -133,6 +122,16 @@ export class Media {
     return medium;
   }
 
+  store(region: string): SimulatedStore {
+    if (!this.#stores.has(region))
+      this.#stores.set(region, new SimulatedStore(this.#options.random.split(`${region} store`)));
+    return this.#stores.get(region);
+  }
+
+  loseStore(region: string): void {
+    this.#stores.delete(region);
+  }
+
   checkpointDisk(region: string): SimulatedDisk {
     const disk =
       this.#checkpointDisks.get(region) ??
@@ -147,10 +146,11 @@ export class Media {
 
   crash(region: string): void {
     this.#checkpointDisks.get(region)?.crash();
-    for (const fate of this.of(region).crash()) {
-      const name = `unsynced writes ${fate}, ${this.#options.hasFileLogs ? 'file' : 'memory'} log`;
-      this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
-    }
+    const count = (name: string) => this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
+    for (const fate of this.of(region).crash())
+      count(`unsynced writes ${fate}, ${this.#options.hasFileLogs ? 'file' : 'memory'} log`);
+    for (const fate of this.store(region).disk.crash()) count(`unsynced writes ${fate}, store`);
+    if (this.store(region).damage === 'found') count('stores found damaged');
   }
 
   /** Copies what is safe now; what it returns puts that in the place of what the region has. */
@@ -158,6 +158,7 @@ export class Media {
     const copy = this.of(region).copy();
     const checkpoints = this.checkpointDisk(region).copy();
     return () => {
+      this.loseStore(region);
       this.#media.set(region, copy);
       this.#checkpointDisks.set(region, checkpoints);
     };
@@ -165,6 +166,7 @@ export class Media {
 
   /** From now on the region has an empty one. */
   lose(region: string): void {
+    this.loseStore(region);
     this.#media.delete(region);
     this.#checkpointDisks.delete(region);
   }

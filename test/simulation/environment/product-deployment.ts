@@ -131,7 +131,8 @@ export async function makeProductDeployment(
     successions: roster.successions,
     changes: (power) => roster.changes(power),
     async open(name, opening, onFailed) {
-      const { log, store } = await media.of(name).mount(opening);
+      const log = await media.of(name).mount(opening);
+      const store = await media.store(name).open(opening, onFailed);
       const scripts = createInProcessRunner(opening, { reusesRealms: true, standStill: opening.standStill });
       const runner = new UnhurriedRunner(scripts, opening, (run) => rarePaths.ran(run));
       runners.set(name, runner);
@@ -171,7 +172,8 @@ export async function makeProductDeployment(
       media.crash(name);
     },
     disk: (name) => media.of(name).disk,
-    loseStore: (name) => media.of(name).loseStore(),
+    store: (name) => media.store(name),
+    loseStore: (name) => media.loseStore(name),
     damageCheckpoints: (name, chance) => storage.damageCheckpoints(name, chance),
     copyDisk: (name) => media.copy(name),
     async split(chance) {

@@ -8,6 +8,7 @@ import type { UniqueValues } from '../checks/unique-model.ts';
 import type { PatchShape } from '../workloads/patch-shapes.ts';
 import type { SimulatedDisk } from './simulated-disk.ts';
 import type { SimulatedMachine } from './simulated-runtime.ts';
+import type { SimulatedStore } from './simulated-store.ts';
 
 /** An item as clients name it. */
 export interface ItemName {
@@ -179,6 +180,7 @@ export interface DeploymentUnderTest {
   tally?(): ReadonlyMap<string, number>;
   /** The region, which has no power, loses what it can make anew from its logs. */
   loseStore?(region: string): void;
+  store?(region: string): SimulatedStore;
   damageCheckpoints?(region: string, chance: number): void;
   /**
    * Copies what is safely on the region's disk; what it returns puts the copy in the place of the disk, once,

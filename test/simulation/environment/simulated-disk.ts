@@ -1,6 +1,6 @@
 import { dirname } from 'node:path';
 import type { UnsyncedFate } from '../../../src/log/index.ts';
-import type { Disk, DiskFile, Runtime } from '../../../src/runtime/index.ts';
+import type { BlockingFile, Disk, DiskFile, Runtime } from '../../../src/runtime/index.ts';
 
 /**
  * A disk that is as unkind as the contract of `Disk` allows. It keeps apart what was written and what was
@@ -88,6 +88,9 @@ export class SimulatedDisk {
     remove: 0,
     'sync-directory': 0,
   };
+  /** How many files of `openBlocking` are open, and how much was read from all of them. */
+  blockingFiles = 0;
+  readBytes = 0;
   /** Writes that would make all files together longer than this fail with ENOSPC. */
   capacityBytes = Number.POSITIVE_INFINITY;
   /** How many times longer than usual everything takes. */
@@ -370,6 +373,23 @@ class MountedDisk implements Disk {
       const inode = disk.lookUp(path, mode);
       return new MountedFile(disk, this.#mount, { path, inode, isWritable: mode !== 'read' });
     });
+  }
+
+  openBlocking(path: string): BlockingFile {
+    const inode = this.#disk.lookUp(path, 'read');
+    const readNow = (position, length, target) => {
+      this.#disk.readBytes += length;
+      return inode.current.read(position, length).copy(target);
+    };
+    this.#disk.blockingFiles += 1;
+    return {
+      size: () => inode.current.size,
+      readNow,
+      read: (...request) => this.#disk.operate(this.#mount, 'read', path, () => readNow(...request)),
+      close: () => {
+        this.#disk.blockingFiles -= 1;
+      },
+    };
   }
 
   list(directory: string): Promise<string[]> {

@@ -21,6 +21,8 @@ export type Undo = () => void;
 type Link = readonly [from: string, to: string];
 
 const ABSENCE_MS = 20_000;
+/** The share of the faults of disks that strike the store, and of the stores that decay in place of vanishing. */
+const STORE_SHARE = 0.4;
 const SLOW_DISK_FACTOR_MAX = 100;
 /** Of a segment; see src/log/segment-header.ts. */
 const HEADER_PAGE_BYTES = 4096;
@@ -69,10 +71,7 @@ export function strike(fault: Fault, context: StrikeContext, chance: SeededRando
     case 'oldDisk':
       return putOldDisk(context, names, chance);
     case 'storeLoss':
-      if (driver.life(one)?.region === undefined) return undefined;
-      if (chance.split('damage').chance(0.5)) driver.damageCheckpoints(one, chance.split('offset').next());
-      driver.loseStore(one);
-      return () => void driver.start(one);
+      return harmStore(driver, one, chance);
     case 'split':
       return split(context, one, chance);
     case 'merge':
@@ -118,12 +117,23 @@ export function afflict(
   };
 }
 
+function harmStore(driver: DeploymentDriver, name: string, chance: SeededRandom): Undo | undefined {
+  if (driver.life(name)?.region === undefined) return undefined;
+  if (chance.split('decay').chance(STORE_SHARE) && driver.store(name)?.flipBit(chance)) {
+    driver.expectFailure(name);
+    return () => restart(driver, name);
+  }
+  if (chance.split('damage').chance(0.5)) driver.damageCheckpoints(name, chance.split('offset').next());
+  driver.loseStore(name);
+  return () => void driver.start(name);
+}
+
 function strikeDisk(
   fault: 'slowDisk' | 'fullDisk' | 'failingDisk' | 'bitFlip',
   { driver }: StrikeContext,
   { name, chance }: { readonly name: string; readonly chance: SeededRandom },
 ): Undo | undefined {
-  const disk = driver.disk(name);
+  const disk = chance.split('which').chance(STORE_SHARE) ? driver.store(name)?.disk : driver.disk(name);
   if (disk === undefined || driver.life(name)?.region === undefined) return undefined;
   switch (fault) {
     case 'slowDisk':
@@ -142,7 +152,7 @@ function strikeDisk(
     case 'bitFlip': {
       if (!driver.areDisksWell()) return undefined;
       driver.crash(name);
-      if (flipSealedBit(disk, chance)) driver.expectDamage(name);
+      if (flipSealedBit(driver.disk(name), chance)) driver.expectDamage(name);
       // Who has to make everything anew from its logs comes across it at once; others perhaps never.
       if (chance.split('store').chance(0.5)) driver.loseStore(name);
       return () => void driver.start(name);

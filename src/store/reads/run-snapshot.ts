@@ -1,0 +1,123 @@
+/** Snapshots and their cursors. A snapshot is a pinned list of runs. Any error of a read fails the store. */
+import { assert } from '../../base/index.ts';
+import { copyOf, keyOf } from '../files/record.ts';
+import type { RunSet, Version } from '../run-set.ts';
+import type { ScanRange, StoreCursor, StoreSnapshot } from '../store.ts';
+import type { StoreLife } from '../store-life.ts';
+import { lookUp, lookUpMany, nextTurn } from './lookup.ts';
+import { MergingReader } from './merging-reader.ts';
+
+type Pair = [key: Buffer, value: Buffer];
+
+/** A cursor yields to the event loop after this many keys, deleted ones included. */
+const KEYS_PER_TURN = 512;
+
+export class RunSnapshot implements StoreSnapshot {
+  readonly #set: RunSet;
+  readonly #life: StoreLife;
+  readonly #version: Version;
+  /** The snapshot itself until it is closed, and its reads in flight. */
+  #users = 1;
+  #cursors = 0;
+  #isClosed = false;
+
+  constructor(set: RunSet, life: StoreLife) {
+    this.#set = set;
+    this.#life = life;
+    this.#version = set.pin();
+    life.enter();
+  }
+
+  get(key: Uint8Array): Buffer | undefined {
+    this.#check();
+    try {
+      return lookUp(this.#version.runs, key);
+    } catch (error) {
+      throw this.#life.fail(error);
+    }
+  }
+
+  getMany(keys: readonly Uint8Array[]): Promise<(Buffer | undefined)[]> {
+    return this.#read(() => lookUpMany(this.#set.folder, this.#version.runs, keys));
+  }
+
+  scan(range: ScanRange): StoreCursor {
+    this.#check();
+    this.#cursors += 1;
+    const reader = new MergingReader(this.#version.runs, range);
+    let reading: Promise<Pair[]> | undefined;
+    let isClosed = false;
+    return {
+      next: async (count) => {
+        assert(!isClosed, 'a closed cursor is not read');
+        assert(reading === undefined, 'a cursor takes one call at a time');
+        reading = this.#read(() => this.#nextPairs(reader, count));
+        try {
+          return await reading;
+        } finally {
+          reading = undefined;
+        }
+      },
+      close: async () => {
+        if (isClosed) return;
+        isClosed = true;
+        await reading?.catch(() => undefined);
+        reader.close();
+        this.#cursors -= 1;
+      },
+    };
+  }
+
+  async close(): Promise<void> {
+    if (this.#isClosed) return;
+    assert(this.#cursors === 0 || this.#life.hasFailed, 'cursors are closed before their snapshot');
+    this.#isClosed = true;
+    this.#leave();
+  }
+
+  /** Yields at least once, so that a caller's loop cannot hold the event loop. */
+  async #nextPairs(reader: MergingReader, count: number): Promise<Pair[]> {
+    const pairs: Pair[] = [];
+    for (let keysLeft = 0; pairs.length < count; keysLeft = copySome(reader, pairs, count, keysLeft)) {
+      if (keysLeft === 0) await nextTurn(this.#set.folder.runtime);
+      keysLeft ||= KEYS_PER_TURN;
+      if ((reader.current ?? (await reader.read())) === undefined) break;
+    }
+    return pairs;
+  }
+
+  async #read<T>(work: () => Promise<T>): Promise<T> {
+    this.#check();
+    this.#users += 1;
+    try {
+      return await work();
+    } catch (error) {
+      throw this.#life.fail(error);
+    } finally {
+      this.#leave();
+    }
+  }
+
+  #leave(): void {
+    if (--this.#users > 0) return;
+    // A failed store may be closed by now, and a rebuilt one may have files of the same names.
+    if (!this.#life.hasFailed) this.#set.unpin(this.#version);
+    this.#life.leave();
+  }
+
+  #check(): void {
+    this.#life.checkFailure();
+    assert(!this.#isClosed, 'a closed snapshot is not read');
+  }
+}
+
+/** Passes up to `keysMax` keys that are in memory, and returns how many of those are left. */
+function copySome(reader: MergingReader, pairs: Pair[], count: number, keysMax: number): number {
+  let keysLeft = keysMax;
+  for (let record = reader.current; record && keysLeft > 0 && pairs.length < count; record = reader.current) {
+    if (!record.isTombstone) pairs.push([keyOf(record), copyOf(record.bytes, record.valueAt, record.end)]);
+    reader.advance();
+    keysLeft -= 1;
+  }
+  return keysLeft;
+}
