@@ -1,4 +1,6 @@
-/** The previous release: directory format 5 and backup formats 3 and 4, with updates that are left to merge. */
+/**
+ * The previous release: directory format 5 and backup formats 3 and 4, with updates that are left to merge.
+ */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { unpack } from '../../test/fixtures/recorded-data.ts';
@@ -11,7 +13,10 @@ import { makeDataFolder } from '../harness/server-process.ts';
 
 const fixture = (kind: string) => new URL(`../../test/fixtures/b77b74bc-${kind}.json.br`, import.meta.url);
 
-/** The regions converge to what the released build converged to, and the secondary index follows a new update. */
+/**
+ * The regions converge to what the released build converged to, and the secondary index follows a new
+ * update.
+ */
 async function expectConverged(account, { answers, bank, carts }) {
   await account.quiesce();
   for (const region of account.regions) {

@@ -11,7 +11,9 @@ const QUOTE = 0x22;
 
 type Use = 'read' | 'unread' | 'timestamp';
 
-/** A position in an item's text: its current member, the next one, and the value of `_ts` once it is passed. */
+/**
+ * A position in an item's text: its current member, the next one, and the value of `_ts` once it is passed.
+ */
 interface Cursor {
   readonly text: Buffer;
   from: number;

@@ -63,4 +63,4 @@ export { DiskReserve } from './storage/disk-reserve.ts';
 export type { DiskSpace } from './storage/disk-space.ts';
 export { demandKnownLog, type LogIdentity } from './storage/known-logs.ts';
 export type { StandbyProgress } from './storage/standby-hold.ts';
-export { stackOf } from './store-recovery.ts';
+export { stackOf } from './storage/store-recovery.ts';

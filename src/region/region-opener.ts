@@ -19,7 +19,7 @@ import type { RegionDisk } from './region-media.ts';
 import { regionMemory } from './region-memory.ts';
 import type { RegionAddresses } from './region-options.ts';
 import type { FillTally } from './storage/fill-tally.ts';
-import { StoreRecovery, type StoreRemedy, stackOf } from './store-recovery.ts';
+import { StoreRecovery, type StoreRemedy, stackOf } from './storage/store-recovery.ts';
 
 const REOPEN_RETRY_MS = 1000;
 const DRAIN_MS = 100;

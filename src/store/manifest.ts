@@ -53,7 +53,8 @@ export function writeManifest(folder: RunFolder, manifest: Manifest): Promise<vo
 
 /**
  * Reads the manifest and the batches after it, and deletes the files that a crash has left over. An empty
- * folder gets a manifest of `formatVersion`. @throws StoreDamagedError, StoreVersionError, or the disk's error.
+ * folder gets a manifest of `formatVersion`. @throws StoreDamagedError, StoreVersionError, or the disk's
+ * error.
  */
 export async function recoverManifest(folder: RunFolder, formatVersion: number): Promise<Manifest> {
   const { disk, directory } = folder;
@@ -108,7 +109,9 @@ async function readManifest(folder: RunFolder): Promise<Manifest> {
   };
 }
 
-/** Deletes a closed store. The manifest goes first, so that an interrupted deletion leaves a damaged store. */
+/**
+ * Deletes a closed store. The manifest goes first, so that an interrupted deletion leaves a damaged store.
+ */
 export async function removeRuns({ disk, directory }: Pick<RunFolder, 'disk' | 'directory'>): Promise<void> {
   await disk.remove(`${directory}/${MANIFEST}`);
   await disk.syncDirectory(directory);

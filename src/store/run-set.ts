@@ -1,4 +1,6 @@
-/** The current runs of a store. It commits each change of them, and deletes a file once no reader needs it. */
+/**
+ * The current runs of a store. It commits each change of them, and deletes a file once no reader needs it.
+ */
 import { SerialQueue } from '../base/index.ts';
 import type { RunFile } from './files/run-file.ts';
 import type { RunFolder } from './files/run-folder.ts';

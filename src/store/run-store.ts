@@ -1,6 +1,6 @@
 /**
- * The store: each batch becomes one sorted run, and compactions keep the runs few. It needs no write-ahead log
- * and no memtable, because the region's log and its dirty items are those.
+ * The store: each batch becomes one sorted run, and compactions keep the runs few. It needs no write-ahead
+ * log and no memtable, because the region's log and its dirty items are those.
  */
 import { assert, SerialQueue } from '../base/index.ts';
 import { CooperativeScheduler } from '../runtime/index.ts';
@@ -16,7 +16,14 @@ import { RunSet } from './run-set.ts';
 import { ALL_KEYS, type KeyRange, replaced, select, totalBytes, within } from './runs.ts';
 import { scanBatches } from './scan-batches.ts';
 import { scrub } from './scrub.ts';
-import type { Store, StoreBatch, StoreFiles, StoreSnapshot, StoreWrite } from './store.ts';
+import {
+  type Store,
+  type StoreBatch,
+  StoreFailedError,
+  type StoreFiles,
+  type StoreSnapshot,
+  type StoreWrite,
+} from './store.ts';
 import { StoreLife } from './store-life.ts';
 
 const UNIT_BYTES = 1 << 20;
@@ -138,7 +145,8 @@ export class RunStore implements Store {
     try {
       const isAdmitted = await this.#compactor.admitsRun();
       await this.#set.addBatch(records.bytes, async (name) => {
-        if (!isAdmitted) throw Object.assign(new Error('no compaction has room'), { code: 'ENOSPC' });
+        if (!isAdmitted)
+          throw Object.assign(new StoreFailedError('no compaction has room'), { code: 'ENOSPC' });
         return records.writeTo(new RunWriter(this.#set.folder, name), this.#scheduler.begin(0));
       });
       this.#compactor.noteChange(records.bytes);

@@ -1,8 +1,8 @@
 /**
  * The shape of a store, as immutable values.
  *
- * A store is a list of *sorted runs*, and a key's value is that of the newest run that has the key. A run is a
- * list of disjoint *extents*, each the part of one file within a key range. So removing a range from a run
+ * A store is a list of *sorted runs*, and a key's value is that of the newest run that has the key. A run is
+ * a list of disjoint *extents*, each the part of one file within a key range. So removing a range from a run
  * rewrites no file. Both a range deletion and a step of a compaction do just that.
  */
 import { assert, compareBytes } from '../base/index.ts';
@@ -26,6 +26,8 @@ export interface SortedRun {
   /** In key order; never empty. */
   readonly extents: readonly Extent[];
   readonly bytes: number;
+  /** The `prefixOf` each extent's `from` and `to`, in turn. They decide most comparisons of a lookup. */
+  readonly prefixes: readonly number[];
 }
 
 /** Newest first. */
@@ -38,7 +40,37 @@ export function totalBytes(parts: readonly { readonly bytes: number }[]): number
 }
 
 export function runOf(id: number, extents: readonly Extent[]): SortedRun {
-  return { id, extents, bytes: totalBytes(extents) };
+  const prefixes: number[] = [];
+  for (const { from, to } of extents) prefixes.push(prefixOf(from), prefixOf(to));
+  return { id, extents, bytes: totalBytes(extents), prefixes };
+}
+
+/** The first six bytes as a number. Keys with different prefixes are ordered as their prefixes are. */
+export function prefixOf(key: Uint8Array): number {
+  let prefix = 0;
+  for (let at = 0; at < 6; at++) prefix = 256 * prefix + (at < key.length ? (key[at] as number) : 0);
+  return prefix;
+}
+
+/** The file of the extent that covers `key`, whose `prefixOf` is `prefix`. */
+export function fileFor(
+  { extents, prefixes }: SortedRun,
+  key: Uint8Array,
+  prefix: number,
+): RunFile | undefined {
+  let low = 0;
+  let high = prefixes.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    let order = (prefixes[middle] as number) - prefix;
+    if (order === 0) {
+      const { from, to } = extents[middle >>> 1] as Extent;
+      order = compareBytes(middle % 2 === 0 ? from : to, key);
+    }
+    if (order <= 0) low = middle + 1;
+    else high = middle;
+  }
+  return low % 2 === 1 ? extents[low >>> 1]?.file : undefined;
 }
 
 export function wholeFile(file: RunFile): Extent {
@@ -47,7 +79,7 @@ export function wholeFile(file: RunFile): Extent {
 }
 
 /** The place of the first extent that ends after `key`. */
-export function seekExtent(extents: readonly Extent[], key: Uint8Array): number {
+function seekExtent(extents: readonly Extent[], key: Uint8Array): number {
   let low = 0;
   let high = extents.length;
   while (low < high) {

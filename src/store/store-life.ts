@@ -75,7 +75,9 @@ export class StoreLife {
     if (this.#users === 0) for (const resolve of this.#onUnused.splice(0)) resolve();
   }
 
-  /** Rejects new users, and resolves once all current ones have left. Those of a failed store read no more. */
+  /**
+   * Rejects new users, and resolves once all current ones have left. Those of a failed store read no more.
+   */
   async end(): Promise<void> {
     this.#isClosing = true;
     if (this.#users > 0 && !this.hasFailed)

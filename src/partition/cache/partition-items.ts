@@ -126,7 +126,7 @@ export class PartitionItems {
     const { cache, store, number: partition } = this.#options;
     const record = stateRecord(store, partition, key);
     if (record === undefined) {
-      this.#storedKeys.noteMiss();
+      this.#storedKeys.noteMiss(key);
       return undefined;
     }
     const number = settledNumber(record);

@@ -10,7 +10,7 @@ async function open(misses: number) {
   const store = createMemoryStore({ state: new MemoryStoreState() });
   await store.write(KEYS.map((key) => ({ key: stateKey(1, key), value: Buffer.of(1) })));
   const keys = new StoredKeys({ store, number: 1, count: () => KEYS.length });
-  for (let miss = 0; miss < misses; miss++) keys.noteMiss();
+  for (let miss = 0; miss < misses; miss++) keys.noteMiss('AA/missed');
   return { store, keys };
 }
 
@@ -33,7 +33,7 @@ test('a filter with many deleted keys is rebuilt', async () => {
   const { keys } = await open(500);
   await expect.poll(() => keys.lacks('AA/absent')).toBe(true);
   for (let n = 0; n < 10_000; n++) keys.add(`AA/gone ${n}`);
-  for (let miss = 0; miss < 500; miss++) keys.noteMiss();
+  for (let miss = 0; miss < 500; miss++) keys.noteMiss('AA/missed');
   await expect.poll(() => keys.lacks('AA/gone 1')).toBe(true);
   expect(KEYS.filter((key) => keys.lacks(key))).toEqual([]);
 });
@@ -43,4 +43,13 @@ test('an aborted key scan releases the store, and rules out no key', async () =>
   keys.close();
   await store.close();
   expect(keys.lacks('AA/absent')).toBe(false);
+});
+
+test('a partition that is too large for a filter remembers a miss until the key is stored', () => {
+  const store = createMemoryStore({ state: new MemoryStoreState() });
+  const keys = new StoredKeys({ store, number: 1, count: () => 10_000_000 });
+  keys.noteMiss('AA/new');
+  expect([keys.lacks('AA/new'), keys.lacks('AA/other')]).toEqual([true, false]);
+  keys.add('AA/new');
+  expect(keys.lacks('AA/new')).toBe(false);
 });

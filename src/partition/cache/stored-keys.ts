@@ -13,6 +13,8 @@ const KEYS_MAX = 4_000_000;
 /** A filter with this many times more keys than there are items mostly holds deleted keys, and is dropped. */
 const STALE_FACTOR = 4;
 const KEYS_AT_ONCE = 256;
+/** A create looks up its key three times, and a batch has up to 100 creates. */
+const RECENT_MISSES = 512;
 
 export interface StoredKeysOptions {
   readonly store: Store;
@@ -23,7 +25,7 @@ export interface StoredKeysOptions {
 
 /**
  * A Bloom filter of a partition's stored item keys. In every region, each create looks up a key that does not
- * exist, and the store must search all its levels to say so. Once such misses have cost as much as a scan of
+ * exist, and the store must search all its runs to say so. Once such misses have cost as much as a scan of
  * all keys would, the filter is built in the background. A partition with few misses has no filter.
  */
 export class StoredKeys {
@@ -32,6 +34,8 @@ export class StoredKeys {
   /** Whether the filter has all keys. */
   #isComplete = false;
   #misses = 0;
+  /** Serves a partition that is too large for a filter. */
+  readonly #recentMisses = new Set<ItemKey>();
   #isClosed = false;
 
   constructor(options: StoredKeysOptions) {
@@ -40,11 +44,14 @@ export class StoredKeys {
 
   /** True if the store certainly lacks the item; false if only the store can tell. */
   lacks(key: ItemKey): boolean {
-    return this.#isComplete && this.#filter?.mayHave(key) === false;
+    return this.#isComplete
+      ? this.#filter?.mayHave(key) === false
+      : this.#recentMisses.size > 0 && this.#recentMisses.has(key);
   }
 
   /** Records that the store now has the item. Call it before `lacks` is asked about that key. */
   add(key: ItemKey): void {
+    this.#recentMisses.delete(key);
     const filter = this.#filter;
     if (filter === undefined) return;
     filter.add(key);
@@ -52,10 +59,15 @@ export class StoredKeys {
   }
 
   /** Counts a store lookup that found nothing. */
-  noteMiss(): void {
+  noteMiss(key: ItemKey): void {
     if (this.#filter !== undefined || this.#isClosed) return;
     const count = this.#options.count();
-    if (++this.#misses < MISSES_MIN + count / KEYS_PER_MISS || count > KEYS_MAX / 2) return;
+    if (count > KEYS_MAX / 2) {
+      if (this.#recentMisses.size >= RECENT_MISSES) this.#recentMisses.clear();
+      this.#recentMisses.add(key);
+      return;
+    }
+    if (++this.#misses < MISSES_MIN + count / KEYS_PER_MISS) return;
     this.#filter = new BloomFilter(KEYS_MIN + count);
     this.#fill(this.#filter).catch((error: unknown) => {
       // The next read or write meets the store's failure too. The filter stays incomplete.

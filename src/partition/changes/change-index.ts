@@ -30,7 +30,7 @@ const DOT_BYTES = 8;
 /** Repeated writes to an item cost one update for each window of this many items. */
 const WINDOW_ITEMS = 65_536;
 /** Items updated with one batch of the store, and items that are looked up at once. */
-const BATCH_ITEMS = 1024;
+const BATCH_ITEMS = 16_384;
 const LOOKUP_ITEMS = 128;
 /** Items, or entries of the log, between two chances to yield. */
 const ITEMS_PER_TURN = 8;

@@ -11,8 +11,9 @@ const KEYS_PER_TURN = 48;
 /** A step that drops most records ends after reading this many times the size of a file. */
 const INPUT_FILES_MAX = 4;
 /**
- * A file of at least a unit ends where the first bytes of the keys change. They name a partition and a kind of
- * record, so a partition's large files are its own, and those of a kind that rarely changes are not rewritten.
+ * A file of at least a unit ends where the first bytes of the keys change. They name a partition and a kind
+ * of record, so a partition's large files are its own, and those of a kind that rarely changes are not
+ * rewritten.
  */
 const GROUP_BYTES = 5;
 

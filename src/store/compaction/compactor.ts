@@ -10,6 +10,7 @@ import { type Cancel, CLAIM_AWAITED, CooperativeScheduler } from '../../runtime/
 import { RunWriter } from '../files/run-writer.ts';
 import type { RunSet } from '../run-set.ts';
 import { type KeyRange, replaced, type Selection, select, spliced, totalBytes } from '../runs.ts';
+import { StoreFailedError } from '../store.ts';
 import { isShortage, type StoreLife } from '../store-life.ts';
 import { CompactionStep } from './compaction-step.ts';
 import type { CompactionPolicy } from './policy.ts';
@@ -169,7 +170,8 @@ export class Compactor {
       );
     // A compaction of all runs takes long, so it begins only while many more can be added.
     const mayTakeAll = runs.length < URGENT_RUNS && totalBytes(runs) <= bytesMax;
-    if (mayTakeAll && policy.isOutweighed(runs, this.#load)) return select(runs);
+    if (mayTakeAll && policy.isOutweighed(runs, this.#load))
+      return this.#load === 'idle' ? select(runs) : policy.bulkOf(runs);
     // With room, the files that a requested compaction has half read can wait for its next steps.
     const awaitsRequest = this.#requested.length > 0 && bytesMax === Number.POSITIVE_INFINITY;
     return policy.tier(runs, bytesMax) ?? (awaitsRequest ? undefined : policy.sparseFile(runs));
@@ -192,7 +194,7 @@ export class Compactor {
       const { unitBytes } = this.#policy;
       const step = new CompactionStep({ runs: version.runs, selection, writer, fileBytes, unitBytes });
       const { to, output, written } = await step.run(() =>
-        this.#mayWork ? turn() : Promise.reject(new Error('the compaction was abandoned')),
+        this.#mayWork ? turn() : Promise.reject(new StoreFailedError('the compaction was abandoned')),
       );
       await set.edit((runs) => {
         const deleted = this.#deleted.filter(({ after }) => after >= version.number);

@@ -28,6 +28,17 @@ export class CompactionPolicy {
     return newer > (load === 'busy' ? oldest + 16 * this.unitBytes : oldest / 8 + this.unitBytes);
   }
 
+  /** All runs but the small newest ones, which a long compaction would keep apart until its end. */
+  bulkOf(runs: Runs): Selection {
+    const bytesMax = totalBytes(runs) / 8;
+    let bytes = 0;
+    const first = runs.findIndex((run) => {
+      bytes += run.bytes;
+      return bytes > bytesMax;
+    });
+    return select(runs.slice(first));
+  }
+
   /** The longest tier among the newest of `runs`, of at most `bytesMax`. */
   tier(runs: Runs, bytesMax: number): Selection | undefined {
     for (let first = 0; first + TIER_RUNS <= runs.length; first++) {

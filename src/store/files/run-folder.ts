@@ -46,7 +46,9 @@ export class RunFolder {
     return this.#file(name).size();
   }
 
-  /** Whether a caller that can await should read in the thread pool. A cached block costs far less without. */
+  /**
+   * Whether a caller that can await should read in the thread pool. A cached block costs far less without.
+   */
   prefersPool(length = 0): boolean {
     if (length >= POOLED_BYTES_MIN) return true;
     return this.#slowReads >= COLD_READS && ++this.#coldReads % PROBE_EVERY !== 0;

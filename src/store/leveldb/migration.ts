@@ -1,8 +1,9 @@
 /**
  * Copies a store from LevelDB into runs, in the same folder. The old store may be the only copy of its items.
  *
- * While LevelDB's file `CURRENT` exists, the old store is the store, and any runs beside it are discarded. The
- * migration deletes that file only once the runs are durable and verified, so it can be killed at any moment.
+ * While LevelDB's file `CURRENT` exists, the old store is the store, and any runs beside it are discarded.
+ * The migration deletes that file only once the runs are durable and verified, so it can be killed at any
+ * moment.
  */
 import { SerialQueue } from '../../base/index.ts';
 import { RunFolder, type RunFolderOptions } from '../files/run-folder.ts';
@@ -60,7 +61,8 @@ export async function migrate(options: MigrationOptions): Promise<void> {
 }
 
 /**
- * Changes nothing. A caller checks all its stores before it makes the previous release refuse their directory.
+ * Changes nothing. A caller checks all its stores before it makes the previous release refuse their
+ * directory.
  * @throws StoreMigrationError unless the disk has room to migrate these stores at once.
  */
 export async function demandMigrationRoom(

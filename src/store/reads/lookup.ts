@@ -1,10 +1,8 @@
 /** Point lookups in a list of runs. */
-import { compareBytes } from '../../base/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { hashKey } from '../files/key-filter.ts';
-import type { RunFile } from '../files/run-file.ts';
 import type { RunFolder } from '../files/run-folder.ts';
-import { type Extent, type Runs, type SortedRun, seekExtent } from '../runs.ts';
+import { fileFor, prefixOf, type Runs } from '../runs.ts';
 
 /** A batch of lookups yields to the event loop after either. */
 const PER_TURN = { keys: 32, bytes: 256 << 10 };
@@ -13,8 +11,9 @@ const POOLED_READS_MAX = 4;
 
 export function lookUp(runs: Runs, key: Uint8Array): Buffer | undefined {
   const hash = hashKey(key, 0, key.length);
+  const prefix = prefixOf(key);
   for (const run of runs) {
-    const file = fileFor(run, key);
+    const file = fileFor(run, key, prefix);
     const handle = file?.locate(key, hash);
     const value = handle && file?.findNow(handle, key);
     if (value !== undefined) return value ?? undefined;
@@ -52,18 +51,12 @@ export function nextTurn(runtime: Pick<Runtime, 'soon'>): Promise<void> {
 
 async function lookUpInPool(runs: Runs, key: Uint8Array): Promise<Buffer | undefined> {
   const hash = hashKey(key, 0, key.length);
+  const prefix = prefixOf(key);
   for (const run of runs) {
-    const file = fileFor(run, key);
+    const file = fileFor(run, key, prefix);
     const handle = file?.locate(key, hash);
     const value = handle && (await file?.find(handle, key));
     if (value !== undefined) return value ?? undefined;
   }
   return undefined;
-}
-
-function fileFor({ extents }: SortedRun, key: Uint8Array): RunFile | undefined {
-  const place = seekExtent(extents, key);
-  if (place === extents.length) return undefined;
-  const { from, file } = extents[place] as Extent;
-  return compareBytes(from, key) <= 0 ? file : undefined;
 }

@@ -1,4 +1,6 @@
-/** Counts the passes over a large binary value in the APIs, the log and the store. Decision 128 lists them. */
+/**
+ * Counts the passes over a large binary value in the APIs, the log and the store. Decision 128 lists them.
+ */
 import { createHash } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -30,8 +32,8 @@ async function deploy(api): Promise<ApiEndpoint> {
 }
 
 /**
- * The passes of `work` over values of `storedBytes` in all. `copied` includes the copies into the kernels that
- * compute a checksum or find fields, so it counts those passes too.
+ * The passes of `work` over values of `storedBytes` in all. `copied` includes the copies into the kernels
+ * that compute a checksum or find fields, so it counts those passes too.
  */
 async function countPasses(storedBytes, work) {
   const parse = vi.spyOn(JSON, 'parse');

@@ -20,7 +20,10 @@ export class SimulatedStore {
     this.disk = new SimulatedDisk({ random: () => random.next(), latency: LATENCY });
   }
 
-  /** Another `runtime` means another life of the machine, and so a power cut. Only planted damage is excused. */
+  /**
+   * Another `runtime` means another life of the machine, and so a power cut. Only planted damage is
+   * excused.
+   */
   async open(runtime: Runtime, onDamage?: (damage: StoreDamagedError) => void): Promise<Store> {
     if (runtime !== this.#runtime) this.disk.crash();
     this.#runtime = runtime;

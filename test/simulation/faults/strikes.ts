@@ -21,7 +21,10 @@ export type Undo = () => void;
 type Link = readonly [from: string, to: string];
 
 const ABSENCE_MS = 20_000;
-/** The share of the faults of disks that strike the store, and of the stores that decay in place of vanishing. */
+/**
+ * The share of the faults of disks that strike the store, and of the stores that decay in place of
+ * vanishing.
+ */
 const STORE_SHARE = 0.4;
 const SLOW_DISK_FACTOR_MAX = 100;
 /** Of a segment; see src/log/segment-header.ts. */

@@ -1,8 +1,8 @@
-import type { Logger } from '../base/index.ts';
-import { ViewsForgetfulError } from '../partition/index.ts';
-import { isDiskFull, type Runtime, sleep } from '../runtime/index.ts';
-import { type Store, StoreDamagedError, StoreFailedError } from '../store/index.ts';
-import { SeedsReadyError } from './storage/seeder.ts';
+import type { Logger } from '../../base/index.ts';
+import { ViewsForgetfulError } from '../../partition/index.ts';
+import { isDiskFull, type Runtime, sleep } from '../../runtime/index.ts';
+import { type Store, StoreDamagedError, StoreFailedError } from '../../store/index.ts';
+import { SeedsReadyError } from './seeder.ts';
 
 interface StoreRecoveryOptions {
   readonly runtime: Runtime;
