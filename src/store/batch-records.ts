@@ -4,14 +4,15 @@ import { compareRecords, copyInto, type StoredRecord } from './files/record.ts';
 import type { RunFile } from './files/run-file.ts';
 import type { RunWriter } from './files/run-writer.ts';
 import { NO_BYTES, returnBuffer, takeBuffer } from './files/spare-buffers.ts';
-import { ALL_KEYS } from './runs.ts';
+import { ALL_KEYS, prefixOf } from './runs.ts';
 
 const CHUNK_BYTES = 256 << 10;
 const RECORDS_PER_TURN = 64;
 
 export class BatchRecords {
   bytes = 0;
-  readonly #records: StoredRecord[] = [];
+  /** By key prefix. A flush interleaves kinds of record, of which most arrive in key order. */
+  readonly #groups = new Map<number, StoredRecord[]>();
   readonly #chunks: Buffer[] = [];
   #chunk = NO_BYTES;
   #used = 0;
@@ -31,7 +32,11 @@ export class BatchRecords {
     const valueAt = keyAt + key.length;
     copyInto(bytes, keyAt, key, 0, key.length);
     if (value !== undefined) copyInto(bytes, valueAt, value, 0, value.length);
-    this.#records.push({ bytes, keyAt, valueAt, end: keyAt + size, isTombstone: value === undefined });
+    const record = { bytes, keyAt, valueAt, end: keyAt + size, isTombstone: value === undefined };
+    const prefix = prefixOf(key);
+    const group = this.#groups.get(prefix);
+    if (group === undefined) this.#groups.set(prefix, [record]);
+    else group.push(record);
     this.#used += size;
     this.bytes += size;
   }
@@ -39,13 +44,13 @@ export class BatchRecords {
   /** Writes the last record of each key, and closes the writer. */
   async writeTo(writer: RunWriter, turn: () => Promise<void>): Promise<RunFile> {
     try {
-      const sorted = await sortInTurns(this.#records, compareRecords, turn);
-      for (
-        let place = addSome(sorted, 0, writer);
-        place < sorted.length;
-        place = addSome(sorted, place, writer)
-      )
-        await (writer.isFull ? writer.drain() : turn());
+      for (const prefix of Float64Array.from(this.#groups.keys()).sort()) {
+        const sorted = await sortInTurns(this.#groups.get(prefix) ?? [], compareRecords, turn);
+        for (let place = 0; place < sorted.length; ) {
+          place = addSome(sorted, place, writer);
+          await (writer.isFull ? writer.drain() : turn());
+        }
+      }
       return await writer.finish();
     } finally {
       await writer.close();

@@ -141,7 +141,6 @@ story("one tenant's overload and broken invariant stop no other account", { shar
     expect([await loud.read('A', '0'), ...(await others())]).toEqual([503, 201, 201]);
   }
   expect(cluster.lines.join('\n')).toMatch(/account loud: its shards on this node stop: .*planted/);
-  for (const [, store] of stores) store.disk.mend();
   isBroken = false;
   await succeeds(cluster, () => loud.read('A', '0'));
 });
