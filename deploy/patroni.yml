@@ -38,6 +38,8 @@ bootstrap:
         synchronous_commit: "on"
         # Up to three for each shard's leader and standby, and one for each node while a shard has no leader.
         max_connections: 500
+        # initdb would shrink both limits with the segments.
+        min_wal_size: 80MB
         max_wal_size: 8GB
         # Patroni drops the slot of a member that is away for longer than ttl. The member then catches up only
         # if the primary has written less than this since. Every member needs the disk space.
@@ -51,6 +53,8 @@ bootstrap:
   initdb:
     - encoding: UTF8
     - data-checksums
+    # In MB. Until PostgreSQL can recycle segments, every commit waits while it fills a new one with zeros.
+    - wal-segsize: "2"
   pg_hba: &access
     - local all postgres peer
     - hostssl all all 10.0.0.0/8 scram-sha-256

@@ -118,8 +118,8 @@ test('a standby that missed 160 MB of WAL is reported, and catches up when it re
       /West US .*streaming standbys 1 {2}WARNING: .*patronictl reinit/,
     );
   });
-  // Each switch skips the rest of a segment of 16 MB.
-  await sql(leader, `${'SELECT txid_current(); SELECT pg_switch_wal();'.repeat(10)} CHECKPOINT;`);
+  // Each switch skips the rest of a segment of 2 MB.
+  await sql(leader, `${'SELECT txid_current(); SELECT pg_switch_wal();'.repeat(80)} CHECKPOINT;`);
   const end = (await sql(leader, 'SELECT pg_current_wal_lsn()')).trim();
   await machines.start(replica, 'orrery-patroni');
   await eventually(async () =>

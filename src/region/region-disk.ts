@@ -47,6 +47,7 @@ export async function openRegionDisk(options: LocalRegionOptions): Promise<Regio
     blobs: options.media?.blobs ?? createFileBlobStore(disk, checkpointFolder(paths.root)),
     checkpointBytes,
     busyLogBytes: isLogOnDisk && settings?.checkpointBytes === undefined ? BUSY_LOG_BYTES : 0,
+    spreadsRounds: !isLogOnDisk && settings?.checkpointBytes === undefined,
     logKeepBytes: settings?.logKeepBytes,
     changeHistoryMinutes: settings?.changeHistoryMinutes,
     initialLogBytes: log.retention().usedBytes,

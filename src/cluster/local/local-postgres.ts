@@ -15,6 +15,18 @@ export const PATRONI_SETTINGS = {
   synchronous_node_count: 1,
 };
 
+/**
+ * Every commit waits while the primary, and then a standby, fills a new segment with zeros and syncs it. With
+ * the default of 16 MB, that takes many times as long as a commit. deploy/patroni.yml has the same size.
+ */
+export const WAL_SEGMENT_MB = 2;
+
+/**
+ * PostgreSQL's usual limits, which `initdb` would shrink with the segments. That would make its checkpoints
+ * frequent, and after each, deleting trimmed rows copies their pages into the WAL.
+ */
+const WAL_SIZES = { min_wal_size: '80MB', max_wal_size: '1GB' };
+
 /** A Patroni that returned before its leader key had expired would lead again, without a failover. */
 const RESTART_MS = (PATRONI_SETTINGS.ttl + 10) * 1000;
 
@@ -145,9 +157,12 @@ export class LocalPostgres {
       bootstrap: {
         dcs: {
           ...PATRONI_SETTINGS,
-          postgresql: { use_pg_rewind: true, parameters: { max_connections: 500, wal_keep_size: '1GB' } },
+          postgresql: {
+            use_pg_rewind: true,
+            parameters: { max_connections: 500, wal_keep_size: '1GB', ...WAL_SIZES },
+          },
         },
-        initdb: [{ encoding: 'UTF8' }, 'data-checksums'],
+        initdb: [{ encoding: 'UTF8' }, 'data-checksums', { 'wal-segsize': `${WAL_SEGMENT_MB}` }],
       },
       postgresql: {
         listen: address,

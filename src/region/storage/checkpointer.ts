@@ -1,6 +1,7 @@
 import { SerialQueue } from '../../base/index.ts';
 import { type FlushablePartition, writeCheckpoint } from '../../partition/index.ts';
 import { CooperativeScheduler } from '../../runtime/index.ts';
+import { spreadTurn } from './spread-turn.ts';
 import type { StorageContext } from './storage-options.ts';
 
 /** Writes have paused once the log has not grown for this many ticks. */
@@ -31,6 +32,8 @@ export class Checkpointer {
   #quietTicks = QUIET_TICKS;
   /** The extra growth that the last round waited for. When writes pause, it counts toward the next round. */
   #deferredBytes = 0;
+  /** The checkpoints that are being written or wait in the queue. */
+  #pending = 0;
 
   constructor(context: StorageContext) {
     this.#context = context;
@@ -60,9 +63,15 @@ export class Checkpointer {
     else if (fresh === 0 || !isTrimPending) await this.write(partition);
   }
 
-  /** Runs a round if one is due. `afterEach` can free space between two checkpoints. */
-  async tick(afterEach: (partition: FlushablePartition) => Promise<void>): Promise<void> {
-    const { host, checkpointBytes, isStopped, warn } = this.#context;
+  /**
+   * Runs a round if one is due. `afterEach` can free space between two checkpoints. With `spreadsRounds`, a
+   * round that begins during writes takes pauses, unless `isUrgent` holds or a seed waits for a checkpoint.
+   */
+  async tick(
+    afterEach: (partition: FlushablePartition) => Promise<void>,
+    isUrgent: () => boolean,
+  ): Promise<void> {
+    const { host, checkpointBytes, spreadsRounds = false, isStopped, warn } = this.#context;
     const partitions = [...host.numbers()].flatMap((number) => host.get(number) ?? []);
     const before = this.#growth;
     for (const partition of partitions) {
@@ -90,9 +99,10 @@ export class Checkpointer {
     const freesSpace =
       2 * changed.reduce((sum, partition) => sum + sizeOf(partition), 0) < this.#growth &&
       Number.isFinite(this.#growth);
+    const mayPause = () => spreadsRounds && this.#quietTicks === 0 && this.#pending === 1 && !isUrgent();
     for (const partition of changed) {
       if (isStopped()) return;
-      if (await this.write(partition, freesSpace)) {
+      if (await this.write(partition, freesSpace, mayPause)) {
         this.#postponed.delete(partition);
         await afterEach(partition);
       } else if (!this.#postponed.has(partition)) {
@@ -155,9 +165,10 @@ export class Checkpointer {
   }
 
   /** Checkpoints what the partition has applied by now. False when the disk has no room for that. */
-  write(partition: FlushablePartition, freesSpace = false): Promise<boolean> {
-    const { host, space, stableIn, isStopped } = this.#context;
-    return this.#queue.take(async () => {
+  write(partition: FlushablePartition, freesSpace = false, mayPause = () => false): Promise<boolean> {
+    const { runtime, host, space, stableIn, isStopped } = this.#context;
+    this.#pending++;
+    const writing = this.#queue.take(async () => {
       if (partition.isEnded || isStopped()) return true;
       const bytes = sizeOf(partition);
       if (
@@ -169,12 +180,14 @@ export class Checkpointer {
         const stable = stableIn(partition);
         partition.history.log.markTail();
         await host.flush(partition);
-        await writeCheckpoint({ ...this.#context, partition, stable, turn: this.#scheduler.begin() });
+        const turn = spreadTurn(runtime, this.#scheduler.begin(), mayPause);
+        await writeCheckpoint({ ...this.#context, partition, stable, turn });
       } catch (error) {
         if (!partition.isEnded) throw error;
       }
       return true;
     });
+    return writing.finally(() => this.#pending--);
   }
 
   /** Resolves when no checkpoint is being written. */

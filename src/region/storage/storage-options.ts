@@ -17,6 +17,8 @@ export interface StorageOptions {
    * large new values do not postpone a round either.
    */
   readonly busyLogBytes?: number;
+  /** Whether rounds take pauses while writes go on, because they load the database of the log. */
+  readonly spreadsRounds?: boolean;
   /** The most log that all shards together keep for absent regions and backups, if not the default. */
   readonly logKeepBytes?: number | undefined;
   /** See `Settings`. */

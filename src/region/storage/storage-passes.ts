@@ -168,10 +168,11 @@ export class StoragePasses {
     this.#jobs.reclaimer.tick().catch((error: unknown) => this.jobFailed(error));
     if (context.catalog.hasLeftovers) await context.catalog.sweep();
     await trimmer.tick();
+    const isUrgent = () => this.pacer.isDue || seeder.isDue || this.#isStopped;
     await checkpointer.tick(async (partition) => {
       const of = listed(context, partition);
       if (of !== undefined) await trimmer.trim(of);
-    });
+    }, isUrgent);
     this.#inheritedBytes = 0;
     if (!this.#isStopped) this.#compactLog();
     if (!this.#isStopped) await skews.save();

@@ -1,0 +1,31 @@
+import { expect, test } from 'vitest';
+import { spreadTurn } from './spread-turn.ts';
+
+/** Runs pieces of work of these lengths on a clock of its own. Returns the pauses between them. */
+async function pausesOf(piecesMs, mayPause) {
+  const pauses = [];
+  let [nowMs, turns] = [0, 0];
+  const after = (ms, wake) => {
+    pauses.push(ms);
+    nowMs += ms;
+    wake();
+  };
+  const count = async () => {
+    turns++;
+  };
+  const turn = spreadTurn({ monotonicMs: () => nowMs, after }, count, () => mayPause(turns));
+  for (const ms of piecesMs) {
+    nowMs += ms;
+    await turn();
+  }
+  expect(turns).toBe(piecesMs.length);
+  return pauses;
+}
+
+test('a spread task pauses four times as long as it ran, up to a limit', async () => {
+  expect(await pausesOf([1, 1, 1, 2, 1_000, 1], () => true)).toEqual([8, 12, 50]);
+});
+
+test('a task that must hurry only yields', async () => {
+  expect(await pausesOf([2, 2, 2, 2], (turns) => turns < 1)).toEqual([8]);
+});
