@@ -50,16 +50,16 @@ async function measure(other, workloads, repeats) {
 /**
  * Prints the comparison, and resolves with whether every row has passed.
  *
- * @param {{ against: string, repeats?: string, rows?: string }} flags
+ * @param {{ against: string, repeats?: number, rows?: string }} flags
  */
-export async function compare({ against, repeats = '4', rows = '', ...others }) {
+export async function compare({ against, repeats = 4, rows = '', ...others }) {
   for (const flag of Object.keys(others)) quit(`--${flag} does not go with --against`);
-  if (!/^\d+$/.test(repeats) || Number(repeats) < 2) quit(`--repeats must be 2 or more, not ${repeats}`);
+  if (!Number.isInteger(repeats) || repeats < 2) quit(`--repeats must be 2 or more, not ${repeats}`);
   const workloads = workloadsWith(rows);
   if (workloads.length === 0) quit(`--rows: no row has "${rows}" in its name`);
   requireProgram('taskset', 'it is part of util-linux');
   const other = await builtCheckout(against).catch(({ message }) => quit(message));
-  const verdicts = await measure(other, workloads, Number(repeats));
+  const verdicts = await measure(other, workloads, repeats);
   printTable(
     `Server CPU for an operation: this checkout over ${against}`,
     ['', 'this, µs', 'other, µs', 'ratio', 'noise', 'repeats', ''],

@@ -1,15 +1,14 @@
-// The Cassandra API beside Apache Cassandra, with the same table and prepared statements:
-// `node bench/apis/cassandra.mjs [SECONDS] [ROWS]`. The driver comes from `npm ci --prefix conformance`.
+// The Cassandra API beside Apache Cassandra, with the same table and prepared statements.
+
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { startCassandra } from '../../conformance/harness/cassandra-server.mjs';
-import { compareOperations, reportMemory, targetsOf, WARM_CALLS } from '../lib/api-bench.mjs';
+import { Comparison, targetsOf, WARM_CALLS } from '../lib/comparison.mjs';
 import { settled } from '../lib/process-figures.mjs';
+import { number } from '../lib/report.mjs';
 import { disposeAll, startBuilds } from '../lib/servers.mjs';
 
 const { Client } = createRequire(new URL('../../conformance/harness/', import.meta.url))('cassandra-driver');
-const seconds = Number(process.argv[2] ?? 3);
-const rows = Number(process.argv[3] ?? 100_000);
 
 const PARTITION_SIZE = 100;
 const CALLERS = 32;
@@ -25,12 +24,10 @@ const STATEMENTS = {
 const keyOf = (n) => `p${Math.floor(n / PARTITION_SIZE)}`;
 const rowOf = (n) => [keyOf(n), n, n + 0.5, `${n}`.padEnd(900, ' filler')];
 const partitionFrom = (first) => Array.from({ length: PARTITION_SIZE }, (_, at) => rowOf(first + at));
-const firsts = Array.from({ length: rows / PARTITION_SIZE }, (_, index) => index * PARTITION_SIZE);
-const scattered = (n) => (n * 7919) % rows;
 const drivers = [];
 
 /** Returns a function that runs one of `STATEMENTS`. */
-async function load({ contactPoint, localDataCenter, username, password }) {
+async function load({ contactPoint, localDataCenter, username, password }, firsts) {
   const driver = new Client({
     contactPoints: [contactPoint],
     localDataCenter,
@@ -49,7 +46,7 @@ async function load({ contactPoint, localDataCenter, username, password }) {
 }
 
 /** Reads every row once, which also warms the caches. */
-async function checkRows(run) {
+async function checkRows(run, firsts) {
   const asText = (found) => found.map((row) => Object.values(row).join());
   for (const first of firsts)
     assert.deepEqual(asText(await run('slice', [keyOf(first), 0])), asText(partitionFrom(first).reverse()));
@@ -58,7 +55,7 @@ async function checkRows(run) {
 }
 
 /** Runs the operations in turn. Until the JVM has compiled their paths, its compiler costs more than they do. */
-async function warmUp(run, operations) {
+async function warmUp(run, operations, seconds) {
   const endMs = performance.now() + JVM_WARM_UP_TURNS * seconds * 1_000;
   for (let n = 0; performance.now() < endMs; n += CALLERS) {
     const operation = operations[(n / CALLERS) % operations.length];
@@ -66,26 +63,39 @@ async function warmUp(run, operations) {
   }
 }
 
-const [servers, peer] = await Promise.all([startBuilds(), startCassandra()]);
-try {
-  const theirs = { name: 'Cassandra', pid: peer.pid, client: await load(peer) };
-  const targets = await targetsOf(servers, ({ apis }) => load(apis.cassandra), theirs);
-  for (const { client } of targets) await checkRows(client);
-  const reads = {
-    'point read': (run, n) => run('read', [keyOf(scattered(n)), scattered(n)]),
-    'newest row': (run, n) => run('newest', [keyOf(scattered(n))]),
-    '100 rows': (run, n) => run('slice', [keyOf(scattered(n)), 0]),
-    'avg() of 100 rows': (run, n) => run('average', [keyOf(scattered(n))]),
-  };
-  const rewrite = (run, n) => run('insert', rowOf(scattered(n)));
-  await warmUp(targets[1].client, [rewrite, ...Object.values(reads)]);
-  await Promise.all(targets.map(({ pid }) => settled(pid)));
-  const title = `Cassandra, ${rows} rows of 1 KB, ${CALLERS} callers`;
-  await compareOperations(title, targets, reads, { seconds, countMin: WARM_CALLS });
-  const insert = (run, n) => run('insert', rowOf(rows + n));
-  await compareOperations(title, targets, { insert }, { seconds, isWrite: true });
-  await reportMemory(targets);
-} finally {
-  await Promise.all(drivers.map((driver) => driver.shutdown()));
-  await Promise.all([disposeAll(servers), peer.stop()]);
+/** @param {number} rows @param {import('../parts.mjs').Settings} settings */
+export async function measureCassandra(rows, settings) {
+  const comparison = new Comparison(`Cassandra, ${number(rows, 0)} rows`, 'Cassandra', settings);
+  const skipped = comparison.skipWithout('mvn');
+  if (skipped) return skipped;
+  const firsts = Array.from({ length: rows / PARTITION_SIZE }, (_, index) => index * PARTITION_SIZE);
+  const scattered = (n) => (n * 7919) % rows;
+  const [servers, peer] = await Promise.all([startBuilds(), startCassandra()]);
+  try {
+    const theirs = { name: 'Cassandra', pid: peer.pid, client: await load(peer, firsts) };
+    const targets = await targetsOf(servers, ({ apis }) => load(apis.cassandra, firsts), theirs);
+    for (const { client } of targets) await checkRows(client, firsts);
+    const reads = {
+      point: { 'point read': (run, n) => run('read', [keyOf(scattered(n)), scattered(n)]) },
+      query: {
+        'newest row': (run, n) => run('newest', [keyOf(scattered(n))]),
+        '100 rows': (run, n) => run('slice', [keyOf(scattered(n)), 0]),
+      },
+      aggregate: { 'avg() of 100 rows': (run, n) => run('average', [keyOf(scattered(n))]) },
+    };
+    const rewrite = (run, n) => run('insert', rowOf(scattered(n)));
+    await warmUp(
+      targets[1].client,
+      [rewrite, ...Object.values(reads).flatMap(Object.values)],
+      settings.seconds,
+    );
+    await Promise.all(targets.map(({ pid }) => settled(pid)));
+    await comparison.measure(targets, reads, { countMin: WARM_CALLS });
+    const insert = (run, n) => run('insert', rowOf(rows + n));
+    await comparison.measure(targets, { point: { insert } }, { isWrite: true });
+    return comparison.finish(targets);
+  } finally {
+    await Promise.all(drivers.map((driver) => driver.shutdown()));
+    await Promise.all([disposeAll(servers), peer.stop()]);
+  }
 }

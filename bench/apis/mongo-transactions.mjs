@@ -1,23 +1,15 @@
 // Attempts and server CPU per commit of contended MongoDB transactions, beside `mongod` from PATH.
-// Usage: node bench/apis/mongo-transactions.mjs [COMMITS]. The driver comes from `npm ci --prefix conformance`.
 import { MongoClient, startReplicaSet } from '../../conformance/harness/mongo-servers.mjs';
 import { cpuSeconds, processTree } from '../lib/process-figures.mjs';
 import { number, printTable } from '../lib/report.mjs';
 import { startOrrery } from '../lib/servers.mjs';
 
-const commits = Number(process.argv[2] ?? 400);
 const CALLERS = 16;
 const SHAPES = [
   { name: '2 accounts', accounts: 2 },
   { name: '10 accounts', accounts: 10 },
   { name: '100 accounts', accounts: 100 },
   { name: '100 accounts and a shared counter', accounts: 100, hasCounter: true },
-];
-
-const [orrery, mongod] = [await startOrrery(), await startReplicaSet()];
-const sides = [
-  { client: new MongoClient(orrery.apis.mongo), pid: orrery.pid },
-  { client: mongod, pid: mongod.pid },
 ];
 
 async function measure({ client, pid }, { accounts, hasCounter }, count) {
@@ -48,21 +40,29 @@ async function measure({ client, pid }, { accounts, hasCounter }, count) {
   return { attempts: attempts / count, cpuUs };
 }
 
-for (const side of sides) await measure(side, { accounts: 1_000 }, 5 * commits);
-const rows = [];
-for (const shape of SHAPES) {
-  const [ours, theirs] = [await measure(sides[0], shape, commits), await measure(sides[1], shape, commits)];
-  const figures = [ours.attempts, theirs.attempts, ours.attempts / theirs.attempts];
-  rows.push([
-    shape.name,
-    ...figures.map((one) => number(one)),
-    number(ours.cpuUs, 0),
-    number(theirs.cpuUs, 0),
-  ]);
+/** @param {import('../parts.mjs').Settings} settings */
+export async function measureTransactions({ sized }) {
+  const commits = sized(400, CALLERS);
+  const [orrery, mongod] = [await startOrrery(), await startReplicaSet()];
+  const sides = [
+    { client: new MongoClient(orrery.apis.mongo), pid: orrery.pid },
+    { client: mongod, pid: mongod.pid },
+  ];
+  for (const side of sides) await measure(side, { accounts: 1_000 }, 5 * commits);
+  const rows = [];
+  for (const shape of SHAPES) {
+    const [ours, theirs] = [await measure(sides[0], shape, commits), await measure(sides[1], shape, commits)];
+    const figures = [ours.attempts, theirs.attempts, ours.attempts / theirs.attempts];
+    rows.push([
+      shape.name,
+      ...figures.map((one) => number(one)),
+      number(ours.cpuUs, 0),
+      number(theirs.cpuUs, 0),
+    ]);
+  }
+  printTable(
+    `${CALLERS} callers, ${commits} commits`,
+    ['', 'attempts per commit', 'mongod', 'ratio', 'server CPU us per commit', 'mongod'],
+    rows,
+  );
 }
-printTable(
-  `${CALLERS} callers, ${commits} commits`,
-  ['', 'attempts per commit', 'mongod', 'ratio', 'server CPU us per commit', 'mongod'],
-  rows,
-);
-process.exit(0);

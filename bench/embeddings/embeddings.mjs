@@ -2,7 +2,6 @@
 import { readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { parseArgs } from 'node:util';
 import { makeDataFolder } from '../../conformance/harness/program.mjs';
 import { Postgres } from '../lib/postgres.mjs';
 import { cpuMeter, cpuSeconds, settled } from '../lib/process-figures.mjs';
@@ -11,10 +10,6 @@ import { startOrrery } from '../lib/servers.mjs';
 import { SqlClient } from '../lib/sql-client.mjs';
 import { makeContainer, makeDatabase } from '../lib/wire.mjs';
 
-const USAGE = `node bench/embeddings/embeddings.mjs FILE [--sizes 5000,50000] [--postgres FOLDER] [--join N]
-  [--short] [--data FOLDER] [--phases load,build,search]
-FILE is the output of embed.py. --join concatenates N embeddings to each vector, and measures no recall.
---short writes each element as a whole number of thousandths. --data keeps the data for later --phases.`;
 const FILE_DIMENSIONS = 384;
 /** The last embeddings of the file are only searched for. */
 const PROBES = 2_000;
@@ -25,26 +20,14 @@ const WRITERS = 32;
 const SAMPLE_MS = 250;
 const LINK = 'dbs/bench/colls/vectors';
 
-const text = (fallback) => ({ type: 'string', default: fallback });
-const options = {
-  ...{ sizes: text('5000,50000'), join: text('1'), phases: text('load,build,search') },
-  ...{ postgres: { type: 'string' }, data: { type: 'string' }, short: { type: 'boolean' } },
-};
-const { values, positionals } = parseArgs({ options, allowPositionals: true });
-if (positionals.length !== 1) {
-  console.error(USAGE);
-  process.exit(2);
-}
-const table = new Float32Array(new Uint8Array(readFileSync(positionals[0])).buffer);
-const stored = table.length / FILE_DIMENSIONS - PROBES;
-const join = Number(values.join);
-const phases = values.phases.split(',');
-const sizes = values.sizes.split(',').map(Number);
-if (join === 1 && Math.max(...sizes) > stored) throw new Error(`The file has vectors for ${stored} items`);
+const PHASES = ['load', 'build', 'search'];
+
+/** The settings and the vectors of this process's one run. `stored` counts the embeddings that are no probes. */
+let settings, table, stored, join, phases, probes;
 
 const rowOf = (n) => table.subarray(n * FILE_DIMENSIONS, (n + 1) * FILE_DIMENSIONS);
 /** Eight digits, about as many as embedding services send. */
-const rounded = values.short ? (x) => Math.round(x * 1e3) : (x) => Math.round(x * 1e8) / 1e8;
+const rounded = (x) => (settings.short ? Math.round(x * 1e3) : Math.round(x * 1e8) / 1e8);
 const rowTexts = [];
 function rowTextOf(n) {
   rowTexts[n] ??= Array.from(rowOf(n), rounded).join();
@@ -55,7 +38,6 @@ function joined(first, n) {
   return `[${[first, ...Array.from({ length: join - 1 }, otherOf)].map(rowTextOf)}]`;
 }
 const vectorTextOf = (n) => joined(n % stored, n);
-const probes = Array.from({ length: PROBES }, (_, n) => JSON.parse(joined(stored + n, n)));
 const sqlOf = (beam) =>
   `SELECT TOP ${NEAREST} c.id FROM c ORDER BY ` +
   `VectorDistance(c.v, @p, false, {searchListSizeMultiplier: ${beam / NEAREST}})`;
@@ -128,7 +110,8 @@ async function runPhase(name, size, data, work) {
 }
 
 async function measureOrrery(size, truths) {
-  const data = values.data === undefined ? await makeDataFolder() : resolve(values.data, String(size));
+  const data =
+    settings.folder === undefined ? await makeDataFolder() : resolve(settings.folder, String(size));
   await runPhase('load', size, data, (server) => loadOrrery(server, size));
   await runPhase('build', size, data, async (server) => {
     const client = new SqlClient(server.port, LINK);
@@ -137,7 +120,7 @@ async function measureOrrery(size, truths) {
     await settled(server.pid, 3);
   });
   await runPhase('search', size, data, (server) => searchOrrery(server, size, truths));
-  if (values.data === undefined) await rm(data, { recursive: true });
+  if (settings.folder === undefined) await rm(data, { recursive: true });
 }
 
 async function searchOrrery(server, size, truths) {
@@ -156,7 +139,11 @@ async function searchOrrery(server, size, truths) {
 }
 
 async function measurePgvector(size, truths) {
-  const postgres = await Postgres.start(values.postgres);
+  const postgres = await Postgres.start(settings.postgres);
+  if (!(await postgres.hasExtension('vector'))) {
+    console.log('pgvector: not run, because this PostgreSQL lacks it');
+    return postgres.dispose();
+  }
   await postgres.query('CREATE EXTENSION vector');
   await postgres.load({
     ...{
@@ -178,9 +165,22 @@ async function measurePgvector(size, truths) {
   await postgres.dispose();
 }
 
-for (const size of sizes) {
-  const truths = Array.from({ length: join === 1 ? RECALL_PROBES : 0 }, (_, n) => exactNearest(n, size));
-  await measureOrrery(size, truths);
-  if (values.postgres === undefined) console.log('pgvector: not run, because --postgres is not given');
-  else await measurePgvector(size, truths);
+/** @param {import('../parts.mjs').Settings} given */
+export async function measureEmbeddings(given) {
+  settings = given;
+  if (settings.vectors === undefined) throw new Error('embeddings needs --vectors, a file of embed.py');
+  table = new Float32Array(new Uint8Array(readFileSync(settings.vectors)).buffer);
+  stored = table.length / FILE_DIMENSIONS - PROBES;
+  join = settings.join ?? 1;
+  phases = settings.phases?.split(',') ?? PHASES;
+  if (!phases.every((phase) => PHASES.includes(phase))) throw new Error(`--phases takes ${PHASES}`);
+  const sizes = settings.items === undefined ? [5_000, 50_000] : [settings.items];
+  if (join === 1 && Math.max(...sizes) > stored) throw new Error(`The file has vectors for ${stored} items`);
+  probes = Array.from({ length: PROBES }, (_, n) => JSON.parse(joined(stored + n, n)));
+  for (const size of sizes) {
+    const truths = Array.from({ length: join === 1 ? RECALL_PROBES : 0 }, (_, n) => exactNearest(n, size));
+    await measureOrrery(size, truths);
+    if (settings.postgres === undefined) console.log('pgvector: not run, because PostgreSQL is missing');
+    else await measurePgvector(size, truths);
+  }
 }

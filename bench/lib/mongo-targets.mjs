@@ -2,7 +2,7 @@
 // The driver comes from `npm ci --prefix conformance`.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MongoClient, startMongod } from '../../conformance/harness/mongo-servers.mjs';
-import { targetsOf } from './api-bench.mjs';
+import { targetsOf } from './comparison.mjs';
 import { startBuilds } from './servers.mjs';
 
 /** As a region does, the primary acknowledges a write once it is in its own journal. */

@@ -103,6 +103,11 @@ export class Postgres {
     await this.checkpoint();
   }
 
+  /** @param {string} name */
+  async hasExtension(name) {
+    return (await this.query('SELECT 1 FROM pg_available_extensions WHERE name = $1', [name])).length > 0;
+  }
+
   checkpoint = () => this.query('CHECKPOINT');
 
   async dispose() {

@@ -1,75 +1,44 @@
 // Orrery's CPU per operation over a peer's: the tables that end a run, and the page results.md.
-// A comparison is `{ title, peer, peakMb, note, rows }`, or `{ title, peer, skipped }`. A row is
-// `{ name, callers, rounds, baseline }`, and `rounds` has a list of `{ cpuUs, count, p99Ms }` for Orrery, the peer and
-// perhaps a bare server. `baseline` is `{ name, rounds }` for another build of Orrery.
+// A comparison is `{ title, peer, regions, rows, note, skipped }`. A row is `{ name, kind, callers, seconds, rounds,
+// baseline }`, and `rounds` has a list of `{ cpuUs, count, p99Ms }` for Orrery, the peer and perhaps a bare server.
+// `baseline` is `{ name, rounds }` for another build of Orrery.
 import { number, printTable } from './report.mjs';
 import { ROUNDS, spreadOf } from './statistics.mjs';
 
-const SUMMARY_HEAD = ['Workload', 'Peer', 'Geometric mean', 'Cheaper in', 'Best', 'Worst', 'Peak MB'];
-/** By title, the peer and the parts of a table of latencies. */
-const LATENCIES = {
-  'Latency at half load, beside a bare durable server': ['Bare', ['half1', 'half3']],
-  'Latency of a cluster at half load, beside PostgreSQL with a synchronous standby': [
-    'PostgreSQL',
-    ['clusterLatency'],
-  ],
+/** No mean spans kinds: one aggregate that an index answers would outweigh all other rows. */
+export const KINDS = {
+  point: 'Point operations',
+  query: 'Application queries',
+  aggregate: 'Aggregates',
+  bulk: 'Bulk work',
 };
 
 const sum = (values) => values.reduce((total, value) => total + value, 0);
-const costOf = (rounds) => sum(rounds.map(({ cpuUs }) => cpuUs)) / sum(rounds.map(({ count }) => count));
-const costsOf = (rounds) => rounds.map((round) => costOf([round]));
-const ratioOf = (row) => ratiosOf(row).median;
+const countOf = (rounds) => sum(rounds.map(({ count }) => count));
+/** Of all rounds together. A median would leave out the checkpoints, which fall into few of them. */
+const costOf = (rounds) => sum(rounds.map(({ cpuUs }) => cpuUs)) / countOf(rounds);
+const ratioOf = ([ours, peers]) => costOf(ours) / costOf(peers);
 const ratioText = (ratio) => ratio.toLocaleString('en-US', { maximumSignificantDigits: 2 });
+const costText = (rounds) => (rounds ? number(costOf(rounds), 0) : '');
 
-/** The two turns of a round follow each other, so their ratio is free of most of the machine's drift. */
-function ratiosOf({ rounds: [ours, peers] }) {
-  return spreadOf(ours.map((round, at) => costOf([round]) / costOf([peers[at]])));
+function ratioWithSpread([ours, peers]) {
+  const { low, high } = spreadOf(ours.map((round, at) => ratioOf([[round], [peers[at]]])));
+  return `${ratioText(ratioOf([ours, peers]))} (${ratioText(low)}–${ratioText(high)})`;
 }
 
-function spreadText({ median, low, high }, format) {
-  return low === high ? format(median) : `${format(median)} (${format(low)}–${format(high)})`;
+function p99Text(rounds) {
+  if (!rounds?.[0].p99Ms) return '';
+  const { median, low, high } = spreadOf(rounds.map(({ p99Ms }) => p99Ms));
+  return `${number(median, 1)} (${number(low, 1)}–${number(high, 1)})`;
 }
 
-const meanOf = (rows) => Math.exp(sum(rows.map((row) => Math.log(ratioOf(row)))) / rows.length);
-/** The row as if its baseline were the server under test. */
-const ofBaseline = ({ rounds, baseline }) => ({ rounds: [baseline.rounds, rounds[1]] });
-
-function summaryRow({ title, peer, rows, peakMb, skipped }) {
-  if (skipped !== undefined) return [title, peer, 'not run', '', '', skipped, ''];
-  const sorted = rows.toSorted((a, b) => ratioOf(a) - ratioOf(b));
-  const cheaper = `${rows.filter((row) => ratioOf(row) < 1).length} of ${rows.length}`;
-  const extremes = [sorted[0], sorted.at(-1)].map((row) => `${ratioText(ratioOf(row))} ${row.name}`);
-  return [title, peer, ratioText(meanOf(rows)), cheaper, ...extremes, number(peakMb, 0)];
+/** The geometric mean of the rows' ratios, and the worst. */
+function meanText(rows) {
+  const ratios = rows.map(({ rounds }) => ratioOf(rounds));
+  if (ratios.length < 2) return ratios.map(ratioText).join();
+  const mean = Math.exp(sum(ratios.map(Math.log)) / ratios.length);
+  return `${ratioText(mean)} (${ratioText(Math.max(...ratios))})`;
 }
-
-/** The head and the rows of the table of all comparisons. */
-function summaryOf(comparisons) {
-  const baseline = comparisons.find(({ rows }) => rows?.[0].baseline)?.rows[0].baseline;
-  if (baseline === undefined) return [SUMMARY_HEAD, comparisons.map(summaryRow)];
-  const meanText = ({ rows }) => (rows?.[0].baseline ? ratioText(meanOf(rows.map(ofBaseline))) : '');
-  return [
-    SUMMARY_HEAD.toSpliced(3, 0, `Mean of ${baseline.name}`),
-    comparisons.map((comparison) => summaryRow(comparison).toSpliced(3, 0, meanText(comparison))),
-  ];
-}
-
-/** The head and the rows of a table with all operations of each peer in one row. */
-function summaryByPeer(comparisons) {
-  const measured = comparisons.filter(({ rows }) => rows !== undefined);
-  const joined = [...new Set(measured.map(({ peer }) => peer))].map((peer) => {
-    const own = measured.filter((comparison) => comparison.peer === peer);
-    const rows = own.flatMap(({ title, rows: some }) =>
-      some.map((row) => (own.length > 1 ? { ...row, name: `${row.name} (${title})` } : row)),
-    );
-    return { peer, rows, peakMb: 0 };
-  });
-  const [head, rows] = summaryOf(joined);
-  return [head.slice(1, -1), rows.map((cells) => cells.slice(1, -1))];
-}
-
-const costText = (rounds) => (rounds ? spreadText(spreadOf(costsOf(rounds)), (us) => number(us, 0)) : '');
-const msText = (spread) => (spread ? spreadText(spread, (ms) => number(ms, 1)) : '');
-const p99Text = (rounds) => (rounds?.[0].p99Ms ? msText(spreadOf(rounds.map(({ p99Ms }) => p99Ms))) : '');
 
 /** The head and the rows of a table whose `columns` are `[title, cellOf]`. Empty columns are left out. */
 function tableWith(columns, rows) {
@@ -77,16 +46,38 @@ function tableWith(columns, rows) {
   return [filled.map(([title]) => title), rows.map((row) => filled.map(([, cellOf]) => cellOf(row)))];
 }
 
+function summaryOf(comparisons) {
+  const kinds = Object.entries(KINDS).map(([kind, title]) => [
+    title,
+    ({ rows }) => meanText(rows.filter((row) => row.kind === kind)),
+  ]);
+  const columns = [
+    ['Workload', ({ title }) => title],
+    ['Peer', ({ peer }) => peer],
+    ["Orrery's regions", ({ regions }) => regions],
+    ...kinds,
+    ['Not run', ({ skipped = '' }) => skipped],
+  ];
+  return tableWith(columns, comparisons);
+}
+
 function tableOf(rows) {
   const earlier = rows[0].baseline?.name;
   const columns = [
     ['Operation', ({ name }) => name],
+    ['Kind', ({ kind }) => kind],
     ['Clients', ({ callers }) => callers],
     ['Orrery µs', ({ rounds }) => costText(rounds[0])],
     ['Peer µs', ({ rounds }) => costText(rounds[1])],
-    ['Ratio', (row) => spreadText(ratiosOf(row), ratioText)],
-    [`Ratio of ${earlier}`, (row) => (row.baseline ? spreadText(ratiosOf(ofBaseline(row)), ratioText) : '')],
-    ['Ratio of totals', ({ rounds }) => ratioText(costOf(rounds[0]) / costOf(rounds[1]))],
+    ['Ratio', ({ rounds }) => ratioWithSpread(rounds)],
+    [
+      `Ratio of ${earlier}`,
+      ({ rounds, baseline }) => (baseline ? ratioWithSpread([baseline.rounds, rounds[1]]) : ''),
+    ],
+    [
+      'Sustained',
+      ({ rounds, seconds }) => (seconds ? `${number(countOf(rounds[0]), 0)} in ${seconds} s` : ''),
+    ],
     ['Bare node:http µs', ({ rounds }) => costText(rounds[2])],
     ['Orrery P99 ms', ({ rounds }) => p99Text(rounds[0])],
     ['Peer P99 ms', ({ rounds }) => p99Text(rounds[1])],
@@ -95,70 +86,77 @@ function tableOf(rows) {
   return tableWith(columns, rows);
 }
 
-/** `[title, head, rows]` for each table of latencies that has figures. */
-function latencyTables(results) {
-  return Object.entries(LATENCIES).flatMap(([title, [peer, parts]]) => {
-    const rows = parts
-      .map((name) => results[name])
-      .filter((part) => part?.read)
-      .flatMap((part) => ['read', 'upsert'].map((scenario) => ({ scenario, part, ...part[scenario] })));
-    if (rows.length === 0) return [];
-    const columns = [
-      ['Operation', ({ scenario }) => scenario],
-      ['Regions', ({ part }) => part.regions],
-      ['Per second', ({ rate }) => number(rate, 0)],
-      ['Orrery P50', ({ ours }) => msText(ours.p50Ms)],
-      [`${peer} P50`, ({ control }) => msText(control.p50Ms)],
-      ['Orrery P99', ({ ours }) => msText(ours.p99Ms)],
-      [`${peer} P99`, ({ control }) => msText(control.p99Ms)],
-      [
-        `P99 of ${rows.find((row) => row.baseline)?.baseline.name}`,
-        ({ baseline }) => msText(baseline?.p99Ms),
-      ],
-      ['Peak MB', ({ part }) => number(part.peakMb, 0)],
-    ];
-    return [[title, ...tableWith(columns, rows)]];
-  });
+/** See `latency.mjs` for the figures. */
+function latencyTable(parts) {
+  const rows = parts.flatMap((part) => (part.latencies ?? []).map((row) => ({ ...part, ...row })));
+  const columns = [
+    ['Orrery', ({ title }) => title],
+    ['Peer', ({ peer }) => peer],
+    ['Operation', ({ name }) => name],
+    ['Per second', ({ rate }) => number(rate, 0)],
+    ['Seconds', ({ seconds }) => seconds],
+    ['P50', ({ ours }) => number(ours.p50Ms, 1)],
+    ["Peer's P50", ({ control }) => number(control.p50Ms, 1)],
+    ['P99', ({ ours }) => number(ours.p99Ms, 1)],
+    ["Peer's P99", ({ control }) => number(control.p99Ms, 1)],
+    [
+      `P99 of ${rows.find((row) => row.baseline)?.baseline.name}`,
+      ({ baseline }) => number(baseline?.p99Ms, 1),
+    ],
+  ];
+  return tableWith(columns, rows);
 }
 
-/** In the order of `parts`, whichever run has measured them. */
-function comparisonsIn(results, parts) {
-  return parts.map((part) => results[part]).filter((part) => part?.peer && part.title);
+/** The tables that sum up the parts with these `names`, each as `[title, legend, head, rows]`. */
+function summariesOf(results, names) {
+  const parts = names.flatMap((name) => results[name] ?? []);
+  return [
+    [
+      'CPU by kind',
+      "The geometric mean of Orrery's CPU over the peer's, with the worst operation in parentheses.",
+      ...summaryOf(parts.filter(({ rows }) => rows)),
+    ],
+    [
+      'Latency at half load',
+      "In milliseconds. All servers get random arrivals at half of Orrery's highest rate.",
+      ...latencyTable(parts),
+    ],
+  ].filter((summary) => summary.at(-1).length > 0);
 }
 
-export function printComparison(title, rows) {
-  printTable(title, ...tableOf(rows));
+const headingOf = ({ title, regions, peer }) =>
+  `${title}, ${regions} region${regions > 1 ? 's' : ''}, beside ${peer}`;
+
+export function printComparison(comparison) {
+  printTable(headingOf(comparison), ...tableOf(comparison.rows));
+  console.log(comparison.note);
 }
 
-export function printRatios(results, parts) {
-  for (const [title, ...cells] of latencyTables(results)) printTable(`${title}, in milliseconds`, ...cells);
-  const comparisons = comparisonsIn(results, parts);
-  if (comparisons.length > 0)
-    printTable("Orrery's server CPU over the peer's; lower is better", ...summaryOf(comparisons));
+export function printRatios(results, names) {
+  for (const [title, legend, ...cells] of summariesOf(results, names))
+    printTable(`${title}. ${legend}`, ...cells);
 }
 
-export function ratiosDocument(results, parts) {
-  const { machine, startedAt } = results;
-  const comparisons = comparisonsIn(results, parts);
+export function ratiosDocument(results, names) {
+  const { machine, startedAt, version, note = [] } = results;
   const paragraphs = [
     '# Orrery beside its peers',
     "Each ratio is Orrery's server CPU per operation over the peer's, so **below 1, Orrery is cheaper**. " +
-      `A figure is the median of ${ROUNDS} rounds, with the lowest and the highest in parentheses. ` +
-      'The ratio of totals counts all rounds, and so also background work that falls into few of them. ' +
+      `An operation's ratio counts all of ${ROUNDS} rounds, and has the lowest and the highest round in parentheses. ` +
       '[README.md](README.md#comparisons) has the method and the command that generates this page.',
-    `Measured on ${startedAt.slice(0, 10)} with Node.js ${machine.node} on ${machine.cpus} x ${machine.cpu}, ${machine.memoryGb} GB.`,
-    '## By peer',
-    table(...summaryByPeer(comparisons)),
-    '## By workload',
-    table(...summaryOf(comparisons)),
-    ...comparisons.flatMap(({ title, peer, rows, note = [] }) =>
-      rows === undefined ? [] : [`## ${title}, beside ${peer}`, table(...tableOf(rows))].concat(note),
-    ),
+    `Version ${version}, measured on ${startedAt.slice(0, 10)} with Node.js ${machine.node} on ${machine.cpus} x ${machine.cpu}, ${machine.memoryGb} GB.`,
+    note,
+    summariesOf(results, names).flatMap(([title, legend, ...cells]) => [
+      `## ${title}`,
+      legend,
+      table(...cells),
+    ]),
+    ...names
+      .map((name) => results[name])
+      .filter((part) => part?.rows?.length > 0)
+      .map((part) => [`## ${headingOf(part)}`, table(...tableOf(part.rows))].concat(part.note ?? [])),
   ];
-  const method = "In milliseconds. All servers get random arrivals at half of Orrery's highest rate.";
-  for (const [title, ...cells] of latencyTables(results))
-    paragraphs.push(`## ${title}`, method, table(...cells));
-  return `${paragraphs.join('\n\n')}\n`;
+  return `${paragraphs.flat().join('\n\n')}\n`;
 }
 
 function table(head, rows) {

@@ -63,10 +63,11 @@ function halfLoadTargets({ half1, half3, disk }) {
     ['3 regions', half3],
   ]
     .filter(([, figures]) => figures !== undefined)
-    .flatMap(([name, { read, upsert }]) => [
-      atMost(`read p99 at half load (${name})`, read.ours.p99Ms.median, 10, 'ms'),
-      atMost(`durable upsert p99 at half load (${name})`, upsert.ours.p99Ms.median, writeBound, 'ms'),
-    ]);
+    .flatMap(([regions, { latencies }]) =>
+      latencies.map(({ name, ours }) =>
+        atMost(`${name} p99 at half load (${regions})`, ours.p99Ms, name === 'read' ? 10 : writeBound, 'ms'),
+      ),
+    );
 }
 
 function replicationTargets({ bookkeeping, visibility, disk }) {

@@ -6,7 +6,6 @@ import { folderOnPath } from '../../conformance/harness/requirements.mjs';
 import { withClusters } from '../lib/clusters.mjs';
 import { compareLatencies } from '../lib/latency.mjs';
 import { installedPostgres } from '../lib/postgres.mjs';
-import { memory } from '../lib/process-figures.mjs';
 import { idOf, seededRandom, variedText } from '../lib/requests.mjs';
 import { SqlClient } from '../lib/sql-client.mjs';
 import { percentile } from '../lib/statistics.mjs';
@@ -72,7 +71,7 @@ async function runAtRate(send, rate, seconds) {
 }
 
 /** The same figures as `measureHalfLoad`. */
-export function measureClusterLatency({ seconds }) {
+export function measureClusterLatency(settings) {
   if (!(folderOnPath('etcd') && folderOnPath('patroni') && installedPostgres())) {
     process.stderr.write('not run: a cluster needs etcd, Patroni and PostgreSQL\n');
     return {};
@@ -86,15 +85,17 @@ export function measureClusterLatency({ seconds }) {
       idleTimeoutMillis: 0,
     });
     try {
-      const [sides, plain] = [clusters.map(sideOf), await plainSide(pool)];
-      const figures = { regions: 1 };
-      for (const scenario of ['upsert', 'read']) {
-        for (const side of [...sides, plain]) await peakOf(side[scenario], 2 * seconds);
-        const rate = (await peakOf(sides[0][scenario], seconds)) / 2;
-        const run = (side) => runAtRate(side[scenario], rate, seconds);
-        figures[scenario] = { rate, ...(await compareLatencies(sides, plain, run)) };
-      }
-      return { ...figures, ...memory(clusters[0].leader.pid) };
+      const setup = {
+        title: 'A cluster of 1 region',
+        peer: 'PostgreSQL with a synchronous standby',
+        servers: clusters.map(sideOf),
+        control: await plainSide(pool),
+        peakOf: (side, name, seconds) => peakOf(side[name], seconds),
+        runAt: (side, name, rate, seconds) => runAtRate(side[name], rate, seconds),
+      };
+      // This creates the items.
+      for (const { upsert } of [...setup.servers, setup.control]) await peakOf(upsert, 0);
+      return await compareLatencies(setup, settings);
     } finally {
       await pool.end();
     }

@@ -7,30 +7,26 @@ import { makeContainer, makeDatabase } from '../lib/wire.mjs';
 
 const ITEMS = 1000;
 
-/** For `read` and `upsert`: the rate, and each server's latencies over rounds of `seconds`. */
-export async function measureHalfLoad(regions, { seconds }) {
+/** See `compareLatencies`. */
+export async function measureHalfLoad(regions, settings) {
   const [servers, bare] = [await startBuilds({ regions }), await startBareDurable()];
   try {
-    const common = { seconds, items: ITEMS };
+    const common = { warmupSeconds: 0.5, items: ITEMS };
     const run = ({ port, pid }, job) => runLoad({ ...common, port, serverPid: pid, ...job });
     for (const server of servers) {
       await makeDatabase(server.port);
       common.containerLink = await makeContainer(server.port, 'half');
       await run(server, { scenario: 'create', count: ITEMS });
     }
-    const figures = { regions };
-    for (const scenario of ['read', 'upsert']) {
-      // The run that finds the highest rate also warms a server up, so the baseline gets it too.
-      const peaks = [];
-      for (const server of servers) peaks.push(await run(server, { scenario, warmupSeconds: seconds }));
-      const job = { scenario, rate: peaks[0].perSecond / 2, warmupSeconds: seconds / 8 };
-      await run(bare, { ...job, seconds: seconds / 2 });
-      figures[scenario] = {
-        rate: job.rate,
-        ...(await compareLatencies(servers, bare, (side) => run(side, job))),
-      };
-    }
-    return { ...figures, ...servers[0].memory() };
+    const setup = {
+      title: regions === 1 ? '1 region' : `${regions} regions`,
+      peer: 'A bare server that syncs its writes',
+      servers,
+      control: bare,
+      peakOf: async (server, scenario, seconds) => (await run(server, { scenario, seconds })).perSecond,
+      runAt: (server, scenario, rate, seconds) => run(server, { scenario, rate, seconds }),
+    };
+    return await compareLatencies(setup, settings);
   } finally {
     await disposeAll([...servers, bare]);
   }

@@ -1,6 +1,6 @@
 // An application's queries of the NoSQL API beside PostgreSQL, which has an index for each indexed condition.
 import assert from 'node:assert/strict';
-import { compareOperations, reportMemory, targetsOf, WARM_CALLS } from '../lib/api-bench.mjs';
+import { Comparison, targetsOf, WARM_CALLS } from '../lib/comparison.mjs';
 import { orderOf, scatteredIn, TENANTS } from '../lib/orders.mjs';
 import { Postgres } from '../lib/postgres.mjs';
 import { settled } from '../lib/process-figures.mjs';
@@ -51,9 +51,10 @@ function queriesOver(count) {
 }
 
 /** A comparison; see `lib/ratios.mjs`. */
-export async function measurePostgresOrders(count, { seconds, postgres: installed }) {
-  const [title, peer] = [`SQL, ${number(count, 0)} orders`, 'PostgreSQL'];
-  if (installed === undefined) return { title, peer, skipped: NO_POSTGRES };
+export async function measurePostgresOrders(count, settings) {
+  const [installed, peer] = [settings.postgres, 'PostgreSQL'];
+  const comparison = new Comparison(`NoSQL, ${number(count, 0)} orders`, peer, settings);
+  if (installed === undefined) return comparison.skip(NO_POSTGRES);
   const [servers, postgres] = await Promise.all([startBuilds(), Postgres.start(installed)]);
   try {
     const clients = await load(servers, postgres, count);
@@ -75,9 +76,8 @@ export async function measurePostgresOrders(count, { seconds, postgres: installe
       assert.deepEqual(idsOf(found), idsOf(expected), `${name}: the results differ`);
       operations[name] = (send, n) => send([ours, theirs], parameterOf(n));
     }
-    const settings = { seconds, callers: 1, countMin: WARM_CALLS };
-    const rows = await compareOperations(title, targets, operations, settings);
-    return { title, peer, rows, ...(await reportMemory(targets)) };
+    await comparison.measure(targets, { query: operations }, { callers: 1, countMin: WARM_CALLS });
+    return comparison.finish(targets);
   } finally {
     await Promise.all([disposeAll(servers), postgres.dispose()]);
   }

@@ -1,6 +1,6 @@
 // Orrery's NoSQL API beside PostgreSQL, which holds the same items as jsonb.
 import assert from 'node:assert/strict';
-import { compareOperations, reportMemory, targetsOf, WARM_CALLS } from '../lib/api-bench.mjs';
+import { Comparison, targetsOf, WARM_CALLS } from '../lib/comparison.mjs';
 import { runLoad } from '../lib/load.mjs';
 import { Postgres } from '../lib/postgres.mjs';
 import { settled } from '../lib/process-figures.mjs';
@@ -9,19 +9,19 @@ import { idOf, variedText } from '../lib/requests.mjs';
 import { disposeAll, startBare, startBuilds } from '../lib/servers.mjs';
 import { SqlClient } from '../lib/sql-client.mjs';
 import { makeContainer, makeDatabase } from '../lib/wire.mjs';
-import { INDEXES, warmUp, workload } from './postgres-workload.mjs';
+import { INDEXES, kindOf, warmUp, workload } from './postgres-workload.mjs';
 import { PER_GROUP } from './queries.mjs';
 
 export const NO_POSTGRES = 'no PostgreSQL on PATH or in --postgres';
 
 /**
  * A comparison; see `lib/ratios.mjs`. With several `regions` it leaves out the queries of one caller, which only
- * one region works on. `withBare` also sends the other requests to a bare node:http server.
+ * one region works on. `withBare` also sends the other reads to a bare node:http server.
  */
-export async function measurePostgresQueries(items, { seconds, postgres: installed, regions = 1, withBare }) {
-  const title = `SQL, ${number(items, 0)} items${regions > 1 ? `, ${regions} regions` : ''}`;
-  const peer = 'PostgreSQL';
-  if (installed === undefined) return { title, peer, skipped: NO_POSTGRES };
+export async function measurePostgresQueries(items, settings, { regions = 1, withBare } = {}) {
+  const [installed, peer] = [settings.postgres, 'PostgreSQL'];
+  const comparison = new Comparison(`NoSQL, ${number(items, 0)} items`, peer, settings, regions);
+  if (installed === undefined) return comparison.skip(NO_POSTGRES);
   const postgres = await Postgres.start(installed);
   const servers = await startBuilds({ regions });
   const bare = withBare ? await startBare() : undefined;
@@ -47,20 +47,18 @@ export async function measurePostgresQueries(items, { seconds, postgres: install
     );
     const senders = [...targets.map((target) => target.client), ...replicas];
     for (const operation of warmUp(client, items)) await Promise.all(senders.map((send) => send(operation)));
-    const rows = [];
     for (const { callers, operations, isWrite } of workload(client, items)) {
       if (regions > 1 && callers === 1) continue;
-      const measured = {};
+      const all = callers === 1 || isWrite ? targets : targets.toSpliced(2, 0, ...controls);
       for (const [name, operation] of Object.entries(operations)) {
+        if (!settings.wants(name)) continue;
         const [request, ...statement] = operation(0);
         assertSameRows(name, await client.rows(request), await postgres.query(...statement));
-        measured[name] = (send, n) => send(operation(n + 1));
+        const measured = { [kindOf(statement[0])]: { [name]: (send, n) => send(operation(n + 1)) } };
+        await comparison.measure(all, measured, { callers, isWrite, countMin: WARM_CALLS });
       }
-      const all = callers === 1 ? targets : targets.toSpliced(2, 0, ...controls);
-      const settings = { seconds, callers, isWrite, countMin: WARM_CALLS };
-      rows.push(...(await compareOperations(title, all, measured, settings)));
     }
-    return { title, peer, rows, ...(await reportMemory(targets)) };
+    return comparison.finish(targets);
   } finally {
     await Promise.all([disposeAll(servers), postgres.dispose(), bare?.dispose()]);
   }

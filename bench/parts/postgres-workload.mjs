@@ -27,9 +27,15 @@ const POSTGRES_QUERIES = {
   'LIKE inside': `SELECT count(*) FROM items WHERE ${NAME} LIKE '%99%'`,
 };
 
+/** See `KINDS`. @param {string} statement PostgreSQL's form of an operation. */
+export function kindOf(statement) {
+  if (/^INSERT|WHERE id = /.test(statement)) return 'point';
+  return /count\(|sum\(|DISTINCT/.test(statement) ? 'aggregate' : 'query';
+}
+
 /**
  * Phases of `{ callers, operations, isWrite }`. An operation maps a counter to `[request, statement, values]`: Orrery's
- * request and PostgreSQL's statement. Writes come last, since the two servers complete different numbers of them.
+ * request and PostgreSQL's statement. Writes come last, since their number differs from run to run.
  */
 export function workload(client, items) {
   const groups = Math.floor(items / PER_GROUP);

@@ -1,5 +1,5 @@
 // The ten nearest of many vectors: by the graph that is built of them, by a bare loop over all, and by PostgreSQL.
-import { compareOperations, reportMemory, targetsOf } from '../lib/api-bench.mjs';
+import { Comparison, targetsOf } from '../lib/comparison.mjs';
 import { runLoad } from '../lib/load.mjs';
 import { nearestOfAll, vectorTable } from '../lib/nearest.mjs';
 import { Postgres } from '../lib/postgres.mjs';
@@ -78,14 +78,18 @@ export async function measureBareVectorQueries({ seconds, vectors = VECTORS }) {
 }
 
 /** A comparison with pgvector, whose graph is searched with the same list size; see `lib/ratios.mjs`. */
-export async function measurePostgresVectorQueries({ seconds, vectors = VECTORS, postgres: installed }) {
-  const [title, peer] = [`Vectors, ${number(vectors, 0)} of ${DIMENSIONS} dimensions`, 'pgvector'];
-  if (installed === undefined) return { title, peer, skipped: NO_POSTGRES };
+export async function measurePostgresVectorQueries(vectors, settings) {
+  const [installed, peer] = [settings.postgres, 'pgvector'];
+  const comparison = new Comparison(
+    `Vectors, ${number(vectors, 0)} of ${DIMENSIONS} dimensions`,
+    peer,
+    settings,
+  );
+  if (installed === undefined) return comparison.skip(NO_POSTGRES);
   const postgres = await Postgres.start(installed, [`hnsw.ef_search=${10 * NEAREST}`]);
   const servers = await startBuilds();
   try {
-    if ((await postgres.query("SELECT 1 FROM pg_available_extensions WHERE name = 'vector'")).length === 0)
-      return { title, peer, skipped: 'this PostgreSQL lacks pgvector' };
+    if (!(await postgres.hasExtension('vector'))) return comparison.skip('this PostgreSQL lacks pgvector');
     const [loaded] = await Promise.all([
       Promise.all(servers.map((server) => loadVectors(server, vectors))),
       loadPgvector(postgres, vectors),
@@ -101,14 +105,9 @@ export async function measurePostgresVectorQueries({ seconds, vectors = VECTORS,
     };
     const targets = await targetsOf(servers, senderTo, { name: peer, pid: postgres.pid, client: askPeer });
     const operations = { 'ten nearest': (send, n) => send(probes[n % PROBES]) };
-    const rows = await compareOperations(title, targets, operations, {
-      seconds,
-      callers: 1,
-      countMin: 2 * PROBES,
-    });
+    await comparison.measure(targets, { query: operations }, { callers: 1, countMin: 2 * PROBES });
     const note = `Recall over ${SEARCHES} searches: ${number(recall)} for Orrery, ${number(peerRecall)} for pgvector.`;
-    const memory = await reportMemory(targets);
-    return { title, peer, rows, peakMb: memory.peakMb, note: [note, memory.note] };
+    return comparison.finish(targets, note);
   } finally {
     await Promise.all([disposeAll(servers), postgres.dispose()]);
   }

@@ -30,12 +30,13 @@ export function installTinkerPop() {
 }
 
 /** YAML includes JSON. */
-function writeSettings(folder, port) {
+function writeSettings(folder, port, indexedKeys) {
   writeFileSync(
     join(folder, 'graph.properties'),
     'gremlin.graph=org.apache.tinkerpop.gremlin.tinkergraph.structure.TinkerGraph\n',
   );
-  writeFileSync(join(folder, 'bind.groovy'), '[g: traversal().with(graph)]\n');
+  const indexes = indexedKeys.map((key) => `graph.createIndex('${key}', Vertex);\n`);
+  writeFileSync(join(folder, 'bind.groovy'), `${indexes.join('')}[g: traversal().with(graph)]\n`);
   const plugins = {
     'org.apache.tinkerpop.gremlin.jsr223.ScriptFileGremlinPlugin': { files: ['bind.groovy'] },
   };
@@ -51,11 +52,11 @@ function writeSettings(folder, port) {
 }
 
 /** Resolves once the server listens. Its scripts need `language: 'gremlin-lang'`. */
-export async function startGremlinServer() {
+export async function startGremlinServer({ indexedKeys = [] } = {}) {
   const classPath = installTinkerPop();
   const folder = mkdtempSync(join(tmpdir(), 'orrery-gremlin-server-'));
   const port = await freePort(10);
-  writeSettings(folder, port);
+  writeSettings(folder, port, indexedKeys);
   const main = 'org.apache.tinkerpop.gremlin.server.GremlinServer';
   // The server logs each failed request, with its stack.
   const logs = ['defaultLogLevel=error', `log.${main}=info`].map((one) => `-Dorg.slf4j.simpleLogger.${one}`);

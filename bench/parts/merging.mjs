@@ -1,21 +1,11 @@
-// The CPU of patches in two write regions: without a conflict, beside other built checkouts, and of healing a
-// cut. Usage: node bench/merging.mjs [--patches N] [--increments N] [--appends N] [CHECKOUT...]
-import { parseArgs } from 'node:util';
-import { cpuMeter, settled } from './lib/process-figures.mjs';
-import { number } from './lib/report.mjs';
-import { variedText } from './lib/requests.mjs';
-import { startOrrery } from './lib/servers.mjs';
-import { SqlClient } from './lib/sql-client.mjs';
-import { makeContainer, makeDatabase } from './lib/wire.mjs';
+// The CPU of patches in two write regions: without a conflict, and of healing a cut.
+import { cpuMeter, settled } from '../lib/process-figures.mjs';
+import { number } from '../lib/report.mjs';
+import { variedText } from '../lib/requests.mjs';
+import { builds, startOrrery } from '../lib/servers.mjs';
+import { SqlClient } from '../lib/sql-client.mjs';
+import { makeContainer, makeDatabase } from '../lib/wire.mjs';
 
-const { values, positionals: others } = parseArgs({
-  allowPositionals: true,
-  options: {
-    patches: { type: 'string', default: '20000' },
-    increments: { type: 'string', default: '1000000' },
-    appends: { type: 'string', default: '10000' },
-  },
-});
 const ITEMS = 2000;
 const CALLERS = 32;
 const ROUNDS = 3;
@@ -25,12 +15,12 @@ const PLAIN_MAX = 100_000;
 const INCREMENT = { op: 'incr', path: '/n', value: 1 };
 const APPEND = { op: 'add', path: '/list/-', value: 1 };
 
-async function open(checkout) {
+async function open({ name, checkout }) {
   const server = await startOrrery({ checkout, regions: 2 });
   await makeDatabase(server.port);
   const link = await makeContainer(server.port, 'items');
   const clients = [1, 2].map((offset) => new SqlClient(server.port + offset, link));
-  const side = { name: checkout ?? 'this checkout', server, clients, samples: [] };
+  const side = { name, server, clients, samples: [] };
   const textOf = (item) => variedText(item, 10).replace('{', '{"n":0,"list":[],');
   await sendAll(ITEMS, (item) => clients[0].send(clients[0].writeRequest(item, textOf(item), false)));
   await manage(side, 'faults/quiesce', {});
@@ -81,31 +71,34 @@ async function healing(side, { item, operation, count, writers }) {
   return us;
 }
 
-const sides = [];
-try {
-  for (const checkout of [undefined, ...others]) sides.push(await open(checkout));
-  const patches = Number(values.patches);
-  for (let round = 0; round < ROUNDS && patches > 0; round++) {
-    for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
-      // The first items are left for the cuts.
-      const work = () => sendAll(patches, (at) => patch(side.clients[0], 4 + (at % (ITEMS - 4)), INCREMENT));
-      side.samples.push(number(await cpuOf(side, patches, work), 0));
+/** @param {import('../parts.mjs').Settings} settings */
+export async function measureMerging({ sized }) {
+  const sides = [];
+  try {
+    for (const build of builds()) sides.push(await open(build));
+    const patches = sized(15_000);
+    for (let round = 0; round < ROUNDS; round++) {
+      for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
+        // The first items are left for the cuts.
+        const work = () =>
+          sendAll(patches, (at) => patch(side.clients[0], 4 + (at % (ITEMS - 4)), INCREMENT));
+        side.samples.push(number(await cpuOf(side, patches, work), 0));
+      }
     }
+    for (const { name, samples } of sides) console.log(`${name}: uncontended patch ${samples.join(', ')} µs`);
+    const cuts = [
+      ['increments', INCREMENT, sized(1_000_000)],
+      ['appends', APPEND, sized(10_000, 100)],
+    ];
+    for (const [at, [name, operation, count]] of cuts.entries()) {
+      const part = Math.min(count, PLAIN_MAX);
+      const plain = await healing(sides[0], { item: 2 * at, operation, count: part, writers: 1 });
+      const merged = await healing(sides[0], { item: 2 * at + 1, operation, count, writers: 2 });
+      console.log(
+        `${count} ${name}: healing ${number(merged, 0)} µs each, plain replication ${number(plain, 0)} µs`,
+      );
+    }
+  } finally {
+    await Promise.all(sides.map(({ server }) => server.dispose()));
   }
-  for (const { name, samples } of sides) console.log(`${name}: uncontended patch ${samples.join(', ')} µs`);
-  for (const [at, [name, operation]] of Object.entries({
-    increments: INCREMENT,
-    appends: APPEND,
-  }).entries()) {
-    const count = Number(values[name]);
-    if (count === 0) continue;
-    const part = Math.min(count, PLAIN_MAX);
-    const plain = await healing(sides[0], { item: 2 * at, operation, count: part, writers: 1 });
-    const merged = await healing(sides[0], { item: 2 * at + 1, operation, count, writers: 2 });
-    console.log(
-      `${count} ${name}: healing ${number(merged, 0)} µs each, plain replication ${number(plain, 0)} µs`,
-    );
-  }
-} finally {
-  await Promise.all(sides.map(({ server }) => server.dispose()));
 }

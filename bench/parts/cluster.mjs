@@ -1,44 +1,46 @@
 // Majority commit beside plain batched inserts into the same PostgreSQL cluster, and the CPU of a node.
-// Usage: node bench/cluster.mjs [OPERATIONS]. Needs what `orrery cluster up` needs, and a build.
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
-import { LogCandidate, loadLogEngine } from '../dist/log/index.js';
-import { createNodeRuntime } from '../dist/runtime/index.js';
-import { withClusters } from './lib/clusters.mjs';
-import { runLoad } from './lib/load.mjs';
-import { cpuSeconds, processTree } from './lib/process-figures.mjs';
-import { variedText } from './lib/requests.mjs';
-import { median } from './lib/statistics.mjs';
+import { LogCandidate, loadLogEngine } from '../../dist/log/index.js';
+import { createNodeRuntime } from '../../dist/runtime/index.js';
+import { withClusters } from '../lib/clusters.mjs';
+import { runLoad } from '../lib/load.mjs';
+import { cpuSeconds, processTree } from '../lib/process-figures.mjs';
+import { variedText } from '../lib/requests.mjs';
+import { median } from '../lib/statistics.mjs';
 
-const count = Number(process.argv[2] ?? 8_000);
 const ROUNDS = 3;
 const SERVERS = ['leader', 'standby', 'primary'];
 /** As many as the load client has connections. */
 const IN_FLIGHT = 32;
 const ITEM = Buffer.from(variedText(1, 20));
-/** The items that upserts and reads go through. */
-const ITEMS = 4_000;
 const QUIET = { ms: 500, cores: 0.25, checksMax: 8 };
 /** A standby sees a write after the next heartbeat, and a leader indexes it within 2 s. */
 const LAG_MS = 2_000;
 
-await withClusters(async (clusters) => {
-  const direct = await connectDirectly(clusters[0].postgresUrl);
-  const cases = [
-    { name: 'plain inserts', cluster: clusters[0], run: () => repeat(direct.insert) },
-    { name: 'log appends', cluster: clusters[0], run: () => repeat(direct.append) },
-  ];
-  const requests = clusters.map(requestsTo);
-  for (const name of Object.keys(requests[0]))
-    for (const [at, cluster] of clusters.entries())
-      cases.push({ name: at === 0 ? name : `${name}, ${cluster.name}`, cluster, run: requests[at][name] });
-  await compare(cases).finally(direct.close);
-});
+/** @param {import('../parts.mjs').Settings} settings */
+export async function measureCluster({ sized }) {
+  const count = sized(8_000);
+  await withClusters(async (clusters) => {
+    const direct = await connectDirectly(clusters[0].postgresUrl);
+    const cases = [
+      { name: 'plain inserts', cluster: clusters[0], run: () => repeat(direct.insert, count) },
+      { name: 'log appends', cluster: clusters[0], run: () => repeat(direct.append, count) },
+    ];
+    const requests = clusters.map((cluster) => requestsTo(cluster, count));
+    for (const name of Object.keys(requests[0]))
+      for (const [at, cluster] of clusters.entries())
+        cases.push({ name: at === 0 ? name : `${name}, ${cluster.name}`, cluster, run: requests[at][name] });
+    await compare(cases).finally(direct.close);
+  });
+}
 
-function requestsTo({ leader, standby, containerLink }) {
+function requestsTo({ leader, standby, containerLink }, count) {
+  // Upserts and reads go through these.
+  const items = count / 2;
   const http = ({ port }, scenario, more) =>
-    runLoad({ port, scenario, containerLink, items: ITEMS, count, ...more });
-  let from = ITEMS;
+    runLoad({ port, scenario, containerLink, items, count, ...more });
+  let from = items;
   return {
     creates() {
       from += count;
@@ -80,7 +82,7 @@ async function connectDirectly(url) {
   };
 }
 
-async function repeat(writeBatch) {
+async function repeat(writeBatch, count) {
   const startMs = performance.now();
   let operations = 0;
   for (; operations < count; operations += IN_FLIGHT) await writeBatch();

@@ -2,15 +2,13 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { resolve } from 'node:path';
-import { parseArgs } from 'node:util';
-import { cpuMeter, memory, resetPeak, settled } from './lib/process-figures.mjs';
-import { number, printTable } from './lib/report.mjs';
-import { idOf, keyHeader, keyOf, PROSE } from './lib/requests.mjs';
-import { CHECKOUT, startOrrery } from './lib/servers.mjs';
-import { SqlClient } from './lib/sql-client.mjs';
-import { percentile } from './lib/statistics.mjs';
-import { makeContainer, makeDatabase } from './lib/wire.mjs';
+import { cpuMeter, memory, resetPeak, settled } from '../lib/process-figures.mjs';
+import { number, printTable } from '../lib/report.mjs';
+import { idOf, keyHeader, keyOf, PROSE } from '../lib/requests.mjs';
+import { startOrrery } from '../lib/servers.mjs';
+import { SqlClient } from '../lib/sql-client.mjs';
+import { percentile } from '../lib/statistics.mjs';
+import { makeContainer, makeDatabase } from '../lib/wire.mjs';
 
 const ITEM_BYTES = 1_000;
 const PARTITION_KEYS = 1_000;
@@ -21,38 +19,14 @@ const CONNECTIONS = 32;
 const READS = 50_000;
 const WRITES_BEFORE_KILL = 10_000;
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    gb: { type: 'string', default: '1' },
-    containers: { type: 'string', default: '1' },
-    upserts: { type: 'string', default: '300000' },
-    minutes: { type: 'string', default: 'Infinity' },
-    checkout: { type: 'string', default: CHECKOUT },
-  },
-});
-const [gb, containers, upserts, minutes] = [values.gb, values.containers, values.upserts, values.minutes].map(
-  Number,
-);
-assert(
-  positionals.length === 1 && Math.min(gb, containers, upserts, minutes) > 0,
-  'Usage: scale FOLDER [--gb N] [--containers N] [--upserts N] [--minutes N] [--checkout FOLDER]',
-);
-const folder = resolve(positionals[0]);
-const items = BLOCK_ITEMS * Math.ceil((gb * 1e9) / ITEM_BYTES / BLOCK_ITEMS);
-const statePath = `${folder}/state.json`;
-mkdirSync(`${folder}/data`, { recursive: true });
-const state = existsSync(statePath)
-  ? JSON.parse(readFileSync(statePath, 'utf8'))
-  : { items, containers, made: 0, loaded: 0, rows: {} };
-assert(state.items === items && state.containers === containers, `${folder} has a run of another size`);
-
+/** The settings and the saved progress of this process's one run. */
+let folder, checkout, items, containers, upserts, minutes, statePath, state;
 let server;
 /** @type {SqlClient[]} */
 let clients;
 
 async function start() {
-  server = await startOrrery({ data: `${folder}/data`, checkout: resolve(values.checkout) });
+  server = await startOrrery({ data: `${folder}/data`, checkout });
   clients = Array.from({ length: containers }, (_, n) => new SqlClient(server.port, `dbs/bench/colls/c${n}`));
 }
 
@@ -166,7 +140,11 @@ const PHASES = [
     return state.loaded === items;
   },
   async () => {
-    await measure('Upsert', upserts, () => overwrite(upserts, 1).finally(idle));
+    await measure('Upsert', upserts, async () => {
+      const p99Ms = await overwrite(upserts, 1);
+      await idle();
+      return p99Ms;
+    });
     return true;
   },
   async () => {
@@ -193,27 +171,38 @@ const PHASES = [
   },
 ];
 
-await start();
-try {
-  for (state.phase ??= 0; state.phase < PHASES.length && hasTime() && (await PHASES[state.phase]()); )
-    state.phase++;
-} finally {
-  writeFileSync(statePath, JSON.stringify(state));
-  await server.stop();
+/** @param {import('../parts.mjs').Settings} settings */
+export async function measureScale({ gb = 1, ...settings }) {
+  ({ folder, checkout, containers = 1, upserts = 300_000, minutes = Number.POSITIVE_INFINITY } = settings);
+  assert(folder !== undefined, 'scale needs --folder');
+  items = BLOCK_ITEMS * Math.ceil((gb * 1e9) / ITEM_BYTES / BLOCK_ITEMS);
+  statePath = `${folder}/state.json`;
+  mkdirSync(`${folder}/data`, { recursive: true });
+  state = existsSync(statePath)
+    ? JSON.parse(readFileSync(statePath, 'utf8'))
+    : { items, containers, made: 0, loaded: 0, rows: {} };
+  assert(state.items === items && state.containers === containers, `${folder} has a run of another size`);
+  await start();
+  try {
+    for (state.phase ??= 0; state.phase < PHASES.length && hasTime() && (await PHASES[state.phase]()); )
+      state.phase++;
+  } finally {
+    writeFileSync(statePath, JSON.stringify(state));
+    await server.stop();
+  }
+  printTable(
+    `${number(items, 0)} items in ${number(containers, 0)} containers`,
+    ['', 'CPU µs', 'P99 ms', 'Peak MB', 'Private MB', 'Disk MB', 'Store MB'],
+    Object.entries(state.rows).map(([name, row]) => [
+      name,
+      ...[row.cpuUs / row.count, row.p99Ms, row.peakMb, row.privateMb, row.diskMb, row.storeMb].map((one) =>
+        number(one, 0),
+      ),
+    ]),
+  );
+  console.log(
+    state.phase < PHASES.length
+      ? 'Run the same command again to go on.'
+      : `First read after a stop: ${number(state.SIGTERM, 1)} s; after a kill: ${number(state.SIGKILL, 1)} s. No acknowledged write is missing.`,
+  );
 }
-printTable(
-  `${number(items, 0)} items in ${number(containers, 0)} containers`,
-  ['', 'CPU µs', 'P99 ms', 'Peak MB', 'Private MB', 'Disk MB', 'Store MB'],
-  Object.entries(state.rows).map(([name, row]) => [
-    name,
-    ...[row.cpuUs / row.count, row.p99Ms, row.peakMb, row.privateMb, row.diskMb, row.storeMb].map((one) =>
-      number(one, 0),
-    ),
-  ]),
-);
-console.log(
-  state.phase < PHASES.length
-    ? 'Run the same command again to go on.'
-    : `First read after a stop: ${number(state.SIGTERM, 1)} s; after a kill: ${number(state.SIGKILL, 1)} s. No acknowledged write is missing.`,
-);
-process.exit(0);

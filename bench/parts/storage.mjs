@@ -1,5 +1,4 @@
 // Disk use and written bytes under overwrites, and seeding beside a plain copy.
-// Usage: node bench/storage.mjs [ITEMS] [OVERWRITES] [CHECKOUT]
 import { once } from 'node:events';
 import {
   createReadStream,
@@ -12,12 +11,11 @@ import {
 import { connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { runLoad } from './lib/load.mjs';
-import { cpuSeconds } from './lib/process-figures.mjs';
-import { startOrrery } from './lib/servers.mjs';
-import { makeContainer, makeDatabase } from './lib/wire.mjs';
+import { runLoad } from '../lib/load.mjs';
+import { cpuSeconds } from '../lib/process-figures.mjs';
+import { startOrrery } from '../lib/servers.mjs';
+import { makeContainer, makeDatabase } from '../lib/wire.mjs';
 
-const [items = 50_000, count = 200_000] = process.argv.slice(2, 4).map(Number);
 const manage = async (server, path, init) =>
   (await fetch(`http://127.0.0.1:${server.managementPort}${path}`, init)).json();
 
@@ -42,8 +40,8 @@ function writtenBytes(folder) {
   return 512 * Number(readFileSync(`/sys/dev/block/${name}/stat`, 'utf8').trim().split(/\s+/)[6]);
 }
 
-async function overwrite() {
-  const server = await startOrrery({ checkout: process.argv[4] });
+async function overwrite(items, count, checkout) {
+  const server = await startOrrery({ checkout });
   await makeDatabase(server.port);
   const job = { port: server.port, containerLink: await makeContainer(server.port, 'items'), items };
   await runLoad({ ...job, scenario: 'create', count: items });
@@ -88,16 +86,19 @@ async function seed(server, region) {
   while ((await manage(server, '/regions')).some(({ status }) => status !== 'online')) await sleep(50);
 }
 
-const { server, liveMb } = await overwrite();
-try {
-  await timed('seeding', liveMb, server.pid, () => seed(server, 'First'));
-  await timed('seeding from a current checkpoint', liveMb, server.pid, () => seed(server, 'Second'));
-  console.log(`peak memory of all regions: ${server.memory().peakMb.toFixed(0)} MB`);
-  // The copy moves as many bytes as the items have, although a seed is compressed.
-  writeFileSync(`${server.data}/items`, Buffer.alloc(Math.round(liveMb * 1e6), 'item'), { flush: true });
-  await timed('plain copy', liveMb, process.pid, () =>
-    copyOverLoopback(`${server.data}/items`, `${server.data}/copy`),
-  );
-} finally {
-  await server.dispose();
+/** @param {import('../parts.mjs').Settings} settings */
+export async function measureStorage({ sized, checkout }) {
+  const { server, liveMb } = await overwrite(sized(50_000), sized(200_000), checkout);
+  try {
+    await timed('seeding', liveMb, server.pid, () => seed(server, 'First'));
+    await timed('seeding from a current checkpoint', liveMb, server.pid, () => seed(server, 'Second'));
+    console.log(`peak memory of all regions: ${server.memory().peakMb.toFixed(0)} MB`);
+    // The copy moves as many bytes as the items have, although a seed is compressed.
+    writeFileSync(`${server.data}/items`, Buffer.alloc(Math.round(liveMb * 1e6), 'item'), { flush: true });
+    await timed('plain copy', liveMb, process.pid, () =>
+      copyOverLoopback(`${server.data}/items`, `${server.data}/copy`),
+    );
+  } finally {
+    await server.dispose();
+  }
 }

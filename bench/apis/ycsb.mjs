@@ -1,20 +1,19 @@
-// YCSB's workloads A to F, driven by `go-ycsb` from PATH, against the MongoDB API and mongod, or the Cassandra API
-// and Apache Cassandra: `node bench/ycsb.mjs [SECONDS] [RECORDS] [mongodb|cassandra]`.
+// YCSB's workloads A to F, driven by `go-ycsb` 1.0.3, against the MongoDB API and mongod, or the Cassandra API
+// and Apache Cassandra.
+
 import { execFile } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
-import { startCassandra } from '../conformance/harness/cassandra-server.mjs';
-import { requireProgram } from '../conformance/harness/requirements.mjs';
-import { compareOperations, reportMemory, targetsOf } from './lib/api-bench.mjs';
-import { startMongoTargets } from './lib/mongo-targets.mjs';
-import { tickMeter } from './lib/process-figures.mjs';
-import { startBuilds } from './lib/servers.mjs';
+import { startCassandra } from '../../conformance/harness/cassandra-server.mjs';
+import { Comparison, targetsOf } from '../lib/comparison.mjs';
+import { startMongoTargets } from '../lib/mongo-targets.mjs';
+import { tickMeter } from '../lib/process-figures.mjs';
+import { number } from '../lib/report.mjs';
+import { startBuilds } from '../lib/servers.mjs';
 
-const { Client } = createRequire(new URL('../conformance/harness/', import.meta.url))('cassandra-driver');
-const seconds = Number(process.argv[2] ?? 2);
-const records = Number(process.argv[3] ?? 20_000);
+const { Client } = createRequire(new URL('../../conformance/harness/', import.meta.url))('cassandra-driver');
 const THREADS = 32;
-/** `go-ycsb` runs a number of operations, and not for a time. A turn has so many for each of SECONDS. */
+/** `go-ycsb` runs a number of operations, and not for a time. A run has so many for each of `--seconds`. */
 const OPERATIONS = 3_000;
 const SCANS = 500;
 /** Turns of workload A before the first measurement. */
@@ -32,25 +31,26 @@ const WORKLOADS = {
 };
 const KINDS = ['read', 'update', 'readmodifywrite', 'insert', 'scan'];
 
-const countOf = ({ scan }) => THREADS * Math.ceil((seconds * (scan ? SCANS : OPERATIONS)) / THREADS);
+const countOf = ({ scan }, seconds) => THREADS * Math.ceil((seconds * (scan ? SCANS : OPERATIONS)) / THREADS);
 
 class Ycsb {
   /** Of all requests of the last run. */
   lastP99Ms;
-  #records = records;
+  #records;
 
-  static async load(driver, connection) {
+  static async load(driver, connection, records) {
     const ycsb = Object.assign(new Ycsb(), { driver, connection });
+    ycsb.#records = records;
     await ycsb.#execute('load', { recordcount: records });
     return ycsb;
   }
 
-  async run(workload) {
+  async run(workload, seconds) {
     const lines = await this.#execute('run', {
       ...Object.fromEntries(KINDS.map((kind) => [`${kind}proportion`, workload[kind] ?? 0])),
       requestdistribution: workload.distribution ?? 'zipfian',
       maxscanlength: 100,
-      operationcount: countOf(workload),
+      operationcount: countOf(workload, seconds),
       // The zipfian generator also draws the key after the last one.
       recordcount: workload.insert ? this.#records : this.#records - 1,
     });
@@ -72,7 +72,7 @@ class Ycsb {
   }
 }
 
-async function loadCassandra({ contactPoint, localDataCenter, username, password }) {
+async function loadCassandra({ contactPoint, localDataCenter, username, password }, records) {
   const credentials = username && { username, password };
   const driver = new Client({ contactPoints: [contactPoint], localDataCenter, credentials });
   await driver.execute(
@@ -80,39 +80,50 @@ async function loadCassandra({ contactPoint, localDataCenter, username, password
   );
   await driver.shutdown();
   const connection = { 'cassandra.username': username, 'cassandra.password': password };
-  return Ycsb.load('cassandra', { 'cassandra.cluster': contactPoint, ...connection });
+  return Ycsb.load('cassandra', { 'cassandra.cluster': contactPoint, ...connection }, records);
 }
 
-const TARGETS = {
-  mongodb: () =>
-    startMongoTargets((_, uri) => Ycsb.load('mongodb', { 'mongodb.url': `${uri}&w=1&journal=true` })),
-  async cassandra() {
-    const [servers, peer] = await Promise.all([startBuilds(), startCassandra()]);
-    const theirs = { name: 'Cassandra', pid: peer.pid, client: await loadCassandra(peer) };
-    return targetsOf(servers, ({ apis }) => loadCassandra(apis.cassandra), theirs);
+const APIS = {
+  MongoDB: {
+    peer: 'mongod',
+    program: 'mongod',
+    start: (records) =>
+      startMongoTargets((_, uri) =>
+        Ycsb.load('mongodb', { 'mongodb.url': `${uri}&w=1&journal=true` }, records),
+      ),
+  },
+  Cassandra: {
+    peer: 'Cassandra',
+    program: 'mvn',
+    async start(records) {
+      const [servers, peer] = await Promise.all([startBuilds(), startCassandra()]);
+      const theirs = { name: 'Cassandra', pid: peer.pid, client: await loadCassandra(peer, records) };
+      return targetsOf(servers, ({ apis }) => loadCassandra(apis.cassandra, records), theirs);
+    },
   },
 };
 
-requireProgram('go-ycsb', 'build it from github.com/pingcap/go-ycsb, version 1.0.3');
-for (const driver of process.argv.length > 4 ? process.argv.slice(4) : Object.keys(TARGETS)) {
-  if (!Object.hasOwn(TARGETS, driver)) throw new Error(`${driver} is neither mongodb nor cassandra`);
-  const targets = await TARGETS[driver]();
+/** @param {keyof APIS} api @param {number} records @param {import('../parts.mjs').Settings} settings */
+export async function measureYcsb(api, records, settings) {
+  const { peer, program, start } = APIS[api];
+  const comparison = new Comparison(`YCSB on ${api}, ${number(records, 0)} records`, peer, settings);
+  const skipped = comparison.skipWithout('go-ycsb', program);
+  if (skipped) return skipped;
+  const { seconds } = settings;
+  const targets = await start(records);
   for (const { name, client } of targets)
     for (let turn = 0; turn < (name === 'Cassandra' ? JVM_WARM_TURNS : WARM_TURNS); turn++)
-      await client.run(Object.values(WORKLOADS)[0]);
+      await client.run(Object.values(WORKLOADS)[0], seconds);
+  // Each run of `go-ycsb` closes its connections, and mongod ends their threads.
+  const options = { seconds: 0, callers: 1, threads: THREADS, hasLatency: true, meter: tickMeter };
   for (const [name, workload] of Object.entries(WORKLOADS)) {
     // The Cassandra driver of `go-ycsb` cannot scan.
-    if (workload.scan && driver === 'cassandra') continue;
-    const isWrite = workload.read !== 1;
-    const settings = { seconds: 0, callers: 1, threads: THREADS, units: countOf(workload), isWrite };
-    await compareOperations(
-      `YCSB, ${records} records`,
+    if (workload.scan && api === 'Cassandra') continue;
+    await comparison.measure(
       targets,
-      { [name]: (ycsb) => ycsb.run(workload) },
-      // Each run of `go-ycsb` closes its connections, and mongod ends their threads.
-      { ...settings, meter: tickMeter },
+      { [workload.scan ? 'query' : 'point']: { [name]: (ycsb) => ycsb.run(workload, seconds) } },
+      { ...options, units: countOf(workload, seconds), isWrite: workload.read !== 1 },
     );
   }
-  await reportMemory(targets);
+  return comparison.finish(targets);
 }
-process.exit(0);

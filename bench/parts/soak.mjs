@@ -1,25 +1,18 @@
-// Memory and replication lag of a default server under full load: `node bench/soak.mjs [MINUTES] [--every SECONDS]`.
+// Memory and replication lag of a default server under full load.
 // All five APIs overwrite 500 items of 12 KB in two of three regions, while containers come and go.
-// The drivers come from `npm ci --prefix conformance`.
 import { createRequire } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
-import { connect, createGraph, KEY } from '../conformance/harness/gremlin.mjs';
-import { MongoClient } from '../conformance/harness/mongo-servers.mjs';
-import { tableClient } from '../conformance/harness/table-servers.mjs';
-import { memory } from './lib/process-figures.mjs';
-import { idOf, keyOf, PROSE } from './lib/requests.mjs';
-import { startOrrery } from './lib/servers.mjs';
-import { SqlClient } from './lib/sql-client.mjs';
-import { call, makeContainer, makeDatabase } from './lib/wire.mjs';
+import { connect, createGraph, KEY } from '../../conformance/harness/gremlin.mjs';
+import { MongoClient } from '../../conformance/harness/mongo-servers.mjs';
+import { tableClient } from '../../conformance/harness/table-servers.mjs';
+import { memory } from '../lib/process-figures.mjs';
+import { idOf, keyOf, PROSE } from '../lib/requests.mjs';
+import { startOrrery } from '../lib/servers.mjs';
+import { SqlClient } from '../lib/sql-client.mjs';
+import { call, makeContainer, makeDatabase } from '../lib/wire.mjs';
 
-const { Client } = createRequire(new URL('../conformance/harness/', import.meta.url))('cassandra-driver');
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: { every: { type: 'string', default: '60' } },
-});
-const DURATION_MS = 60_000 * Number(positionals[0] ?? 30);
-const EVERY_MS = 1_000 * Number(values.every);
+const { Client } = createRequire(new URL('../../conformance/harness/', import.meta.url))('cassandra-driver');
+const SAMPLES = 30;
 const ITEMS_PER_API = 100;
 const ITEM_BYTES = 12_000;
 const CALLERS_PER_API_AND_REGION = 4;
@@ -117,41 +110,44 @@ async function sample(server, region) {
 
 const printRow = (cells) => console.log(cells.map((cell) => String(cell).padStart(14)).join(''));
 
-const server = await startOrrery({ regions: 3 });
-try {
-  const [first, second, third] = server.regions;
-  const writers = [await writersOf(server.regionPort(0), first.apis, true)];
-  writers.push(await writersOf(server.regionPort(1), second.apis, false));
-  const startMs = performance.now();
-  let [isLoading, written] = [true, 0];
-  const load = async (write) => {
-    while (isLoading) await write(anyItem(), anyText()).then(() => written++, count);
-  };
-  const loads = writers.flatMap(Object.values).flatMap((write) => {
-    return Array.from({ length: CALLERS_PER_API_AND_REGION }, () => load(write));
-  });
-  loads.push(churn(server.regionPort(0), () => isLoading));
-  printRow(['seconds', 'writes', 'resident MiB', 'anonymous MiB', 'heap MiB', 'lag, writes', 'lag, ms']);
-  for (let atMs = 0; atMs < DURATION_MS; ) {
-    atMs = Math.min(atMs + EVERY_MS, DURATION_MS);
-    await sleep(startMs + atMs - performance.now());
-    const { writes, ms, heapMib } = await sample(server, third.name);
-    const { residentMb, privateMb } = memory(server.pid);
-    printRow([atMs / 1_000, written, residentMb, privateMb, heapMib, writes, ms].map(Math.round));
+/** @param {import('../parts.mjs').Settings} settings */
+export async function measureSoak({ minutes = 30 }) {
+  const server = await startOrrery({ regions: 3 });
+  try {
+    const [first, second, third] = server.regions;
+    const writers = [await writersOf(server.regionPort(0), first.apis, true)];
+    writers.push(await writersOf(server.regionPort(1), second.apis, false));
+    const startMs = performance.now();
+    let [isLoading, written] = [true, 0];
+    const load = async (write) => {
+      while (isLoading) await write(anyItem(), anyText()).then(() => written++, count);
+    };
+    const loads = writers.flatMap(Object.values).flatMap((write) => {
+      return Array.from({ length: CALLERS_PER_API_AND_REGION }, () => load(write));
+    });
+    loads.push(churn(server.regionPort(0), () => isLoading));
+    printRow(['seconds', 'writes', 'resident MiB', 'anonymous MiB', 'heap MiB', 'lag, writes', 'lag, ms']);
+    for (let n = 1; n <= SAMPLES; n++) {
+      const atMs = (60_000 * minutes * n) / SAMPLES;
+      await sleep(startMs + atMs - performance.now());
+      const { writes, ms, heapMib } = await sample(server, third.name);
+      const { residentMb, privateMb } = memory(server.pid);
+      printRow([atMs / 1_000, written, residentMb, privateMb, heapMib, writes, ms].map(Math.round));
+    }
+    isLoading = false;
+    await Promise.all(loads);
+    const endMs = performance.now();
+    let lag;
+    do {
+      await sleep(1_000);
+      lag = await sample(server, third.name);
+    } while (lag.writes > 0 && performance.now() - endMs < CATCH_UP_MS_MAX);
+    const seconds = Math.round((performance.now() - endMs) / 1_000);
+    console.log(`${seconds} s after the load, ${third.name} lacks ${lag.writes} of ${written} writes.`);
+    console.log(`Resident memory peaked at ${Math.round(memory(server.pid).peakMb)} MiB.`);
+    for (const [text, times] of errors) console.log(`${times} times: ${text}`);
+  } finally {
+    await Promise.all(closers.map((close) => close()));
+    await server.dispose();
   }
-  isLoading = false;
-  await Promise.all(loads);
-  const endMs = performance.now();
-  let lag;
-  do {
-    await sleep(1_000);
-    lag = await sample(server, third.name);
-  } while (lag.writes > 0 && performance.now() - endMs < CATCH_UP_MS_MAX);
-  const seconds = Math.round((performance.now() - endMs) / 1_000);
-  console.log(`${seconds} s after the load, ${third.name} lacks ${lag.writes} of ${written} writes.`);
-  console.log(`Resident memory peaked at ${Math.round(memory(server.pid).peakMb)} MiB.`);
-  for (const [text, times] of errors) console.log(`${times} times: ${text}`);
-} finally {
-  await Promise.all(closers.map((close) => close()));
-  await server.dispose();
 }

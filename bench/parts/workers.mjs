@@ -1,15 +1,15 @@
 // What `--workers` costs and gains: the CPU of an upsert that is routed to another process, and the scans per
-// second of two workers. Each is measured in turns with its baseline. Usage: node bench/workers.mjs [upserts|scans]
+// second of two workers. Each is measured in turns with its baseline.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { runLoad } from './lib/load.mjs';
-import { cpuSeconds, processTree, settled } from './lib/process-figures.mjs';
-import { QUERY_HEADERS } from './lib/requests.mjs';
-import { startOrrery } from './lib/servers.mjs';
-import { median } from './lib/statistics.mjs';
-import { call, makeContainer, makeDatabase } from './lib/wire.mjs';
+import { runLoad } from '../lib/load.mjs';
+import { cpuSeconds, processTree, settled } from '../lib/process-figures.mjs';
+import { QUERY_HEADERS } from '../lib/requests.mjs';
+import { startOrrery } from '../lib/servers.mjs';
+import { median } from '../lib/statistics.mjs';
+import { call, makeContainer, makeDatabase } from '../lib/wire.mjs';
 
 const ROUNDS = 3;
-const UPSERTS = { scenario: 'upsert', items: 2_000, warmupSeconds: 0, seconds: 2 };
+const UPSERTS = { scenario: 'upsert', items: 2_000, warmupSeconds: 0 };
 /** The flush after a turn belongs to that turn. */
 const FLUSH_MS = 700;
 const ITEMS = 10_000;
@@ -25,7 +25,7 @@ async function inTurns(measurements) {
   return figures.map((all) => median(all.slice(1)));
 }
 
-async function upserts(server) {
+async function upserts(server, seconds) {
   // The region's own port: the global one adds a hop to both sides.
   const port = server.regionPort(0);
   const links = [await makeContainer(port, 'local', {}, 400), await makeContainer(port, 'routed', {}, 400)];
@@ -36,7 +36,7 @@ async function upserts(server) {
   const [local, routed] = await inTurns(
     links.map((containerLink) => async () => {
       const before = cpuSeconds(pids);
-      const { operations } = await runLoad({ ...UPSERTS, port, containerLink });
+      const { operations } = await runLoad({ ...UPSERTS, seconds, port, containerLink });
       await sleep(FLUSH_MS);
       return ((cpuSeconds(pids) - before) * 1e6) / operations;
     }),
@@ -74,21 +74,25 @@ function report(title, figures, aim) {
   console.log(`${title}: ${list.join(', ')}; ratio ${(measured / baseline).toFixed(2)} (aim: ${aim})`);
 }
 
-const [part] = process.argv.slice(2);
-const servers = [];
-async function start(workers) {
-  const server = await startOrrery({ flags: ['--isolation=process', `--workers=${workers}`, '--apis=sql'] });
-  servers.push(server);
-  await makeDatabase(server.port);
-  return server;
-}
-try {
-  const pair = await start(2);
-  if (part !== 'scans') await upserts(pair);
-  if (part !== 'upserts') {
-    const [one, two] = await inTurns(await Promise.all([await start(1), pair].map(scanner)));
-    report(`Scans of ${ITEMS} items per second`, { 'one worker': one, 'two workers': two }, 'at least 1.5');
+/** @param {import('../parts.mjs').Settings} settings */
+export async function measureWorkers({ longSeconds, wants }) {
+  const servers = [];
+  async function start(workers) {
+    const server = await startOrrery({
+      flags: ['--isolation=process', `--workers=${workers}`, '--apis=sql'],
+    });
+    servers.push(server);
+    await makeDatabase(server.port);
+    return server;
   }
-} finally {
-  await Promise.all(servers.map((server) => server.dispose()));
+  try {
+    const pair = await start(2);
+    if (wants('upserts')) await upserts(pair, longSeconds / ROUNDS);
+    if (wants('scans')) {
+      const [one, two] = await inTurns(await Promise.all([await start(1), pair].map(scanner)));
+      report(`Scans of ${ITEMS} items per second`, { 'one worker': one, 'two workers': two }, 'at least 1.5');
+    }
+  } finally {
+    await Promise.all(servers.map((server) => server.dispose()));
+  }
 }
