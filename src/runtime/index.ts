@@ -54,7 +54,7 @@ export type { Channel, Network, NetworkListener } from './net/network.ts';
 export { createTcpNetwork } from './net/node-network.ts';
 export { listenTcp, listenTcpProxy, type TcpListener, type TcpProxy } from './net/tcp-listener.ts';
 export { createTlsNetwork, type MutualTls, NODE_TLS_NAME } from './net/tls-network.ts';
-export { createNodeRuntime, sleepInBackground } from './node-runtime.ts';
+export { createNodeRuntime } from './node-runtime.ts';
 export { type Child, onParentGone, readFirstInputLine, startChild } from './process/child-process.ts';
 export { BLOCKING_COMPRESSION, type Compression } from './process/compression.ts';
 export { keepHeapFloor } from './process/heap-floor.ts';

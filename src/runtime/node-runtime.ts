@@ -1,5 +1,4 @@
 import { randomUUID } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { SLICES, soon } from './clock/immediates.ts';
 import { loopBusyMs } from './clock/loop-watch.ts';
 import { POOLED_COMPRESSION } from './process/compression.ts';
@@ -7,11 +6,6 @@ import type { Cancel, Runtime } from './runtime.ts';
 
 /** setTimeout treats any longer delay as 1 ms. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
-
-/** Waits in real time without keeping the process running. Rejects when `signal` aborts. */
-export function sleepInBackground(ms: number, signal: AbortSignal): Promise<void> {
-  return sleep(ms, undefined, { signal, ref: false });
-}
 
 /**
  * The real clock, timers and randomness of this machine. A pending timer keeps the process running, since it
