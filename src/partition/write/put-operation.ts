@@ -53,8 +53,8 @@ import type { ItemKey } from '../codec/item-key.ts';
 import type { RetryRecord } from '../codec/retry-record.ts';
 import { acquisitionIn, type Claimants } from '../unique/lost-values.ts';
 import type { Guard, Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
-import type { ReplayRules } from './replay-rules.ts';
 import type { ItemDraft } from './item-draft.ts';
+import type { ReplayRules } from './replay-rules.ts';
 
 /** What the operations of one entry share. */
 export type EntryStamp = Pick<ItemOperation, 'dot' | 'context' | 'time'>;
