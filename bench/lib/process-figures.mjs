@@ -123,12 +123,12 @@ function proportionalKb(pid) {
 }
 
 /** Waits until a server, `pid`, has had nothing to do for `seconds`. A checkpoint can begin after seven. */
-export async function settled(pid, seconds = 10) {
+export async function settled(pid, seconds = 10, idleShare = 0.055) {
   let before = cpuSeconds(processTree(pid));
   for (let quietSeconds = 0; quietSeconds < seconds; ) {
     await new Promise((resolve) => setTimeout(resolve, 1_000));
     const now = cpuSeconds(processTree(pid));
-    quietSeconds = now - before < 0.055 ? quietSeconds + 1 : 0;
+    quietSeconds = now - before < idleShare ? quietSeconds + 1 : 0;
     before = now;
   }
 }

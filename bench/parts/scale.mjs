@@ -124,8 +124,8 @@ async function restartCold(signal) {
 }
 
 const hasTime = () => process.uptime() < 60 * minutes;
-/** A store compacts once more within ten idle seconds. */
-const idle = () => settled(server.pid, 13);
+/** A store compacts once more within ten idle seconds. Periodic jobs visit every container. */
+const idle = () => settled(server.pid, 13, 0.055 + containers / 10_000);
 
 /** Each returns whether it is complete. @type {(() => Promise<boolean>)[]} */
 const PHASES = [
