@@ -10,7 +10,7 @@ import { assert } from '../../base/index.ts';
 import { encodeFences, RunBuilder, RunMerger } from '../../index/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import { CLAIM_AWAITED, type CooperativeScheduler } from '../../runtime/index.ts';
-import type { Store, StoreBatch } from '../../store/index.ts';
+import type { Store, StoreBatch, StoreWrite } from '../../store/index.ts';
 import { blockKey, fencesKey } from '../codec/store-key.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
 import { type IndexRun, newRun } from './index-runs.ts';
@@ -30,14 +30,19 @@ const PIECE_POSTINGS = 512;
  */
 const RUNS_URGENT = 64;
 const BATCH_BYTES = 1 << 20;
-/** Blocks deleted in one batch. */
-const CLEARED_AT_ONCE = 512;
+/** A batch costs the store a file and two syncs, so one deletes the inputs of many merges. */
+const CLEARED_AT_ONCE = { merges: 64, blocks: 2_048 };
 /** Blocks deleted between two chances to yield. */
 const PIECE_BLOCKS = 32;
 /** Blocks of one run that are read at a time. */
 const BLOCKS_AHEAD = 16;
 
 type HasRoomFor = (bytes: number) => boolean;
+
+interface ObsoleteRuns {
+  readonly partition: FlushablePartition;
+  readonly runs: readonly IndexRun[];
+}
 
 export interface IndexCompactorOptions {
   readonly scheduler: CooperativeScheduler;
@@ -53,10 +58,10 @@ export class IndexCompactor {
   readonly #options: IndexCompactorOptions;
   readonly #due = new Set<FlushablePartition>();
   /** Runs that were merged and that the manifest no longer lists. Their blocks have yet to be deleted. */
-  readonly #obsolete: { readonly partition: FlushablePartition; readonly runs: readonly IndexRun[] }[] = [];
+  readonly #obsolete: ObsoleteRuns[] = [];
   /** Partitions whose orphaned runs from a crash have been deleted. */
   readonly #swept = new WeakSet<FlushablePartition>();
-  #busyWith: FlushablePartition | undefined;
+  #busyWith: readonly FlushablePartition[] = [];
   #running: Promise<void> | undefined;
   #isStopped = false;
 
@@ -87,7 +92,7 @@ export class IndexCompactor {
   /** Resolves when the compactor no longer writes for `partition`, which must have ended. */
   async leave(partition: FlushablePartition): Promise<void> {
     this.#due.delete(partition);
-    if (this.#busyWith === partition) await this.#running;
+    if (this.#busyWith.includes(partition)) await this.#running;
   }
 
   /** Resolves when the compactor has stopped writing. */
@@ -105,22 +110,22 @@ export class IndexCompactor {
       })
       .finally(() => {
         this.#running = undefined;
-        this.#busyWith = undefined;
+        this.#busyWith = [];
         if (this.#due.size > 0 || this.#obsolete.length > 0) this.#start();
       });
   }
 
-  /** Handles one partition per call, so that dropping a partition waits only for that partition's merge. */
+  /** Merges one partition per call, so that dropping a partition waits only for that partition's merge. */
   async #work(): Promise<void> {
-    const obsolete = this.#obsolete.shift();
-    if (obsolete !== undefined) {
-      this.#busyWith = obsolete.partition;
-      await this.#clear(obsolete.partition, obsolete.runs);
+    const obsolete = this.#obsolete.splice(0, CLEARED_AT_ONCE.merges);
+    if (obsolete.length > 0) {
+      this.#busyWith = obsolete.map(({ partition }) => partition);
+      await this.#clear(obsolete);
       return;
     }
     for (const partition of this.#due) {
       this.#due.delete(partition);
-      this.#busyWith = partition;
+      this.#busyWith = [partition];
       if (!partition.isEnded) await this.#merge(partition);
       return;
     }
@@ -136,27 +141,25 @@ export class IndexCompactor {
     return (partition.stored.index.committed.runs.length / RUNS_URGENT) ** 3;
   }
 
-  #beginJob(partition: FlushablePartition): () => Promise<void> {
-    return this.#options.scheduler.beginInBackground(() => this.#claim(partition));
+  #beginJob(): () => Promise<void> {
+    return this.#options.scheduler.beginInBackground(() =>
+      this.#busyWith.reduce((claim, partition) => Math.max(claim, this.#claim(partition)), 0),
+    );
   }
 
-  async #clear(partition: FlushablePartition, runs: readonly IndexRun[]): Promise<void> {
+  async #clear(obsolete: readonly ObsoleteRuns[]): Promise<void> {
     const { store } = this.#options;
-    const { number } = partition;
-    const turn = this.#beginJob(partition);
-    for (const { id, blockCount } of runs) {
-      for (let from = 0; from < blockCount; from += CLEARED_AT_ONCE) {
-        if (this.#isOver(partition)) return;
-        const batch = store.batch();
-        const to = Math.min(blockCount, from + CLEARED_AT_ONCE);
-        for (let place = from; place < to; place++) {
-          if (place % PIECE_BLOCKS === 0) await turn();
-          batch.set(blockKey(number, id, place), undefined);
-        }
-        if (to === blockCount && blockCount > 1) batch.set(fencesKey(number, id), undefined);
-        await batch.commit();
+    const turn = this.#beginJob();
+    const deletions: StoreWrite[] = [];
+    for (const { partition, runs } of obsolete) {
+      for (const key of keysOf(partition.number, runs)) {
+        if (deletions.length % PIECE_BLOCKS === 0) await turn();
+        if (this.#isOver(partition)) break;
+        deletions.push({ key, value: undefined });
+        if (deletions.length === CLEARED_AT_ONCE.blocks) await store.write(deletions.splice(0));
       }
     }
+    if (deletions.length > 0 && !this.#isStopped) await store.write(deletions);
   }
 
   /**
@@ -189,7 +192,7 @@ export class IndexCompactor {
     const blockCounts = replaced.map(({ blockCount }) => blockCount);
     const merger = new RunMerger(blockCounts, writer.builder, isOldest);
     const sources = replaced.map((run) => blocksOf(store, number, run));
-    const turn = this.#beginJob(partition);
+    const turn = this.#beginJob();
     while (!merger.isDone) {
       const { lacks } = merger;
       if (lacks === undefined) {
@@ -203,6 +206,13 @@ export class IndexCompactor {
     if (this.#isOver(partition)) return;
     index.finish({ replaced, by });
     this.#options.onMerged(partition);
+  }
+}
+
+function* keysOf(partition: PartitionNumber, runs: readonly IndexRun[]): Generator<Buffer> {
+  for (const { id, blockCount } of runs) {
+    for (let place = 0; place < blockCount; place++) yield blockKey(partition, id, place);
+    if (blockCount > 1) yield fencesKey(partition, id);
   }
 }
 
