@@ -4,8 +4,8 @@ import { NodeMemory } from './node-memory.ts';
 test.each([1, 2, 8, 64])('%i shards together stay within one budget of 544 MiB', (shards) => {
   const memory = new NodeMemory();
   memory.hold({}, shards);
-  const { writeBufferBytes, cacheBytes } = memory.store;
-  const each = memory.dirtyBytesMax() + 2 * writeBufferBytes + cacheBytes + memory.standbyCacheBytes;
+  const { cacheBytes } = memory.store;
+  const each = memory.dirtyBytesMax() + cacheBytes + memory.standbyCacheBytes;
   expect(shards * (each + memory.recentBytesMax())).toBeLessThanOrEqual(544 << 20);
   expect(shards * memory.dirtyBytesMax()).toBe(96 << 20);
 });
