@@ -43,7 +43,7 @@ export interface MigrationOptions extends RunFolderOptions {
 export async function migrate(options: MigrationOptions): Promise<void> {
   if (await hasLevelStore(options)) {
     await migrations.take(async () => {
-      options.report?.(`migrating the store in ${options.directory} to a new format`);
+      options.report?.(`migrating the store in ${options.directory} from LevelDB`);
       await removeRuns(options);
       const bytes = await verifyTables(options, progressOf(options, 'verifying the old store'));
       await demandRoom(options, bytes);
@@ -101,7 +101,7 @@ async function demandRoom({ disk, directory }: LevelFolder, bytes: number): Prom
   const freeBytes = await disk.freeBytes?.(directory).catch(() => undefined);
   if (freeBytes === undefined || freeBytes >= neededMib * MIB) return;
   throw new StoreMigrationError(
-    `migrating ${directory} to a new format needs ${neededMib} MiB of free space, and the disk has ` +
+    `migrating ${directory} from LevelDB needs ${neededMib} MiB of free space, and the disk has ` +
       `${Math.floor(freeBytes / MIB)} MiB. The data is unchanged: make room and start again`,
   );
 }
