@@ -35,7 +35,10 @@ function resultOf(module) {
     path: relative('.', module.moduleId).replaceAll('\\', '/'),
     seconds: (duration + collectDuration) / 1000,
     passed: tests('passed').length,
-    skipped: tests('skipped').map(({ fullName }) => fullName),
+    // Vitest also counts a test as skipped if a pattern of names leaves it out.
+    skipped: module.project.globalConfig.testNamePattern
+      ? []
+      : tests('skipped').map(({ fullName }) => fullName),
     failures: [
       ...[module, ...module.children.allSuites()].flatMap((suite) =>
         suite.errors().map((error) => failureOf(suite.fullName ?? 'outside its tests', error)),

@@ -29,7 +29,7 @@ function failuresOf({ command, vitest, isPassed, log, files }) {
     `FAILED ${path ?? command}`,
     ...failures.flatMap(({ title, lines }) => [`  ${title}`, ...indented(lines, 4)]),
     // The whole file, because a test may depend on the state that earlier tests of its file leave.
-    `  Repeat: ${path === undefined ? command : `${vitest} --project ${project} ${path}`}`,
+    `  Repeat: ${path === undefined || vitest === undefined ? command : `${vitest} --project ${project} ${path}`}`,
   ]);
 }
 

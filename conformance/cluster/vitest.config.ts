@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config';
+import { TestResults } from '../../scripts/test-results.js';
 
 const { CLUSTER_NAMESPACES, CLUSTER_SHORT, CLUSTER_UPGRADE, VITEST_COMMAND } = process.env;
 /** These need the build of a release. */
@@ -30,7 +31,7 @@ export default defineConfig({
           ...(hasMachines || VITEST_COMMAND === 'list' ? [] : [DOCUMENTED]),
         ],
     maxWorkers: 1,
-    reporters: 'verbose',
+    reporters: ['verbose', new TestResults()],
     experimental: { fsModuleCache: true },
     testTimeout: 300_000,
     hookTimeout: 300_000,

@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config';
+import { TestResults } from '../../../scripts/test-results.js';
 
 /** The short form: one file for each API, for access and for the provider. */
 const SHORT = [
@@ -24,6 +25,7 @@ export default defineConfig({
     server: { deps: { external: [/\/dist\//] } },
     isolate: false,
     maxWorkers: 2,
+    reporters: ['default', new TestResults()],
     expect: { poll: { timeout: 30_000 } },
     testTimeout: 180_000,
     hookTimeout: 180_000,
