@@ -183,6 +183,11 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
       const cases = [
         [open, replace, { door: 'shut', n: 1 }],
         [replace, open, { door: 'open', n: 2 }],
+        [
+          open,
+          update([{ $set: { door: { $cond: [{ $rand: {} }, 'shut', 'ajar'] } } }]),
+          { door: 'shut', n: 2 },
+        ],
         [open, shut, { door: 'shut', n: 2 }],
         [update([{ $set: { n: 99 } }]), shut, { door: 'shut', n: 99 }],
         [shut, update([{ $set: { door: 'open' } }]), { door: 'open', n: 1 }],

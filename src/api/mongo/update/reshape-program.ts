@@ -21,15 +21,17 @@ import { compileReshapes, type Reshape } from '../projection/index.ts';
 
 export const RESHAPE = 'reshape';
 
-/** Undefined for a pipeline that draws random numbers, which no region could repeat. */
+/** `draws` has the results of `$rand` for this document, which every region uses again. */
 export function reshapeProgramOf(
   update: Doc | Value[],
   { nowMs, clusterTime, collation, variables }: Context,
   shardKey: string | undefined,
-): UpdateProgram | undefined {
+  draws: number[],
+): UpdateProgram {
   const isPipeline = Array.isArray(update);
-  if (isPipeline && isRandom(update)) return undefined;
-  const inputs = isPipeline ? { nowMs, clusterTime, collation: collation?.spec, variables, shardKey } : {};
+  const inputs = isPipeline
+    ? { nowMs, clusterTime, collation: collation?.spec, variables, shardKey, draws }
+    : {};
   const operand = JSON.stringify(toProperties(doc({ v: update, ...inputs })));
   const effect = isPipeline ? 'other' : 'assign';
   return {
@@ -38,19 +40,16 @@ export function reshapeProgramOf(
   };
 }
 
-function isRandom(value: Value): boolean {
-  if (value instanceof Map) return value.has('$rand') || [...value.values()].some(isRandom);
-  return Array.isArray(value) && value.some(isRandom);
-}
-
 /** `fields` is the instruction's operand. The document keeps its `_id` and its shard key. */
 export function compileReshape(fields: Doc): Reshape {
   const update = fields.get('v') as Doc | Value[];
   const shardKey = fields.get('shardKey') as string | undefined;
+  const draws = ((fields.get('draws') ?? []) as Value[]).map(toNumber);
+  let drawn = 0;
   const reshape = Array.isArray(update)
     ? compileReshapes(update, {
         nowMs: toNumber(fields.get('nowMs')),
-        random: () => 0,
+        random: () => draws[drawn++ % draws.length] ?? 0,
         clusterTime: fields.get('clusterTime') as Timestamp | undefined,
         collation: parseCollation(fields.get('collation')),
         variables: fields.get('variables') as Doc | undefined,
@@ -58,6 +57,7 @@ export function compileReshape(fields: Doc): Reshape {
     : () => update;
   const shardValueOf = (document: Doc) => shardKey && valueAtPath(document, splitPath(shardKey));
   return (original) => {
+    drawn = 0;
     const id = original.get('_id') as Value;
     const result: Doc = new Map([['_id', id], ...reshape(original)]).set('_id', id);
     if (!isIdentical(shardValueOf(original), shardValueOf(result)))

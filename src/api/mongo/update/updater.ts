@@ -50,7 +50,7 @@ export interface Updated {
   /** Set with `edits`. Only accounts with several write regions need the program. */
   readonly program?: (hasAddresses: boolean) => UpdateProgram;
   /** In place of `program`, for a replacement or a pipeline that has changed nothing. */
-  readonly idleProgram?: (shardKey: string | undefined) => UpdateProgram | undefined;
+  readonly idleProgram?: (shardKey: string | undefined) => UpdateProgram;
 }
 
 export interface Creation {
@@ -128,9 +128,19 @@ function withId(document: Doc, idOf: () => MaybeValue): Doc {
   return id === undefined ? document : new Map([['_id', id], ...document]);
 }
 
-function wholeUpdater(update: Doc | Value[], context: Context, reshape: Reshape): Updater {
+function wholeUpdater(
+  update: Doc | Value[],
+  context: Context,
+  compile: (context: Context) => Reshape,
+): Updater {
   const kind = Array.isArray(update) ? 'pipeline' : 'replacement';
-  const idleProgram: Updated['idleProgram'] = (shardKey) => reshapeProgramOf(update, context, shardKey);
+  const drawn: number[] = [];
+  const random = (): number => {
+    const draw = context.random();
+    drawn.push(draw);
+    return draw;
+  };
+  const reshape = compile(kind === 'pipeline' ? { ...context, random } : context);
   const run = (original: Doc): Doc =>
     checked(
       original,
@@ -139,14 +149,16 @@ function wholeUpdater(update: Doc | Value[], context: Context, reshape: Reshape)
   return {
     kind,
     apply(original) {
+      drawn.length = 0;
       const result = run(original);
+      const draws = drawn.slice();
       const isUpdate = kind === 'pipeline' && isReportedAsUpdate(original, result);
       return {
         doc: result,
         isModified: !isIdentical(original, result),
         edits: undefined,
         isUpdate,
-        idleProgram,
+        idleProgram: (shardKey) => reshapeProgramOf(update, context, shardKey, draws),
       };
     },
     upsert: (filter, newId) => withId(run(initialValueOf(filter, kind === 'replacement')), newId),
@@ -163,11 +175,14 @@ export function compileUpdate(
   if (Array.isArray(update)) {
     if (filters.size > 0)
       fail('FailedToParse', 'arrayFilters may not be specified for pipeline-style updates');
-    return wholeUpdater(update, context, compileReshapes(update, context));
+    return wholeUpdater(update, context, (recording) => compileReshapes(update, recording));
   }
   if (!isOperatorDoc(update)) {
-    const replacing = wholeUpdater(update, context, () =>
-      keepsEmptyTimestamps || !context.newTimestamp ? update : withTimestamps(update, context.newTimestamp),
+    const replacing = wholeUpdater(
+      update,
+      context,
+      () => () =>
+        keepsEmptyTimestamps || !context.newTimestamp ? update : withTimestamps(update, context.newTimestamp),
     );
     return {
       ...replacing,
