@@ -163,6 +163,14 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('races
       write: (c) => c.updateOne(ONE, { ...INC, $push: { l: 1 }, $mul: { m: 2 } }),
       end: [{ n: 1, l: [1], m: 6 }],
     },
+    // B has closed the job that A takes, so the retry takes one in another partition.
+    sharded: {
+      sharding: { shardKey: '_id', offerThroughput: 40_000 },
+      setUp: (c) => c.insertMany([1, 2].map((_id) => ({ _id, open: true }))),
+      inB: (c) => c.updateOne(ONE, { $set: { open: false } }),
+      write: (c) => c.findOneAndUpdate({ open: true }, INC, { sort: ONE }),
+      end: [{ open: false }, { open: true, n: 1 }],
+    },
   };
 
   test.each(['read-write', 'read'])(
@@ -177,12 +185,19 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('races
         heartbeatFrequencyMS: 600_000,
       };
       for (const story of stories) {
-        story.collection = await connectMongo(url, options).db('d').createCollection(story.name);
+        const database = connectMongo(url, options).db('d');
+        await database.command({
+          customAction: 'CreateCollection',
+          collection: story.name,
+          ...story.sharding,
+        });
+        story.collection = database.collection(story.name);
         await story.setUp?.(story.collection);
       }
       await isolateA();
       const writes = [];
-      for (const { name, write, collection } of stories) {
+      for (const { name, write, collection, inB } of stories) {
+        await inB?.(collectionIn(1, name));
         const inA = collectionIn(0, name);
         const before = await fieldsIn(inA);
         writes.push(write(collection));

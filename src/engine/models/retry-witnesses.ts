@@ -38,7 +38,7 @@ export async function logWitnesses(
   request: RetryRequest,
 ): Promise<void> {
   const { retry, witnessOf } = request;
-  if (witnessOf === undefined) return;
+  if (witnessOf === undefined || handle.record.partitions.length === 1) return;
   const written = partitionFor(handle, effectiveKeyOf(handle, witnessOf.partitionKey));
   const logIn = async (record: PartitionRecord): Promise<void> => {
     const { partition } = await items.openForTransaction(handle, record, record.range.min, request, true);

@@ -129,7 +129,8 @@ export class RetryableStatement {
   }
 
   async #requireNoRecord(collection: Collection, { rows: [row], lacksWriter }: RetryResult): Promise<void> {
-    this.needsWitnesses = lacksWriter === true && this.#operation.mayHaveMoved;
+    const { lacksAnswer, mayHaveMoved } = this.#operation;
+    this.needsWitnesses = lacksAnswer || (lacksWriter === true && mayHaveMoved);
     const { items } = this.#operation.services.engine;
     if (row === undefined) return;
     const text = resultOf(row).get(SHARD_KEY);

@@ -425,7 +425,9 @@ test.each([3, 70])('a retry counts once amid %i writes of its session in each re
   expect(await healed()).toEqual([{ _id: 1, n: commands.length }]);
 });
 
-describe.each(['A is cut off', 'A has crashed'])('a retry in another partition, while %s', (fault) => {
+const ABSENCES = ['A is cut off', 'A has crashed', 'the link to A seems up'];
+
+describe.each(ABSENCES)('a retry in another partition, while %s', (fault) => {
   const take = (more) => ({ findAndModify: 'c', query: { todo: true }, sort: ONE, ...more });
   const jobs = MANY.slice(0, 24).map(({ _id }) => ({ _id, todo: true }));
 
@@ -440,10 +442,18 @@ describe.each(['A is cut off', 'A has crashed'])('a retry in another partition, 
     await open([{ drop: 'c' }, shard, insert(...jobs)]);
     expect(sumOver('A', ({ applied }) => Number(applied.itemCount > 0))).toBeGreaterThan(2);
     if (fault === 'A is cut off') await regions.run(10_000);
-    const commands = jobs.slice(0, 8).map(({ _id }) => ({ ...command, lsid: { id: _id }, txnNumber: 1 }));
+    const seemsUp = fault === 'the link to A seems up';
+    const txnNumber = seemsUp ? 2 : 1;
+    if (seemsUp) {
+      // After this write has asked A in vain, later ones do not wait for A.
+      await run('B', { ...remove({ _id: -1 }), lsid: { id: -1 }, txnNumber });
+      await healed();
+      regions.isolate('A');
+    }
+    const commands = jobs.slice(0, 8).map(({ _id }) => ({ ...command, lsid: { id: _id }, txnNumber }));
     await run('A', ...commands);
     if (fault === 'A has crashed') deployment.crash('A');
-    await regions.run(10_000);
+    if (!seemsUp) await regions.run(10_000);
     await run('B', ...jobs.slice(0, 8).map(({ _id }) => set(_id, { todo: false })), ...commands);
     if (fault === 'A has crashed') await regions.start('A');
     return healed();
