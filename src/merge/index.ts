@@ -19,8 +19,6 @@
  * Read `operation.ts` first, then `register.ts`, `item-state.ts` and `apply-write.ts`.
  */
 
-export { absorb, uniqueUpsertOf } from './absorption.ts';
-export { acquiredBy, acquisitionOf, isOlderItem, withRace } from './acquisition.ts';
 export { withTails } from './appends.ts';
 export { isUnmarked, marksOf, type PutMarks } from './apply-write.ts';
 export { losesLastVersion } from './conflict.ts';
@@ -65,7 +63,6 @@ export {
   visibleIncarnation,
   visiblePut,
 } from './item-state.ts';
-export { keyedUpdateOf, splitKeyedUpdates } from './keyed-updates.ts';
 export { joinParts } from './lineage-parts.ts';
 export type {
   Delete,
@@ -79,7 +76,6 @@ export type {
   Settle,
   UpdateRole,
 } from './operation.ts';
-export { recordValues, withRecordedValues } from './previous-values.ts';
 export { decodePriority, encodePriority } from './priority-codec.ts';
 export type { StoredPut } from './register.ts';
 export { decodeOverwrite, decodeUpdate, encodeOverwrite, encodeUpdate } from './replay/codec.ts';
@@ -99,4 +95,8 @@ export {
   reportAllWrites,
   revise,
 } from './revision.ts';
-export { type Claim, losingClaims } from './unique-claims.ts';
+export { absorb, uniqueUpsertOf } from './unique/absorption.ts';
+export { acquiredBy, acquisitionOf, isOlderItem, withRace } from './unique/acquisition.ts';
+export { keyedUpdateOf, splitKeyedUpdates } from './unique/keyed-updates.ts';
+export { recordValues, withRecordedValues } from './unique/previous-values.ts';
+export { type Claim, losingClaims } from './unique/unique-claims.ts';

@@ -30,7 +30,6 @@ import {
   tombstoneSecondsOf,
   withSystemProperties,
 } from '../resource/index.ts';
-import { latestAcquisition } from './acquisition.ts';
 import {
   CREATION_ORIGIN,
   DIVISIBLE_BASE_MIN,
@@ -48,6 +47,7 @@ import { losingCreates, rebased, withLiveCreates } from './ranked-creates.ts';
 import { compareWinners } from './ranking.ts';
 import type { Register, StoredPatch, StoredPut } from './register.ts';
 import type { UpdateHistory } from './replay/history.ts';
+import { latestAcquisition } from './unique/acquisition.ts';
 
 /** All that a region keeps of an item: its register, and the updates that it may have to replay. */
 export interface ItemState extends Register {

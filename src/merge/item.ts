@@ -9,7 +9,6 @@
 import { assert, type ByteReader, type ByteWriter } from '../base/index.ts';
 import type { Dot } from '../causality/index.ts';
 import type { Interpreters } from '../resource/index.ts';
-import { isOlderItem } from './acquisition.ts';
 import { collect as collectRegister } from './collection.ts';
 import * as conflict from './conflict.ts';
 import * as codec from './item-codec.ts';
@@ -25,6 +24,7 @@ import { decodeHistory, encodeHistory } from './replay/codec.ts';
 import { derive } from './replay/derive.ts';
 import { fold } from './replay/fold.ts';
 import { needsHistory, record } from './replay/record.ts';
+import { isOlderItem } from './unique/acquisition.ts';
 
 /**
  * The state after one more operation. It may be stale: call `derive` before reading it, once for any number

@@ -10,17 +10,17 @@
 import { assert, stringifyJson } from '../base/index.ts';
 import { type Dot, type HybridTime, sameDot, VersionVector } from '../causality/index.ts';
 import { ANNOTATION, type Interpreters, type PathEdit, type UpdateProgram } from '../resource/index.ts';
-import { uniqueUpsertOf } from './absorption.ts';
 import { beginCorrection, type Correction, rewriteOf, withoutCounted } from './correction.ts';
 import { type DiscardCause, reportDiscards } from './discards.ts';
 import { applyOperation, liveIncarnations } from './item.ts';
 import { type ItemState, isDeleted, registerOf, visiblePut } from './item-state.ts';
-import { splitKeyedUpdates } from './keyed-updates.ts';
 import type { Delete, Incarnation } from './operation.ts';
 import type { StoredPut } from './register.ts';
 import { compactionOf } from './replay/compaction.ts';
 import { derive } from './replay/derive.ts';
 import { isInRun, joinHistories, placeOf, withoutUpdate } from './replay/history-edits.ts';
+import { uniqueUpsertOf } from './unique/absorption.ts';
+import { splitKeyedUpdates } from './unique/keyed-updates.ts';
 
 /** One execution of a retryable statement. */
 export interface Attempt {

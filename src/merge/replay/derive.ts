@@ -11,12 +11,12 @@
  */
 import { compareDots, type Dot, sameDot } from '../../causality/index.ts';
 import type { Interpreters } from '../../resource/index.ts';
-import { latestAcquisition } from '../acquisition.ts';
 import { marksOf, withdraw } from '../apply-write.ts';
 import type { DiscardCause, OnDiscard } from '../discards.ts';
 import { dotsOf, type ItemState, mergedBody, visiblePut } from '../item-state.ts';
 import type { Incarnation } from '../operation.ts';
 import type { StoredPut } from '../register.ts';
+import { latestAcquisition } from '../unique/acquisition.ts';
 import { BaseFilter } from './base-filter.ts';
 import { type Tracker, trackerFor } from './elements/tracker.ts';
 import { isRevoked, type Stamped, type Step, type UpdateHistory, type UpdateRange } from './history.ts';

@@ -16,7 +16,7 @@ import { type Claimants, hiddenRivalsOf } from './lost-values.ts';
 /**
  * The other claimants of the value that an upsert searched for when it created `item`. There are none if no
  * such upsert created it, or if it has stopped claiming the value, as after an update of that property.
- * A hidden insert counts as such an upsert if it has keyed updates; see merge/keyed-updates.ts.
+ * A hidden insert counts as such an upsert if it has keyed updates; see merge/unique/keyed-updates.ts.
  */
 export function duplicatesOf(item: HeldItem, unique: UniqueIndex | undefined): ItemKey[] {
   const upsert =

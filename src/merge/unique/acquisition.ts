@@ -2,9 +2,9 @@
  * An *acquisition* names the write that gave an item its present unique values. It ranks the item in a race
  * for one of them (unique-claims.ts), and has the values to go back to if the item loses.
  */
-import { compareDots, type Dot, sameDot, VersionVector } from '../causality/index.ts';
-import type { Acquisition, PreviousValues, Put } from './operation.ts';
-import type { StoredPut } from './register.ts';
+import { compareDots, type Dot, sameDot, VersionVector } from '../../causality/index.ts';
+import type { Acquisition, PreviousValues, Put } from '../operation.ts';
+import type { StoredPut } from '../register.ts';
 
 const PREVIOUS_MAX = { count: 4, length: 64 << 10 };
 

@@ -4,11 +4,11 @@
  * An array on a path is recorded whole, but gives up only the elements that have a taken value. A value goes
  * with its *annotation*, the companion property that records its type where JSON cannot.
  */
-import { type Json, type JsonObject, parseExact, stringifyJson } from '../base/index.ts';
-import { ANNOTATION, isSamePath, removeAt, setAt, valueAt } from '../resource/index.ts';
-import { beginCorrection, type Correction, finishCorrection } from './correction.ts';
-import { parseItem } from './item-state.ts';
-import type { StoredPut } from './register.ts';
+import { type Json, type JsonObject, parseExact, stringifyJson } from '../../base/index.ts';
+import { ANNOTATION, isSamePath, removeAt, setAt, valueAt } from '../../resource/index.ts';
+import { beginCorrection, type Correction, finishCorrection } from '../correction.ts';
+import { parseItem } from '../item-state.ts';
+import type { StoredPut } from '../register.ts';
 
 type Path = readonly string[];
 

@@ -4,8 +4,8 @@
  * absorbs the loser's, as it absorbs an upsert (revision.ts). An update that named the loser's id would have
  * found nothing there, so it loses with the insert.
  */
-import { EMPTY_ITEM, type ItemState, visiblePut } from './item-state.ts';
-import { emptyHistory, type Step } from './replay/history.ts';
+import { EMPTY_ITEM, type ItemState, visiblePut } from '../item-state.ts';
+import { emptyHistory, type Step } from '../replay/history.ts';
 
 const searchedKeyOf = ({ acquisition }: Step) => acquisition?.race?.searchedKey;
 

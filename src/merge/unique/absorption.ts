@@ -14,7 +14,7 @@
  *
  * From cluster version 3 on, only items that merge by path are combined here; see revision.ts for the others.
  */
-import { assert, cloneJson, doubleOf, stringifyJson } from '../base/index.ts';
+import { assert, cloneJson, doubleOf, stringifyJson } from '../../base/index.ts';
 import {
   ANNOTATION,
   canSetAt,
@@ -24,15 +24,15 @@ import {
   type PathEdit,
   setAt,
   valueAt,
-} from '../resource/index.ts';
-import { beginCorrection, type Correction, finishCorrection } from './correction.ts';
-import { initialValueOf } from './creation.ts';
-import type { PendingInitialValue } from './edit-kinds.ts';
-import { exactSum, shownSum, termsOf } from './exact-sum.ts';
-import { type ItemState, parseItem, visiblePut } from './item-state.ts';
-import { joinParts } from './lineage-parts.ts';
-import type { StoredPut } from './register.ts';
-import { absorbSteps } from './replay/corrections.ts';
+} from '../../resource/index.ts';
+import { beginCorrection, type Correction, finishCorrection } from '../correction.ts';
+import { initialValueOf } from '../creation.ts';
+import type { PendingInitialValue } from '../edit-kinds.ts';
+import { exactSum, shownSum, termsOf } from '../exact-sum.ts';
+import { type ItemState, parseItem, visiblePut } from '../item-state.ts';
+import { joinParts } from '../lineage-parts.ts';
+import type { StoredPut } from '../register.ts';
+import { absorbSteps } from '../replay/corrections.ts';
 
 /**
  * For an item that an upsert created after searching by a unique key: that key's name, and a body with the

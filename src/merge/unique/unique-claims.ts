@@ -6,10 +6,10 @@
  * bring A back. So no claim is forgotten, and the result is a function of the set of claims.
  */
 
-import { assert } from '../base/index.ts';
+import { assert } from '../../base/index.ts';
+import { compareWinners } from '../ranking.ts';
+import type { StoredPut } from '../register.ts';
 import { acquiredBy, hasBeaten } from './acquisition.ts';
-import { compareWinners } from './ranking.ts';
-import type { StoredPut } from './register.ts';
 
 /** An item that would be visible if no other item had its unique values. */
 export interface Claim {
