@@ -1,4 +1,4 @@
-/** `npm run test:cluster -- --upgrade FOLDER`: the procedure of docs/operating/cluster.md, from the previous release. */
+/** `npm run test:cluster -- --upgrade FOLDER`: docs/operating/cluster-upgrades.md, from the previous release. */
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';

@@ -63,7 +63,7 @@ test.each(['tutorial', 'find-two-bugs'])('the page %s runs, and prints what it s
   expect(checked).toBeGreaterThan(page === 'tutorial' ? 5 : 3);
 });
 
-test('the first program of each API and the page on scripts run', async () => {
+test('the examples that open the pages of the APIs, and the page on scripts, run', async () => {
   const reader = await openReader();
   await reader.start(['--regions', 'West US']);
   const run = (blocks) =>
@@ -72,13 +72,25 @@ test('the first program of each API and the page on scripts run', async () => {
       .then(() => reader.run('node main.mjs'));
   const inLanguage = (page, wanted) => blocksOf(page).filter(({ language }) => language === wanted);
   for (const [page, expected] of [
-    ['README.md', "customer: 'ada'"],
     ['docs/apis/mongo.md', "customer: 'Ada'"],
     ['docs/apis/cassandra.md', 'total: 9.5'],
     ['docs/apis/gremlin.md', 'ada'],
     ['docs/apis/table.md', "rowKey: 'mars'"],
   ])
     expect(await run(inLanguage(page, 'js').slice(0, 1)), page).toContain(expected);
+  const examplesOf = (...pages) => pages.map((page) => inLanguage(`docs/apis/${page}.md`, 'js')[0]);
+  expect(await run(examplesOf('nosql', 'search'))).toBe("15 [ 201, 200 ]\n[ { text: 'Red bicycles' } ]\n");
+  // These examples use the client of the first program, so they go before its last line.
+  const [opening, closing] = examplesOf('mongo')[0].code.split(/(?=await client\.close)/);
+  const further = examplesOf(
+    'mongo-collections',
+    'mongo-indexes',
+    'mongo-change-streams',
+    'mongo-diagnostics',
+  );
+  expect(await run([{ code: opening }, ...further, { code: closing }])).toContain(
+    '\n1\ninsert\nstore.orders\n',
+  );
   expect(await run(inLanguage('docs/apis/scripts.md', 'js'))).toBe(
     inLanguage('docs/apis/scripts.md', 'text')
       .map(({ code }) => code)
@@ -86,7 +98,7 @@ test('the first program of each API and the page on scripts run', async () => {
   );
 });
 
-test('the first program in JavaScript prints what the page says', async () => {
+test('the programs for a default start do what their pages say', async () => {
   const reader = await openReader();
   const page = readFileSync(pathOf('../../docs/start/clients.md'), 'utf8');
   const [, code, printed] = /## A first program in JavaScript.*?```js\n(.*?)```.*?It prints `(.*?)`/s.exec(
@@ -95,4 +107,26 @@ test('the first program in JavaScript prints what the page says', async () => {
   await reader.start([]);
   await reader.save('shop.mjs', code);
   expect(await reader.run('node shop.mjs')).toBe(`${printed}\n`);
+
+  const programOf = (name) => blocksOf(name).find(({ language }) => language === 'js').code;
+  await reader.save('points.mjs', programOf('README.md'));
+  expect(await reader.run('node points.mjs')).toBe('5 + 3 = 8\n');
+
+  // The page on merge procedures continues that program. Without its procedure, the later write would win.
+  const conflict = `
+    await orders.items.create({ id: '1', status: 'open' });
+    await post('/faults/quiesce');
+    await post('/faults', { kind: 'isolate', region: 'West US' });
+    await orders.items.upsert({ id: '1', status: 'cancelled' });
+    await north.database('club').container('orders').items.upsert({ id: '1', status: 'shipped' });
+    await post('/faults/quiesce');
+    const status = async () => (await orders.item('1', '1').read()).resource.status;
+    // The hub runs the procedure in the background.
+    while ((await status()) === 'shipped') await new Promise((resolve) => setTimeout(resolve, 50));
+    console.log(await status());`;
+  await reader.save(
+    'merge.mjs',
+    programOf('README.md') + programOf('docs/concepts/merge-procedures.md') + conflict,
+  );
+  expect(await reader.run('node merge.mjs')).toBe('5 + 3 = 8\ncancelled\n');
 });

@@ -98,7 +98,7 @@ export async function readPage<Row = Item>(
   }
 }
 
-/** See docs/operating/operating.md. */
+/** See docs/reference/management-routes.md. */
 export interface StatementOptions {
   continuation?: string;
   readOnly?: boolean;

@@ -136,13 +136,13 @@ export const NODE_OPTIONS = {
   advertise: text('HOST[:PORT]', 'Where other nodes reach this one; the port is 8071 unless given.'),
   zone: {
     ...text('NAME', "The node's fault domain. Each shard gets its standby in another zone."),
-    see: 'operating/cluster.md#zones',
+    see: 'operating/cluster-failures.md#zones',
   },
   log: text('postgres://…|file', "The region's log, with all its hosts. A file log allows one node."),
   logGroup: {
     ...text('NAME=URL', 'A further PostgreSQL group of the region, for shards that are added; repeat it.'),
     isRepeatable: true,
-    see: 'operating/cluster.md#log-groups',
+    see: 'operating/cluster-sizing.md#log-groups',
   },
   logDurability: LOG_DURABILITY,
   etcdKey: text('FILE', "The private key for etcd, in place of the file in the directory's etcds:// URL."),

@@ -248,7 +248,7 @@ export const OPTIONS = {
     default: 60,
     min: 60,
     max: 525_600,
-    see: 'apis/mongo.md#cluster-times-and-resume-tokens',
+    see: 'apis/mongo-change-streams.md#cluster-times-and-resume-tokens',
     help: 'Least time for which a MongoDB change stream can resume; the log is kept that long.',
   },
   strict: {
@@ -297,14 +297,14 @@ export const OPTIONS = {
   singleEndpoint: {
     type: 'switch',
     default: false,
-    see: 'start/clients.md#docker',
+    see: 'start/testing.md#docker',
     help: 'Announce every region at the global endpoint, for clients that reach no other port.',
   },
   mongoAddress: {
     type: 'text',
     placeholder: 'HOST:PORT',
     default: undefined,
-    see: 'start/clients.md#docker',
+    see: 'start/testing.md#docker',
     help: 'The global MongoDB port as clients reach it. The replica set then has this one member.',
   },
   httpFastPath: {

@@ -78,7 +78,7 @@ test('each query of docs/apis/sql.md has the result that it shows', async () => 
 
 test('COMPATIBILITY.md names every function in the row of its family, and no other', () => {
   const text = readFileSync(new URL('../../../COMPATIBILITY.md', import.meta.url), 'utf8');
-  const [, table = ''] = /\| functions \| status \| \|\n([\s\S]*?)\n\n/.exec(text) ?? [];
+  const [, table = ''] = /\| Functions \| Status \| Names \|\n([\s\S]*?)\n\n/.exec(text) ?? [];
   const rows = new Map(
     table.split('\n').map((row) => {
       const [, title = '', status = '', names = ''] = row.split('|').map((cell) => cell.trim());
@@ -89,7 +89,7 @@ test('COMPATIBILITY.md names every function in the row of its family, and no oth
     }),
   );
   for (const { title, functions } of FUNCTION_FAMILIES) {
-    expect(rows.get(title.toLowerCase()), title).toEqual(functions.map(({ name }) => name));
+    expect(rows.get(title), title).toEqual(functions.map(({ name }) => name));
   }
   expect([...rows.values()].flat().length).toBe(all.length);
 });
