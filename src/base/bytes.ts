@@ -15,6 +15,20 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return byHand === shared ? a.length - b.length : Buffer.compare(a, b);
 }
 
+/** `unsharedBytes` makes no copy if the backing buffer holds at most this many other bytes. */
+const SLACK_BYTES = 512;
+
+/**
+ * Copies a view of a larger buffer, such as a network frame or Buffer's pool. In a cache, the view would keep
+ * that buffer alive, and the cache would hold many times what it counts.
+ */
+export function unsharedBytes<Bytes extends Uint8Array>(bytes: Bytes): Bytes | Buffer {
+  if (bytes.buffer.byteLength <= bytes.length + SLACK_BYTES) return bytes;
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return copy;
+}
+
 /** A copy of the first `length` bytes. */
 export function copyBytes(bytes: Uint8Array, length = bytes.length): Buffer {
   if (length > BY_HAND_MAX) return Buffer.from(bytes.subarray(0, length));

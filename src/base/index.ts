@@ -19,7 +19,15 @@ export { AssertionError, assert, unreachable } from './assert.ts';
 export { BloomFilter } from './bloom-filter.ts';
 export { ByteReader, ByteWriter } from './byte-codec.ts';
 export { ByteSlabs } from './byte-slabs.ts';
-export { asBuffer, compareBytes, copyBytes, latin1Bytes, prefixEnd, writeShortAscii } from './bytes.ts';
+export {
+  asBuffer,
+  compareBytes,
+  copyBytes,
+  latin1Bytes,
+  prefixEnd,
+  unsharedBytes,
+  writeShortAscii,
+} from './bytes.ts';
 export { crc32, crc32c, maskedCrc32c } from './checksums/crc.ts';
 export {
   childOf,

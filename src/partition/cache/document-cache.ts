@@ -1,4 +1,4 @@
-import { ByteSlabs, fmix32 } from '../../base/index.ts';
+import { ByteSlabs, fmix32, unsharedBytes } from '../../base/index.ts';
 import type { Incarnation } from '../../merge/index.ts';
 import { StoredDocument } from '../codec/stored-document.ts';
 import { HintTable, neighbourOf } from './hint-table.ts';
@@ -8,8 +8,6 @@ const SLAB_BYTES_MAX = 256 << 10;
 const SLABS_MIN = 8;
 /** A record larger than this share of a slab gets a slab of its own. */
 const LARGE_SHARE = 1 / 8;
-/** A large record is copied only if its backing buffer holds more than this many other bytes. */
-const SLACK_BYTES = 512;
 const ADDRESSES_SHARE = 1 / 32;
 /** A full cache admits one miss in this many: a scan then evicts little, and a hot item soon gets in. */
 const MISSES_PER_ADMISSION = 16;
@@ -165,12 +163,7 @@ export class DocumentCache {
 
   #slabOf(record: Buffer): Slab {
     this.#makeRoom(record.length);
-    let bytes = record;
-    if (record.buffer.byteLength > record.length + SLACK_BYTES) {
-      bytes = Buffer.allocUnsafeSlow(record.length);
-      bytes.set(record);
-    }
-    return this.#add(bytes, new DataView(new ArrayBuffer(HEADER_BYTES)), true);
+    return this.#add(unsharedBytes(record), new DataView(new ArrayBuffer(HEADER_BYTES)), true);
   }
 
   #makeRoom(length: number): void {

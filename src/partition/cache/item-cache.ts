@@ -6,7 +6,7 @@
  *
  * Queries read snapshots, so each cached document records how many flushes had begun when it was read.
  */
-import { fmix32, hashText, WeightedCache } from '../../base/index.ts';
+import { fmix32, hashText, unsharedBytes, WeightedCache } from '../../base/index.ts';
 import {
   bytesOfSteps,
   type Incarnation,
@@ -189,20 +189,12 @@ function weigh(item: HeldItem): number {
   return bytes;
 }
 
-/** A body is not copied if its backing buffer holds at most this many other bytes. */
-const SLACK_BYTES = 512;
-
-/**
- * Copies a body that is a view of a larger buffer: a network frame, a log group or a slab of the buffer pool.
- * Otherwise a cached item would keep that buffer alive, and the cache would hold several times what it
- * counts.
- */
+/** The item with a body that keeps no larger buffer alive. */
 function unshared(item: HeldItem): HeldItem {
   const visible = item.visible;
   if (visible === undefined || item.state.siblings.length !== 1 || isMerged(item.state)) return item;
-  if (visible.body.buffer.byteLength <= visible.body.length + SLACK_BYTES) return item;
-  const body = Buffer.allocUnsafeSlow(visible.body.length);
-  body.set(visible.body);
+  const body = unsharedBytes(visible.body);
+  if (body === visible.body) return item;
   const copy = { ...visible, body };
   return { ...item, visible: copy, state: { ...item.state, siblings: [copy] } };
 }

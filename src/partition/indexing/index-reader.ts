@@ -7,7 +7,7 @@
  * each, so that a read fetches only the blocks that it needs.
  */
 
-import { assert, type WeightedCache } from '../../base/index.ts';
+import { assert, unsharedBytes, type WeightedCache } from '../../base/index.ts';
 import {
   blocksWithin,
   decodeFences,
@@ -40,8 +40,8 @@ type Reader = Pick<Store | StoreSnapshot, 'get' | 'getMany'>;
 const AHEAD_MAX = 16;
 /** Merging a whole block with those of other runs costs about as much as this many seeks. */
 const SEEKS_PER_BLOCK = 8;
-/** Charged to the cache for the key and the objects of a derived result, which may be almost empty. */
-const DERIVED_OVERHEAD_BYTES = 512;
+/** Charged to the cache for the key and the objects of an entry, which may be almost empty. */
+const ENTRY_OVERHEAD_BYTES = 512;
 
 /** Appends the item numbers that one run adds to, and removes from, the terms of a range. */
 export type RunPostings = (
@@ -155,7 +155,7 @@ export class IndexReader {
       let result = this.#cache.get(key);
       if (result === undefined) {
         result = await compute(this.#postingsOf(run));
-        this.#cache.set(key, result, DERIVED_OVERHEAD_BYTES + result.length);
+        this.#keep(key, result);
       }
       results.push(result);
     }
@@ -218,9 +218,13 @@ export class IndexReader {
     return blocks.map((block, i) => {
       assert(block !== undefined, 'a run has all blocks that its manifest lists');
       const { run, place } = places[i] as (typeof places)[number];
-      this.#cache.set(this.#nameOf(run, place), block, block.length);
+      this.#keep(this.#nameOf(run, place), block);
       return block;
     });
+  }
+
+  #keep(name: string, bytes: Buffer): void {
+    this.#cache.set(name, unsharedBytes(bytes), ENTRY_OVERHEAD_BYTES + bytes.length);
   }
 
   #nameOf(run: IndexRun, place: number | string): string {
