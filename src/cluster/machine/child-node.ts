@@ -41,16 +41,11 @@ import type {
   OpenOutcome,
   Supervision,
 } from '../supervision.ts';
-import {
-  ANY_LOOPBACK_PORT,
-  DAMAGED_DISK_EXIT,
-  machineNetwork,
-  type NodeLaunch,
-  OPEN_TIMEOUT_MS,
-} from './node-launch.ts';
+import { ANY_LOOPBACK_PORT, DAMAGED_DISK_EXIT, machineNetwork, type NodeLaunch } from './node-launch.ts';
 
 /** Shards that open together on a full disk compete for the reserve, so a node tries for this long. */
 const SHORT_OF_SPACE_MS = 4_000;
+const REPORT_TIMEOUT_MS = 600_000;
 
 class ChildNode {
   readonly #launch: NodeLaunch;
@@ -187,7 +182,7 @@ class ChildNode {
   #report(outcome: OpenOutcome): void {
     const { supervisor, ticket } = this.#launch;
     // The supervisor may be busy for a long time, for example with a tenant.
-    const reporting = this.#node?.peers.call(supervisor, 'report', { ticket, outcome }, OPEN_TIMEOUT_MS);
+    const reporting = this.#node?.peers.call(supervisor, 'report', { ticket, outcome }, REPORT_TIMEOUT_MS);
     reporting?.catch(() => process.exit(1));
   }
 

@@ -29,8 +29,6 @@ export interface NodeLaunch extends Pick<StartOptions, 'host' | 'latency' | 'ope
 }
 
 export const ANY_LOOPBACK_PORT = '127.0.0.1:0';
-/** Opening a shard may rebuild its store. */
-export const OPEN_TIMEOUT_MS = 600_000;
 
 /** The network between the processes of one server. They prove the secret, and need no TLS on loopback. */
 export function machineNetwork(runtime: Runtime, secret: string): ServiceNetwork {

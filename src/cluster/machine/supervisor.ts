@@ -23,7 +23,7 @@ import { type FaultPlan, NO_FAULTS } from '../node-faults.ts';
 import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from '../peers.ts';
 import type { ServiceNetwork } from '../routing/service-network.ts';
 import type { OpenOutcome, RegionPorts } from '../supervision.ts';
-import { ANY_LOOPBACK_PORT, machineNetwork, type NodeLaunch, OPEN_TIMEOUT_MS } from './node-launch.ts';
+import { ANY_LOOPBACK_PORT, machineNetwork, type NodeLaunch } from './node-launch.ts';
 import { RegionNodes, type RegionNodesOptions } from './region-nodes.ts';
 
 type SupervisorOptions = Pick<
@@ -165,7 +165,7 @@ export class Supervisor implements LiveMembers {
   }
 
   #spawn(region: string, shard: number): ReturnType<RegionNodesOptions['spawn']> {
-    const { runtime, data, flags } = this.#options;
+    const { data, flags } = this.#options;
     const { host, key, latency, operationTimeoutMs, logLevel, json } = flags;
     assert(this.#listener !== undefined, 'the supervisor listens before its nodes start');
     const ticket = ++this.#lastTicket;
@@ -183,10 +183,9 @@ export class Supervisor implements LiveMembers {
     // The arguments name the process in `ps`.
     const names = ['region-process', region, ...(shard === 0 ? [] : [`shard-${shard}`])];
     const child = startChild(fileURLToPath(CHILD_NODE), names, JSON.stringify(launch));
+    // No timeout: a node may migrate or rebuild a store of any size, and its successor would begin again.
     const outcome = new Promise<OpenOutcome | undefined>((resolve) => {
-      const cancel = runtime.after(OPEN_TIMEOUT_MS, () => settle(undefined));
       const settle = (reported: OpenOutcome | undefined) => {
-        cancel();
         this.#starting.delete(ticket);
         resolve(reported);
       };
