@@ -46,6 +46,13 @@ export async function serve(
     // Loaded only here: help and the client commands need none of the server's modules.
     const { createLogger, openTelemetry, startServer } = await import('./server-modules.ts');
     const logger = createLogger(options, terminal.err);
+    let isStarting = true;
+    void stopped.then(() => {
+      if (isStarting)
+        logger.info(
+          'the server stops once it has started; a second signal ends it at once, and loses no data',
+        );
+    });
     const telemetry = await openTelemetry(environment(), logger);
     const started = await startServer(options, {
       logger,
@@ -57,6 +64,7 @@ export async function serve(
       throw error;
     });
     const server = (await opening) ?? started;
+    isStarting = false;
     announce(server, options, terminal);
     extras?.announce(server);
     await stopped;
