@@ -1,5 +1,8 @@
-import { expect, test } from 'vitest';
+import { createRequire } from 'node:module';
+import { expect, test, vi } from 'vitest';
 import { createLogger } from './logging.ts';
+
+vi.mock('node:module', async (original) => ({ createRequire: vi.fn((await original()).createRequire) }));
 
 test.each([true, false])('filters by level and masks secrets (json: %s)', (json) => {
   const lines = [];
@@ -10,4 +13,18 @@ test.each([true, false])('filters by level and masks secrets (json: %s)', (json)
   if (json)
     expect(lines.map((line) => JSON.parse(line))).toMatchObject([{ level: 'warn', msg, url: '<key>' }]);
   else expect(lines).toEqual([msg]);
+});
+
+test('a record is written although no module can be loaded', () => {
+  vi.mocked(createRequire).mockReturnValueOnce(() => {
+    throw new Error('too many open files');
+  });
+  const records = [];
+  const logger = createLogger({ logLevel: 'info', json: true, key: 'secret' }, (line) =>
+    records.push(JSON.parse(line)),
+  );
+  logger.warn('a secret', { region: 'One' });
+  expect(records).toEqual([
+    { level: 'warn', time: expect.stringMatching(/Z$/), region: 'One', msg: 'a <key>' },
+  ]);
 });

@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module';
 import type { Logger as Pino, pino } from 'pino';
 import { type Logger, type LogLevel, loggerOf } from '../base/index.ts';
+import { createNodeRuntime } from '../runtime/index.ts';
 
 /** Plain JSON: it is sent to region processes. */
 export interface LoggingOptions {
@@ -24,7 +25,13 @@ export function createLogger(options: LoggingOptions, write: (line: string) => v
   return loggerOf((message, level, fields = {}) => {
     if (LEVELS.indexOf(level) < LEVELS.indexOf(logLevel)) return;
     if (!json) return write(mask(message));
-    structured ??= loadPino((line) => write(mask(line.trimEnd())));
+    try {
+      structured ??= loadPino((line) => write(mask(line.trimEnd())));
+    } catch {
+      // A process without a free descriptor cannot load a module, and must survive its report of that.
+      const time = new Date(createNodeRuntime().nowMs());
+      return write(mask(JSON.stringify({ level, time, ...fields, msg: message })));
+    }
     structured[level](fields, message);
   });
 }

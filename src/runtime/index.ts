@@ -22,6 +22,7 @@ export { type AdjustableClocks, createAdjustableClocks } from './clock/adjustabl
 export { CooperativeScheduler } from './clock/cooperative-scheduler.ts';
 export { SliceQueue } from './clock/slice-queue.ts';
 export { CLAIM_AWAITED } from './clock/waiting-tasks.ts';
+export { lacksDescriptors } from './disk/descriptors.ts';
 export type { BlockingFile, Disk, DiskFile } from './disk/disk.ts';
 export { folderBytes } from './disk/folder-size.ts';
 export { isDiskFull, retryWhenFull } from './disk/full-disk.ts';

@@ -2,6 +2,7 @@ import * as fs from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { assert } from '../../base/index.ts';
 import { NodeBlockingFile } from './blocking-file.ts';
+import { withDescriptor } from './descriptors.ts';
 import type { Disk, DiskFile } from './disk.ts';
 import { lockFile } from './file-lock.ts';
 import { renameFile } from './rename.ts';
@@ -14,11 +15,15 @@ const FOLDER_PERMISSIONS = { all: 0o777, owner: 0o700 } as const;
 export function createNodeDisk(): Disk {
   return {
     open: async (path, mode, readers = 'all') =>
-      new NodeFile(await call<number>((done) => fs.open(path, FLAGS[mode], PERMISSIONS[readers], done))),
+      new NodeFile(
+        await withDescriptor(() =>
+          call<number>((done) => fs.open(path, FLAGS[mode], PERMISSIONS[readers], done)),
+        ),
+      ),
     openBlocking: (path) => new NodeBlockingFile(path),
     list: async (directory) => {
       try {
-        return (await fs.promises.readdir(directory)).sort();
+        return (await withDescriptor(() => fs.promises.readdir(directory))).sort();
       } catch (error) {
         if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return [];
         throw error;
@@ -51,7 +56,7 @@ export function createNodeDisk(): Disk {
 async function syncDirectory(directory: string): Promise<void> {
   // Windows can neither open nor sync a folder; NTFS journals names by itself.
   if (process.platform === 'win32') return;
-  const handle = await fs.promises.open(directory, 'r');
+  const handle = await withDescriptor(() => fs.promises.open(directory, 'r'));
   try {
     await handle.sync();
   } finally {
