@@ -6,9 +6,11 @@
  * answers.
  *
  * It is a log-structured merge tree of immutable, checksummed files (decision 176):
- * - `files` reads and writes one file. `runs.ts` arranges files into sorted runs, and `manifest.ts` stores
- * that. - `reads` has lookups, snapshots and cursors. `compaction` keeps the runs few. - `leveldb` migrates
- * the stores of earlier releases.
+ * - `files` reads and writes one file.
+ * - `runs.ts` arranges files into sorted runs, and `manifest.ts` stores that.
+ * - `reads` has lookups, snapshots and cursors.
+ * - `compaction` keeps the runs few.
+ * - `leveldb` migrates the stores of earlier releases.
  *
  * Read `store.ts` first for the contract, then `runs.ts` and `run-store.ts`.
  */
@@ -27,4 +29,4 @@ export {
   type StoreSnapshot,
   type StoreWrite,
 } from './store.ts';
-export { StoreLife } from './store-life.ts';
+export { isShortage, StoreLife } from './store-life.ts';

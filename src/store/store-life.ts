@@ -1,10 +1,16 @@
 import { assert } from '../base/index.ts';
-import { isDiskFull } from '../runtime/index.ts';
+import { isDiskFull, lacksDescriptors } from '../runtime/index.ts';
 import { StoreDamagedError, StoreFailedError } from './store.ts';
 
-/** Whether the system lacks disk space, descriptors or memory, which says nothing about the store's files. */
+/**
+ * Whether an error, or its cause, says that the system lacks disk space, descriptors or memory. That says
+ * nothing about the store's files.
+ */
 export function isShortage(error: unknown): boolean {
-  return isDiskFull(error) || ['EMFILE', 'ENFILE', 'ENOMEM'].includes(Object(error).code);
+  if (!(error instanceof Error)) return false;
+  return (
+    isDiskFull(error) || lacksDescriptors(error) || Object(error).code === 'ENOMEM' || isShortage(error.cause)
+  );
 }
 
 /** Tracks whether a store is usable, and counts the users that its closing must wait for. */

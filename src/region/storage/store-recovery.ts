@@ -1,7 +1,7 @@
 import type { Logger } from '../../base/index.ts';
 import { ViewsForgetfulError } from '../../partition/index.ts';
 import { isDiskFull, type Runtime, sleep } from '../../runtime/index.ts';
-import { type Store, StoreDamagedError, StoreFailedError } from '../../store/index.ts';
+import { isShortage, type Store, StoreDamagedError, StoreFailedError } from '../../store/index.ts';
 import { SeedsReadyError } from './seeder.ts';
 
 interface StoreRecoveryOptions {
@@ -45,7 +45,8 @@ export class StoreRecovery {
       return 'rebuild';
     }
     logger.error(`region ${region} failed: ${stackOf(reason)}`);
-    return reason instanceof StoreFailedError ? 'retry' : 'fatal';
+    if (!(reason instanceof StoreFailedError)) return 'fatal';
+    return isShortage(reason) ? 'reopen' : 'retry';
   }
 
   /** Gives `use` the store, and an empty one if the first is damaged. A failing `use` must close it. */
@@ -56,7 +57,7 @@ export class StoreRecovery {
     try {
       return await use(await openStore());
     } catch (error) {
-      if (!(error instanceof StoreFailedError)) throw error;
+      if (!(error instanceof StoreFailedError) || isShortage(error)) throw error;
       logger.warn(`region ${region}: the store is damaged (${error.message}); rebuilding it from the log`);
       await destroyStore();
       return use(await openStore());
