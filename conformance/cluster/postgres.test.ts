@@ -102,6 +102,20 @@ test("checkpoints are deleted under a publication, also in an earlier release's 
   await admin.query('DROP PUBLICATION everything');
 });
 
+test('new entries reuse the pages of trimmed ones, without autovacuum', async () => {
+  const { log } = await lead();
+  const admin = await session();
+  await admin.query('ALTER TABLE orrery_batch SET (autovacuum_enabled = off)');
+  const entries = Array(50).fill(Buffer.alloc(100_000, 'x'));
+  for (let tail = 0; tail < 8 * entries.length; tail += entries.length) {
+    await log.append(1, tail, entries);
+    await log.trim(1, tail + entries.length);
+    await log.compact();
+  }
+  const { rows } = await admin.query("SELECT pg_total_relation_size('orrery_batch')::float8 AS bytes");
+  expect(rows[0].bytes).toBeLessThan(20_000_000);
+});
+
 test.skipIf(spawnSync('pgbouncer', ['-V']).status !== 0)('PgBouncer works in session mode', async () => {
   const port = await freePort();
   writeFileSync(`${servers.path}/users.txt`, '"plain" ""\n');

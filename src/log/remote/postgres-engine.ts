@@ -22,6 +22,7 @@ import { createPostgresBlobs } from './postgres-blobs.ts';
 import { type DurabilitySettings, durabilityProblem } from './postgres-durability.ts';
 import { createPostgresObjectRows } from './postgres-objects.ts';
 import { PostgresPrimary, type Statement } from './postgres-primary.ts';
+import { PostgresPurger } from './postgres-purger.ts';
 import { seqsOf, slice, slicePartitionOf } from './postgres-slices.ts';
 import * as sql from './postgres-statements.ts';
 
@@ -33,6 +34,7 @@ export class PostgresEngine implements LogEngine {
   readonly #options: EngineOptions;
   readonly #hostCount: number;
   readonly #primary: PostgresPrimary;
+  readonly #purger: PostgresPurger;
   /** The stream's row; 0 until the first `peek`. */
   #id = 0;
 
@@ -40,6 +42,7 @@ export class PostgresEngine implements LogEngine {
     this.#options = options;
     this.#hostCount = urls.length;
     this.#primary = new PostgresPrimary(urls);
+    this.#purger = new PostgresPurger(this.#primary);
   }
 
   async peek(): Promise<StreamHead> {
@@ -109,12 +112,8 @@ export class PostgresEngine implements LogEngine {
     return { ...reference, data: Buffer.concat(parts) };
   }
 
-  async purge(): Promise<void> {
-    for (const statement of [sql.PURGE, sql.PURGE_SLICES]) {
-      let deleted: unknown[];
-      do deleted = await this.#primary.query('bulk', statement, [this.#id]);
-      while (deleted.length > 0);
-    }
+  purge(): Promise<void> {
+    return this.#purger.purge(this.#id);
   }
 
   blobs(claim: string): BlobStore {

@@ -114,11 +114,11 @@ export const PURGE_SLICES = {
     WITH deleted AS (
       DELETE FROM orrery_batch WHERE ctid = ANY (ARRAY (
         SELECT b.ctid FROM orrery_extent e JOIN orrery_batch b ON b.stream = $1 AND b.part = -1 - e.part
-        WHERE e.stream = $1 AND b.part < 0 AND b.first_lsn < e.head LIMIT 16)) RETURNING 1)
-    SELECT 1 FROM deleted LIMIT 1`,
+        WHERE e.stream = $1 AND b.part < 0 AND b.first_lsn < e.head LIMIT 16)) RETURNING length(data))
+    SELECT sum(length)::float8 AS bytes FROM deleted HAVING count(*) > 0`,
 };
 
-/** Returns a row if it deleted any. */
+/** Returns a row with the deleted bytes, if it deleted anything. */
 export const PURGE = {
   name: 'purge',
   text: `
@@ -127,9 +127,17 @@ export const PURGE = {
         SELECT b.ctid FROM orrery_extent e, LATERAL (
           SELECT ctid FROM orrery_batch WHERE stream = $1 AND part = e.part AND last_lsn < e.head
           ORDER BY last_lsn LIMIT 500) b
-        WHERE e.stream = $1 AND e.head > 1 LIMIT 500)) RETURNING 1)
-    SELECT 1 FROM deleted LIMIT 1`,
+        WHERE e.stream = $1 AND e.head > 1 LIMIT 500)) RETURNING length(data))
+    SELECT sum(length)::float8 AS bytes FROM deleted HAVING count(*) > 0`,
 };
+
+export const TABLE_BYTES = {
+  name: 'table-bytes',
+  text: `SELECT pg_total_relation_size('orrery_batch')::float8 AS bytes`,
+};
+
+/** Skips a table that another session vacuums or another role owns. Truncation would block commits. */
+export const VACUUM = { text: 'VACUUM (SKIP_LOCKED, TRUNCATE false) orrery_batch' };
 
 /**
  * A role without `pg_read_all_stats` sees no `state`, and so also counts a standby that is catching up.
