@@ -20,6 +20,7 @@
 
 export { type AdjustableClocks, createAdjustableClocks } from './clock/adjustable-clocks.ts';
 export { CooperativeScheduler } from './clock/cooperative-scheduler.ts';
+export { retry } from './clock/retry.ts';
 export { SliceQueue } from './clock/slice-queue.ts';
 export { CLAIM_AWAITED } from './clock/waiting-tasks.ts';
 export { lacksDescriptors } from './disk/descriptors.ts';

@@ -1,14 +1,9 @@
 import type { Engine, Items, RequestContext } from '../../engine/index.ts';
-import { DatabaseError } from '../../errors/index.ts';
-import { sleep } from '../../runtime/index.ts';
-import { Admission } from '../protocol/index.ts';
+import { retry, sleep } from '../../runtime/index.ts';
+import { Admission, isThrottled, RETRY_LIMITS_MS, retryDelayMs } from '../protocol/index.ts';
 import type { Doc } from './bson/index.ts';
 import type { Client } from './client.ts';
 import { Operation, type Services } from './operation.ts';
-
-const WAIT_MS_MIN = 10;
-/** Longer than any debt of a budget lasts, and well within the lifetime of a transaction. */
-const PATIENCE_MS = 30_000;
 
 /**
  * Creates an operation that waits and retries when it is throttled, instead of failing with error 16500. Use
@@ -23,17 +18,11 @@ export function madePatient(operation: Operation): Operation {
   const { services } = operation;
   const { runtime, plainEngine: engine = services.engine } = services;
   const patiently = async <T>(call: () => Promise<T>): Promise<T> => {
-    for (;;) {
-      try {
-        const result = await call();
-        operation.noteProgress();
-        return result;
-      } catch (error) {
-        if (!(error instanceof DatabaseError) || error.kind.status !== 429) throw error;
-        await sleep(runtime, Math.max(WAIT_MS_MIN, error.retryAfterMs ?? 0));
-        await operation.pause();
-      }
-    }
+    const result = await retry(call, (error) =>
+      isThrottled(error) ? sleep(runtime, retryDelayMs(error)).then(() => operation.pause()) : undefined,
+    );
+    operation.noteProgress();
+    return result;
   };
   operation.services = { ...services, engine: engineThrough(engine, runtime, patiently) };
   return operation;
@@ -61,7 +50,8 @@ export function admissionOf(
   services: Services,
   afterWait: () => Promise<void> | undefined,
 ): Admission | undefined {
-  return Admission.of(services, afterWait, services.isRateLimitImplied?.() === true ? PATIENCE_MS : 0);
+  const patienceMs = services.isRateLimitImplied?.() === true ? RETRY_LIMITS_MS.impliedRateLimit : 0;
+  return Admission.of(services, afterWait, patienceMs);
 }
 
 /** The services with their charged operations passed through the admission, if there is one. */

@@ -1,19 +1,14 @@
-import { type ContainerPath, isOverload } from '../../engine/index.ts';
-import { DatabaseError } from '../../errors/index.ts';
-import { type Runtime, sleep } from '../../runtime/index.ts';
+import type { ContainerPath } from '../../engine/index.ts';
+import type { DatabaseError } from '../../errors/index.ts';
+import { type Runtime, retry, sleep } from '../../runtime/index.ts';
+import { isRateLimit, retryDelayMs } from './overload-policy.ts';
 import type { ApiContext } from './protocol.ts';
 
-const WAIT_MS_MIN = 10;
 /** A request that waits to begin notices its client's timeout within this time. */
 const FIRST_WAIT_MS_MAX = 500;
 
 /** Called after each wait. It throws to end the request. */
 type AfterWait = (waitedMs: number) => Promise<void> | undefined;
-
-/** Whether a budget has refused the operation. */
-export function isRateLimit(error: unknown): error is DatabaseError {
-  return error instanceof DatabaseError && error.code === 'TooManyRequests' && !isOverload(error);
-}
 
 /** Once a budget has admitted one of a request's operations, the others wait for their budgets. */
 export class Admission {
@@ -42,18 +37,16 @@ export class Admission {
   }
 
   /** Runs one operation. Rejects with the rate limit's error only if the request has run none. */
-  async run<T>(operation: () => Promise<T>): Promise<T> {
-    for (;;) {
+  run<T>(operation: () => Promise<T>): Promise<T> {
+    const attempt = (): Promise<T> => {
       if (this.#refusal !== undefined) throw this.#refusal;
       const running = operation();
       if (!this.#hasBegun) this.#watch(running);
-      try {
-        return await running;
-      } catch (error) {
-        if (!isRateLimit(error)) throw error;
-        await this.#outwait(error);
-      }
-    }
+      return running;
+    };
+    return retry(attempt, (error) =>
+      isRateLimit(error) && error !== this.#refusal ? this.#outwait(error) : undefined,
+    );
   }
 
   #watch(running: Promise<unknown>): void {
@@ -74,7 +67,7 @@ export class Admission {
       this.#refusal ??= error;
       return;
     }
-    const dueMs = Math.max(WAIT_MS_MIN, error.retryAfterMs ?? 0);
+    const dueMs = retryDelayMs(error);
     const waitMs = this.#hasBegun ? dueMs : Math.min(dueMs, FIRST_WAIT_MS_MAX);
     await sleep(this.#runtime, waitMs);
     await this.#afterWait?.(waitMs);

@@ -8,7 +8,7 @@ export {
   type StrictContext,
 } from '../../engine/index.ts';
 export { type AccessControl, type Caller, firewallMessage, type Right } from './access.ts';
-export { Admission, isRateLimit, payComputation } from './admission.ts';
+export { Admission, payComputation } from './admission.ts';
 export { withCors } from './cors.ts';
 export { CQL_SETUP_MS } from './cql-setup.ts';
 export {
@@ -24,6 +24,7 @@ export {
   urlOf,
 } from './management-http.ts';
 export { odataError } from './odata-error.ts';
+export { isRateLimit, isThrottled, RETRY_LIMITS_MS, retryDelayMs } from './overload-policy.ts';
 export {
   type Api,
   type ApiContext,

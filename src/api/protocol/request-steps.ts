@@ -7,17 +7,13 @@
  */
 import { isOverload } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type Runtime, sleep } from '../../runtime/index.ts';
+import { type Runtime, retry, sleep } from '../../runtime/index.ts';
 import type { Admission } from './admission.ts';
+import { isThrottled, RETRY_DELAY_MS_MIN, RETRY_LIMITS_MS, retryDelayMs } from './overload-policy.ts';
 
 /** The errors after which a client is advised, or known, to send its request again. */
 const RETRIED_STATUSES = [410, 429, 449, 500, 503];
 const RETRIED_CODES = ['WriteForbidden', 'RegionGone', 'ReadSessionNotAvailable'];
-/** How long a request that has already written waits for a busy region without completing a step. */
-const WAIT_MS_MAX = 10_000;
-const WAIT_MS_MIN = 10;
-/** How long after its start a request repeats a write that found its items locked. */
-const CONTENTION_MS_MAX = 4_000;
 
 /** A request has failed after a part of it took effect. Its status, 408, means an unknown outcome. */
 export class PartialWriteError extends DatabaseError {
@@ -70,35 +66,32 @@ export class RequestSteps {
    * Runs a write, and waits for the locks on its items. Once the request has had an effect, this waits out
    * throttling, and never rejects with an error that clients retry.
    */
-  async write<T>(step: () => Promise<T>, isEffect: (result: T) => boolean = () => true): Promise<T> {
-    for (;;) {
+  write<T>(step: () => Promise<T>, isEffect: (result: T) => boolean = () => true): Promise<T> {
+    const attempt = async (): Promise<T> => {
       if (this.#refusal !== undefined) throw this.#refusal;
       const writing = this.#track(this.admit(step), isEffect);
       this.#writing.add(writing);
-      let failure: unknown;
       try {
         return await writing;
-      } catch (error) {
-        failure = error;
       } finally {
         this.#writing.delete(writing);
       }
-      const isEarly = this.#runtime.monotonicMs() - this.#startedMs < CONTENTION_MS_MAX;
-      await (isEarly && isOverload(failure) ? sleep(this.#runtime, WAIT_MS_MIN) : this.#outwait(failure));
-    }
+    };
+    return retry(attempt, (error) => {
+      if (error === this.#refusal) return undefined;
+      const isEarly = this.#runtime.monotonicMs() - this.#startedMs < RETRY_LIMITS_MS.overloadedStep;
+      return isEarly && isOverload(error) ? sleep(this.#runtime, RETRY_DELAY_MS_MIN) : this.#outwait(error);
+    });
   }
 
   /** Like `write`, for a read between or after writes. */
   async read<T>(step: () => Promise<T>): Promise<T> {
-    for (;;) {
-      try {
-        const result = await this.admit(step);
-        this.#progressMs = this.#runtime.monotonicMs();
-        return result;
-      } catch (error) {
-        await this.#outwait(error);
-      }
-    }
+    const result = await retry(
+      () => this.admit(step),
+      (error) => this.#outwait(error),
+    );
+    this.#progressMs = this.#runtime.monotonicMs();
+    return result;
   }
 
   /** The error to give the client when the request fails outside a step, while no step is running. */
@@ -126,9 +119,9 @@ export class RequestSteps {
       this.#refusal ??= error;
       throw error;
     }
-    const waitMs = Math.max(WAIT_MS_MIN, error.retryAfterMs ?? 0);
-    const isLate = this.#runtime.monotonicMs() + waitMs > this.#progressMs + WAIT_MS_MAX;
-    if (error.kind.status !== 429 || isLate) throw new PartialWriteError(error);
+    const waitMs = retryDelayMs(error);
+    const isLate = this.#runtime.monotonicMs() + waitMs > this.#progressMs + RETRY_LIMITS_MS.partlyWritten;
+    if (isLate || !isThrottled(error)) throw new PartialWriteError(error);
     await sleep(this.#runtime, waitMs);
   }
 }

@@ -1,19 +1,14 @@
 /** Table clients know one endpoint and no roles, so a write waits here while the write region changes. */
-import { type Runtime, sleep } from '../../runtime/index.ts';
+import { type Runtime, retry, sleep } from '../../runtime/index.ts';
 import { hasCode } from './errors.ts';
 
 const WAIT_MS_MAX = 4_000;
 const RETRY_MS = 50;
 
 /** Repeats a write that a region refused for its role. Such a write has had no effect. */
-export async function throughRoleChanges<T>(runtime: Runtime, write: () => Promise<T>): Promise<T> {
+export function throughRoleChanges<T>(runtime: Runtime, write: () => Promise<T>): Promise<T> {
   const endMs = runtime.monotonicMs() + WAIT_MS_MAX;
-  for (;;) {
-    try {
-      return await write();
-    } catch (error) {
-      if (!hasCode(error, 'WriteForbidden') || runtime.monotonicMs() >= endMs) throw error;
-    }
-    await sleep(runtime, RETRY_MS);
-  }
+  return retry(write, (error) =>
+    hasCode(error, 'WriteForbidden') && runtime.monotonicMs() < endMs ? sleep(runtime, RETRY_MS) : undefined,
+  );
 }

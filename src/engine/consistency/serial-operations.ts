@@ -6,7 +6,7 @@
  */
 import { type Directory, serialPredecessors, serialRegionOf, takesWrites } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type Runtime, sleep } from '../../runtime/index.ts';
+import { type Runtime, retry, sleep } from '../../runtime/index.ts';
 import type { Items } from '../items-interface.ts';
 import type { RequestContext } from '../messages.ts';
 import type { ForwardedCall, Forwarder } from './forwarding.ts';
@@ -74,18 +74,14 @@ export function withSerialRouting(
   options: SerialOptions & { readonly forwarder: Forwarder },
 ): Items {
   const { runtime, region, directory, forwarder, operationTimeoutMs } = options;
-  const repeat = async <R extends RequestContext, A>(given: R, run: (request: R) => Promise<A>) => {
+  const repeat = <R extends RequestContext, A>(given: R, run: (request: R) => Promise<A>) => {
     const { requestedAtMs = runtime.monotonicMs() } = given;
-    for (;;) {
-      try {
-        return await run({ ...given, requestedAtMs });
-      } catch (error) {
-        const isLate =
-          runtime.monotonicMs() - requestedAtMs >= operationTimeoutMs * RETRY_SHARE - 2 * RETRY_MS;
-        if (isLate || !(error instanceof DatabaseError) || error.code !== 'RetryWith') throw error;
-      }
-      await sleep(runtime, RETRY_MS);
-    }
+    const backOff = (error: unknown) => {
+      const isLate = runtime.monotonicMs() - requestedAtMs >= operationTimeoutMs * RETRY_SHARE - 2 * RETRY_MS;
+      const isRefused = error instanceof DatabaseError && error.code === 'RetryWith';
+      return isRefused && !isLate ? sleep(runtime, RETRY_MS) : undefined;
+    };
+    return retry(() => run({ ...given, requestedAtMs }), backOff);
   };
   const read =
     <R extends RequestContext, A>(kind: 'scan' | 'readMany', here: (request: R) => Promise<A>) =>

@@ -4,7 +4,7 @@
  */
 import { DatabaseError } from '../../errors/index.ts';
 import { etagWithin, timeOfEtag } from '../../resource/index.ts';
-import { type Runtime, sleep } from '../../runtime/index.ts';
+import { type Runtime, retry, sleep } from '../../runtime/index.ts';
 import type { Item, ItemTransaction } from '../model-operations.ts';
 import { isOverload, overloaded } from '../requests/overload.ts';
 import type { JointResult, JointScope, LogicalPartition, UnstagedWrite } from '../transaction-operations.ts';
@@ -51,15 +51,12 @@ export async function transactAcrossShards(
     partitionKey,
     ...(intendedContainerRid && { intendedContainerRid }),
   }));
-  for (;;) {
-    try {
-      return await attempt(options, scope, places, body);
-    } catch (error) {
-      if (!isContention(error)) throw error;
-    }
+  const backOff = (error: unknown) => {
+    if (!isContention(error)) return undefined;
     if (runtime.monotonicMs() >= endMs) throw overloaded('contention', BACKOFF_MS_MAX);
-    await sleep(runtime, runtime.random() * BACKOFF_MS_MAX);
-  }
+    return sleep(runtime, runtime.random() * BACKOFF_MS_MAX);
+  };
+  return retry(() => attempt(options, scope, places, body), backOff);
 }
 
 function isContention(error: unknown): boolean {

@@ -1,3 +1,4 @@
+import { retry } from '../clock/retry.ts';
 import type { Disk, DiskFile } from './disk.ts';
 
 /** Whether an error, or its cause, says that the disk is full. LevelDB gives only the system's text. */
@@ -12,24 +13,19 @@ export function isDiskFull(error: unknown): boolean {
  * undefined to give up. A failed sync is never retried, since the kernel may have dropped the pages.
  */
 export function retryWhenFull(disk: Disk, onFull: () => Promise<void> | undefined): Disk {
-  const retry = <T>(attempt: () => Promise<T>): Promise<T> =>
-    attempt().catch((error: unknown) => {
-      const room = isDiskFull(error) ? onFull() : undefined;
-      if (room === undefined) throw error;
-      return room.then(() => retry(attempt));
-    });
+  const backOff = (error: unknown) => (isDiskFull(error) ? onFull() : undefined);
   const wrap = (file: DiskFile): DiskFile => ({
-    write: (position, chunks) => retry(() => file.write(position, chunks)),
-    writeDurably: (position, bytes) => retry(() => file.writeDurably(position, bytes)),
-    truncate: (length) => retry(() => file.truncate(length)),
+    write: (position, chunks) => retry(() => file.write(position, chunks), backOff),
+    writeDurably: (position, bytes) => retry(() => file.writeDurably(position, bytes), backOff),
+    truncate: (length) => retry(() => file.truncate(length), backOff),
     read: (position, length) => file.read(position, length),
     sync: () => file.sync(),
     size: () => file.size(),
     close: () => file.close(),
   });
   return {
-    open: (path, mode, readers) => retry(() => disk.open(path, mode, readers)).then(wrap),
-    rename: (from, to) => retry(() => disk.rename(from, to)),
+    open: (path, mode, readers) => retry(() => disk.open(path, mode, readers), backOff).then(wrap),
+    rename: (from, to) => retry(() => disk.rename(from, to), backOff),
     openBlocking: (path) => disk.openBlocking(path),
     list: (directory) => disk.list(directory),
     makeDirectory: (directory, readers) => disk.makeDirectory(directory, readers),

@@ -1,5 +1,6 @@
-import type { Items, ScanRequest, ScanResult } from '../../../engine/index.ts';
-import { DatabaseError } from '../../../errors/index.ts';
+import type { Items } from '../../../engine/index.ts';
+import { retry } from '../../../runtime/index.ts';
+import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 
 /**
@@ -11,15 +12,7 @@ export function scannerOf(operation: Operation): Pick<Items, 'scan'> {
   const statements = name === 'update' || name === 'delete' ? body.get(`${name}s`) : undefined;
   if (!Array.isArray(statements) || statements.length < 2 || operation.transaction !== undefined)
     return reads;
-  const scan = async (request: ScanRequest): Promise<ScanResult> => {
-    for (;;) {
-      try {
-        return await reads.scan(request);
-      } catch (error) {
-        if (!(error instanceof DatabaseError) || error.code !== 'RequestTimeout') throw error;
-        await operation.pause();
-      }
-    }
-  };
-  return { scan };
+  const backOff = (error: unknown) =>
+    isEngineError(error, 'RequestTimeout') ? operation.pause() : undefined;
+  return { scan: (request) => retry(() => reads.scan(request), backOff) };
 }

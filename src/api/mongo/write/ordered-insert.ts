@@ -13,7 +13,7 @@ import {
 } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { sleep } from '../../../runtime/index.ts';
-import { isRateLimit } from '../../protocol/index.ts';
+import { isRateLimit, retryDelayMs } from '../../protocol/index.ts';
 import type { Doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { isCommandError, isEngineError, toMongoError } from '../error-reply.ts';
@@ -103,7 +103,7 @@ export class OrderedInsert {
     } else if (isEngineError(error, 'PartitionKeyRangeGone')) await sleep(services.runtime, RETRY_MS);
     // A window of several shards shrinks instead: each attempt would use up some shard's budget.
     else if (isRateLimit(error) && shards.size === 1 && this.#batch.results.size > 0)
-      await sleep(services.runtime, Math.max(RETRY_MS, error.retryAfterMs ?? 0));
+      await sleep(services.runtime, retryDelayMs(error, RETRY_MS));
     else if (
       shards.size > 1 &&
       error instanceof DatabaseError &&
