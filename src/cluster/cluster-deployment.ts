@@ -33,7 +33,7 @@ import { AutomaticFailover, RegionChanges, type RegionHosts, waitAtMost } from '
 import { DatabaseError } from '../errors/index.ts';
 import type { ListenerCounts, RecordedCosts, SlowOperation } from '../monitor/index.ts';
 import { type AdmissionOptions, awaitAdmission } from '../region/index.ts';
-import { sleep } from '../runtime/index.ts';
+import { waitUntil } from '../runtime/index.ts';
 import { problemReporter, reasonOf } from './cluster-error.ts';
 import type { ClusterFaults } from './control/cluster-faults.ts';
 import { type ReadingsOptions, RegionReadings } from './control/region-readings.ts';
@@ -181,7 +181,8 @@ export class ClusterDeployment implements Deployment {
     let isWaiting = true;
     const serve = async () => {
       await admit(this.#options, this.readings, region, () => this.#isStopped);
-      while (isWaiting && !(await this.status(region))?.isServing) await sleep(runtime, POLL_MS);
+      const isOver = async () => !isWaiting || (await this.status(region))?.isServing === true;
+      await waitUntil(runtime, isOver, { pollMs: POLL_MS });
     };
     await waitAtMost(runtime, serve()).finally(() => {
       isWaiting = false;

@@ -17,7 +17,7 @@ import type { RegionStatus } from '../api/management/index.ts';
 import type { Logger } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { hasAllOf, lacksRangesOf } from '../region/index.ts';
-import { type Runtime, sleep } from '../runtime/index.ts';
+import { type Runtime, sleep, waitUntil } from '../runtime/index.ts';
 
 export interface SerialHandoverOptions {
   readonly runtime: Runtime;
@@ -116,12 +116,12 @@ export class SerialHandover {
     const others = directory.state.regions.filter(({ name }) => name !== term.region);
     const answers = await Promise.all(others.map(({ name }) => hosts.status(name)));
     const goals = answers.flatMap((status) => (status ? serialWrites(directory.state, status) : []));
-    const endMs = runtime.monotonicMs() + INHERIT_MS;
-    while (this.#isPending(term) && runtime.monotonicMs() < endMs) {
+    const isOver = async () => {
+      if (!this.#isPending(term)) return true;
       const own = await hosts.status(term.region);
-      if (own !== undefined && goals.every((goal) => hasAllOf(own, goal))) return;
-      await sleep(runtime, POLL_MS);
-    }
+      return own !== undefined && goals.every((goal) => hasAllOf(own, goal));
+    };
+    await waitUntil(runtime, isOver, { pollMs: POLL_MS, timeoutMs: INHERIT_MS, skipsLateCheck: true });
   }
 }
 

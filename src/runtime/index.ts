@@ -8,7 +8,7 @@
  * replays a whole deployment from one seed.
  *
  * - `clock` shares the event loop: `CooperativeScheduler` runs long requests and background jobs in short
- *   slices, after the waiting requests.
+ *   slices, after the waiting requests. `waitUntil` polls for a condition, and `retry` repeats a failed call.
  * - `disk` has durable files, locks, spill files and the handling of a full disk.
  * - `net` has framed channels, RPC, TCP and WebSocket listeners, and the limits on clients before sign-in.
  * - `http` has the HTTP server with its fast path, and the HTTP clients. `tls` issues and serves
@@ -22,6 +22,7 @@ export { type AdjustableClocks, createAdjustableClocks } from './clock/adjustabl
 export { CooperativeScheduler } from './clock/cooperative-scheduler.ts';
 export { retry } from './clock/retry.ts';
 export { SliceQueue } from './clock/slice-queue.ts';
+export { waitUntil } from './clock/wait-until.ts';
 export { CLAIM_AWAITED } from './clock/waiting-tasks.ts';
 export { lacksDescriptors } from './disk/descriptors.ts';
 export type { BlockingFile, Disk, DiskFile } from './disk/disk.ts';

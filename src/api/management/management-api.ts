@@ -18,6 +18,7 @@ import {
   type HttpRequest,
   type HttpResponse,
   sleep,
+  waitUntil,
 } from '../../runtime/index.ts';
 import type { RestoreOrders } from '../protocol/index.ts';
 import { accountBody, accountCommands } from './account-body.ts';
@@ -452,12 +453,15 @@ export async function awaitConvergence({
   runtime,
   deployment,
 }: Pick<ManagementOptions, 'runtime' | 'deployment'>): Promise<void> {
-  const deadlineMs = runtime.monotonicMs() + QUIESCE_MS_DEFAULT;
-  while (runtime.monotonicMs() < deadlineMs) {
+  const isOver = async () => {
     const found = await statuses(deployment);
-    if (found.length < deployment.regions.length || differences(deployment, found).length === 0) return;
-    await sleep(runtime, QUIESCE_POLL_MS);
-  }
+    return found.length < deployment.regions.length || differences(deployment, found).length === 0;
+  };
+  await waitUntil(runtime, isOver, {
+    pollMs: QUIESCE_POLL_MS,
+    timeoutMs: QUIESCE_MS_DEFAULT,
+    skipsLateCheck: true,
+  });
 }
 
 async function startAll(deployment: Deployment, regions: readonly string[]): Promise<void> {

@@ -1,4 +1,4 @@
-import { type Runtime, sleep } from '../../runtime/index.ts';
+import { type Runtime, waitUntil } from '../../runtime/index.ts';
 import type { Deployment } from './deployment.ts';
 
 const TIMEOUT_MS = 5000;
@@ -14,9 +14,8 @@ export async function awaitPropagation(
     deployment.hasRevision?.(region, revision) ??
     ((await deployment.status(region))?.revision ?? revision) >= revision;
   let isOver = false;
-  const reach = async (region: string) => {
-    while (!isOver && !(await hasApplied(region))) await sleep(runtime, POLL_MS);
-  };
+  const reach = (region: string) =>
+    waitUntil(runtime, () => isOver || hasApplied(region), { pollMs: POLL_MS });
   const reaching = Promise.allSettled(deployment.regions.map(reach));
   await new Promise<unknown>((resolve) => {
     const cancel = runtime.after(timeoutMs, () => resolve(undefined));

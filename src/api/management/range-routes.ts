@@ -14,7 +14,7 @@ import {
 } from '../../account/index.ts';
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type Runtime, sleep } from '../../runtime/index.ts';
+import { type Runtime, waitUntil } from '../../runtime/index.ts';
 import type { Deployment } from './deployment.ts';
 
 /** How long a route waits for a split, merge or move. The change then goes on, and `isDone` is false. */
@@ -136,10 +136,8 @@ function untilGone({ deployment, runtime }: RouteContext, rid: string, rangeId: 
 }
 
 /** Waits while `isPending`; false at the timeout. */
-export async function outlast(runtime: Runtime, isPending: () => boolean): Promise<boolean> {
-  const deadlineMs = runtime.monotonicMs() + TIMEOUT_MS;
-  while (isPending() && runtime.monotonicMs() < deadlineMs) await sleep(runtime, POLL_MS);
-  return !isPending();
+export function outlast(runtime: Runtime, isPending: () => boolean): Promise<boolean> {
+  return waitUntil(runtime, () => !isPending(), { pollMs: POLL_MS, timeoutMs: TIMEOUT_MS });
 }
 
 /**

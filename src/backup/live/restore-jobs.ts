@@ -5,7 +5,7 @@
 import type { BackupRequest } from '../../api/management/index.ts';
 import type { RestoreJob, RestoreOrder, RestoreOrders } from '../../api/protocol/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type Runtime, sleep } from '../../runtime/index.ts';
+import { type Runtime, waitUntil } from '../../runtime/index.ts';
 
 interface Run {
   heardMs: number;
@@ -82,9 +82,9 @@ export class RestoreJobs implements RestoreOrders {
   /** See `RestoreCalls.awaitBackups`. */
   async awaitBackups(): Promise<void> {
     const runtime = this.#runtime;
-    const [nowMs, endMs] = [runtime.nowMs(), runtime.monotonicMs() + CATCH_UP_MS];
-    while (this.#running().some(([, { coveredMs }]) => coveredMs < nowMs) && runtime.monotonicMs() < endMs)
-      await sleep(runtime, POLL_MS);
+    const nowMs = runtime.nowMs();
+    const haveCaughtUp = () => !this.#running().some(([, { coveredMs }]) => coveredMs < nowMs);
+    await waitUntil(runtime, haveCaughtUp, { pollMs: POLL_MS, timeoutMs: CATCH_UP_MS });
   }
 
   #running(): [string, Run][] {

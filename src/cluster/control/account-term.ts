@@ -23,7 +23,7 @@ import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import type { Log } from '../../log/index.ts';
 import type { Documents } from '../../monitor/index.ts';
 import { AccountAccess } from '../../region/index.ts';
-import { type Network, type NetworkListener, type Runtime, sleep } from '../../runtime/index.ts';
+import { type Network, type NetworkListener, type Runtime, waitUntil } from '../../runtime/index.ts';
 import { type ControlPlane, openControlPlane } from '../../server/index.ts';
 import { ClusterDeployment } from '../cluster-deployment.ts';
 import { DIRECTORY_SERVICE } from '../coordinator-link.ts';
@@ -135,11 +135,9 @@ export class AccountTerm {
   /** Resolves when the nodes take the account's clients and every region serves, or when the time is up. */
   async awaitServing(nodes: readonly Member[], timeoutMs: number): Promise<void> {
     const { runtime, peers } = this.#seat;
-    const deadlineMs = runtime.monotonicMs() + timeoutMs;
-    const until = async (holds: () => Promise<boolean | undefined>) => {
-      while (!(await holds().catch(() => false)) && !this.#hasEnded && runtime.monotonicMs() < deadlineMs)
-        await sleep(runtime, SERVING_POLL_MS);
-    };
+    const times = { pollMs: SERVING_POLL_MS, timeoutMs, sinceMs: runtime.monotonicMs() };
+    const until = (holds: () => Promise<boolean | undefined>) =>
+      waitUntil(runtime, async () => (await holds().catch(() => false)) || this.#hasEnded, times);
     for (const region of this.#deployment.regions) {
       await until(async () => (await this.#deployment.status(region))?.isServing);
       for (const { address } of nodes.filter((node) => node.region === region))

@@ -12,7 +12,7 @@ import {
   ShardBackup,
   withOrderedRanges,
 } from '../../deployment/index.ts';
-import { type Runtime, sleep } from '../../runtime/index.ts';
+import { type Runtime, waitUntil } from '../../runtime/index.ts';
 import type { LiveMembers } from '../members.ts';
 import type { Member } from '../membership/member.ts';
 import type { Peers } from '../peers.ts';
@@ -97,11 +97,9 @@ export class RegionReadings {
     const { runtime, grantedAtMs } = this.#options;
     const { revision } = this.#options.directory.state;
     // Later grants name this revision or a newer one.
-    const deadlineMs = grantedAtMs(region) + WRITE_FENCE_MS;
-    while (runtime.monotonicMs() < deadlineMs) {
-      if (((await this.status(region))?.revision ?? -1) >= revision) return;
-      await sleep(runtime, POLL_MS);
-    }
+    const lease = { sinceMs: grantedAtMs(region), timeoutMs: WRITE_FENCE_MS };
+    const hasLogged = async () => ((await this.status(region))?.revision ?? -1) >= revision;
+    await waitUntil(runtime, hasLogged, { pollMs: POLL_MS, ...lease, skipsLateCheck: true });
   }
 
   forgetStatus(region: string): void {

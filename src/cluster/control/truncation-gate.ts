@@ -11,7 +11,7 @@ import {
   shardsOf,
 } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type Runtime, sleep } from '../../runtime/index.ts';
+import { type Runtime, waitUntil } from '../../runtime/index.ts';
 import type { LiveMembers } from '../members.ts';
 import type { Member } from '../membership/member.ts';
 import type { Peers } from '../peers.ts';
@@ -60,12 +60,13 @@ export async function confirmTruncation(
   state: AccountState,
   container: ContainerRecord | undefined,
 ): Promise<void> {
-  const endMs = runtime.monotonicMs() + CONFIRMATION_MS;
   const hasApplied = async ({ leader }: Replica) =>
     leader !== undefined &&
     peers.call(leader.address, 'hasRevision', state.revision, CONFIRMATION_MS).catch(() => false);
-  for (; runtime.monotonicMs() < endMs; await sleep(runtime, POLL_MS))
-    if ((await Promise.all(replicasOf(state, members, container).map(hasApplied))).every(Boolean)) return;
+  const isConfirmed = async () =>
+    (await Promise.all(replicasOf(state, members, container).map(hasApplied))).every(Boolean);
+  const times = { pollMs: POLL_MS, timeoutMs: CONFIRMATION_MS, skipsLateCheck: true };
+  if (await waitUntil(runtime, isConfirmed, times)) return;
   throw new DatabaseError(
     'RequestTimeout',
     'The truncation is decided, but not every region has confirmed it.',

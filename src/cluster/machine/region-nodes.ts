@@ -1,7 +1,7 @@
 import { assert, type Logger } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { RegionDamagedError } from '../../region/index.ts';
-import { type Child, type Runtime, sleep } from '../../runtime/index.ts';
+import { type Child, type Runtime, sleep, waitUntil } from '../../runtime/index.ts';
 import { reasonOf } from '../cluster-error.ts';
 import type { Member } from '../membership/member.ts';
 import type { Peers } from '../peers.ts';
@@ -164,7 +164,7 @@ export class RegionNodes {
     let restartedAtMs = Number.NEGATIVE_INFINITY;
     for (let child = first; ; ) {
       await child.exited;
-      while (this.#isPaused && !this.#isEnding) await sleep(runtime, RETRY_MS);
+      await waitUntil(runtime, () => !this.#isPaused || this.#isEnding, { pollMs: RETRY_MS });
       if (this.#isEnding) return;
       if (runtime.monotonicMs() - restartedAtMs < CRASH_LOOP_MS)
         throw new DatabaseError('ServiceUnavailable', `${name} keeps ending`);

@@ -9,6 +9,7 @@ import {
   type ConnectionHandler,
   type Runtime,
   sleep,
+  waitUntil,
 } from '../../runtime/index.ts';
 
 export const TUNNEL_SERVICE = 'tunnel';
@@ -60,7 +61,7 @@ class TunnelEnd {
   };
 
   readonly drained = async (): Promise<void> => {
-    while (!this.#hasRoom && !this.#isClosed) await sleep(this.#runtime, DRAIN_POLL_MS);
+    await waitUntil(this.#runtime, () => this.#hasRoom || this.#isClosed, { pollMs: DRAIN_POLL_MS });
   };
 
   readonly pause = (): void => this.#channel.send(Buffer.of(Kind.pause));

@@ -10,8 +10,8 @@ import {
   createTlsNetwork,
   keepHeapFloor,
   type MutualTls,
-  sleep,
   unproxied,
+  waitUntil,
 } from '../../runtime/index.ts';
 import { createScriptPool } from '../../script/index.ts';
 import { destroyStore } from '../../store/index.ts';
@@ -105,7 +105,7 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
     handler: (request) => manage(unproxied(request)),
   });
   const awaitReady = async () => {
-    while (!node.main.isReady) await sleep(runtime, READY_POLL_MS);
+    await waitUntil(runtime, () => node.main.isReady, { pollMs: READY_POLL_MS });
     context.encryption.noteReady();
     const scheme = tls.isRequired ? 'https' : 'http';
     const managementOrigin = managementHost ? `${scheme}://${urlHost(managementHost)}` : `http://${LOOPBACK}`;

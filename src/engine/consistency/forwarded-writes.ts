@@ -18,7 +18,7 @@ import {
 } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type Runtime, sleep } from '../../runtime/index.ts';
+import { type Runtime, waitUntil } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
@@ -101,12 +101,11 @@ export function withForwardedWrites(inner: Items, options: ForwardedWritesOption
 /** Holds a write while its write region hands over: the next one may still lack the client's last write. */
 async function awaitDrain(options: ForwardedWritesOptions, scope: PartitionScope): Promise<void> {
   const { runtime, directory, region, operationTimeoutMs } = options;
-  const endMs = (scope.requestedAtMs ?? runtime.monotonicMs()) + operationTimeoutMs * RETRY_SHARE;
-  while (isDraining(directory.state, writeRegionFor(directory.state, region))) {
-    if (runtime.monotonicMs() >= endMs)
-      throw new DatabaseError('ServiceUnavailable', 'The write region is handing over its role.');
-    await sleep(runtime, DRAIN_POLL_MS);
-  }
+  const isDrained = () => !isDraining(directory.state, writeRegionFor(directory.state, region));
+  const timeoutMs = operationTimeoutMs * RETRY_SHARE;
+  const times = { pollMs: DRAIN_POLL_MS, timeoutMs, sinceMs: scope.requestedAtMs };
+  if (await waitUntil(runtime, isDrained, times)) return;
+  throw new DatabaseError('ServiceUnavailable', 'The write region is handing over its role.');
 }
 
 async function forward(

@@ -10,7 +10,7 @@
  */
 import { type AccountState, type Directory, isGone, movesOf, sealingMove } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type Runtime, sleep } from '../../runtime/index.ts';
+import { type Runtime, waitUntil } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import type { Engine } from '../engine.ts';
 import { redirectionOf } from './redirect.ts';
@@ -93,17 +93,15 @@ export class ShardServer {
   /** Every refused attempt counts in the metrics, so a call waits here before it is sent again. */
   async #awaitUnsealed(): Promise<void> {
     const { runtime, directory } = this.#options;
-    const endMs = runtime.monotonicMs() + SEALED_WAIT_MS;
-    while (sealingMove(directory.state) !== undefined && runtime.monotonicMs() < endMs)
-      await sleep(runtime, SEALED_POLL_MS);
+    const isUnsealed = () => sealingMove(directory.state) === undefined;
+    await waitUntil(runtime, isUnsealed, { pollMs: SEALED_POLL_MS, timeoutMs: SEALED_WAIT_MS });
   }
 
   /** Takes no more calls, and waits briefly for those in flight. */
   async drain(): Promise<void> {
     const { runtime } = this.#options;
     this.#isDraining = true;
-    const endMs = runtime.monotonicMs() + DRAIN_MS;
-    while (this.#running > 0 && runtime.monotonicMs() < endMs) await sleep(runtime, DRAIN_POLL_MS);
+    await waitUntil(runtime, () => this.#running === 0, { pollMs: DRAIN_POLL_MS, timeoutMs: DRAIN_MS });
   }
 
   #accepts({ name, request: { path }, revision }: ShardCall): boolean {

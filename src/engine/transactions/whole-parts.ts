@@ -5,7 +5,7 @@
  */
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionHost, RequiredPart } from '../../partition/index.ts';
-import { sleep } from '../../runtime/index.ts';
+import { waitUntil } from '../../runtime/index.ts';
 import type { EngineOptions } from '../engine-options.ts';
 import { transactionLost } from './open-transaction.ts';
 import { lackersOf } from './part-places.ts';
@@ -29,17 +29,14 @@ export type WholePartsOptions = Pick<
 export function awaitWholeParts(options: WholePartsOptions, partition?: number): Promise<void> | undefined {
   const { runtime, region, lacksParts, operationTimeoutMs } = options;
   if (lacksParts?.(partition) !== true) return undefined;
-  const endMs = runtime.monotonicMs() + operationTimeoutMs * WAIT_SHARE;
-  return (async () => {
-    while (lacksParts(partition)) {
-      if (runtime.monotonicMs() >= endMs)
-        throw new DatabaseError(
-          'ServiceUnavailable',
-          `The region '${region}' has a part of a transaction, and waits for the rest from another.`,
-        );
-      await sleep(runtime, POLL_MS);
-    }
-  })();
+  const times = { pollMs: POLL_MS, timeoutMs: operationTimeoutMs * WAIT_SHARE };
+  return waitUntil(runtime, () => !lacksParts(partition), times).then((isWhole) => {
+    if (isWhole) return;
+    throw new DatabaseError(
+      'ServiceUnavailable',
+      `The region '${region}' has a part of a transaction, and waits for the rest from another.`,
+    );
+  });
 }
 
 /**

@@ -22,7 +22,7 @@ import {
 } from '../../log/index.ts';
 import { fencesOver, STORE_FORMAT, storedItemBytes, storedItems } from '../../partition/index.ts';
 import { normalizeContainer } from '../../resource/index.ts';
-import { createLocalNetwork, type Disk, type Runtime, sleep } from '../../runtime/index.ts';
+import { createLocalNetwork, type Disk, type Runtime, waitUntil } from '../../runtime/index.ts';
 import { createScriptPool } from '../../script/index.ts';
 import { openStore, type Store } from '../../store/index.ts';
 import { openRegion } from '../region.ts';
@@ -126,9 +126,8 @@ async function replay(
     const { partitions } = region;
     const isPreparing = () =>
       [...partitions.numbers()].some((one) => partitions.get(one)?.prepared.own.length);
-    const endMs = runtime.monotonicMs() + SETTLE_MS;
-    while (isPreparing() && failures.length === 0 && runtime.monotonicMs() < endMs)
-      await sleep(runtime, POLL_MS);
+    const isOver = () => !isPreparing() || failures.length > 0;
+    await waitUntil(runtime, isOver, { pollMs: POLL_MS, timeoutMs: SETTLE_MS });
     if (isPreparing())
       failures.push(new DatabaseError('Conflict', 'A transaction of that moment has no outcome; move --at.'));
     if (failures.length === 0) await correctRaces(region).catch((error: unknown) => failures.push(error));

@@ -1,6 +1,6 @@
 /** Creating, changing, listing and dropping indexes. */
 import { servingRegions } from '../../../account/index.ts';
-import { sleep } from '../../../runtime/index.ts';
+import { waitUntil } from '../../../runtime/index.ts';
 import { type Doc, doc, fail, keyOf, MongoError, show, type Value } from '../bson/index.ts';
 import { DEFAULT_SCHEMA, type Namespace } from '../catalog/collection.ts';
 import {
@@ -49,13 +49,10 @@ export async function buildIndexes(
   } catch (error) {
     throw asDuplicateKey(error, { path, indexes: added });
   }
-  while (
-    (await engine.resources.usage(path)).indexPercent < 100 &&
-    runtime.nowMs() - operation.startedMs < BUILD_WAIT_MS
-  ) {
-    await sleep(runtime, BUILD_POLL_MS);
-    await operation.pause();
-  }
+  const isOver = async () =>
+    (await engine.resources.usage(path)).indexPercent >= 100 ||
+    runtime.nowMs() - operation.startedMs >= BUILD_WAIT_MS;
+  await waitUntil(runtime, isOver, { pollMs: BUILD_POLL_MS, afterSleep: () => operation.pause() });
 }
 
 /** Every region builds its own indexes, and the command waits for the build in this region only. */

@@ -1,4 +1,4 @@
-import { sleep } from '../../../runtime/index.ts';
+import { waitUntil } from '../../../runtime/index.ts';
 import type { Operation } from '../operation.ts';
 
 const POLL_MS = 20;
@@ -10,10 +10,7 @@ export function whileParked(operation: Operation): Promise<void> | undefined {
   if (typeof container !== 'string') return undefined;
   const isParked = () => catalog.isParked({ database: operation.database, container });
   const wait = async () => {
-    while (isParked()) {
-      await sleep(runtime, POLL_MS);
-      await operation.pause();
-    }
+    await waitUntil(runtime, () => !isParked(), { pollMs: POLL_MS, afterSleep: () => operation.pause() });
   };
   return isParked() ? wait() : undefined;
 }

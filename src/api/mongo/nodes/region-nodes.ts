@@ -14,7 +14,7 @@
  */
 import type { AccountState } from '../../../account/index.ts';
 import { murmur3x86Hash32 } from '../../../base/index.ts';
-import { sleep } from '../../../runtime/index.ts';
+import { waitUntil } from '../../../runtime/index.ts';
 import type { ApiContext, NodeOutcome } from '../../protocol/index.ts';
 import type { Client } from '../client.ts';
 import type { ProfileChange } from '../profiler/profiler.ts';
@@ -182,9 +182,8 @@ export class RegionNodes {
    */
   async awaitRevision(revision: number): Promise<void> {
     const { engine, runtime } = this.#context;
-    const endMs = runtime.monotonicMs() + REVISION_WAIT_MS;
-    while (engine.account.revision < revision && runtime.monotonicMs() < endMs)
-      await sleep(runtime, REVISION_POLL_MS);
+    const hasRevision = () => engine.account.revision >= revision;
+    await waitUntil(runtime, hasRevision, { pollMs: REVISION_POLL_MS, timeoutMs: REVISION_WAIT_MS });
   }
 }
 

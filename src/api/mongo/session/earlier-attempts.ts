@@ -9,7 +9,7 @@
 import { parseSessionTokens } from '../../../causality/index.ts';
 import type { RetryRequest, RetryResult } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { sleep } from '../../../runtime/index.ts';
+import { sleep, waitUntil } from '../../../runtime/index.ts';
 import { MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Operation } from '../operation.ts';
@@ -72,16 +72,17 @@ export async function ask(
 
 async function awaitWrites(operation: Operation, collection: Collection, needed: string): Promise<void> {
   const { runtime, catalog } = operation.services;
-  const endMs = runtime.monotonicMs() + Math.min(WAIT_MS, operation.remainingMs);
-  for (; runtime.monotonicMs() < endMs; await sleep(runtime, POLL_MS)) {
+  const timeoutMs = Math.min(WAIT_MS, operation.remainingMs);
+  const haveArrived = async () => {
     const held = (await ask(operation, collection, {}))?.sessionToken;
     const { partitions } = (catalog.find(collection.path) ?? collection).record;
     const isCovered = ({ id, parents }: (typeof partitions)[number]) => {
       const demand = parseSessionTokens(needed, [id, ...parents]);
       return demand === undefined || parseSessionTokens(held ?? '', [id])?.coversAll(demand) === true;
     };
-    if (held !== undefined && partitions.every(isCovered)) return;
-  }
+    return held !== undefined && partitions.every(isCovered);
+  };
+  if (await waitUntil(runtime, haveArrived, { pollMs: POLL_MS, timeoutMs, skipsLateCheck: true })) return;
   throw new MongoError(
     'HostUnreachable',
     'Another region has executed this command, and its write has not arrived',

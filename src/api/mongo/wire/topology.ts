@@ -4,7 +4,7 @@
  * a network error, and can wait on that closed socket forever.
  */
 import { isDraining } from '../../../account/index.ts';
-import { type Cancel, sleep } from '../../../runtime/index.ts';
+import { type Cancel, waitUntil } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { CODES, type Doc, doc, MongoError, ObjectId } from '../bson/index.ts';
 import type { Fields } from '../fields.ts';
@@ -83,10 +83,10 @@ export class Topology {
    */
   async announce(reply: Doc, hasSteppedDown: boolean): Promise<Doc> {
     const { engine, runtime } = this.#context;
-    const endMs = runtime.monotonicMs() + HANDOVER_WAIT_MS;
     const isPaused = () => engine.account.handover !== null || isDraining(engine.account, engine.region);
     const isFailover = hasSteppedDown || isPaused();
-    while (isPaused() && !this.#isClosed && runtime.monotonicMs() < endMs) await sleep(runtime, CHECK_MS);
+    const isOver = () => !isPaused() || this.#isClosed;
+    await waitUntil(runtime, isOver, { pollMs: CHECK_MS, timeoutMs: HANDOVER_WAIT_MS });
     // The retry needs a new connection, because the global port leads to another region now.
     return isFailover && reply.has('errorLabels') ? this.asShutdown(reply) : this.#withNewVersion(reply);
   }
