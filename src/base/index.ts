@@ -48,10 +48,12 @@ export { unixMsOfDay, writeDigits, writeIsoTime } from './iso-time.ts';
 export { isJsonObject, isNested, type Json, type JsonObject, stringifyJson } from './json.ts';
 export {
   behindSpace,
+  endOfDecodedString,
   endOfScalar,
   endOfString,
   endOfValue,
   isNestedAt,
+  MemberCursor,
   spells,
   valueIn,
 } from './json-text.ts';

@@ -55,6 +55,16 @@ export function endOfString(text: Buffer, from: number): number {
   }
 }
 
+/** Like `endOfString`, for decoded text. Counts UTF-16 units; -1 if the string has no end. */
+export function endOfDecodedString(text: string, from: number): number {
+  for (let at = text.indexOf('"', from + 1); at >= 0; at = text.indexOf('"', at + 1)) {
+    let before = at - 1;
+    while (text.charCodeAt(before) === BACKSLASH) before--;
+    if ((at - before) % 2 === 1) return at + 1;
+  }
+  return -1;
+}
+
 /** The end of the string, number or literal that begins at `from`. */
 export function endOfScalar(text: Buffer, from: number): number {
   let at = from;
@@ -78,6 +88,55 @@ export function endOfValue(text: Buffer, from: number): number {
     else if (brace === CLOSING_BRACE && --depth === 0) return at;
   }
   throw new SyntaxError(`an array or object without an end at ${from}`);
+}
+
+/** Visits the members of an object in the order of the text. */
+export class MemberCursor {
+  readonly text: Buffer;
+  /** Where the member's quoted name begins. After the last member, where the closing brace is. */
+  from = 0;
+  nameTo = 0;
+  valueFrom = 0;
+  /** -1 until the value has been scanned. */
+  #to: number;
+
+  /** The object opens at `start`, or after the white space there. Call `next` for its first member. */
+  constructor(text: Buffer, start = 0) {
+    this.text = text;
+    this.#to = start;
+  }
+
+  /** Moves to the next member; false if there is none. It reads nothing before the current `to`. */
+  next(): boolean {
+    const { text } = this;
+    const separator = behindSpace(text, this.to);
+    this.from = text[separator] === CLOSING_BRACE ? separator : behindSpace(text, separator + 1);
+    if (text[this.from] !== QUOTE) return false;
+    this.nameTo = endOfString(text, this.from);
+    this.valueFrom = behindSpace(text, behindSpace(text, this.nameTo) + 1);
+    this.#to = -1;
+    return true;
+  }
+
+  /** Moves to the next member of this name; false if there is none. */
+  seek(name: string): boolean {
+    while (this.next()) if (this.name() === name) return true;
+    return false;
+  }
+
+  /** The end of the member's value. */
+  get to(): number {
+    if (this.#to < 0) this.#to = endOfValue(this.text, this.valueFrom);
+    return this.#to;
+  }
+
+  name(): string {
+    return valueIn(this.text, this.from, this.nameTo) as string;
+  }
+
+  value(): Json {
+    return valueIn(this.text, this.valueFrom, this.to);
+  }
 }
 
 /** Whether the text has exactly these bytes from `at` on. */

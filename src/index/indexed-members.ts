@@ -2,23 +2,17 @@
  * Tells whether an update has left alone all top-level members from which an indexer derives terms. Every
  * write changes `_ts`, so that member is set apart.
  */
-import { behindSpace, endOfString, endOfValue } from '../base/index.ts';
+import { MemberCursor } from '../base/index.ts';
 import { NameTable } from './name-table.ts';
 import { isEntered, type PathNode } from './path-tree.ts';
 
 export const TIMESTAMP = '_ts';
-const QUOTE = 0x22;
 
 type Use = 'read' | 'unread' | 'timestamp';
 
-/**
- * A position in an item's text: its current member, the next one, and the value of `_ts` once it is passed.
- */
 interface Cursor {
-  readonly text: Buffer;
-  from: number;
-  to: number;
-  next: number;
+  readonly member: MemberCursor;
+  /** Where the value of `_ts` begins, once the cursor has passed it. */
   timestampAt: number;
 }
 
@@ -48,27 +42,23 @@ export class IndexedMembers {
 
   /** Moves to the next member that the indexer reads. */
   #advance(cursor: Cursor): boolean {
-    const { text } = cursor;
-    while (cursor.next < text.length && text[cursor.next] === QUOTE) {
-      cursor.from = cursor.next;
-      const nameTo = endOfString(text, cursor.from);
-      const valueAt = behindSpace(text, behindSpace(text, nameTo) + 1);
-      cursor.to = endOfValue(text, valueAt);
-      cursor.next = behindSpace(text, behindSpace(text, cursor.to) + 1);
-      const use = this.#uses.at(text, cursor.from, nameTo) ?? this.#otherUse;
+    const { member } = cursor;
+    while (member.next()) {
+      const use = this.#uses.at(member.text, member.from, member.nameTo) ?? this.#otherUse;
       if (use === 'read') return true;
-      if (use === 'timestamp') cursor.timestampAt = valueAt;
+      if (use === 'timestamp') cursor.timestampAt = member.valueFrom;
     }
     return false;
   }
 }
 
 function cursorOf(text: Buffer): Cursor {
-  return { text, from: 0, to: 0, next: behindSpace(text, behindSpace(text, 0) + 1), timestampAt: -1 };
+  return { member: new MemberCursor(text), timestampAt: -1 };
 }
 
-function isSameMember(a: Cursor, b: Cursor): boolean {
-  if (a.to - a.from !== b.to - b.from) return false;
-  for (let k = 0; k < a.to - a.from; k++) if (a.text[a.from + k] !== b.text[b.from + k]) return false;
+function isSameMember({ member: a }: Cursor, { member: b }: Cursor): boolean {
+  const length = a.to - a.from;
+  if (length !== b.to - b.from) return false;
+  for (let k = 0; k < length; k++) if (a.text[a.from + k] !== b.text[b.from + k]) return false;
   return true;
 }

@@ -1,13 +1,6 @@
 /** Reads and validates the entity in a request body. */
 
-import {
-  behindSpace,
-  endOfString,
-  endOfValue,
-  type Json,
-  type JsonObject,
-  valueIn,
-} from '../../base/index.ts';
+import { type Json, type JsonObject, MemberCursor } from '../../base/index.ts';
 import { checkStrictly, type StrictContext, TABLE_LAYOUT } from '../protocol/index.ts';
 import { EDM, type EdmType, type EdmValue, parseEdm, parseNumber } from './edm.ts';
 import { type EntityKey, type Properties, storedName } from './entity.ts';
@@ -101,13 +94,9 @@ function readValue(value: Json, numberText: string, annotation: Json | undefined
 /** The source text of each unquoted member of a valid JSON object: parsing loses `.0` and rounds Int64. */
 function numberTexts(body: Buffer): Map<Json, string> {
   const texts = new Map<Json, string>();
-  const behindSeparator = (from: number) => behindSpace(body, behindSpace(body, from) + 1);
-  for (let at = behindSeparator(0); body[at] === QUOTE; ) {
-    const nameEnd = endOfString(body, at);
-    const start = behindSeparator(nameEnd);
-    const end = endOfValue(body, start);
-    if (body[start] !== QUOTE) texts.set(valueIn(body, at, nameEnd), body.toString('latin1', start, end));
-    at = behindSeparator(end);
+  for (const member = new MemberCursor(body); member.next(); ) {
+    const { valueFrom, to } = member;
+    if (body[valueFrom] !== QUOTE) texts.set(member.name(), body.toString('latin1', valueFrom, to));
   }
   return texts;
 }

@@ -1,12 +1,5 @@
 /** Turns a page of the change feed into writes. It works on the bytes, so that numbers keep their digits. */
-import {
-  behindSpace,
-  endOfString,
-  endOfValue,
-  type Json,
-  type JsonObject,
-  valueIn,
-} from '../../base/index.ts';
+import { behindSpace, type Json, type JsonObject, MemberCursor } from '../../base/index.ts';
 import { type PartitionKey, type PartitionKeyDefinition, SYSTEM_PROPERTIES } from '../../resource/index.ts';
 import { identityOf, type Write } from '../data/bulk-writer.ts';
 import { keyNamesOf, keyReader } from '../data/partition-keys.ts';
@@ -21,15 +14,7 @@ export interface ItemWrite extends Write {
   readonly changedSeconds: number;
 }
 
-interface Member {
-  readonly from: number;
-  readonly nameTo: number;
-  readonly valueFrom: number;
-  readonly to: number;
-}
-
 const COMMA = 0x2c;
-const QUOTE = 0x22;
 const OPENING_BRACE = 0x7b;
 const CLOSING_BRACE = 0x7d;
 const SYSTEM_NAMES: ReadonlySet<string> = new Set(SYSTEM_PROPERTIES);
@@ -57,12 +42,14 @@ export class PageReader {
   /** The items of a page. Their bodies are views of `page`, which this overwrites. */
   itemsOf(page: Buffer): ItemWrite[] {
     const items: ItemWrite[] = [];
-    let at = behindSpace(page, startOfDocuments(page) + 1);
+    const documents = new MemberCursor(page);
+    if (!documents.seek('Documents')) throw new SyntaxError('a page of the change feed has no Documents');
+    let at = behindSpace(page, documents.valueFrom + 1);
     while (page[at] === OPENING_BRACE) {
-      const members = membersAt(page, at);
-      const end = behindSpace(page, members.at(-1)?.to ?? at + 1) + 1;
-      items.push(this.#writeOf(page, at, members));
-      at = nextElement(page, end);
+      const member = new MemberCursor(page, at);
+      items.push(this.#writeOf(page, at, member));
+      at = behindSpace(page, member.from + 1);
+      if (page[at] === COMMA) at = behindSpace(page, at + 1);
     }
     return items;
   }
@@ -70,23 +57,24 @@ export class PageReader {
   /** The item in the response to a point read, which this overwrites. */
   itemOf(bytes: Buffer): ItemWrite {
     const at = behindSpace(bytes, 0);
-    return this.#writeOf(bytes, at, membersAt(bytes, at));
+    return this.#writeOf(bytes, at, new MemberCursor(bytes, at));
   }
 
   /** Removes the system properties in place, by moving the user's properties over them. */
-  #writeOf(bytes: Buffer, start: number, members: readonly Member[]): ItemWrite {
+  #writeOf(bytes: Buffer, start: number, member: MemberCursor): ItemWrite {
     const parsed: JsonObject = Object.create(null);
     let lsn: number | undefined;
     let changedSeconds = Number.NaN;
     let isBehindRid = false;
     let end = start + 1;
-    for (const { from, nameTo, valueFrom, to } of members) {
-      const name = this.#initials.has(bytes[from + 1]) ? String(valueIn(bytes, from, nameTo)) : '';
+    while (member.next()) {
+      const { from, to } = member;
+      const name = this.#initials.has(bytes[from + 1]) ? member.name() : '';
       isBehindRid ||= name === '_rid';
-      if (isBehindRid && name === '_lsn') lsn = Number(valueIn(bytes, valueFrom, to));
-      if (name === '_ts') changedSeconds = Number(valueIn(bytes, valueFrom, to));
+      if (isBehindRid && name === '_lsn') lsn = Number(member.value());
+      if (name === '_ts') changedSeconds = Number(member.value());
       if (SYSTEM_NAMES.has(name) || (isBehindRid && FEED_NAMES.has(name))) continue;
-      if (this.#parsedNames.has(name)) parsed[name] = valueIn(bytes, valueFrom, to);
+      if (this.#parsedNames.has(name)) parsed[name] = member.value();
       if (end > start + 1) bytes[end++] = COMMA;
       if (end !== from) bytes.copyWithin(end, from, to);
       end += to - from;
@@ -108,8 +96,7 @@ export class PageReader {
 
 /** The value of a top-level member of an item. */
 export function memberOf(item: Buffer, name: string): Json | undefined {
-  const found = findMember(item, name);
-  return found && valueIn(item, found.valueFrom, found.to);
+  return findMember(item, name)?.value();
 }
 
 /** A copy of an item in which a top-level member is this number. */
@@ -120,40 +107,7 @@ export function withMember(item: Buffer, name: string, value: number): Buffer {
   return Buffer.concat([item.subarray(0, from), Buffer.from(text), item.subarray(to)]);
 }
 
-function findMember(item: Buffer, name: string): Member | undefined {
-  return membersAt(item, 0).find(({ from, nameTo }) => valueIn(item, from, nameTo) === name);
-}
-
-/** Where the array of items opens. */
-function startOfDocuments(page: Buffer): number {
-  for (let at = behindSpace(page, behindSpace(page, 0) + 1); page[at] === QUOTE; ) {
-    const nameTo = endOfString(page, at);
-    const valueFrom = valueBehind(page, nameTo);
-    if (valueIn(page, at, nameTo) === 'Documents') return valueFrom;
-    at = nextElement(page, endOfValue(page, valueFrom));
-  }
-  throw new SyntaxError('a page of the change feed has no Documents');
-}
-
-function membersAt(bytes: Buffer, start: number): Member[] {
-  const members: Member[] = [];
-  for (let from = behindSpace(bytes, start + 1); bytes[from] === QUOTE; ) {
-    const nameTo = endOfString(bytes, from);
-    const valueFrom = valueBehind(bytes, nameTo);
-    const to = endOfValue(bytes, valueFrom);
-    members.push({ from, nameTo, valueFrom, to });
-    from = nextElement(bytes, to);
-  }
-  return members;
-}
-
-/** Where the value starts whose name ends at `nameTo`. */
-function valueBehind(bytes: Buffer, nameTo: number): number {
-  return behindSpace(bytes, behindSpace(bytes, nameTo) + 1);
-}
-
-/** The start of the element or member after the one that ends at `from`, or else the closing bracket. */
-function nextElement(bytes: Buffer, from: number): number {
-  const at = behindSpace(bytes, from);
-  return bytes[at] === COMMA ? behindSpace(bytes, at + 1) : at;
+function findMember(item: Buffer, name: string): MemberCursor | undefined {
+  const member = new MemberCursor(item);
+  return member.seek(name) ? member : undefined;
 }

@@ -2,6 +2,8 @@
  * Cuts JSON text into its top-level values, or the elements of its top-level array, without parsing them.
  * Unlike a streaming parser it continues after a malformed value, and numbers keep all their digits.
  */
+
+import { endOfDecodedString } from '../../base/index.ts';
 import { CommandError } from '../terminal.ts';
 import { type Located, ROW_CHARACTERS_MAX } from './text-file.ts';
 
@@ -25,8 +27,11 @@ export function rowsOfPage(page: string): string[] {
   let from = page.indexOf('[', page.indexOf('"Documents"')) + 1;
   for (let at = from, depth = 0; depth >= 0 && at < page.length; at++) {
     const character = page[at];
-    if (character === '"') at = endOfString(page, at);
-    else if (character === '{' || character === '[') depth++;
+    if (character === '"') {
+      const end = endOfDecodedString(page, at);
+      if (end < 0) break;
+      at = end - 1;
+    } else if (character === '{' || character === '[') depth++;
     else if (character === '}' || character === ']' ? --depth < 0 : character === ',' && depth === 0) {
       const text = page.slice(from, at).trim();
       if (text !== '') rows.push(oneLine(text));
@@ -34,16 +39,6 @@ export function rowsOfPage(page: string): string[] {
     }
   }
   return rows;
-}
-
-/** The position of the quote that closes the one at `start`. */
-function endOfString(json: string, start: number): number {
-  for (let at = json.indexOf('"', start + 1); at >= 0; at = json.indexOf('"', at + 1)) {
-    let before = at - 1;
-    while (json[before] === '\\') before--;
-    if ((at - before) % 2 === 1) return at;
-  }
-  return json.length;
 }
 
 /** The part of a string in which no character changes the splitter's state. */

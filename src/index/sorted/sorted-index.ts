@@ -3,7 +3,7 @@
  * followed by a zero byte. A descending part has all its bits flipped.
  */
 import { createHash } from 'node:crypto';
-import { behindSpace, endOfString, endOfValue, type JsonObject, valueIn } from '../../base/index.ts';
+import { type JsonObject, MemberCursor } from '../../base/index.ts';
 import {
   ANNOTATION,
   type KeyCondition,
@@ -36,7 +36,6 @@ export const IRREGULAR = TRAITS.unordered | TRAITS.unknown;
 /** The parts share this many bytes of an entry. */
 const KEY_BYTES_MAX = 960;
 const PART_BYTES_MAX = 480;
-const QUOTE = 0x22;
 const COMPILED_MAX = 4_096;
 
 export class SortedIndex {
@@ -213,13 +212,10 @@ export function memberReader(indexes: readonly SortedIndex[]): (text: Buffer) =>
   return (text) => {
     const item: JsonObject = {};
     const tail = readsSystem ? -1 : systemTailOf(text);
-    for (let at = behindSpace(text, behindSpace(text, 0) + 1); text[at] === QUOTE && at !== tail; ) {
-      const nameEnd = endOfString(text, at);
-      const start = behindSpace(text, behindSpace(text, nameEnd) + 1);
-      const end = endOfValue(text, start);
-      const name = table.at(text, at, nameEnd);
-      if (name !== undefined) item[name] = valueIn(text, start, end);
-      at = behindSpace(text, behindSpace(text, end) + 1);
+    const member = new MemberCursor(text);
+    while (member.next() && member.from !== tail) {
+      const name = table.at(text, member.from, member.nameTo);
+      if (name !== undefined) item[name] = member.value();
     }
     return item;
   };

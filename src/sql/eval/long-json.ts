@@ -1,7 +1,7 @@
 /**
  * Parses JSON of a megabyte and more in steps. It only finds split points, and parses each slice natively.
  */
-import { type Json, parseWithLongs, type Steps } from '../../base/index.ts';
+import { endOfDecodedString, type Json, parseWithLongs, type Steps } from '../../base/index.ts';
 import { VALUE_DEPTH_MAX } from '../../scan/index.ts';
 import { NameList } from './long-objects.ts';
 
@@ -11,7 +11,6 @@ const PIECE = 16_384;
 const DECODED_AT_ONCE = 131_072;
 
 const QUOTE = 0x22;
-const BACKSLASH = 0x5c;
 const COMMA = 0x2c;
 const COLON = 0x3a;
 
@@ -145,13 +144,9 @@ class JsonReader {
 
   /** The position after the string that begins at `from`. */
   #endOfText(from: number): number {
-    for (let at = from; ; ) {
-      at = this.#text.indexOf('"', at + 1);
-      if (at < 0) throw this.#fault();
-      let before = at - 1;
-      while (this.#text.charCodeAt(before) === BACKSLASH) before--;
-      if ((at - before) % 2 === 1) return at + 1;
-    }
+    const end = endOfDecodedString(this.#text, from);
+    if (end < 0) throw this.#fault();
+    return end;
   }
 
   /** The position after the value that begins at `from`; -1 if it extends past `limit`. Does not validate. */
