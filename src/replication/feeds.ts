@@ -39,6 +39,14 @@ export class Feeds {
     return this.#listener?.address ?? this.#options.listenAddress;
   }
 
+  /** Ends the sessions of the pullers that have left the account, or have a new origin. */
+  endFormerMembers(): void {
+    for (const feed of [...this.#feeds]) {
+      const { peer } = feed.session;
+      if (peer !== undefined && !this.#sources.isMember(peer.region, peer.origin)) feed.end();
+    }
+  }
+
   /** Ends every session. Each puller then begins a new one from its version vectors. */
   endAll(): void {
     for (const feed of [...this.#feeds]) feed.end();
@@ -67,8 +75,7 @@ export class Feeds {
       epoch,
       self,
       table,
-      isMember: (region, origin) =>
-        this.#sources.members.some((one) => one.region === region && one.origin === origin),
+      isMember: (region, origin) => this.#sources.isMember(region, origin),
       rowOf: (partition, origin) => this.#options.levels.reports.rows(partition).get(origin),
       knownOf: (partition, origin) => this.#progress.knownOf(partition, origin),
       onKnown: (partition, origin, known) => this.#progress.isWhole(partition, origin, known),

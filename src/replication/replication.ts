@@ -66,20 +66,11 @@ export class Replication {
       partitionsOf: options.partitionsOf,
       isHeldElsewhere: (...commit) => options.otherShards?.isHeldElsewhere(...commit) ?? true,
       onAdvance: () => options.otherShards?.onAdvance(),
-      skipsPart: (number) =>
-        [...this.#sources.links.values()].some((link) => link.unavailable.has(number)) &&
-        options.seeding?.skipsParts() === true,
+      skipsPart: (number) => this.#sources.isUnavailable(number) && options.seeding?.skipsParts() === true,
       isLost: (number, dot) => levels.isLostWrite(number, dot),
       onSkipping: (receiving) => options.seeding?.onSkipping(receiving),
-      onStarved: (number) => {
-        for (const link of this.#sources.links.values()) link.askBeyondWindow(number);
-      },
-      onAbsent: (number, origin) => {
-        const links = [...this.#sources.links.values()];
-        const blocked = links.filter((link) => link.wants.includes(origin) && link.isBlocked);
-        for (const link of blocked) link.askBeyondWindow(number);
-        return blocked.length > 0;
-      },
+      onStarved: (number) => this.#sources.askBeyondWindow(number),
+      onAbsent: (number, origin) => this.#sources.askBlocked(number, origin),
       onInterrupted: () => {
         this.#intake.reset();
         this.restart('a partition of a transaction was split or dropped');
@@ -129,7 +120,7 @@ export class Replication {
     const { levels, onReport } = this.#options;
     levels.opened(number, parent);
     this.told.open(number, this.#options.table.get(number)?.vector, parent);
-    for (const link of this.#sources.links.values()) link.subscribe(number);
+    this.#sources.subscribe(number);
     for (const feed of this.#feeds.all) feed.markOpened(number);
     // Peers do not repeat for a split child the positions that they reported for its parent.
     if (parent !== undefined)
@@ -138,13 +129,13 @@ export class Replication {
 
   #durable(numbers: readonly PartitionNumber[]): void {
     this.#options.levels.durable(numbers);
-    for (const link of this.#sources.links.values()) link.noteChanges(numbers);
+    this.#sources.noteChanges(numbers);
     for (const feed of this.#feeds.all) feed.markDurable(numbers);
     for (const number of numbers) this.#intake.advance(number);
   }
 
   #dropped(number: PartitionNumber): void {
-    for (const link of this.#sources.links.values()) link.unsubscribe(number);
+    this.#sources.unsubscribe(number);
     for (const feed of this.#feeds.all) feed.session.markDropped(number);
     this.#intake.drop(number);
     this.#options.levels.dropped(number);
@@ -159,7 +150,7 @@ export class Replication {
 
   /** Drops all sessions with this region as the puller, and begins new ones. */
   restart(reason: string): void {
-    for (const link of this.#sources.links.values()) link.restart(reason);
+    this.#sources.restart(reason);
   }
 
   // --- peers -------------------------------------------------------------------------------------------
@@ -168,14 +159,8 @@ export class Replication {
   membersChanged(): void {
     if (this.#isClosed) return;
     this.#enterEpoch(this.#options.epoch());
-    this.#sources.members = this.#options
-      .members()
-      .filter((member) => member.region !== this.#options.self.region);
-    const current = new Map(this.#sources.members.map((member) => [member.region, member]));
-    for (const feed of [...this.#feeds.all]) {
-      const { peer } = feed.session;
-      if (peer !== undefined && current.get(peer.region)?.origin !== peer.origin) feed.end();
-    }
+    this.#sources.readMembers();
+    this.#feeds.endFormerMembers();
     const origins = new Set(this.#sources.members.map((member) => member.origin));
     this.#options.levels.retain(origins);
     this.#options.levels.reports.bury(this.#options.retired());
@@ -222,7 +207,7 @@ export class Replication {
 
   /** Whether this region has a live session that pulls from `region`. */
   isConnected(region: string): boolean {
-    return this.#sources.links.get(region)?.isLive === true;
+    return this.#sources.linkTo(region)?.isLive === true;
   }
 
   /** How far this region is behind each other member's own writes in one partition; by region. */
@@ -242,7 +227,7 @@ export class Replication {
   /** Whether no entry is buffered, being applied, or sent but not yet acknowledged and measured. */
   isIdle(): boolean {
     if (this.#intake.waitingBytes > 0 || this.#intake.receivingBytes > 0) return false;
-    for (const link of this.#sources.links.values()) if (!link.isIdle) return false;
+    if (!this.#sources.isIdle) return false;
     for (const feed of this.#feeds.all) if (!feed.session.isIdle) return false;
     return this.#progress.visibility.isSettled;
   }
@@ -259,7 +244,7 @@ export class Replication {
 
   #peerStatus({ region, origin }: Member): PeerStatus {
     const feeds = [...this.#feeds.all].filter((feed) => feed.session.peer?.region === region);
-    const link = this.#sources.links.get(region);
+    const link = this.#sources.linkTo(region);
     return peerStatus({
       region,
       origin,
@@ -304,7 +289,7 @@ export class Replication {
     this.#isClosed = true;
     this.#cancelTick?.();
     for (const remove of this.#removals) remove();
-    for (const link of this.#sources.links.values()) link.close();
+    this.#sources.close();
     this.#feeds.stop();
     return this.#intake.close();
   }

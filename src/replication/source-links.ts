@@ -7,6 +7,7 @@
  * all members. What the sources send besides entries goes to `PeerProgress` and the commit tracker.
  */
 import type { Origin } from '../causality/index.ts';
+import type { PartitionNumber } from '../log/index.ts';
 import type { Network } from '../runtime/index.ts';
 import type { PeerProgress } from './peer-progress.ts';
 import type { Intake } from './pull/intake.ts';
@@ -21,9 +22,8 @@ const MISSING_MS = 1_000;
 
 export class SourceLinks {
   /** By region. */
-  readonly links = new Map<string, PullLink>();
-  /** The other regions of the account. */
-  members: readonly Member[] = [];
+  readonly #links = new Map<string, PullLink>();
+  #members: readonly Member[] = [];
   readonly #options: ReplicationOptions;
   readonly #network: Network;
   readonly #intake: Intake;
@@ -38,24 +38,82 @@ export class SourceLinks {
     this.#progress = progress;
     this.#reach = new Reach({
       self: options.self.origin,
-      members: () => this.members.map(({ origin }) => origin),
+      members: () => this.#members.map(({ origin }) => origin),
       retired: options.retired,
     });
+  }
+
+  /** The other regions of the account. */
+  get members(): readonly Member[] {
+    return this.#members;
+  }
+
+  isMember(region: string, origin: Origin): boolean {
+    return this.#members.some((one) => one.region === region && one.origin === origin);
+  }
+
+  /** Rereads the option `members`. The links follow at the next `relink`. */
+  readMembers(): void {
+    this.#members = this.#options.members().filter(({ region }) => region !== this.#options.self.region);
+  }
+
+  linkTo(region: string): PullLink | undefined {
+    return this.#links.get(region);
+  }
+
+  get isIdle(): boolean {
+    return [...this.#links.values()].every((link) => link.isIdle);
+  }
+
+  subscribe(number: PartitionNumber): void {
+    for (const link of this.#links.values()) link.subscribe(number);
+  }
+
+  unsubscribe(number: PartitionNumber): void {
+    for (const link of this.#links.values()) link.unsubscribe(number);
+  }
+
+  noteChanges(numbers: readonly PartitionNumber[]): void {
+    for (const link of this.#links.values()) link.noteChanges(numbers);
+  }
+
+  /** Whether some source has said that it cannot send the partition's entries. */
+  isUnavailable(number: PartitionNumber): boolean {
+    return [...this.#links.values()].some((link) => link.unavailable.has(number));
+  }
+
+  askBeyondWindow(number: PartitionNumber): void {
+    for (const link of this.#links.values()) link.askBeyondWindow(number);
+  }
+
+  /** Like `askBeyondWindow`, on the blocked links that pull this origin's writes. False if there is none. */
+  askBlocked(number: PartitionNumber, origin: Origin): boolean {
+    const blocked = [...this.#links.values()].filter((link) => link.wants.includes(origin) && link.isBlocked);
+    for (const link of blocked) link.askBeyondWindow(number);
+    return blocked.length > 0;
+  }
+
+  restart(reason: string): void {
+    for (const link of this.#links.values()) link.restart(reason);
+  }
+
+  close(): void {
+    for (const link of this.#links.values()) link.close();
   }
 
   /** Begins and ends links, so that there is one to every neighbour, or to every member during a repair. */
   relink(): void {
     const neighbours = this.#options.neighbours?.();
-    const wanted = this.members.filter((member) => this.#repair.isWanted(member, neighbours));
+    const wanted = this.#members.filter((member) => this.#repair.isWanted(member, neighbours));
     const current = new Map(wanted.map((member) => [member.region, member]));
-    for (const [region, link] of this.links) {
+    for (const [region, link] of this.#links) {
       const member = current.get(region);
       if (member?.address === link.member.address && member.origin === link.member.origin) continue;
-      this.links.delete(region);
+      this.#links.delete(region);
       this.#reach.leave(link.member.origin);
       link.close();
     }
-    for (const member of wanted) if (!this.links.has(member.region)) this.#link(member);
+    for (const member of wanted) if (!this.#links.has(member.region)) this.#link(member);
     this.updateWants();
   }
 
@@ -90,11 +148,11 @@ export class SourceLinks {
       needsLease: () => levels.leases.areNeeded,
       onChange: () => this.updateWants(),
     });
-    this.links.set(member.region, link);
+    this.#links.set(member.region, link);
   }
 
   updateWants(): void {
-    for (const link of this.links.values()) link.updateWants();
+    for (const link of this.#links.values()) link.updateWants();
   }
 
   /** The contents of the next heartbeat to `source`. */
@@ -111,7 +169,7 @@ export class SourceLinks {
   tickLinks(nowMs: number): void {
     const missing = this.#intake.missing(MISSING_MS);
     this.#reach.miss(missing, nowMs);
-    for (const link of this.links.values()) {
+    for (const link of this.#links.values()) {
       if (link.isLive) this.#reach.note(link.member.origin, nowMs);
       link.tick(missing.size > 0);
     }
@@ -120,6 +178,6 @@ export class SourceLinks {
   /** Begins a repair when a member has been unreachable, and ends it when none is. */
   repair(nowMs: number): void {
     const neighbours = this.#options.neighbours?.();
-    if (this.#repair.update(nowMs, neighbours, this.members, this.#reach.reachedAtMs)) this.relink();
+    if (this.#repair.update(nowMs, neighbours, this.#members, this.#reach.reachedAtMs)) this.relink();
   }
 }
