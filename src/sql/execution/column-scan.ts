@@ -135,7 +135,7 @@ export class RowItems {
     const execution = this.#execution;
     const { numbers, isOpaque } = this.#table;
     if (!this.#loaded.has(row)) {
-      const size = Math.min(this.chunkSize, execution.pacing.nextChunk(false));
+      const size = Math.min(this.chunkSize, execution.nextChunk(false));
       const rows: number[] = [];
       for (let at = row; at >= 0 && rows.length < size; at = isOpaque.indexOf(1, at + 1)) rows.push(at);
       const items = await execution.load(rows.map((at) => numbers[at] as ItemNumber));

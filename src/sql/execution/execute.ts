@@ -178,7 +178,7 @@ async function executePlain(execution: Execution, access: Access, start: Continu
   // Without a carry-over, DISTINCT must read the earlier pages' items again to learn which rows they gave.
   const after = hasToReplay ? -1 : start.after;
   const position = { after, replayTo: start.after };
-  execution.isReplaying = hasToReplay && start.after >= 0;
+  execution.rows.isReplaying = hasToReplay && start.after >= 0;
   const firsts = execution.rows.isDistinct
     ? await scanFirstValues(execution, access, { after, valuesMax: FEW_VALUES })
     : undefined;
@@ -255,7 +255,7 @@ async function fillPage(
       distinctBefore = execution.rows.distinctCount;
       read = 0;
     }
-    const want = execution.pacing.nextChunk(candidates.isExact && candidates.isConfined);
+    const want = execution.nextChunk(candidates.isExact && candidates.isConfined);
     const numbers = await candidates.numbers.next(want);
     if (!(await consumeChunk(execution, candidates, numbers, position))) return page.isFull;
     read += numbers.length;
@@ -273,7 +273,7 @@ async function fillFromColumns(
 ): Promise<boolean> {
   for (let chunk = await columns.next(); chunk !== undefined; chunk = await columns.next()) {
     for (const { number, item } of chunk) {
-      if (execution.isReplaying) execution.isReplaying = number <= position.replayTo;
+      if (execution.rows.isReplaying) execution.rows.isReplaying = number <= position.replayTo;
       let outcome = execution.offerColumns(item, columns);
       while (outcome === 'busy') {
         await execution.pause();
@@ -302,7 +302,8 @@ async function consumeChunk(
   const items = await execution.load(numbers);
   let kept = 0;
   for (let i = 0; i < items.length; i++) {
-    if (execution.isReplaying) execution.isReplaying = (numbers[i] as ItemNumber) <= position.replayTo;
+    if (execution.rows.isReplaying)
+      execution.rows.isReplaying = (numbers[i] as ItemNumber) <= position.replayTo;
     let outcome = execution.offer(items[i], { isExact, isConfined });
     while (outcome === 'busy') {
       await execution.pause();

@@ -21,7 +21,6 @@ import { LATER } from '../eval/long-work.ts';
 import { Carried, type CarryOver } from './carry-over.ts';
 import { type Continuation, encodeContinuation, type PartialItem } from './continuation.ts';
 import type { ExecuteOptions, QueryPage } from './execute-options.ts';
-import type { ExecutionState } from './execution-state.ts';
 import { ItemReader } from './item-reader.ts';
 import { ItemRows, type Outcome } from './item-rows.ts';
 import { NeededCalls } from './needed-calls.ts';
@@ -41,7 +40,7 @@ const CHARGE_PER_STEP = 0.25;
 const CHUNKS_AHEAD_MAX = 4;
 
 /** The state of one page's execution, which all strategies share. */
-export class Execution implements ExecutionState {
+export class Execution {
   readonly compiled: CompiledQuery;
   readonly frame: Frame;
   /** The source being read. An aggregate over several partitions switches to each in turn. */
@@ -55,24 +54,26 @@ export class Execution implements ExecutionState {
   readonly rows: ItemRows;
   /** Undefined for a query that calls no user-defined functions. */
   readonly neededCalls: NeededCalls | undefined;
-  /** The number of items that satisfied the condition. */
-  hits = 0;
-  /** Set while earlier pages' items are read again: DISTINCT records their rows but does not return them. */
-  isReplaying = false;
   readonly options: ExecuteOptions;
   readonly carried: Carried;
   #chunksAhead = 0;
 
-  constructor(compiled: CompiledQuery, frame: Frame, start: Continuation, options: ExecuteOptions) {
+  constructor(
+    compiled: CompiledQuery,
+    frame: Frame,
+    start: Continuation,
+    options: ExecuteOptions,
+    page = new PageRows(start, options),
+  ) {
     this.compiled = compiled;
     this.frame = frame;
     this.source = options.source;
     this.epkRange = options.epkRange;
-    this.page = new PageRows(start, options);
+    this.page = page;
     this.options = options;
-    this.pacing = new Pacing(this, start);
+    this.pacing = new Pacing(compiled, frame, start, options);
     const { block, isGathering } = compiled;
-    this.carried = new Carried(this);
+    this.carried = new Carried({ compiled, options });
     const carried = this.carried.state;
     this.memory = carried?.memory.resume() ?? new QueryMemory({ isShared: true });
     frame.work.memory = this.memory;
@@ -89,7 +90,7 @@ export class Execution implements ExecutionState {
     const distinct = isDistinct
       ? (carried?.distinct ?? new DistinctRows(this.memory, block.site))
       : undefined;
-    this.rows = new ItemRows(this, this.pacing, start, distinct);
+    this.rows = new ItemRows({ compiled, frame, page, pacing: this.pacing, distinct }, start);
   }
 
   /**
@@ -97,7 +98,7 @@ export class Execution implements ExecutionState {
    * because every page must make progress.
    */
   get isOverdue(): boolean {
-    if (this.isReplaying) return false;
+    if (this.rows.isReplaying) return false;
     if (this.page.hasAllRows && ++this.#chunksAhead > CHUNKS_AHEAD_MAX) return true;
     return this.options.isOverdue?.() === true;
   }
@@ -105,6 +106,12 @@ export class Execution implements ExecutionState {
   /** About how many more matching items the page needs; unbounded under DISTINCT. */
   get wanted(): number {
     return this.rows.isDistinct ? Number.POSITIVE_INFINITY : this.page.missing;
+  }
+
+  /** How many items to load next. `isExact`: the indexes have proved that each of them matches. */
+  nextChunk(isExact: boolean): number {
+    const isOneRowEach = isExact && !this.rows.hasCursor && !this.rows.isDistinct;
+    return this.pacing.nextChunk(this.source, isOneRowEach ? this.page.missing : undefined);
   }
 
   async load(numbers: readonly number[]): Promise<(SourceItem | undefined)[]> {
@@ -145,7 +152,9 @@ export class Execution implements ExecutionState {
 
   /** Settles the deferred step if there is one; otherwise offers to yield. */
   pause(): Promise<void> {
-    return this.rows.hasDeferred ? this.rows.settleDeferred() : this.pacing.pause();
+    return this.rows.hasDeferred
+      ? this.rows.settleDeferred((step) => this.settle(step))
+      : this.pacing.pause();
   }
 
   /**
@@ -169,14 +178,9 @@ export class Execution implements ExecutionState {
     if (item === undefined) return 'dropped';
     const { isExact, isConfined } = known;
     const isParsed = !projection.isWholeItem || this.rows.hasCursor || this.rows.isDistinct;
-    const step = this.rows.attempt(() => {
-      if (!this.admit(item, { isExact, isConfined, isParsed })) return 'dropped';
-      if (this.rows.hasCursor) return this.rows.begin(item.number, item.text);
-      if (this.rows.give(item.text) === 'refused') return 'refused';
-      this.hits++;
-      return 'kept';
-    });
-    return step === 'begun' ? this.rows.giveRows() : step;
+    return this.rows.offer(() =>
+      this.admit(item, { isExact, isConfined, isParsed }) ? this.rows.addItem(item) : 'dropped',
+    );
   }
 
   /** Puts an item built from indexes into the frame, and returns whether it satisfies the condition. */
@@ -189,27 +193,17 @@ export class Execution implements ExecutionState {
 
   /** Counts rows that satisfy the condition because an evaluated row had the same values. */
   noteReused(count: number, _known: { isExact: boolean }): void {
-    this.hits += count;
+    this.rows.noteHits(count);
   }
 
   /** Like `offer`, for an item built from indexes, which has one row. */
   offerColumns(item: JsonObject, known: { isExact: boolean }): Outcome {
-    return this.rows.attempt(() => {
-      if (!this.holds(item, known)) return 'dropped';
-      if (this.page.isClosed || this.rows.give(undefined) === 'refused') return 'refused';
-      this.hits++;
-      return 'kept';
-    });
+    return this.rows.offer(() => (this.holds(item, known) ? this.rows.addColumns() : 'dropped'));
   }
 
   /** Like `offer`, for a query that reads no items and whose condition holds. */
   offerNothing(): Outcome {
-    const step = this.rows.attempt(() => {
-      this.frame.work.beginRow();
-      if (this.rows.hasCursor) return this.rows.begin(0, undefined);
-      return this.rows.give(undefined) === 'refused' ? 'refused' : 'kept';
-    });
-    return step === 'begun' ? this.rows.giveRows() : step;
+    return this.rows.offer(() => this.rows.addNothing());
   }
 
   /** Resumes the item that was offered last, after a pause. */
@@ -250,7 +244,7 @@ export class Execution implements ExecutionState {
       continuation,
       retrievedCount: this.pacing.retrievedCount,
       retrievedBytes: this.pacing.retrievedBytes,
-      indexHits: this.hits,
+      indexHits: this.rows.hits,
       charge:
         CHARGE_BASE +
         CHARGE_PER_ITEM * this.pacing.retrievedCount +

@@ -8,10 +8,10 @@
  */
 import type { SourceItem } from '../../scan/index.ts';
 import type { Frame } from '../binder/binder.ts';
+import type { CompiledQuery } from '../binder/compiled-query.ts';
 import { LATER } from '../eval/long-work.ts';
 import { type Level, RowCursor } from '../eval/row-levels.ts';
 import { PENDING_CALL } from '../eval/user-functions.ts';
-import type { ExecutionState } from './execution-state.ts';
 import type { ItemReader } from './item-reader.ts';
 import type { Pacing } from './pacing.ts';
 
@@ -27,7 +27,9 @@ const ROUNDS_BY_CHANCE_MAX = 2;
 type Found = 'row' | 'end' | 'busy';
 
 /** The parts of an `Execution` that a dry run uses. */
-interface Host extends Pick<ExecutionState, 'compiled' | 'frame'> {
+interface Host {
+  readonly compiled: CompiledQuery;
+  readonly frame: Frame;
   readonly reader: Pick<ItemReader, 'keepNext'>;
   readonly pacing: Pacing;
   admit(item: SourceItem, known: typeof UNKNOWN): boolean;

@@ -6,10 +6,14 @@
  * to yield after `ITEMS_PER_PAUSE` of those. Expressions report their work as *effort*, of which
  * `EFFORT_AT_ONCE` is about a millisecond. That also gives the request units of the page's computation.
  */
+
+import type { QuerySource } from '../../scan/index.ts';
+import type { Frame } from '../binder/binder.ts';
+import type { CompiledQuery } from '../binder/compiled-query.ts';
 import { parameterSize } from '../binder/parameters.ts';
 import { EFFORT_AT_ONCE } from '../eval/long-work.ts';
 import type { Continuation } from './continuation.ts';
-import type { ExecutionState } from './execution-state.ts';
+import type { ExecuteOptions } from './execute-options.ts';
 import { KEPT_BYTES_MAX } from './item-reader.ts';
 
 /** Items loaded at once: when all of them will be rows, and when they must still be filtered. */
@@ -43,15 +47,18 @@ export class Pacing {
   readonly itemWeight: number;
   retrievedCount = 0;
   retrievedBytes = 0;
-  readonly #execution: ExecutionState;
+  readonly #compiled: CompiledQuery;
+  readonly #frame: Frame;
+  readonly #options: ExecuteOptions;
   #sincePause = 0;
   #computedElsewhere = 0;
   #reported = 0;
   #chunk: number;
 
-  constructor(execution: ExecutionState, start: Continuation) {
-    const { compiled, options } = execution;
-    this.#execution = execution;
+  constructor(compiled: CompiledQuery, frame: Frame, start: Continuation, options: ExecuteOptions) {
+    this.#compiled = compiled;
+    this.#frame = frame;
+    this.#options = options;
     const window = compiled.isGathering ? CHUNK_FILTERED_FIRST : 2 * (start.skip + start.take);
     this.#chunk = Math.max(CHUNK_FILTERED_MIN, Math.min(CHUNK_FILTERED_FIRST, window));
     let operandBytes = compiled.text.length;
@@ -62,19 +69,21 @@ export class Pacing {
       Math.floor(compiled.expressionCount / EXPRESSIONS_LIKE_AN_ITEM);
   }
 
-  /** How many items to load next: fewer if the previous ones were large, or at first those of the source. */
-  nextChunk(isExact: boolean): number {
-    const { compiled, source } = this.#execution;
+  /**
+   * How many items to load next: fewer if the previous ones were large, or at first those of the source.
+   * `missing` is the number of items that would fill the page, if that is known.
+   */
+  nextChunk(source: Pick<QuerySource, 'meanItemBytes'>, missing: number | undefined): number {
+    const compiled = this.#compiled;
     const meanBytes =
       this.retrievedCount === 0 ? (source.meanItemBytes ?? 0) : this.retrievedBytes / this.retrievedCount;
     const bytesMax = compiled.callsFunctions ? KEPT_BYTES_MAX : CHUNK_BYTES_MAX;
     const affordable = Math.max(1, Math.floor(bytesMax / Math.max(1, meanBytes)));
-    const isCounted = isExact && compiled.reader.levels.length === 0 && !this.#execution.rows.isDistinct;
-    if (isCounted) {
+    if (missing !== undefined) {
       const chunkMax = compiled.projection.isWholeItem
         ? CHUNK_EXACT_MAX
         : Math.ceil(CHUNK_EXACT_MAX / this.itemWeight);
-      return Math.max(1, Math.min(chunkMax, this.#execution.page.missing, affordable));
+      return Math.max(1, Math.min(chunkMax, missing, affordable));
     }
     const chunk = this.#chunk;
     this.#chunk = Math.min(this.chunkMax, chunk * 2);
@@ -83,9 +92,8 @@ export class Pacing {
 
   /** The maximum size of a chunk in which every item must be evaluated. */
   get chunkMax(): number {
-    const { compiled } = this.#execution;
     // Starting a sandbox takes as long as evaluating hundreds of items.
-    const most = compiled.callsFunctions ? CHUNK_EXACT_MAX : CHUNK_FILTERED_MAX;
+    const most = this.#compiled.callsFunctions ? CHUNK_EXACT_MAX : CHUNK_FILTERED_MAX;
     return Math.min(most, Math.ceil(ITEMS_PER_CHUNK / this.itemWeight));
   }
 
@@ -95,12 +103,12 @@ export class Pacing {
     if (this.#sincePause < ITEMS_PER_PAUSE) return DONE;
     this.#sincePause = 0;
     this.reportWork();
-    return this.#execution.options.pause?.() ?? DONE;
+    return this.#options.pause?.() ?? DONE;
   }
 
   /** The request units of the computation so far: about one for each millisecond. */
   get computed(): number {
-    const { totalEffort, visited } = this.#execution.frame.work;
+    const { totalEffort, visited } = this.#frame.work;
     return totalEffort / EFFORT_AT_ONCE + visited * CHARGE_PER_ELEMENT + this.#computedElsewhere;
   }
 
@@ -112,7 +120,7 @@ export class Pacing {
 
   reportWork(): void {
     const { computed } = this;
-    if (computed > this.#reported) this.#execution.options.onWork?.(computed - this.#reported);
+    if (computed > this.#reported) this.#options.onWork?.(computed - this.#reported);
     this.#reported = computed;
   }
 
@@ -123,7 +131,7 @@ export class Pacing {
 
   /** Whether enough work has been done that the caller should `pause`. */
   get isPauseDue(): boolean {
-    const { work } = this.#execution.frame;
+    const { work } = this.#frame;
     if (work.effort > 0) this.#sincePause += (work.takeEffort() / EFFORT_AT_ONCE) * ITEMS_PER_PAUSE;
     return this.#sincePause >= ITEMS_PER_PAUSE;
   }

@@ -34,7 +34,6 @@ type Known = Parameters<Execution['admit']>[1];
  * copy of the query, so that queries without a requested plan pay nothing for it.
  */
 export class MeasuredExecution extends Execution {
-  override readonly page: PageRows;
   readonly #times: OperatorTimes;
   /** The operator that is charged for time outside expressions. */
   readonly #giving: OperatorName;
@@ -45,9 +44,9 @@ export class MeasuredExecution extends Execution {
     query: { readonly compiled: CompiledQuery; readonly frame: Frame; readonly start: Continuation },
     options: ExecuteOptions,
   ) {
-    super(measuredQuery(query.compiled, times), query.frame, query.start, options);
+    const page = new MeasuredPage(query, options, times);
+    super(measuredQuery(query.compiled, times), query.frame, query.start, options, page);
     this.#times = times;
-    this.page = new MeasuredPage(query, options, times);
     this.#giving = this.rows.isDistinct ? 'distinct' : 'project';
     this.#distinctBefore = this.rows.distinctCount;
   }

@@ -222,7 +222,7 @@ async function readAll(
   const rows = new ItemRows(execution, first);
   try {
     for (;;) {
-      const want = execution.pacing.nextChunk(false);
+      const want = execution.nextChunk(false);
       const numbers = await candidates.numbers.next(want);
       await addChunk(execution, candidates, numbers, rows);
       if (numbers.length < want) return;
@@ -246,7 +246,7 @@ async function addColumns(execution: Execution, table: ColumnRows, first: Collec
       if (item === undefined) continue;
       if (!rows.begin(numbers[row] as ItemNumber, () => execution.holds(item, table))) await rows.goOn();
       aggregator.learn(row, rows.isAdmitted);
-      if (rows.isAdmitted) execution.hits++;
+      if (rows.isAdmitted) execution.rows.noteHits(1);
       execution.pacing.noteRows(ROWS_LIKE_EVALUATION);
       if (execution.pacing.isPauseDue) await execution.pause();
     }
@@ -272,7 +272,7 @@ async function addChunk(
     if (rows.isAdmitted) kept++;
     if (execution.pacing.isPauseDue) await execution.pause();
   }
-  execution.hits += kept;
+  execution.rows.noteHits(kept);
   candidates.observe?.(items.length, kept);
 }
 

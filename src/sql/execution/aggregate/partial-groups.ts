@@ -16,7 +16,7 @@ export async function mergePartialGroups(execution: Execution, groups: Groups | 
   for (const part of parts) {
     execution.pacing.noteRetrieved(part.retrievedCount, part.retrievedBytes);
     execution.pacing.noteComputed(part.computed ?? 0);
-    execution.hits += part.indexHits;
+    execution.rows.noteHits(part.indexHits);
     meter.postings += part.postings;
   }
   const all = parts.flatMap(({ groups: own, firstNumber }) =>

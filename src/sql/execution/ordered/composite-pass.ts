@@ -69,7 +69,7 @@ export async function readCompositePass(
   let group: { readonly prefix: Buffer; readonly from: number } | undefined;
   try {
     for (;;) {
-      const chunk = execution.pacing.nextChunk(known.isExact && known.isConfined && members === undefined);
+      const chunk = execution.nextChunk(known.isExact && known.isConfined && members === undefined);
       const count = Math.min(chunk, Math.max(COUNT_MIN, want - kept.length, passed - loaded));
       const entries = await cursor.next(count);
       await meter.read(entries.length);

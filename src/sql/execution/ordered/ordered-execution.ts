@@ -301,7 +301,7 @@ async function fillPage(
       }
       const want =
         filter.members === undefined
-          ? execution.pacing.nextChunk(filter.isExact && filter.isConfined)
+          ? execution.nextChunk(filter.isExact && filter.isConfined)
           : PASSED_CHUNK;
       const chunk = await entries.next(want);
       const { isWhole, loaded, kept } = await consumeChunk(execution, chunk, filter, position);
@@ -385,11 +385,10 @@ async function consumeChunk(
     if (execution.page.isClosed) return { isWhole: false, loaded: loaded.length, kept };
     if (entry.item === undefined && place === loaded.length) {
       // The chunk was sized without knowing how many members it holds, so limit the load here.
-      const count =
-        members === undefined ? missing.length : execution.pacing.nextChunk(isExact && isConfined);
+      const count = members === undefined ? missing.length : execution.nextChunk(isExact && isConfined);
       loaded.push(...(await execution.load(missing.slice(place, place + count))));
     }
-    execution.isReplaying = position.isReplayed?.(entry) === true;
+    execution.rows.isReplaying = position.isReplayed?.(entry) === true;
     let outcome = execution.offer(entry.item ?? loaded[place++], { isExact, isConfined });
     while (outcome === 'busy') {
       await execution.pause();
@@ -404,7 +403,7 @@ async function consumeChunk(
   const last = chunk[chunk.length - 1];
   if (last !== undefined && last.number !== position.after) {
     // A page must not end at an entry of an earlier page, or the next page would repeat rows.
-    execution.isReplaying = position.isReplayed?.(last) === true;
+    execution.rows.isReplaying = position.isReplayed?.(last) === true;
     moveTo(position, last);
   }
   return { isWhole: true, loaded: loaded.length, kept };

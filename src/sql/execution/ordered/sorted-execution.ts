@@ -157,7 +157,7 @@ async function readPass(
   };
   try {
     for (;;) {
-      const want = execution.pacing.nextChunk(false);
+      const want = execution.nextChunk(false);
       const numbers = await candidates.numbers.next(want);
       let hits = 0;
       for (const item of await execution.load(numbers)) {
@@ -200,11 +200,9 @@ async function offerAll(
   for (let i = 0; i < sorted.length; i++) {
     const { number, keys, item } = sorted[i] as SortedItem;
     if (execution.page.isClosed) return i;
-    execution.isReplaying = replayTo !== undefined && isConsumed(execution, { number, keys }, replayTo);
+    execution.rows.isReplaying = replayTo !== undefined && isConsumed(execution, { number, keys }, replayTo);
     if (item === undefined && place >= loaded.length) {
-      const coming = sorted
-        .slice(i, i + execution.pacing.nextChunk(true))
-        .filter((one) => one.item === undefined);
+      const coming = sorted.slice(i, i + execution.nextChunk(true)).filter((one) => one.item === undefined);
       loaded = await execution.load(coming.map((one) => one.number));
       place = 0;
     }

@@ -104,9 +104,9 @@ async function offerAll(
 ): Promise<number> {
   let place = execution.carried.hasToReplay ? 0 : from;
   while (place < numbers.length && !execution.page.isClosed) {
-    const chunk = Array.from(numbers.subarray(place, place + execution.pacing.nextChunk(true)));
+    const chunk = Array.from(numbers.subarray(place, place + execution.nextChunk(true)));
     for (const item of await loader.load(chunk)) {
-      execution.isReplaying = place < from;
+      execution.rows.isReplaying = place < from;
       // The item may have changed since it was ranked, on an earlier page.
       let outcome = execution.offer(item, UNKNOWN);
       while (outcome === 'busy') {
@@ -216,7 +216,7 @@ async function rankAll(
   const candidates = await chooseCandidates(scope);
   try {
     for (;;) {
-      const want = execution.pacing.nextChunk(false);
+      const want = execution.nextChunk(false);
       const numbers = await candidates.numbers.next(want);
       const fresh = seen === undefined ? numbers : numbers.filter((number) => !seen.has(number));
       const hits = await scored.add(fresh, candidates);
