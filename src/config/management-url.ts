@@ -1,7 +1,8 @@
 import type { Values } from './option.ts';
 import type { CLIENT_OPTIONS, EXPLAIN_OPTIONS } from './options.ts';
 
-const MANAGEMENT_OFFSET = 9;
+/** The management port's distance from `--port`. The regions' ports lie between the two. */
+export const MANAGEMENT_OFFSET = 9;
 
 /** Base URL of the management listener of the server that a client command addresses; no trailing slash. */
 export function managementUrl(

@@ -13,6 +13,7 @@ import type { LogLevel, Settings } from '../base/index.ts';
 import { readList, readPublicUrl, readTokenSettings } from './access-options.ts';
 import { type ApiPort, readApiPorts } from './api-options.ts';
 import { type Environment, type Reading, readFlags } from './flags.ts';
+import { MANAGEMENT_OFFSET } from './management-url.ts';
 import { OPTIONS, WELL_KNOWN_KEY } from './options.ts';
 
 /** The paths of a PEM certificate and its key, or of a PKCS #12 archive that holds both. */
@@ -86,8 +87,6 @@ export type StartOptionsResult =
   | { readonly kind: 'options'; readonly options: StartOptions }
   | { readonly kind: 'problems'; readonly problems: readonly string[] };
 
-/** The management port's distance from `--port`. The regions' ports lie between the two. */
-const MANAGEMENT_OFFSET = 9;
 const LATENCY_MS_MAX = 60_000;
 
 /**

@@ -1,5 +1,7 @@
 /** What every HTTP listener of a server or node has in common: limits, sign-in and `--require-tls`. */
 import { jsonResponse, odataError, SIGNED_IN_HEADER } from '../api/protocol/index.ts';
+import { directMode } from '../api/sql/index.ts';
+import type { Logger } from '../base/index.ts';
 import {
   type HttpHandler,
   type HttpListener,
@@ -9,6 +11,7 @@ import {
   isProxied,
   type ListenerTls,
   listenHttp,
+  type Runtime,
 } from '../runtime/index.ts';
 import { BODY_BYTES_MAX } from './limits.ts';
 
@@ -39,6 +42,14 @@ export function listenHttpApi(api: HttpApiName, options: ApiHttpOptions): Promis
   const isTlsRequired = options.tls.isRequired === true && options.allowsPlain !== true;
   const handler = isTlsRequired ? requiringTls(api, options.handler) : options.handler;
   return listenHttp({ ...options, handler, bodyBytesMax: BODY_BYTES_MAX, provesSignIn });
+}
+
+/** Opens a port of the NoSQL API: HTTP, and direct mode beside it. Rejects as `listenHttpApi`. */
+export function listenSql(
+  { runtime, logger }: { readonly runtime: Runtime; readonly logger: Logger },
+  options: Omit<ApiHttpOptions, 'secondProtocol'>,
+): Promise<HttpListener> {
+  return listenHttpApi('sql', { ...options, secondProtocol: directMode(runtime, logger) });
 }
 
 function requiringTls(api: HttpApiName, handler: HttpHandler): HttpHandler {

@@ -28,7 +28,7 @@ export {
 export { AutomaticFailover } from './automatic-failover.ts';
 export { endpointsFor, urlHost } from './endpoints.ts';
 export { type FaultEffects, FaultRegistry, type ListedFault } from './fault-registry.ts';
-export { listenHttpApi, provesSignIn } from './http-listener.ts';
+export { listenHttpApi, listenSql, provesSignIn } from './http-listener.ts';
 export { latencyOf } from './latency.ts';
 export { BODY_BYTES_MAX } from './limits.ts';
 export { LocalDeployment, type RegionListening } from './local-deployment.ts';

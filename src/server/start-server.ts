@@ -14,9 +14,8 @@ import {
 import type { ConsoleBackend } from '../api/management/index.ts';
 import { awaitConvergence, type Deployment } from '../api/management/index.ts';
 import { accountResourceId } from '../api/protocol/index.ts';
-import { directMode } from '../api/sql/index.ts';
 import { assert, type Logger } from '../base/index.ts';
-import type { StartOptions } from '../config/index.ts';
+import { MANAGEMENT_OFFSET, type StartOptions } from '../config/index.ts';
 import { endpointsFor, LocalDeployment, latencyOf, listenHttpApi, urlHost } from '../deployment/index.ts';
 import { type Log, readKeyFile } from '../log/index.ts';
 import {
@@ -32,7 +31,6 @@ import {
   type Disk,
   type HttpHandler,
   type HttpListener,
-  type HttpListenOptions,
   type Runtime,
 } from '../runtime/index.ts';
 import { AccountLifetime } from './account-lifetime.ts';
@@ -40,6 +38,7 @@ import { ApiEndpoints } from './listeners/api-endpoints.ts';
 import { loadTls, type ServerCertificate, watchServerCertificate } from './listeners/certificates.ts';
 import { withEmulatorFront } from './listeners/emulator-front.ts';
 import { createGlobalEndpoint } from './listeners/global-endpoint.ts';
+import { HttpPorts } from './listeners/http-ports.ts';
 import { RegionListeners } from './listeners/region-listeners.ts';
 import { guardPublicKey, rememberOwnKey } from './public-key-guard.ts';
 import type { RunningServer } from './running-server.ts';
@@ -66,8 +65,6 @@ export interface ServerConsole {
   /** Loads data through the global endpoint. The server reports ready once all regions have it. */
   readonly seed?: ((endpoint: string, key: string) => Promise<void>) | undefined;
 }
-
-const MANAGEMENT_OFFSET = 9;
 
 /**
  * Starts a server, and resolves when it can answer its first request.
@@ -146,7 +143,7 @@ class Server {
   readonly #lifetime: AccountLifetime;
   /** The ports of the account's current regions. */
   #ports: () => readonly { readonly name: string; readonly port: number }[] = () => [];
-  readonly #listeners: HttpListener[] = [];
+  readonly #http: HttpPorts;
   readonly #space: AccountSpace;
   #directory: Directory | undefined;
   #trusted = (): string => '';
@@ -158,7 +155,9 @@ class Server {
     this.#options = options;
     this.#around = around;
     this.#lifetime = lifetime;
-    this.#space = new AccountSpace(around.runtime, around.disk);
+    const { runtime, disk, terminal, tenant } = around;
+    this.#space = new AccountSpace(runtime, disk);
+    this.#http = new HttpPorts({ runtime, logger: terminal.logger, flags: options, tenant: tenant?.name });
   }
 
   /** Starts the account's regions and data-plane listeners. */
@@ -258,7 +257,11 @@ class Server {
     const service = await plane.openService({ store, allowPublicKey, publicUrl, tenants });
     this.#lifetime.onClose(() => service.close());
     const managementPort = emulator?.managementPort ?? (port === 0 ? 0 : port + MANAGEMENT_OFFSET);
-    const management = await this.#listen(managementPort, certificates.certificate, service.handle);
+    const management = await this.#http.openManagement({
+      port: managementPort,
+      tls: certificates.certificate,
+      handler: service.handle,
+    });
     this.#managementPort = management.port;
     this.#isReady = true;
     return {
@@ -284,7 +287,7 @@ class Server {
     const listeners = new RegionListeners({
       runtime,
       portOf: (region) => this.#portOf(region),
-      listen: (port, { handle, refuse }) => this.#listen(port, tls, handle, refuse),
+      listen: (port, { handle, refuse }) => this.#http.openSql({ port, tls, handler: handle, refuse }),
     });
     this.#ports = () => listeners.ports();
     const listening = apis.alongside(listeners);
@@ -307,17 +310,13 @@ class Server {
     this.#lifetime.onClose(
       () => deployment.close(),
       () => apis.close(),
-      () => this.#closeListeners(),
+      () => this.#http.close(),
     );
     await deployment.open();
     for (const region of deployment.regions) await listening.open(region, deployment.listenerOf(region));
     const { refuse } = deployment.listenerOf(deployment.regions[0] ?? '');
-    const global = await this.#listen(
-      this.#wantedGlobalPort,
-      tls,
-      this.#front(deployment.handleGlobal),
-      refuse,
-    );
+    const handler = this.#front(deployment.handleGlobal);
+    const global = await this.#http.openSql({ port: this.#wantedGlobalPort, tls, handler, refuse });
     await apis.openGlobal(() => deployment.foremost());
     // Runs before the listeners drain: a request to a paused region would keep them from closing.
     this.#lifetime.onClose(() => deployment.faults.clear());
@@ -347,8 +346,7 @@ class Server {
       portOf: (region) => this.#portOf(region),
       apisOf: (region) => apis.listenOptionsOf(region),
       onListening: (region, apiPorts, globalApiPorts) => apis.setPorts(region, apiPorts, globalApiPorts),
-      listenAt: (own, handle) =>
-        listenHttpApi('sql', { host, port: own, handler: handle, tls, ...this.#httpOptions }),
+      listenAt: (own, handle) => this.#http.bindSql({ port: own, handler: handle, tls }),
     });
     const endpoint = createGlobalEndpoint({
       runtime,
@@ -364,14 +362,14 @@ class Server {
         endpoint.close();
         await apis.close();
       },
-      () => this.#closeListeners(),
+      () => this.#http.close(),
     );
     this.#ports = () => deployment.places();
     await deployment.open();
     await apis.proxyGlobal(access.admits, deployment);
     const { refuse } = endpoint;
     const handler = this.#front(withFirewall(endpoint.handle, access, runtime));
-    global = await listenHttpApi('sql', { host, port, handler, refuse, tls, ...this.#httpOptions });
+    global = await this.#http.bindSql({ port, handler, refuse, tls });
     return {
       deployment,
       globalPort: global.port,
@@ -450,39 +448,6 @@ class Server {
     // Restored regions need new origins before any of them opens its log and numbers a write.
     if (this.#options.restored) await directory.execute({ kind: 'renewAllOrigins' });
     return directory;
-  }
-
-  get #httpOptions(): Pick<HttpListenOptions, 'fastPath' | 'secondProtocol'> {
-    const secondProtocol = directMode(this.#around.runtime, this.#around.terminal.logger);
-    return { fastPath: this.#options.settings.httpFastPath, secondProtocol };
-  }
-
-  async #listen(
-    port: number,
-    tls: ServerCertificate,
-    handler: HttpListenOptions['handler'],
-    refuse?: HttpListenOptions['refuse'],
-  ): Promise<HttpListener> {
-    const { host } = this.#options;
-    // Only the management listener has no `refuse` handler. It serves HTTP alone, without direct mode.
-    const rest = refuse === undefined ? { secondProtocol: undefined } : { refuse };
-    const options = { host, port, handler, tls, ...this.#httpOptions, ...rest };
-    const api = refuse === undefined ? 'management' : 'sql';
-    const listener = await listenHttpApi(api, options).catch((error: unknown) => {
-      const { tenant, terminal } = this.#around;
-      const isExplorer = api === 'management' && this.#options.emulator !== undefined;
-      if (tenant === undefined && !isExplorer) throw error;
-      const owner = tenant ? `the account ${tenant.name}` : 'the console';
-      terminal.logger.warn(`${owner} cannot have port ${port}, and takes a free one`);
-      return listenHttpApi(api, { ...options, port: 0 });
-    });
-    this.#listeners.push(listener);
-    return listener;
-  }
-
-  /** Closes all listeners at once, so that none accepts new clients while another waits for its own. */
-  async #closeListeners(): Promise<void> {
-    await Promise.all(this.#listeners.map((listener) => listener.close()));
   }
 
   #url(port: number): string {

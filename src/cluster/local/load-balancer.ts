@@ -6,7 +6,7 @@
  * to the first region by failover priority that has a ready node. Health is checked every second.
  */
 import { spellingAmong } from '../../account/index.ts';
-import { WELL_KNOWN_KEY } from '../../config/index.ts';
+import { MANAGEMENT_OFFSET, WELL_KNOWN_KEY } from '../../config/index.ts';
 import { BODY_BYTES_MAX, provesSignIn } from '../../deployment/index.ts';
 import {
   type CertificateWithKey,
@@ -34,7 +34,6 @@ export interface Endpoints extends Endpoint {
 }
 
 const HEALTH_CHECK_MS = 1_000;
-const MANAGEMENT_OFFSET = 9;
 
 export class LoadBalancer {
   readonly #workspace: Workspace;

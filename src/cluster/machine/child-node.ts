@@ -1,6 +1,6 @@
 /** The program of a node that `orrery start` runs: one shard of one region, on the server's files. */
 import { connectDirectory, type Directory, findRegion, servingRegions } from '../../account/index.ts';
-import { createHttpRefusal, directMode } from '../../api/sql/index.ts';
+import { createHttpRefusal } from '../../api/sql/index.ts';
 import { assert, type Logger } from '../../base/index.ts';
 import { environment } from '../../config/index.ts';
 import {
@@ -10,12 +10,12 @@ import {
   endpointsFor,
   latencyOf,
   listenApis,
-  listenHttpApi,
+  listenSql,
   openTelemetry,
 } from '../../deployment/index.ts';
 import type { UnservedKind } from '../../engine/index.ts';
 import { createMemoryLog } from '../../log/index.ts';
-import { DiskReserve, type LocalRegion, openRegionStore, regionDamage, stackOf } from '../../region/index.ts';
+import { DiskReserve, type LocalRegion, regionDamage, stackOf } from '../../region/index.ts';
 import {
   createNodeDisk,
   createNodeRuntime,
@@ -25,14 +25,13 @@ import {
   readFirstInputLine,
   unproxied,
 } from '../../runtime/index.ts';
-import { createScriptPool } from '../../script/index.ts';
 import { watchServerCertificate } from '../../server/index.ts';
-import { destroyStore } from '../../store/index.ts';
 import { AccountNode } from '../account-node.ts';
 import type { AccountNodeOptions } from '../account-node-options.ts';
 import { DIRECTORY_SERVICE } from '../coordinator-link.ts';
 import { fileHome } from '../logs/log-home.ts';
 import { NodeMemory } from '../node-memory.ts';
+import { nodeParts } from '../node-parts.ts';
 import type {
   Briefing,
   Listening,
@@ -107,7 +106,7 @@ class ChildNode {
     const { region, shard, paths, data, keys, settings, operationTimeoutMs, supervisor } = this.#launch;
     const machine = { runtime: this.#runtime, disk: this.#disk, logger: this.#logger, region, settings };
     return {
-      shared: { ...machine, network, keys, operationTimeoutMs, runner: createScriptPool(machine) },
+      ...nodeParts({ ...machine, network, keys, operationTimeoutMs }),
       supervision: this.#supervision(account),
       ...{ address, data },
       // Clients learn of the regions' ports from the briefing.
@@ -123,9 +122,6 @@ class ChildNode {
         return fileHome({ ...machine, owner: address, root: paths.root, known: { paths, origin, shard } });
       },
       memory: new NodeMemory(),
-      openStore: (store, memory) =>
-        openRegionStore({ ...machine, paths: { store }, memory, regionsInProcess: () => 1 }),
-      dropStore: (directory) => destroyStore({ disk: machine.disk, directory }),
       onFatal: this.#onProblem,
     };
   }
@@ -199,11 +195,11 @@ class ChildNode {
   async #listen({ router, unserved }: AccountNode, { port, apis }: ListenOrder): Promise<Listening> {
     if (apis.tls.files !== undefined)
       watchServerCertificate(apis.tls, { runtime: this.#runtime, disk: this.#disk });
-    const sql = await listenHttpApi('sql', {
+    const machine = { runtime: this.#runtime, logger: this.#logger };
+    const sql = await listenSql(machine, {
       ...{ host: apis.host, port, tls: apis.tls, fastPath: apis.fastPath },
       handler: (request) => router.handle(unproxied(request)),
       refuse: createHttpRefusal(this.#runtime),
-      secondProtocol: directMode(this.#runtime, this.#logger),
     });
     const onUnserved = (kind: UnservedKind | undefined) => unserved.count(kind);
     const regional = await listenApis(apis, router.apis, onUnserved);

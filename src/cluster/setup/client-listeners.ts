@@ -5,7 +5,7 @@
  * write region also after a failover. Cassandra has a second port for that name, which the node leads to a
  * write region. A *tenant* is a further account on the same nodes, with a block of ports of its own.
  */
-import { createHttpRefusal, createRefusal, directMode } from '../../api/sql/index.ts';
+import { createHttpRefusal, createRefusal } from '../../api/sql/index.ts';
 import type { Logger } from '../../base/index.ts';
 import type { ApiPort, StartOptions } from '../../config/index.ts';
 import {
@@ -13,7 +13,7 @@ import {
   type ApiListenOptions,
   type ApiPorts,
   listenApis,
-  listenHttpApi,
+  listenSql,
 } from '../../deployment/index.ts';
 import type { UnservedKind } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -54,7 +54,7 @@ export async function listenForClients(
   node: () => AccountNode | undefined,
   isWarm?: () => boolean,
 ): Promise<ClientListeners> {
-  const { runtime, logger, host, port, tls, fastPath, proxies, trusted } = options;
+  const { runtime, host, port, tls, fastPath, proxies, trusted } = options;
   const starting = createRefusal(runtime, new DatabaseError('ServiceUnavailable', 'The node is starting.'));
   const isReady = (): boolean => node()?.isReady === true;
   const probes = {
@@ -69,11 +69,10 @@ export async function listenForClients(
     if (!serving?.writesElsewhere) return response;
     return response instanceof Promise ? response.then(closeIfRefused) : closeIfRefused(response);
   };
-  const sql = await listenHttpApi('sql', {
+  const sql = await listenSql(options, {
     ...{ host, port, tls, fastPath, proxies },
     handler: withProbes(handle, probes),
     refuse: createHttpRefusal(runtime),
-    secondProtocol: directMode(runtime, logger),
   });
   const opened: Pick<ApiListeners, 'close'>[] = [sql];
   const close = async () => void (await Promise.all(opened.map((one) => one.close())));

@@ -1,9 +1,15 @@
 /** The composition root of `orrery node`. */
 import type { Logger } from '../../base/index.ts';
-import { type ClusterFlags, environment, type NODE_OPTIONS, WELL_KNOWN_KEY } from '../../config/index.ts';
+import {
+  type ClusterFlags,
+  environment,
+  MANAGEMENT_OFFSET,
+  type NODE_OPTIONS,
+  WELL_KNOWN_KEY,
+} from '../../config/index.ts';
 import { createLogger, listenHttpApi, openTelemetry, urlHost } from '../../deployment/index.ts';
 import { ObjectStorage, openFileLog, openObjectStore } from '../../log/index.ts';
-import { DiskReserve, openRegionStore } from '../../region/index.ts';
+import { DiskReserve } from '../../region/index.ts';
 import {
   createNodeDisk,
   createNodeRuntime,
@@ -13,11 +19,10 @@ import {
   unproxied,
   waitUntil,
 } from '../../runtime/index.ts';
-import { createScriptPool } from '../../script/index.ts';
-import { destroyStore } from '../../store/index.ts';
 import { ClusterError, reasonOf } from '../cluster-error.ts';
 import { ClusterNode, type ClusterNodeOptions } from '../cluster-node.ts';
 import { createNodeManagement } from '../node-management.ts';
+import { nodeParts } from '../node-parts.ts';
 import {
   type ClientListeners,
   type ClientListenOptions,
@@ -51,7 +56,6 @@ interface NodeContext extends HomeContext {
 
 const DEFAULT_PEER_PORT = 8071;
 const LOOPBACK = '127.0.0.1';
-const MANAGEMENT_OFFSET = 9;
 const READY_POLL_MS = 50;
 
 /** Resolves once the node listens. After a rejection the process must exit. */
@@ -187,13 +191,12 @@ async function nodeOptions(
   const { runtime, disk, cluster, logger, region, host, owner: address, data } = context;
   const { values, start } = context.flags;
   return {
-    shared: {
+    ...nodeParts({
       runtime,
       disk,
       logger,
       region,
       network: createTlsNetwork(peers),
-      runner: createScriptPool({ runtime }),
       keys: { primary: cluster.key },
       settings: {
         ...start.settings,
@@ -201,7 +204,7 @@ async function nodeOptions(
         isRateLimitImplied: values.rateLimit === undefined,
       },
       operationTimeoutMs: start.operationTimeoutMs,
-    },
+    }),
     clusterId: cluster.clusterId,
     zone: values.zone || undefined,
     endpoints: cluster.endpoints,
@@ -222,9 +225,6 @@ async function nodeOptions(
       publicUrl: start.publicUrl,
     },
     seed: (copy) => (values.restoreDirectory ? copy : cluster.account),
-    openStore: (store, memory) =>
-      openRegionStore({ runtime, disk, logger, region, paths: { store }, memory, regionsInProcess: () => 1 }),
-    dropStore: (directory) => destroyStore({ disk, directory }),
     onRouteChange: clients.onRouteChange,
     openTenantFront: tenantFronts(
       listening,
