@@ -153,7 +153,9 @@ export function restoreIntoServer(
 ): Promise<RestoreResult> {
   const [runtime, disk] = [createNodeRuntime(), createNodeDisk()];
   return restoreIntoAccount({
-    ...{ ...options, runtime, disk },
+    ...options,
+    runtime,
+    disk,
     read: (use) => readBackup({ ...options, runtime, disk }, use),
     ask: (request) => options.ask(request, runtime.nowMs()),
   });

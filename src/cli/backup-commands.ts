@@ -220,8 +220,11 @@ function misusesOf(values: RestoreValues, name: string | undefined): string[] {
 
 function printDrops(reporter: Reporter, drops: Awaited<ReturnType<typeof listBackedUpDrops>>): void {
   const rows = drops.map(({ database, container, cause, atMs }) => ({
-    ...{ database, container, cause },
-    ...{ time: iso(atMs), restoreAt: iso(atMs - 1) },
+    database,
+    container,
+    cause,
+    time: iso(atMs),
+    restoreAt: iso(atMs - 1),
   }));
   const lines = rows.map((row) =>
     printable(`${row.database}/${row.container}  ${row.cause}  --at ${row.restoreAt}`),

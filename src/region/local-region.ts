@@ -49,13 +49,11 @@ export class LocalRegion {
     this.handle = this.#gate.handle;
     this.refuse = this.#gate.refuse;
     this.#opener = new RegionOpener(options, {
-      ...{
-        gate: this.#gate,
-        tally: this.#tally,
-        slowLog: this.slowLog,
-        unserved: this.unserved,
-        turns: this.#turns,
-      },
+      gate: this.#gate,
+      tally: this.#tally,
+      slowLog: this.slowLog,
+      unserved: this.unserved,
+      turns: this.#turns,
       damage: () => this.#damage,
       onDamage: (damage) => this.#noteDamage(damage),
     });

@@ -116,7 +116,11 @@ class RegionNode implements Region {
       backpressureTimeoutMs: (options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS) * BACKPRESSURE_SHARE,
     });
     this.#jobs = new RegionJobs(options, {
-      ...{ origin, host, clock, parts: this.#parts, peers: this.#peers },
+      origin,
+      host,
+      clock,
+      parts: this.#parts,
+      peers: this.#peers,
       mayWrite: () => isAdmitted() && this.#takeover.allowsWrites,
       isServing: () => this.#permission.isAdmitted && !this.#permission.isPaused,
       collect: () => this.collect(),

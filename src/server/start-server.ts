@@ -204,8 +204,18 @@ class Server {
     this.#space.waitsForRoom = true;
     const store = new ServiceFiles(disk, data.path, logger);
     const plane = await openControlPlane({
-      ...{ runtime, logger, settings, deployment, access, accountLog, allowFaults, requireSignIn },
-      ...{ globalPort, endpoints, sql, handleGlobal },
+      runtime,
+      logger,
+      settings,
+      deployment,
+      access,
+      accountLog,
+      allowFaults,
+      requireSignIn,
+      globalPort,
+      endpoints,
+      sql,
+      handleGlobal,
       documents: store.monitor,
       locate: (host) => ({
         global: `${host}:${globalPort}`,
@@ -339,7 +349,11 @@ class Server {
     const port = this.#wantedGlobalPort;
     assert(terminal.supervise !== undefined, 'a terminal that allows processes can supervise them');
     const deployment = await terminal.supervise({
-      ...{ runtime, disk, directory, data, tls },
+      runtime,
+      disk,
+      directory,
+      data,
+      tls,
       flags: this.#options,
       logger: terminal.logger,
       placesMax: this.#placesMax,

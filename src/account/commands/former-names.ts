@@ -121,7 +121,11 @@ function withEndedName(state: AccountState, record: ContainerRecord, untilMs: nu
     return others.length === 0 ? [] : [[origin, others.map(({ id }) => id)] as const];
   });
   const ended = {
-    ...{ id: record.definition.id, untilMs, writers, awaited: writers, writes: {} },
+    id: record.definition.id,
+    untilMs,
+    writers,
+    awaited: writers,
+    writes: {},
     lastTime: 0,
     ...(unwritten.length > 0 && { unwritten: Object.fromEntries(unwritten) }),
   };
@@ -204,7 +208,10 @@ function purge(
   if (due.length === 0) throw new DatabaseError('Conflict', 'No dropped container is due for deletion.');
   const added = due.flatMap(({ rid, dropped, formerNames = [] }) =>
     formerNames.map(({ id, untilMs, awaited, writes, lastTime }, at) => ({
-      ...{ rid, database: dropped?.database ?? '', id, untilMs },
+      rid,
+      database: dropped?.database ?? '',
+      id,
+      untilMs,
       ...(at === formerNames.length - 1 && awaited.length === 0 && { writes }),
       ...(lastTime !== undefined && { lastTime }),
     })),

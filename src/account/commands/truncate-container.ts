@@ -37,7 +37,12 @@ export function truncateContainer(
     }),
   );
   const result: ContainerRecord = {
-    ...{ databaseRid, rid, etag: stamp(state, command).etag, ts, definition, partitions },
+    databaseRid,
+    rid,
+    etag: stamp(state, command).etag,
+    ts,
+    definition,
+    partitions,
     firstRid: old.firstRid ?? old.rid,
     ...(state.shards && placedLike(old, partitions)),
   };

@@ -107,8 +107,11 @@ export class Weights {
         .filter((unit) => unit[measure] <= FIT.max * gap && unit[measure] >= FIT.min * gap)
         .sort((a, b) => Math.abs(gap - 2 * a[measure]) - Math.abs(gap - 2 * b[measure]))
         .map(({ container, range }) => ({
-          ...{ containerRid: container.rid, rangeId: range.id },
-          ...{ source: range.partitions[0].number, from, to },
+          containerRid: container.rid,
+          rangeId: range.id,
+          source: range.partitions[0].number,
+          from,
+          to,
         }))
         .filter((move) => mayMove(move) && moveObstacle(this.#account.state, move) === undefined)
         .find((move) => measure === 'rate' || !this.upsets(move, ['rate']));

@@ -244,7 +244,9 @@ export class AccountCopy {
       state.pair = pairOf(source, target);
     }
     const copy = new ContainerCopy(this.#context, {
-      ...{ name, link, state },
+      name,
+      link,
+      state,
       definition: parsePartitionKeyDefinition(Object(target.partitionKey)),
       sourceDefinition: parsePartitionKeyDefinition(Object(source.partitionKey)),
       isRekeyed: !hasSameKey(source, target),

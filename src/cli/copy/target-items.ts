@@ -34,7 +34,10 @@ export class TargetItems {
     this.#client = client;
     this.#keys = keys;
     this.#deleter = new BulkWriter({
-      ...{ client, link, definition, operationType: 'Delete' },
+      client,
+      link,
+      definition,
+      operationType: 'Delete',
       onResult(write, result) {
         write.isDeleted = result.statusCode < 300;
         if (!write.isDeleted && result.statusCode !== 404)

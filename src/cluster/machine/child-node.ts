@@ -108,7 +108,8 @@ class ChildNode {
     return {
       ...nodeParts({ ...machine, network, keys, operationTimeoutMs }),
       supervision: this.#supervision(account),
-      ...{ address, data },
+      address,
+      data,
       // Clients learn of the regions' ports from the briefing.
       endpoints: [],
       apiPorts: {},
@@ -197,7 +198,10 @@ class ChildNode {
       watchServerCertificate(apis.tls, { runtime: this.#runtime, disk: this.#disk });
     const machine = { runtime: this.#runtime, logger: this.#logger };
     const sql = await listenSql(machine, {
-      ...{ host: apis.host, port, tls: apis.tls, fastPath: apis.fastPath },
+      host: apis.host,
+      port,
+      tls: apis.tls,
+      fastPath: apis.fastPath,
       handler: (request) => router.handle(unproxied(request)),
       refuse: createHttpRefusal(this.#runtime),
     });

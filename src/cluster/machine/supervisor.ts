@@ -98,7 +98,9 @@ export class Supervisor implements LiveMembers {
   createNodes(region: string): RegionNodes {
     const { runtime, logger, directory } = this.#options;
     const nodes: RegionNodes = new RegionNodes({
-      ...{ runtime, logger, region },
+      runtime,
+      logger,
+      region,
       peers: this.peers,
       shardCount: shardNumbers(directory.state).length,
       spawn: (shard) => this.#spawn(region, shard),
@@ -170,7 +172,12 @@ export class Supervisor implements LiveMembers {
     assert(this.#listener !== undefined, 'the supervisor listens before its nodes start');
     const ticket = ++this.#lastTicket;
     const launch: NodeLaunch = {
-      ...{ ticket, region, shard, host, latency, operationTimeoutMs },
+      ticket,
+      region,
+      shard,
+      host,
+      latency,
+      operationTimeoutMs,
       supervisor: this.#listener.address,
       secret: this.#secret,
       data: data.path,

@@ -70,7 +70,11 @@ export async function listenForClients(
     return response instanceof Promise ? response.then(closeIfRefused) : closeIfRefused(response);
   };
   const sql = await listenSql(options, {
-    ...{ host, port, tls, fastPath, proxies },
+    host,
+    port,
+    tls,
+    fastPath,
+    proxies,
     handler: withProbes(handle, probes),
     refuse: createHttpRefusal(runtime),
   });

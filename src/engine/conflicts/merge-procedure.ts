@@ -152,7 +152,10 @@ function scopeOf({ handle, record, partition, key: itemKey, loser }: PlacedConfl
   const definition = handle.record.definition.partitionKey;
   const key = extractPartitionKey(definition, itemOf(loser.body));
   return {
-    ...{ handle, record, partition, key },
+    handle,
+    record,
+    partition,
+    key,
     epk: epkOf(itemKey),
     epkRange: partitionKeyRange(definition, key),
   };

@@ -21,7 +21,10 @@ export function vectorRule(embedding: VectorEmbedding): VectorRule {
   const text = JSON.stringify({ path, dimensions, dataType, distanceFunction, indexType });
   const [codec, fields] = [new VectorCodec(embedding), new FieldExtractor([path])];
   return {
-    ...{ text, id: vectorPathId(text), path, codec },
+    text,
+    id: vectorPathId(text),
+    path,
+    codec,
     codeOf(item) {
       const vector = readVector(valueAt(fields.read(item), path));
       return vector && codec.encode(vector);

@@ -223,7 +223,15 @@ class AllVersions implements ChangeScan {
       // If the entry reports the item whole, one of its steps must too; see contested-items.ts.
       const isWhole = earlier === undefined && !rewritten.has(key) && !last.get(key)?.isPatch;
       this.told.push({
-        ...{ kind, key, lsn, dot, time, tick: time, body, commit, isExpired: false },
+        kind,
+        key,
+        lsn,
+        dot,
+        time,
+        tick: time,
+        body,
+        commit,
+        isExpired: false,
         ...(isPatch && !isWhole && { isPatch, assigned }),
         replaced: earlier === undefined ? first.get(key)?.replaced : undefined,
         previous: earlier?.body && { lsn, body: earlier.body },

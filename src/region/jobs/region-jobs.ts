@@ -52,7 +52,13 @@ export class RegionJobs {
     const isClockConfirmed = () => clock.peers.isConfirmed;
     this.expiry = new ExpiryRounds({ ...options, host, isAdmitted: region.mayWrite, isClockConfirmed });
     this.#splits = new Splits({
-      ...{ settings, moves, runtime, directory, origin, rangeBytesMax, onFailed },
+      settings,
+      moves,
+      runtime,
+      directory,
+      origin,
+      rangeBytesMax,
+      onFailed,
       region: options.region,
       prepare: (container) => parts.prepareSplits(container),
       bytesOf: (number) => host.get(number)?.applied.itemBytes,
@@ -63,7 +69,10 @@ export class RegionJobs {
     const [isDiskFull, isStopped] = [() => options.storage?.space?.isFull === true, () => this.#isStopped];
     this.#formerNames = new FormerNames({ runtime, directory, origin, host, isDiskFull, isStopped });
     this.#indexBuilders = new IndexBuilders({
-      ...{ runtime, directory, origin, region: options.region },
+      runtime,
+      directory,
+      origin,
+      region: options.region,
       engine: () => (directory.state.shard !== undefined && options.accountEngine) || parts.engine,
       mayWrite: () => region.mayWrite() && region.isServing(),
       exposure: () => peers.sampleExposure(),

@@ -115,7 +115,12 @@ async function replay(
     );
     const failures: unknown[] = [];
     const region = await openRegion({
-      ...{ runtime, log, store, directory, runner, network: createLocalNetwork(runtime) },
+      runtime,
+      log,
+      store,
+      directory,
+      runner,
+      network: createLocalNetwork(runtime),
       storage: { blobs, checkpointBytes: NEVER_BYTES },
       rangeBytesMax: NEVER_BYTES,
       region: state.regions[0]?.name ?? '',

@@ -153,7 +153,9 @@ export class IndexBuilder {
     const { engine, index, source, rows } = step;
     const { isInIndex, continuation } = pass;
     const page = await engine.items.scan({
-      ...{ ...requestOn(isInIndex ? index : source), order: {}, itemCountMax: BATCH_ITEMS },
+      ...requestOn(isInIndex ? index : source),
+      order: {},
+      itemCountMax: BATCH_ITEMS,
       ...(continuation && { continuation }),
     });
     const found = page.rows.map(parseItem);

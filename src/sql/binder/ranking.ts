@@ -139,7 +139,10 @@ function compileVector(
       path === undefined || !isKnown
         ? undefined
         : {
-            ...{ path, vector: compile(other), bruteForce: compile(bruteForce), options },
+            path,
+            vector: compile(other),
+            bruteForce: compile(bruteForce),
+            options,
             isNearestFirst: (frame) => isDescending(frame) === isNearestHighest(frame),
           },
     texts: undefined,

@@ -228,7 +228,10 @@ export class Execution {
     // Release the last row's memory, which must not be carried over.
     this.frame.work.beginRow();
     const token = encodeContinuation({
-      ...{ after, skip, take, partials },
+      after,
+      skip,
+      take,
+      partials,
       ...(order === undefined ? {} : { order }),
     });
     this.carried.keep(token, { memory: this.memory, distinct: this.rows.distinct, ...rest });

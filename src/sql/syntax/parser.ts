@@ -149,7 +149,10 @@ class QueryParser {
     const clauses = { selection, from, where, groupBy, orderBy, isRanked, orderLocation, offset, limit };
     const query: Query = { kind: 'query', isDistinct, top, ...clauses };
     const locations = {
-      ...{ query: this.#spanFrom(start), top: topSpan, order: orderLocation, offset: window?.location },
+      query: this.#spanFrom(start),
+      top: topSpan,
+      order: orderLocation,
+      offset: window?.location,
     };
     if (selection.kind === 'star' && from === undefined) this.#faults.push(missingFrom(selection.location));
     if (this.#depth > 0) this.#faults.push(...subqueryFaults(query, locations));

@@ -20,7 +20,8 @@ export function queryErrors(faults: readonly QueryFault[]): DatabaseError {
   const errors = faults.map(({ code, message, location }) => ({
     severity: 'Error',
     ...(location && { location: { start: location.start, end: location.end } }),
-    ...{ code, message },
+    code,
+    message,
   }));
   return new DatabaseError('BadRequest', JSON.stringify({ errors }));
 }

@@ -262,7 +262,10 @@ export class CollectionFeed {
     const creation = { type: 'create', timeMs: collection.createdMs, description: creationOf(collection) };
     const names = [...(collection.record.formerNames ?? [])];
     const pendingOf = (change: DefinitionChange, ended?: FormerName): PendingDefinition => ({
-      ...{ kind: 'definition', change, ended, round },
+      kind: 'definition',
+      change,
+      ended,
+      round,
       timeMs: ended?.untilMs ?? change.timeMs,
     });
     const last = collection.record.dropped && names.pop();

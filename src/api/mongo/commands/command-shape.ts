@@ -92,8 +92,18 @@ const update: Shaper = (value) => {
 const statement = fields(among({ q: filter, u: update, multi: hidden, upsert: hidden }));
 
 const options = among({
-  ...{ filter, query: filter, sort, update, pipeline: expression, projection: operands, key: name },
-  ...{ updates: statement, deletes: statement, documents: hidden, skip: hidden, limit: hidden },
+  filter,
+  query: filter,
+  sort,
+  update,
+  pipeline: expression,
+  projection: operands,
+  key: name,
+  updates: statement,
+  deletes: statement,
+  documents: hidden,
+  skip: hidden,
+  limit: hidden,
 });
 
 export function commandShape(body: Doc): string {

@@ -49,7 +49,9 @@ function atlasStageOf(options: Fields): SearchStage {
   return {
     indexName: options.string('index') ?? options.missing('index'),
     ...commonOf(options, 'queryVector'),
-    ...{ count, beam: candidates ?? count, isExact },
+    count,
+    beam: candidates ?? count,
+    isExact,
   };
 }
 

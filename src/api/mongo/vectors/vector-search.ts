@@ -42,7 +42,12 @@ export function planVectorSearch(
   noteUse(query, index);
   const tested = topFieldsOf(filterFields(filter, []) ?? []);
   const nearest: NearestScan = {
-    ...{ path: itemPath(field.split('.')), vector, count, beam, isExact, distanceFunction },
+    path: itemPath(field.split('.')),
+    vector,
+    count,
+    beam,
+    isExact,
+    distanceFunction,
     where:
       filter.size === 0
         ? undefined
@@ -90,7 +95,9 @@ async function* nearestDocuments(
   for (let first = 0; first < best.length; first += READ_BATCH) {
     const keys = best.slice(first, first + READ_BATCH).map(keyOf);
     const { rows, keyIndexes, charge } = await operation.reads.readMany({
-      ...{ path: collection.path, intendedContainerRid: collection.record.rid, keys },
+      path: collection.path,
+      intendedContainerRid: collection.record.rid,
+      keys,
       ...operation.readContext,
     });
     operation.charge += charge;

@@ -13,8 +13,14 @@ import { keysOf, operationOf, placeOf } from './request-subject.ts';
 /** The largest query that gets index suggestions: planning a longer one would block other clients. */
 const ADVISED_BYTES_MAX = 64 * 1024;
 const LATENCY_KINDS: Readonly<Record<string, LatencyKind>> = {
-  ...{ read: 'read', query: 'query', list: 'query' },
-  ...{ create: 'write', upsert: 'write', replace: 'write', patch: 'write', delete: 'write' },
+  read: 'read',
+  query: 'query',
+  list: 'query',
+  create: 'write',
+  upsert: 'write',
+  replace: 'write',
+  patch: 'write',
+  delete: 'write',
 };
 const CHARGE_HEADER = 'x-ms-request-charge';
 /** By the query's text. */

@@ -158,7 +158,11 @@ async function rankByWords(
   const seen = new Set<ItemNumber>();
   if (having.kind === 'nothing') return seen;
   const scope = {
-    ...{ source, epkRange, after: -1, meter, access: intersection([access, withOneWord(having, source)]) },
+    source,
+    epkRange,
+    after: -1,
+    meter,
+    access: intersection([access, withOneWord(having, source)]),
     // Loading an item costs more than usual here, because its whole text is tokenized.
     postingsPerLoad: VALUES_PER_LOAD,
   };
