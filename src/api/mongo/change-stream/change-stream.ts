@@ -22,9 +22,10 @@ import { changeEvent, definitionEvent, eventHead, type Shown, type Subject } fro
 import { type CollectionFeed, type Pending, precedes } from './collection-feed.ts';
 import type { PageTimes } from './collection-pages.ts';
 import { type EventKey, eventKey, firstKeyAt, keyAfter, timestampOfKey } from './event-key.ts';
-import { forget, type StreamPosition, type TokenHead, TokenPacker, type Watched } from './resume-token.ts';
+import { type TokenHead, TokenPacker, type Watched } from './resume-token.ts';
 import { ShardMarks } from './shard-marks.ts';
 import { StreamFloor } from './stream-floor.ts';
+import type { StreamPosition } from './stream-position.ts';
 import { StreamStages } from './stream-stages.ts';
 import { inGroups, type StreamStart, startOf } from './stream-start.ts';
 import { historyLost, WatchedFeeds } from './watched-feeds.ts';
@@ -308,7 +309,7 @@ class ChangeStream implements CursorSource {
     const position = this.#position;
     if (name !== undefined && change.type === 'rename') {
       // A stream resumed with `startAfter` follows whichever collection has the name next.
-      forget(position);
+      position.collections.clear();
       position.sinceMs = recordedMs + 1;
     }
     const key = catalogKey(change.timeMs);

@@ -32,7 +32,13 @@ import type { ChangeRow } from './change-event.ts';
 import { batchFrom, type PageTimes, readPage } from './collection-pages.ts';
 import { type EventKey, firstKeyAt, unixMsOfKey } from './event-key.ts';
 import { keyCounter } from './feed-rows.ts';
-import { forget, type StreamPosition, seenText } from './resume-token.ts';
+import { seenText } from './resume-token.ts';
+import {
+  type CollectionPosition,
+  positionIn,
+  type StreamPosition,
+  updatePosition,
+} from './stream-position.ts';
 
 /** An idle collection is still read this often, so that its etag stays within the change feed's retention. */
 const QUIET_MS_MAX = 30_000;
@@ -96,6 +102,15 @@ export class CollectionFeed {
     this.position = position;
   }
 
+  /** This collection's record in the stream's position. */
+  get #own(): CollectionPosition {
+    return positionIn(this.position, this.rid);
+  }
+
+  #update(change: Partial<CollectionPosition>): void {
+    updatePosition(this.position, this.rid, change);
+  }
+
   get needsRead(): boolean {
     return this.#writes.length === 0 && !this.#isGone;
   }
@@ -122,7 +137,7 @@ export class CollectionFeed {
 
   /** Whether the collection is dropped, and the stream has read all its writes. */
   get isExhausted(): boolean {
-    if (this.position.rewinds.has(this.rid)) return false;
+    if (this.#own.rewindEtag !== undefined) return false;
     const last = this.#definitions.at(-1);
     return last?.change.type === 'drop' && last.ended !== undefined && this.#hasRead(last.ended);
   }
@@ -163,10 +178,9 @@ export class CollectionFeed {
    * under the new name, delivers the rename, rewinds, and then skips those under the old name.
    */
   #passOver(): void {
-    const { etags, rewinds, renamed } = this.position;
     // Skipping would store an etag, and a position with an etag means that the `create` event was delivered.
     if (this.#definitions[0]?.change.type === 'create') return;
-    const untilMs = renamed.get(this.rid);
+    const untilMs = this.#own.renamedMs;
     const former = this.collection?.record.formerNames?.find((name) => name.untilMs === untilMs);
     const next = this.#definitions.find(({ ended }) => ended);
     const ending =
@@ -175,7 +189,7 @@ export class CollectionFeed {
       if (former === undefined || !isUnder(this.collection, former, write.row)) {
         if (ending === undefined || isUnder(this.collection, ending, write.row) || this.#isDue(ending))
           return;
-        if (!rewinds.has(this.rid)) rewinds.set(this.rid, etags.get(this.rid) ?? '');
+        if (this.#own.rewindEtag === undefined) this.#update({ rewindEtag: this.#own.etag ?? '' });
       }
       this.#pass(write);
     }
@@ -183,17 +197,16 @@ export class CollectionFeed {
 
   #pass({ digest }: PendingWrite): void {
     this.#writes.shift();
-    this.position.delivered.set(this.rid, digest);
+    this.#update({ delivered: digest });
     if (this.#writes.length === 0) this.#endPage();
   }
 
   /** Moves the position back to the first write that was skipped before a rename, if any was. */
   #rewind(): void {
-    const { etags, seen, delivered, rewinds } = this.position;
-    const etag = rewinds.get(this.rid);
-    if (etag === undefined) return;
-    for (const byRid of [etags, seen, delivered, rewinds]) byRid.delete(this.rid);
-    if (etag !== '') etags.set(this.rid, etag);
+    const { rewindEtag } = this.#own;
+    if (rewindEtag === undefined) return;
+    const etag = rewindEtag === '' ? undefined : rewindEtag;
+    this.#update({ etag, seen: undefined, delivered: undefined, rewindEtag: undefined });
     this.#writes = [];
     this.#seen = undefined;
     this.emptyRound = 0;
@@ -241,7 +254,7 @@ export class CollectionFeed {
     if (this.#isGone) return;
     this.#isGone = true;
     const [first] = missed;
-    const seen = this.#seen === undefined ? this.position.seen.get(this.rid) : seenText(this.#seen);
+    const seen = this.#seen === undefined ? this.#own.seen : seenText(this.#seen);
     if (first?.writes === undefined || seenText(first.writes) !== seen || this.isExhausted) return;
     this.#purged = first;
     const ended = { ...first, writes: first.writes, writers: [], awaited: [] };
@@ -258,7 +271,8 @@ export class CollectionFeed {
     this.collection = collection;
     this.#judged = undefined;
     this.#quiet = undefined;
-    const { etags, defined, sinceMs = 0 } = this.position;
+    const { sinceMs = 0 } = this.position;
+    const { etag, definedMs } = this.#own;
     const creation = { type: 'create', timeMs: collection.createdMs, description: creationOf(collection) };
     const names = [...(collection.record.formerNames ?? [])];
     const pendingOf = (change: DefinitionChange, ended?: FormerName): PendingDefinition => ({
@@ -274,9 +288,9 @@ export class CollectionFeed {
     const changes = historyOf(collection)
       .toReversed()
       .map((change) => pendingOf(change, change.type === 'rename' ? names.pop() : undefined))
-      .filter(({ change }) => change.timeMs > (defined.get(this.rid) ?? 0))
+      .filter(({ change }) => change.timeMs > (definedMs ?? 0))
       .reverse();
-    const created = etags.has(this.rid) || defined.has(this.rid) ? [] : [pendingOf(creation)];
+    const created = etag !== undefined || definedMs !== undefined ? [] : [pendingOf(creation)];
     this.#definitions = [
       ...[...created, ...changes].filter(({ change }) => change.timeMs >= sinceMs),
       ...drop,
@@ -286,7 +300,7 @@ export class CollectionFeed {
 
   /** Advances the stream's position past `next`. */
   deliver(pending: Pending): void {
-    const { defined, renamed, droppedMs = 0 } = this.position;
+    const { droppedMs = 0 } = this.position;
     if (pending.kind === 'write') {
       this.#pass(pending);
       this.#passOver();
@@ -294,11 +308,11 @@ export class CollectionFeed {
     }
     const { type, timeMs } = pending.change;
     this.#definitions.shift();
-    defined.set(this.rid, type === 'create' ? 0 : timeMs);
+    this.#update({ definedMs: type === 'create' ? 0 : timeMs });
     if (pending.ended !== undefined) this.position.droppedMs = Math.max(droppedMs, pending.ended.untilMs);
-    if (type === 'drop') forget(this.position, this.rid);
+    if (type === 'drop') this.position.collections.delete(this.rid);
     if (type === 'rename' && pending.ended !== undefined) {
-      renamed.set(this.rid, pending.ended.untilMs);
+      this.#update({ renamedMs: pending.ended.untilMs });
       this.#rewind();
     }
     this.#passOver();
@@ -317,11 +331,11 @@ export class CollectionFeed {
   /** Reads the next batch of writes. `mark` is the collection's `ShardMarks` value from before this read. */
   async read(operation: Operation, round: number, times: PageTimes, mark?: number): Promise<void> {
     this.#quiet = undefined;
-    const page = await readPage(this, operation, this.position.etags.get(this.rid), times);
+    const page = await readPage(this, operation, this.#own.etag, times);
     const batch = page && (await batchFrom(this, operation, page));
     if (page === undefined || batch === undefined) return;
-    const resumedDigest = this.position.delivered.get(this.rid);
-    const start = this.position.starts.get(this.rid) ?? '';
+    const resumedDigest = this.#own.delivered;
+    const start = this.#own.startKey ?? '';
     const hash = createHash('sha1');
     const keyOf = keyCounter();
     for (const one of batch.rows) {
@@ -347,15 +361,14 @@ export class CollectionFeed {
     if (resumedDigest !== undefined || this.#definitions[0]?.change.type === 'create') return;
     this.#endPage();
     const isPastStart = !page.isModified && start <= firstKeyAt(operation.services.clock.now + 1);
-    if (isPastStart && !this.position.rewinds.has(this.rid)) this.position.starts.delete(this.rid);
+    if (isPastStart && this.#own.rewindEtag === undefined) this.#update({ startKey: undefined });
     if (mark !== undefined && !page.isModified && this.#definitions.length === 0)
       this.#quiet = { mark, untilMs: operation.services.runtime.monotonicMs() + QUIET_MS_MAX };
   }
 
   #endPage(): void {
-    this.position.etags.set(this.rid, this.#etag);
-    this.position.delivered.delete(this.rid);
-    if (this.#seen !== undefined) this.position.seen.set(this.rid, seenText(this.#seen));
+    const seen = this.#seen === undefined ? this.#own.seen : seenText(this.#seen);
+    this.#update({ etag: this.#etag, seen, delivered: undefined });
   }
 }
 

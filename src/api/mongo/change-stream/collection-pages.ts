@@ -10,7 +10,7 @@ import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { unixMsOfKey } from './event-key.ts';
 import { type Batch, batchOf, orderedBatch, rangeCountOf } from './ordered-batch.ts';
-import type { StreamPosition } from './resume-token.ts';
+import { positionIn, type StreamPosition } from './stream-position.ts';
 
 /** Allowance for skew: a write's timestamp may be earlier than its collection's creation time. */
 const CLOCK_SKEW_MS = 60_000;
@@ -40,8 +40,8 @@ export async function readPage(
       : catalog.byRid(feed.rid)?.path;
   const path = pathNow();
   if (path === undefined) return undefined;
-  const { range, starts, sinceMs = 0 } = feed.position;
-  const key = starts.get(feed.rid);
+  const { range, sinceMs = 0 } = feed.position;
+  const key = positionIn(feed.position, feed.rid).startKey;
   // An entry of the millisecond before can have changes whose ticks reach the key.
   const ms = Math.max(key === undefined ? sinceMs : unixMsOfKey(key) - 1, createdMs - CLOCK_SKEW_MS);
   const start: ChangeStart = etag === undefined ? { kind: 'time', ms } : { kind: 'etag', etag };
@@ -75,10 +75,10 @@ export async function batchFrom(
   const { runtime } = operation.services;
   const first = batchOf(page);
   if (page.rows.length === 0 || rangeCountOf(page) <= 1) return first;
-  const { etags, delivered } = feed.position;
+  const { etag: firstEtag, delivered } = positionIn(feed.position, feed.rid);
   // A resumed stream recognizes the events that it has delivered only if the batch has all of them.
-  const untilMs = delivered.has(feed.rid) ? runtime.nowMs() : 0;
-  const read = (untilTime: HybridTime, etag = etags.get(feed.rid)) =>
+  const untilMs = delivered === undefined ? 0 : runtime.nowMs();
+  const read = (untilTime: HybridTime, etag = firstEtag) =>
     readPage(feed, operation, etag, { untilTime, fenceTime: untilTime });
   return orderedBatch(first, (feed.collection as Collection).record, read, untilMs);
 }

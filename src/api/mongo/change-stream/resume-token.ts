@@ -13,7 +13,6 @@ import { createHash } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { Positions } from '../../../account/index.ts';
 import type { HybridTime } from '../../../causality/index.ts';
-import type { EpkRange } from '../../../resource/index.ts';
 import {
   Binary,
   type Doc,
@@ -26,6 +25,12 @@ import {
 } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
 import { type EventKey, KEY_LENGTH } from './event-key.ts';
+import {
+  type CollectionPosition,
+  inTokenOrder,
+  type StreamPosition,
+  updatePosition,
+} from './stream-position.ts';
 
 /** What a stream watches. */
 export interface Watched {
@@ -64,47 +69,23 @@ export interface DecodedToken {
   readonly floorTime: HybridTime | undefined;
 }
 
-/** Where a change stream is. It is valid in every region. */
-export interface StreamPosition {
-  /** Change feed etags by container rid. A collection without one is read from its creation. */
-  readonly etags: Map<string, string>;
-  /**
-   * By rid: `seenText` of the writes before its etag. Unlike an etag, it stays usable after the container is
-   * deleted.
-   */
-  readonly seen: Map<string, string>;
-  /** By rid: the time of the last definition change that was delivered; 0 if only the `create` event was. */
-  readonly defined: Map<string, number>;
-  /** For collections without an etag, the stream skips the changes before this time. */
-  sinceMs?: number | undefined;
-  /** The stream has reported the drops and renames up to this time, or began later. Older tokens lack it. */
-  droppedMs?: number | undefined;
-  /** Confines the stream to one physical partition. */
-  readonly range?: EpkRange | undefined;
-  /**
-   * By rid: a digest of the events after its etag that were already delivered. A resumed stream skips them
-   * only if its next read starts with events of the same digest. Another region may order them differently,
-   * and the stream then delivers them again.
-   */
-  readonly delivered: Map<string, string>;
-  /**
-   * By rid, while a rename awaits delivery: the etag before the first skipped write under the new name. The
-   * stream rewinds to it after the rename. Empty if the collection had no etag yet.
-   */
-  readonly rewinds: Map<string, string>;
-  /**
-   * By rid: the time at which the last delivered rename ended the old name. The stream skips writes under
-   * that name.
-   */
-  readonly renamed: Map<string, number>;
-  /** By rid, until the stream has caught up with the collection: it skips the writes before this key. */
-  readonly starts: Map<string, EventKey>;
-}
+type Collections = ReadonlyMap<string, CollectionPosition>;
+type Field = keyof CollectionPosition;
 
-/** The fields of a position that are maps by container rid. */
-const TABLES = ['etags', 'seen', 'defined', 'delivered', 'rewinds', 'renamed', 'starts'] as const;
-type Table = (typeof TABLES)[number];
-type Tables = Record<Table, Map<string, string | number>>;
+/** A token stores each field of the collections' positions as a *table* by rid, under these names. */
+const TABLES: readonly {
+  readonly name: string;
+  readonly field: Field;
+  readonly decode: (value: Value) => string | number;
+}[] = [
+  { name: 'etags', field: 'etag', decode: String },
+  { name: 'seen', field: 'seen', decode: (text) => shortened(String(text)) },
+  { name: 'defined', field: 'definedMs', decode: toNumber },
+  { name: 'delivered', field: 'delivered', decode: String },
+  { name: 'rewinds', field: 'rewindEtag', decode: String },
+  { name: 'renamed', field: 'renamedMs', decode: toNumber },
+  { name: 'starts', field: 'startKey', decode: String },
+];
 
 const TOKEN_FORM = new RegExp(`^82([0-9A-F]{${KEY_LENGTH}})0([0-3])([0-9A-F]+)$`, 'i');
 const SEEN_LENGTH_MAX = 128;
@@ -129,29 +110,6 @@ function shortened(text: string): string {
   return text.length > SEEN_LENGTH_MAX ? createHash('sha1').update(text).digest('base64url') : text;
 }
 
-export const emptyPosition = (): StreamPosition => ({
-  etags: new Map(),
-  seen: new Map(),
-  defined: new Map(),
-  delivered: new Map(),
-  rewinds: new Map(),
-  renamed: new Map(),
-  starts: new Map(),
-});
-
-/** Removes one collection from the position, or all. */
-export function forget(position: StreamPosition, rid?: string): void {
-  for (const table of TABLES) {
-    if (rid === undefined) position[table].clear();
-    else position[table].delete(rid);
-  }
-}
-
-/** The rids of the collections that the position mentions. */
-export function ridsOf(position: StreamPosition): Set<string> {
-  return new Set(TABLES.flatMap((table) => [...position[table].keys()]));
-}
-
 function tokenOf(fields: Doc, head: TokenHead, floorTime?: HybridTime): Doc {
   const { database: db, name: coll } = head.watched;
   const body = encodeDocument(new Map([...fields, ...doc({ db, coll, floor: floorTime })]));
@@ -159,35 +117,54 @@ function tokenOf(fields: Doc, head: TokenHead, floorTime?: HybridTime): Doc {
 }
 
 /** The position without the collections that the floor describes. */
-function aboveFloor(position: StreamPosition, { seen }: Floor): StreamPosition {
-  const rest = { ...position, ...emptyPosition() };
-  const { delivered, rewinds } = position;
-  const rids = [...delivered.keys(), ...rewinds.keys(), ...position.starts.keys()];
-  for (const rid of position.etags.keys())
-    if (seen.get(rid) !== (position.seen.get(rid) ?? '')) rids.push(rid);
-  for (const rid of position.defined.keys()) if (!seen.has(rid)) rids.push(rid);
-  for (const table of TABLES)
-    for (const rid of rids) {
-      const value = position[table].get(rid);
-      if (value !== undefined) (rest as Tables)[table].set(rid, value);
+function aboveFloor(position: StreamPosition, floor: Floor): StreamPosition {
+  const collections = new Map<string, CollectionPosition>();
+  for (const [rid, one] of position.collections)
+    if (!isAtFloor(one, floor.seen.get(rid))) collections.set(rid, one);
+  return { ...position, collections };
+}
+
+function isAtFloor(one: CollectionPosition, seenAtFloor: string | undefined): boolean {
+  if ((one.delivered ?? one.rewindEtag ?? one.startKey) !== undefined) return false;
+  if (one.etag !== undefined) return seenAtFloor === (one.seen ?? '');
+  return one.definedMs === undefined || seenAtFloor !== undefined;
+}
+
+/** A table for each field that some collection has. */
+function tablesOf(position: StreamPosition): Partial<Record<Field, Doc>> {
+  const tables: Partial<Record<Field, Doc>> = {};
+  for (const [rid, one] of inTokenOrder(position)) {
+    let field: Field;
+    for (field in one) {
+      const value = one[field];
+      if (value === undefined) continue;
+      tables[field] ??= new Map();
+      tables[field]?.set(rid, value);
     }
-  return rest;
+  }
+  return tables;
 }
 
 function fieldsOf(position: StreamPosition): Doc {
-  const { etags, seen, defined, sinceMs, droppedMs, range, delivered, rewinds, renamed, starts } = position;
+  const { sinceMs, droppedMs, range } = position;
+  const tables = tablesOf(position);
   // The token format stores the first digest as `rid` and `digest`, and any others in `digests`.
-  const [[rid, digest] = [], ...digests] = delivered;
-  const more = {
+  const [[rid, digest] = [], ...digests] = tables.delivered ?? [];
+  return doc({
+    etags: tables.etag ?? doc(),
+    sinceMs,
+    min: range?.min,
+    max: range?.max,
+    rid,
+    digest,
     digests: digests.length > 0 ? new Map(digests) : undefined,
-    defined: defined.size > 0 ? defined : undefined,
+    defined: tables.definedMs,
     droppedMs,
-    seen: seen.size > 0 ? seen : undefined,
-    rewinds: rewinds.size > 0 ? rewinds : undefined,
-    renamed: renamed.size > 0 ? renamed : undefined,
-    starts: starts.size > 0 ? starts : undefined,
-  };
-  return doc({ etags, sinceMs, ...range, rid, digest, ...more });
+    seen: tables.seen,
+    rewinds: tables.rewindEtag,
+    renamed: tables.renamedMs,
+    starts: tables.startKey,
+  });
 }
 
 /**
@@ -195,18 +172,17 @@ function fieldsOf(position: StreamPosition): Doc {
  * position once, and encodes the following ones as edits to it.
  */
 export class TokenPacker {
-  #base: { readonly tables: Tables; readonly packed: Binary } | undefined;
+  #base: { readonly collections: Collections; readonly packed: Binary } | undefined;
 
   encode(whole: StreamPosition, head: TokenHead, floor?: Floor): Doc {
     const position = floor === undefined ? whole : aboveFloor(whole, floor);
-    let edits = this.#base && editsOf(this.#base.tables, position);
+    let edits = this.#base && editsOf(this.#base.collections, position.collections);
     if (this.#base === undefined || edits === undefined) {
       const fields = fieldsOf(position);
       this.#base = undefined;
       const bytes = encodeDocument(fields);
       if (bytes.length <= PLAIN_LENGTH_MAX) return tokenOf(fields, head, floor?.time);
-      const copies = TABLES.map((table) => [table, new Map<string, string | number>(position[table])]);
-      this.#base = { tables: Object.fromEntries(copies), packed: new Binary(deflateRawSync(bytes)) };
+      this.#base = { collections: new Map(position.collections), packed: new Binary(deflateRawSync(bytes)) };
       edits = new Map();
     }
     const { sinceMs, droppedMs } = position;
@@ -214,20 +190,22 @@ export class TokenPacker {
   }
 }
 
-/**
- * The edits from `base` to `position`, by table and rid: the new value, or null if removed. Undefined if too
- * long.
- */
-function editsOf(base: Tables, position: StreamPosition): Doc | undefined {
+/** The edits from `base` to `now`, by table and rid: the new value, or null. Undefined if too long. */
+function editsOf(base: Collections, now: Collections): Doc | undefined {
+  const rids: string[] = [];
+  for (const [rid, one] of now) if (base.get(rid) !== one) rids.push(rid);
+  for (const rid of base.keys()) if (!now.has(rid)) rids.push(rid);
   const edits: Doc = new Map();
   let length = 0;
-  for (const table of TABLES) {
+  for (const { name, field } of TABLES) {
     const changed: Doc = new Map();
-    for (const [rid, value] of position[table]) if (base[table].get(rid) !== value) changed.set(rid, value);
-    for (const rid of base[table].keys()) if (!position[table].has(rid)) changed.set(rid, null);
+    for (const rid of rids) {
+      const value = now.get(rid)?.[field];
+      if (value !== base.get(rid)?.[field]) changed.set(rid, value ?? null);
+    }
     for (const [rid, value] of changed) length += rid.length + String(value).length;
     if (length > EDITS_LENGTH_MAX) return undefined;
-    if (changed.size > 0) edits.set(table, changed);
+    if (changed.size > 0) edits.set(name, changed);
   }
   return edits;
 }
@@ -260,36 +238,30 @@ function unpack({ bytes }: Binary, fields: Fields): StreamPosition {
   } catch {
     throw invalidToken();
   }
-  const position = positionOf(new Fields('token', decodeDocument(inflated)));
-  const tables: Tables = position;
-  for (const table of TABLES) {
-    const isTime = table === 'defined' || table === 'renamed';
-    for (const [rid, value] of fields.nested('edits')?.document(table) ?? []) {
-      if (value === null) tables[table].delete(rid);
-      else tables[table].set(rid, isTime ? toNumber(value) : String(value));
-    }
-  }
+  const position = positionOf(new Fields('token', decodeDocument(inflated)), fields.nested('edits'));
   return { ...position, sinceMs: fields.count('sinceMs'), droppedMs: fields.count('droppedMs') };
 }
 
-function positionOf(fields: Fields): StreamPosition {
-  const tableOf = <V>(field: string, convert: (value: Value) => V): Map<string, V> =>
-    new Map([...(fields.document(field) ?? [])].map(([rid, value]) => [rid, convert(value)]));
+function positionOf(fields: Fields, edits?: Fields): StreamPosition {
   if (fields.document('etags') === undefined) fields.missing('etags');
   const [min = '', max, rid, digest = ''] = ['min', 'max', 'rid', 'digest'].map((field) =>
     fields.string(field),
   );
-  const digests = tableOf('digests', String);
-  return {
-    etags: tableOf('etags', String),
-    seen: tableOf('seen', (text) => shortened(String(text))),
+  const digests: Doc = new Map(rid === undefined ? [] : [[rid, digest]]);
+  for (const [key, value] of fields.document('digests') ?? []) digests.set(key, value);
+  const position: StreamPosition = {
+    collections: new Map(),
     sinceMs: fields.count('sinceMs'),
     droppedMs: fields.count('droppedMs'),
     range: max === undefined ? undefined : { min, max },
-    defined: tableOf('defined', toNumber),
-    delivered: rid === undefined ? digests : digests.set(rid, digest),
-    rewinds: tableOf('rewinds', String),
-    renamed: tableOf('renamed', toNumber),
-    starts: tableOf('starts', String),
   };
+  for (const { name, field, decode } of TABLES) {
+    const table = field === 'delivered' ? digests : new Map(fields.document(name));
+    for (const [key, value] of edits?.document(name) ?? []) {
+      if (value === null) table.delete(key);
+      else table.set(key, value);
+    }
+    for (const [key, value] of table) updatePosition(position, key, { [field]: decode(value) });
+  }
+  return position;
 }

@@ -16,7 +16,8 @@ import type { LogHeads } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Services } from '../operation.ts';
-import { type Floor, type StreamPosition, seenText } from './resume-token.ts';
+import { type Floor, seenText } from './resume-token.ts';
+import { positionIn, type StreamPosition } from './stream-position.ts';
 
 /** Once a token lists more collections than this, the stream asks the shards which of them are idle. */
 const LISTED_MAX = 4;
@@ -71,7 +72,8 @@ export class StreamFloor {
 
   get #listedCount(): number {
     let count = 0;
-    for (const [rid, seen] of this.#position.seen) if (this.floor?.seen.get(rid) !== seen) count++;
+    for (const [rid, { seen }] of this.#position.collections)
+      if (seen !== undefined && this.floor?.seen.get(rid) !== seen) count++;
     return count;
   }
 
@@ -79,20 +81,22 @@ export class StreamFloor {
   raise(collections: () => readonly Collection[]): void {
     const answers = this.#answers;
     if (answers === undefined) return;
-    const { etags, seen, rewinds } = this.#position;
+    const position = this.#position;
     const { account } = this.#services.engine;
     const all = answers.flat();
     const watched = collections();
     // A collection that the token does not list is read from the floor, so each must have a position by now.
-    if (all.some(({ revision }) => revision > account.revision) || rewinds.size > 0) return;
-    if (watched.some(({ record }) => !etags.has(record.rid))) return;
+    if (all.some(({ revision }) => revision > account.revision)) return;
+    if ([...position.collections.values()].some(({ rewindEtag }) => rewindEtag !== undefined)) return;
+    if (watched.some(({ record }) => positionIn(position, record.rid).etag === undefined)) return;
     this.#answers = undefined;
     if (answers.length !== account.regions.length) return;
     const time = all.reduce((lowest, { nextTime }) => Math.min(lowest, nextTime), Infinity);
     const quiet = watched
       .map((collection) => [collection.record.rid, writesBefore(time, collection, answers)] as const)
       .filter(
-        (entry): entry is [string, string] => entry[1] !== undefined && entry[1] === seen.get(entry[0]),
+        (entry): entry is [string, string] =>
+          entry[1] !== undefined && entry[1] === positionIn(position, entry[0]).seen,
       );
     if (quiet.length > 0) this.floor = { time, seen: new Map(quiet) };
   }

@@ -11,15 +11,12 @@ import { type EventKey, eventKey, firstKeyAt, unixMsOfKey } from './event-key.ts
 import {
   type DecodedToken,
   decodeToken,
-  emptyPosition,
-  forget,
-  ridsOf,
-  type StreamPosition,
   seenText,
   type TokenHead,
   TokenPacker,
   type Watched,
 } from './resume-token.ts';
+import { type StreamPosition, updatePosition } from './stream-position.ts';
 
 const READS_AT_ONCE = 16;
 
@@ -71,13 +68,17 @@ async function freshStart(
   const time = options.value('startAtOperationTime');
   if (time instanceof Timestamp) {
     const key = eventKey(time);
-    const position = { ...emptyPosition(), sinceMs: unixMsOfKey(key) };
-    for (const { record } of followed(services, watched, position)) position.starts.set(record.rid, key);
+    const position: StreamPosition = { collections: new Map(), sinceMs: unixMsOfKey(key) };
+    for (const { record } of followed(services, watched, position))
+      updatePosition(position, record.rid, { startKey: key });
     return { position, key };
   }
   if (time !== undefined) options.wrongType('startAtOperationTime', 'timestamp');
   const key = firstKeyAt(operation.timeAfter(undefined) + 1);
-  const position = { ...emptyPosition(), droppedMs: services.engine.account.lastNameEndMs ?? 0 };
+  const position: StreamPosition = {
+    collections: new Map(),
+    droppedMs: services.engine.account.lastNameEndMs ?? 0,
+  };
   await inGroups(collectionsOf(services, watched), async (collection) => {
     const { path, record } = collection;
     // A write that lands during this read is concurrent with opening the stream.
@@ -89,10 +90,8 @@ async function freshStart(
       isWide: true,
       ...(epkRange && { epkRange }),
     });
-    position.etags.set(record.rid, etag);
-    if (seen !== undefined) position.seen.set(record.rid, seenText(seen));
-    const last = historyOf(collection).at(-1);
-    if (last !== undefined) position.defined.set(record.rid, last.timeMs);
+    const definedMs = historyOf(collection).at(-1)?.timeMs;
+    updatePosition(position, record.rid, { etag, seen: seen && seenText(seen), definedMs });
   });
   return { position, key };
 }
@@ -135,9 +134,9 @@ function resumed(services: Services, watched: Watched, token: DecodedToken): Str
   const { lastNameEndMs = 0 } = services.engine.account;
   if (position.sinceMs === undefined) position.droppedMs ??= lastNameEndMs;
   if (head === undefined) {
-    const listed = ridsOf(position).size;
+    const listed = position.collections.size;
     narrow(services, watched, position, true);
-    if (listed > 0 && ridsOf(position).size === 0) throw foreignToken();
+    if (listed > 0 && position.collections.size === 0) throw foreignToken();
     return { position, key: firstKeyAt(0) };
   }
   const [isWithin, isAround] = [contains(head.watched, watched), contains(watched, head.watched)];
@@ -157,14 +156,14 @@ function resumed(services: Services, watched: Watched, token: DecodedToken): Str
 function narrow(services: Services, watched: Watched, position: StreamPosition, keepsUnknown: boolean): void {
   const { catalog, engine } = services;
   const { containers, purged } = engine.account;
-  for (const rid of ridsOf(position)) {
+  for (const rid of position.collections.keys()) {
     const collection = catalog.byRid(rid) ?? catalog.dropped.get(rid);
     const gone = purged?.names.find((one) => one.rid === rid && one.untilMs > knownMsOf(position));
     const name = collection
       ? nameAt(collection, position)
       : gone && { ...gone, name: collectionNameOf(gone.id) };
     if (name ? !contains(watched, name) : !keepsUnknown || Object.hasOwn(containers, rid))
-      forget(position, rid);
+      position.collections.delete(rid);
   }
 }
 
@@ -174,7 +173,7 @@ function narrow(services: Services, watched: Watched, position: StreamPosition, 
  */
 function placeUnlisted(services: Services, watched: Watched, token: DecodedToken, head: TokenHead): void {
   const { position, floorTime } = token;
-  const listed = ridsOf(position);
+  const listed = new Set(position.collections.keys());
   if (watched.name !== undefined && listed.size > 0) return;
   const floorKey = floorTime === undefined ? undefined : firstKeyAt(floorTime);
   const startOf = (name: Watched) => (contains(head.watched, name) ? floorKey : head.key);
@@ -184,24 +183,24 @@ function placeUnlisted(services: Services, watched: Watched, token: DecodedToken
     if (untilMs <= knownMsOf(position) || listed.has(rid) || !contains(watched, own)) continue;
     // The data is deleted, but if the stream needs none of it, the drop can still be reported.
     if (writes && lastTime !== undefined && firstKeyAt(lastTime) < (startOf(own) ?? ''))
-      position.seen.set(rid, seenText(writes));
+      updatePosition(position, rid, { seen: seenText(writes) });
     if (watched.name !== undefined) return;
   }
   for (const collection of followed(services, watched, position)) {
     const { rid } = collection.record;
     const start = listed.has(rid) ? undefined : startOf(nameAt(collection, position));
     if (start === undefined) continue;
-    position.starts.set(rid, start);
+    updatePosition(position, rid, { startKey: start });
     const reportedMs = unixMsOfKey(head.key) - 1;
     if (collection.createdMs <= reportedMs)
-      position.defined.set(rid, definedMs(collection, position, reportedMs));
+      updatePosition(position, rid, { definedMs: definedMsOf(collection, position, reportedMs) });
   }
 }
 
 /**
  * The time up to which changes of the definition count as delivered. `droppedMs` decides that for renames.
  */
-function definedMs(collection: Collection, position: StreamPosition, reportedMs: number): number {
+function definedMsOf(collection: Collection, position: StreamPosition, reportedMs: number): number {
   const { formerNames = [], dropped } = collection.record;
   const names = dropped ? formerNames.slice(0, -1) : formerNames;
   const renames = historyOf(collection).filter(({ type }) => type === 'rename');

@@ -12,7 +12,8 @@ import type { Operation } from '../operation.ts';
 import { timeOf } from '../session/cluster-time.ts';
 import { CollectionFeed } from './collection-feed.ts';
 import { timestampOfKey } from './event-key.ts';
-import { ridsOf, type StreamPosition, type Watched } from './resume-token.ts';
+import type { Watched } from './resume-token.ts';
+import type { StreamPosition } from './stream-position.ts';
 import { collectionsOf, knownMsOf } from './stream-start.ts';
 
 interface WatchOptions extends Watched {
@@ -30,7 +31,7 @@ export class WatchedFeeds {
     this.#operation = operation;
     this.#options = options;
     this.#position = position;
-    for (const rid of ridsOf(position)) this.#feeds.set(rid, new CollectionFeed(rid, position));
+    for (const rid of position.collections.keys()) this.#feeds.set(rid, new CollectionFeed(rid, position));
   }
 
   get all(): CollectionFeed[] {
