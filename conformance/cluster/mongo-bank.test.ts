@@ -34,6 +34,42 @@ function checkBooks(accounts, transfers): Set<number> {
   return ids;
 }
 
+/** Repeats a commit until the server tells its outcome. */
+async function isCommitted(session) {
+  for (; ; await sleep(PAUSE_MS)) {
+    try {
+      await session.commitTransaction();
+      process.stdout.write('a commit that the driver gave up had succeeded\n');
+      return true;
+    } catch (error) {
+      if (error instanceof MongoNetworkError || error.hasErrorLabel('UnknownTransactionCommitResult'))
+        continue;
+      if (error.hasErrorLabel('TransientTransactionError')) return false;
+      throw error;
+    }
+  }
+}
+
+/**
+ * The driver neither labels nor retries the loss of a connection that it is still opening, or whose pool
+ * another error has just cleared. A commit that fails in this way may have succeeded.
+ */
+async function runOnce(session, work) {
+  for (; ; await sleep(PAUSE_MS)) {
+    let finished: { result: unknown } | undefined;
+    try {
+      return await session.withTransaction(async () => {
+        finished = undefined;
+        finished = { result: await work(session) };
+        return finished.result;
+      });
+    } catch (error) {
+      if (!(error instanceof MongoNetworkError)) throw error;
+      if (finished && (await isCommitted(session))) return finished.result;
+    }
+  }
+}
+
 test('every snapshot has whole transfers, and no acknowledged one is lost', {
   timeout: 900_000,
 }, async () => {
@@ -61,16 +97,7 @@ test('every snapshot has whole transfers, and no acknowledged one is lost', {
 
   const transfers = [];
   const committed = () => transfers.filter(({ outcome }) => outcome === 'committed');
-  /** The driver retries every error of a kill, except the loss of a connection that it is still opening. */
-  const inTransaction = (work) =>
-    client
-      .withSession((session) => session.withTransaction(work))
-      .catch(async (error) => {
-        if (!(error instanceof MongoNetworkError) || error.hasErrorLabel('UnknownTransactionCommitResult'))
-          throw error;
-        await sleep(PAUSE_MS);
-        return inTransaction(work);
-      });
+  const inTransaction = (work) => client.withSession((session) => runOnce(session, work));
   let [audits, isOver] = [0, false];
   async function transfer() {
     const id = transfers.length;
