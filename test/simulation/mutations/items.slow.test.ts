@@ -41,8 +41,16 @@ const agedAndDeleting = (swarm: Swarm): Swarm => ({
   faults: new Map([['oldDisk', 2_000]]),
 });
 
-/** How often a mark that is not stable is passed by, where its age counts. */
-const COLLECTIONS = 10;
+/** A region that is cut off writes items that others delete, while their tombstones grow old. */
+const cutAndDeleting = (swarm: Swarm): Swarm => ({
+  ...agedAndDeleting(swarm),
+  memory: 'ample',
+  faultMs: 4_000,
+  faults: new Map([['isolate', 1_000]]),
+});
+
+/** How many later writes of its item a tombstone outlasts, where its age counts. */
+const AGE_MAX = 2;
 
 /** A register that was deleted holds no value to be told by. */
 const strong = (swarm: Swarm): Swarm => ({
@@ -140,19 +148,14 @@ describe('in merge', () => {
     const isYoung = (mark: object) => {
       const age = (ages.get(mark) ?? 0) + 1;
       ages.set(mark, age);
-      return age <= COLLECTIONS;
+      return age <= AGE_MAX;
     };
-    plantInMerge(({ collect }) => ({
-      collect: (state, isStable, mayGiveWay) => {
-        const tombstones = state.tombstones.filter(isYoung);
-        return collect(
-          tombstones.length === state.tombstones.length ? state : { ...state, tombstones },
-          isStable,
-          mayGiveWay,
-        );
-      },
+    // The garbage collector visits no item during a cut, so writes make a tombstone older.
+    plantInMerge(({ recordOperation }) => ({
+      recordOperation: (state, ...more) =>
+        recordOperation({ ...state, tombstones: state.tombstones.filter(isYoung) }, ...more),
     }));
-    await expectFound('I9 what was deleted is never visible again');
+    await expectFound('I9 what was deleted is never visible again', {}, cutAndDeleting);
   });
 
   test('winners are found by whole seconds, then by arrival', async () => {
