@@ -30,6 +30,9 @@ const seaweed = new Seaweed(servers);
 const logger = loggerOf(() => undefined);
 const eventually = (work) => vi.waitFor(work, { timeout: 120_000, interval: 500 });
 
+/** Random, because checkpoints are compressed and the tests wait for large ones. */
+const padOf = (length: number) => randomBytes(length).toString('base64').slice(0, length);
+
 const orrery = (...args: string[]) =>
   promisify(execFile)(process.execPath, [ENTRY, ...args], { env: { ...process.env, ...seaweed.env } });
 /** Of a single PostgreSQL. */
@@ -154,7 +157,7 @@ test('two nodes lose no write when the store, then the leader, and then both dis
   const { container } = await database.containers.create({ id: 'bulk', partitionKey: '/id' });
   const fill = async (from: number) => {
     for (let id = from; id < from + 10; id++)
-      await eventually(() => container.items.upsert({ id: `${id}`, pad: 'x'.repeat(100_000) }));
+      await eventually(() => container.items.upsert({ id: `${id}`, pad: padOf(100_000) }));
   };
   const status = (node, holds: (row) => boolean) =>
     eventually(async () => expect((await node.get('/storage'))[0]).toSatisfy(holds));
@@ -186,7 +189,7 @@ test('two nodes lose no write when the store, then the leader, and then both dis
 
 describe('a cluster under load', () => {
   const cluster = new RealCluster();
-  const PAD = 'x'.repeat(200_000);
+  const PAD_LENGTH = 200_000;
   const storage = () =>
     until(() =>
       cluster.local.manage('GET', '/storage').then(
@@ -218,13 +221,14 @@ describe('a cluster under load', () => {
     const container = bulkAt(`http://${host}:${ports.sql}/`);
     const definition = { id: 'bulk', partitionKey: '/id', throughput: 10_000 };
     await eventually(() => container.database.containers.createIfNotExists(definition));
-    for (let id = from; id < to; id++) await eventually(() => container.items.upsert({ id: `${id}`, PAD }));
+    for (let id = from; id < to; id++)
+      await eventually(() => container.items.upsert({ id: `${id}`, PAD: padOf(PAD_LENGTH) }));
   }
 
   const countIn = async (container) =>
     (
       await container.items
-        .query(`SELECT VALUE COUNT(1) FROM c WHERE LENGTH(c.PAD) = ${PAD.length}`)
+        .query(`SELECT VALUE COUNT(1) FROM c WHERE LENGTH(c.PAD) = ${PAD_LENGTH}`)
         .fetchAll()
     ).resources[0];
 
