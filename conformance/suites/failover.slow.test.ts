@@ -76,6 +76,9 @@ test.each(processLayouts([[]], [['--isolation=process']]))(
     expect(await refusalOf(`POST ${docs}`, { id: '1' })).toBe('403/3');
     expect(await refusalOf(`DELETE ${docs}/1`)).toBe('403/3');
     expect(await refusalOf('POST /dbs', { id: 'd' })).toBe('403/3');
+    // A Table client knows no other region, so it must resolve its endpoint again.
+    const table = await fetch(/TableEndpoint=([^;]+)/.exec(server.region(0).apis.table)[1]);
+    expect([table.status, table.headers.get('connection')]).toEqual([503, 'close']);
   },
 );
 

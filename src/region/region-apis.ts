@@ -56,8 +56,14 @@ export interface RegionApisOptions
   readonly admits: () => boolean | Promise<void>;
 }
 
-/** The Table API's response when no region can take the request. */
-export const UNAVAILABLE = odataError(503, 'ServerBusy', 'The region is not serving requests.');
+/**
+ * The Table API's response when no region can take the request. It ends the connection, so that a client
+ * behind a global name reaches another region with its retry.
+ */
+export const UNAVAILABLE: HttpResponse = {
+  ...odataError(503, 'ServerBusy', 'The region is not serving requests.'),
+  isLast: true,
+};
 
 /** The Table API's response to a write that was in progress when the region stopped. */
 const INTERRUPTED = odataError(
