@@ -54,8 +54,8 @@ async function replace(side, n) {
 }
 
 const CACHED_ITEMS = 2_000;
-/** More than the 48 MB that the store of release 0.2.0 buffers in memory. */
-const UNCACHED_ITEMS = 50_000;
+/** With their system properties, more than the 48 MB that the store of release 0.2.0 buffers in memory. */
+const UNCACHED_ITEMS = 42_000;
 const LOAD = [
   { call: insertMany, warmUp: CACHED_ITEMS / BULK_SIZE, wave: 1 },
   { call: create, warmUp: CACHED_ITEMS, isWrite: true },
@@ -98,7 +98,7 @@ export const WORKLOADS = [
     regions: 1,
     items: UNCACHED_ITEMS,
     // The log reaches this size about halfway through the measured upserts, which overwrite each item once.
-    flags: ['--cache-size', '1MB', '--checkpoint-bytes', '98000000'],
+    flags: ['--cache-size', '1MB', '--checkpoint-bytes', '83000000'],
     rows: [
       { call: create, warmUp: UNCACHED_ITEMS, isWrite: true },
       { name: 'uncached read', call: read, warmUp: 6_400, count: 12_800 },
