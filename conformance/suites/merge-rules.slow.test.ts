@@ -3,14 +3,12 @@ import gremlin from 'gremlin';
 import mongoose from 'mongoose';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { CREATE_KEYSPACE, cassandraClients } from '../harness/cassandra.ts';
-import { IS_CLUSTER, processLayouts } from '../harness/deployment.ts';
+import { processLayouts } from '../harness/deployment.ts';
 import { mongoClients } from '../harness/mongo.ts';
 import { KEY, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
 import { runCommand } from '../harness/server-process.ts';
 import { TestedServer } from '../harness/tested-server.ts';
 
-/** A cluster's nodes record costs because they allow faults. */
-const REPORT = IS_CLUSTER ? [] : ['--report'];
 const incr = (path, value) => ({ op: 'incr', path, value });
 const set = (path, value) => ({ op: 'set', path, value });
 const ifMatch = (condition) => ({ accessCondition: { type: 'IfMatch', condition } });
@@ -19,7 +17,7 @@ const atOnce = (count, call) => Promise.all(Array.from({ length: count }, call))
 describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
   'two write regions $more',
   ({ more }) => {
-    const server = TestedServer.during({ flags: ['--regions', 'West US,East US', ...REPORT, ...more] });
+    const server = TestedServer.during({ flags: ['--regions', 'West US,East US', '--report', ...more] });
     const connectMongo = mongoClients();
     const connectCassandra = cassandraClients();
     const collections = (name) =>

@@ -17,6 +17,8 @@ export function clusterFlags(args: readonly string[], env: Readonly<Record<strin
     options: {
       ...typed('string', [...OF_INIT, ...OF_NODE, ...WITHOUT_EFFECT, 'regions', 'latency']),
       ...typed('boolean', [...INIT_SWITCHES, ...NODE_SWITCHES]),
+      // Nodes record costs because they allow faults.
+      report: { type: 'boolean' },
     },
   });
   values.key ??= env.ORRERY_KEY ?? KEY;
