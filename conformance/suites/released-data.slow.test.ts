@@ -9,6 +9,7 @@ import { sendRetryable } from '../fixtures/pending-writes.ts';
 import { expectWhole, openAt, restored } from '../fixtures/reopened.ts';
 import { backupFormats } from '../fixtures/stored-formats.ts';
 import { observeBank } from '../fixtures/transactions.ts';
+import { IS_CLUSTER } from '../harness/deployment.ts';
 import { makeDataFolder } from '../harness/server-process.ts';
 
 const fixture = (kind: string) => new URL(`../../test/fixtures/b77b74bc-${kind}.json.br`, import.meta.url);
@@ -33,8 +34,9 @@ test('a data directory of b77b74bc merges its pending updates, without its store
   const data = await makeDataFolder();
   const recorded = unpack(fixture('data'), data);
   expect(readFileSync(`${data}/format`, 'utf8')).toBe('5\n');
-  // The logs are trimmed, so the stores of One are its only copy.
-  for (const lost of ['Two/store', 'Two/shards/1/store', 'One/checkpoints', 'One/shards/1/checkpoints'])
+  // The logs are trimmed, so the stores of One are its only copy. A cluster imports no stores.
+  const checkpoints = IS_CLUSTER ? [] : ['One/checkpoints', 'One/shards/1/checkpoints'];
+  for (const lost of ['Two/store', 'Two/shards/1/store', ...checkpoints])
     rmSync(`${data}/regions/${lost}`, { recursive: true });
   await expectConverged(await openAt(data), recorded);
 });
