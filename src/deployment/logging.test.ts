@@ -1,8 +1,5 @@
-import { createRequire } from 'node:module';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { createLogger } from './logging.ts';
-
-vi.mock('node:module', async (original) => ({ createRequire: vi.fn((await original()).createRequire) }));
 
 test.each([true, false])('filters by level and masks secrets (json: %s)', (json) => {
   const lines = [];
@@ -16,13 +13,12 @@ test.each([true, false])('filters by level and masks secrets (json: %s)', (json)
 });
 
 test('a record is written although no module can be loaded', () => {
-  vi.mocked(createRequire).mockReturnValueOnce(() => {
+  const load = () => {
     throw new Error('too many open files');
-  });
+  };
   const records = [];
-  const logger = createLogger({ logLevel: 'info', json: true, key: 'secret' }, (line) =>
-    records.push(JSON.parse(line)),
-  );
+  const write = (line) => records.push(JSON.parse(line));
+  const logger = createLogger({ logLevel: 'info', json: true, key: 'secret' }, write, load);
   logger.warn('a secret', { region: 'One' });
   expect(records).toEqual([
     { level: 'warn', time: expect.stringMatching(/Z$/), region: 'One', msg: 'a <key>' },

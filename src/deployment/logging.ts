@@ -17,7 +17,11 @@ const LEVELS = ['debug', 'info', 'warn', 'error', 'silent'];
 const SECRETS = /(?<=AccountKey=|sig=|sig%3D)[\w+/=%.-]+|(?<=:\/\/[^\s:/@"]+:)[^\s@"\\]+(?=@)|[\w+/]{86}==/gi;
 
 /** The server's logger. `write` receives whole records without the final newline. */
-export function createLogger(options: LoggingOptions, write: (line: string) => void): Logger {
+export function createLogger(
+  options: LoggingOptions,
+  write: (line: string) => void,
+  load: typeof loadPino = loadPino,
+): Logger {
   const { logLevel, json, key } = options;
   const mask = (text: string) =>
     text.replaceAll(key, '<key>').replaceAll(encodeURIComponent(key), '<key>').replace(SECRETS, '<key>');
@@ -26,7 +30,7 @@ export function createLogger(options: LoggingOptions, write: (line: string) => v
     if (LEVELS.indexOf(level) < LEVELS.indexOf(logLevel)) return;
     if (!json) return write(mask(message));
     try {
-      structured ??= loadPino((line) => write(mask(line.trimEnd())));
+      structured ??= load((line) => write(mask(line.trimEnd())));
     } catch {
       // A process without a free descriptor cannot load a module, and must survive its report of that.
       const time = new Date(createNodeRuntime().nowMs());
