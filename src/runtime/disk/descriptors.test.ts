@@ -6,7 +6,8 @@ test.each([
   ['gives up on a lasting shortage', 'ENFILE', 1000, ['ENFILE', 600]],
   ['fails at once for another reason', 'EACCES', 5, ['EACCES', 1]],
 ])('opening a file %s', async (_, code, failures, expected) => {
-  vi.useFakeTimers();
+  // Test files share a process, in which `loop-watch.ts` may keep calling `setImmediate`.
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   let attempts = 0;
   const outcome = withDescriptor(async () => {
