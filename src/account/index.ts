@@ -51,6 +51,15 @@ export {
   STALENESS_MIN,
 } from './consistency-policy.ts';
 export { type ContainerDrop, dropsBy } from './container-drops.ts';
+export {
+  type Decider,
+  deciderOf,
+  regionOfTerm,
+  serialPredecessors,
+  serialRegionOf,
+} from './deciders/decider.ts';
+export { homeOf, type NamedHome, namedHomes } from './deciders/homes.ts';
+export { hasSerialOperations, type PendingTerm, pendingTerms } from './deciders/terms.ts';
 export type { AccountChange } from './directory/account-change.ts';
 export type { Directory } from './directory/directory.ts';
 export {
@@ -192,7 +201,6 @@ export {
   writeRegionFor,
   writeRegions,
 } from './topology/region-roles.ts';
-export { hasSerialOperations, serialPredecessors, serialRegionOf } from './topology/serial-region.ts';
 export { topologyEdges } from './topology/topology.ts';
 export { regionsWithOwnWrites } from './topology/unshared-writes.ts';
 export { lastWriterOf, writesUpTo } from './topology/writer-terms.ts';

@@ -72,13 +72,19 @@ export interface Handover {
   readonly to: string;
 }
 
-/** The region that orders serial operations when several regions write; see topology/serial-region.ts. */
-export interface SerialTerm {
+/** A period in which one of several write regions decides; see deciders/terms.ts. */
+export interface Term {
   readonly region: string;
+  /** By shard: the region that decides where the copy of `region` does not serve. */
+  readonly standIns?: Readonly<Record<number, string>>;
   /** The revision of the account at which the term began. */
   readonly revision: number;
-  /** Former serial regions. `region` serves only once it has their writes, and this list is empty. */
+  /** The regions that decided before. `region` decides only once it has their writes, and this is empty. */
   readonly predecessors: readonly string[];
+  /** No home has decided yet: the predecessors are all write regions. */
+  readonly isFirst?: true;
+  /** The home is being removed: the term ends as soon as its predecessors are drained. */
+  readonly isLast?: true;
 }
 
 /** The writes that failovers at Strong have cancelled; see fencing.ts. */
@@ -105,6 +111,8 @@ export interface DatabaseRecord {
   readonly model?: Model;
   /** Where one of its unsharded MongoDB collections has last moved to; see shards/homes.ts. */
   readonly shard?: number;
+  /** The home region of those of its containers that have none of their own. */
+  readonly home?: string;
 }
 
 /** One partition set: the same range in every region. */
@@ -184,6 +192,10 @@ export interface ContainerRecord {
   readonly definition: ContainerDefinition;
   /** Covers the whole key space, in ascending range order. */
   readonly partitions: readonly PartitionRecord[];
+  /** The container's own home region; read it through `homeOf`. */
+  readonly home?: string;
+  /** Set while a home is in effect, also an inherited one; read it through `deciderOf`. */
+  readonly term?: Term;
   /** Splits in progress; undefined if empty. */
   readonly splits?: readonly SplitRecord[];
   /** Undefined if no merge was ever started. */
@@ -331,8 +343,14 @@ export interface AccountState {
   /** One for each planned failover, oldest first. */
   readonly writerTerms?: readonly WriterTerm[];
   readonly fencing: Fencing;
-  /** Undefined until the serial region first moves; read it through `serialRegionOf`. */
-  readonly serial?: SerialTerm;
+  /** Undefined until the serial region first moves; read it through `serialTermOf`. */
+  readonly serial?: Term;
+  /** While a home changes: the database or container, and the home that it gets back after a failure. */
+  readonly homeChange?: {
+    readonly rid: string;
+    readonly former: string | null;
+    readonly revision: number;
+  } | null;
   /** Undefined until a setting is changed; read it through `securityOf`. */
   readonly security?: Security;
   /** A region can be added only if every fence allows it. */

@@ -127,3 +127,9 @@ async function send(base: string, path: string, init: Sent): Promise<Response> {
   const { askCoordinator } = await import('../cluster/index.ts');
   return askCoordinator(file, path, init);
 }
+
+/** The fields of `POST /homes` for `DATABASE` or `DATABASE/CONTAINER`. */
+export function homeTarget(path: string): { database: string; container?: string } {
+  const at = path.indexOf('/');
+  return at < 0 ? { database: path } : { database: path.slice(0, at), container: path.slice(at + 1) };
+}

@@ -8,7 +8,7 @@
  * restarted server completes or cancels an interrupted change.
  *
  * - `region-changes.ts` drives additions, removals and failovers, with `succession.ts` to choose a successor,
- *   `role-change.ts` and `serial-handover.ts`. `automatic-failover.ts` detects a lost write region.
+ *   `role-change.ts` and `deciders/`. `automatic-failover.ts` detects a lost write region.
  * - `local-deployment.ts` runs all regions in one process, with injected faults and latency.
  * - `api-listeners.ts` and `http-listener.ts` open the ports that clients connect to.
  * - `shards` places shards on nodes, and combines their status, metrics and backups into a region's.

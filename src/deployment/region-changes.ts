@@ -21,13 +21,13 @@ import {
   writeRegions,
 } from '../account/index.ts';
 import type { RegionStatus } from '../api/management/index.ts';
-import { type Logger, SerialQueue } from '../base/index.ts';
+import { assert, type Logger, SerialQueue } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { hasAllOf, lacksRangesOf } from '../region/index.ts';
 import { type Runtime, sleep } from '../runtime/index.ts';
+import { Handovers, type HandoversOptions } from './deciders/handovers.ts';
 import { completeReports, type FailoverRiskOptions, reportRisk } from './failover-risk.ts';
 import { changeRole } from './role-change.ts';
-import { SerialHandover, type SerialHandoverOptions } from './serial-handover.ts';
 import { Succession } from './succession.ts';
 
 /** Controls the regions, wherever they run. */
@@ -51,7 +51,7 @@ export interface RegionHosts {
 
 export interface RegionChangesOptions extends Pick<FailoverRiskOptions, 'observer' | 'shard'> {
   readonly runtime: Runtime;
-  readonly directory: SerialHandoverOptions['directory'];
+  readonly directory: HandoversOptions['directory'];
   readonly hosts: RegionHosts;
   /** In a cluster: the changes of the account's shards, which can have write regions of their own. */
   readonly shards?: readonly RegionChanges[];
@@ -73,13 +73,17 @@ export class RegionChanges {
   readonly #options: RegionChangesOptions;
   /** One change at a time. */
   readonly #turns = new SerialQueue();
-  /** Undefined for a shard: the serial region is that of the whole account. */
-  readonly #serial: SerialHandover | undefined;
+  /** Undefined for a shard: terms belong to the whole account. */
+  readonly #handovers: Handovers | undefined;
   #isStopped = false;
 
   constructor(options: RegionChangesOptions) {
     this.#options = options;
-    this.#serial = options.shard === undefined ? new SerialHandover(options) : undefined;
+    const hostsOfShard = (shard: number) => {
+      const changes = options.shards?.[shard];
+      return changes && changes.#options.hosts;
+    };
+    this.#handovers = options.shard === undefined ? new Handovers({ ...options, hostsOfShard }) : undefined;
   }
 
   /** Adds a region and returns its name. Resolves when it serves, or earlier if it needs long to catch up. */
@@ -351,6 +355,12 @@ export class RegionChanges {
     }
   }
 
+  setHome(rid: string, region: string | null): Promise<void> {
+    const handovers = this.#handovers;
+    assert(handovers !== undefined, 'homes belong to the whole account');
+    return this.#turns.take(() => handovers.setHome(rid, region));
+  }
+
   completeReports(): Promise<void> {
     return completeReports(this.#options);
   }
@@ -369,11 +379,12 @@ export class RegionChanges {
    */
   async resume(): Promise<void> {
     const { directory, logger } = this.#options;
-    this.#serial?.look();
+    this.#handovers?.look();
     await this.resumeHandover();
     await this.#turns.take(async () => {
       for (const { name, nextRole } of directory.state.regions)
         if (nextRole !== undefined) await directory.execute({ kind: 'cancelRoleChange', region: name });
+      await this.#handovers?.endHomeChange();
     });
     const leaving = directory.state.regions.filter(({ phase }) => phase === 'leaving');
     for (const { name } of leaving) {
@@ -399,7 +410,7 @@ export class RegionChanges {
   /** Makes the waiting changes fail, and starts no further step. */
   stop(): void {
     this.#isStopped = true;
-    this.#serial?.stop();
+    this.#handovers?.stop();
   }
 
   /**

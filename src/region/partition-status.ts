@@ -29,6 +29,7 @@ export function partitionStatuses(
         ...(partition.applied.lsn > partition.durable.lsn && {
           acceptedVector: [...partition.applied.vector.entries()],
         }),
+        ...(partition.prepared.own.length > 0 && { hasPrepared: true }),
         lsn: partition.durable.lsn,
         applied: partition.stored.position.lsn,
         trimmed: partition.history.log.head() - 1,

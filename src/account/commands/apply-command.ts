@@ -3,7 +3,6 @@ import {
   checkReplacement,
   checkResourceId,
   checkThroughput,
-  childRid,
   containerRid,
   DEFAULT_THROUGHPUT,
   databaseRid,
@@ -12,14 +11,14 @@ import {
   offerRid,
   RID_NUMBER_MAX,
   rangesNeeded,
-  SCRIPTS_MAX,
-  type ScriptDefinition,
   type Throughput,
   throughputMin,
   throughputRate,
 } from '../../resource/index.ts';
 import { type AccountLookups, AccountView, own } from '../account-view.ts';
 import { checkConsistencyPolicy, keepsUnusedBounds } from '../consistency-policy.ts';
+import { decideHome, type HomeCommand } from '../deciders/home-commands.ts';
+import { withTerms } from '../deciders/terms.ts';
 import { withChanges } from '../directory/account-change.ts';
 import { createProbeContainer } from '../probe-container.ts';
 import { abortingOvertakenMoves, decideMove, type MoveCommand } from '../shards/moves.ts';
@@ -33,10 +32,8 @@ import type {
   DatabaseRecord,
   OfferRecord,
   PartitionRecord,
-  ScriptRecord,
 } from '../state.ts';
 import { replaceQuorum } from '../topology/quorum.ts';
-import { completeSerialHandover, movingSerialRegion } from '../topology/serial-region.ts';
 import { checkTopology } from '../topology/topology.ts';
 import { accessRemovedWith, deleteAccess, putAccess } from './access.ts';
 import { inheriting } from './account-history.ts';
@@ -49,6 +46,7 @@ import { decidePolicy } from './policies.ts';
 import { decideRegions, markWiped, renewAllOrigins, renewOrigin } from './region-commands.ts';
 import { renameContainer } from './rename-container.ts';
 import { decideRestore, type RestoreCommand, staging, withStaged } from './restores.ts';
+import { createScript, deleteScript, replaceScript } from './scripts.ts';
 import { reportOnIndex, withoutIndex, withSource } from './secondary-indexes.ts';
 import { beginSplit, finishSplit, holdSplit, reportSplit } from './splits.ts';
 import { checkThroughputLimit } from './throughput-limit.ts';
@@ -68,7 +66,7 @@ export function decide<C extends Command>(view: AccountView, command: C): Decisi
   const decision =
     view.state.shards === undefined ? decideAny(view, command) : decideInAllShards(view, command, decideAny);
   checkThroughputLimit(view.state, decision.change);
-  const whole = movingSerialRegion(view.state, abortingOvertakenMoves(view.state, decision));
+  const whole = withTerms(view.state, abortingOvertakenMoves(view.state, decision));
   return withShardEdits(view.state, whole) as Decision<CommandResult<C>>;
 }
 
@@ -151,8 +149,8 @@ function decideAny(view: AccountView, command: Command): Decision {
 function decideUpkeep(
   view: AccountView,
   command:
-    | Of<'inShard' | 'changeBalancing' | 'completeSerialHandover' | 'truncateContainer'>
-    | Of<'reportIndexBuild' | 'reportIndexGap'>
+    | Of<'inShard' | 'changeBalancing' | 'truncateContainer' | 'reportIndexBuild' | 'reportIndexGap'>
+    | HomeCommand
     | FormerNameCommand
     | RestoreCommand
     | MoveCommand
@@ -165,8 +163,10 @@ function decideUpkeep(
       return decideInShard(view.state, command, decideAny);
     case 'changeBalancing':
       return { change: { ...step(view.state), fields: { balancing: command.isOn } }, result: undefined };
-    case 'completeSerialHandover':
-      return completeSerialHandover(view.state, command.revision);
+    case 'setHome':
+    case 'endHomeChange':
+    case 'openTerm':
+      return decideHome(view.state, command);
     case 'reportIndexBuild':
     case 'reportIndexGap':
       return reportOnIndex(view.state, command);
@@ -377,45 +377,6 @@ export function offerMinimum(
   const sharing = view.containersOf(offer.resourceRid).filter(({ rid }) => view.offerFor(rid) === undefined);
   const highestEver = offer.maxThroughputEverProvisioned;
   return throughputMin(kind, { highestEver, storedGb, sharedBy: sharing.length });
-}
-
-function createScript(view: AccountView, command: Of<'createScript'>): Decision<ScriptRecord> {
-  const { state } = view;
-  const { containerRid, definition } = command;
-  if (own(state.containers, containerRid) === undefined) {
-    throw new DatabaseError('OwnerNotFound', 'Owner resource does not exist');
-  }
-  checkScriptName(view, containerRid, definition);
-  const most = SCRIPTS_MAX[definition.kind];
-  if (view.scriptsOf(containerRid, definition.kind).length >= most) {
-    throw new DatabaseError('Forbidden', `A container has at most ${most} scripts of this kind.`);
-  }
-  const rid = childRid(definition.kind, containerRid, state.next.script);
-  const result: ScriptRecord = { containerRid, rid, ...stamp(state, command), definition };
-  const next = { ...state.next, script: state.next.script + 1 };
-  return { change: { ...step(state), fields: { next }, scripts: { put: [result] } }, result };
-}
-
-function replaceScript(view: AccountView, command: Of<'replaceScript'>): Decision<ScriptRecord> {
-  const { state } = view;
-  const old = find(state.scripts, command.rid);
-  checkMatch(old, command.ifMatch);
-  const { definition } = command;
-  if (definition.kind !== old.definition.kind || definition.id !== old.definition.id) {
-    throw new DatabaseError('BadRequest', 'The id of a script cannot be changed.');
-  }
-  const result: ScriptRecord = { ...old, ...stamp(state, command), definition };
-  return { change: { ...step(state), scripts: { put: [result] } }, result };
-}
-
-function deleteScript(state: AccountState, command: Of<'deleteScript'>): Decision<undefined> {
-  const script = find(state.scripts, command.rid);
-  checkMatch(script, command.ifMatch);
-  return { change: { ...step(state), scripts: { removed: [script.rid] } }, result: undefined };
-}
-
-function checkScriptName(view: AccountView, containerRid: string, { kind, id }: ScriptDefinition): void {
-  if (view.findScript(containerRid, kind, id)?.definition.id === id) throw nameTaken();
 }
 
 function changeQuorum(state: AccountState, command: Of<'changeQuorum'>): Decision {

@@ -1,5 +1,6 @@
 import type { Origin } from '../../causality/index.ts';
 import type { ContainerDefinition, Model, ScriptDefinition, Throughput } from '../../resource/index.ts';
+import type { HomeCommand } from '../deciders/home-commands.ts';
 import type { FailoverReport } from '../failover-report.ts';
 import type { MoveCommand } from '../shards/moves.ts';
 import type {
@@ -51,7 +52,7 @@ export type Command =
   | { readonly kind: 'removeShards'; readonly count: number }
   | { readonly kind: 'retireShards'; readonly keepers: Readonly<Record<string, readonly number[]>> }
   | { readonly kind: 'inShard'; readonly shard: number; readonly command: Command }
-  | { readonly kind: 'completeSerialHandover'; readonly revision: number }
+  | HomeCommand
   | { readonly kind: 'reportFailover'; readonly report: FailoverReport }
   | {
       readonly kind: 'createDatabase';
@@ -301,7 +302,9 @@ export interface CommandResults {
   readonly retireShards: undefined;
   readonly inShard: unknown;
   readonly reportFailover: undefined;
-  readonly completeSerialHandover: undefined;
+  readonly setHome: undefined;
+  readonly endHomeChange: undefined;
+  readonly openTerm: undefined;
   readonly createDatabase: DatabaseRecord;
   readonly createProbeContainer: undefined;
   readonly changeRateLimiting: undefined;

@@ -19,8 +19,11 @@ export function renameContainer(
     throw new DatabaseError('BadRequest', 'A rename cannot delete the renamed container.');
   const holder = view.containersOf(old.databaseRid).find(({ definition }) => definition.id === id);
   if (holder !== undefined && !deleted.includes(holder.rid)) throw nameTaken();
+  // A copy takes the home of what it replaces: its original, or else the former holder of the name.
+  const replaced = deleted.filter((rid) => rid !== holder?.rid).map((rid) => findLive(state, rid));
+  const home = [old, ...replaced, holder].find((one) => one?.home !== undefined)?.home;
   // Keep `ts`: a MongoDB collection that was never altered uses it as its creation time.
-  const record = { ...old, etag: stamp(state, command).etag };
+  const record = { ...old, etag: stamp(state, command).etag, ...(home !== undefined && { home }) };
   const change = { ...step(state), ...endNames(view, deleted, command.timeMs, { record, id }) };
   return { change, result: change.containers?.put?.at(-1) as ContainerRecord };
 }

@@ -44,6 +44,7 @@ export function truncateContainer(
     definition,
     partitions,
     firstRid: old.firstRid ?? old.rid,
+    ...(old.home !== undefined && { home: old.home }),
     ...(state.shards && placedLike(old, partitions)),
   };
   const kinds = Object.keys(SCRIPTS_MAX) as ScriptDefinition['kind'][];

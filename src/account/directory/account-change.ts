@@ -44,6 +44,7 @@ export interface AccountChange {
       | 'writerTerms'
       | 'fencing'
       | 'serial'
+      | 'homeChange'
       | 'security'
       | 'geoFences'
       | 'wiped'

@@ -75,6 +75,8 @@ export interface RegionChanges {
   bringOnline(region: string): Promise<void>;
   /** Changes a region's role without losing writes. */
   changeRole(region: string, role: RegionRole): Promise<void>;
+  /** Sets, moves or removes the home of a database or container without losing writes. */
+  setHome(rid: string, region: string | null): Promise<void>;
   /** Switches between one and several write regions without losing writes. */
   changeWriteMode(isMultiple: boolean): Promise<void>;
   /** Makes the reports of forced failovers exact, for each lost region that answers again. */
@@ -155,6 +157,8 @@ export interface PartitionStatus {
   readonly vector: readonly (readonly [Origin, number])[];
   /** While writes are in flight: `vector` with those writes. */
   readonly acceptedVector?: PartitionStatus['vector'];
+  /** The region has prepared a transaction across shards here, and may yet commit it. */
+  readonly hasPrepared?: boolean;
   /** The LSN of the last durable entry; `applied` is the last LSN flushed to the store. */
   readonly lsn: number;
   readonly applied: number;

@@ -32,6 +32,7 @@ import {
 } from './console-routes.ts';
 import type { Deployment, RegionStatus } from './deployment.ts';
 import { parseFault, parseRegion } from './fault-body.ts';
+import { changeHome, homeRows } from './home-routes.ts';
 import { metricsText, readMetrics } from './metrics-text.ts';
 import {
   deleteAlert,
@@ -105,6 +106,8 @@ export const ROUTES: readonly Route[] = [
   { method: 'POST', pattern: /^\/move$/, isFault: false, run: move },
   { method: 'GET', pattern: /^\/regions$/, isFault: false, run: listRegions },
   { method: 'GET', pattern: /^\/failovers$/, isFault: false, run: listFailovers },
+  { method: 'GET', pattern: /^\/homes$/, isFault: false, run: async (all) => json(200, homeRows(all)) },
+  { method: 'POST', pattern: /^\/homes$/, isFault: false, run: setHome },
   { method: 'GET', pattern: /^\/shards$/, isFault: false, run: listShards },
   { method: 'POST', pattern: /^\/shards\/add$/, isFault: false, run: grow },
   { method: 'POST', pattern: /^\/shards\/remove$/, isFault: false, run: shrink },
@@ -324,6 +327,10 @@ async function listRegions({ deployment }: ManagementOptions): Promise<HttpRespo
 
 async function listFailovers({ deployment }: ManagementOptions): Promise<HttpResponse> {
   return json(200, await failoverRows(deployment));
+}
+
+async function setHome(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
+  return json(200, await changeHome(options, bodyOf(request)));
 }
 
 async function listShards({ deployment }: ManagementOptions): Promise<HttpResponse> {

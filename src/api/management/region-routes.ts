@@ -208,7 +208,7 @@ function scopeOf(account: Deployment, action: string, body: Json | undefined): D
 }
 
 /** The body's region in the account's own spelling, if it has one. @throws DatabaseError `BadRequest` */
-function regionOf({ directory }: Deployment, body: Json | undefined): string {
+export function regionOf({ directory }: Deployment, body: Json | undefined): string {
   const asked = isJsonObject(body) ? body.region : undefined;
   if (typeof asked !== 'string' || asked.trim() === '') {
     throw new DatabaseError('BadRequest', 'region must name a region.');

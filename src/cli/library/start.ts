@@ -8,7 +8,7 @@ import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { environment, flagOf, WELL_KNOWN_KEY } from '../../config/index.ts';
-import { demandManagement } from '../management-client.ts';
+import { demandManagement, homeTarget } from '../management-client.ts';
 import { CommandError } from '../terminal.ts';
 import type { Orrery, StartOptions } from './types.d.ts';
 
@@ -46,6 +46,9 @@ export async function start(options: StartOptions = {}): Promise<Orrery> {
         return listed.hits ?? 0;
       };
       return { id, hits, heal: async () => void (await manage('DELETE', `/faults/${id}`)) };
+    },
+    async setHome(path, region) {
+      await manage('POST', '/homes', { ...homeTarget(path), region });
     },
     async reset() {
       const { resetToSeed } = await import('../data/seed.ts');

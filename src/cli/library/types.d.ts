@@ -97,6 +97,11 @@ export interface Orrery {
   fault(fault: Fault): Promise<{ readonly id: string; hits(): Promise<number>; heal(): Promise<void> }>;
   /** Heals all faults and waits until the regions have converged; rejects after 30 s unless told. */
   quiesce(options?: { timeoutMs?: number }): Promise<void>;
+  /**
+   * Lets one region decide all writes to `DATABASE` or `DATABASE/CONTAINER`; null removes the home. Resolves
+   * once the handover is complete.
+   */
+  setHome(path: string, region: string | null): Promise<void>;
   /** Heals all faults, deletes all databases and loads the seed again. */
   reset(): Promise<void>;
   /** Stops the server and deletes ephemeral data. May be called more than once. */

@@ -4,7 +4,7 @@ import { namesOfVersion } from '../cluster-version.ts';
 import { decide } from '../commands/apply-command.ts';
 import { withChanges } from '../directory/account-change.ts';
 import { initialAccountState } from '../initial-state.ts';
-import { serialPredecessors, serialRegionOf } from './serial-region.ts';
+import { deciderOf } from './decider.ts';
 
 const FRESH = initialAccountState({
   id: 'tested',
@@ -18,7 +18,10 @@ const B_FIRST = { kind: 'changePriorities', regions: ['B', 'A'] };
 
 const after = (state, ...commands) =>
   commands.reduce((now, command) => withChanges(now, [decide(new AccountView(now), command).change]), state);
-const termOf = (state) => [serialRegionOf(state), ...serialPredecessors(state)];
+function termOf(state, write = { isSerial: true }) {
+  const { region, awaited } = deciderOf(state, { region: 'A', ...write });
+  return [region, ...awaited];
+}
 
 test('an account without a Cassandra table has nothing to drain', () => {
   expect(termOf(after(FRESH, B_FIRST))).toEqual(['B']);
@@ -33,8 +36,8 @@ test('in an account stored at version 1, the oldest region hands over when the v
 test('a late completion does not end the next handover', () => {
   const first = after(WITH_TABLE, B_FIRST);
   const second = after(first, { kind: 'changePriorities', regions: ['A', 'B'] });
-  const completion = ({ serial }) => ({ kind: 'completeSerialHandover', revision: serial.revision });
-  expect(() => after(second, completion(first))).toThrow('moved again');
+  const completion = ({ serial }) => ({ kind: 'openTerm', revision: serial.revision });
+  expect(() => after(second, completion(first))).toThrow('later term');
   expect(termOf(after(second, completion(second)))).toEqual(['A']);
 });
 

@@ -1,0 +1,43 @@
+/** The management routes that list, set, move and remove home regions. */
+import { isHiddenDatabase, namedHomes } from '../../account/index.ts';
+import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { awaitPropagation } from './propagation.ts';
+import { type RegionRouteOptions, regionOf } from './region-routes.ts';
+import { checkFields } from './unknown-fields.ts';
+
+export function homeRows({ deployment }: RegionRouteOptions): JsonObject[] {
+  return namedHomes(deployment.directory.state);
+}
+
+/** Resolves with the body of the response once the handover is complete. */
+export async function changeHome(options: RegionRouteOptions, body: Json | undefined): Promise<JsonObject> {
+  const { deployment, settings } = options;
+  const { directory, changes } = deployment;
+  checkFields(body, { subject: 'POST /homes', known: ['database', 'container', 'region'], isStrict: true });
+  const { database, container = null, region: asked } = isJsonObject(body) ? body : ({} as JsonObject);
+  if (typeof database !== 'string') throw new DatabaseError('BadRequest', 'database must name a database.');
+  if (container !== null && typeof container !== 'string')
+    throw new DatabaseError('BadRequest', 'container must name a container, or be left out.');
+  if (asked === undefined)
+    throw new DatabaseError('BadRequest', 'region must name a region, or be null to remove the home.');
+  const region = asked === null ? null : regionOf(deployment, body);
+  if (region !== null && settings?.strict === true)
+    throw new DatabaseError('BadRequest', 'Azure Cosmos DB has no home regions, so --strict refuses them.');
+  const { databases, containers } = directory.state;
+  const owner = Object.values(databases).find(({ id }) => id === database);
+  if (owner === undefined || isHiddenDatabase(owner.rid))
+    throw new DatabaseError('NotFound', `The account has no database '${database}'.`);
+  const record =
+    container === null
+      ? owner
+      : Object.values(containers).find(
+          (one) => one.databaseRid === owner.rid && one.definition.id === container,
+        );
+  if (record === undefined)
+    throw new DatabaseError('NotFound', `The database '${database}' has no container '${container}'.`);
+  await changes.setHome(record.rid, region);
+  await awaitPropagation(options);
+  const inherits = container !== null && region === null && directory.state.databases[owner.rid]?.home;
+  return { database, ...(container !== null && { container }), region, ...(inherits && { inherits }) };
+}

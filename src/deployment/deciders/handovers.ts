@@ -1,0 +1,133 @@
+/**
+ * Drives the handovers between the regions that decide: homes, and the region that orders lightweight
+ * transactions. Whatever command has begun a term, this file drains its predecessors and then opens it. Each
+ * term has a drain of its own, so one that waits for a lost region delays no other.
+ */
+import { applyCommand, type Directory, type PendingTerm, pendingTerms } from '../../account/index.ts';
+import type { Logger } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { sleep, waitUntil } from '../../runtime/index.ts';
+import { Drain, type DrainOptions, REHEARSAL } from './drain.ts';
+
+export interface HandoversOptions extends DrainOptions {
+  readonly directory: Pick<Directory, 'state' | 'execute'> & Partial<Pick<Directory, 'onChange'>>;
+  readonly logger: Logger;
+}
+
+const POLL_MS = 10;
+const RETRY_MS = 200;
+/** The limit of a rehearsal, and then of the pause of the container's writes. */
+const HANDOVER_MS = 5_000;
+
+export class Handovers {
+  readonly #options: HandoversOptions;
+  readonly #stopListening: (() => void) | undefined;
+  /** The pending terms, by their JSON. */
+  readonly #running = new Map<string, PendingTerm & { readonly drain: Drain }>();
+  #isStopped = false;
+
+  constructor(options: HandoversOptions) {
+    this.#options = options;
+    this.#stopListening = options.directory.onChange?.((state, previous, { containers }) => {
+      const mayHaveBegun = state.serial !== previous.serial || containers?.put?.some(({ term }) => term);
+      if (mayHaveBegun || this.#running.size > 0) this.look();
+    });
+  }
+
+  /** Starts a drain for each new term, and ends those of terms that are over. */
+  look(): void {
+    const terms = this.#isStopped ? [] : pendingTerms(this.#options.directory.state);
+    const byKey = new Map(terms.map((pending) => [JSON.stringify(pending), pending]));
+    for (const key of this.#running.keys()) if (!byKey.has(key)) this.#running.delete(key);
+    for (const [key, pending] of byKey) if (!this.#running.has(key)) void this.#drive(key, pending);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#running.clear();
+    this.#stopListening?.();
+  }
+
+  /** @throws DatabaseError `ServiceUnavailable` if a region is down or lags. The home then stays. */
+  async setHome(rid: string, region: string | null): Promise<void> {
+    const { runtime, directory } = this.#options;
+    const command = { kind: 'setHome', rid, region } as const;
+    // The rehearsal finds an absent region, and lets a lagging one catch up, before any write has to pause.
+    const { state } = applyCommand(directory.state, command);
+    const deadlineMs = runtime.monotonicMs() + HANDOVER_MS;
+    const isWanted = () => !this.#isStopped && runtime.monotonicMs() < deadlineMs;
+    const rehearsals = pendingTerms(state)
+      .filter(({ term }) => term.revision === state.revision)
+      .map(
+        ({ term, rids }) =>
+          new Drain(this.#options, { rids, term: { ...term, revision: REHEARSAL } }, isWanted),
+      );
+    await Promise.all(rehearsals.map((drain) => drain.run()));
+    this.#demandRunning();
+    let obstacles = rehearsals.flatMap((drain) => drain.obstacles);
+    if (obstacles.length === 0) {
+      await directory.execute(command);
+      obstacles = await this.endHomeChange();
+    }
+    if (obstacles.length === 0) return;
+    const reasons = [...new Set(obstacles)].join(', and ');
+    throw new DatabaseError('ServiceUnavailable', `The home was not changed: ${reasons}.`);
+  }
+
+  /** Waits for the change of a home that is in progress. Cancels it if obstacles remain, and returns them. */
+  async endHomeChange(): Promise<string[]> {
+    const { directory } = this.#options;
+    const { homeChange } = directory.state;
+    if (!homeChange) return [];
+    const isAffected = (rid: string) =>
+      rid === homeChange.rid || directory.state.containers[rid]?.databaseRid === homeChange.rid;
+    const obstacles = await this.#await(
+      ({ term, rids = [] }) => term.revision >= homeChange.revision && rids.some(isAffected),
+    );
+    await directory.execute({ kind: 'endHomeChange', isCancelled: obstacles.length > 0 });
+    return obstacles;
+  }
+
+  /** Waits until the region has handed over its homes. Returns false on timeout. */
+  async awaitHomesOf(region: string): Promise<boolean> {
+    const isOwed = ({ term, rids }: PendingTerm) => rids !== undefined && term.predecessors.includes(region);
+    return (await this.#await(isOwed)).length === 0;
+  }
+
+  /** Waits until the terms are open, or time is up and some have obstacles. Returns those. */
+  async #await(isAwaited: (pending: PendingTerm) => boolean): Promise<string[]> {
+    const { runtime } = this.#options;
+    const deadlineMs = runtime.monotonicMs() + HANDOVER_MS;
+    const awaited = () => [...this.#running.values()].filter(isAwaited);
+    const obstacles = () => awaited().flatMap(({ drain }) => drain.obstacles);
+    const isOver = () =>
+      awaited().length === 0 || (runtime.monotonicMs() >= deadlineMs && obstacles().length > 0);
+    this.look();
+    await waitUntil(runtime, isOver, { pollMs: POLL_MS });
+    this.#demandRunning();
+    return obstacles();
+  }
+
+  #demandRunning(): void {
+    if (this.#isStopped) throw new DatabaseError('ServiceUnavailable', 'The server is stopping.');
+  }
+
+  async #drive(key: string, pending: PendingTerm): Promise<void> {
+    const { runtime, directory, logger } = this.#options;
+    const { term, rids } = pending;
+    const isPending = () => this.#running.has(key);
+    const drain = new Drain(this.#options, pending, isPending);
+    this.#running.set(key, { ...pending, drain });
+    while (isPending()) {
+      try {
+        await drain.run();
+        if (isPending()) await directory.execute({ kind: 'openTerm', revision: term.revision, rids });
+      } catch (error) {
+        if (!(error instanceof DatabaseError) && !this.#isStopped)
+          logger.warn(`handover to ${term.region}: ${String(error)}`);
+        await sleep(runtime, RETRY_MS);
+      }
+      this.look();
+    }
+  }
+}
