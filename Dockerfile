@@ -14,7 +14,7 @@ COPY --from=build /source/package /opt/orrery
 RUN ln -s /opt/orrery/dist/cli/launch.cjs /usr/local/bin/orrery && install -d -o node -g node /data
 USER node
 ENV ORRERY_HOST=0.0.0.0 ORRERY_DATA=/data ORRERY_SINGLE_ENDPOINT=true
-# For `orrery node`; `orrery start` sets them itself.
+# For `orrery node` on a base before Node.js 22.15.
 ENV NODE_OPTIONS="--v8-pool-size=1 --max-semi-space-size=32"
 VOLUME /data
 # Not `orrery status`, which fails while a fault test has killed a region.

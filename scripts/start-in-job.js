@@ -5,6 +5,7 @@ import { appendFileSync, mkdtempSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import launcher from '../dist/cli/server-launcher.cjs';
 import { readOptions, WELL_KNOWN_KEY } from '../dist/config/index.js';
 
 const LAUNCH = fileURLToPath(new URL('../dist/cli/launch.cjs', import.meta.url));
@@ -18,7 +19,11 @@ const folder = mkdtempSync(join(RUNNER_TEMP, 'orrery-'));
 const [output, log] = [join(folder, 'ready.json'), join(folder, 'server.log')];
 const env = { ORRERY_DATA: join(folder, 'data'), ...process.env, ORRERY_JSON: 'true' };
 const stdio = ['ignore', openSync(output, 'w'), openSync(log, 'w')];
-const server = spawn(process.execPath, [LAUNCH, 'start', ...flags], { env, stdio, detached: true });
+const server = spawn(process.execPath, [...launcher.V8_FLAGS, LAUNCH, 'start', ...flags], {
+  env,
+  stdio,
+  detached: true,
+});
 
 while (!readFileSync(output, 'utf8').includes('\n')) {
   if (server.exitCode !== null || server.signalCode !== null) {

@@ -12,4 +12,7 @@ const wantsHelp = process.argv.includes('--help') || process.argv.includes('-h')
 const isServer = process.argv[2] === 'start' || process.argv[2] === 'emulator';
 if (isServer && !wantsHelp && (isInstalled || process.platform === 'win32')) {
   require('./server-launcher.cjs').supervise(process.argv.slice(2));
-} else void import('./main.ts');
+} else {
+  if (isServer || process.argv[2] === 'node') require('./server-launcher.cjs').restartWithFlags(process);
+  void import('./main.ts');
+}

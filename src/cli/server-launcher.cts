@@ -1,4 +1,4 @@
-/** Runs the server in a child process, with the settings that Node.js accepts only when it starts. */
+/** Gives a server the settings that Node.js accepts only when it starts. */
 import type { ChildProcess } from 'node:child_process';
 
 const { spawn }: typeof import('node:child_process') = require('node:child_process');
@@ -6,7 +6,10 @@ const { spawn }: typeof import('node:child_process') = require('node:child_proce
 /** The same as in `npm start`; docs/operating/operating.md gives the reasons. */
 const V8_FLAGS = ['--v8-pool-size=1', '--initial-old-space-size=128', '--max-semi-space-size=32'];
 
-/** The command is `start` or `emulator`. The child stops when its standard input closes, so it never outlives this process. */
+/**
+ * The command is `start` or `emulator`. The child stops when its standard input closes, so it never
+ * outlives this process.
+ */
 function spawnServer(
   [command, ...flags]: readonly string[],
   env: NodeJS.ProcessEnv,
@@ -40,4 +43,27 @@ function supervise(argv: readonly string[]): void {
   });
 }
 
-module.exports = { spawnServer, supervise, V8_FLAGS };
+/**
+ * Starts this process again with the flags that its caller has not set. It keeps its id, which service
+ * managers and fault tests signal. Node.js can do that from version 22.15 on, but not on Windows, and an IPC
+ * channel would close.
+ */
+function restartWithFlags(self: NodeJS.Process): void {
+  const given = `${self.execArgv.join(' ')} ${self.env.NODE_OPTIONS}`.replaceAll('_', '-');
+  const missing = V8_FLAGS.filter((flag) => !given.includes(flag.replace(/=.*/, '')));
+  if (
+    missing.length === 0 ||
+    self.send !== undefined ||
+    self.platform === 'win32' ||
+    Object.hasOwn(self, 'permission')
+  )
+    return;
+  if ('execve' in self && typeof self.execve === 'function')
+    self.execve(
+      self.execPath,
+      [self.execPath, ...missing, ...self.execArgv, ...self.argv.slice(1)],
+      self.env,
+    );
+}
+
+module.exports = { restartWithFlags, spawnServer, supervise, V8_FLAGS };
