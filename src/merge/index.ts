@@ -84,7 +84,7 @@ export { withoutRepeat } from './replay/corrections.ts';
 export { derive } from './replay/derive.ts';
 export { bytesOfSteps } from './replay/history.ts';
 export { placeOf } from './replay/history-edits.ts';
-export { idlePartOf, mayKeepVersion } from './replay/idle.ts';
+export { idlePartOf, keptEtagOf, mayKeepVersion } from './replay/idle.ts';
 export { type PlannedWrite, planOverwrite, planUpdate } from './replay/plan.ts';
 export { hasSeenItem } from './replay/record.ts';
 export {

@@ -110,7 +110,7 @@ export {
   pointRange,
   rangesNeeded,
 } from './effective-key.ts';
-export { formatEtag, hashOfEtag, originOfEtag, timeOfEtag } from './etag.ts';
+export { dotOfEtag, formatEtag, hashOfEtag, originOfEtag, timeOfEtag } from './etag.ts';
 export {
   ANY_ELEMENT,
   type Bound,

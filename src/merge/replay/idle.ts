@@ -5,6 +5,7 @@
  */
 import { asBuffer } from '../../base/index.ts';
 import {
+  etagWithin,
   type Instruction,
   type Interpreters,
   timestampWithin,
@@ -14,6 +15,11 @@ import { type ItemState, secondsOf } from '../item-state.ts';
 import type { StoredPut } from '../register.ts';
 import type { Part } from './parts.ts';
 import { ReplayedItem } from './replayed-item.ts';
+
+/** The etag that an idle update found and kept. Undefined for any other write. */
+export function keptEtagOf({ isIdle, body }: Pick<StoredPut, 'isIdle' | 'body'>): string | undefined {
+  return isIdle && etagWithin(body);
+}
 
 /** The `_ts` of a replay that ends with an idle update: that of the last other write. */
 export function keptTimestamp(base: StoredPut | undefined, parts: readonly Part[]): number {

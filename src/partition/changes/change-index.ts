@@ -4,23 +4,23 @@
  * version vector. It is extended before each checkpoint, not on the write path.
  *
  *   z 0                          the LSN up to which the log is indexed, and the latest time up to there
- *   z 1 <item key>               the item's last writes, as a version vector
- *   z 2 <origin> <n> <item key>  the time of that write
+ *   z 1 <item key>               the item's indexed writes (indexed-item.ts)
+ *   z 2 <origin> <n> <item key>  the time of that write, and its `keptEtagOf`
  *   z 3 <item key>               the item may be deleted: check once its writes are stable
  */
 import { ByteReader, ByteWriter, sortInTurns } from '../../base/index.ts';
-import { type Dot, type HybridTime, type Origin, VersionVector } from '../../causality/index.ts';
+import type { Dot, HybridTime, Origin, VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
-import type { ItemOperation } from '../../merge/index.ts';
+import { type ItemOperation, keptEtagOf } from '../../merge/index.ts';
 import { type Store, type StoreBatch, type StoreSnapshot, scanBatches } from '../../store/index.ts';
 import { candidateOf } from '../cache/item-cache.ts';
 import type { Checkpoint } from '../checkpoint/checkpoint-file.ts';
 import { decodeEntry, peekEntry } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import { encodeVector } from '../codec/record.ts';
 import { textKey } from '../codec/store-key.ts';
 import type { PartitionReader } from '../partition-reader.ts';
 import { loadItem } from '../read/item-loader.ts';
+import { IndexedItem } from './indexed-item.ts';
 
 const Section = { mark: 0, item: 1, write: 2, deleted: 3, end: 4 } as const;
 const SECTION_OFFSET = 5;
@@ -93,6 +93,9 @@ interface LastWrite extends Dot {
   readonly time: HybridTime;
   /** Whether this or an earlier write of the origin in the window was something other than a put. */
   readonly mayDelete: boolean;
+  readonly keptEtag: string | undefined;
+  /** For an idle update: the origin's last write in the window that did not keep the same etag. */
+  readonly earlier: LastWrite | undefined;
   /** The item's last write from another origin; the writes form a linked list. */
   readonly next: LastWrite | undefined;
 }
@@ -137,11 +140,11 @@ function withWrite(known: LastWrite | undefined, operation: ItemOperation): Last
   if (known !== undefined && known.origin !== dot.origin)
     return { ...known, next: withWrite(known.next, operation) };
   const mayDelete = kind !== 'put' || known?.mayDelete === true;
-  return { origin: dot.origin, n: dot.n, time, mayDelete, next: known?.next };
-}
-
-function vectorIn(stored: Buffer | undefined): VersionVector {
-  return stored === undefined ? new VersionVector() : VersionVector.decode(new ByteReader(stored));
+  const keptEtag = operation.kind === 'put' ? keptEtagOf(operation) : undefined;
+  let earlier: LastWrite | undefined;
+  if (keptEtag !== undefined && known !== undefined)
+    earlier = known.keptEtag === keptEtag ? known.earlier : { ...known, earlier: undefined, next: undefined };
+  return { origin: dot.origin, n: dot.n, time, mayDelete, keptEtag, earlier, next: known?.next };
 }
 
 async function updateBatch(extension: Extension, keys: readonly ItemKey[], window: Window): Promise<void> {
@@ -170,19 +173,26 @@ async function updateItems(
   for (const [place, key] of keys.entries()) {
     if (place % ITEMS_PER_TURN === 0) await turn();
     const itemKey = itemKeys[place] as Buffer;
-    const vector = vectorIn(stored[place]);
+    const item = new IndexedItem(stored[place]);
     let mayBeDeleted = false;
     for (let write = window.get(key); write !== undefined; write = write.next) {
       mayBeDeleted ||= write.mayDelete;
-      const previous = { origin: write.origin, n: vector.get(write.origin) };
-      if (previous.n >= write.n) continue;
-      if (previous.n > 0) batch.set(writeKey(itemKey, previous), undefined);
-      batch.set(writeKey(itemKey, write), new ByteWriter(8).f64(write.time).take());
-      vector.advance(write.origin, write.n);
+      if (write.earlier !== undefined) indexWrite(item, itemKey, write.earlier, batch);
+      indexWrite(item, itemKey, write, batch);
     }
-    batch.set(itemKey, encodeVector(vector));
+    batch.set(itemKey, item.encode());
     if (mayBeDeleted) batch.set(keyIn(number, Section.deleted, key), PRESENT);
   }
+}
+
+function indexWrite(item: IndexedItem, itemKey: Buffer, write: LastWrite, batch: StoreBatch): void {
+  if (item.last.covers(write)) return;
+  const { origin, time, keptEtag } = write;
+  for (const n of item.add(write, keptEtag))
+    if (n > 0) batch.set(writeKey(itemKey, { origin, n }), undefined);
+  const writer = new ByteWriter(8).f64(time);
+  if (keptEtag !== undefined) writer.string(keptEtag);
+  batch.set(writeKey(itemKey, write), writer.take());
 }
 
 /** Until its writes are stable, a concurrent write or a rollback can bring a deleted item back. */
@@ -197,12 +207,12 @@ async function dropDeleted({ store, partition, snapshot, stable, turn }: Extensi
         await turn();
         const key = marker.toString('utf8', BODY_OFFSET);
         const itemKey = keyIn(number, Section.item, key);
-        const vector = vectorIn(index.get(itemKey));
-        if (!stable.coversAll(vector)) continue;
+        const item = new IndexedItem(index.get(itemKey));
+        if (!stable.coversAll(item.last)) continue;
         obsolete.push(marker);
         if (candidateOf(loadItem(snapshot, number, key)) !== undefined) continue;
         obsolete.push(itemKey);
-        for (const [origin, n] of vector.entries()) obsolete.push(writeKey(itemKey, { origin, n }));
+        for (const dot of item.dots()) obsolete.push(writeKey(itemKey, dot));
       }
       partition.demandOpen();
       await store.write(obsolete.map((key) => ({ key, value: undefined })));
@@ -216,7 +226,7 @@ async function dropDeleted({ store, partition, snapshot, stable, turn }: Extensi
 export interface IndexedWrite {
   readonly dot: Dot;
   readonly time: HybridTime;
-  readonly keys: ItemKey[];
+  readonly items: { readonly key: ItemKey; readonly keptEtag: string | undefined }[];
 }
 
 /** The indexed writes that `until` covers and `after` does not: each origin's in order, merged by time. */
@@ -265,11 +275,14 @@ async function* writesOf(
   for await (const records of scanBatches(snapshot, range)) {
     for (const [key, value] of records) {
       const n = key.readUIntBE(BODY_OFFSET + 2, 6);
+      const reader = new ByteReader(value);
+      const time = reader.f64();
       if (write?.dot.n !== n) {
         if (write !== undefined) yield write;
-        write = { dot: { origin, n }, time: new ByteReader(value).f64(), keys: [] };
+        write = { dot: { origin, n }, time, items: [] };
       }
-      write.keys.push(key.toString('utf8', BODY_OFFSET + DOT_BYTES));
+      const keptEtag = reader.remaining > 0 ? reader.string() : undefined;
+      write.items.push({ key: key.toString('utf8', BODY_OFFSET + DOT_BYTES), keptEtag });
     }
   }
   if (write !== undefined) yield write;

@@ -5,16 +5,20 @@
  * a write that is not visible may have affected which version is. An item is deferred only if its visible
  * version is also new to the reader, and therefore comes later in the log. So for a reader that reaches the
  * end, the last report of each item is its current state.
+ *
+ * An idle update that kept the item's present version is no change: the feed skips it, and defers nothing to
+ * it.
  */
 
 import type { HybridTime, VersionVector } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
-import { etagOf, type StoredPut } from '../../merge/index.ts';
+import { etagOf, keptEtagOf, type StoredPut } from '../../merge/index.ts';
+import { dotOfEtag, timeOfEtag } from '../../resource/index.ts';
 import type { Store } from '../../store/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import { candidateOf } from '../cache/item-cache.ts';
 import type { LogBase } from '../checkpoint/partition-history.ts';
-import { type EntryHead, itemKeysIn } from '../codec/entry.ts';
+import { type Change, decodeEntry, type EntryHead, itemKeysIn } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { holds } from '../host/split-lineage.ts';
 import type { PartitionReader } from '../partition-reader.ts';
@@ -70,7 +74,7 @@ class NewestVersions implements ChangeScan {
 
   async takeTrimmed(base: LogBase): Promise<boolean> {
     const { seen, range, turn, isOverdue } = this.#request;
-    for await (const { dot, time, keys } of indexedWrites(
+    for await (const { dot, time, items } of indexedWrites(
       this.#store,
       this.#partition.number,
       seen,
@@ -78,7 +82,8 @@ class NewestVersions implements ChangeScan {
     )) {
       if (this.isFull || isOverdue()) return false;
       seen.advance(dot.origin, dot.n);
-      for (const key of keys) if (holds(range, key)) this.#tell(key, time, base.lsn);
+      for (const { key, keptEtag } of items)
+        if (holds(range, key)) this.#tell(key, time, base.lsn, () => keptEtag);
       await turn();
     }
     seen.join(base.vector);
@@ -87,9 +92,14 @@ class NewestVersions implements ChangeScan {
 
   take(bytes: Uint8Array, { time }: EntryHead, lsn: Lsn): number {
     let count = 0;
+    let kept: Map<ItemKey, string | undefined> | undefined;
+    const keptEtag = (key: ItemKey): string | undefined => {
+      kept ??= new Map(decodeEntry(bytes).changes.map(keyAndKeptEtag));
+      return kept.get(key);
+    };
     for (const key of itemKeysIn(bytes)) {
       if (!holds(this.#request.range, key)) continue;
-      this.#tell(key, time, lsn);
+      this.#tell(key, time, lsn, keptEtag);
       count += 1;
     }
     return count;
@@ -108,24 +118,38 @@ class NewestVersions implements ChangeScan {
     return item;
   }
 
-  /** Reports the item, unless it is deferred. `time` and `lsn` belong to the entry that touched it. */
-  #tell(key: ItemKey, time: HybridTime, lsn: Lsn): void {
+  /** Reports the item, unless it is deferred. The other arguments describe the entry that touched it. */
+  #tell(key: ItemKey, time: HybridTime, lsn: Lsn, keptEtag: (key: ItemKey) => string | undefined): void {
     const item = this.#itemAt(key, lsn);
     if (item === undefined) return;
     // An item that lost a unique value to another is still reported, because it can become visible again
     // without a further write.
     const { deletions, expiry } = this.#partition;
     const put = deletions.hides(item) ? undefined : expiry.shown(candidateOf(item));
+    const kept = put && put.patch?.merged === undefined ? keptEtagOf(put) : undefined;
+    const changed = kept === undefined ? (put?.time ?? 0) : timeOfEtag(kept);
     // An entry older than `since` may be the last of several merged patches, to which newer ones deferred.
-    if (Math.max(time, put?.time ?? 0) < this.#request.since) return;
+    if (Math.max(time, changed) < this.#request.since) return;
     this.basedOn = Math.max(this.basedOn, item.lsn);
-    if (put === undefined || isAhead(put, this.#request.seen)) return;
+    if (put === undefined) return;
+    const { seen } = this.#request;
+    if (kept === undefined ? isAhead(put, seen) : isEtagAhead(kept, seen) || keptEtag(key) === kept) return;
     const etag = etagOf(put);
     if (this.#shown.get(key) === etag) return;
     this.#shown.set(key, etag);
-    this.items.push({ lsn: this.#request.seen.total(), put });
+    this.items.push({ lsn: seen.total(), put });
     this.bytes += put.body.length;
   }
+}
+
+function keyAndKeptEtag({ itemKey, operation }: Change): [ItemKey, string | undefined] {
+  return [itemKey, operation.kind === 'put' ? keptEtagOf(operation) : undefined];
+}
+
+/** False for a merged version, whose etag names no write. */
+function isEtagAhead(etag: string, seen: VersionVector): boolean {
+  const dot = dotOfEtag(etag);
+  return dot !== undefined && seen.get(dot[0]) < dot[1];
 }
 
 /** Looks up an item without caching it, so that a long feed read does not evict the items in use. */
