@@ -152,8 +152,13 @@ export interface RetryRequest extends RequestContext {
   readonly fence?: 'set' | 'lift';
   /** A number that is unique to this attempt. From now on, attempts with lower claims cannot write. */
   readonly claim?: number | undefined;
-  /** Logs a witness of this write in each partition; see partition/write/retry-witness.ts. */
-  readonly witnessOf?: { readonly partitionKey: PartitionKey; readonly time: HybridTime } | undefined;
+  /**
+   * Logs a witness of this write in its own partition, or in all others; see partition/write/retry-
+   * witness.ts.
+   */
+  readonly witnessOf?:
+    | { readonly partitionKey: PartitionKey; readonly time: HybridTime; readonly isBesideWrite: boolean }
+    | undefined;
   /** The keys that the router expects in this shard, which redirects if one has moved. By default, all. */
   readonly epkRanges?: readonly EpkRange[];
 }
@@ -163,7 +168,10 @@ export interface RetryResult extends FeedResult {
   readonly rows: readonly Buffer[];
   /** With a `claim`: the command's highest. Infinity once a later command of the session has made one. */
   readonly highestClaim?: number | undefined;
-  /** Whether a region that may hold an earlier attempt is out of reach. From cluster version 3 on. */
+  /**
+   * Whether a region that may hold an earlier attempt is out of reach. Undefined if no witness is ever
+   * needed.
+   */
   readonly lacksWriter?: boolean | undefined;
 }
 

@@ -156,8 +156,6 @@ export class Operation extends Fields {
   retry: Omit<RetryKey, 'statement'> | undefined;
   /** For a retryable write: whether its session may just have come from another region. */
   mayHaveMoved = false;
-  /** Whether it asked the other regions for earlier attempts, and one of them gave no answer. */
-  lacksAnswer = false;
   /** Distinguishes this attempt of a retryable write from other attempts; see `RetryRequest.claim`. */
   claim: number | undefined;
   /** The last write to each physical partition, including those of earlier attempts. */

@@ -136,10 +136,10 @@ export class ModelTransaction implements ItemTransaction {
 
   #recordRetry(change: Change): void {
     if (this.#scope.retry === undefined) return;
-    const { session, sequence, statement } = this.#scope.retry;
+    const { session, sequence, statement, owesWitnesses } = this.#scope.retry;
     const { writeCount = 0, result: earlier = NO_RESULT } = this.#inner.retry ?? {};
     const result = change.statement === undefined ? (change.result ?? earlier) : earlier;
-    this.#inner.retry = { session, sequence, statement, writeCount: writeCount + 1, result };
+    this.#inner.retry = { session, sequence, statement, writeCount: writeCount + 1, result, owesWitnesses };
   }
 
   #intentOf(id: string, change: PutChange, linkedRid: string | undefined): PutIntent {

@@ -21,13 +21,13 @@ export function lacksWriter(
   { directory: { state }, peersOf }: WitnessOptions,
   { record }: ContainerHandle,
   partition: PartitionReader,
-): boolean {
+): boolean | undefined {
   if (state.regions.length === 1 || record.partitions.length === 1 || clusterVersionOf(state) < 3)
-    return false;
+    return undefined;
   const peers = peersOf(partition);
-  return regionsWithOwnWrites(state, record).some(
-    ({ origin, phase }) => phase !== undefined || peers.get(origin)?.isConnected === false,
-  );
+  const writers = regionsWithOwnWrites(state, record);
+  if (new Set(writers.map(({ origin }) => origin)).size < 2) return undefined;
+  return writers.some(({ origin, phase }) => phase !== undefined || peers.get(origin)?.isConnected === false);
 }
 
 /** See `RetryRequest.witnessOf`. */
@@ -42,8 +42,8 @@ export async function logWitnesses(
   const written = partitionFor(handle, effectiveKeyOf(handle, witnessOf.partitionKey));
   const logIn = async (record: PartitionRecord): Promise<void> => {
     const { partition } = await items.openForTransaction(handle, record, record.range.min, request, true);
-    const isBesideWrite = record.number === written.number;
-    await logWitness(partition, record.range.min, retry, { time: witnessOf.time, isBesideWrite });
+    await logWitness(partition, record.range.min, retry, witnessOf);
   };
-  await Promise.all([...records].map(logIn));
+  const wanted = [...records].filter(({ number }) => (number === written.number) === witnessOf.isBesideWrite);
+  await Promise.all(wanted.map(logIn));
 }

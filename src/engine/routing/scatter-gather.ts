@@ -104,7 +104,7 @@ export async function readRetry(router: ShardRouter, request: RetryRequest): Pro
   );
   const sessionToken = answers.map((answer) => answer.sessionToken).join(',');
   const highestClaim = Math.max(...answers.map((answer) => answer.highestClaim ?? 0));
-  const lacksWriter = answers.some((answer) => answer.lacksWriter);
+  const lacksWriter = answers.some((answer) => answer.lacksWriter) || answers[0]?.lacksWriter;
   return {
     ...answers.reduce((a, b) => (a.rows.length > 0 ? a : b)),
     sessionToken,

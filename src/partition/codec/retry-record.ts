@@ -8,6 +8,8 @@ export interface RetryKey {
   readonly sequence: number;
   /** The position within the command. */
   readonly statement: number;
+  /** Set if witnesses are to follow the write; see write/retry-witness.ts. Logged only with `created`. */
+  readonly owesWitnesses?: true | undefined;
 }
 
 /** Part of a write's log entry, so it is durable and replicated exactly when the write is. */
@@ -26,30 +28,26 @@ export interface RetryRecord extends RetryKey {
 /** In an entry that holds several statements of one command: the rest of one statement's retry record. */
 export type StatementRecord = Pick<RetryRecord, 'statement' | 'result'>;
 
+/** A flag beside the number of created incarnations. */
+const OWES_WITNESSES = 1 << 27;
+
 export function encodeRetryRecord(writer: ByteWriter, record: RetryRecord): void {
   writer.string(record.session).uint(record.sequence).uint(record.statement);
   writer.uint(record.writeCount).bytes(record.result);
   if (record.created === undefined) return;
-  writer.uint(record.created.length);
+  writer.uint(record.created.length | (record.owesWitnesses ? OWES_WITNESSES : 0));
   for (const incarnation of record.created) writer.uint(incarnation);
 }
 
 /** The result is a view of the reader's bytes. */
 export function decodeRetryRecord(reader: ByteReader, hasCreated: boolean): RetryRecord {
-  return {
-    session: reader.string(),
-    sequence: reader.uint(),
-    statement: reader.uint(),
-    writeCount: reader.uint(),
-    result: reader.bytes(),
-    created: hasCreated ? decodeCreated(reader) : undefined,
-  };
-}
-
-function decodeCreated(reader: ByteReader): number[] {
-  const created: number[] = [];
-  for (let left = reader.uint(); left > 0; left--) created.push(reader.uint());
-  return created;
+  const [session, sequence, statement] = [reader.string(), reader.uint(), reader.uint()];
+  const [writeCount, result] = [reader.uint(), reader.bytes()];
+  const head = hasCreated ? reader.uint() : 0;
+  const created: number[] | undefined = hasCreated ? [] : undefined;
+  for (let left = head % OWES_WITNESSES; left > 0; left--) created?.push(reader.uint());
+  const owesWitnesses = head >= OWES_WITNESSES || undefined;
+  return { session, sequence, statement, writeCount, result, created, owesWitnesses };
 }
 
 /** What a record without writes holds in place of a result; see write/retry-witness.ts. */

@@ -26,6 +26,7 @@ import type { ItemKey } from '../codec/item-key.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
 import { duplicatesOf, hiddenDuplicatesOf } from '../unique/duplicates.ts';
 import { hiddenVersion, reversalOf, rivalsOf } from '../unique/lost-values.ts';
+import { isPresumed } from '../write/open-repeats.ts';
 import { logRevision } from '../write/revision-writes.ts';
 
 /** No region has this origin, so `isOurs` gives it to the first region. */
@@ -33,6 +34,8 @@ const NO_ORIGIN: Origin = 0;
 const CORRECTIONS_AT_ONCE = 64;
 /** The first region may have forgotten an attempt. The others give its repeat up after this many rounds. */
 const OPEN_ROUNDS_MAX = 3600;
+/** How many rounds a stable write's witnesses may take before its presumed repeat is counted. */
+const WITNESS_ROUNDS = 10;
 
 /** A version of a hidden item, and writes that hide it in every region that has them. */
 interface Suppression {
@@ -79,10 +82,12 @@ export class Corrector {
     for (const repeat of open.all()) {
       const key = repeat.first.itemKey;
       const rounds = (this.#openRounds.get(repeat) ?? 0) + 1;
-      if (isStableRepeat(repeat, stable) && !isOurs(NO_ORIGIN)) this.#openRounds.set(repeat, rounds);
+      if (isStableRepeat(repeat, stable) && (isPresumed(repeat) || !isOurs(NO_ORIGIN)))
+        this.#openRounds.set(repeat, rounds);
       const isMoot = !this.#partition.holds(key) || this.#partition.retries.isFenced(repeat);
       if (isMoot || rounds > OPEN_ROUNDS_MAX) open.delete(repeat);
-      else byItem.set(key, [...(byItem.get(key) ?? []), repeat]);
+      else if (!isPresumed(repeat) || rounds > WITNESS_ROUNDS)
+        byItem.set(key, [...(byItem.get(key) ?? []), repeat]);
     }
     return byItem;
   }

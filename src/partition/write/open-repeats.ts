@@ -4,6 +4,7 @@
  * the log, and is stored as one record of the retry table.
  */
 import { ByteReader, ByteWriter } from '../../base/index.ts';
+import { sameDot } from '../../causality/index.ts';
 import type { Attempt, Repeat } from '../../merge/index.ts';
 import { decodePathEdits, decodeProgram, encodePathEdits, encodeProgram } from '../../resource/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
@@ -17,6 +18,19 @@ export function closingRecord(repeats: readonly Repeat[]): RetryRecord {
   const writer = new ByteWriter(64);
   for (const repeat of repeats) writer.string(nameOf(repeat));
   return { session: REPEATS, sequence: 0, statement: 0, writeCount: 0, result: writer.finish() };
+}
+
+/**
+ * Stands for an attempt in another partition until the witnesses of `retry` are logged; see retry-
+ * witness.ts.
+ */
+export function presumedRepeat(retry: Attempt): Repeat {
+  const itemKey = retry.itemKey.slice(0, retry.itemKey.indexOf('/') + 1);
+  return { first: { ...retry, itemKey, created: undefined }, retry, program: undefined, increments: [] };
+}
+
+export function isPresumed({ first, retry }: Repeat): boolean {
+  return sameDot(first.dot, retry.dot);
 }
 
 export class OpenRepeats {

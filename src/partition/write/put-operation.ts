@@ -316,6 +316,6 @@ export function loggedRetry(
     if (operation.kind === 'put' && operation.incarnation !== candidateOf(items.lookup(itemKey))?.incarnation)
       created.push(operation.incarnation);
   }
-  const { session, sequence, statement, writeCount, result } = retry;
-  return { session, sequence, statement, writeCount, result, created };
+  const { session, sequence, statement, writeCount, result, owesWitnesses } = retry;
+  return { session, sequence, statement, writeCount, result, created, owesWitnesses };
 }

@@ -14,14 +14,14 @@
  * finds its record gets that result, and writes nothing.
  */
 import { ByteReader, ByteWriter } from '../../base/index.ts';
-import { type Dot, type HybridTime, type Origin, sameDot, unixMs } from '../../causality/index.ts';
+import { type Dot, type HybridTime, type Origin, unixMs } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import { type Attempt, type Fence, isElsewhere, isFenced, type Repeat } from '../../merge/index.ts';
 import { type Store, type StoreBatch, scanBatches } from '../../store/index.ts';
 import type { Change } from '../codec/entry.ts';
 import { isWitness, type RetryKey, type RetryRecord, readWitness } from '../codec/retry-record.ts';
 import { boundKey, keyText, kindEnd, textKey } from '../codec/store-key.ts';
-import { OpenRepeats, REPEATS } from './open-repeats.ts';
+import { OpenRepeats, presumedRepeat, REPEATS } from './open-repeats.ts';
 
 /** The minimum time for which a session's records are kept after its last write. */
 const RETENTION_MS = 30 * 60_000;
@@ -168,22 +168,26 @@ export class RetryTable {
       return;
     }
     if (isWitness(record) && readWitness(record).isBesideWrite) {
-      this.#noteWitnesses(record, change.operation.dot);
+      this.#noteWitnesses(record, change.operation.dot.origin);
       return;
     }
     const repeat = this.repeatOf(record, change);
     if (repeat?.retry.isTracked) this.repeats.add(repeat);
+    if (record.owesWitnesses && record.created) this.repeats.add(presumedRepeat(executedOf(record, change)));
     if (!isWitness(record) || this.#attemptOf(record) === undefined)
       this.#file(record, executedOf(record, change));
   }
 
   /** The partition of an earlier attempt will take that one back, so this partition has nothing to count. */
-  #noteWitnesses(key: RetryKey, { origin }: Dot): void {
-    const own = this.#attemptOf(key);
-    if (own?.dot.origin !== origin) return;
-    this.#file(key, { ...own, hasWitnesses: true });
-    for (const repeat of this.repeats.all())
-      if (isElsewhere(repeat.first) && sameDot(repeat.retry.dot, own.dot)) this.repeats.delete(repeat);
+  #noteWitnesses(witness: RetryRecord, origin: Origin): void {
+    const own = this.#attemptOf(witness);
+    const time = own?.dot.origin === origin ? own.time : readWitness(witness).time;
+    for (const repeat of this.repeats.all()) {
+      const { first, retry } = repeat;
+      if (isElsewhere(first) && retry.dot.origin === origin && retry.time === time)
+        this.repeats.delete(repeat);
+    }
+    if (own?.dot.origin === origin) this.#file(witness, { ...own, hasWitnesses: true });
   }
 
   #file(key: RetryKey, executed: Executed): void {

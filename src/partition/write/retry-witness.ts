@@ -3,6 +3,9 @@
  * one. No retry table would have both attempts. So a region that cannot rule out an earlier attempt logs a
  * *witness* in every partition of the collection: a retry record without a write. The earlier attempt then
  * meets the witness in its own partition, and is taken back like any other repeat (decision 132).
+ *
+ * The witness beside the write comes last. If it never comes, as after a crash, nobody can rule out an
+ * earlier attempt, so the statement is counted as a repeat.
  */
 import type { EffectivePartitionKey } from '../../resource/index.ts';
 import { itemKey } from '../codec/item-key.ts';

@@ -63,6 +63,5 @@ export class MovedSessions {
       isPersistent: false,
     });
     for (const region of silent) this.#silent.add(region);
-    operation.lacksAnswer = regions.length - silent.length < engine.account.regions.length - 1;
   }
 }

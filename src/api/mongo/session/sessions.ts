@@ -25,7 +25,12 @@ const ID_LENGTH_MAX = 256;
 interface Session {
   readonly id: string;
   readonly txnNumber: number;
-  /** Whether this node also got the previous number. */
+  /** The number of the newest connection when the command arrived. */
+  readonly newestConnection: number;
+  /**
+   * Whether this node also got the previous number, and the client has not reconnected since, as a driver
+   * does for a retry.
+   */
   readonly isConsecutive: boolean;
   readonly startedMs: number;
   readonly transaction: Transaction | undefined;
@@ -116,7 +121,8 @@ export class Sessions implements SessionTable {
     const session = {
       id,
       txnNumber,
-      isConsecutive: known?.txnNumber === txnNumber - 1,
+      newestConnection: operation.services.connections.totalCreated,
+      isConsecutive: known?.txnNumber === txnNumber - 1 && operation.client.id <= known.newestConnection,
       startedMs,
       transaction,
       written,

@@ -246,8 +246,8 @@ export async function modifyDocument(
       }),
     );
     recordAttempt(operation, target, head);
-    if (retry?.needsWitnesses && hasLogged)
-      await retry.logWitnesses(collection, { partitionKey: key.partitionKey, time: head.lastTime ?? 0 });
+    if (retry?.key.owesWitnesses && hasLogged)
+      await retry.logWitnesses(collection, key.partitionKey, head.lastTime ?? 0);
   } catch (error) {
     // Another attempt has claimed the command, or the shard lost the claim in a leader change or a move.
     // Claim it again.

@@ -4,7 +4,7 @@ import { clusterVersionOf } from '../../../account/index.ts';
 import type { Guard } from '../../../engine/index.ts';
 import { RULES_VERSION } from '../../../resource/index.ts';
 import { RequestSteps } from '../../protocol/index.ts';
-import { CODES, checkStorable, type Doc, MongoError } from '../bson/index.ts';
+import { CODES, checkStorable, type Doc, MongoError, Regex } from '../bson/index.ts';
 import type { DocumentKey } from '../catalog/collection.ts';
 import { ordered, sliced } from '../query/ordering.ts';
 import { Query } from '../query/query.ts';
@@ -79,7 +79,10 @@ export async function writeMatches(
   if (plan?.key !== undefined) await write(plan.key);
   else if (!isMulti) {
     // A retry may now match a document in another partition, or none at all.
-    if (collection.shardKey !== undefined) await retry?.claimFirstAttempt(collection);
+    if (collection.shardKey !== undefined && retry !== undefined) {
+      retry.isById = namesOneId(query.options.filter);
+      await retry.claimFirstAttempt(collection);
+    }
     await writeFirst(query, sort, async (document) => write(collection.keyOf(document)));
     if (outcome.matched === 0) await retry?.requireFirstAttempt(collection);
   } else {
@@ -87,6 +90,11 @@ export async function writeMatches(
   }
   if (outcome.matched === 0 && duplicate !== undefined) await write(duplicate);
   return outcome;
+}
+
+function namesOneId(filter: Doc): boolean {
+  const id = filter.get('_id');
+  return id !== undefined && !(id instanceof Map) && !(id instanceof Regex);
 }
 
 /** A filter on anything but the document's key is a condition, which only this region checks. */

@@ -9,14 +9,7 @@
  */
 
 import { asBuffer } from '../../../base/index.ts';
-import type {
-  Change,
-  PartitionScope,
-  Retried,
-  RetryKey,
-  RetryRequest,
-  RetryResult,
-} from '../../../engine/index.ts';
+import type { Change, PartitionScope, Retried, RetryKey, RetryResult } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
 import { type Doc, decodeDocument, encodeDocument, MongoError } from '../bson/index.ts';
@@ -53,11 +46,11 @@ type Describe = (before: Doc | undefined, after: Doc | undefined) => Doc | undef
 
 /** One statement of a retryable write, or the commit of a transaction. It makes at most one log entry. */
 export class RetryableStatement {
-  readonly key: RetryKey;
+  key: RetryKey;
   /** The claim under which the statement last found no earlier attempt, if it has made one. */
   claim: number | undefined;
-  /** Whether the last search of all partitions could have missed an attempt in another region. */
-  needsWitnesses = false;
+  /** Set if the filter names one `_id`, so that every attempt finds the same document. */
+  isById = false;
   readonly #operation: Operation;
   readonly #describe: Describe | undefined;
 
@@ -119,18 +112,20 @@ export class RetryableStatement {
   }
 
   /** Tells all partitions of the write, so that the one with an earlier attempt takes that back. */
-  async logWitnesses({ path }: Collection, witnessOf: RetryRequest['witnessOf']): Promise<void> {
+  async logWitnesses({ path }: Collection, partitionKey: PartitionKey, time: number): Promise<void> {
+    const { items } = this.#operation.services.engine;
     try {
-      await this.#operation.services.engine.items.readRetry({ path, retry: this.key, witnessOf });
+      for (const isBesideWrite of [false, true])
+        await items.readRetry({ path, retry: this.key, witnessOf: { partitionKey, time, isBesideWrite } });
     } catch (error) {
-      // The write has taken effect, so its client must not get a refusal.
+      // The write has taken effect, so its client must not get a refusal. The statement is counted instead.
       if (!(error instanceof DatabaseError)) throw error;
     }
   }
 
   async #requireNoRecord(collection: Collection, { rows: [row], lacksWriter }: RetryResult): Promise<void> {
-    const { lacksAnswer, mayHaveMoved } = this.#operation;
-    this.needsWitnesses = lacksAnswer || (lacksWriter === true && mayHaveMoved);
+    if (lacksWriter !== undefined && !this.isById && (lacksWriter || this.#operation.mayHaveMoved))
+      this.key = { ...this.key, owesWitnesses: true };
     const { items } = this.#operation.services.engine;
     if (row === undefined) return;
     const text = resultOf(row).get(SHARD_KEY);

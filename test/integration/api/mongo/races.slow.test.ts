@@ -1,5 +1,6 @@
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import { raiseClusterVersion } from '../../../../src/account/index.ts';
+import { DatabaseError } from '../../../../src/errors/index.ts';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { applyEvent } from '../../../kit/change-events.ts';
 import { connectMongo } from '../../../kit/mongo-client.ts';
@@ -425,14 +426,14 @@ test.each([3, 70])('a retry counts once amid %i writes of its session in each re
   expect(await healed()).toEqual([{ _id: 1, n: commands.length }]);
 });
 
-const ABSENCES = ['A is cut off', 'A has crashed', 'the link to A seems up'];
+const ABSENCES = ['A is cut off', 'A has crashed', 'the link to A seems up', 'no region has noticed a fault'];
 
 describe.each(ABSENCES)('a retry in another partition, while %s', (fault) => {
   const take = (more) => ({ findAndModify: 'c', query: { todo: true }, sort: ONE, ...more });
   const jobs = MANY.slice(0, 24).map(({ _id }) => ({ _id, todo: true }));
 
   /** B has finished the jobs that the first attempts find, so each retry finds another. */
-  async function retryEach(command) {
+  async function retryEach(command, beforeRetry) {
     const shard = {
       customAction: 'CreateCollection',
       collection: 'c',
@@ -453,9 +454,11 @@ describe.each(ABSENCES)('a retry in another partition, while %s', (fault) => {
     const commands = jobs.slice(0, 8).map(({ _id }) => ({ ...command, lsid: { id: _id }, txnNumber }));
     await run('A', ...commands);
     if (fault === 'A has crashed') deployment.crash('A');
-    if (!seemsUp) await regions.run(10_000);
+    if (fault.startsWith('A ')) await regions.run(10_000);
+    beforeRetry?.();
     await run('B', ...jobs.slice(0, 8).map(({ _id }) => set(_id, { todo: false })), ...commands);
     if (fault === 'A has crashed') await regions.start('A');
+    await healed();
     return healed();
   }
 
@@ -470,10 +473,44 @@ describe.each(ABSENCES)('a retry in another partition, while %s', (fault) => {
     expect(lossesOf('retry')).toBe(0);
   });
 
+  test('counts the updates whose witnesses fail', async () => {
+    await retryEach(take({ update: { ...INC, $set: { todo: false } } }), () => {
+      const { items } = deployment.endpoint('B').engine;
+      const { readRetry } = items;
+      vi.spyOn(items, 'readRetry').mockImplementation((request) =>
+        request.witnessOf
+          ? Promise.reject(new DatabaseError('ServiceUnavailable', 'down'))
+          : readRetry(request),
+      );
+    });
+    await restart('B');
+    await regions.run(30_000);
+    expect(lossesOf('retry')).toBeGreaterThanOrEqual(8);
+  });
+
   test('counts two deletes', async () => {
     expect(await retryEach(take({ remove: true }))).toEqual(jobs.slice(16));
     expect(lossesOf('retry')).toBe(8);
   });
+});
+
+test('a session logs witnesses only when it has just arrived, and never for an update by _id', async () => {
+  const shard = { customAction: 'CreateCollection', collection: 'c', shardKey: 'k', offerThroughput: 40_000 };
+  await open([{ drop: 'c' }, shard, insert({ _id: 1, k: 1 })]);
+  await healed();
+  let txnNumber = 0;
+  const entriesOf = async (...filters) => {
+    const entries = () => sumOver('B', ({ applied }) => applied.lsn);
+    const before = entries();
+    await run('B', ...filters.map((q) => ({ ...update(q, INC), lsid: { id: 1 }, txnNumber: ++txnNumber })));
+    return entries() - before;
+  };
+  expect(await entriesOf(ONE)).toBe(1);
+  const first = await entriesOf({});
+  expect(first).toBeGreaterThan(3);
+  expect(await entriesOf({}, {}, {})).toBe(first + 2);
+  await regions.run(60_000);
+  expect(lossesOf('retry')).toBe(0);
 });
 
 test('writes of cluster version 2 give what they gave, also when an upgraded store is rebuilt', async () => {
