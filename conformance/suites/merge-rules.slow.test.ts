@@ -354,7 +354,7 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
       await server.faults.quiesce();
       for (const name of [id, 'awards', 'leases', 'seats']) await expectCounts(name, { lost: 0, races: 1 });
       const { stdout } = await runCommand(['report', '--management', server.management]);
-      expect(stdout).toMatch(/d\/awards.* 1 .*Send its writes to one region/);
+      expect(stdout).toMatch(/d\/awards.* 1 .*orrery home d\/awards /);
     });
 
     test('Gremlin changes only the value of a property that its traversal saw', async () => {

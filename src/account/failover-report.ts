@@ -3,6 +3,9 @@ import type { Origin } from '../causality/index.ts';
 /** How many log entries of the lost region its successor had, by container rid and range. */
 export type ReplicatedEntries = Readonly<Record<string, number>>;
 
+/** A home as users name it. That of a database has no `container`. */
+export type NamedHome = { readonly database: string; readonly container?: string; readonly region: string };
+
 /** What a forced failover put at risk: the writes of the lost region that its successor lacked. */
 export interface FailoverReport {
   /** The account's revision at the failover. */
@@ -17,6 +20,8 @@ export interface FailoverReport {
   readonly writes: number;
   /** The time before `atMs` in which those writes were made; null if the successor cannot tell. */
   readonly windowMs: number | null;
+  /** The homes that the failover has moved, with their new regions. Absent if there are none. */
+  readonly homes?: readonly NamedHome[];
   /** Present until the lost region has counted its writes. */
   readonly replicated?: ReplicatedEntries | undefined;
 }

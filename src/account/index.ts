@@ -58,7 +58,8 @@ export {
   serialPredecessors,
   serialRegionOf,
 } from './deciders/decider.ts';
-export { homeOf, type NamedHome, namedHomes } from './deciders/homes.ts';
+export { HOMES_VERSION, homeOf, namedHomes } from './deciders/homes.ts';
+export { movedHomes, regionsWithHomes } from './deciders/lost-homes.ts';
 export { hasSerialOperations, type PendingTerm, pendingTerms } from './deciders/terms.ts';
 export type { AccountChange } from './directory/account-change.ts';
 export type { Directory } from './directory/directory.ts';
@@ -81,7 +82,7 @@ export {
   owesReport,
   writesUnder,
 } from './dropped-containers.ts';
-export type { FailoverReport, ReplicatedEntries } from './failover-report.ts';
+export type { FailoverReport, NamedHome, ReplicatedEntries } from './failover-report.ts';
 export { type AccountPlan, initialAccountState } from './initial-state.ts';
 export { isHiddenDatabase, isProbeContainer, PROBE_PATH, userContainers } from './probe-container.ts';
 export {

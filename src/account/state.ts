@@ -81,7 +81,7 @@ export interface Term {
   readonly revision: number;
   /** The regions that decided before. `region` decides only once it has their writes, and this is empty. */
   readonly predecessors: readonly string[];
-  /** No home has decided yet: the predecessors are all write regions. */
+  /** No home has decided yet, so a removal of the home needs no handover. */
   readonly isFirst?: true;
   /** The home is being removed: the term ends as soon as its predecessors are drained. */
   readonly isLast?: true;

@@ -23,6 +23,7 @@ const LOADERS = new Map<string, () => Promise<Run>>([
   ['status', async () => (await import('./status-command.ts')).status],
   ['regions', async () => (await import('./region-command.ts')).regions],
   ['failover', async () => (await import('./region-command.ts')).failover],
+  ['home', async () => (await import('./home-command.ts')).home],
   ['fault', async () => (await import('./fault-command.ts')).fault],
   ['report', async () => (await import('./report/report-command.ts')).report],
   ['query', async () => (await import('./data/query-command.ts')).query],

@@ -1,5 +1,7 @@
 import type { Values } from '../config/index.ts';
 import { CLIENT_OPTIONS, environment, REGION_OPTIONS, readFlags } from '../config/index.ts';
+import type { NamedHome } from '../deployment/index.ts';
+import { pathOfHome } from './home-command.ts';
 import { targetOf } from './management-client.ts';
 import { carryOut, type Order } from './order.ts';
 import { followSeeding } from './seeding-status.ts';
@@ -11,6 +13,7 @@ const ROLES = ['read', 'write', 'read-write'];
 interface Changed {
   readonly region: string;
   readonly status: string;
+  readonly homes?: readonly NamedHome[];
   readonly isDrained?: boolean;
   readonly atRisk?: { readonly writes: number; readonly isExact: boolean; readonly windowMs: number | null };
 }
@@ -122,11 +125,14 @@ function forShard(shard: number | undefined): string {
   return shard === undefined ? '' : ` (shard ${shard})`;
 }
 
-function describeRisk({ atRisk }: Changed): string[] {
+function describeRisk({ atRisk, homes = [] }: Changed): string[] {
   if (atRisk === undefined) return [];
   const { writes, isExact, windowMs } = atRisk;
   const time = windowMs === null ? 'an unknown time' : `the last ${windowMs} ms`;
-  return [`at risk: ${writes} ${isExact ? 'writes' : 'known writes, and any other writes'} from ${time}`];
+  return [
+    `at risk: ${writes} ${isExact ? 'writes' : 'known writes, and any other writes'} from ${time}`,
+    ...homes.map((home) => `${home.region} now decides for ${pathOfHome(home)}; a condition may hold twice`),
+  ];
 }
 
 function describeChange({ region, status, isDrained }: Changed): string {

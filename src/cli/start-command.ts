@@ -89,8 +89,8 @@ function seederOf(
   extras?: ServerExtras,
 ): ServerConsole['seed'] {
   if (path === undefined && extras?.seed === undefined) return undefined;
-  return async (endpoint, key) => {
-    await (await import('./data/seed.ts')).applySeed({ endpoint, key, path }, logger.warn);
+  return async (endpoint, key, addHome) => {
+    await (await import('./data/seed.ts')).applySeed({ endpoint, key, path }, addHome, logger.warn);
     await extras?.seed?.(endpoint, key, logger);
   };
 }

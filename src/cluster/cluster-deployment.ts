@@ -284,12 +284,14 @@ export class ClusterDeployment implements Deployment {
   }
 
   /**
-   * Whether this shard must fail over by itself. If the account's whole write region is lost, the account
-   * does it.
+   * Whether this shard must fail over by itself. If the account's whole write region or a whole home is lost,
+   * the account does it.
    */
   async #isLostAlone(region: string): Promise<boolean> {
     const { whole } = this.#options;
-    return whole?.regions[0] !== region || (await whole.#failover.lostWriter()) !== region;
+    if (whole === undefined) return true;
+    const isWatched = whole.regions[0] === region || whole.directory.state.multipleWriteRegions;
+    return !isWatched || (await whole.#failover.lostWriter()) !== region;
   }
 }
 

@@ -3,6 +3,7 @@ import { BACKUP_OPTIONS, RESTORE_OPTIONS } from './backup-options.ts';
 import { CREDENTIALS_OPTIONS, INIT_OPTIONS, NODE_OPTIONS, UP_OPTIONS } from './cluster-options.ts';
 import {
   FAULT_OPTIONS,
+  HOME_OPTIONS,
   MOVE_OPTIONS,
   RANGE_OPTIONS,
   REGION_OPTIONS,
@@ -68,6 +69,17 @@ export const COMMANDS: readonly Command[] = [
     usage: [['orrery failover REGION [flags]']],
     example: 'orrery failover "North Europe"',
     options: { shard: REGION_OPTIONS.shard, ...CLIENT_OPTIONS },
+  },
+  {
+    name: 'home',
+    summary: 'Let one region decide all writes of a database or container.',
+    usage: [
+      ['orrery home', 'List the homes.'],
+      ['orrery home DATABASE[/CONTAINER] REGION', 'Set or move a home, without losing a write.'],
+      ['orrery home DATABASE[/CONTAINER] --none', 'Remove a home.'],
+    ],
+    example: 'orrery home shop/stock "North Europe"',
+    options: { ...HOME_OPTIONS, ...CLIENT_OPTIONS },
   },
   {
     name: 'fault',

@@ -197,6 +197,15 @@ export const REGION_OPTIONS = {
   },
 } as const satisfies OptionTable;
 
+export const HOME_OPTIONS = {
+  none: {
+    type: 'switch',
+    default: false,
+    variable: false,
+    help: "Remove the home. A container then has its database's, if there is one.",
+  },
+} as const satisfies OptionTable;
+
 /** What `orrery split`, `merge` and `move` take. */
 export const RANGE_OPTIONS = {
   ...CLIENT_OPTIONS,

@@ -21,6 +21,7 @@ export {
 export { COMMANDS } from './commands.ts';
 export {
   FAULT_OPTIONS,
+  HOME_OPTIONS,
   MOVE_OPTIONS,
   RANGE_OPTIONS,
   REGION_OPTIONS,

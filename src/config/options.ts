@@ -66,7 +66,7 @@ export const OPTIONS = {
   automaticFailover: {
     type: 'switch',
     default: false,
-    help: 'Fail over when the write region is lost. New accounts only.',
+    help: 'Fail over when the write region or a home is lost. New accounts only.',
   },
   port: {
     type: 'integer',

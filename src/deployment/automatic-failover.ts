@@ -1,9 +1,9 @@
 /**
- * Detects the loss of an account's only write region and replaces it, if automatic failover is on. It never
- * fails back by itself.
+ * Detects the loss of an account's only write region, or of a home, and replaces it if automatic failover is
+ * on. It never fails back by itself.
  */
 
-import { type Directory, servingRegions, writeRegions } from '../account/index.ts';
+import { type Directory, regionsWithHomes, servingRegions, writeRegions } from '../account/index.ts';
 import type { RegionMetrics, RegionStatus } from '../api/management/index.ts';
 import type { Logger } from '../base/index.ts';
 import type { Cancel, Runtime } from '../runtime/index.ts';
@@ -80,26 +80,31 @@ export class AutomaticFailover {
     const nowMs = runtime.monotonicMs();
     if (this.#lost?.name !== writer) this.#lost = { name: writer, sinceMs: nowMs };
     if (nowMs - this.#lost.sinceMs < DETECTION_MS || this.#isStopped) return;
+    const duty = writeRegions(directory.state).length > 1 ? 'has its homes' : 'is the write region';
     try {
       await replace(writer, async () => (await this.lostWriter()) === writer);
       const [successor] = directory.state.regions;
-      logger.warn(`region ${writer} is lost and was taken offline: ${successor?.name} is the write region`);
+      logger.warn(`region ${writer} is lost and was taken offline: ${successor?.name} ${duty}`);
     } catch {
       // If no region can replace it yet, the next check tries again.
     }
   }
 
   /**
-   * The write region, if it is lost and automatic failover is on. Check again after a wait: both can change.
+   * A lost region that some writes cannot do without, if automatic failover is on. Check again after a
+   * wait: both can change.
    */
   async lostWriter(): Promise<string | undefined> {
     const { state } = this.#options.directory;
     if (!state.automaticFailover || state.handover !== null) return undefined;
+    const hasOneWriter = writeRegions(state).length <= 1;
     // Roles belong to the account, so a shard of a multi-write account cannot name a write region.
-    if (state.multipleWriteRegions && (writeRegions(state).length > 1 || state.shard !== undefined))
-      return undefined;
+    if (hasOneWriter && state.multipleWriteRegions && state.shard !== undefined) return undefined;
+    const needed = hasOneWriter ? new Set([state.regions[0]?.name]) : regionsWithHomes(state);
+    if (needed.size === 0) return undefined;
     const sights = await this.#sights();
-    return isWriterLost(sights) ? sights[0]?.name : undefined;
+    const isLost = (one: RegionHealth) => isWriterLost([one, ...sights.filter((other) => other !== one)]);
+    return sights.find((one) => needed.has(one.name) && isLost(one))?.name;
   }
 
   #sights(): Promise<RegionHealth[]> {

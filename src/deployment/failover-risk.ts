@@ -5,7 +5,7 @@
  * from the other regions' last contact with it (their `exposure`), and records what the successor had
  * (`replicated`). When the lost region answers again, it counts the writes in its later entries.
  */
-import { type Directory, type FailoverReport, servingRegions } from '../account/index.ts';
+import { type Directory, type FailoverReport, type NamedHome, servingRegions } from '../account/index.ts';
 import type { Deployment, PartitionStatus, RegionStatus } from '../api/management/index.ts';
 import type { Logger } from '../base/index.ts';
 import { type Origin, VersionVector } from '../causality/index.ts';
@@ -21,7 +21,11 @@ export interface FailoverRiskOptions {
 }
 
 /** Records the writes at risk in a forced failover. Call it once `region` can no longer write. */
-export async function reportRisk(options: FailoverRiskOptions, region: string): Promise<void> {
+export async function reportRisk(
+  options: FailoverRiskOptions,
+  region: string,
+  homes: readonly NamedHome[] = [],
+): Promise<void> {
   const { runtime, logger, directory, observer, shard } = options;
   if (observer === undefined) return;
   const { regions, revision: id, consistency } = directory.state;
@@ -36,6 +40,7 @@ export async function reportRisk(options: FailoverRiskOptions, region: string): 
     shard,
     writes: 0,
     windowMs: 0,
+    ...(homes.length > 0 && { homes }),
   };
   // At Strong a successor has every acknowledged write.
   if (consistency.level !== 'Strong') {
@@ -95,9 +100,10 @@ function entriesOf(origin: Origin, { vector }: PartitionStatus): number {
   return new VersionVector(vector).get(origin);
 }
 
-function describe({ region, shard, writes, windowMs, replicated }: FailoverReport): string {
+function describe({ region, shard, writes, windowMs, replicated, homes }: FailoverReport): string {
   const subject = shard === undefined ? region : `${region}, shard ${shard}`;
   const count = replicated === undefined ? writes : `${writes} known`;
   const window = windowMs === null ? 'an unknown time' : `${windowMs} ms`;
-  return `forced failover of ${subject}: ${count} writes and ${window} at risk`;
+  const moved = homes === undefined ? '' : `; homes moved: ${homes.length}`;
+  return `forced failover of ${subject}: ${count} writes and ${window} at risk${moved}`;
 }

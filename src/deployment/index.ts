@@ -16,6 +16,7 @@
  * Read `region-changes.ts` first, then `local-deployment.ts`.
  */
 
+export type { NamedHome } from '../account/index.ts';
 export { ApiConnections, type ApiTarget } from './api-connections.ts';
 export {
   type ApiListeners,

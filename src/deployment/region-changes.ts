@@ -13,6 +13,7 @@ import {
   displayedRegionName,
   findRegion,
   foldedRegionName,
+  movedHomes,
   type RegionRecord,
   type RegionRole,
   regionNameProblem,
@@ -81,7 +82,7 @@ export class RegionChanges {
     this.#options = options;
     const hostsOfShard = (shard: number) => {
       const changes = options.shards?.[shard];
-      return changes && changes.#options.hosts;
+      return changes === undefined ? undefined : changes.#options.hosts;
     };
     this.#handovers = options.shard === undefined ? new Handovers({ ...options, hostsOfShard }) : undefined;
   }
@@ -134,9 +135,13 @@ export class RegionChanges {
       );
     }
     if (!isForced && before !== undefined) await this.#demandWayBack(before);
+    const { state } = directory;
     await directory.execute({ kind: 'beginRemoval', region });
     const others = () => servingRegions(directory.state).map(({ name }) => name);
-    const isDrained = isThere && (await this.#isDrained(region, others, REMOVAL_MS));
+    const isDrained =
+      isThere &&
+      (await this.#isDrained(region, others, REMOVAL_MS)) &&
+      (await this.#handovers?.awaitHomesOf(region)) !== false;
     if (!isDrained && !isForced) {
       // A failed removal must not bring an offline region back into service. If the region was already
       // leaving, as after a restart, only `isInterrupted` tells whether it had been serving.
@@ -149,6 +154,8 @@ export class RegionChanges {
         `The region '${region}' was not removed: no other region replicated all its writes in time.`,
       );
     }
+    const homes = isDrained ? [] : movedHomes(state, directory.state, region);
+    if (homes.length > 0) await reportRisk(this.#options, region, homes);
     await this.#dismiss(region);
     return { isDrained };
   }
@@ -241,11 +248,14 @@ export class RegionChanges {
     return this.#turns.take(async () => {
       if (!(await isMeant())) throw new DatabaseError('Conflict', `The region '${region}' is healthy again.`);
       if (this.#isOnlyWriter(region)) return this.#replace(region, directory);
+      const { state } = directory;
       if (this.#needsPromotion(region))
         await new Succession({ ...this.#options, ...this.#polling, lost: region, scope: directory }).run();
       else await this.#takeOfflineWithShards(region);
+      const homes = movedHomes(state, directory.state, region);
       await hosts.fence(region);
-      if (directory.state.multipleWriteRegions) await reportRisk(this.#options, region);
+      if (directory.state.multipleWriteRegions) await reportRisk(this.#options, region, homes);
+      if (homes.length > 0) await this.#handovers?.awaitHomesOf(region);
     });
   }
 
@@ -312,6 +322,7 @@ export class RegionChanges {
         if (present === 'read') await this.#allowSeveralWriters({ kind: 'beginRoleChange', region, role });
       }
       await changeRole({ ...this.#options, ...this.#polling, region, role });
+      await this.#handovers?.awaitHomesOf(region);
     });
   }
 

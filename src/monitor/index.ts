@@ -41,7 +41,7 @@ export {
   roundedUnits,
   unitsPerRequest,
 } from './costs/cost-report.ts';
-export { type ReportCell, type ReportTable, reportTables } from './costs/report-tables.ts';
+export { homeCommand, type ReportCell, type ReportTable, reportTables } from './costs/report-tables.ts';
 export { type Documents, Files } from './files.ts';
 export {
   DAY_MS,

@@ -8,11 +8,12 @@ import {
   DIRECTORY_PARTITION,
   type Directory,
   findRegion,
+  type NamedHome,
   openEmbeddedDirectory,
   raiseClusterVersion,
 } from '../account/index.ts';
 import type { ConsoleBackend } from '../api/management/index.ts';
-import { awaitConvergence, type Deployment } from '../api/management/index.ts';
+import { awaitConvergence, changeHome, type Deployment, lacksHome } from '../api/management/index.ts';
 import { accountResourceId } from '../api/protocol/index.ts';
 import { assert, type Logger } from '../base/index.ts';
 import { MANAGEMENT_OFFSET, type StartOptions } from '../config/index.ts';
@@ -58,12 +59,14 @@ import {
 } from './stored-account.ts';
 import type { SupervisedRegions, SupervisedRegionsOptions } from './supervised-regions.ts';
 
+type AddHome = (home: NamedHome) => Promise<void>;
+
 export interface ServerConsole {
   readonly logger: Logger;
   /** Runs regions as child nodes, for `--isolation process` and `--workers`. */
   readonly supervise?: (options: SupervisedRegionsOptions) => Promise<SupervisedRegions>;
   /** Loads data through the global endpoint. The server reports ready once all regions have it. */
-  readonly seed?: ((endpoint: string, key: string) => Promise<void>) | undefined;
+  readonly seed?: ((endpoint: string, key: string, addHome: AddHome) => Promise<void>) | undefined;
 }
 
 /**
@@ -195,12 +198,12 @@ class Server {
       regions: regions(),
     });
     this.#globalPort = globalPort;
-    if (seed !== undefined) {
-      await this.#withPlainEndpoint(globalPort, tls, handleGlobal, (url) => seed(url, access.keys().primary));
-      await awaitConvergence({ runtime, deployment });
-      // The report is about the clients' requests.
-      await Promise.all(deployment.regions.map((region) => deployment.costs(region, 'reset')));
-    }
+    if (seed !== undefined)
+      await loadSeed({ runtime, deployment, settings }, (addHome) =>
+        this.#withPlainEndpoint(globalPort, tls, handleGlobal, (url) =>
+          seed(url, access.keys().primary, addHome),
+        ),
+      );
     this.#space.waitsForRoom = true;
     const store = new ServiceFiles(disk, data.path, logger);
     const plane = await openControlPlane({
@@ -473,4 +476,20 @@ class Server {
     this.#space.waitsForRoom = false;
     await this.#lifetime.close();
   }
+}
+
+async function loadSeed(
+  server: Parameters<typeof changeHome>[0],
+  load: (addHome: AddHome) => Promise<void>,
+): Promise<void> {
+  const { deployment } = server;
+  await load(async (home) => {
+    if (!lacksHome(server, home)) return;
+    // A handover gives up on a region that still loads a large seed.
+    await awaitConvergence(server);
+    await changeHome(server, home);
+  });
+  await awaitConvergence(server);
+  // The report is about the clients' requests.
+  await Promise.all(deployment.regions.map((region) => deployment.costs(region, 'reset')));
 }

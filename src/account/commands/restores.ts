@@ -17,6 +17,10 @@ export interface RestoreCommand {
   readonly kind: 'publishRestored' | 'discardRestored';
   readonly rids: readonly string[];
   readonly timeMs: number;
+  /** The homes that take effect with the publication, by the rid of a container or of its database. */
+  readonly homes?: Readonly<Record<string, string>> | undefined;
+  /** The region that has all restored items, and so is the only one that a home has to wait for. */
+  readonly loadedIn?: string | undefined;
 }
 
 /** The containers of a database, and those that a restore is filling for it. */
@@ -56,8 +60,11 @@ export function decideRestore(view: AccountView, command: RestoreCommand): Decis
     command.kind === 'discardRestored'
       ? endNames(view, command.rids, undefined)
       : { containers: { put: records.map((record) => published(view, record, command)) } };
-  const emptied = records.length === all.length && { databases: { removed: [STAGING_DATABASE.rid] } };
-  return { change: { ...step(state), ...edits, ...emptied }, result: undefined };
+  const put = Object.entries(command.homes ?? {}).flatMap(([rid, home]) =>
+    Object.hasOwn(state.databases, rid) ? { ...find(state.databases, rid), home } : [],
+  );
+  const databases = { put, removed: records.length === all.length ? [STAGING_DATABASE.rid] : [] };
+  return { change: { ...step(state), ...edits, databases }, result: undefined };
 }
 
 function published(view: AccountView, record: ContainerRecord, command: RestoreCommand): ContainerRecord {
@@ -68,5 +75,15 @@ function published(view: AccountView, record: ContainerRecord, command: RestoreC
   const name = `${find(view.state.databases, rid).id}/${definition.id}`;
   if (view.containersOf(rid).some((other) => other.definition.id === definition.id))
     throw new DatabaseError('Conflict', `The container ${name} was created during the restore.`);
-  return { ...rest, ...stamp(view.state, command), databaseRid: rid, definition };
+  const [home, region] = [command.homes?.[record.rid], command.loadedIn];
+  // `withTerms` passes this term on to the container's home, or drops it if there is none.
+  const term = region && ({ region, ...step(view.state), predecessors: [region], isFirst: true } as const);
+  return {
+    ...rest,
+    ...stamp(view.state, command),
+    databaseRid: rid,
+    definition,
+    ...(home && { home }),
+    ...(term && { term }),
+  };
 }

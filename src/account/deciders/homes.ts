@@ -1,12 +1,10 @@
 /** The home regions that users have given to databases and containers. terms.ts puts them into effect. */
+import type { NamedHome } from '../failover-report.ts';
 import { isHiddenDatabase } from '../probe-container.ts';
 import type { AccountState, ContainerRecord } from '../state.ts';
 
 /** The cluster version that introduced homes. */
 export const HOMES_VERSION = 3;
-
-/** A home as users name it. That of a database has no `container`. */
-export type NamedHome = { readonly database: string; readonly container?: string; readonly region: string };
 
 /** Clients write neither to a hidden container nor to a global secondary index. */
 export function mayHaveHome({ databaseRid, definition }: ContainerRecord): boolean {

@@ -1,5 +1,5 @@
 /** The management routes that list, set, move and remove home regions. */
-import { isHiddenDatabase, namedHomes } from '../../account/index.ts';
+import { isHiddenDatabase, type NamedHome, namedHomes } from '../../account/index.ts';
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { awaitPropagation } from './propagation.ts';
@@ -10,9 +10,18 @@ export function homeRows({ deployment }: RegionRouteOptions): JsonObject[] {
   return namedHomes(deployment.directory.state);
 }
 
+export function refusesHomes({ settings }: Pick<RegionRouteOptions, 'settings'>): boolean {
+  return settings?.strict === true;
+}
+
+/** Whether the database or container has no home of its own. */
+export function lacksHome(options: RegionRouteOptions, { database, container }: NamedHome): boolean {
+  return !homeRows(options).some((row) => row.database === database && row.container === container);
+}
+
 /** Resolves with the body of the response once the handover is complete. */
 export async function changeHome(options: RegionRouteOptions, body: Json | undefined): Promise<JsonObject> {
-  const { deployment, settings } = options;
+  const { deployment } = options;
   const { directory, changes } = deployment;
   checkFields(body, { subject: 'POST /homes', known: ['database', 'container', 'region'], isStrict: true });
   const { database, container = null, region: asked } = isJsonObject(body) ? body : ({} as JsonObject);
@@ -22,7 +31,7 @@ export async function changeHome(options: RegionRouteOptions, body: Json | undef
   if (asked === undefined)
     throw new DatabaseError('BadRequest', 'region must name a region, or be null to remove the home.');
   const region = asked === null ? null : regionOf(deployment, body);
-  if (region !== null && settings?.strict === true)
+  if (region !== null && refusesHomes(options))
     throw new DatabaseError('BadRequest', 'Azure Cosmos DB has no home regions, so --strict refuses them.');
   const { databases, containers } = directory.state;
   const owner = Object.values(databases).find(({ id }) => id === database);

@@ -21,6 +21,7 @@ export type {
   RegionStatus,
   WriteCount,
 } from './deployment.ts';
+export { changeHome, lacksHome, refusesHomes } from './home-routes.ts';
 export {
   awaitConvergence,
   createManagementApi,
@@ -36,6 +37,7 @@ export type {
   RestoreCalls,
   RestoredContainer,
   RestoredDatabase,
+  RestoredHomes,
   RestoredItem,
   RestoredUser,
 } from './restore-protocol.ts';

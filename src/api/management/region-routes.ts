@@ -100,6 +100,11 @@ async function act(options: RegionRouteOptions, action: string, body: Json | und
   const asked = isJsonObject(body) ? body.role : undefined;
   const { revision } = deployment.directory.state;
   const region = regionOf(deployment, body);
+  const reported = () => {
+    const { failovers } = deployment.directory.state;
+    const report = failovers?.findLast((one) => one.id > revision && one.region === region);
+    return report && outcomeOf(report);
+  };
   switch (action) {
     case 'add':
       await deployment.changes.add(region, asked === undefined ? undefined : roleNamed(asked));
@@ -111,7 +116,7 @@ async function act(options: RegionRouteOptions, action: string, body: Json | und
     case 'remove': {
       const isForced = isJsonObject(body) && body.force === true;
       const { isDrained } = await deployment.changes.remove(region, { isForced });
-      return { region, status: 'removed', isDrained };
+      return { region, status: 'removed', isDrained, ...reported() };
     }
     case 'offline':
       await deployment.changes.takeOffline(region);
@@ -125,11 +130,8 @@ async function act(options: RegionRouteOptions, action: string, body: Json | und
   }
   const record = findRegion(deployment.directory.state, region);
   const status = record === undefined ? 'removed' : (record.phase ?? 'online');
-  const report = deployment.directory.state.failovers?.findLast(
-    (one) => one.id > revision && one.region === region,
-  );
   const role = action === 'role' && { role: shownRole(deployment.directory.state, region) };
-  return { region, status, ...role, ...(report && { atRisk: riskOf(report) }) };
+  return { region, status, ...role, ...reported() };
 }
 
 /** Also takes `readWrite`, which is how `GET /regions` spells it. @throws DatabaseError `BadRequest` */
@@ -146,7 +148,7 @@ export async function failoverRows(deployment: Deployment): Promise<JsonObject[]
   );
   return (deployment.directory.state.failovers ?? []).map((report) => {
     const { atMs, region, successor, shard = null } = report;
-    return { at: new Date(atMs).toISOString(), region, shard, successor, atRisk: riskOf(report) };
+    return { at: new Date(atMs).toISOString(), region, shard, successor, ...outcomeOf(report) };
   });
 }
 
@@ -187,8 +189,11 @@ export function shardRows({ directory: { state }, growth }: Deployment): JsonObj
   });
 }
 
-function riskOf({ writes, windowMs, replicated }: FailoverReport): JsonObject {
-  return { writes, isExact: replicated === undefined, windowMs };
+function outcomeOf({ writes, windowMs, replicated, homes }: FailoverReport): JsonObject {
+  return {
+    atRisk: { writes, isExact: replicated === undefined, windowMs },
+    ...(homes && { homes: [...homes] }),
+  };
 }
 
 /** The shard that the body names, or else the account. @throws DatabaseError `BadRequest` */

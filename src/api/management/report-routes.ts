@@ -1,6 +1,7 @@
 /** `/report`: what the requests have cost since the start, or since the report was last reset. */
+import { type AccountState, homeOf } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type CostReport, costReportOf, namesOf } from '../../monitor/index.ts';
+import { type CostReport, costReportOf, homeCommand, namesOf } from '../../monitor/index.ts';
 import type { Deployment, PartitionStatus, RegionStatus } from './deployment.ts';
 import { statuses } from './region-routes.ts';
 
@@ -26,12 +27,21 @@ export async function showReport({ deployment }: { readonly deployment: Deployme
     [...now[name]].flatMap(([rid, count]) => {
       const names = namesOf(deployment.directory.state, rid);
       const writes = count - (before?.[name].get(rid) ?? 0);
-      return names !== undefined && writes > 0 ? [{ container: names.join('/'), writes }] : [];
+      if (names === undefined || writes <= 0) return [];
+      const container = names.join('/');
+      const cure = name === 'conditionRaces' && cureOf(deployment.directory.state, rid, container);
+      return [{ container, writes, ...cure }];
     });
   return {
     ...costReportOf(parts, rowsOf('losingWrites'), warnings),
     conditionRaces: rowsOf('conditionRaces'),
   };
+}
+
+function cureOf(state: AccountState, rid: string, name: string): { home: string } | { command: string } {
+  const record = state.containers[rid];
+  const home = record && homeOf(state, record);
+  return home === undefined ? { command: homeCommand(name, state.regions[0]?.name ?? '') } : { home };
 }
 
 export async function resetReport({ deployment }: { readonly deployment: Deployment }): Promise<object> {

@@ -47,6 +47,14 @@ export interface RestoredDatabase {
   readonly containers: readonly RestoredContainer[];
 }
 
+/** The home regions in the backup. */
+export interface RestoredHomes {
+  readonly database: string | undefined;
+  readonly isWholeDatabase: boolean;
+  /** The containers' own, by the rids of the staged containers. */
+  readonly containers: Readonly<Record<string, string | undefined>>;
+}
+
 export interface RestoredUser {
   readonly id: string;
   readonly permissions: readonly AccessDefinition[];
@@ -67,6 +75,7 @@ export interface RestoreCalls {
   publish(restored: {
     readonly itemCounts: Readonly<Record<string, number>>;
     readonly indexes: readonly RestoredContainer[];
+    readonly homes?: RestoredHomes;
   }): { readonly warnings: string[] };
   /** Creates a user and its permissions, as far as the database lacks them. Returns warnings. */
   addUser(restored: { readonly database: string; readonly user: RestoredUser }): string[];

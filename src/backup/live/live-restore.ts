@@ -15,7 +15,7 @@
  */
 import { tmpdir } from 'node:os';
 import type { ContainerRecord } from '../../account/index.ts';
-import type { RestoredItem, RestorePiece } from '../../api/management/index.ts';
+import type { RestoredHomes, RestoredItem, RestorePiece } from '../../api/management/index.ts';
 import type { RestoreOrder, RestoreResult } from '../../api/protocol/index.ts';
 import { type BlobStore, readKeyFile } from '../../log/index.ts';
 import { type ScratchItems, withScratchItems } from '../../region/index.ts';
@@ -80,7 +80,11 @@ export async function restoreIntoAccount(options: LiveRestore): Promise<RestoreR
     try {
       const itemCounts = await copyItems({ ...options, plan, rids, call, during });
       const late = await awaitRegions(runtime, call, rids);
-      const { warnings } = await call('publish', { itemCounts, indexes: others.indexes });
+      const { warnings } = await call('publish', {
+        itemCounts,
+        indexes: others.indexes,
+        homes: homesOf(plan, order, rids),
+      });
       for (const user of users) warnings.push(...(await call('addUser', { database: database.id, user })));
       return {
         atMs: plan.atMs,
@@ -96,6 +100,15 @@ export async function restoreIntoAccount(options: LiveRestore): Promise<RestoreR
       stopRenewing();
     }
   });
+}
+
+function homesOf({ state }: RestorePlan, order: RestoreOrder, rids: readonly string[]): RestoredHomes {
+  const records = Object.values(state.containers);
+  return {
+    database: state.databases[records[0]?.databaseRid ?? '']?.home,
+    isWholeDatabase: order.container === undefined,
+    containers: Object.fromEntries(rids.map((rid, index) => [rid, records[index]?.home])),
+  };
 }
 
 interface Copying extends Pick<LiveRestore, 'runtime' | 'disk'> {

@@ -19,10 +19,13 @@ import {
   type RestoreCalls,
   type RestoredDatabase,
   type RestorePiece,
+  refusesHomes,
 } from '../../api/management/index.ts';
+import type { Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { hasAllOf } from '../../region/index.ts';
 import { type Cancel, type Runtime, sleep } from '../../runtime/index.ts';
+import { fittedHomes } from './homes.ts';
 import { CallReceiver } from './restore-calls.ts';
 import { RestoreJobs } from './restore-jobs.ts';
 import { createIndexes, stageDatabase } from './staging.ts';
@@ -31,6 +34,7 @@ import { restoreUser } from './users.ts';
 export interface RestoreTargetOptions {
   readonly runtime: Runtime;
   readonly deployment: Deployment;
+  readonly settings?: Settings | undefined;
 }
 
 /** A staged container that nobody has renewed for this long is discarded. */
@@ -149,10 +153,12 @@ export class RestoreTarget {
   async #publish({
     itemCounts,
     indexes,
+    homes,
   }: Parameters<RestoreCalls['publish']>[0]): Promise<{ warnings: string[] }> {
     const { directory, timeMs } = this.#staging;
     const rids = Object.keys(itemCounts);
     const recordOf = (rid = '') => directory.state.containers[rid];
+    const warnings: string[] = [];
     // After a lost response, the containers are published already.
     if (
       rids.some((rid) => recordOf(rid)?.databaseRid === STAGING_DATABASE.rid || recordOf(rid) === undefined)
@@ -164,9 +170,18 @@ export class RestoreTarget {
           'The account has lost restored items, as in a failover; start again.',
         );
       }
-      await directory.execute({ kind: 'publishRestored', rids, timeMs });
+      const staged = this.#staged.filter(({ rid }) => rids.includes(rid));
+      const fitted = homes && fittedHomes(directory.state, staged, homes, refusesHomes(this.#options));
+      warnings.push(...(fitted?.warnings ?? []));
+      await directory.execute({
+        kind: 'publishRestored',
+        rids,
+        timeMs,
+        homes: fitted?.homes,
+        loadedIn: this.#region,
+      });
     }
-    const warnings = await createIndexes(this.#staging, recordOf(rids[0])?.databaseRid ?? '', indexes);
+    warnings.push(...(await createIndexes(this.#staging, recordOf(rids[0])?.databaseRid ?? '', indexes)));
     await awaitPropagation(this.#options);
     return { warnings };
   }

@@ -11,6 +11,7 @@ import { openFile } from './disk-file.ts';
 export interface SeedDatabase {
   readonly id: string;
   readonly throughput?: number;
+  readonly home?: string;
   readonly containers: readonly SeedContainer[];
 }
 
@@ -23,6 +24,7 @@ export interface SeedContainer {
   readonly schema?: string;
   readonly partitionKey?: Json;
   readonly throughput?: number;
+  readonly home?: string;
   /** The items, or the path of their file. */
   readonly items?: readonly Json[] | string;
 }
@@ -31,7 +33,7 @@ type Named = JsonObject & { readonly id: string };
 
 const DEFINITION = '.container.json';
 const CONTAINER_PROPERTY =
-  /^(id|api|schema|partitionKey|throughput|items|computedProperties|_\w+|\w+(Policy|Ttl|Config))$/;
+  /^(id|api|schema|partitionKey|throughput|home|items|computedProperties|_\w+|\w+(Policy|Ttl|Config))$/;
 const SHAPE = '{"databases":[{"id":"shop","containers":[{"id":"orders","partitionKey":"/id","items":[]}]}]}';
 
 /** A container may be listed more than once; its first entry defines it. */
@@ -96,7 +98,9 @@ function readDatabaseFolder(folder: string): SeedDatabase {
 
 function readManifest(path: string): SeedDatabase[] {
   return namedObjects(readObject(path).databases, path).map((database) => {
-    const unknown = Object.keys(database).find((name) => !['id', 'throughput', 'containers'].includes(name));
+    const unknown = Object.keys(database).find(
+      (name) => !['id', 'throughput', 'home', 'containers'].includes(name),
+    );
     if (unknown !== undefined)
       throw new CommandError(`${path}: a database has no '${unknown}'; write ${SHAPE}`);
     const containers = namedObjects(database.containers ?? [], path).map((one) => containerOf(one, path));

@@ -1,5 +1,7 @@
-/** `--seed`: creates the databases, containers and items that are missing, and changes nothing else. */
+/** `--seed`: creates the missing databases, containers, items and homes, and changes nothing else. */
+
 import { stringifyJson } from '../../base/index.ts';
+import type { NamedHome } from '../../deployment/index.ts';
 import type { OtherApi } from '../files/item-ids.ts';
 import { itemRows, openItems } from '../files/item-rows.ts';
 import type { BadRow } from '../files/text-file.ts';
@@ -21,18 +23,38 @@ export interface SeedTarget {
   readonly path: string | undefined;
 }
 
+/** Sets a home, unless its database or container has one of its own. */
+type AddHome = (home: NamedHome) => Promise<unknown>;
+
 /** Deletes all databases and applies the seed. */
-export async function resetToSeed(target: SeedTarget): Promise<void> {
+export async function resetToSeed(target: SeedTarget, addHome: AddHome): Promise<void> {
   const client = new SqlClient(target.endpoint, target.key);
   const databases = await client.list<{ id: string }>('dbs', 'Databases');
   for (const { id } of databases) await client.demand({ method: 'DELETE', path: `dbs/${id}` }, 404);
   // The server logged the notes when it started.
-  await applySeed(target, () => undefined);
+  await applySeed(target, addHome, () => undefined);
 }
 
 /** @throws CommandError that names the file and line of what could not be loaded. */
-export async function applySeed(target: SeedTarget, note: (message: string) => void): Promise<void> {
-  if (target.path !== undefined) await createMissing(target, readSeed(target.path, note), note);
+export async function applySeed(
+  target: SeedTarget,
+  addHome: AddHome,
+  note: (message: string) => void,
+): Promise<void> {
+  if (target.path === undefined) return;
+  const databases = readSeed(target.path, note);
+  await createMissing(target, databases, note);
+  const add = async (owner: Omit<NamedHome, 'region'>, region: string | undefined) => {
+    try {
+      if (region !== undefined) await addHome({ ...owner, region });
+    } catch (error) {
+      throw new CommandError(`seed of ${Object.values(owner).join('/')}, home: ${messageOf(error)}`);
+    }
+  };
+  for (const { id: database, home, containers } of databases) {
+    for (const container of containers) await add({ database, container: container.id }, container.home);
+    await add({ database }, home);
+  }
 }
 
 /** @throws CommandError that names the container that could not be loaded. */
@@ -73,7 +95,15 @@ async function ensureContainer(
   database: string,
   container: SeedContainer,
 ): Promise<ApiContainer | undefined> {
-  const { items: _, api: named, schema, throughput, partitionKey: key, ...definition } = container;
+  const {
+    items: _,
+    home: _home,
+    api: named,
+    schema,
+    throughput,
+    partitionKey: key,
+    ...definition
+  } = container;
   const name = { database, container: container.id };
   const { api: found, paths } = await findContainer(client, name, named);
   const isText = typeof key === 'string' || Array.isArray(key);

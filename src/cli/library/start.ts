@@ -54,7 +54,9 @@ export async function start(options: StartOptions = {}): Promise<Orrery> {
       const { resetToSeed } = await import('../data/seed.ts');
       const settle = options.allowFaults === false ? async () => undefined : quiesce;
       await settle();
-      await resetToSeed({ endpoint, key, path: seed });
+      await resetToSeed({ endpoint, key, path: seed }, (home) =>
+        settle().then(() => manage('POST', '/homes', home)),
+      );
       await settle();
     },
     async stop() {

@@ -59,7 +59,13 @@ export interface CostReport {
   /** The acknowledged writes that have lost a conflict between regions. */
   readonly losingWrites: readonly { readonly container: string; readonly writes: number }[];
   /** The conditional writes that met a concurrent write. Reports of earlier releases lack them. */
-  readonly conditionRaces?: CostReport['losingWrites'];
+  readonly conditionRaces?: readonly {
+    readonly container: string;
+    readonly writes: number;
+    /** The command that gives the container a home. Absent once it has one, which `home` then names. */
+    readonly command?: string;
+    readonly home?: string;
+  }[];
   readonly strictRefusals: readonly Finding[];
   readonly injectedFaults: readonly Finding[];
   /** Why the figures may be too low. */

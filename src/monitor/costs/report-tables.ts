@@ -12,6 +12,15 @@ export interface ReportTable {
 
 const code = (text: string): ReportCell => (text === '' ? '' : { code: text });
 
+/** The command that gives `DATABASE/CONTAINER` a home, quoted for a shell. */
+export function homeCommand(container: string, region: string): string {
+  const quoted = (word: string) => {
+    if (/^[\w./-]+$/.test(word)) return word;
+    return /["$`\\!]/.test(word) ? `'${word.replaceAll("'", "'\\''")}'` : `"${word}"`;
+  };
+  return `orrery home ${quoted(container)} ${quoted(region)}`;
+}
+
 /** The totals, and each further table that has a row. */
 export function reportTables(report: CostReport): ReportTable[] {
   const { totals, operations, hotKeys, losingWrites, conditionRaces = [] } = report;
@@ -53,11 +62,11 @@ export function reportTables(report: CostReport): ReportTable[] {
     findingTable('Injected faults', 'Fault', report.injectedFaults),
     {
       title: 'Conditions that held in one region only',
-      head: ['Container', 'Races', 'Advice'],
-      rows: conditionRaces.map(({ container, writes }) => [
+      head: ['Container', 'Races', 'Cure'],
+      rows: conditionRaces.map(({ container, writes, command }) => [
         code(container),
         writes,
-        'Send its writes to one region',
+        command === undefined ? 'It has a home now' : code(command),
       ]),
     },
   ];

@@ -164,7 +164,7 @@ function inert(state: AccountState): AccountState {
     { allowMissingKey: true },
   );
   const containers = Object.values(state.containers).map((record) => {
-    const { splits: _splits, merges: _merges, formerNames: _names, ...rest } = record;
+    const { splits: _splits, merges: _merges, formerNames: _names, term: _term, ...rest } = record;
     const {
       defaultTtl: _ttl,
       secondaryIndex: _index,

@@ -36,7 +36,7 @@ export interface ControlPlane {
 export async function openControlPlane(options: ControlPlaneOptions): Promise<ControlPlane> {
   const { runtime, deployment, accountLog, access, requireSignIn } = options;
   const monitor = await openMonitor(options);
-  const target = new RestoreTarget({ runtime, deployment });
+  const target = new RestoreTarget({ runtime, deployment, settings: options.settings });
   const restores = target.jobs;
   const serve = async (request: BackupRequest | RestorePiece) => {
     if (request.kind === 'restore') return target.serve(request);

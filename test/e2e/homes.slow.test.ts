@@ -1,0 +1,85 @@
+import { writeFileSync } from 'node:fs';
+import { start } from 'orrery';
+import { expect, test } from 'vitest';
+import { ownServers } from './kit/own-servers.ts';
+import { SqlClient } from './kit/sql-client.ts';
+import { orrery } from './kit/storage-server.ts';
+
+const own = ownServers();
+const TIMEOUT_MS = 300_000;
+const SEEDED = 'shop        A\nshop/stock  B';
+
+function seedFile(): string {
+  const stock = { id: 'stock', home: 'B', partitionKey: '/pk', items: [{ id: '1', pk: '1' }] };
+  const databases = [{ id: 'shop', home: 'A', containers: [stock, { id: 'orders' }] }];
+  writeFileSync(`${own.data}/seed.json`, JSON.stringify({ databases }));
+  return `${own.data}/seed.json`;
+}
+
+/** `use` gets a function that runs a command against the server, and returns its output. */
+async function withServer(options, use) {
+  const db = await start({ regions: 'A,B', apis: 'sql', logLevel: 'error', ...options });
+  const run = async (line: string, exitCode = 0) => {
+    const command = orrery(...line.split(' '), '--management', db.management);
+    expect(await command.done, command.output).toBe(exitCode);
+    return command.output.trim();
+  };
+  await use(run, db).finally(db.stop);
+}
+
+test.each([{}, { workers: 2 }])(
+  'homes are seeded, changed, failed over and kept through a restart, with %j',
+  async (flags) => {
+    const options = { ...flags, seed: seedFile(), data: `${own.data}/data` };
+    await withServer(options, async (run, db) => {
+      expect(await run('home')).toBe(SEEDED);
+      expect(await run('home shop/stock --none')).toBe('shop/stock has the home of its database, A');
+      expect(await run('home shop b')).toBe('the home of shop is B');
+      expect(await run('home shop', 2)).toContain('either a region or --none');
+      await expect(db.setHome('shop/absent', 'A')).rejects.toThrow("no container 'absent'");
+      await expect(db.setHome('shop', 'Z')).rejects.toThrow("no region 'Z'");
+      await db.setHome('shop', null);
+      expect(await run('home --json')).toBe('[]');
+      await db.reset();
+      expect(await run('regions offline B')).toContain('A now decides for shop/stock');
+      await run('regions online B');
+    });
+    await withServer(options, async (run) => expect(await run('home')).toBe('shop        A\nshop/stock  A'));
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'restores carry homes, as far as the account can have them',
+  async () => {
+    const [from, data] = [`${own.data}/backup`, `${own.data}/restored`];
+    await withServer({ seed: seedFile() }, async (run, db) => {
+      await run(`backup --to ${from}`);
+      await run(`restore shop --from ${from} --as whole`);
+      await run(`restore shop/orders --from ${from} --as part/orders`);
+      expect((await run('home')).split(/\s+/).join(' ')).toBe(
+        'shop A whole A shop/stock B whole/stock B part/orders A',
+      );
+      const client = new SqlClient(db.regions[0].endpoint);
+      expect(
+        (await client.create('/dbs/whole/colls/stock/docs', '1').finally(() => client.close())).status,
+      ).toBe(409);
+      await run('regions remove B');
+      expect(await run(`restore shop/stock --from ${from} --as late`)).toContain(
+        'the home of shop/late is A',
+      );
+    });
+    expect(await orrery('restore', '--from', from, '--data', data).done).toBe(0);
+    await withServer({ data, strict: true }, async (run) => {
+      expect(await run('home shop/orders B', 1)).toContain('--strict refuses');
+      expect(await run(`restore shop --from ${from} --as strict`)).toContain(
+        'the home of strict is left out',
+      );
+      expect(await run('home')).toBe(SEEDED);
+    });
+    await expect(start({ regions: 'A,C', seed: seedFile() })).rejects.toThrow(
+      /seed of shop\/stock.*no region 'B'/,
+    );
+  },
+  TIMEOUT_MS,
+);
