@@ -55,10 +55,19 @@ export interface Account {
   consistency: { level: string; stalenessOperations: number; stalenessSeconds: number };
 }
 
+/** That of a database has no `container`. */
+export interface Home {
+  database: string;
+  container?: string;
+  region: string;
+}
+
 export interface Topology {
   revision: number;
   account: Account;
   regions: Region[];
+  /** An older coordinator omits it. */
+  homes?: Home[];
   /** Null if the server does not allow fault injection. */
   faults: Fault[] | null;
   /** The names of the rules that fire. An older coordinator omits it. */

@@ -86,7 +86,7 @@ export function ConflictsPage({ topology, overview }: { topology: Topology; over
           )}
         </Loaded>
       )}
-      <DiscardedWrites region={regions.reader} containers={chosen ? [chosen] : containers} />
+      <DiscardedWrites region={regions.reader} containers={containers} chosen={chosen} topology={topology} />
     </>
   );
 }

@@ -1,6 +1,10 @@
+import type { ComponentChildren } from 'preact';
+import { homeCommand } from '../../src/monitor/costs/report-tables.ts';
 import { manage } from '../api/http.ts';
-import type { Overview } from '../api/types.ts';
+import type { Container, ContainerName, Topology } from '../api/types.ts';
+import { askForHome, homeOf, ownerName } from '../map/homes.tsx';
 import { formatCount } from '../ui/format.ts';
+import { Button } from '../ui/parts.tsx';
 import { useLoad } from '../ui/state.ts';
 
 interface Range {
@@ -13,7 +17,7 @@ interface Range {
 const POLL_MS = 10_000;
 const RACE_ADVICE =
   'A filter, an If-Match or a transaction holds only in the region that checks it, so two regions can both ' +
-  'sell the last seat. Where that matters, send all writes of the container to one region.';
+  'sell the last seat. Where that matters, give the container a home region.';
 const CAUSES: Record<string, string> = {
   fullWrite: 'lost to a concurrent create or replace',
   delete: 'lost to a concurrent delete',
@@ -28,16 +32,21 @@ const CAUSES: Record<string, string> = {
 export function DiscardedWrites({
   region,
   containers,
+  chosen,
+  topology,
 }: {
   region: string;
-  containers: Overview['containers'];
+  containers: Container[];
+  /** Limits the losing writes to one container. Races are listed for all. */
+  chosen?: Container;
+  topology: Topology;
 }) {
   const ranges = useLoad(() => manage<Range[]>('GET', 'replication'), [], POLL_MS).data ?? [];
   const sumIn = (name: string, rid: string, countIn: (range: Range) => number | undefined) =>
     ranges
       .filter((range) => range.region === name && range.container === rid)
       .reduce((sum, range) => sum + (countIn(range) ?? 0), 0);
-  const losses = containers.flatMap(({ rid, database, container }) =>
+  const losses = (chosen ? [chosen] : containers).flatMap(({ rid, database, container }) =>
     Object.entries(CAUSES).flatMap(([cause, text]) => {
       const count = sumIn(region, rid, ({ discarded }) => discarded?.[cause]);
       return count === 0 ? [] : `${database} / ${container}: ${formatCount(count, 'write')} ${text}`;
@@ -47,8 +56,7 @@ export function DiscardedWrites({
   const regions = [...new Set(ranges.map((range) => range.region))];
   const races = containers.flatMap(({ rid, database, container }) => {
     const count = Math.max(0, ...regions.map((name) => sumIn(name, rid, (range) => range.conditionRaces)));
-    const writes = formatCount(count, 'conditional write');
-    return count === 0 ? [] : `${database} / ${container}: at least ${writes} met a concurrent write`;
+    return count === 0 ? [] : <Race owner={{ database, container }} count={count} topology={topology} />;
   });
   return (
     <>
@@ -58,7 +66,28 @@ export function DiscardedWrites({
   );
 }
 
-function Counts(props: { title: string; region: string; lines: string[]; advice?: string }) {
+function Race({ owner, count, topology }: { owner: ContainerName; count: number; topology: Topology }) {
+  const home = homeOf(topology, owner);
+  return (
+    <>
+      {ownerName(owner)}: at least {formatCount(count, 'conditional write')} met a concurrent write.
+      {home ? (
+        ` Its home is now ${home.region}.`
+      ) : (
+        <div class="row compact">
+          <code>
+            {homeCommand(`${owner.database}/${owner.container}`, topology.account.regions[0] ?? '')}
+          </code>
+          <Button label={`Set a home for ${ownerName(owner)}`} onClick={() => askForHome(topology, [owner])}>
+            Set a home
+          </Button>
+        </div>
+      )}
+    </>
+  );
+}
+
+function Counts(props: { title: string; region: string; lines: ComponentChildren[]; advice?: string }) {
   const { title, region, lines, advice } = props;
   if (lines.length === 0) return null;
   return (
@@ -67,8 +96,8 @@ function Counts(props: { title: string; region: string; lines: string[]; advice?
         {title} since {region} started
       </h2>
       <ul>
-        {lines.map((line) => (
-          <li key={line}>{line}</li>
+        {lines.map((line, at) => (
+          <li key={at}>{line}</li>
         ))}
       </ul>
       {advice && <p class="muted">{advice}</p>}

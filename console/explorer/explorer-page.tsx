@@ -3,6 +3,7 @@ import type { Scope } from '../api/items.ts';
 import { chooseRegions } from '../api/sql.ts';
 import { API_NAMES, type Overview, type Topology } from '../api/types.ts';
 import { Welcome } from '../connect/welcome.tsx';
+import { HomeCard, homeOf } from '../map/homes.tsx';
 import { QueryTab } from '../query/query-tab.tsx';
 import { Button, Empty, Heading, Loaded, Select, Tabs } from '../ui/parts.tsx';
 import { route, setParams, useLoad, useStore } from '../ui/state.ts';
@@ -41,7 +42,7 @@ export function ExplorerPage({ topology, overview }: { topology: Topology; overv
         <ContainerView
           key={JSON.stringify([database, container, apiOf(found)])}
           scope={{ ...found, ...regions, api: apiOf(found) }}
-          regions={topology.account.regions}
+          topology={topology}
         />
       );
     if (!container && overview.databases.includes(database))
@@ -51,6 +52,7 @@ export function ExplorerPage({ topology, overview }: { topology: Topology; overv
             <Button onClick={() => askToDeleteDatabase(regions.writer, database)}>Delete database</Button>
           </Heading>
           <Throughput region={regions.writer} path={['dbs', database]} />
+          <HomeCard topology={topology} owner={{ database }} />
         </>
       );
     return (
@@ -92,7 +94,9 @@ export function ExplorerPage({ topology, overview }: { topology: Topology; overv
   );
 }
 
-function ContainerView({ scope, regions }: { scope: Scope; regions: string[] }) {
+function ContainerView({ scope, topology }: { scope: Scope; topology: Topology }) {
+  const { regions } = topology.account;
+  const home = homeOf(topology, scope);
   const { tab: wanted = '', elements } = useStore(route).params;
   const tabs = scope.api === 'mongo' ? MONGO_TABS : TABS;
   const tab = Object.hasOwn(tabs, wanted) ? wanted : 'items';
@@ -101,7 +105,9 @@ function ContainerView({ scope, regions }: { scope: Scope; regions: string[] }) 
     <>
       <Heading
         title={`${scope.database} / ${scope.container}`}
-        text={[`${API_NAMES[scope.api]} API`, source.data?.keyText].filter(Boolean).join(' · ')}
+        text={[`${API_NAMES[scope.api]} API`, source.data?.keyText, home && `home in ${home.region}`]
+          .filter(Boolean)
+          .join(' · ')}
       >
         {scope.rid in graphs.value && (
           <Select
@@ -136,7 +142,7 @@ function ContainerView({ scope, regions }: { scope: Scope; regions: string[] }) 
       {tab === 'indexes' && <IndexesTab key={scope.rid} scope={scope} />}
       {tab === 'schema' && <SchemaTab key={scope.rid} scope={scope} />}
       {tab === 'scripts' && <ScriptsTab key={scope.rid} scope={scope} />}
-      {tab === 'settings' && <SettingsTab key={scope.rid} scope={scope} />}
+      {tab === 'settings' && <SettingsTab key={scope.rid} topology={topology} scope={scope} />}
     </>
   );
 }

@@ -2,6 +2,8 @@ import { useState } from 'preact/hooks';
 import { explainStale, ifMatch, type Scope } from '../api/items.ts';
 import { type Item, parseItem, pretty } from '../api/json.ts';
 import { type Path, pathOf, readPage, sql } from '../api/sql.ts';
+import type { Topology } from '../api/types.ts';
+import { HomeCard } from '../map/homes.tsx';
 import { ask } from '../ui/dialog.tsx';
 import { Editor } from '../ui/editor.tsx';
 import { formatNumber } from '../ui/format.ts';
@@ -16,7 +18,7 @@ interface Offer extends Item {
   content: { offerThroughput: number; offerAutopilotSettings?: { maxThroughput: number } };
 }
 
-export function SettingsTab({ scope }: { scope: Scope }) {
+export function SettingsTab({ scope, topology }: { scope: Scope; topology: Topology }) {
   const [reloads, setReloads] = useState(0);
   const definition = useLoad(() => sql(scope.reader, 'GET', pathOf(scope)), [reloads]);
   const policies = (
@@ -30,6 +32,7 @@ export function SettingsTab({ scope }: { scope: Scope }) {
         <Throughput region={scope.writer} path={pathOf(scope)} />
         <TimeToLive scope={scope} />
       </div>
+      <HomeCard topology={topology} owner={scope} />
       {scope.api === 'sql' || scope.api === 'gremlin' ? (
         policies
       ) : (

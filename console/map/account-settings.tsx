@@ -47,7 +47,7 @@ function askForWriteMode({ multipleWriteRegions, regions }: Account): void {
 function askForFailover({ automaticFailover }: Account): void {
   ask({
     title: `Turn automatic failover ${automaticFailover ? 'off' : 'on'}?`,
-    text: 'With automatic failover, the next region by priority takes over when the write region is down.',
+    text: 'With it, the next region by priority takes over when the write region or a home is down.',
     action: 'Apply',
     run: () => manage('PATCH', 'account', { automaticFailover: !automaticFailover }),
   });

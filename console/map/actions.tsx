@@ -40,7 +40,7 @@ function askForRole({ name, role }: Region): void {
 
 export function RegionActions({
   region,
-  topology: { account, faults },
+  topology: { account, faults, homes },
 }: {
   region: Region;
   topology: Topology;
@@ -104,7 +104,10 @@ export function RegionActions({
           'Take offline',
           `Take ${name} offline`,
           'regions/offline',
-          'This forces a failover. Unreplicated writes are unavailable until the region returns.',
+          'This forces a failover. Unreplicated writes are unavailable until the region returns.' +
+            (homes?.some((home) => home.region === name)
+              ? ' Its homes move, and a condition may hold twice.'
+              : ''),
         )}
       {hasOthers &&
         button(

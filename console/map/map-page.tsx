@@ -8,6 +8,7 @@ import { AccountSettings } from './account-settings.tsx';
 import { askToAddRegion, LinkActions, Priority, placeLabel, RegionActions } from './actions.tsx';
 import { ClusterNodes } from './cluster-nodes.tsx';
 import { type Health, type Link, linksOf, regionHealth, roleOf } from './health.ts';
+import { Homes, SetHome } from './homes.tsx';
 import { Seeding } from './seeding.tsx';
 import { LABELS_MAX, WorldMap } from './world-map.tsx';
 
@@ -41,7 +42,13 @@ export function MapPage({ topology, overview }: { topology: Topology; overview: 
       </Heading>
       <section class="card map" aria-label="World map">
         <div class="row selection">
-          <Selection topology={topology} links={links} places={places} selected={select} />
+          <Selection
+            topology={topology}
+            overview={overview}
+            links={links}
+            places={places}
+            selected={select}
+          />
         </div>
         <WorldMap topology={topology} links={links} places={places} selected={select} />
       </section>
@@ -58,47 +65,47 @@ export function MapPage({ topology, overview }: { topology: Topology; overview: 
           ])}
         />
       </Card>
+      <Homes topology={topology} overview={overview} />
       <Seeding regions={regions} />
-      {links.length > 0 && (
-        <Card
-          title="Links"
-          actions={
-            !showsAll && (
-              <Select
-                label="Of region"
-                value={focus}
-                options={names}
-                onChange={(name) => setParams({ select: name })}
-              />
-            )
-          }
-        >
-          <Table
-            head={['Link', 'State', 'Replication lag', 'Round trip', 'Actions']}
-            rows={links.map((link) => [
-              link.name,
-              badge(link.health),
-              formatMs(link.lagMs),
-              formatMs(link.roundTripMs),
-              <LinkActions link={link} topology={topology} />,
-            ])}
-          />
-        </Card>
-      )}
+      {links.length > 0 && <Links topology={topology} links={links} focus={showsAll ? undefined : focus} />}
       <ClusterNodes />
     </>
   );
 }
 
+/** `focus`: the region whose links these are, unless they are all. */
+function Links({ topology, links, focus }: { topology: Topology; links: Link[]; focus?: string }) {
+  const names = topology.regions.map(({ name }) => name);
+  const choose = (name: string) => setParams({ select: name });
+  return (
+    <Card
+      title="Links"
+      actions={focus && <Select label="Of region" value={focus} options={names} onChange={choose} />}
+    >
+      <Table
+        head={['Link', 'State', 'Replication lag', 'Round trip', 'Actions']}
+        rows={links.map((link) => [
+          link.name,
+          badge(link.health),
+          formatMs(link.lagMs),
+          formatMs(link.roundTripMs),
+          <LinkActions link={link} topology={topology} />,
+        ])}
+      />
+    </Card>
+  );
+}
+
 interface SelectionProps {
   topology: Topology;
+  overview: Overview;
   links: Link[];
   places: Place[];
   selected: string;
 }
 
 /** The actions of what is selected on the map, or else the legend. */
-function Selection({ topology, links, places, selected }: SelectionProps) {
+function Selection({ topology, overview, links, places, selected }: SelectionProps) {
   const isSelected = ({ name }: { name: string }) => name === selected;
   const region = topology.regions.find(isSelected);
   const link = links.find(isSelected);
@@ -109,7 +116,10 @@ function Selection({ topology, links, places, selected }: SelectionProps) {
       <>
         <h2>{selected}</h2>
         {badge(regionHealth(region, topology))}
-        <RegionActions region={region} topology={topology} />
+        <div class="row compact">
+          {region.role !== 'read' && <SetHome topology={topology} overview={overview} region={selected} />}
+          <RegionActions region={region} topology={topology} />
+        </div>
       </>
     );
   if (link)

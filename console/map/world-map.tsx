@@ -1,6 +1,6 @@
 import { useMemo } from 'preact/hooks';
 import type { Place, Region, Topology } from '../api/types.ts';
-import { formatMs } from '../ui/format.ts';
+import { formatCount, formatMs } from '../ui/format.ts';
 import { Button } from '../ui/parts.tsx';
 import { setParams } from '../ui/state.ts';
 import { placeLabel } from './actions.tsx';
@@ -17,6 +17,7 @@ import {
   WIDTH,
 } from './geometry.ts';
 import { type Health, type Link, regionHealth, roleOf } from './health.ts';
+import { homesIn, ownerName } from './homes.tsx';
 import { isOnScreen, SCALE_MAX, toScreen, useView, type View } from './view.ts';
 
 /** Beyond this many regions, each is a tag with its name. Beyond this many links, most have no label. */
@@ -35,6 +36,8 @@ interface Props {
 interface Marker {
   region: Region;
   health: Health;
+  /** The databases and containers whose home the region is. */
+  homes: string[];
   label: string;
   point: Point;
   /** Where the tag of a crowded map lies. */
@@ -51,13 +54,18 @@ function layOut(topology: Topology, view: View, unit: number): Marker[] {
   const taken: Box[] = [{ x: width / 2, y: HEIGHT - height / 2, width, height }, ...dots];
   return topology.regions.map((region) => {
     const health = regionHealth(region, topology);
-    const label = health.tone === 'good' ? region.name : `${region.name} · ${health.text}`;
+    const homes = homesIn(topology, region.name).map(ownerName);
+    const notes = [
+      health.tone !== 'good' && health.text,
+      homes.length > 0 && formatCount(homes.length, 'home'),
+    ];
+    const label = [region.name, ...notes.filter(Boolean)].join(' · ');
     const point = points.get(region.name) ?? { x: 0, y: 0 };
-    if (!isCrowded || !isOnScreen(point)) return { region, health, label, point };
+    if (!isCrowded || !isOnScreen(point)) return { region, health, homes, label, point };
     const size = { width: (TAG.padding + TAG.character * label.length) * unit, height: TAG.height * unit };
     const tag = placeBox({ ...point, ...size }, taken);
     taken.push(tag);
-    return { region, health, label, point, tag };
+    return { region, health, homes, label, point, tag };
   });
 }
 
@@ -177,9 +185,10 @@ function Drawing({
 }
 
 function RegionButton({ marker, unit, selected }: { marker: Marker; unit: number; selected?: string }) {
-  const { region, health, label, point, tag } = marker;
+  const { region, health, homes, label, point, tag } = marker;
   const { name, role } = region;
-  const title = `${name}, ${roleOf(region)}, ${health.text}`;
+  const duty = homes.length > 0 ? `, home of ${homes.join(', ')}` : '';
+  const title = `${name}, ${roleOf(region)}, ${health.text}${duty}`;
   return tag ? (
     <button
       class={`tag ${health.tone} ${role}`}

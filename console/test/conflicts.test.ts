@@ -325,5 +325,29 @@ describe('races between write regions', () => {
   test('the page names the container whose conditions have raced', async () => {
     const races = page.getByRole('region', { name: 'Races of conditions' });
     expect(await races.textContent()).toMatch(/sample_mongo \/ planets: at least \d conditional write/);
+    expect(await races.locator('code').textContent()).toMatch(/^orrery home sample_mongo\/planets \S/);
+  });
+
+  test('a home is set from the advice, moved on the map and removed on the container', async () => {
+    const { act, see } = actionsOn(() => page);
+    const [first, second] = server.regions.map(({ name }) => name);
+    await inspect(page, 'homes-advice');
+    await act('Set a home for sample_mongo / planets');
+    await see(`Its home is now ${first}.`);
+    await page.goto(`${server.management}#/map`);
+    await act('Change the home of sample_mongo / planets', { 'Home region': [second] });
+    await see(`${second} · 1 home`);
+    await page.getByTitle(`${first}, `).click();
+    await act('Set a home here', { 'Database or container': ['sample_mongo'] });
+    await see(`${first} · 1 home`);
+    await inspect(page, 'homes-map');
+    await page.goto(`${server.management}#/data?database=sample_mongo&container=planets&tab=settings`);
+    await see(`home in ${second}`);
+    await act('Change home', { 'Home region': [''] });
+    await see(`${first}, from the database`);
+    await inspect(page, 'homes-container');
+    expect(await (await fetch(new URL('homes', server.management))).json()).toEqual([
+      { database: 'sample_mongo', region: first },
+    ]);
   });
 });
