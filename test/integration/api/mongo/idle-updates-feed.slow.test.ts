@@ -10,7 +10,7 @@ const path = { database: 'mongo', container: 'c' };
 async function open(isTrimmed) {
   const interpose = (own, _, machine) => {
     const blobs = createFileBlobStore(new SimulatedDisk({ random: () => 0.5 }).mount(machine), 'checkpoints');
-    return { ...own, storage: { blobs, checkpointBytes: 1, changeHistoryMinutes: 1 } };
+    return { ...own, storage: { blobs, checkpointBytes: 1 } };
   };
   const { regions, endpoint } = await openApiDeployment('mongo', {
     regions: ['A', 'B'],
@@ -29,7 +29,7 @@ async function open(isTrimmed) {
     const { partitions } = regions.region('A');
     const { lsn } = partitions.get([...partitions.numbers()].at(-1)).applied;
     for (let n = 0; n < 40; n++) await set('A', `${n}`.repeat(500), 2);
-    await regions.run(isTrimmed ? 70_000 : 5_000);
+    await regions.run(isTrimmed ? 3_700_000 : 5_000);
     expect(status().trimmed >= lsn).toBe(isTrimmed);
   };
   /** Each call gives the item's new versions. The pages have one row, and come from the regions in turn. */
