@@ -125,3 +125,4 @@ export {
   shardsOfPart,
 } from './transactions/part-places.ts';
 export type { VoteAnswer, VoteQuestion } from './transactions/votes.ts';
+export { refusalCharge } from './requests/charge.ts';

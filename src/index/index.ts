@@ -16,6 +16,7 @@
  *
  * Read `value-encoding.ts` first, then `indexer.ts` and `postings/posting-run.ts`.
  */
+export { type ChargedTerms, changedTerms, TermCounter } from './charged-terms.ts';
 export {
   type CompositeIndex,
   type CompositePart,

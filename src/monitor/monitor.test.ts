@@ -61,7 +61,7 @@ test('the report counts each request once, across restarts of a region and of th
   await world.until(monitor.close());
   const { account, regions, storage } = slaReport(monitor, HOUR_MS);
   expect(account.summary).toMatchObject({ requests: 103, throttled: 19, throughput: 100, consistency: 100 });
-  expect(account.summary.requestUnits).toBeCloseTo(84 * 4.95);
+  expect(account.summary.requestUnits).toBeCloseTo(84 * 5.9);
   expect(regions[1].summary).toMatchObject({ requests: 0, availability: null, consistency: 100 });
   expect(storage[0]).toMatchObject({ region: 'A', ...PATH, items: 84 });
   const next = await start();

@@ -11,8 +11,11 @@ export interface ListenerCounts extends UnservedCounts {
   readonly latencies?: Latencies;
 }
 
-/** The SLA covers items of 1 KB. These exceed the charges of a read at Strong, and of a replace. */
-const CHARGE_MAX = { read: 2.1, write: 11, query: Number.POSITIVE_INFINITY };
+/**
+ * The SLA covers items of 1 KB. These exceed the charges of a read at Strong, and of a replace of 25
+ * values.
+ */
+const CHARGE_MAX = { read: 2.1, write: 20, query: Number.POSITIVE_INFINITY };
 
 /** The time from the arrival of each successful request to its reply, in all APIs of a process and region. */
 export class RequestLatencies {

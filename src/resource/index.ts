@@ -143,7 +143,7 @@ export {
   withTimestampOf,
   withVersionOf,
 } from './item-text.ts';
-export { checkJson, NESTING_MAX } from './json-check.ts';
+export { checkJson, type JsonListener, NESTING_MAX } from './json-check.ts';
 export {
   CELLS_PRIORITY,
   type CollationTable,

@@ -9,7 +9,7 @@ import {
   valueIn,
 } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import { checkJson, invalidContent, type MemberVisitor } from './json-check.ts';
+import { checkJson, invalidContent, type JsonListener, type MemberVisitor } from './json-check.ts';
 import { checkItemId } from './resource-id.ts';
 import { defineMember } from './update/path-edit.ts';
 
@@ -49,6 +49,13 @@ export interface ReadItem {
    * received.
    */
   readonly text: Buffer;
+  /** What the `TermListener` has listed, if there was one. */
+  readonly terms?: readonly number[] | undefined;
+}
+
+/** See index/charged-terms.ts. */
+interface TermListener extends JsonListener {
+  begin(): readonly number[];
 }
 
 /** `_ts` in Unix seconds. */
@@ -89,14 +96,15 @@ export function readItem(
   wanted = ALWAYS_WANTED,
   idBytesMax?: number,
   limits = USUAL_LIMITS,
+  listener?: TermListener,
 ): ReadItem {
   if (received.length > limits.bytesMax + SYSTEM_BYTES_MAX) throw tooLarge();
   try {
-    return readJsonItem(received, wanted, idBytesMax, limits);
+    return readJsonItem(received, wanted, idBytesMax, limits, listener);
   } catch (error) {
     const escaped = withEscapes(received);
     if (escaped === undefined) throw error;
-    return readJsonItem(escaped, wanted, idBytesMax, limits);
+    return readJsonItem(escaped, wanted, idBytesMax, limits, listener);
   }
 }
 
@@ -124,6 +132,7 @@ function readJsonItem(
   wanted: WantedMembers,
   idBytesMax: number | undefined,
   { bytesMax, extraLevels }: ItemLimits,
+  listener: TermListener | undefined,
 ): ReadItem {
   const text = trim(received);
   if (!isUtf8(text)) throw invalidContent('it is not UTF-8');
@@ -140,12 +149,13 @@ function readJsonItem(
       else members[name] = valueIn(text, from, to);
     }
   };
-  checkJson(text, visit, extraLevels);
+  const terms = listener?.begin();
+  checkJson(text, visit, extraLevels, listener);
   if (text[0] !== BRACE_OPEN) throw invalidContent('it is not a JSON object');
   const own = system === undefined ? text : withoutMembers(text, system);
   if (own.length > bytesMax) throw tooLarge();
   checkItemId(members.id, idBytesMax);
-  return { members, text: own };
+  return { members, text: own, terms };
 }
 
 function tooLarge(): DatabaseError {

@@ -10,6 +10,13 @@ export const NESTING_MAX = 128;
 /** Called for a member, with the start and exclusive end offsets of its quoted name and of its value. */
 export type MemberVisitor = (nameFrom: number, nameTo: number, from: number, to: number) => void;
 
+/** Follows the values below the outermost one. */
+export interface JsonListener {
+  /** Called before a value. An element's name is empty. False skips all further calls for that value. */
+  enter(text: Buffer, nameFrom: number, nameTo: number): boolean;
+  leave(text: Buffer, from: number, to: number): void;
+}
+
 const SPACE = 0x20;
 const QUOTE = 0x22;
 const PLUS = 0x2b;
@@ -41,11 +48,18 @@ const SAFE_NUMBER_BYTES = 200;
  * `extraLevels`, or has a number outside the range of doubles, which would become null when it is serialized
  * again.
  */
-export function checkJson(text: Buffer, visit?: MemberVisitor, extraLevels = 0): void {
+export function checkJson(
+  text: Buffer,
+  visit?: MemberVisitor,
+  extraLevels = 0,
+  listener?: JsonListener,
+): void {
   const at = behindSpace(text, 0);
   const level = -extraLevels;
   const end =
-    text[at] === OPENING_BRACE ? checkObject(text, at, level + 1, visit) : checkValue(text, at, level);
+    text[at] === OPENING_BRACE
+      ? checkObject(text, at, level + 1, listener, visit)
+      : checkValue(text, at, level);
   if (behindSpace(text, end) < text.length) throw notJson(text, behindSpace(text, end));
 }
 
@@ -71,16 +85,24 @@ function causeAt(text: Buffer, at: number): string {
 }
 
 /** Like the other checks below, returns the offset after the token that begins at `from`. */
-function checkValue(text: Buffer, from: number, level: number): number {
+function checkValue(text: Buffer, from: number, level: number, listener?: JsonListener): number {
   const first = text[from];
   if (first === QUOTE) return checkString(text, from);
   if (first === MINUS || isDigit(first)) return checkNumber(text, from);
   if (first !== OPENING_BRACE && first !== OPENING_BRACKET) return checkLiteral(text, from);
   if (level === NESTING_MAX) throw invalidContent(`it is nested deeper than ${NESTING_MAX} levels`);
-  return first === OPENING_BRACE ? checkObject(text, from, level + 1) : checkArray(text, from, level + 1);
+  return first === OPENING_BRACE
+    ? checkObject(text, from, level + 1, listener)
+    : checkArray(text, from, level + 1, listener);
 }
 
-function checkObject(text: Buffer, from: number, level: number, visit?: MemberVisitor): number {
+function checkObject(
+  text: Buffer,
+  from: number,
+  level: number,
+  listener?: JsonListener,
+  visit?: MemberVisitor,
+): number {
   let at = behindSpace(text, from + 1);
   if (text[at] === CLOSING_BRACE) return at + 1;
   while (text[at] === QUOTE) {
@@ -88,7 +110,9 @@ function checkObject(text: Buffer, from: number, level: number, visit?: MemberVi
     const colon = behindSpace(text, nameTo);
     if (text[colon] !== COLON) throw notJson(text, colon);
     const valueFrom = behindSpace(text, colon + 1);
-    const valueTo = checkValue(text, valueFrom, level);
+    const inner = listener?.enter(text, at, nameTo) ? listener : undefined;
+    const valueTo = checkValue(text, valueFrom, level, inner);
+    inner?.leave(text, valueFrom, valueTo);
     visit?.(at, nameTo, valueFrom, valueTo);
     at = behindSpace(text, valueTo);
     if (text[at] === CLOSING_BRACE) return at + 1;
@@ -98,11 +122,14 @@ function checkObject(text: Buffer, from: number, level: number, visit?: MemberVi
   throw notJson(text, at);
 }
 
-function checkArray(text: Buffer, from: number, level: number): number {
+function checkArray(text: Buffer, from: number, level: number, listener?: JsonListener): number {
   let at = behindSpace(text, from + 1);
   if (text[at] === CLOSING_BRACKET) return at + 1;
   for (;;) {
-    at = behindSpace(text, checkValue(text, at, level));
+    const inner = listener?.enter(text, at, at) ? listener : undefined;
+    const to = checkValue(text, at, level, inner);
+    inner?.leave(text, at, to);
+    at = behindSpace(text, to);
     if (text[at] === CLOSING_BRACKET) return at + 1;
     if (text[at] !== COMMA) throw notJson(text, at);
     at = behindSpace(text, at + 1);

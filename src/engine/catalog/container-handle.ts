@@ -1,7 +1,7 @@
 import type { ContainerRecord, DatabaseRecord, PartitionRecord } from '../../account/index.ts';
 import { isJsonObject, isSharedDouble, type Json, parseWithLongs } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { compileIndexingPolicy, type Indexer } from '../../index/index.ts';
+import { compileIndexingPolicy, type Indexer, TermCounter } from '../../index/index.ts';
 import { withDerivedTokens } from '../../partition/index.ts';
 import {
   type ContainerDefinition,
@@ -71,6 +71,7 @@ export interface ContainerHandle {
   /** The stored procedure that resolves conflicts, as the policy names it; undefined if there is none. */
   readonly mergeProcedure: string | undefined;
   readonly indexer: Indexer;
+  readonly termCounter: TermCounter | undefined;
   /** Set for a Cassandra table whose rows are indexed with a `_token` that they do not store. */
   readonly addToken: ((text: Buffer) => Buffer) | undefined;
   /** `chosen` indexes only the items whose write says `Include`; `automatic` indexes all. */
@@ -165,6 +166,7 @@ export function prepareContainer(
     hasAddresses: version >= RULES_VERSION,
     mergeProcedure: procedure === '' ? undefined : procedure,
     indexer: indexerFor(record, tokenColumns),
+    termCounter: TermCounter.of(definition.indexingPolicy),
     addToken: tokenColumns && tokenAdder(tokenColumns),
     indexing: indexingOf(definition),
     search: searchPolicies(definition),

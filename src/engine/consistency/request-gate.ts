@@ -1,4 +1,5 @@
 /** Checks a request's consistency level and container, and reads and writes its session token. */
+
 import {
   type AccountState,
   type ConsistencyLevel,
@@ -19,6 +20,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { RequestContext, ResultHead } from '../messages.ts';
+import type { Charged } from '../requests/charge.ts';
 
 /** @throws DatabaseError `BadRequest` when the request asks for more than the account promises. */
 export function checkConsistency(state: AccountState, asked: ConsistencyLevel | undefined): void {
@@ -132,7 +134,7 @@ export function headOf(
   handle: ContainerHandle,
   record: PartitionRecord,
   partition: PartitionReader,
-  charge: number,
+  cost: number | Charged,
   basedOn: number = partition.durable.lsn,
 ): ResultHead {
   return {
@@ -142,7 +144,8 @@ export function headOf(
     sessionToken: presentToken(state, handle.record, record, partition),
     lsn: partition.durable.lsn,
     basedOn,
-    charge,
+    charge: typeof cost === 'number' ? cost : cost.charge,
+    surcharge: typeof cost === 'number' ? 0 : cost.surcharge,
     usage: { itemCount: partition.applied.itemCount, itemBytes: partition.applied.itemBytes },
   };
 }

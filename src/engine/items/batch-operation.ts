@@ -1,4 +1,5 @@
 /** One operation of a transactional batch or of a bulk request: its validation, and its result. */
+
 import { asBuffer } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { etagOf, type StoredPut } from '../../partition/index.ts';
@@ -18,11 +19,12 @@ import {
   decideRenamed,
   decideReplace,
   decideUpsert,
+  type ItemDecision,
   idOf,
   parseJson,
   readOwn,
-  writeCharge,
 } from './item-decision.ts';
+import { writeCharge } from './write-charge.ts';
 
 export interface PatchDecider {
   decidePatch(handle: ContainerHandle, patch: Patch, target: Preconditions & IndexingChoice): Decide;
@@ -100,12 +102,19 @@ function prepareOne({ handle, partitionKey, items }: Scope, operation: BatchOper
 
 /** The result of a write. `put` is the item's new version; undefined after a delete. */
 export function successOf(
-  status: ItemResult['status'],
-  oldBytes: number,
+  handle: ContainerHandle,
+  decision: ItemDecision,
+  old: StoredPut | undefined,
   put: StoredPut | undefined,
 ): Success {
-  const charge = writeCharge(status, oldBytes, put?.body.length ?? 0);
-  return { status, charge, etag: put && etagOf(put), body: put && asBuffer(put.body) };
+  const { charge, surcharge } = writeCharge(handle, old, put, decision);
+  return {
+    status: decision.status,
+    charge,
+    surcharge,
+    etag: put && etagOf(put),
+    body: put && asBuffer(put.body),
+  };
 }
 
 export function textOf(put: StoredPut): Pick<ItemResult, 'etag'> & { readonly body: Buffer } {

@@ -1,7 +1,3 @@
-/**
- * Transactional batches: up to a hundred operations on items of one logical partition, as one transaction.
- * Each operation sees the effects of the earlier ones, and the first failure undoes them all.
- */
 import type { Directory, PartitionRecord } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -21,7 +17,7 @@ import type {
   RequestContext,
   ResultHead,
 } from '../messages.ts';
-import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
+import { type Charged, LOOKUP, readCharge, refusalCharge, totalCharge } from '../requests/charge.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { BatchEdits } from './batch-edits.ts';
 import {
@@ -57,6 +53,7 @@ interface BatchOptions {
 
 /** The state of one attempt to run a batch. */
 interface Attempt {
+  readonly handle: ContainerHandle;
   readonly transaction: Transaction;
   readonly room: ResponseBudget;
   readonly allEdits: BatchEdits;
@@ -65,7 +62,8 @@ interface Attempt {
 }
 
 interface BatchContext {
-  readonly head: (charge: number) => ResultHead;
+  readonly handle: ContainerHandle;
+  readonly head: (charge: Charged) => ResultHead;
   /**
    * Yields to other requests.
    * @throws DatabaseError if the deadline has passed or the partition has closed.
@@ -118,6 +116,7 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
   const requireOpen = () => containers.requireOpen(handle, record, partition);
   const turn = items.yieldingWrites.begin(request.requestedAtMs);
   const context: BatchContext = {
+    handle,
     head: (charge) => headOf(directory.state, handle, record, partition, charge),
     pause: () => turn().then(requireOpen),
   };
@@ -142,11 +141,17 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
 async function decideBatch(
   transaction: Transaction,
   prepared: readonly Prepared[],
-  { head, pause }: BatchContext,
+  { handle, head, pause }: BatchContext,
 ): Promise<BatchResult> {
   transaction.isExplicit = true;
   const done: Success[] = [];
-  const attempt = { transaction, room: new ResponseBudget(), allEdits: new BatchEdits(), patchedBytes: 0 };
+  const attempt = {
+    handle,
+    transaction,
+    room: new ResponseBudget(),
+    allEdits: new BatchEdits(),
+    patchedBytes: 0,
+  };
   let hasWaited = false;
   for (const operation of prepared) {
     if (attempt.patchedBytes > PATCHED_AT_ONCE_BYTES) {
@@ -163,16 +168,15 @@ async function decideBatch(
       if (isOutdated)
         throw new DatabaseError('RetryWith', 'Another write changed what this batch is based on.');
       const results = prepared.map((_, place) => (place === done.length ? { error } : 'failed dependency'));
-      return { ...head(LOOKUP_CHARGE), isCommitted: false, results };
+      return { ...head(refusalCharge(error)), isCommitted: false, results };
     }
   }
   try {
     const outcome = await transaction.commit({ hasWaited });
-    const charge = done.reduce((sum, each) => sum + each.charge, 0);
     const results = hasWaited ? asCommitted(done, prepared, outcome) : done;
-    return { ...head(Math.round(charge * 100) / 100), isCommitted: true, results };
+    return { ...head(totalCharge(done)), isCommitted: true, results };
   } catch (error) {
-    throw ResultError.withHead(error, head(LOOKUP_CHARGE));
+    throw ResultError.withHead(error, head(refusalCharge(error)));
   }
 }
 
@@ -210,22 +214,24 @@ function perform(attempt: Attempt, operation: Prepared, before: readonly Prepare
     const { etag, body } = textOf(current);
     const isUnchanged = operation.ifNoneMatch === etag || operation.ifNoneMatch === '*';
     const status = isUnchanged ? 304 : 200;
-    const charge = isUnchanged ? LOOKUP_CHARGE : readCharge(body.length);
-    return room.forRead({ status, charge, etag, body: isUnchanged ? undefined : body });
+    const { charge, surcharge } = isUnchanged ? LOOKUP : readCharge(body.length);
+    return room.forRead({ status, charge, surcharge, etag, body: isUnchanged ? undefined : body });
   }
   if (operation.kind === 'rename') {
     const old = requireVisible(transaction.get(itemKey(transaction.epk, operation.removal.id)));
-    perform(attempt, operation.removal, before);
+    const removed = perform(attempt, operation.removal, before);
     const create = operation.creation(old);
     const decide: Decide = (taken) => ({ ...create(taken), status: 200 });
-    return perform(attempt, { kind: 'write', id: operation.id, decide }, before);
+    const created = perform(attempt, { kind: 'write', id: operation.id, decide }, before);
+    return { ...created, ...totalCharge([removed, created]) };
   }
   const oldBytes = visible?.body.length ?? 0;
-  const { status, intent } = decideOne(operation, visible, before);
+  const decision = decideOne(operation, visible, before);
+  const { intent } = decision;
   const edits = intent.kind === 'put' ? intent.edits : undefined;
   allEdits.add(operation.id, edits);
   if (edits !== undefined) attempt.patchedBytes += oldBytes;
-  const success = successOf(status, oldBytes, transaction.write(key, intent));
+  const success = successOf(attempt.handle, decision, visible, transaction.write(key, intent));
   return edits === undefined ? success : room.forPatch(success);
 }
 

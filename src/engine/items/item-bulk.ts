@@ -8,6 +8,7 @@
  * Each write gets the result that it would get alone. Where a block cannot promise that, as for an invalid
  * item or after a split, the write is *deferred*: it has no effect, and the caller sends it alone.
  */
+
 import { type Directory, mayShareEntries } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { itemKey, JointCommit } from '../../partition/index.ts';
@@ -16,7 +17,7 @@ import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type { BulkRequest, BulkResult, BulkWrite, BulkWriteResult } from '../messages.ts';
-import { LOOKUP_CHARGE, roundCharge } from '../requests/charge.ts';
+import { refusalCharge, roundCharge } from '../requests/charge.ts';
 import { prepareOperation, successOf } from './batch-operation.ts';
 import type { ItemLocation } from './item-decision.ts';
 import type { ItemOperations } from './item-operations.ts';
@@ -135,8 +136,8 @@ class BulkRun {
     const oldBytes = visible?.body.length ?? 0;
     block.bytes += oldBytes + ('body' in write ? write.body.length : 0);
     try {
-      const { status, intent } = prepared.decide(visible);
-      const success = successOf(status, oldBytes, transaction.write(key, intent));
+      const decision = prepared.decide(visible);
+      const success = successOf(handle, decision, visible, transaction.write(key, decision.intent));
       return write.kind === 'patch' ? this.#room.forPatch(success) : success;
     } catch (error) {
       if (error instanceof ConditionPostponed) return 'deferred';
@@ -148,5 +149,5 @@ class BulkRun {
 
 function chargeOf(result: BulkWriteResult): number {
   if (result === 'deferred') return 0;
-  return 'error' in result ? LOOKUP_CHARGE : result.charge;
+  return 'error' in result ? refusalCharge(result.error).charge : result.charge;
 }

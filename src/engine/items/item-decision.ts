@@ -49,12 +49,12 @@ import {
   withVersionOf,
 } from '../../resource/index.ts';
 import { type ContainerHandle, priorityOf } from '../catalog/container-handle.ts';
-import type { IndexingChoice, ItemResult, Preconditions } from '../messages.ts';
+import type { IndexingChoice, Preconditions } from '../messages.ts';
 import type { PutChange } from '../model-operations.ts';
-import { createCharge, replaceCharge } from '../requests/charge.ts';
 import type { PatchCondition } from './patch-condition.ts';
+import type { WriteFacts } from './write-charge.ts';
 
-export interface ItemDecision {
+export interface ItemDecision extends WriteFacts {
   readonly status: 200 | 201 | 204;
   readonly intent: Intent;
 }
@@ -65,7 +65,7 @@ export type Decide = (visible: StoredPut | undefined) => ItemDecision;
 export function decideCreate(handle: ContainerHandle, item: ReadItem, choice: IndexingChoice): Decide {
   return (visible) => {
     requireAbsent(visible);
-    return { status: 201, intent: putIntent(handle, item, choice) };
+    return { status: 201, terms: item.terms, intent: putIntent(handle, item, choice) };
   };
 }
 
@@ -79,7 +79,7 @@ export function decideRenamed(
   const linkedRid = inheritedRid(old.body) ?? String(JSON.parse(asBuffer(old.body).toString())._rid);
   return (visible) => {
     requireAbsent(visible);
-    return { status: 201, intent: putIntent(handle, item, choice, linkedRid) };
+    return { status: 201, terms: item.terms, intent: putIntent(handle, item, choice, linkedRid) };
   };
 }
 
@@ -96,8 +96,8 @@ export function decideUpsert(
   return (visible) => {
     if (visible !== undefined) checkMatch(visible, conditions);
     const intent = putIntent(handle, item, conditions, visible && inheritedRid(visible.body));
-    if (visible !== undefined) return { status: 200, intent };
-    return { status: 201, intent: Object.assign(intent, { replacesHidden: true }) };
+    if (visible !== undefined) return { status: 200, terms: item.terms, intent };
+    return { status: 201, terms: item.terms, intent: Object.assign(intent, { replacesHidden: true }) };
   };
 }
 
@@ -109,7 +109,11 @@ export function decideReplace(
   return (visible) => {
     const current = requireVisible(visible);
     checkMatch(current, conditions);
-    return { status: 200, intent: putIntent(handle, item, conditions, inheritedRid(current.body)) };
+    return {
+      status: 200,
+      terms: item.terms,
+      intent: putIntent(handle, item, conditions, inheritedRid(current.body)),
+    };
   };
 }
 
@@ -129,12 +133,17 @@ export function decidePatch(
     const { edits, program } = handle.mayReplay
       ? recordPatch(item, patch.operations, handle.hasAddresses)
       : { edits: applyPatch(item, patch.operations).edits, program: undefined };
-    const read = readItem(Buffer.from(stringifyJson(item)), handle.wanted, handle.idBytesMax);
+    const read = readFor(handle, Buffer.from(stringifyJson(item)));
     // Concurrent increments may have added up to an invalid `ttl`. Check it only if this patch edits it.
     const ttlCheck = edits.some(({ path }) => path[0] === 'ttl') ? 'checked' : 'unchecked';
     const whole = putIntent(handle, read, conditions, inheritedRid(current.body), ttlCheck);
     const guard = condition === undefined ? whole.guard : 'condition';
-    return { status: 200, intent: { ...whole, edits, update: program && { program }, guard } };
+    return {
+      status: 200,
+      terms: read.terms,
+      patchOperations: patch.operations.length,
+      intent: { ...whole, edits, update: program && { program }, guard },
+    };
   };
 }
 
@@ -145,6 +154,11 @@ export function decideDelete(conditions: Preconditions): Decide {
   };
 }
 
+/** Validates an item of the container. */
+export function readFor(handle: ContainerHandle, body: Buffer, limits?: ItemLimits): ReadItem {
+  return readItem(body, handle.wanted, handle.idBytesMax, limits, handle.termCounter);
+}
+
 /** Reads an item that has to belong to `partitionKey`. @throws DatabaseError `PartitionKeyMismatch` */
 export function readOwn(
   handle: ContainerHandle,
@@ -152,7 +166,7 @@ export function readOwn(
   body: Buffer,
   limits?: ItemLimits,
 ): ReadItem {
-  const item = readItem(body, handle.wanted, handle.idBytesMax, limits);
+  const item = readFor(handle, body, limits);
   matchPartitionKey(handle.record.definition.partitionKey, { named: partitionKey, item: item.members });
   return item;
 }
@@ -239,12 +253,6 @@ function checkMatch(visible: StoredPut, { ifMatch }: Preconditions): void {
   // A restored Table entity shows the etag that it had.
   if (ifMatch === etagWithin(visible.body)) return;
   throw new DatabaseError('PreconditionFailed', 'One of the specified pre-condition is not met.');
-}
-
-/** Request units of a write. */
-export function writeCharge(status: ItemResult['status'], oldBytes: number, newBytes: number): number {
-  if (status === 201) return createCharge(newBytes);
-  return status === 204 ? createCharge(oldBytes) : replaceCharge(Math.max(oldBytes, newBytes));
 }
 
 /** The id of an item that `readItem` has validated. */

@@ -50,7 +50,7 @@ async function refusal(answer: Promise<unknown>): Promise<string> {
 describe('an item', () => {
   test('is created, read, replaced, deleted', async () => {
     const made = await a.items.create(writing({ id: 'i', pk: 'p', v: 1 }));
-    expect(made).toMatchObject({ status: 201, containerPath: 'dbs/d/colls/c', rangeId: '0', charge: 4.95 });
+    expect(made).toMatchObject({ status: 201, containerPath: 'dbs/d/colls/c', rangeId: '0', charge: 6.28 });
     expect(made.sessionToken).toBe('0:300000001#1#1=1#2=0');
     const item = json(made);
     expect(Object.keys(item)).toEqual(['id', 'pk', 'v', '_rid', '_self', '_etag', '_attachments', '_ts']);
@@ -62,7 +62,7 @@ describe('an item', () => {
     expect(got.sessionToken).toBe(made.sessionToken);
 
     const replaced = await a.items.replace(target('i'), Buffer.from('{"id":"i","pk":"p","v":2}'));
-    expect(replaced).toMatchObject({ status: 200, charge: 9.9 });
+    expect(replaced).toMatchObject({ status: 200, charge: 10.66 });
     expect(json(replaced)).toMatchObject({ v: 2, _rid: item._rid });
     expect(replaced.etag).not.toBe(made.etag);
 

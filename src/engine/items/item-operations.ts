@@ -25,7 +25,6 @@ import {
   type Patch,
   parsePatch,
   type ReadItem,
-  readItem,
 } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import {
@@ -56,7 +55,7 @@ import type {
   Preconditions,
   RequestContext,
 } from '../messages.ts';
-import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
+import { LOOKUP_CHARGE, readCharge, refusalCharge } from '../requests/charge.ts';
 import { overloaded } from '../requests/overload.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { renameItem } from './item-batch.ts';
@@ -70,12 +69,13 @@ import {
   type ItemLocation,
   idOf,
   parseJson,
+  readFor,
   readOwn,
   requireVisible,
-  writeCharge,
 } from './item-decision.ts';
 import { isByRid, keyByRid } from './item-rid.ts';
 import { PatchCondition, YieldingWrites } from './patch-condition.ts';
+import { type WriteFacts, writeCharge } from './write-charge.ts';
 
 export interface ItemOperationsOptions extends SessionWaitOptions {
   readonly containers: Containers;
@@ -213,7 +213,7 @@ export class ItemOperations {
       );
       const members = write.body.subarray(0, write.body.lastIndexOf('}'));
       const body = Buffer.concat([members, Buffer.from(`,${JSON.stringify(birthName)}:"${birth}"}`)]);
-      return decideCreate(handle, readItem(body, handle.wanted, handle.idBytesMax), write)(visible);
+      return decideCreate(handle, readFor(handle, body), write)(visible);
     });
   }
 
@@ -279,7 +279,7 @@ export class ItemOperations {
   ): Promise<ItemResult> {
     try {
       const handle = this.owner(write.path, write);
-      const item = readItem(write.body, handle.wanted, handle.idBytesMax);
+      const item = readFor(handle, write.body);
       const definition = handle.record.definition.partitionKey;
       const key = matchPartitionKey(definition, { named: write.partitionKey, item: item.members });
       const epk = effectivePartitionKey(definition, key);
@@ -295,18 +295,20 @@ export class ItemOperations {
 
   async #commit(place: ItemLocation, decide: DecideIn): Promise<ItemResult> {
     const { handle, record, partition } = place;
-    let oldBytes = 0;
+    let old: Parameters<DecideIn>[0];
+    let facts: WriteFacts = {};
     let status: ItemResult['status'] = 200;
     try {
       this.#options.containers.requireOpen(handle, record, partition);
       const outcome = await partition.write(place.key, (visible) => {
-        oldBytes = visible?.body.length ?? 0;
+        old = visible;
         const decision = decide(visible, partition, place.key);
         status = decision.status;
+        facts = decision;
         return decision.intent;
       });
       const { put } = outcome;
-      const charge = writeCharge(status, oldBytes, put?.body.length ?? 0);
+      const charge = writeCharge(handle, old, put, facts);
       const head = headOf(this.#options.directory.state, handle, record, partition, charge);
       return { ...head, status, etag: put && etagOf(put), body: put && asBuffer(put.body) };
     } catch (error) {
@@ -314,7 +316,7 @@ export class ItemOperations {
       if (isGone(error)) return this.#commit(await this.#follow(place), decide);
       throw ResultError.withHead(
         error,
-        headOf(this.#options.directory.state, handle, record, partition, LOOKUP_CHARGE),
+        headOf(this.#options.directory.state, handle, record, partition, refusalCharge(error)),
       );
     }
   }

@@ -8,7 +8,7 @@ import type { Containers } from '../catalog/containers.ts';
 import { rangeGone, throughSplits } from '../catalog/region-partitions.ts';
 import { checkConsistency, checkIntendedContainer, headOf } from '../consistency/request-gate.ts';
 import type { KeyDeletion, ResultHead } from '../messages.ts';
-import { createCharge } from '../requests/charge.ts';
+import { sizeCharge } from '../requests/charge.ts';
 import { tooLate } from '../requests/deadlines.ts';
 import type { ItemOperations } from './item-operations.ts';
 
@@ -74,7 +74,7 @@ async function deleteAll(
       containers.requireOpen(place.handle, record, partition);
       return partition.writes.deleteKey(epk, highest);
     });
-    charge += createCharge(0);
+    charge += sizeCharge(0);
     return head();
   };
   if (await isLarge(options.host, partition, epk)) return hideAll();
@@ -84,7 +84,7 @@ async function deleteAll(
     if (isDue()) return hideAll();
     await Promise.all(keys.map((one) => write(() => items.deleteByKey(place.handle, record, one))));
     await write(() => takeAwayExpired(directory, partition, keys));
-    charge += keys.length * createCharge(0);
+    charge += keys.length * sizeCharge(0);
   }
   return head();
 }

@@ -24,10 +24,11 @@ import {
   traitsOf,
 } from '../../resource/index.ts';
 import { type ContainerHandle, refuseIndexWrite } from '../catalog/container-handle.ts';
-import { putIntent, readReplacement, restoredIntent, writeCharge } from '../items/item-decision.ts';
+import { putIntent, readReplacement, restoredIntent } from '../items/item-decision.ts';
+import { type WriteFacts, writeCharge } from '../items/write-charge.ts';
 import type { ItemResult } from '../messages.ts';
 import type { Change, Item, ItemTransaction, PartitionScope, PutChange } from '../model-operations.ts';
-import { LOOKUP_CHARGE, readCharge, roundCharge } from '../requests/charge.ts';
+import { atLeast, type Charged, LOOKUP_CHARGE, readCharge, totalCharge } from '../requests/charge.ts';
 import type { Claimant, Reservations } from './reservations.ts';
 
 const NO_RESULT = Buffer.alloc(0);
@@ -59,7 +60,9 @@ export class ModelTransaction implements ItemTransaction {
   readonly #onStep: ((step: WriteStep) => void) | undefined;
   readonly #limits: ItemLimits | undefined;
   /** Request units by item id. The charge of a write includes reading the item. */
-  readonly #charges = new Map<string, number>();
+  readonly #charges = new Map<string, Charged>();
+  /** The item of the latest put. */
+  #lastRead: WriteFacts = {};
 
   constructor(handle: ContainerHandle, scope: Scope, inner: Transaction, onStep?: (step: WriteStep) => void) {
     this.#onStep = onStep;
@@ -71,10 +74,8 @@ export class ModelTransaction implements ItemTransaction {
     if (isLarge) inner.entryBytesMax = LARGE_ENTRY_BYTES_MAX;
   }
 
-  get charge(): number {
-    let sum = 0;
-    for (const charge of this.#charges.values()) sum += charge;
-    return Math.max(LOOKUP_CHARGE, roundCharge(sum));
+  get charge(): Charged {
+    return atLeast(LOOKUP_CHARGE, totalCharge(this.#charges.values()));
   }
 
   /**
@@ -128,7 +129,7 @@ export class ModelTransaction implements ItemTransaction {
         : { kind: 'delete', isExpiry: change.isExpiry, guard: change.guard },
       record,
     );
-    this.#charges.set(id, writeCharge(status, old?.body.length ?? 0, put?.body.length ?? 0));
+    this.#charges.set(id, writeCharge(this.#handle, old, put, this.#lastRead));
     this.#onStep?.({ itemKey: key, ...stepOf(change, status), body: put?.body ?? NO_RESULT });
     this.#recordRetry(change);
     return itemOf(put);
@@ -146,8 +147,9 @@ export class ModelTransaction implements ItemTransaction {
     const { body, edits, program, ttl, isUnindexed, isUpdate, isRestored, isWellFormed, guard } = change;
     const item =
       isWellFormed && this.#handle.priorityPath === undefined
-        ? { members: { id }, text: body }
+        ? { members: { id }, text: body, terms: undefined }
         : readReplacement(this.#handle, body, { id, partitionKey: this.#scope.partitionKey }, this.#limits);
+    this.#lastRead = item;
     // In other data models `ttl` may be an ordinary field, so an invalid value is no error.
     const fresh = putIntent(this.#handle, item, {}, linkedRid, 'unchecked');
     const intent = isRestored ? restoredIntent(this.#handle, fresh, change) : fresh;

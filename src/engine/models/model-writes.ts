@@ -1,4 +1,5 @@
 /** `modify` and `transact`: callback and commit run in one synchronous step, so no lock is needed. */
+
 import type { Directory } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { EarlierOutcome, PartitionWriter, RetryKey } from '../../partition/index.ts';
@@ -17,7 +18,7 @@ import type {
   PartitionScope,
   Retried,
 } from '../model-operations.ts';
-import { LOOKUP_CHARGE } from '../requests/charge.ts';
+import { type Charged, LOOKUP_CHARGE, refusalCharge } from '../requests/charge.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { AttemptFences } from './attempt-fences.ts';
 import { ModelTransaction, statusOf } from './model-transaction.ts';
@@ -64,7 +65,7 @@ export function transact(
       scope,
       true,
     );
-    const head = (charge: number) => headOf(directory.state, handle, record, partition, charge);
+    const head = (charge: number | Charged) => headOf(directory.state, handle, record, partition, charge);
     containers.requireOpen(handle, record, partition);
     const earlier = scope.retry && findEarlier(partition, scope.retry, scope.statements?.[0])?.earlier;
     if (earlier !== undefined) {
@@ -86,7 +87,7 @@ export function transact(
       await running;
       return { ...head(transaction.charge), lastTime };
     } catch (error) {
-      throw ResultError.withHead(error, head(LOOKUP_CHARGE));
+      throw ResultError.withHead(error, head(refusalCharge(error)));
     }
   });
 }

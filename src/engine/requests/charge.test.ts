@@ -1,27 +1,15 @@
 import { expect, test } from 'vitest';
-import { createCharge, readCharge, replaceCharge } from './charge.ts';
-
-const KB = 1024;
+import { baseWriteCharge, readCharge, sizeCharge } from './charge.ts';
 
 test.each([
-  [0, 1, 4.95],
-  [1, 1, 4.95],
-  [2, 1.04, 6.29],
-  [16, 1.67, 9.52],
-  [1024, 145.9, 625],
-  [2048, 291.8, 1250],
-])('charges match the published figures at %i KB', (sizeKb, read, write) => {
-  expect(readCharge(sizeKb * KB)).toBe(read);
-  expect(createCharge(sizeKb * KB)).toBe(write);
-  expect(replaceCharge(sizeKb * KB)).toBe(write * 2);
-});
-
-test('charges never fall as items grow, and have two digits', () => {
-  let last = 0;
-  for (let bytes = 0; bytes < 2048 * KB; bytes += 4999) {
-    const charge = readCharge(bytes) + createCharge(bytes);
-    expect(charge).toBeGreaterThanOrEqual(last);
-    expect(Math.round(readCharge(bytes) * 100) / 100).toBe(readCharge(bytes));
-    last = charge;
-  }
+  [0, 1, 4.95, 4.95],
+  [1024, 1, 4.95, 4.95],
+  [1025, 1.05, 6.29, 4.95],
+  [6600, 1.33, 7.05, 6.9],
+  [16_384, 1.67, 9.52, 9.52],
+  [100_200, 9.95, 48.19, 36.17],
+  [2 ** 21, 291.8, 1250, 1250],
+  [2 ** 24, 291.8, 1250, 1250],
+])('a size of %i bytes is rounded up, except in the base charge', (bytes, read, write, base) => {
+  expect([readCharge(bytes).charge, sizeCharge(bytes), baseWriteCharge(bytes)]).toEqual([read, write, base]);
 });

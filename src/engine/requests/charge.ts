@@ -1,36 +1,52 @@
 /**
- * Request units. The published figures hold for point operations with default indexing at Session level;
- * between two figures we interpolate, so a charge depends on the size alone and repeats exactly.
+ * Request units. A *charge* follows Azure's figures, and is what clients see. Rate limiting takes the *base
+ * charge* unless `--strict` is set: it ignores indexing and interpolates sizes, and released programs have
+ * sized their throughput by it. The *surcharge* is the difference, and may be negative.
  */
+import { DatabaseError } from '../../errors/index.ts';
 
-/** [item size in KB, RU of a read, RU of a create] */
-const PUBLISHED: readonly (readonly [number, number, number])[] = [
-  [1, 1, 4.95],
-  [2, 1.04, 6.29],
-  [4, 1.14, 6.67],
-  [8, 1.33, 7.04],
-  [16, 1.67, 9.52],
-  [32, 2.19, 11.23],
-  [64, 4.76, 22.67],
-  [128, 9.95, 48.19],
-  [256, 20.28, 98.29],
-  [512, 40.95, 184.57],
-  [1024, 145.9, 625],
-  [2048, 291.8, 1250],
-];
+export interface Charged {
+  readonly charge: number;
+  /** Absent for 0. */
+  readonly surcharge?: number | undefined;
+}
 
-function interpolate(sizeBytes: number, column: 1 | 2): number {
-  const sizeKb = sizeBytes / 1024;
-  let below = PUBLISHED[0] as (typeof PUBLISHED)[number];
-  if (sizeKb <= below[0]) return below[column];
-  for (const above of PUBLISHED) {
-    if (sizeKb <= above[0]) {
-      const share = (sizeKb - below[0]) / (above[0] - below[0]);
-      return roundCharge(below[column] + share * (above[column] - below[column]));
-    }
-    below = above;
+export function charged(units: number, base: number): Charged {
+  const charge = roundCharge(units);
+  return { charge, surcharge: charge - base };
+}
+
+export function totalCharge(parts: Iterable<Charged>): Charged {
+  let [charge, surcharge] = [0, 0];
+  for (const part of parts) {
+    charge += part.charge;
+    surcharge += part.surcharge ?? 0;
   }
-  return below[column];
+  return { charge: roundCharge(charge), surcharge };
+}
+
+/** Raises both the charge and the base charge to `units`. */
+export function atLeast(units: number, { charge, surcharge = 0 }: Charged): Charged {
+  return charged(Math.max(units, charge), Math.max(units, charge - surcharge));
+}
+
+/** The prices of items of 1, 2, 4 and so on to 2,048 KB. Those of writes are without indexing. */
+const READS = [1, 1.05, 1.14, 1.33, 1.67, 2.19, 4.76, 9.95, 20.28, 40.95, 145.9, 291.8];
+const WRITES = [4.95, 6.29, 6.67, 7.05, 9.52, 11.24, 22.67, 48.19, 98.29, 184.57, 625, 1250];
+const BASE_READS = READS.with(1, 1.04);
+const BASE_WRITES = WRITES.with(3, 7.04).with(5, 11.23);
+
+/** Azure rounds a size up to the next step. */
+function stepOf(sizeBytes: number): number {
+  return sizeBytes <= 1024 ? 0 : Math.min(22 - Math.clz32(sizeBytes - 1), READS.length - 1);
+}
+
+function interpolate(sizeBytes: number, prices: readonly number[]): number {
+  const step = stepOf(sizeBytes);
+  const above = prices[step] as number;
+  if (step === 0) return above;
+  const below = prices[step - 1] as number;
+  return roundCharge(below + Math.min(1, sizeBytes / (512 << step) - 1) * (above - below));
 }
 
 /** Charges have two decimals. */
@@ -38,21 +54,31 @@ export function roundCharge(units: number): number {
   return Math.round(units * 100) / 100;
 }
 
-export function readCharge(sizeBytes: number): number {
-  return interpolate(sizeBytes, 1);
+export function readCharge(sizeBytes: number): Charged {
+  return charged(READS[stepOf(sizeBytes)] as number, interpolate(sizeBytes, BASE_READS));
 }
 
-export function createCharge(sizeBytes: number): number {
-  return interpolate(sizeBytes, 2);
+/** What writing or removing one version of an item costs, without its index terms. */
+export function sizeCharge(sizeBytes: number): number {
+  return WRITES[stepOf(sizeBytes)] as number;
 }
 
-/** A replace also removes the old index entries. */
-export function replaceCharge(sizeBytes: number): number {
-  return roundCharge(2 * interpolate(sizeBytes, 2));
+/** The base charge of a create or a delete. That of a replace is double. */
+export function baseWriteCharge(sizeBytes: number): number {
+  return interpolate(sizeBytes, BASE_WRITES);
 }
 
-/** The charge of a response that reads no item: a failed precondition, a missing item, or metadata. */
+/** The charge of a response that reads no item: an unchanged or missing item, or metadata. */
 export const LOOKUP_CHARGE = 1;
+export const LOOKUP: Charged = charged(LOOKUP_CHARGE, LOOKUP_CHARGE);
+const REFUSED_BY_ITEM: Charged = charged(1.24, LOOKUP_CHARGE);
+
+/** The charge of a write that has failed. */
+export function refusalCharge(error: unknown): Charged {
+  return error instanceof DatabaseError && [404, 409, 412].includes(error.kind.status)
+    ? REFUSED_BY_ITEM
+    : LOOKUP;
+}
 
 /** The charge of a change feed page. An empty page costs one lookup. */
 export function changesCharge(itemCount: number, sizeBytes: number): number {

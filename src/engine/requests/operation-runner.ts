@@ -27,7 +27,7 @@ import {
 } from '../throughput/governor.ts';
 import type { PartitionLoads } from '../throughput/partition-loads.ts';
 import { isRepeated } from './callback-errors.ts';
-import { LOOKUP_CHARGE } from './charge.ts';
+import { refusalCharge } from './charge.ts';
 import { type Deadlines, readTooLate, tooLate, tooLateToBegin } from './deadlines.ts';
 import type { MergedRanges } from './merged-ranges.ts';
 import type { Meter, OperationMeter } from './meter.ts';
@@ -221,7 +221,7 @@ export class OperationRunner {
     if (result === 'deferred') {
       if (running.ticket !== undefined) refund(running.ticket, this.#options.runtime.monotonicMs());
     } else if ('error' in result) {
-      this.#failed(running, ResultError.at(result.error, { ...head, charge: LOOKUP_CHARGE }));
+      this.#failed(running, ResultError.at(result.error, { ...head, ...refusalCharge(result.error) }));
     } else this.#succeeded(running, { ...head, ...result });
     return result;
   }
@@ -283,7 +283,7 @@ export class OperationRunner {
           if (deadline.end()) fail(error);
           // The caller has its timeout already, but the work until then is not free.
           else if (running.ticket !== undefined && error instanceof ResultError)
-            payLate(running.ticket, error.head.charge, this.#options.runtime.monotonicMs());
+            payLate(running.ticket, error.head, this.#options.runtime.monotonicMs());
         },
       );
     });

@@ -50,7 +50,6 @@ import type {
   RequestContext,
   TriggerNames,
 } from '../messages.ts';
-import { LOOKUP_CHARGE } from '../requests/charge.ts';
 import { ITEM_QUOTA, itemUsage } from '../requests/item-quota.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { scriptFailure } from './script-failure.ts';
@@ -112,7 +111,7 @@ export class ScriptOperations {
       const given = { kind: 'procedure', arguments: execution.arguments, isLogging } as const;
       const { body, log } = await this.#run(scope, script, transaction, { ...given, endMs });
       return (outcome) => ({
-        ...headOf(directory.state, scope.handle, scope.record, scope.partition, chargeOf(transaction)),
+        ...headOf(directory.state, scope.handle, scope.record, scope.partition, transaction.charge),
         body: bodyText(JSON.stringify(body === undefined ? '' : body), transaction.renamed(outcome)),
         log,
       });
@@ -181,7 +180,7 @@ export class ScriptOperations {
     put: StoredPut | undefined,
     transaction: ScriptTransaction,
   ): ItemResult {
-    const head = headOf(this.#options.directory.state, handle, record, partition, chargeOf(transaction));
+    const head = headOf(this.#options.directory.state, handle, record, partition, transaction.charge);
     // A post-trigger may have deleted the item that was just written.
     const body = put && asBuffer(put.body);
     return { ...head, status, etag: put && etagOf(put), body };
@@ -220,7 +219,7 @@ export class ScriptOperations {
         const isVoid = isOutdated || (error instanceof DatabaseError && error.code === 'RetryWith');
         if (isVoid && attempt < ATTEMPTS_MAX && runtime.monotonicMs() < endMs) continue;
         const { handle, record, partition } = scope;
-        const charge = chargeOf(transaction);
+        const charge = transaction.charge;
         throw ResultError.withHead(error, headOf(directory.state, handle, record, partition, charge));
       }
     }
@@ -380,10 +379,6 @@ function writeOptions({ ifMatch, indexing }: Preconditions & IndexingChoice): Js
     ...(ifMatch === undefined || ifMatch === '*' ? {} : { etag: ifMatch }),
     ...(indexing === undefined ? {} : { indexAction: indexing.toLowerCase() }),
   };
-}
-
-function chargeOf(transaction: ScriptTransaction): number {
-  return Math.max(LOOKUP_CHARGE, transaction.charge);
 }
 
 /**

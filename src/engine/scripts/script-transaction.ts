@@ -31,11 +31,11 @@ import {
   decideUpsert,
   type ItemDecision,
   requireVisible,
-  writeCharge,
 } from '../items/item-decision.ts';
 import { ConditionPostponed, PatchCondition } from '../items/patch-condition.ts';
+import { writeCharge } from '../items/write-charge.ts';
 import type { IndexingChoice, Preconditions } from '../messages.ts';
-import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
+import { atLeast, type Charged, LOOKUP, LOOKUP_CHARGE, readCharge, totalCharge } from '../requests/charge.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import { type FunctionCallerOptions, functionCaller } from './function-caller.ts';
 import { itemIn } from './script-items.ts';
@@ -81,7 +81,7 @@ export class ScriptTransaction {
   /** The script's own writes, with the etags that it saw. */
   readonly #seen = new Map<ItemKey, StoredPut>();
   #readBytes = 0;
-  #charge = 0;
+  #charge: Charged = { charge: 0 };
   #computed = 0;
   #isRolledBack = false;
   /** The error that left a write half done. It aborts the script. */
@@ -98,8 +98,12 @@ export class ScriptTransaction {
   }
 
   /** Request units so far. */
-  get charge(): number {
-    return Math.max(this.#charge, Math.floor(this.#computed));
+  get charge(): Charged {
+    return atLeast(Math.max(LOOKUP_CHARGE, Math.floor(this.#computed)), this.#charge);
+  }
+
+  #pay(...parts: Charged[]): void {
+    this.#charge = totalCharge([this.#charge, ...parts]);
   }
 
   /** Adds request units of computation. They count where they exceed those of the items. */
@@ -194,10 +198,10 @@ export class ScriptTransaction {
     const visible = requireVisible(this.get(key));
     const etag = etagOf(visible);
     if (ifNoneMatch === etag || ifNoneMatch === '*') {
-      this.#charge += LOOKUP_CHARGE;
+      this.#pay(LOOKUP);
       return { notModified: true, etag };
     }
-    this.#charge += readCharge(visible.body.length);
+    this.#pay(readCharge(visible.body.length));
     this.#readBytes += visible.body.length;
     return { resource: jsonOf(visible) };
   }
@@ -280,10 +284,10 @@ export class ScriptTransaction {
     this.#apply(key, decideDelete(conditionsIn(options))(this.get(key)));
   }
 
-  #apply(key: ItemKey, { status, intent }: ItemDecision): Json | undefined {
-    const oldBytes = this.get(key)?.body.length ?? 0;
-    const put = this.#transaction.write(key, intent);
-    this.#charge += writeCharge(status, oldBytes, put?.body.length ?? 0);
+  #apply(key: ItemKey, decision: ItemDecision): Json | undefined {
+    const old = this.get(key);
+    const put = this.#transaction.write(key, decision.intent);
+    this.#pay(writeCharge(this.#scope.handle, old, put, decision));
     if (put === undefined) {
       this.#seen.delete(key);
       return undefined;
@@ -325,7 +329,7 @@ export class ScriptTransaction {
         epkRange,
         ...(place === NO_PLACE ? {} : { continuation: place.toString('base64url') }),
       });
-      this.#charge += page.charge + LOOKUP_CHARGE;
+      this.#pay(page, LOOKUP);
       for (const row of page.rows) this.#readBytes += row.length;
       const feed = page.rows.map((row) => JSON.parse(row.toString()) as Json);
       const next = page.continuation && seal.seal(purpose, Buffer.from(page.continuation, 'base64url'));

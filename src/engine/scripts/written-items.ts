@@ -2,8 +2,8 @@
 import { type Json, type JsonObject, stringifyJson } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { etagOf, type ItemKey, itemKey, type Transaction } from '../../partition/index.ts';
-import { matchPartitionKey, type ReadItem, readItem } from '../../resource/index.ts';
-import { idOf } from '../items/item-decision.ts';
+import { matchPartitionKey, type ReadItem } from '../../resource/index.ts';
+import { readFor, idOf } from '../items/item-decision.ts';
 import { hasLongNumber, signZeros, withDigits } from './script-items.ts';
 import type { ScriptScope } from './script-links.ts';
 
@@ -25,11 +25,7 @@ export class WrittenItems {
   itemOf(body: JsonObject, replaces?: ItemKey): { readonly item: ReadItem; readonly key: ItemKey } {
     const { handle, key, epk } = this.#scope;
     signZeros(body, handle.keyPaths, key);
-    const item = readItem(
-      Buffer.from(stringifyJson(this.#withDigits(body, replaces))),
-      handle.wanted,
-      handle.idBytesMax,
-    );
+    const item = readFor(handle, Buffer.from(stringifyJson(this.#withDigits(body, replaces))));
     matchPartitionKey(handle.record.definition.partitionKey, { named: key, item: item.members });
     this.count(item.text.length);
     return { item, key: itemKey(epk, idOf(item.members)) };

@@ -21,13 +21,13 @@ async function open(options = {}) {
     const { rid } = world.directory.offerFor(resources.containerOf(path).rid);
     return world.until(resources.replaceOffer(rid, { content: { offerThroughput } }));
   };
-  /** Starts each operation `perSecond` times a second; returns the RU/s admitted for each. */
+  /** Starts each operation `perSecond` times a second; returns the base RU/s admitted for each. */
   const load = async (seconds, perSecond, ...operations) => {
     const units = operations.map(() => 0);
     const attempt = async (operation, index) => {
       try {
-        const { charge } = await operation();
-        units[index] += charge;
+        const { charge, surcharge } = await operation();
+        units[index] += charge - surcharge;
       } catch (error) {
         if (error.code !== 'TooManyRequests') throw error;
       }
@@ -109,6 +109,24 @@ test('changes of throughput and of the switch apply at once', async () => {
   expectNear((await load(1, 200, write))[0], 200 * 9.9);
   await set('rateLimit', true);
   expectNear((await load(1, 200, write))[0], 1000);
+});
+
+test.each([
+  [false, 400 / 9.9],
+  [true, 400 / 29.33],
+])('index terms use the budget only under --strict (%s)', async (strict, perSecond) => {
+  const { world, write, load } = await open({ settings: { rateLimit: true, strict } });
+  let [sent, admitted] = [0, 0];
+  const wide = async () => {
+    const values = Object.fromEntries(Array.from({ length: 50 }, (_, n) => [`v${n}`, sent]));
+    sent++;
+    const result = await write({ body: Buffer.from(JSON.stringify({ id: 'x', pk: 'p', ...values })) });
+    admitted++;
+    return result;
+  };
+  await world.until(wide());
+  await load(30, 100, wide);
+  expectNear(admitted / 30, perSecond);
 });
 
 test('burst capacity spends unused throughput at up to 3,000 RU/s', async () => {

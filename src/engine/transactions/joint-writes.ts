@@ -7,6 +7,7 @@
  * transaction has *reserved* one of its item keys or unique values; a `Claimant` lists those of one logical
  * partition.
  */
+
 import type { HybridTime } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { JointCommit, type PartitionWriter } from '../../partition/index.ts';
@@ -18,7 +19,7 @@ import type { ItemTransaction } from '../model-operations.ts';
 import { ModelTransaction } from '../models/model-transaction.ts';
 import { findEarlier, type ModelWritesOptions, requireUnfenced } from '../models/model-writes.ts';
 import type { Claimant } from '../models/reservations.ts';
-import { LOOKUP_CHARGE, roundCharge } from '../requests/charge.ts';
+import { type Charged, LOOKUP_CHARGE, totalCharge } from '../requests/charge.ts';
 import { overloaded } from '../requests/overload.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { JointResult, JointScope, LogicalPartition } from '../transaction-operations.ts';
@@ -54,8 +55,8 @@ export function transactMany(
     const places = await openAll(options, scope);
     const physical = [...new Map(places.toReversed().map((one) => [one.partition, one])).values()];
     const timesNow = () => physical.map(({ partition }) => partition.applied.time);
-    const resultOf = (charge: number, lastTimes = timesNow(), time?: HybridTime): JointResult => {
-      const headAt = ({ handle, record, partition }: Place, own: number) =>
+    const resultOf = (charge: number | Charged, lastTimes = timesNow(), time?: HybridTime): JointResult => {
+      const headAt = ({ handle, record, partition }: Place, own: number | Charged) =>
         headOf(directory.state, handle, record, partition, own);
       const parts = physical.map((place, at) => ({
         scope: place.scope,
@@ -98,7 +99,7 @@ export function transactMany(
       const lastTimes = timesNow();
       await committing;
       if (reserver !== undefined) reservations.end(reserver);
-      return resultOf(roundCharge(parts.reduce((sum, { charge }) => sum + charge, 0)), lastTimes, joint.time);
+      return resultOf(totalCharge(parts.map(({ charge }) => charge)), lastTimes, joint.time);
     } catch (error) {
       // The wait below could replace this error by one that promises that nothing was written.
       if (error instanceof DatabaseError && error.code === 'RequestTimeout') throw error;

@@ -24,7 +24,7 @@ const fill = (client, count, more = () => ({})) =>
 
 test('modify reports what it did, and the time of the write', () =>
   scenario(async (a) => {
-    expect(await a.put({ id: 'x' })).toMatchObject({ status: 201, charge: 4.95 });
+    expect(await a.put({ id: 'x' })).toMatchObject({ status: 201, charge: 5.9 });
     const { status, etag } = await a.put({ id: 'x' });
     expect(status).toBe(200);
     const kept = await a.modify('x', (current) => {

@@ -29,8 +29,8 @@ async function offer(cluster, demand: Record<string, number>, seconds: number, n
   const writes = [];
   const writers = Object.entries(demand).map(async ([container, rate]) => {
     got[container] = 0;
-    const count = ({ charge }) => {
-      for (const name of [container, 'total']) got[name] += charge / seconds;
+    const count = ({ charge, surcharge }) => {
+      for (const name of [container, 'total']) got[name] += (charge - surcharge) / seconds;
     };
     while (cluster.runtime.elapsedMs < endMs) {
       const id = `${cluster.runtime.elapsedMs}`;

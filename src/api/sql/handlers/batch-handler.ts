@@ -1,3 +1,4 @@
+import { refusalCharge } from '../../../engine/index.ts';
 import { rangeIdOf as listedIdOf } from '../../../account/index.ts';
 import { joinSessionTokens } from '../../../causality/index.ts';
 import {
@@ -9,7 +10,7 @@ import {
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpRequest, HttpResponse } from '../../../runtime/index.ts';
 import { type BatchOperation, parseBatch } from '../http/batch-body.ts';
-import { FAILURE_CHARGE, failedStatusOf, resultsBody } from '../http/batch-results.ts';
+import { failedStatusOf, resultsBody } from '../http/batch-results.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { addContext, containerPath, isSet, type Mutable, rangeIdOf } from '../http/request-headers.ts';
 import { commonHeaders, dataHeaders } from '../http/response.ts';
@@ -85,7 +86,7 @@ function positionOf(outcome: Outcome): ResultHead | undefined {
 
 function chargeOf(outcome: Outcome): number {
   if (outcome === 'skipped') return 0;
-  return 'answer' in outcome ? outcome.answer.charge : FAILURE_CHARGE;
+  return 'answer' in outcome ? outcome.answer.charge : refusalCharge(outcome.error).charge;
 }
 
 function resultOf(outcome: Outcome): BatchOperationResult {

@@ -1,12 +1,10 @@
+import { refusalCharge } from '../../../engine/index.ts';
 import type { BatchOperationResult } from '../../../engine/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
 import { encodeResults, isHybridRow, type ResultRow } from '../encodings/hybrid-row.ts';
 import type { BatchOperation } from './batch-body.ts';
 import { joinText } from './feed.ts';
 import { isMinimal } from './request-headers.ts';
-
-/** Request units of an operation that reached no partition. */
-export const FAILURE_CHARGE = 1;
 
 /** The body of a batch or bulk response, in the encoding of the request. */
 export function resultsBody(
@@ -28,7 +26,7 @@ function rowOf(result: BatchOperationResult, withItem: boolean): ResultRow {
     const { kind, retryAfterMs, message } = result.error;
     return {
       statusCode: kind.status,
-      requestCharge: FAILURE_CHARGE,
+      requestCharge: refusalCharge(result.error).charge,
       subStatusCode: kind.substatus,
       retryAfterMilliseconds: retryAfterMs && Math.ceil(retryAfterMs),
       message,

@@ -17,6 +17,7 @@ async function open(isTrimmed) {
     ...(isTrimmed && { interpose }),
   });
   onTestFinished(() => regions.close());
+  const { resources } = regions.region('A').engine;
   const set = async (name, door, _id = 1) => {
     const client = await regions.until(connectMongo(endpoint(name)));
     await regions.until(
@@ -25,12 +26,12 @@ async function open(isTrimmed) {
     await regions.run(200);
   };
   const settle = async () => {
-    const status = () => regions.region('A').status().partitions.at(-1);
     const { partitions } = regions.region('A');
-    const { lsn } = partitions.get([...partitions.numbers()].at(-1)).applied;
+    const { applied, history } = partitions.get(resources.containerOf(path).partitions[0].number);
+    const { lsn } = applied;
     for (let n = 0; n < 40; n++) await set('A', `${n}`.repeat(500), 2);
-    await regions.run(isTrimmed ? 3_700_000 : 5_000);
-    expect(status().trimmed >= lsn).toBe(isTrimmed);
+    await regions.run(5_000);
+    expect(history.log.head() > lsn).toBe(isTrimmed);
   };
   /** Each call gives the item's new versions. The pages have one row, and come from the regions in turn. */
   const reader = (from = { kind: 'beginning' }) => {
@@ -50,6 +51,8 @@ async function open(isTrimmed) {
     };
   };
   await set('A', 'shut');
+  const { changeFeedPolicy: _, ...withoutHistory } = resources.readContainer(path);
+  await regions.until(resources.replaceContainer(path, withoutHistory));
   await regions.run(3_000);
   return { regions, set, settle, reader };
 }

@@ -1,0 +1,51 @@
+/** What a write of one item costs, whichever request or API makes it. */
+import { asBuffer } from '../../base/index.ts';
+import { type ChargedTerms, changedTerms } from '../../index/index.ts';
+import type { StoredPut } from '../../partition/index.ts';
+import type { ContainerHandle } from '../catalog/container-handle.ts';
+import { baseWriteCharge, type Charged, charged, sizeCharge } from '../requests/charge.ts';
+
+const TERM_CHARGE = 4 / 21;
+const PATCH_OPERATION_CHARGE = 0.4;
+const NO_TERMS: ChargedTerms = [];
+
+export interface WriteFacts {
+  /** Those of the new version, if the pass that validated it has listed them. */
+  readonly terms?: ChargedTerms | undefined;
+  readonly patchOperations?: number;
+}
+
+/** `old` is undefined for a create, and `now` for a delete. */
+export function writeCharge(
+  handle: ContainerHandle,
+  old: StoredPut | undefined,
+  now: StoredPut | undefined,
+  { terms, patchOperations = 0 }: WriteFacts,
+): Charged {
+  const sizes = (old ? sizeCharge(old.body.length) : 0) + (now ? sizeCharge(now.body.length) : 0);
+  const count = termCount(handle, ifIndexed(old), ifIndexed(now), terms);
+  const base = baseWriteCharge(Math.max(old?.body.length ?? 0, now?.body.length ?? 0));
+  return charged(
+    sizes + TERM_CHARGE * count + PATCH_OPERATION_CHARGE * patchOperations,
+    old && now ? 2 * base : base,
+  );
+}
+
+function ifIndexed(put: StoredPut | undefined): StoredPut | undefined {
+  return put?.isUnindexed ? undefined : put;
+}
+
+function termCount(
+  { termCounter: counter, record }: ContainerHandle,
+  old: StoredPut | undefined,
+  now: StoredPut | undefined,
+  known: ChargedTerms | undefined,
+): number {
+  if (counter === undefined) return 0;
+  const timestamps = Number(old !== undefined) + Number(now !== undefined);
+  // The other APIs make their items without a validating pass. A few named paths are not worth one.
+  if (record.definition.model !== undefined && counter.namedPaths !== undefined)
+    return timestamps === 1 ? 1 + 2 * counter.namedPaths : timestamps;
+  const before = old ? counter.termsOf(asBuffer(old.body)) : NO_TERMS;
+  return timestamps + changedTerms(before, now ? (known ?? counter.termsOf(asBuffer(now.body))) : NO_TERMS);
+}

@@ -1,0 +1,36 @@
+import { expect, test } from 'vitest';
+import { changedTerms, TermCounter } from './charged-terms.ts';
+
+const pathsOf = (paths) => paths.map((path) => ({ path }));
+function changed(old, now, included = ['/*'], excluded = []) {
+  const counter = TermCounter.of({ includedPaths: pathsOf(included), excludedPaths: pathsOf(excluded) });
+  const termsOf = (item) => (item ? counter.termsOf(Buffer.from(JSON.stringify(item))) : []);
+  return changedTerms(termsOf(old), termsOf(now));
+}
+
+test.each([
+  ['a flat item', { id: 'a', n: 1, _etag: 'e', _ts: 1 }, 4],
+  ['equal values at two paths', { a: 1, b: 1 }, 4],
+  ['an array, whose elements share a path', { a: [1, 2, 1] }, 5],
+  ['objects in an array', { a: [{ b: 1 }, { b: 2 }, { b: 1 }] }, 8],
+  ['many values', { a: Array.from({ length: 3000 }, (_, n) => n) }, 3003],
+])('terms of %s', (_, item, count) => {
+  expect([changed(undefined, item), changed(item, undefined), changed(item, item)]).toEqual([
+    count,
+    count,
+    0,
+  ]);
+});
+
+test('a change counts its old and new value, and those of the objects around it', () => {
+  expect(changed({ a: 1, b: 2 }, { b: 2, a: 3 })).toBe(2);
+  expect(changed({ a: { b: 1, c: 1 } }, { a: { b: 2, c: 1 } })).toBe(4);
+  expect(changed({ a: 1 }, { a: 1, b: 1 })).toBe(2);
+});
+
+test('only the id and the paths of the policy count', () => {
+  const item = { id: 'a', a: { b: 1, c: [1, 2] }, d: 1 };
+  expect(changed(undefined, item, [], ['/*'])).toBe(2);
+  expect(changed(undefined, item, ['/a/c/[]/?'], ['/*'])).toBe(5);
+  expect(changed(undefined, item, ['/*'], ['/a/*'])).toBe(4);
+});
