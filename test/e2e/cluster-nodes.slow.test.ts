@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { afterAll, expect, test, vi } from 'vitest';
 import { accountResourceId } from '../../src/api/protocol/index.ts';
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
+import { unpack } from '../fixtures/recorded-data.ts';
 import { freeAddress } from '../kit/ports.mjs';
 import { LAUNCH, ServerProcess } from './kit/server-process.ts';
 import { SqlClient } from './kit/sql-client.ts';
@@ -97,6 +98,25 @@ test('an import that cannot keep further accounts is refused before it writes', 
   expect(existsSync(`${root}/refused`)).toBe(false);
   expect(readFileSync(`${root}/host/format`, 'utf8')).toMatch(/^\d+\n$/);
 }, 200_000);
+
+test('an import of trimmed logs without their checkpoints is refused, and leaves the server usable', async () => {
+  const data = `${root}/trimmed`;
+  unpack(new URL('../fixtures/b77b74bc-data.json.br', import.meta.url), data);
+  rmSync(`${data}/regions/One/checkpoints`, { recursive: true });
+  const outcome = await run([
+    ...[
+      'cluster',
+      'init',
+      `${root}/lacking`,
+      `--from=${data}`,
+      '--log=file',
+      '--directory=node://127.0.0.1:1',
+    ],
+    ...['One', 'Two', 'Three'].map((name) => `--region=${name}=https://${name}.test`),
+  ]);
+  expect(outcome).toMatch(/^1 .*'One' has lost checkpoints/);
+  expect(readFileSync(`${data}/format`, 'utf8')).toMatch(/^\d+\n$/);
+});
 
 test('a new cluster asks for sign-in on loopback, and its IP rules see the clients of a balancer', async () => {
   const address = await freeAddress();

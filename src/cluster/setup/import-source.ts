@@ -6,12 +6,15 @@
 import {
   type AccountState,
   foldedRegionName,
+  isInShard,
   logAccount,
   loggedAccount,
   shardNumbers,
+  shardState,
   spellingAmong,
 } from '../../account/index.ts';
 import { createFileBlobStore, type Durability, type Log, openFileLog } from '../../log/index.ts';
+import { parseCheckpointName } from '../../partition/index.ts';
 import {
   caughtUpOrigin,
   checkpointFolder,
@@ -107,8 +110,31 @@ export class ImportSource {
       (await caughtUpOrigin(disk, this.#data.region(name).root)) !== origin
     )
       throw new ClusterError(`the region '${name}' has not caught up; run the server until it is ready`);
-    for (const shard of shardNumbers(this.account))
-      await demandKnownLog(disk, { paths: shardPaths(this.#data.region(name), shard), origin, shard });
+    for (const shard of shardNumbers(this.account)) {
+      const paths = shardPaths(this.#data.region(name), shard);
+      await demandKnownLog(disk, { paths, origin, shard });
+      if (await this.#lacksCheckpoint(paths, shard))
+        throw new ClusterError(
+          `the region '${name}' has lost checkpoints; run the server, which writes them again`,
+        );
+    }
+  }
+
+  /** A cluster imports no stores, so only a checkpoint can give it what a trimmed log has held. */
+  async #lacksCheckpoint(paths: RegionPaths, shard: number): Promise<boolean> {
+    const names = await createFileBlobStore(this.#context.disk, checkpointFolder(paths.root)).list();
+    const saved = new Set(names.map((name) => parseCheckpointName(name)?.partition));
+    const state = shardState(this.account, shard);
+    const own = Object.values(state.containers).flatMap((container) =>
+      container.partitions.filter((one) => isInShard(state, container, one)),
+    );
+    const log = await openFileLog({ ...this.#context, directory: paths.log });
+    const isLacking = own.some(
+      ({ number, ancestors = [] }) =>
+        log.head(number) > 1 && ![number, ...ancestors].some((one) => saved.has(one)),
+    );
+    await log.close();
+    return isLacking;
   }
 
   async #copyShard(paths: RegionPaths, target: Leadership): Promise<void> {
