@@ -55,8 +55,6 @@ export {
   type Decider,
   deciderOf,
   regionOfTerm,
-  serialPredecessors,
-  serialRegionOf,
 } from './deciders/decider.ts';
 export { HOMES_VERSION, homeOf, namedHomes } from './deciders/homes.ts';
 export { movedHomes, regionsWithHomes } from './deciders/lost-homes.ts';

@@ -13,12 +13,10 @@ import { KeyProposals } from './catalog/unique-key-proposal.ts';
 import { createConflictFeed } from './conflicts/conflict-feed.ts';
 import { ConflictHub } from './conflicts/conflict-hub.ts';
 import { ConflictRetention } from './conflicts/conflict-retention.ts';
-import { commitForwarded } from './consistency/forwarded-writes.ts';
-import type { ServeForwarded } from './consistency/forwarding.ts';
-import { PartitionHolds } from './consistency/partition-holds.ts';
+import type { ServeForwarded } from './forwarding/forwarding-listener.ts';
 import { Prober } from './consistency/prober.ts';
 import { createItems, type SharedParts } from './create-items.ts';
-import type { Engine } from './engine.ts';
+import type { Engine, ScriptExecution } from './engine.ts';
 import type { EngineOptions } from './engine-options.ts';
 import { SuspendedQueries } from './feeds/suspended-queries.ts';
 import type { Items } from './items-interface.ts';
@@ -38,6 +36,11 @@ import { CommitRecovery } from './transactions/commit-recovery.ts';
 import { OpenTransactions } from './transactions/open-transactions.ts';
 import { PreparedTransactions } from './transactions/prepared-transactions.ts';
 import { awaitWholeParts } from './transactions/whole-parts.ts';
+import { ForwardedOperations } from './forwarding/forwarded-operations.ts';
+import { serveAsDecider } from './forwarding/decider-server.ts';
+import { positionsOf, reachPositions } from './forwarding/positions.ts';
+import type { DeciderQuestion, Place, RequestHandlers } from './forwarding/questions.ts';
+import { PartitionHolds } from './forwarding/partition-holds.ts';
 
 export interface EngineParts {
   readonly engine: Engine;
@@ -88,7 +91,7 @@ export function createEngine(options: EngineOptions): EngineParts {
   const partitions = new RegionPartitions(host, options.origin, directory);
   const shared = createSharedParts(options, partitions);
   const { containers, seal, snapshots } = shared;
-  const { items, scripts, guard } = createItems(options, shared, options.forwarder);
+  const { items, execute, conflicts, serve, ...forwarding } = createDecidedOperations(options, shared);
   const { runner, deadlines, meter, governor, prober, loads } = createMetering(options, shared, items);
   const { hub, retention } = createConflictJobs(options, shared);
   const keyProposals = new KeyProposals({ ...options, containers, partitions });
@@ -102,24 +105,22 @@ export function createEngine(options: EngineOptions): EngineParts {
     resources: createResources({ ...options, containers, partitions }),
     keyProposals,
     access: new AccessResources({ runtime, region, directory, seal }),
-    conflicts: timedConflicts(runner, createConflictFeed({ directory, containers, items: scripts.items })),
+    conflicts: timedConflicts(runner, conflicts),
+    ...forwarding,
     pay: async (request, units) => governor.payPart(request, units),
     scripts: {
       ...createScriptResources({ runtime, region, directory, containers }),
-      execute: (execution) =>
-        runner.run('execute', runner.dated(execution), (inward) =>
-          guard.withLease(() => scripts.execute(inward), inward),
-        ),
+      execute: (execution) => runner.run('execute', runner.dated(execution), execute),
     },
   };
   const localItems = createItems(options, shared).items;
   return {
     engine,
     localItems,
-    serveForwarded: (request) =>
-      request.kind === 'keys'
-        ? keyProposals.answer(request)
-        : commitForwarded({ runtime, directory, holds: shared.holds }, localItems, request),
+    serveForwarded: (question) =>
+      question.kind === 'keys'
+        ? keyProposals.answer(question).then((answer) => ({ answer }))
+        : serve(question),
     meter,
     usage: () => ({ ...governor.snapshot(), probes: prober.snapshot() }),
     takeLoads: () => loads.take(runtime.monotonicMs(), ownPartitions(options)),
@@ -161,6 +162,46 @@ export function createEngine(options: EngineOptions): EngineParts {
   };
 }
 
+/** The operations that run in the region that decides them, and this shard's service as that region. */
+function createDecidedOperations(options: EngineOptions, shared: SharedParts) {
+  const { directory, forwarder, operationTimeoutMs } = options;
+  const { containers } = shared;
+  const { items, scripts, guard } = createItems(options, shared, forwarder);
+  const feed = createConflictFeed({ directory, containers, items: scripts.items });
+  const operations = {
+    ...items,
+    execute: (execution: ScriptExecution) => guard.withLease(() => scripts.execute(execution), execution),
+    deleteConflict: ({ path, partitionKey }: Place, id: string) => feed.delete(path, id, partitionKey),
+  };
+  const handlers: RequestHandlers = new Map();
+  const context = {
+    ...options,
+    containers,
+    operations,
+    handlers,
+    holds: new PartitionHolds(options.runtime),
+  };
+  const forwarded = new ForwardedOperations(context);
+  const deleteConflict = forwarded.whole('deleteConflict', operations.deleteConflict);
+  const conflicts: Engine['conflicts'] = {
+    ...feed,
+    delete: (path, id, partitionKey) => deleteConflict({ path, partitionKey }, id),
+  };
+  const forwarding: Engine['forwarding'] = {
+    forward: (_, region, request) => forwarder.decide(region, request),
+    positions: async (_, places) => positionsOf(context, places),
+    reach: (_, positions) => reachPositions(context, positions),
+  };
+  return {
+    items: forwarded.around(items, context.holds),
+    execute: forwarded.whole('execute', operations.execute),
+    conflicts,
+    forwarding,
+    inbox: { handlers, operationTimeoutMs },
+    serve: (question: DeciderQuestion) => serveAsDecider(context, question),
+  };
+}
+
 function createSharedParts(options: EngineOptions, partitions: RegionPartitions): SharedParts {
   const { runtime, region, directory, host, forwarder, operationTimeoutMs } = options;
   const containers = new Containers(directory, partitions, strictContextOf(options), (number) =>
@@ -177,7 +218,6 @@ function createSharedParts(options: EngineOptions, partitions: RegionPartitions)
     recovery,
     containers,
     attempts,
-    holds: new PartitionHolds(runtime),
     transactions,
     seal: new TokenSeal(directory.state.tokenSecret),
     news: new RangeBarrier({ runtime, directory, timeoutMs: options.sessionTimeoutMs }),

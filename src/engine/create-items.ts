@@ -6,8 +6,6 @@
  * 1. `withConsistency` makes an operation wait as the account's consistency level demands.
  * 2. If there may be several shards, replies are held back while a transaction opens its snapshots in them.
  * 3. `withSerialCheck` guards the operations that ask to be linearizable (`isSerial`).
- * 4. With a `forwarder`, such operations, and the forwardable writes of a read region, go to the region that
- *    serves them.
  */
 
 import type { Containers } from './catalog/containers.ts';
@@ -19,10 +17,7 @@ import { logMarks } from './change-feed/log-marks.ts';
 import { pollChanges } from './change-feed/long-poll.ts';
 import { ConsistencyGuard } from './consistency/consistency-guard.ts';
 import { withConsistency } from './consistency/consistency-layer.ts';
-import { withForwardedWrites } from './consistency/forwarded-writes.ts';
-import type { Forwarder } from './consistency/forwarding.ts';
-import type { PartitionHolds } from './consistency/partition-holds.ts';
-import { withSerialCheck, withSerialRouting } from './consistency/serial-operations.ts';
+import type { Forwarder } from './forwarding/forwarder.ts';
 import type { EngineOptions } from './engine-options.ts';
 import { Feeds } from './feeds/feeds.ts';
 import type { SuspendedReads } from './feeds/range-reader.ts';
@@ -45,6 +40,7 @@ import type { CommitRecovery } from './transactions/commit-recovery.ts';
 import type { OpenTransactions } from './transactions/open-transactions.ts';
 import type { PreparedTransactions } from './transactions/prepared-transactions.ts';
 import { transactionOperations } from './transactions/transaction-steps.ts';
+import { withSerialCheck } from './forwarding/forwarded-operations.ts';
 
 /** The parts that clients' requests share with those that other regions forward. */
 export interface SharedParts {
@@ -54,7 +50,6 @@ export interface SharedParts {
   readonly transactions: OpenTransactions;
   readonly prepared: PreparedTransactions;
   readonly recovery: CommitRecovery;
-  readonly holds: PartitionHolds;
   readonly news: RangeBarrier;
   readonly snapshots: SnapshotServer;
   readonly suspended: SuspendedReads;
@@ -111,10 +106,7 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
   };
   const consistent = withConsistency(core, guard, (request, read) => pollChanges(context, request, read));
   const held = options.otherShards === undefined ? consistent : transactions.replies.around(consistent);
-  const local = withSerialCheck(held, { ...context, gate });
-  if (forwarder === undefined) return { scripts, guard, items: local };
-  const routing = { ...context, gate, forwarder, holds: shared.holds };
-  return { scripts, guard, items: withSerialRouting(withForwardedWrites(local, routing), routing) };
+  return { scripts, guard, items: withSerialCheck(held, { ...options, containers }) };
 }
 
 /** What every operation on items uses. */

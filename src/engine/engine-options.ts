@@ -9,7 +9,7 @@ import type { PartitionHost, PartitionReader } from '../partition/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
 import type { Peer } from './conflicts/conflict-barrier.ts';
-import type { Forwarder } from './consistency/forwarding.ts';
+import type { Forwarder } from './forwarding/forwarder.ts';
 import type { LevelGate } from './consistency/level-gate.ts';
 import type { ItemOperationsOptions } from './items/item-operations.ts';
 import type { OtherShards } from './items-interface.ts';
@@ -67,6 +67,8 @@ export interface EngineOptions {
   readonly lacksParts?: ((partition?: number) => boolean) | undefined;
   /** Resolves when the region has checked its clock and finished a takeover; undefined if it already has. */
   readonly readyToWrite?: () => Promise<void> | undefined;
+  /** False while the shard is paused or catching up, and so decides nothing for other regions. */
+  readonly isServing?: () => boolean;
   /** Upper bound of every operation on items, in milliseconds. */
   readonly operationTimeoutMs: number;
 }

@@ -13,6 +13,7 @@ import type { KeyProposals } from './catalog/unique-key-proposal.ts';
 import type { Conflicts } from './conflicts/conflict-feed.ts';
 import type { Items } from './items-interface.ts';
 import type { ContainerPath, ContainerUsage, RequestContext, ResultHead } from './messages.ts';
+import type { ForwardedRequest, Outcome, Place, Position, RequestHandlers } from './forwarding/questions.ts';
 
 /** Metadata as the SQL protocol shows it: complete resources with `_rid`, `_self`, `_etag`, `_ts`. */
 export interface Resources {
@@ -108,6 +109,20 @@ export interface Scripts extends ScriptResources {
   execute(execution: ScriptExecution): Promise<ScriptResult>;
 }
 
+interface InShard {
+  readonly path: ContainerPath;
+  readonly shard: number;
+}
+
+/** What `RequestForwarder` needs of each shard. */
+interface ShardForwarding {
+  /** Sends the request to the shard's copy in `region`. Rejects as `Forwarder.decide`. */
+  forward(shard: InShard, region: string, request: ForwardedRequest): Promise<Outcome>;
+  positions(shard: InShard, places: readonly Place[]): Promise<Position[]>;
+  /** Whether the shard has applied its part of the positions. It waits while replication makes progress. */
+  reach(shard: InShard, positions: readonly Position[]): Promise<boolean>;
+}
+
 /** The interface through which every API accesses one region. */
 export interface Engine {
   readonly account: AccountState;
@@ -117,6 +132,9 @@ export interface Engine {
   readonly resources: Resources;
   /** Absent from an engine that routes to shards. */
   readonly keyProposals?: KeyProposals;
+  readonly forwarding: ShardForwarding;
+  /** Where other regions' requests arrive. Absent from an engine that routes to shards. */
+  readonly inbox?: { readonly handlers: RequestHandlers; readonly operationTimeoutMs: number };
   readonly scripts: Scripts;
   readonly access: AccessResources;
   readonly conflicts: Conflicts;

@@ -34,8 +34,18 @@ export type { Peer } from './conflicts/conflict-barrier.ts';
 export {
   createForwarder,
   type Forwarder,
-  serveForwarding,
-} from './consistency/forwarding.ts';
+  unknownOutcome,
+  unreached,
+} from './forwarding/forwarder.ts';
+export { decidesNow, demandHome, isHomeMoved, isHomeOf, otherHome } from './forwarding/deciders.ts';
+export type { Place, Subject } from './forwarding/questions.ts';
+export {
+  type Destination,
+  RequestForwarder,
+  type Served,
+  withForwardableWrites,
+} from './forwarding/request-forwarder.ts';
+export { decodeError, encodeError, type WireError } from './routing/wire-error.ts';
 export { checkIntendedContainer } from './consistency/request-gate.ts';
 export { createEngine, type EngineParts } from './create-engine.ts';
 export type { Engine, Resources, ScriptExecution } from './engine.ts';
@@ -126,3 +136,4 @@ export {
 } from './transactions/part-places.ts';
 export type { VoteAnswer, VoteQuestion } from './transactions/votes.ts';
 export { refusalCharge } from './requests/charge.ts';
+export { type ForwardingListener, serveForwarding } from './forwarding/forwarding-listener.ts';

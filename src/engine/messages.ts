@@ -23,7 +23,9 @@ export interface RequestContext {
   readonly servedBy?: string | undefined;
   /** Makes a `transact`, `scan` or `readMany` linearizable with the other operations that have this flag. */
   readonly isSerial?: boolean;
-  /** How long to wait for that region, in place of the forwarder's default. */
+  /** A region that takes no writes forwards this one, instead of refusing it. */
+  readonly isForwardable?: boolean;
+  /** How long to wait for `servedBy`, in place of the forwarder's default. */
   readonly forwardTimeoutMs?: number | undefined;
   /** When it differs from the container's rid the request is refused (400/1024). */
   readonly intendedContainerRid?: string;

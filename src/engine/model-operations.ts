@@ -116,8 +116,6 @@ export type Change = KeepChange | DeleteChange | PutChange;
 export interface PartitionScope extends RequestContext {
   readonly path: ContainerPath;
   readonly partitionKey: PartitionKey;
-  /** A read region passes a `modify` or `transact` on to the write region. Not for use with `retry`. */
-  readonly isForwardable?: boolean;
   /** The callback also finds the older items that a unique key hides. */
   readonly findsHidden?: boolean | undefined;
   /** Only its builder may write to a global secondary index, and give a `ttl` from `ttlUntil`. */

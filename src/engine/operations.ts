@@ -72,11 +72,12 @@ export type Operation<R extends ResultHead = ResultHead> = (
 
 const NAMES = Object.keys(OPERATIONS) as (keyof Items)[];
 
-/** The reads of `Items`, those of a container's usage and conflicts feed, and proposals of unique keys. */
+/** The reads of `Items`, of usage, conflicts and positions, and proposals of unique keys. */
 const READS: ReadonlySet<string> = new Set([
   ...NAMES.filter((name) => OPERATIONS[name].isRead),
   ...['usage', 'listConflicts', 'readConflict', 'awaitsCorrection'],
   ...['proposeKeys', 'renewKeys', 'withdrawKeys'],
+  ...['positions', 'reach'],
 ]);
 
 /** Whether the operation changes nothing. */

@@ -51,6 +51,8 @@ export const CATALOGUE = {
   ServiceUnavailable: { status: 503, name: 'ServiceUnavailable', advice: 'other-region' },
   // The Java client retries a write in another region only after this substatus.
   RegionDown: { status: 503, substatus: 1022, name: 'ServiceUnavailable', advice: 'other-region' },
+  // The region repeats such a write in the container's present home, if it can.
+  HomeMoved: { status: 503, name: 'ServiceUnavailable', advice: 'other-region' },
 } as const satisfies Record<string, ErrorKind>;
 
 export type ErrorCode = keyof typeof CATALOGUE;

@@ -8,7 +8,7 @@ import {
 } from '../account/index.ts';
 import { assert } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
-import type { Peer } from '../engine/index.ts';
+import { type Peer, isHomeOf } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { LevelDemand, Replication } from '../replication/index.ts';
 
@@ -55,12 +55,13 @@ export function levelDemand(state: AccountState): LevelDemand {
 /**
  * Whether `region` must delete the items last written by `origin` that have expired or lost a unique key.
  * That is the job of the origin's region, or of the first region if the origin's cannot or may not write.
+ * In a partition with a home, it is the home's.
  */
-export function endsItemsOf(state: AccountState, region: string, origin: Origin): boolean {
+export function endsItemsOf(state: AccountState, region: string, origin: Origin, partition: number): boolean {
   if (!takesWrites(state, region) || sealingMove(state) !== undefined) return false;
-  const home = state.regions.find((candidate) => candidate.origin === origin)?.name;
-  const isHomeFit = home !== undefined && takesWrites(state, home);
-  return region === (isHomeFit ? home : state.regions[0]?.name);
+  const writer = state.regions.find((candidate) => candidate.origin === origin)?.name;
+  const isFit = writer !== undefined && takesWrites(state, writer);
+  return isHomeOf(state, region, partition) ?? region === (isFit ? writer : state.regions[0]?.name);
 }
 
 /** The origin that the region now stamps on its writes. */

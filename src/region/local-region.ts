@@ -181,6 +181,7 @@ export class LocalRegion {
       this.#opener.stopRetrying();
       const open = this.#opener.current;
       if (open === undefined) return;
+      await open.region.drain();
       this.#endLife();
       await this.#opener.close(open);
     });

@@ -14,10 +14,18 @@ import {
   type StatementResult,
   TEMPORARY_COLLECTION,
   tableRequestKind,
+  type ForwardedStatement,
+  serveStatement,
 } from '../api/protocol/index.ts';
 import { type AccountKeys, refuseReboundPage } from '../api/sql/index.ts';
 import { assert, type Settings, Slots } from '../base/index.ts';
-import type { Engine, UnservedRequests } from '../engine/index.ts';
+import {
+  type Engine,
+  type UnservedRequests,
+  type Served,
+  unknownOutcome,
+  unreached,
+} from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { Cancel, Connection, ConnectionHandler, HttpRequest, HttpResponse } from '../runtime/index.ts';
 import { GatedConnection } from './gated-connection.ts';
@@ -41,6 +49,7 @@ export interface RegionApisOptions
     | 'spillFolder'
     | 'stageBytesMax'
     | 'nodes'
+    | 'forwarder'
     | 'isRegionDown'
     | 'shard'
   > {
@@ -86,6 +95,13 @@ export class RegionApis {
 
   constructor(options: RegionApisOptions) {
     this.#options = options;
+    for (const name of Object.keys(API_LOADERS) as ApiName[])
+      options.forwarder?.listen(name, (message) =>
+        this.#serveForwarded(name, (api) => api.serveForwarded(message)),
+      );
+    options.forwarder?.listen('statement', (message: ForwardedStatement) =>
+      this.#serveForwarded(message.api, (api) => serveStatement(api, message)),
+    );
   }
 
   accept(name: ApiName, connection: Connection): ConnectionHandler {
@@ -166,6 +182,22 @@ export class RegionApis {
         },
       );
     });
+  }
+
+  async #serveForwarded(name: ApiName, serve: (api: Api) => Promise<Served>): Promise<Served> {
+    const { engine, onFault } = this.#options;
+    const api = this.#enter(name);
+    if (api instanceof Promise) return api.then(() => this.#serveForwarded(name, serve));
+    if (api === undefined) throw unreached(engine.region);
+    try {
+      const served = await serve(api);
+      // A region that is stopping fails requests that it may have logged.
+      if (!this.#isClosed) return served;
+    } catch (error) {
+      if (!(error instanceof DatabaseError)) onFault(error);
+      else if (!this.#isClosed) throw error;
+    }
+    throw unknownOutcome(engine.region);
   }
 
   /** While clients may not change definitions, the statement gets its own API over the unguarded `engine`. */
@@ -258,6 +290,7 @@ export class RegionApis {
       origins: settings?.cors,
       listsAllPeers: settings?.cassandraPeers,
       nodes: this.#options.nodes,
+      forwarder: this.#options.forwarder,
       shard: this.#options.shard,
       onFault,
       warn: this.#options.warn,

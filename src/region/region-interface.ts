@@ -41,6 +41,8 @@ export interface Region {
   pause(): void;
   resume(): void;
   membersChanged(): void;
+  /** Lets the writes that other regions have forwarded end. Call it before the APIs close. */
+  drain(): Promise<void>;
   /** Flushes dirty items to the store, then stops. The caller owns the log and the store, which stay open. */
   close(): Promise<void>;
   /** Stops like a crash, without flushing or sending notifications. */

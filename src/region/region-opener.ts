@@ -1,7 +1,7 @@
 /** Opens a local region on its files, closes it, and reopens it after a failure of its store. */
 import { createSqlApi, type SqlApi } from '../api/sql/index.ts';
 import { AssertionError, type SerialQueue } from '../base/index.ts';
-import { guardDefinitions, type UnservedRequests } from '../engine/index.ts';
+import { guardDefinitions, type UnservedRequests, RequestForwarder } from '../engine/index.ts';
 import type { LogDamagedError } from '../log/index.ts';
 import type { SlowLog } from '../monitor/index.ts';
 import { type Cancel, isDiskFull, SpillFolder, sleep } from '../runtime/index.ts';
@@ -175,8 +175,15 @@ export class RegionOpener {
     };
     const engine = this.#options.route?.(region, shared.onFault) ?? region.engine;
     shared.engine = guardDefinitions(engine);
+    const forwarder = new RequestForwarder({
+      runtime: region.runtime,
+      engine,
+      own: region.engine,
+      unserved: this.#host.unserved,
+    });
     const apis = new RegionApis({
       ...shared,
+      forwarder,
       apiAddressOf,
       isRegionDown: this.#options.isRegionDown,
       nodes: this.#options.apiNodes,
@@ -187,7 +194,11 @@ export class RegionOpener {
     });
     apis.watchTtlIndexes();
     const provider = { engine, runStatement: apis.runProviderStatement.bind(apis, engine) };
-    return { apis, engine, api: createSqlApi({ ...shared, runStatement: apis.runStatement, provider }) };
+    return {
+      apis,
+      engine,
+      api: createSqlApi({ ...shared, forwarder, runStatement: apis.runStatement, provider }),
+    };
   }
 
   /** Handles a failure of the open region. Reopening recovers a failed store, but not a failed log. */

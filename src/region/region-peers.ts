@@ -10,10 +10,10 @@ import {
   type Forwarder,
   partitionsOfPart,
   serveForwarding,
+  type ForwardingListener,
 } from '../engine/index.ts';
 import type { PartitionHost } from '../partition/index.ts';
 import { type Levels, type Replication, startReplication, type WritePacer } from '../replication/index.ts';
-import type { NetworkListener } from '../runtime/index.ts';
 import { membersOf, neighboursOf } from './account-facts.ts';
 import { PartArrivals } from './part-arrivals.ts';
 import { PeerExposure } from './peer-exposure.ts';
@@ -44,7 +44,7 @@ export class RegionPeers {
   readonly #region: RegionParts;
   readonly #exposure: PeerExposure;
   #neighbours: ReadonlySet<string>;
-  #forwardListener: NetworkListener | undefined;
+  #forwardListener: ForwardingListener | undefined;
 
   constructor(options: RegionOptions, region: RegionParts) {
     const { runtime } = region.clock;
@@ -76,7 +76,7 @@ export class RegionPeers {
       listenAddresses.forwarding,
       localItems,
       serveForwarded,
-      this.#options.warn,
+      { batching: this.#options.runtime, warn: this.#options.warn },
     );
   }
 
@@ -130,6 +130,10 @@ export class RegionPeers {
 
   sampleExposure(): ReturnType<PeerExposure['sample']> {
     return this.#exposure.sample(this.replication);
+  }
+
+  async drain(): Promise<void> {
+    await this.#forwardListener?.drain(this.#options.runtime);
   }
 
   async stopForwarding(): Promise<void> {

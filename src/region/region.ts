@@ -95,12 +95,11 @@ class RegionNode implements Region {
     this.#parts = createEngine({
       ...options,
       runtime,
-      region,
-      origin: this.origin,
-      directory,
-      host: this.#host,
+      origin,
+      host,
       forwarder: this.#peers.forwarder,
       gate: this.#levels,
+      isServing: this.#permission.isServing,
       pacer,
       operationTimeoutMs: options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS,
       decidesConflicts: (partition) => this.#permission.decidesConflicts(partition),
@@ -122,7 +121,7 @@ class RegionNode implements Region {
       parts: this.#parts,
       peers: this.#peers,
       mayWrite: () => isAdmitted() && this.#takeover.allowsWrites,
-      isServing: () => this.#permission.isAdmitted && !this.#permission.isPaused,
+      isServing: this.#permission.isServing,
       collect: () => this.collect(),
     });
   }
@@ -204,8 +203,8 @@ class RegionNode implements Region {
   }
 
   collect(): Promise<void> {
-    const isOurs = (origin: Origin) =>
-      this.#takeover.allowsWrites && endsItemsOf(this.#options.directory.state, this.name, origin);
+    const isOurs = (origin: Origin, partition: number) =>
+      this.#takeover.allowsWrites && endsItemsOf(this.#options.directory.state, this.name, origin, partition);
     // The directory may already list a new region that has reported nothing yet.
     return this.#host.collect(stableWrites(this.#peers), isOurs, () => this.#peers.stability.members);
   }
@@ -288,6 +287,10 @@ class RegionNode implements Region {
 
   membersChanged(): void {
     this.#peers.replication?.membersChanged();
+  }
+
+  drain(): Promise<void> {
+    return this.#peers.drain();
   }
 
   async close(): Promise<void> {

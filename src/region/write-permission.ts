@@ -1,6 +1,6 @@
 import { demandWriteRole, hubOf, isSealed, takesWrites } from '../account/index.ts';
 import type { Origin } from '../causality/index.ts';
-import { rangeGone } from '../engine/index.ts';
+import { rangeGone, demandHome, isHomeOf } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { PartitionReader } from '../partition/index.ts';
 import type { Levels } from '../replication/index.ts';
@@ -35,12 +35,15 @@ export class WritePermission {
     this.isAdmitted = options.awaitsAdmission !== true;
   }
 
+  readonly isServing = (): boolean => this.isAdmitted && !this.isPaused;
+
   /**
    * Runs in the step that decides a write, so a change of the account stops writes at once.
-   * @throws DatabaseError `StalenessBoundReached`, and as `demandWriteRole`.
+   * @throws DatabaseError `StalenessBoundReached`, `HomeMoved`, and as `demandWriteRole`.
    */
   demandWrite(partition: number, head: number): void {
     demandWriteRole(this.#options.directory.state, this.#options.region);
+    demandHome(this.#options.directory.state, this.#options.region, partition);
     if (isSealed(this.#options.directory.state, partition)) throw rangeGone();
     this.#parts.storage?.admitWrite(partition);
     this.#options.leases?.demandWrite();
@@ -52,18 +55,16 @@ export class WritePermission {
 
   /**
    * Whether this region is the hub, and has every write of earlier hubs that any member has. Otherwise it
-   * might run a merge procedure again on a conflict that an earlier hub has resolved.
+   * might run a merge procedure again on a conflict that an earlier hub has resolved. A home is the hub of
+   * its containers.
    */
   decidesConflicts(partition: PartitionReader): boolean {
     // While the region opens, replication does not yet track which of its writes the peers lack.
     if (this.#parts.peers.replication === undefined || this.#parts.clock.checking !== undefined) return false;
     const { state } = this.#options.directory;
-    if (
-      hubOf(state).region !== this.#options.region ||
-      !this.isAdmitted ||
-      !takesWrites(state, this.#options.region)
-    )
-      return false;
+    const isHub =
+      isHomeOf(state, this.#options.region, partition.number) ?? hubOf(state).region === this.#options.region;
+    if (!isHub || !this.isAdmitted || !takesWrites(state, this.#options.region)) return false;
     if (originOf(state, this.#options.region) !== this.#parts.origin || !this.#parts.takeover.allowsWrites)
       return false;
     // In the first epoch there has been no other hub, and this one has had no other origin.

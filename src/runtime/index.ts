@@ -49,7 +49,14 @@ export { listenHttp } from './http/node-http.ts';
 export { type PostWebhook, postWebhook } from './http/webhook.ts';
 export { addressMatcher, isAddressRange, isLoopback, ownAddresses } from './net/addresses.ts';
 export { type CallEncoding, nodeCalls, VALUE_CALLS } from './net/call-encodings.ts';
-export { answerCalls, Caller, type CallerOptions, NoResponseError, UnsendableError } from './net/calls.ts';
+export {
+  type AnswerOptions,
+  answerCalls,
+  Caller,
+  type CallerOptions,
+  NoResponseError,
+  UnsendableError,
+} from './net/calls.ts';
 export type { AcceptConnection, Connection, ConnectionHandler } from './net/connection.ts';
 export { listenConnections } from './net/connection-listener.ts';
 export { createLocalNetwork } from './net/local-network.ts';

@@ -7,6 +7,7 @@ import type { HttpRequest, HttpResponse } from '../../src/runtime/index.ts';
 import type { SeededRandom } from '../simulation/environment/seeded-random.ts';
 import { MemoryConnection } from './memory-connection.ts';
 import { RegionDeployment, type RegionDeploymentOptions } from './region-deployment.ts';
+import { RequestForwarder } from '../../src/engine/index.ts';
 
 export const USER = 'tested';
 export const KEYS = { primary: btoa('the primary key'), primaryReadOnly: btoa('the read-only key') };
@@ -40,6 +41,7 @@ export async function openApiDeployment(
     new RegionApis({
       engine: region.engine,
       runtime: region.runtime,
+      forwarder: new RequestForwarder({ runtime: region.runtime, engine: region.engine, own: region.engine }),
       settings: options.settings,
       apiAddressOf: (_api, name) => ({ port: 1 + regions.names.indexOf(name) }),
       ...options.context,
@@ -48,6 +50,9 @@ export async function openApiDeployment(
       admits: () => regions.isUp(region.name),
       onFault: (error) => running.has(region) && regions.failures.push(error),
     });
+  // A region answers forwarded requests before any client has reached it.
+  regions.onOpen = (region) => running.set(region, apisOf(region));
+  for (const name of regions.names) regions.onOpen(regions.region(name));
   const endpoint = (name: string, api = [names].flat()[0]): ApiEndpoint => {
     const region = regions.region(name);
     const apis = running.get(region) ?? apisOf(region);

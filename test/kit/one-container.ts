@@ -229,6 +229,7 @@ export const ACCOUNT = {
   databases: {},
   offers: {},
   id: 'orrery',
+  handover: null,
   multipleWriteRegions: true,
   regions: [{ name: 'West US' }, { name: 'North Europe' }],
   consistency: { level: 'Session', stalenessOperations: 100, stalenessSeconds: 5 },

@@ -125,6 +125,8 @@ export class RegionDeployment {
   readonly failures: unknown[] = [];
   /** What the account's regions go through; here a region takes part once `changes` says so. */
   changes: RegionChanges;
+  /** Is told of each region that opens from now on. */
+  onOpen: (region: Region) => void = () => undefined;
   readonly #options: RegionDeploymentOptions;
   readonly #nodes = new Map<string, Node>();
   readonly #admission: AdmissionOptions;
@@ -194,6 +196,7 @@ export class RegionDeployment {
       },
       fence: async () => undefined,
       dismiss: async (name) => {
+        if (this.isUp(name)) await this.region(name).drain();
         if (this.isUp(name)) this.crash(name);
         this.#nodes.delete(name);
       },
@@ -326,6 +329,7 @@ export class RegionDeployment {
     });
     const region = await opening;
     this.#nodes.set(name, { machine, region, log, store, life, isAdmitted: !awaitsAdmission });
+    this.onOpen(region);
   }
 
   async #loadSeeds(name: string): Promise<void> {

@@ -2,6 +2,7 @@
 import { createHmac } from 'node:crypto';
 import { createSqlApi } from '../../src/api/sql/index.ts';
 import type { EngineDeployment } from './engine-deployment.ts';
+import { RequestForwarder } from '../../src/engine/index.ts';
 
 const KEYS = { primary: btoa('the primary key') };
 export const DOCS = '/dbs/d/colls/c/docs';
@@ -12,9 +13,10 @@ export function sqlClient(
   deployment: EngineDeployment,
   { region = 0, settings = undefined, warn = undefined } = {},
 ) {
-  const { runtime } = deployment;
+  const { engine, runtime = deployment.runtime } = deployment.region(region);
   const { handler } = createSqlApi({
-    engine: deployment.region(region).engine,
+    engine,
+    forwarder: new RequestForwarder({ runtime, engine, own: engine }),
     runtime,
     settings,
     warn,

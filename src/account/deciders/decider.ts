@@ -4,13 +4,15 @@
  */
 import type { EffectivePartitionKey } from '../../resource/index.ts';
 import { regionServing, shardOf } from '../shards/shard-state.ts';
-import type { AccountState, ContainerRecord, Term } from '../state.ts';
+import type { AccountState, ContainerRecord, Term, DatabaseRecord } from '../state.ts';
 import { writeRegionFor } from '../topology/region-roles.ts';
 
 interface Write {
   /** The region that the client has reached. */
   readonly region: string;
   readonly container?: ContainerRecord | undefined;
+  /** In place of a container that the write is going to create. */
+  readonly database?: DatabaseRecord | undefined;
   /** Either tells the write's shard. A shard's view of the account needs neither. */
   readonly key?: EffectivePartitionKey | undefined;
   readonly shard?: number | undefined;
@@ -38,6 +40,8 @@ export function deciderOf(state: AccountState, write: Write): Decider {
     const kind = container?.term === undefined ? 'serial' : 'home';
     return { kind, region: regionOfTerm(term, shard), awaited: term.predecessors };
   }
+  const home = state.multipleWriteRegions ? write.database?.home : undefined;
+  if (home !== undefined) return { kind: 'home', region: home, awaited: NONE };
   const own = isForwardable ? writeRegionFor(state, write.region) : write.region;
   const writer = isSerial ? serialTermOf(state).region : own;
   const region = shard === undefined || !state.shards ? writer : regionServing(state, shard, writer);

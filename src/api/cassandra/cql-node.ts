@@ -17,6 +17,11 @@ interface Prepared {
   version: string;
 }
 
+/** What another region needs to prepare a statement. `id` has one character for each byte. */
+export interface PreparedSource extends Pick<Prepared, 'text' | 'keyspace'> {
+  readonly id: string;
+}
+
 type SchemaListener = (change: SchemaChange) => void;
 
 /** Limits of the cache of prepared statements, in characters of text. Each entry also counts `plan` more. */
@@ -29,10 +34,12 @@ export class CqlNode implements Node {
   readonly #prepared = new WeightedCache<string, Prepared>(PREPARED_WEIGHT.total);
   readonly #listeners = new Set<SchemaListener>();
   #catalog: Catalog;
-  #lastTick = 0;
+  readonly #clock: { lastTick: number };
   #cancelPoll: Cancel | undefined;
 
-  constructor(context: ApiContext) {
+  /** The node shares the clock of `sibling`. */
+  constructor(context: ApiContext, sibling?: CqlNode) {
+    this.#clock = sibling === undefined ? { lastTick: 0 } : sibling.#clock;
     this.context = context;
     this.#catalog = new Catalog(context.engine.account, imitatesAzure(context));
   }
@@ -70,8 +77,11 @@ export class CqlNode implements Node {
   }
 
   tick(): number {
-    this.#lastTick = Math.max(this.#lastTick + 1, Math.floor(this.context.runtime.nowMs() * 1000));
-    return this.#lastTick;
+    this.#clock.lastTick = Math.max(
+      this.#clock.lastTick + 1,
+      Math.floor(this.context.runtime.nowMs() * 1000),
+    );
+    return this.#clock.lastTick;
   }
 
   compile(text: string, keyspace: string | undefined): Plan {
@@ -111,6 +121,11 @@ export class CqlNode implements Node {
       prepared.version = version;
     }
     return prepared.plan;
+  }
+
+  sourceOf(id: string): PreparedSource | undefined {
+    const prepared = this.#prepared.get(id);
+    return prepared && { id, text: prepared.text, keyspace: prepared.keyspace };
   }
 
   /** Creates the state of one request. Refuses a write on a connection with a read-only key. */

@@ -8,6 +8,7 @@ import {
   StatementError,
   type StatementResult,
   StatementWriteError,
+  forwardStatement,
 } from '../protocol/index.ts';
 import type { CqlNode } from './cql-node.ts';
 import { CqlError, refuse } from './errors.ts';
@@ -18,6 +19,7 @@ import { noteIfSlow } from './slow-report.ts';
 import { RowTransfer } from './transfer/row-transfer.ts';
 import type { CqlType } from './types/cql-type.ts';
 import { toJson, toJsonObject } from './types/json.ts';
+import { subjectOf } from './statement-subject.ts';
 
 const PAGE_SIZE = 100;
 
@@ -67,6 +69,14 @@ export async function runStatement(node: CqlNode, statement: Statement): Promise
       );
     const plan = node.compile(text, session.keyspace);
     if (plan.variables.length > 0) refuse('Bind markers need a driver');
+    const { forwarder } = node.context;
+    const subject = forwarder && subjectOf(forwarder, [{ plan }], plan.isLoggedBatch === true);
+    if (subject !== undefined) {
+      const others = plan.written?.map(({ path }) => ({ path })) ?? [];
+      const message = { api: 'cassandra', statement, subject: { others, ...subject } } as const;
+      const forwarded = await forwardStatement(node.context, message);
+      if (forwarded !== undefined) return forwarded;
+    }
     const pagingState = continuation ? Buffer.from(continuation, 'base64url') : undefined;
     const request = node.request(
       plan,

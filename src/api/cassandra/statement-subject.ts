@@ -1,8 +1,9 @@
-/** What a statement does and addresses, for injected faults and reports. */
+/** What a statement does and addresses, for injected faults, reports and forwarding. */
 import type { PartitionKey } from '../../resource/index.ts';
 import type { FaultOperation, FaultTarget } from '../protocol/index.ts';
 import type { Plan } from './plan/plan.ts';
 import type { PartitionName, Request } from './request.ts';
+import { otherHome, type RequestForwarder, type Subject } from '../../engine/index.ts';
 
 /** In CQL, INSERT and UPDATE both write a row whether or not it exists. */
 const OPERATIONS: Readonly<Record<string, readonly FaultOperation[]>> = {
@@ -41,4 +42,29 @@ export function faultTargetOf(
     operations,
     keys: () => statements.flatMap(partitionsOf).map(keyOf),
   };
+}
+
+/**
+ * What determines the region that runs the statements: the first of their tables that has a home, or else
+ * their condition. Undefined if they have neither.
+ * @throws DatabaseError for a logged batch with two homes, which no region can commit as one.
+ */
+export function subjectOf(
+  forwarder: RequestForwarder,
+  statements: readonly Pick<BoundStatement, 'plan'>[],
+  isLoggedBatch: boolean,
+): Subject | undefined {
+  const isSerial = statements.some(({ plan }) => plan.isConditional);
+  if (!isSerial && !forwarder.hasHomes) return undefined;
+  const paths = [...new Set(statements.flatMap(({ plan }) => plan.written ?? []))].map(({ path }) => path);
+  const homed = paths.flatMap((path) => {
+    const home = forwarder.homeOf(path);
+    return home === undefined ? [] : { path, ...home };
+  });
+  const first = homed.find(({ awaited }) => awaited.length > 0) ?? homed[0];
+  if (first === undefined) return isSerial && paths[0] ? { path: paths[0], isSerial } : undefined;
+  const other = homed.find(({ region }) => region !== first.region);
+  if (isLoggedBatch && other !== undefined && first.awaited.length === 0)
+    throw otherHome(other.path.container, other.region, first.region);
+  return { path: first.path, isSerial };
 }

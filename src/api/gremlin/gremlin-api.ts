@@ -8,6 +8,7 @@ import {
   StatementError,
   type StatementResult,
   StatementWriteError,
+  forwardStatement,
 } from '../protocol/index.ts';
 import { ElementTransfer } from './element-transfer.ts';
 import { GremlinError } from './errors.ts';
@@ -20,6 +21,8 @@ import { type MemoryPool, TRAVERSER_BYTES } from './traversal/budget.ts';
 import { Execution } from './traversal/execution.ts';
 import { untypedWriter } from './wire/graphson-writer.ts';
 import { Session } from './wire/session.ts';
+import { withForwardableWrites } from '../../engine/index.ts';
+import { type ForwardedTraversal, serveForwarded } from './wire/requests.ts';
 
 const PAGE_ROWS = 1_000;
 
@@ -27,12 +30,22 @@ const PAGE_ROWS = 1_000;
  * Runs a script for `POST /_statements`. A later page runs the script again and skips the earlier rows, so a
  * script that writes returns all its rows in one page.
  */
-async function runStatement(execution: Execution, statement: Statement): Promise<StatementResult> {
+async function runStatement(
+  context: ApiContext,
+  execution: Execution,
+  statement: Statement,
+): Promise<StatementResult> {
   const { database, container, text, continuation = '0', isReadOnly = false } = statement;
   if (!/^\d{1,15}$/.test(continuation)) throw new StatementError('The continuation is not valid.');
   const offset = Number(continuation);
   const grant = { path: { database, container }, isReadOnly: isReadOnly || offset > 0 };
-  const { flow, layout } = await execution.start({ gremlin: text }, grant);
+  let forwarded: StatementResult | undefined;
+  const results = await execution.start({ gremlin: text }, grant, async () => {
+    forwarded = await forwardStatement(context, { api: 'gremlin', statement, subject: { path: grant.path } });
+    return forwarded !== undefined;
+  });
+  if (results === undefined) return forwarded as StatementResult;
+  const { flow, layout } = results;
   const end = execution.writes ? Infinity : offset + PAGE_ROWS;
   const write = untypedWriter(layout);
   const rows: Json[] = [];
@@ -71,6 +84,7 @@ export function createGremlinApi(context: ApiContext): ConnectionApi {
   const pool: MemoryPool = { bytes: 0 };
   const shared = { pool, scans: new ScanScheduler(context), locks: new Locks(), hops: new HopCache(pool) };
   const createExecution = (): Execution => new Execution(context, shared);
+  const forOtherRegions = { ...context, engine: withForwardableWrites(context.engine) };
   const statements = new Set<Execution>();
   return {
     accept: (connection) => new Session(context, connection, createExecution),
@@ -86,7 +100,7 @@ export function createGremlinApi(context: ApiContext): ConnectionApi {
       const execution = createExecution();
       statements.add(execution);
       try {
-        const result = await runStatement(execution, statement);
+        const result = await runStatement(context, execution, statement);
         execution.returned = result.rows.length;
         execution.finish(false);
         return result;
@@ -102,6 +116,13 @@ export function createGremlinApi(context: ApiContext): ConnectionApi {
         execution.budget.close();
         statements.delete(execution);
       }
+    },
+    serveForwarded(message) {
+      const execution = new Execution(forOtherRegions, shared);
+      statements.add(execution);
+      return serveForwarded(context, execution, message as ForwardedTraversal).finally(() =>
+        statements.delete(execution),
+      );
     },
     close() {
       for (const { budget } of statements) budget.isCancelled = true;

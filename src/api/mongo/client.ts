@@ -14,6 +14,8 @@ export interface Client {
   key?: ApiKey | undefined;
   /** Set if another node or API has already authenticated the client. */
   readonly isVouchedFor?: true;
+  /** The region that the client talks to, if that has forwarded its command. */
+  readonly region?: string;
   challenge?: ScramChallenge | undefined;
   skipsEmptyExchange?: boolean;
   isClosed?: boolean;

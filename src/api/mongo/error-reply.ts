@@ -9,6 +9,7 @@ const ENGINE_CODES: Partial<Record<ErrorCode, CodeName>> = {
   WriteForbidden: 'NotWritablePrimary',
   RegionGone: 'ShutdownInProgress',
   ServiceUnavailable: 'HostUnreachable',
+  HomeMoved: 'HostUnreachable',
   RegionDown: 'HostUnreachable',
   ReplicaOutdated: 'HostUnreachable',
   ReadSessionNotAvailable: 'HostUnreachable',

@@ -23,6 +23,8 @@ import { Scram } from './wire/scram.ts';
 import { Topology } from './wire/topology.ts';
 import { WireConnection } from './wire/wire-connection.ts';
 import { deleteExpired, EXPIRY_INTERVAL_MS } from './write/ttl-monitor.ts';
+import { withForwardableWrites } from '../../engine/index.ts';
+import { type ForwardedCommand, serveForwarded } from './nodes/homes.ts';
 
 /** Creates the MongoDB API of one region. */
 export function createMongoApi(context: ApiContext): ConnectionApi {
@@ -54,6 +56,7 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
     activity: new Activity(Number.parseInt(processId.hex.slice(8, 15), 16)),
     capped: new CappedTrimmer(),
     cursors: new Cursors(),
+    forwardedTransactions: new Map(),
     sessions: new Sessions(),
     shards: new AnsweringShards(),
     spans: new SpanForecast(),
@@ -64,11 +67,13 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
     connections: { current: 0, totalCreated: 0 },
     newObjectId,
   };
+  const forOtherRegions = { ...services, engine: withForwardableWrites(context.engine) };
   const stopExpiry = startExpiry(services);
   return {
     accept: (connection) => new WireConnection(services, connection),
     runStatement: (statement) => runStatement(services, statement),
     answerNode: (message) => answerNode(services, message as NodeMessage),
+    serveForwarded: (message) => serveForwarded(forOtherRegions, message as ForwardedCommand),
     close() {
       stopExpiry();
       services.cursors.expire(Infinity);
@@ -100,7 +105,10 @@ function startExpiry(services: Services): Cancel {
   const expire = () => {
     cursors.expire(runtime.nowMs());
     sessions.expire(runtime.nowMs());
-    services.activity.sessions.forgetBefore(runtime.nowMs() - SESSION_TIMEOUT_MINUTES * 60_000);
+    const oldestMs = runtime.nowMs() - SESSION_TIMEOUT_MINUTES * 60_000;
+    services.activity.sessions.forgetBefore(oldestMs);
+    for (const [session, { startedMs }] of services.forwardedTransactions)
+      if (startedMs < oldestMs) services.forwardedTransactions.delete(session);
     services.capped.forgetDropped(services);
     services.activity.forgetDropped(services);
     cancel = runtime.after(EXPIRY_INTERVAL_MS, expire);

@@ -11,11 +11,19 @@ import type {
   RequestContext,
   ResultHead,
   RetryKey,
+  Destination,
 } from '../../engine/index.ts';
 import type { CooperativeScheduler } from '../../runtime/index.ts';
 import type { ApiContext } from '../protocol/index.ts';
 import type { Activity } from './activity.ts';
-import { type Doc, MongoError, type ObjectId, parseCollation, type Timestamp } from './bson/index.ts';
+import {
+  type Doc,
+  MongoError,
+  type ObjectId,
+  parseCollation,
+  type Timestamp,
+  type Value,
+} from './bson/index.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import type { Collection, Namespace } from './catalog/collection.ts';
 import { namespaceOf } from './catalog/namespace.ts';
@@ -54,6 +62,8 @@ export interface Services extends Omit<ApiContext, 'nodes'> {
   readonly catalog: Catalog;
   readonly clock: ClusterClock;
   readonly cursors: CursorTable;
+  /** By session: its latest transaction, if that runs in another region. */
+  readonly forwardedTransactions: Map<string, ForwardedTransaction>;
   readonly nodes: RegionNodes;
   readonly temporaries: Temporaries;
   readonly provisionals: Provisionals;
@@ -66,6 +76,15 @@ export interface Services extends Omit<ApiContext, 'nodes'> {
   readonly startedMs: number;
   readonly connections: { current: number; totalCreated: number };
   readonly newObjectId: () => ObjectId;
+}
+
+/** See nodes/homes.ts. */
+interface ForwardedTransaction {
+  readonly lsid: Value;
+  readonly txnNumber: number;
+  readonly startedMs: number;
+  readonly to: Destination;
+  isOpen: boolean;
 }
 
 /** See capped/capped-trimmer.ts. */

@@ -6,6 +6,7 @@ import {
   StatementError,
   type StatementResult,
   StatementWriteError,
+  forwardStatement,
 } from '../protocol/index.ts';
 import {
   type Doc,
@@ -27,6 +28,8 @@ import { Fields } from './fields.ts';
 import { decoded, runCommand } from './nodes/relay.ts';
 import { Operation, type Services } from './operation.ts';
 import { asTransient, DocumentTransfer, type RunCommand } from './transfer.ts';
+import { payloadOf } from './nodes/relayed-command.ts';
+import { writtenPath } from './catalog/written-path.ts';
 
 export async function runStatement(services: Services, statement: Statement): Promise<StatementResult> {
   const { transfer } = statement;
@@ -41,7 +44,12 @@ export async function runStatement(services: Services, statement: Statement): Pr
         statement,
         transfer,
       );
-    const { reply, charge } = await run(commandOf(statement));
+    const command = commandOf(statement);
+    const path = writtenPath(new Map(command).set('$db', statement.database));
+    const forwarded =
+      path && (await forwardStatement(services, { api: 'mongo', statement, subject: { path } }));
+    if (forwarded !== undefined) return forwarded;
+    const { reply, charge } = await run(command);
     const failure = reply.documents('writeErrors')?.[0];
     if (failure !== undefined) throw new StatementError(String(failure.get('errmsg')));
     const cursor = reply.nested('cursor');
@@ -102,7 +110,7 @@ function commandOf({ container, text, continuation }: Statement): Doc {
 /** In a cluster, the request for a statement's next page may reach another node than that of its cursor. */
 async function executeOnItsNode(operation: Operation): Promise<Doc> {
   const { services, client, body: command } = operation;
-  const payload = Buffer.concat([Buffer.of(0), encodeDocument(command)]);
+  const payload = payloadOf(command);
   const reply = decoded(await runCommand({ services, client, command, payload }));
   if (reply.has('code')) throw new StatementError(String(reply.get('errmsg')));
   operation.charge = client.lastRequest?.charge ?? 0;

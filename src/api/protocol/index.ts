@@ -83,3 +83,4 @@ export {
   unlessExisting,
   writeEach,
 } from './transfer.ts';
+export { type ForwardedStatement, forwardStatement, serveStatement } from './forwarded-statements.ts';

@@ -1,7 +1,7 @@
 /** What the MongoDB, Cassandra, Gremlin and Table APIs implement, and what their region gives them. */
 
 import type { Json, JsonObject } from '../../base/index.ts';
-import type { Engine } from '../../engine/index.ts';
+import type { Engine, RequestForwarder, Served } from '../../engine/index.ts';
 import type { SlowLog } from '../../monitor/index.ts';
 import type { AcceptConnection, HttpHandler, Runtime, SpillFolder } from '../../runtime/index.ts';
 import type { AccessControl } from './access.ts';
@@ -62,6 +62,8 @@ export interface ApiContext {
   readonly listsAllPeers?: boolean | undefined;
   /** Absent: this process has all of the region's connections. */
   readonly nodes?: ApiNodes | undefined;
+  /** Absent: the engine forwards a request's operations one by one. */
+  readonly forwarder?: RequestForwarder | undefined;
   /** In a region with several shards, each has its own instance of the API. */
   readonly shard?: number | undefined;
   /** Absent: no operation is listed as slow. */
@@ -137,6 +139,8 @@ interface ApiBase {
   runStatement(statement: Statement): Promise<StatementResult>;
   /** Answers a message of the same API on another node; see `ApiNodes.call`. */
   answerNode?(message: unknown): Promise<unknown>;
+  /** Runs a request that the same API in another region has given to its `forwarder`. */
+  serveForwarded(message: unknown): Promise<Served>;
   /** Cancels the API's timers. The region has already closed the connections. */
   close(): void;
 }

@@ -33,12 +33,14 @@ import { routeOf } from './http/route.ts';
 import { noteIfSlow } from './http/slow-report.ts';
 import { checkSpecialHeaders } from './http/special-headers.ts';
 import { refuseReboundPage } from './http/web-pages.ts';
+import { type ForwardedBulk, serveBulk } from './handlers/forwarded-bulk.ts';
 
 export interface SqlApiOptions {
   /** Absent: every setting is off. */
   readonly settings?: Settings | undefined;
   readonly engine: Engine;
   readonly runtime: Runtime;
+  readonly forwarder?: Service['forwarder'];
   readonly runStatement?: Service['runStatement'];
   /** Replacements for the resource provider's requests, which may always change definitions. */
   readonly provider?: Pick<Service, 'engine' | 'runStatement'>;
@@ -67,17 +69,9 @@ export interface SqlApi {
 
 /** The NoSQL protocol over HTTP; a failure of any kind is an answer with the protocol's status and body. */
 export function createSqlApi(options: SqlApiOptions): SqlApi {
-  const { engine, runtime, keys, access, isKeyPublic = false, endpoints, onFault } = options;
-  const { runStatement, slowLog, warn = () => undefined } = options;
-  const service: Service = {
-    ...strictContextOf(options),
-    engine,
-    runtime,
-    runStatement,
-    slowLog,
-    warn,
-    endpoints,
-  };
+  const { runtime, keys, access, isKeyPublic = false, onFault } = options;
+  const service = serviceOf(options);
+  service.forwarder?.listen('bulk', (message: ForwardedBulk) => serveBulk(service, message));
   const providerService: Service = { ...service, ...options.provider };
   const authentication = new Authentication(runtime, keys);
   const activityIds = new ActivityIds(runtime);
@@ -130,6 +124,11 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
     handler: withCors(handler, options.settings?.cors ?? []),
     refuse: (status) => refusalResponse(activityIds.next(), status),
   };
+}
+
+function serviceOf(options: SqlApiOptions): Service {
+  const { engine, forwarder, runtime, runStatement, slowLog, endpoints, warn = () => undefined } = options;
+  return { ...strictContextOf(options), engine, forwarder, runtime, runStatement, slowLog, warn, endpoints };
 }
 
 /** How an authorized request is served, and what follows once it has its response. */

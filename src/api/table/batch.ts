@@ -1,9 +1,7 @@
 /** `POST /$batch`: one entity-group transaction, or one read. */
 
-import type { Item, ItemTransaction } from '../../engine/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
 import { refusesStrictly } from '../protocol/index.ts';
-import { idOf } from './entity.ts';
 import { errorResponse, hasCode, TableError } from './errors.ts';
 import type { Exchange } from './exchange.ts';
 import {
@@ -17,9 +15,8 @@ import {
 import { ODataWriter } from './odata-writer.ts';
 import { readEntities } from './reads.ts';
 import { header, readRequest, type TableRequest } from './request.ts';
-import { throughRoleChanges } from './role-changes.ts';
-import { writeScope } from './tables.ts';
-import { decide, readWrite, type Write, writeResponse } from './writes.ts';
+import { readWrite, type Write, writeResponse } from './writes.ts';
+import { commitWrites } from './commit.ts';
 
 const OPERATIONS_MAX = 100;
 const STRICT_BYTES_MAX = 2 << 20;
@@ -92,19 +89,12 @@ async function runChangeset(exchange: Exchange, parts: readonly Part[]): Promise
       writes.push(write);
     }
     index = 0;
-    const first = writes[0] as Write;
-    const scope = writeScope(first.exchange.request.table, first.key.partitionKey);
-    exchange.meter.table = first.exchange.request.table;
-    let stored: (Item | undefined)[] = [];
-    const { engine, runtime } = exchange.context;
-    const writeAll = (transaction: ItemTransaction): void => {
-      stored = writes.map((write, at) => {
-        index = at;
-        const id = idOf(write.key.rowKey);
-        return transaction.write(id, decide(write, transaction.get(id), 'transaction'));
-      });
-    };
-    const { charge } = await throughRoleChanges(runtime, () => engine.items.transact(scope, writeAll));
+    const { table } = (writes[0] as Write).exchange.request;
+    exchange.meter.table = table;
+    const commit = { table, writes, isTransaction: true };
+    const { charge, stored } = await commitWrites(exchange.context, commit, (at) => {
+      index = at;
+    });
     exchange.meter.charge += charge;
     return writes.map((write, at) => embedResponse(writeResponse(write, stored[at]), at + 1));
   } catch (error) {

@@ -12,7 +12,7 @@ import { faultTargetOf } from './request-subject.ts';
 import { noteIfSlow } from './slow-report.ts';
 import { runStatement } from './statement.ts';
 import { createTable, deleteTable, listTables, readTable } from './tables.ts';
-import { writeEntity } from './writes.ts';
+import { type Commit, serveForwarded, writeEntity } from './commit.ts';
 
 const SERVICE_VERSION = '2019-02-02';
 const PRINTABLE_ID = /^[ -~]{1,1024}$/;
@@ -22,6 +22,7 @@ export function createTableApi(context: ApiContext): HttpApi {
   return {
     handle: withCors((http) => handle(context, http), context.origins ?? []),
     runStatement: (statement) => runStatement(context, statement),
+    serveForwarded: (message) => serveForwarded(context, message as Commit),
     close: () => undefined,
   };
 }

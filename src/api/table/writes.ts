@@ -12,7 +12,6 @@ import { numberOf } from './filter.ts';
 import { authorizeEntities } from './grant.ts';
 import { entityLink } from './odata-writer.ts';
 import { header, readJsonBody } from './request.ts';
-import { throughRoleChanges } from './role-changes.ts';
 import { writeScope } from './tables.ts';
 
 export interface Write {
@@ -81,11 +80,10 @@ export function decide(
   return { kind: 'put', body: itemBody(key, members), program, guard };
 }
 
-/** `stored` is the item after the write. */
-export function writeResponse(
-  { exchange, kind, key }: Write,
-  stored: { readonly etag: string | undefined; readonly body: Buffer | undefined } | undefined,
-): HttpResponse {
+/** The item after a write. */
+export type Stored = { readonly etag: string | undefined; readonly body: Buffer | undefined } | undefined;
+
+export function writeResponse({ exchange, kind, key }: Write, stored: Stored): HttpResponse {
   const { etag, body } = stored ?? {};
   if (etag === undefined || body === undefined) return { status: 204, headers: [], body: undefined };
   const headers = ['ETag', entityEtag(etag)];
@@ -97,15 +95,4 @@ export function writeResponse(
 
 export function targetOf(table: string, { partitionKey, rowKey }: EntityKey): ModifyTarget {
   return Object.assign(writeScope(table, partitionKey), { id: idOf(rowKey) });
-}
-
-export async function writeEntity(exchange: Exchange): Promise<HttpResponse> {
-  const write = readWrite(exchange);
-  const target = targetOf(exchange.request.table, write.key);
-  const { engine, runtime } = exchange.context;
-  const result = await throughRoleChanges(runtime, () =>
-    engine.items.modify(target, (current) => decide(write, current)),
-  );
-  exchange.meter.charge += result.charge;
-  return writeResponse(write, result);
 }

@@ -98,6 +98,7 @@ export class ShardRegion {
 
   /** Finishes the calls in flight, then flushes and closes. Later calls wait for the next leader. */
   async close(): Promise<void> {
+    await this.local.region?.drain();
     await this.#server?.drain();
     await this.local.close();
   }

@@ -9,7 +9,7 @@ import type { PartitionHost, PartitionReader } from '../../partition/index.ts';
 import { traitsOf } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
-import type { Forwarder } from '../consistency/forwarding.ts';
+import type { Forwarder } from '../forwarding/forwarder.ts';
 import type { LogHead, LogHeads, LogHeadsRequest } from '../messages.ts';
 
 interface LogHeadsOptions {

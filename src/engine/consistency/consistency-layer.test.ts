@@ -7,7 +7,7 @@ import type { ItemResult, ItemTarget } from '../messages.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { ConsistencyGuard } from './consistency-guard.ts';
 import { withConsistency } from './consistency-layer.ts';
-import type { Forwarder } from './forwarding.ts';
+import type { Forwarder } from '../forwarding/forwarder.ts';
 import type { LevelGate } from './level-gate.ts';
 
 const HEAD = {

@@ -115,7 +115,7 @@ export function sessionTokenOf(
 /** A cache: the session token changes only with each group commit, so all responses in between share it. */
 const lastTokens = new WeakMap<PartitionReader, { epoch: number; lsn: number; token: string }>();
 
-function presentToken(
+export function presentToken(
   state: AccountState,
   container: ContainerRecord,
   record: PartitionRecord,

@@ -5,7 +5,7 @@ import type { ErrorCode } from '../../errors/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 import type { FeedResult, ItemResult, RequestContext } from '../messages.ts';
-import type { ForwardedCall, Forwarder } from './forwarding.ts';
+import type { ForwardedCall, Forwarder } from '../forwarding/forwarder.ts';
 import { hedgedRequest } from './hedged-request.ts';
 import type { LevelGate } from './level-gate.ts';
 import { regionsThatLead } from './request-gate.ts';

@@ -32,7 +32,7 @@ import {
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
-import type { ForwardedCall } from '../consistency/forwarding.ts';
+import type { ForwardedCall } from '../forwarding/forwarder.ts';
 import {
   checkConsistency,
   checkIntendedContainer,

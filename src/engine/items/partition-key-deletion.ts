@@ -11,6 +11,7 @@ import type { KeyDeletion, ResultHead } from '../messages.ts';
 import { sizeCharge } from '../requests/charge.ts';
 import { tooLate } from '../requests/deadlines.ts';
 import type { ItemOperations } from './item-operations.ts';
+import { demandHome } from '../forwarding/deciders.ts';
 
 interface DeletionOptions {
   readonly region: string;
@@ -83,7 +84,7 @@ async function deleteAll(
   for await (const keys of keysOf(options, { handle, partition, key })) {
     if (isDue()) return hideAll();
     await Promise.all(keys.map((one) => write(() => items.deleteByKey(place.handle, record, one))));
-    await write(() => takeAwayExpired(directory, partition, keys));
+    await write(() => takeAwayExpired(options, partition, keys));
     charge += keys.length * sizeCharge(0);
   }
   return head();
@@ -130,7 +131,7 @@ function requireUnsplit(partition: PartitionWriter): void {
  * Removes the expired items. A delete does not find them, and a longer `defaultTtl` would bring them back.
  */
 async function takeAwayExpired(
-  directory: Directory,
+  { directory, region }: DeletionOptions,
   partition: PartitionWriter,
   keys: readonly ItemKey[],
 ): Promise<void> {
@@ -141,6 +142,7 @@ async function takeAwayExpired(
   });
   if (expired.length === 0) return;
   if (isSealed(directory.state, partition.number)) throw rangeGone();
+  demandHome(directory.state, region, partition.number);
   // Items with large conflicts may not fit into one entry together, so fall back to one entry each.
   await (partition.writes.expire(expired) ??
     Promise.all(expired.map((key) => partition.writes.expire([key]))));

@@ -24,7 +24,7 @@ import {
   partitionsOverlapping,
 } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
-import type { ForwardedCall, Forwarder } from '../consistency/forwarding.ts';
+import type { ForwardedCall, Forwarder } from '../forwarding/forwarder.ts';
 import { headOf, sessionDemand } from '../consistency/request-gate.ts';
 import { convertedSource } from '../feeds/converted-source.ts';
 import { scopeOf } from '../feeds/feed-scope.ts';

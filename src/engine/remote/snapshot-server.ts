@@ -13,7 +13,7 @@ import type { ItemNumber, QuerySource, SourceItem } from '../../scan/index.ts';
 import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { rangeGone } from '../catalog/region-partitions.ts';
-import type { Forwarder } from '../consistency/forwarding.ts';
+import type { Forwarder } from '../forwarding/forwarder.ts';
 import { headOf, sessionDemand } from '../consistency/request-gate.ts';
 import { openLiveCells } from '../feeds/live-cell-source.ts';
 import { groupPartition } from '../feeds/partition-groups.ts';

@@ -39,6 +39,7 @@ export function growingEngine(own: Engine, routed: Engine): Engine {
     region: own.region,
     items,
     access: routed.access,
+    forwarding: routed.forwarding,
     resources: either('resources'),
     scripts: either('scripts'),
     conflicts: either('conflicts'),

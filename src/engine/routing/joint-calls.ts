@@ -23,14 +23,13 @@ export async function routeJoint(
     if (scope.reserver === undefined) return transactAcrossShards(options, scope, body);
     throw new DatabaseError('BadRequest', 'The logical partitions of one transaction must be in one shard.');
   }
-  const result = await router.transact(scope, (whole) =>
-    body(
-      all.map((_, part) => ({
-        get: (id) => whole.get(`${part} ${id}`),
-        write: (id, change) => whole.write(`${part} ${id}`, change),
-        ...(whole.whenApplied && { whenApplied: (listener) => whole.whenApplied?.(listener) }),
-      })),
-    ),
-  );
-  return result as JointResult;
+  return (await router.transact(scope, (whole) => body(asParts(scope, whole)))) as JointResult;
+}
+
+export function asParts(scope: JointScope, whole: ItemTransaction): ItemTransaction[] {
+  return [scope, ...scope.others].map((_, part) => ({
+    get: (id) => whole.get(`${part} ${id}`),
+    write: (id, change) => whole.write(`${part} ${id}`, change),
+    ...(whole.whenApplied && { whenApplied: (listener) => whole.whenApplied?.(listener) }),
+  }));
 }

@@ -59,6 +59,11 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
       },
     },
     pay: (request, units) => router.call('pay', request, units),
+    forwarding: {
+      forward: (...all) => router.call('forward', ...all),
+      positions: (...all) => router.call('positions', ...all),
+      reach: (...all) => router.call('reach', ...all),
+    },
     conflicts: {
       list: (path, withDetails, withHidden) => listConflicts(router, path, withDetails, withHidden),
       awaitsCorrection: (path) => awaitsCorrection(router, path),

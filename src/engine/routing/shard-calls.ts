@@ -22,14 +22,20 @@ export interface Addressed extends RequestContext {
 }
 
 /** Arguments and results are plain data, except for callbacks, which stay within a process. */
-export function shardOperations({ items, scripts, resources, conflicts, keyProposals, pay }: Engine) {
+export function shardOperations({
+  items,
+  scripts,
+  resources,
+  conflicts,
+  keyProposals,
+  pay,
+  forwarding,
+}: Engine) {
   assert(keyProposals !== undefined, 'a shard serves calls with its own engine');
-  const transact: Items['transact'] = (scope, body) =>
-    'others' in scope
-      ? items.transactMany(scope as JointScope, (parts) => body(asOne(parts)))
-      : items.transact(scope, body);
+  const transact = transactAsOne(items);
   return {
     ...items,
+    ...forwarding,
     transact,
     pay,
     async readMany(request: ReadManyRequest) {
@@ -59,7 +65,14 @@ export function shardOperations({ items, scripts, resources, conflicts, keyPropo
   };
 }
 
-/** See joint-calls.ts. */
+/** A `transact` that also takes the scope of a `transactMany`; see joint-calls.ts. */
+export function transactAsOne(items: Items): Items['transact'] {
+  return (scope, body) =>
+    'others' in scope
+      ? items.transactMany(scope as JointScope, (parts) => body(asOne(parts)))
+      : items.transact(scope, body);
+}
+
 function asOne(parts: readonly ItemTransaction[]): ItemTransaction {
   const partOf = (name: string) => parts[Number.parseInt(name, 10)] as ItemTransaction;
   const idOf = (name: string) => name.slice(name.indexOf(' ') + 1);

@@ -16,10 +16,9 @@ import {
   formerRangesOf,
   movesOf,
   rangeIdOf,
-  regionServing,
   shardOf,
   takesWrites,
-  writeRegionFor,
+  deciderOf,
 } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { partitionKeyRange } from '../../resource/index.ts';
@@ -72,7 +71,12 @@ const METADATA: readonly OperationName[] = [
   'renewKeys',
   'withdrawKeys',
   'pay',
+  'forward',
+  'positions',
+  'reach',
 ];
+/** These take as long as a container or a client's request is large. */
+const UNTIMED: readonly OperationName[] = ['replaceContainer', 'proposeKeys', 'forward', 'reach'];
 const CALLBACK_FAILED = new DatabaseError('BadRequest', 'The callback of a routed transaction threw.');
 
 export class ShardRouter {
@@ -152,17 +156,15 @@ export class ShardRouter {
     const { runtime, directory, transport, region: here } = this.#options;
     const { region, shard } = this.#placeOf(request, redirectedTo);
     // A read region must not take writes just because its copy of the shard is offline.
-    const isForwardable = 'isForwardable' in request && request.isForwardable === true;
+    const { isForwardable = false } = request;
     if (region !== here && !isReadOperation(name))
-      demandWriteRole(directory.state, isForwardable ? writeRegionFor(directory.state, here) : here);
+      demandWriteRole(directory.state, deciderOf(directory.state, { region: here, isForwardable }).region);
     const elapsedMs = runtime.monotonicMs() - startMs;
     const call = { shard, name, request, rest, elapsedMs, revision: directory.state.revision };
     const outcome = await new Promise<ShardOutcome>((resolve) => {
-      // Checking a new unique key takes as long as the container is large.
-      const deadline =
-        name === 'replaceContainer' || name === 'proposeKeys'
-          ? undefined
-          : this.#deadlines.begin(startMs, () => resolve('unknown'));
+      const deadline = UNTIMED.includes(name)
+        ? undefined
+        : this.#deadlines.begin(startMs, () => resolve('unknown'));
       void transport.send(region, call).then((answer) => {
         deadline?.end();
         resolve(answer);
@@ -204,8 +206,9 @@ export class ShardRouter {
 
   #placeOf(request: Addressed, named = request.shard): { readonly region: string; readonly shard: number } {
     const { directory, region } = this.#options;
+    // The shard itself forwards the writes that have a home, so the question names no container.
     const shard = named ?? shardFor(this.containerOf(request.path), request);
-    return { shard, region: regionServing(directory.state, shard, region) };
+    return { shard, region: deciderOf(directory.state, { region, shard }).region };
   }
 
   #countUnserved(name: OperationName): void {

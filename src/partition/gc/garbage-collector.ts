@@ -45,7 +45,7 @@ export interface Stability {
   /** What every member is known to have applied. */
   readonly stableIn: (partition: FlushablePartition) => VersionVector;
   /** Whether this region is responsible for removing the items that an origin wrote last. */
-  readonly isOurs: (origin: Origin) => boolean;
+  readonly isOurs: (origin: Origin, partition: number) => boolean;
   /** The origins of the current members. */
   readonly members: () => readonly Origin[];
 }
@@ -73,8 +73,9 @@ export class GarbageCollector {
 
   /** Runs one round over the partitions. */
   async collect(partitions: readonly FlushablePartition[], stability: Stability): Promise<void> {
-    const { stableIn, isOurs, members } = stability;
+    const { stableIn, members } = stability;
     for (const partition of partitions) {
+      const isOurs = (origin: Origin): boolean => stability.isOurs(origin, partition.number);
       this.#stabilities.set(partition, stability);
       // The partition may have been dropped or split since the round began.
       if (partition.isEnded) continue;
@@ -106,7 +107,7 @@ export class GarbageCollector {
   async #endRaces(
     partition: FlushablePartition,
     stable: VersionVector,
-    isOurs: Stability['isOurs'],
+    isOurs: (origin: Origin) => boolean,
   ): Promise<void> {
     const { turn, backpressure } = this.#options;
     const corrector = this.#correctors.get(partition) ?? new Corrector(partition);
@@ -273,7 +274,10 @@ function collectibleDirtyKeys({ items }: FlushablePartition): ItemKey[] {
 }
 
 /** A region that may not write now tries again in the next round, and the other regions log notices too. */
-async function reportVisibility(partition: FlushablePartition, isOurs: Stability['isOurs']): Promise<void> {
+async function reportVisibility(
+  partition: FlushablePartition,
+  isOurs: (origin: Origin) => boolean,
+): Promise<void> {
   try {
     for (
       let durable = partition.writes.reportVisibility(isOurs);

@@ -122,7 +122,7 @@ export class PartitionHost implements PartitionTable {
   /** See GarbageCollector. */
   collect(
     stableIn: (partition: PartitionReader) => VersionVector,
-    isOurs: (origin: Origin) => boolean,
+    isOurs: (origin: Origin, partition: PartitionNumber) => boolean,
     members: () => readonly Origin[],
   ): Promise<void> {
     for (const partition of this.#open.all()) this.#shared.compactor.check(partition);

@@ -156,7 +156,12 @@ export class LinkChannel implements Channel {
 
   /** Call it when the faults change, so that a removed fault no longer delays the queued frames. */
   conditionChanged(): void {
-    const { delayMs, jitterMs } = this.#direction.condition;
+    const { isCut, delayMs, jitterMs } = this.#direction.condition;
+    // Otherwise the first frame after the cut would be lost too.
+    if (this.#hasLost && !isCut && !this.#isClosed) {
+      this.#break();
+      return;
+    }
     const latestMs = this.#nowMs() + delayMs + jitterMs;
     for (const queue of [this.#light, this.#heavy]) {
       for (const queued of queue) queued.dueMs = Math.min(queued.dueMs, latestMs);

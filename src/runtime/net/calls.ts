@@ -1,6 +1,7 @@
 /**
  * The one RPC between regions and nodes. Calls (*questions*) on a channel are numbered, so their answers may
- * arrive in any order, and a repeated answer is ignored. A `CallEncoding` writes them into frames.
+ * arrive in any order, and a repeated question or answer is ignored. A `CallEncoding` writes them into
+ * frames.
  */
 import type { Runtime } from '../runtime.ts';
 import { type CallEncoding, type CallMessage, encodingOf } from './call-encodings.ts';
@@ -131,7 +132,9 @@ export function answerCalls(
   };
   const outbox: Outbox | undefined =
     batching && new Outbox(batching, channel, ({ id }) => outbox?.post({ id, isUnsendable: true }));
-  const serve = ({ id, question }: CallMessage, encoding: CallEncoding, batch?: Outbox): void =>
+  const isNew = noveltyTest();
+  const serve = ({ id, question }: CallMessage, encoding: CallEncoding, batch?: Outbox): void => {
+    if (!isNew(id)) return;
     void answer(question).then((given) => {
       if (batch !== undefined) return batch.post({ id, answer: given });
       try {
@@ -141,6 +144,7 @@ export function answerCalls(
         close();
       }
     });
+  };
   channel.onFrame((frame) => {
     const encoding = encodingOf(frame);
     const content = read(encoding, frame);
@@ -151,6 +155,23 @@ export function answerCalls(
     else serve(content, encoding);
   });
   channel.onClose(onClosed);
+}
+
+/** A question that this many later ones have overtaken counts as lost. */
+const OVERTAKING_MAX = 65_536;
+
+/** Tells whether a question's number is new. A faulty link repeats and reorders frames. */
+function noveltyTest(): (id: number) => boolean {
+  let next = 1;
+  const early = new Set<number>();
+  return (id) => {
+    if (id < next || early.has(id)) return false;
+    if (id === next) next++;
+    else early.add(id);
+    if (early.size > OVERTAKING_MAX) next = [...early].reduce((least, one) => Math.min(least, one));
+    while (early.delete(next)) next++;
+    return true;
+  };
 }
 
 function read(encoding: CallEncoding, frame: Buffer): CallMessage | readonly CallMessage[] | Error {

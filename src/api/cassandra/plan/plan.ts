@@ -30,6 +30,10 @@ export interface Plan {
   source?: { readonly kind: CqlStatement['kind']; readonly text: string };
   readonly table?: Table | undefined;
   readonly suggestedIndex?: string | undefined;
+  /** The tables whose rows the statement writes. */
+  readonly written?: readonly Table[];
+  readonly isConditional?: boolean;
+  readonly isLoggedBatch?: boolean;
   /** Present if the statement can be part of a batch. */
   readonly mutations?: (request: Request) => Mutation[];
   /** The partitions that a SELECT or a BATCH names. */
@@ -67,6 +71,8 @@ export function compilePlan(statement: CqlStatement, catalog: Catalog, keyspace:
         table,
         routing,
         mutations,
+        written: [table],
+        isConditional: statement.condition !== undefined,
         run: (request) => commitMutations(request, mutations(request), undefined),
       };
     }
@@ -119,6 +125,9 @@ function compileBatch(
   return {
     variables,
     table: statements[0] && catalog.table(statements[0].table, keyspace),
+    written: statements.map(({ table }) => catalog.table(table, keyspace)),
+    isConditional: statements.some(({ condition }) => condition !== undefined),
+    isLoggedBatch: type === 'logged',
     partitions: (request) => parts.flatMap((part) => part.mutations(request)),
     run: (request) =>
       runBatch(

@@ -17,6 +17,11 @@ export class Reader {
     return this.#data.length - this.#at;
   }
 
+  /** The last bytes, whether or not they were read. */
+  last(length: number): Buffer {
+    return this.#data.subarray(this.#data.length - length);
+  }
+
   #skip(length: number): number {
     if (length < 0 || length > this.remaining)
       throw new CqlError(this.#errorKind, `Not enough bytes to read a field of length ${length}`);

@@ -1,63 +1,21 @@
 /** The messages of one connection: handshake, authentication, statements and events. */
 
 import { sameSecret } from '../../../base/index.ts';
-import { DatabaseError } from '../../../errors/index.ts';
 import type { Cancel } from '../../../runtime/index.ts';
-import { imitatesAzure, PartialWriteError } from '../../protocol/index.ts';
+import { imitatesAzure } from '../../protocol/index.ts';
 import type { CqlNode } from '../cql-node.ts';
-import { CqlError, refuse } from '../errors.ts';
-import { type Plan, runBatch } from '../plan/plan.ts';
+import { CqlError } from '../errors.ts';
 import { releaseOf } from '../release.ts';
-import type { Request, Result, Session } from '../request.ts';
-import { noteIfSlow } from '../slow-report.ts';
+import type { Request, Session } from '../request.ts';
 import { type BoundStatement, faultTargetOf } from '../statement-subject.ts';
 import type { Reader, Writer } from '../types/bytes.ts';
-import {
-  bindValues,
-  type Parameters,
-  readParameters,
-  readPreparedKeyspace,
-  readStatement,
-  violation,
-} from './requests.ts';
-import { type Attempt, writePrepared, writeResult } from './responses.ts';
-
-export const OPCODES = {
-  error: 0x00,
-  startup: 0x01,
-  ready: 0x02,
-  authenticate: 0x03,
-  options: 0x05,
-  supported: 0x06,
-  query: 0x07,
-  result: 0x08,
-  prepare: 0x09,
-  execute: 0x0a,
-  register: 0x0b,
-  event: 0x0c,
-  batch: 0x0d,
-  authResponse: 0x0f,
-  authSuccess: 0x10,
-};
-
-export interface Response {
-  readonly opcode: number;
-  readonly charge?: number;
-  write?(out: Writer): void;
-}
-
-export interface Message {
-  readonly opcode: number;
-  readonly version: number;
-  readonly body: Reader;
-  /** What an error response needs to know about the request. It is filled in as the body is decoded. */
-  readonly attempt: Attempt;
-  readonly trace?: Request['trace'];
-}
+import { readPreparedKeyspace, readStatement, violation } from './requests.ts';
+import { type Attempt, writePrepared } from './responses.ts';
+import { bindMessage, type Message, OPCODES, type Response, responseOf } from './messages.ts';
+import { runInItsRegion } from './forwarded-messages.ts';
 
 /** Every driver sends its user name on every connection, so this option needs no support from a driver. */
 const REGIONS_SUFFIX = '+regions';
-const BATCH_TYPES = ['logged', 'unlogged', 'counter'] as const;
 const EVENT_TYPES = ['TOPOLOGY_CHANGE', 'STATUS_CHANGE', 'SCHEMA_CHANGE'];
 
 function supported(isStrict: boolean): Response {
@@ -133,6 +91,7 @@ export class Conversation {
     switch (opcode) {
       case OPCODES.query:
       case OPCODES.execute:
+      case OPCODES.batch:
         return this.#execute(message);
       case OPCODES.prepare: {
         const text = readStatement(body);
@@ -142,8 +101,6 @@ export class Conversation {
         );
         return { opcode: OPCODES.result, write: (out) => writePrepared(out, id, plan, version) };
       }
-      case OPCODES.batch:
-        return this.#batch(message);
       case OPCODES.register:
         return this.#register(body);
       default:
@@ -192,75 +149,16 @@ export class Conversation {
     return { opcode: OPCODES.ready };
   }
 
-  #planOf(source: Buffer | string, { keyspace = this.#session.keyspace }: Parameters): Plan {
-    return typeof source === 'string' ? this.#node.compile(source, keyspace) : this.#node.planOf(source);
-  }
-
-  #execute({ opcode, version, body, attempt, trace }: Message): Promise<Response> {
-    const isPrepared = opcode === OPCODES.execute;
-    const source = readSource(body, isPrepared);
-    const metadataId = isPrepared && version >= 5 ? body.raw(body.short()) : undefined;
-    const parameters = readParameters(body, version);
-    const plan = this.#planOf(source, parameters);
-    if (this.isEnding && !plan.readsTopology) throw ending();
-    attempt.consistency = parameters.consistency;
-    attempt.writeType = plan.isRead ? undefined : 'SIMPLE';
-    const request = this.#node.request(
-      plan,
-      this.#session,
-      parameters,
-      bindValues(plan.variables, parameters),
+  #execute(message: Message): Promise<Response> {
+    const bound = bindMessage(this.#node, this.#session, message);
+    const { request, statements } = bound;
+    if (this.isEnding && !statements[0]?.plan.readsTopology) throw ending();
+    if (!this.#node.context.faults?.isActive) return runInItsRegion(this.#node, message, bound);
+    return strike(request, statements, message.attempt).then(
+      () => runInItsRegion(this.#node, message, bound),
+      (error: unknown) => responseOf(bound, Promise.reject(error)),
     );
-    if (trace !== undefined) request.trace = trace;
-    // Only results with fixed columns can skip their metadata. Those of a conditional write depend on its
-    // outcome.
-    const known = metadataId &&
-      plan.columns && { id: metadataId, isSkipped: parameters.skipsMetadata === true };
-    const running = request.node.context.faults?.isActive
-      ? strike(request, [{ plan, values: request.values }], attempt).then(() => plan.run(request))
-      : plan.run(request);
-    return resultOf(request, [plan], running, (out, result) => writeResult(out, result, version, known));
   }
-
-  #batch({ version, body, attempt, trace }: Message): Promise<Response> {
-    const type = BATCH_TYPES[body.byte()] ?? violation('Invalid BATCH message type');
-    const entries = body.list(() => ({
-      source: readSource(body, body.byte() === 1),
-      values: body.list(() => body.value()),
-    }));
-    const parameters = readParameters(body, version);
-    const statements = entries.map(({ source, values }) => {
-      const plan = this.#planOf(source, parameters);
-      const { variables, mutations } = plan;
-      if (mutations === undefined)
-        refuse('Invalid statement in batch: only UPDATE, INSERT and DELETE statements are allowed.');
-      return { plan, mutations, values: bindValues(variables, { values }) };
-    });
-    const request = this.#node.request({}, this.#session, parameters, []);
-    if (trace !== undefined) request.trace = trace;
-    attempt.consistency = request.options.consistency;
-    attempt.writeType = 'UNLOGGED_BATCH';
-    const run = () =>
-      runBatch(
-        request,
-        type,
-        statements.map(
-          ({ mutations, values }) =>
-            () =>
-              mutations({ ...request, values }),
-        ),
-      );
-    const running = request.node.context.faults?.isActive
-      ? strike(request, statements, attempt).then(run)
-      : run();
-    const plans = statements.map(({ plan }) => plan);
-    return resultOf(request, plans, running, (out, result) => writeResult(out, result, version));
-  }
-}
-
-/** The id of a prepared statement, or the text of another. */
-function readSource(body: Reader, isPrepared: boolean): Buffer | string {
-  return isPrepared ? body.raw(body.short()) : readStatement(body);
 }
 
 /** Lets an injected fault strike the request. */
@@ -275,26 +173,4 @@ async function strike(
     attempt.isReplyLost = true;
   };
   if (target !== undefined) await context.faults?.strike(context, { ...target, loseReply });
-}
-
-function resultOf(
-  request: Request,
-  plans: readonly Plan[],
-  running: Promise<Result>,
-  write: (out: Writer, result: Result) => void,
-): Promise<Response> {
-  return running.then(
-    (result): Response => {
-      noteIfSlow(request, plans, result);
-      return { opcode: OPCODES.result, charge: request.charge, write: (out) => write(out, result) };
-    },
-    (error: unknown) => {
-      noteIfSlow(request, plans, undefined, error);
-      if (!request.steps.hasEffect || error instanceof CqlError || error instanceof DatabaseError)
-        throw error;
-      // Report a timeout: the request may have written, and drivers would repeat it after a server error.
-      request.node.context.onFault(error);
-      throw new PartialWriteError(new CqlError('server', 'Internal server error'));
-    },
-  );
 }

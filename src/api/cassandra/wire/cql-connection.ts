@@ -5,7 +5,8 @@ import type { CqlNode } from '../cql-node.ts';
 import { CqlError } from '../errors.ts';
 import { releaseOf } from '../release.ts';
 import { Reader, Writer } from '../types/bytes.ts';
-import { Conversation, OPCODES, type Response } from './conversation.ts';
+import { Conversation } from './conversation.ts';
+import { OPCODES, type Response } from './messages.ts';
 import { FrameBatch } from './frame-batch.ts';
 import { FrameReader, HEADER_BYTES, SEGMENTED_VERSION } from './frame-reader.ts';
 import { compress, decompress } from './lz4.ts';
@@ -163,6 +164,13 @@ export class CqlConnection implements ConnectionHandler {
     const attempt: Attempt = { consistency: undefined, writeType: undefined };
     this.#inFlight.count++;
     let bytes = 0;
+    let slots = 1;
+    // Requests that wait for another region must not hold up those for other tables.
+    const onForward = (): void => {
+      this.#inFlight.count -= slots;
+      slots = 0;
+      if (this.#isPaused) this.#node.context.runtime.soon(() => this.#serveBuffered());
+    };
     let written: Promise<void> | undefined;
     try {
       const body = new Reader(this.#bodyOf(frame, flags, version));
@@ -170,7 +178,7 @@ export class CqlConnection implements ConnectionHandler {
       this.#inFlight.bytes += bytes;
       const trace = flags & FLAGS.payload ? readTrace(body) : undefined;
       if (opcode === OPCODES.register && this.#conversation.isAuthenticated) this.#noteRegister();
-      const response = await this.#conversation.respond({ opcode, version, body, attempt, trace });
+      const response = await this.#conversation.respond({ opcode, version, body, attempt, trace, onForward });
       if (response.opcode === OPCODES.authSuccess) this.#connection.signIn?.();
       written = attempt.isReplyLost ? this.#close() : this.#send(stream, response);
       if (response.opcode === OPCODES.authenticate && version >= SEGMENTED_VERSION) this.#sendSegments();
@@ -180,7 +188,7 @@ export class CqlConnection implements ConnectionHandler {
     }
     // This await always yields, so that a series of bad frames cannot recurse through `#serveBuffered`.
     await written;
-    this.#inFlight.count--;
+    this.#inFlight.count -= slots;
     this.#inFlight.bytes -= bytes;
     if (this.#isPaused) this.#serveBuffered();
   }

@@ -66,6 +66,9 @@ export interface Results {
   readonly omitsProperties: boolean;
 }
 
+/** Runs a request in its graph's home. False if that has become this region. */
+type Forward = () => Promise<boolean>;
+
 /** What the requests of a region share. */
 interface Shared {
   readonly pool: MemoryPool;
@@ -120,10 +123,10 @@ export class Execution {
 
   /**
    * Starts the request and returns its lazy results. It starts over after a write conflict, unless it has
-   * written.
+   * written. Undefined if the request writes to a graph with another home, and `forward` has run it.
    */
-  async start(query: Query, grant: Grant): Promise<Results> {
-    const attempt = (): Promise<Results> => this.#attempt(query, grant);
+  async start(query: Query, grant: Grant, forward?: Forward): Promise<Results | undefined> {
+    const attempt = (): Promise<Results | undefined> => this.#attempt(query, grant, forward);
     let previous: WriteConflict | undefined;
     for (let attempts = 1; ; attempts++) {
       try {
@@ -202,7 +205,11 @@ export class Execution {
   }
 
   /** Compiles every statement, runs all but the last, and returns the lazy results of the last. */
-  async #attempt({ gremlin, bindings, references = [] }: Query, grant: Grant): Promise<Results> {
+  async #attempt(
+    { gremlin, bindings, references = [] }: Query,
+    grant: Grant,
+    forward: Forward | undefined,
+  ): Promise<Results | undefined> {
     const context = this.#context;
     const script = typeof gremlin === 'string' ? gremlin : undefined;
     const refuseIfStrict = (kind: 'malformed' | 'compile', reason: string): void => {
@@ -210,7 +217,8 @@ export class Execution {
     };
     if (Buffer.byteLength(script ?? '') > SERVICE_LIMITS.scriptBytes)
       refuseIfStrict('malformed', `A script may have ${SERVICE_LIMITS.scriptBytes} bytes.`);
-    if (references.length > 0) await this.#attach(references, this.#open(grant));
+    // A script reads its bindings while it is parsed.
+    if (script !== undefined && references.length > 0) await this.#attach(references, this.#open(grant));
     const nowMs = context.runtime.nowMs();
     const dialect = {
       datetimeMs: () => (refusesStrictly(context, 'gremlin', 'datetime()', grant.path) ? undefined : nowMs),
@@ -223,6 +231,13 @@ export class Execution {
     if (calls.length > LIMITS.steps) fail('compile', `A request may have ${LIMITS.steps} steps.`);
     checkStrictly(this.#context, 'gremlin', grant.path, () => calls.forEach(checkServiceSupport));
     if (this.takesFaults && this.#context.faults?.isActive) await this.#strike(statements, grant);
+    const { path } = grant;
+    if (this.writes && !grant.isReadOnly && context.forwarder?.isNeeded({ path }) && (await forward?.())) {
+      // The home has reported the request.
+      this.#statements = [];
+      return undefined;
+    }
+    if (script === undefined && references.length > 0) await this.#attach(references, this.#open(grant));
     const compiled = statements.map((statement) => this.#compile(statement.calls, grant, script));
     this.#statements = statements;
     for (const { flow } of compiled.slice(0, -1)) await drain(flow);

@@ -37,16 +37,18 @@ function locate(script: unknown, position: number | undefined): string {
   return ` @ line ${lines.length}, column ${(lines.at(-1) ?? '').length + 1}.`;
 }
 
+type Output = Pick<Connection, 'write' | 'drained' | 'userAgent'>;
+
 export class Reply {
   readonly request: Request;
   format: Format;
   execution: Execution | undefined;
   readonly #context: ApiContext;
-  readonly #connection: Connection;
+  readonly #connection: Output;
   readonly #activityId: string;
   #reported = { charge: 0, ms: 0 };
 
-  constructor(context: ApiContext, connection: Connection, request: Request, format: Format) {
+  constructor(context: ApiContext, connection: Output, request: Request, format: Format) {
     this.#context = context;
     this.#connection = connection;
     this.#activityId = context.runtime.uuid();

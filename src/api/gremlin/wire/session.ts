@@ -8,56 +8,27 @@ import type { Connection, ConnectionHandler } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { refusesStrictly } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
-import { Traversal } from '../language/syntax.ts';
-import { ValueMap } from '../language/values.ts';
 import { LIMITS } from '../limits.ts';
-import type { Execution, Grant, Query } from '../traversal/execution.ts';
-import { decodeBinary, decodeBinaryHead } from './binary-reader.ts';
-import { encodeBinary } from './binary-writer.ts';
-import { type Format, plain, Request } from './format.ts';
-import { decodeGraphson, decodeGraphsonHead } from './graphson-reader.ts';
-import { encodeGraphson } from './graphson-writer.ts';
-import { hasJavaClasses } from './java-classes.ts';
+import type { Execution, Grant } from '../traversal/execution.ts';
+import { Request } from './format.ts';
 import { Reply } from './reply.ts';
-
-/**
- * Like Gremlin Server, a session answers a binary message with a binary one, because some Java serializers
- * read nothing else. The exception is `application/json`, which web pages send: they get text.
- */
-function graphson(version: 1 | 2 | 3, framing: 'text' | 'binary'): Format {
-  return {
-    decodeHead: decodeGraphsonHead,
-    decode: decodeGraphson,
-    encode(response) {
-      const text = encodeGraphson(response, version);
-      return framing === 'text' ? text : Buffer.from(text);
-    },
-  };
-}
+import {
+  BINARY_FORMAT,
+  type ForwardedTraversal,
+  GRAPHSON_3_FORMAT,
+  type Message,
+  prepare,
+  type Responses,
+  TEXT_FORMAT,
+  unwrap,
+} from './requests.ts';
 
 /** The estimated heap cost of a request that waits for authentication, besides its bytes. */
 const WAITING_REQUEST_BYTES = 500;
-const TEXT_FORMAT = graphson(2, 'text');
-const SERVICE_FORMAT = graphson(2, 'binary');
-const JAVA_FORMAT = graphson(1, 'binary');
-const GRAPHSON_3_FORMAT = graphson(3, 'binary');
-const BINARY_FORMAT: Format = { decodeHead: decodeBinaryHead, decode: decodeBinary, encode: encodeBinary };
-const FORMATS = new Map<string, Format>([
-  ['application/json', TEXT_FORMAT],
-  ['application/vnd.gremlin-v1.0+json', SERVICE_FORMAT],
-  ['application/vnd.gremlin-v2.0+json', SERVICE_FORMAT],
-  ['application/vnd.gremlin-v3.0+json', GRAPHSON_3_FORMAT],
-  ['application/vnd.gremlin-v3.0+json;types=false', SERVICE_FORMAT],
-  ['application/vnd.graphbinary-v1.0', BINARY_FORMAT],
-]);
-
-function formatOf(mimeType: string, body: Buffer): Format | undefined {
-  const format = FORMATS.get(mimeType) ?? FORMATS.get(mimeType.split(';')[0] ?? '');
-  return format === SERVICE_FORMAT && hasJavaClasses(body) ? JAVA_FORMAT : format;
-}
 
 interface Waiting {
   readonly reply: Reply;
+  readonly message: Message;
   /** The body of a request that arrived before sign-in. */
   readonly undecoded?: Buffer;
 }
@@ -73,22 +44,6 @@ function credentialsOf({ args }: Request): Credentials {
   const [, database, container] = /^\/?dbs\/([^/]+)\/colls\/([^/]+)\/?$/.exec(user) ?? [];
   if (!database || !container) fail('unauthorized', 'The user name must be /dbs/DATABASE/colls/GRAPH.');
   return { path: { database, container }, key: Buffer.from(key) };
-}
-
-function queryOf({ op, args, references }: Request, context: ApiContext): Query {
-  const gremlin = args.get('gremlin');
-  if (
-    op !== 'eval' &&
-    (op !== 'bytecode' || refusesStrictly(context, 'gremlin', 'Bytecode in place of a script'))
-  )
-    fail('malformed', `Unsupported request operation: '${op}'.`);
-  if (op === 'bytecode' && gremlin instanceof Traversal) return { gremlin, references };
-  if (typeof gremlin !== 'string')
-    fail('malformed', "The argument 'gremlin' is missing or has the wrong type.");
-  const bindings = args.get('bindings') ?? new ValueMap();
-  if (!(bindings instanceof ValueMap)) fail('malformed', 'The bindings must be a map.');
-  for (const [, value] of bindings.entries()) plain(value);
-  return { gremlin, bindings, references };
 }
 
 export class Session implements ConnectionHandler {
@@ -114,11 +69,12 @@ export class Session implements ConnectionHandler {
   onData(data: Buffer, isText: boolean): void {
     const reply = new Reply(this.#context, this.#connection, new Request(), TEXT_FORMAT);
     try {
-      const body = this.#open(data, isText, reply);
+      const message = { data, isText };
+      const body = this.#open(message, reply);
       if (reply.request.op === 'authentication') this.#authenticate(reply, body);
       else if (reply.request.op === 'close') reply.send(204);
-      else if (this.#credentials === undefined) this.#challenge(reply, body);
-      else this.#waiting.push({ reply });
+      else if (this.#credentials === undefined) this.#challenge(reply, message, body);
+      else this.#waiting.push({ reply, message });
     } catch (error) {
       reply.fail(error);
     }
@@ -131,11 +87,8 @@ export class Session implements ConnectionHandler {
   }
 
   /** Sets the reply's format, and returns the message's body. */
-  #open(data: Buffer, isText: boolean, reply: Reply): Buffer {
-    const start = isText ? 0 : 1 + (data[0] ?? 0);
-    const mimeType = data.toString('latin1', 1, start);
-    const body = data.subarray(start);
-    const format = isText ? TEXT_FORMAT : formatOf(mimeType, body);
+  #open(message: Message, reply: Reply): Buffer {
+    const { mimeType, body, format } = unwrap(message);
     const isMissingInAzure = format === GRAPHSON_3_FORMAT || format === BINARY_FORMAT;
     const isRefused =
       format === undefined ||
@@ -152,13 +105,13 @@ export class Session implements ConnectionHandler {
   /**
    * Queues a request until sign-in. Only the first gets a challenge, whose answer starts or refuses them all.
    */
-  #challenge(reply: Reply, body: Buffer): void {
+  #challenge(reply: Reply, message: Message, body: Buffer): void {
     const bytes = this.#unauthenticatedBytes + body.length + WAITING_REQUEST_BYTES;
     if (bytes > LIMITS.unauthenticatedBytes)
       fail('unauthorized', 'Too many requests wait for authentication.');
     this.#unauthenticatedBytes = bytes;
     if (this.#waiting.length === 0) reply.send(407);
-    this.#waiting.push({ reply, undecoded: body });
+    this.#waiting.push({ reply, message, undecoded: body });
   }
 
   #authenticate(reply: Reply, body: Buffer): void {
@@ -203,7 +156,7 @@ export class Session implements ConnectionHandler {
     this.#isPaused = isFull;
   }
 
-  async #run({ reply, undecoded }: Waiting, credentials: Credentials): Promise<void> {
+  async #run({ reply, message, undecoded }: Waiting, credentials: Credentials): Promise<void> {
     const { request } = reply;
     const execution = this.#createExecution();
     execution.takesFaults = true;
@@ -212,12 +165,10 @@ export class Session implements ConnectionHandler {
     this.#hasSeenWriteRegion ||= this.#isWriteRegion;
     try {
       if (undecoded !== undefined) reply.format.decode(undecoded, request);
-      execution.budget.reserveUntilClosed(request.decodedBytes);
-      execution.budget.requestTimeout(
-        request.args.get('evaluationTimeout') ?? request.args.get('scriptEvaluationTimeout'),
-      );
-      const results = await execution.start(queryOf(request, this.#context), this.#authorize(credentials));
-      await reply.stream(results, execution);
+      const query = prepare(this.#context, execution, request);
+      const grant = this.#authorize(credentials);
+      const results = await execution.start(query, grant, () => this.#forward(message, grant, execution));
+      if (results !== undefined) await reply.stream(results, execution);
       execution.finish(false);
     } catch (error) {
       reply.fail(error);
@@ -232,6 +183,13 @@ export class Session implements ConnectionHandler {
     // The protocol cannot redirect. A client of a cluster's global name finds the new write region by
     // reconnecting.
     if (this.#hasSteppedDown && this.#running.size + this.#waiting.length === 0) this.#connection.close();
+  }
+
+  async #forward(message: Message, grant: Grant, execution: Execution): Promise<boolean> {
+    const sent: ForwardedTraversal = { grant, userAgent: this.#connection.userAgent, ...message };
+    const responses = await this.#context.forwarder?.send<Responses>('gremlin', { path: grant.path }, sent);
+    if (!execution.isReplyLost) for (const response of responses ?? []) this.#connection.write(response);
+    return responses !== undefined;
   }
 
   get #isWriteRegion(): boolean {

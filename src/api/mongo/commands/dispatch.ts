@@ -1,6 +1,6 @@
 /** The command table, and the checks and reply fields that all commands share. */
 
-import { isWriteRegion } from '../../../account/index.ts';
+import { isWriteRegion, findRegion } from '../../../account/index.ts';
 import { payComputation } from '../../protocol/index.ts';
 import {
   Binary,
@@ -48,6 +48,7 @@ import { bucketCommandOf } from './time-series-buckets.ts';
 import { refuseIfStrict } from './tolerance.ts';
 import { VALIDATE_COMMANDS } from './validate.ts';
 import { WRITE_COMMANDS } from './writes.ts';
+import { namedPath, writtenPath } from '../catalog/written-path.ts';
 
 const COMMANDS: ReadonlyMap<string, Command> = new Map(
   [
@@ -93,7 +94,12 @@ const OK = double(1);
 const SIGNATURE = new RawDocument(encodeDocument(doc({ hash: new Binary(Buffer.alloc(20), 0), keyId: 0n })));
 
 /** Answers a command from the wire. Never rejects: an error becomes the reply. */
-export async function dispatch(services: Services, client: Client, body: Doc): Promise<Doc> {
+export async function dispatch(
+  services: Services,
+  client: Client,
+  body: Doc,
+  onBegin?: (operation: Operation) => void,
+): Promise<Doc> {
   let running: Operation | undefined;
   let opid = 0;
   try {
@@ -103,6 +109,7 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
     if (access !== 'open' && !isSignedIn(services, client))
       throw new MongoError('Unauthorized', `Command ${name} requires authentication`);
     running = operation;
+    onBegin?.(operation);
     // Keep unauthenticated commands out of `currentOp`: they include the SASL exchange, which no other client
     // may see.
     if (access === 'open') services.activity.counters.command++;
@@ -150,7 +157,9 @@ function chargeComputation(operation: Operation): void {
 
 /** The time of the command's last change event if it wrote, and otherwise the node's time. */
 function operationTimeOf(operation: Operation): Timestamp {
-  const { name, body, database, services, written, origin } = operation;
+  const { name, body, database, services, written, client } = operation;
+  // A region that has forwarded the command replies only with its writes, so the session's reads stay there.
+  const { origin } = (client.region && findRegion(services.engine.account, client.region)) || operation;
   let time = 0;
   for (const one of written.values()) time = Math.max(time, one.time ?? 0);
   if (time === 0) {
@@ -272,6 +281,12 @@ function applyReadConcern(operation: Operation): void {
       const message = "The readConcern level of a transaction must be 'local', 'majority' or 'snapshot'";
       throw new MongoError('InvalidOptions', message);
     });
+  const homed = level === 'linearizable' ? namedPath(operation.body) : writtenPath(operation.body);
+  if (homed !== undefined && operation.services.forwarder?.homeOf(homed) !== undefined) {
+    // The home has all writes of the collection, whichever region the session has used before.
+    if (level === 'linearizable') operation.readContext = { isSerial: true };
+    return;
+  }
   if (level === 'available') operation.readContext = { consistency: 'Eventual' };
   if (level === 'linearizable' && account.regions.length > 1)
     operation.readContext = { consistency: 'Strong' };

@@ -7,36 +7,26 @@ import {
   firstName,
   isDoc,
   isNumeric,
-  keyOf,
   type MaybeValue,
   MongoError,
   toNumber,
-  type Value,
 } from '../bson/index.ts';
-import type { Client } from '../client.ts';
-import { dispatch, isSignedIn, needsSignIn } from '../commands/dispatch.ts';
+import { isSignedIn, needsSignIn } from '../commands/dispatch.ts';
 import { countsOf, ownOperations } from '../commands/operations.ts';
 import { errorReply } from '../error-reply.ts';
 import type { Services } from '../operation.ts';
 import { forgetUses, usesOf } from '../query/index-usage.ts';
 import { readCommandInTurns } from '../wire/message.ts';
 import type { NodeMessage } from './region-nodes.ts';
-
-/** A command, and the payload of the OP_MSG that it came in. */
-export interface Request {
-  readonly services: Services;
-  readonly client: Client;
-  readonly command: Doc;
-  readonly payload: Buffer;
-}
-
-/** Another node's reply stays encoded, unless it is an error. */
-export type Reply = Doc | Buffer;
-
-interface RunAnswer extends Pick<Client, 'lastRequest'> {
-  readonly reply: Buffer;
-  readonly isError: boolean;
-}
+import { runInItsRegion } from './homes.ts';
+import {
+  listOf,
+  type Reply,
+  type Request,
+  type RunAnswer,
+  sessionOf,
+  vouchedFor,
+} from './relayed-command.ts';
 
 /** Tools compare these counters between samples, so the same node must always answer. */
 const ON_FIRST_NODE = new Set(['serverStatus', 'top']);
@@ -46,10 +36,10 @@ const ON_ALL_NODES = new Set(['killOp', 'killSessions', 'killAllSessions']);
 export function runCommand(request: Request): Promise<Reply> {
   const { services, client, command } = request;
   const { nodes } = services;
-  if (nodes.isAlone) return runHere(request);
+  if (nodes.isAlone) return runInItsRegion(request);
   const name = firstName(command) ?? '';
   if (!needsSignIn(name) || name === 'getLastRequestStatistics' || !isSignedIn(services, client))
-    return runHere(request);
+    return runInItsRegion(request);
   const session = sessionOf(command.get('lsid'));
   if (!command.has('txnNumber')) {
     if (name === 'getMore') return getMore(request);
@@ -65,22 +55,12 @@ export function runCommand(request: Request): Promise<Reply> {
     if (ON_FIRST_NODE.has(name) || (isDoc(concern) && concern.get('level') === 'snapshot'))
       return runOnFirstReached(request, (passed) => nodes.all.find((one) => !passed.includes(one)));
   }
-  if (session === undefined) return runHere(request);
+  if (session === undefined) return runInItsRegion(request);
   return runOnFirstReached(request, (passed) => nodes.ofSession(session, passed));
-}
-
-const listOf = (value: MaybeValue): Value[] => (Array.isArray(value) ? value : []);
-
-function sessionOf(lsid: MaybeValue): string | undefined {
-  return isDoc(lsid) ? keyOf(lsid.get('id') ?? null) : undefined;
 }
 
 export function decoded(reply: Reply): Doc {
   return reply instanceof Map ? reply : decodeDocument(reply);
-}
-
-function runHere({ services, client, command }: Request): Promise<Doc> {
-  return dispatch(services, client, command);
 }
 
 /**
@@ -91,21 +71,20 @@ function runInSession(request: Request): Promise<Reply> {
   const { services, command } = request;
   const [session, number] = [sessionOf(command.get('lsid')), command.get('txnNumber')];
   const isContinued = command.has('autocommit') && !command.has('startTransaction');
-  if (!isContinued || session === undefined || !isNumeric(number)) return runHere(request);
+  if (!isContinued || session === undefined || !isNumeric(number)) return runInItsRegion(request);
   const txnNumber = toNumber(number);
-  if (services.sessions.knows(session, txnNumber)) return runHere(request);
+  const isForwarded = services.forwardedTransactions.get(session)?.txnNumber === txnNumber;
+  if (isForwarded || services.sessions.knows(session, txnNumber)) return runInItsRegion(request);
   return services.nodes
     .ask<string | undefined>({ kind: 'holds', session, txnNumber })
     .then(async (answers) => {
       const holder = answers.find((address) => address !== undefined);
-      return (holder !== undefined && (await runOn(request, holder))) || runHere(request);
+      return (holder !== undefined && (await runOn(request, holder))) || runInItsRegion(request);
     });
 }
 
-/** The message that relays a command. It carries the client's rights, but never the key itself. */
-function messageOf({ client: { id, host, peer, appName, key }, payload }: Request): NodeMessage {
-  const rights = { key: '', isReadOnly: key?.isReadOnly !== false };
-  return { kind: 'run', payload, client: { id, host, peer, appName, key: rights, isVouchedFor: true } };
+function messageOf({ client, payload }: Request): NodeMessage {
+  return { kind: 'run', payload, client: vouchedFor(client) };
 }
 
 /** Undefined if the node was not reached, so that the command had no effect. */
@@ -142,7 +121,7 @@ async function runOnFirstReached(
 
 async function runHereAndOn(request: Request, addresses: readonly string[]): Promise<Doc> {
   const { nodes } = request.services;
-  const reply = await runHere(request);
+  const reply = decoded(await runInItsRegion(request));
   const others = addresses.filter((address) => address !== nodes.self);
   if (!reply.has('code')) await nodes.ask(messageOf(request), others);
   return reply;
@@ -159,12 +138,12 @@ async function getMore(request: Request): Promise<Reply> {
     if (reply instanceof Map && reply.get('code') === CODES.CursorNotFound) notFound = reply;
     else if (reply !== undefined) return reply;
   }
-  return notFound ?? runHere(request);
+  return notFound ?? runInItsRegion(request);
 }
 
 async function killCursors(request: Request): Promise<Doc> {
   const { nodes } = request.services;
-  const reply = await runHere(request);
+  const reply = decoded(await runInItsRegion(request));
   const left = listOf(reply.get('cursorsNotFound'));
   const holders = new Set(left.flatMap((id) => holdersOf(request, id)));
   holders.delete(nodes.self);
@@ -200,8 +179,11 @@ export async function answerNode(services: Services, message: NodeMessage): Prom
         : nodes.spread(message.revision));
       // The other node may have dropped an index.
       return forgetUses(services);
-    case 'holds':
-      return services.sessions.holds(message.session, message.txnNumber) ? nodes.self : undefined;
+    case 'holds': {
+      const { session, txnNumber } = message;
+      const isForwarded = services.forwardedTransactions.get(session)?.txnNumber === txnNumber;
+      return isForwarded || services.sessions.holds(session, txnNumber) ? nodes.self : undefined;
+    }
     case 'announce':
       return topology.repeat();
     case 'operations':

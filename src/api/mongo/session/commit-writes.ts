@@ -54,9 +54,9 @@ export async function commitWrites(staged: Staged, operation: Operation): Promis
     operation.charge += charge;
     for (const { scope, head } of parts) operation.recordWrite(scope, head);
   } catch (error) {
-    // A collection was dropped or renamed, or another writer has locked one of the documents.
+    // A collection was dropped or renamed, its home has moved, or another writer has locked a document.
     const isConflict =
-      isEngineError(error, 'OwnerNotFound', 'IntendedContainerMismatch') || isOverload(error);
+      isEngineError(error, 'OwnerNotFound', 'IntendedContainerMismatch', 'HomeMoved') || isOverload(error);
     throw isConflict ? writeConflict() : error;
   }
 }

@@ -50,7 +50,8 @@ export class MovedSessions {
   async takeOver(operation: Operation): Promise<void> {
     const { catalog, engine } = operation.services;
     const collection = catalog.find(operation.namespace);
-    if (collection === undefined) return;
+    // A home has every attempt, whichever region the client has sent it to.
+    if (collection === undefined || collection.record.term !== undefined) return;
     const regions = servingRegions(engine.account)
       .map(({ name }) => name)
       .filter(

@@ -31,6 +31,8 @@ import {
   writeConflict,
 } from './transaction-errors.ts';
 import { Turns } from './turns.ts';
+import { type ContainerPath, decidesNow, otherHome } from '../../../engine/index.ts';
+import { writtenPath } from '../catalog/written-path.ts';
 
 const BYTES_MAX = 128 << 20;
 const REGION_BYTES_MAX = 256 << 20;
@@ -38,6 +40,7 @@ const REGION_BYTES_MAX = 256 << 20;
 export class Transaction implements OpenTransaction {
   readonly creations: Creations;
   readonly #startedMs: number;
+  readonly #startRevision: number;
   /** Shared by all transactions of the region. */
   readonly #memory: { bytes: number };
   #bytes = 0;
@@ -68,6 +71,7 @@ export class Transaction implements OpenTransaction {
     commit: Pick<Creation, 'session' | 'sequence'>,
   ) {
     this.#startedMs = operation.startedMs;
+    this.#startRevision = operation.services.engine.account.revision;
     this.#memory = memory;
     const { services } = operation;
     const id = services.runtime.uuid();
@@ -95,6 +99,8 @@ export class Transaction implements OpenTransaction {
 
   /** Makes a statement read from this transaction's snapshot. */
   enter(operation: Operation): Promise<void> {
+    const path = writtenPath(operation.body);
+    if (path !== undefined) this.#requireHome(operation, path);
     return this.#snapshot.enter(operation);
   }
 
@@ -136,6 +142,17 @@ export class Transaction implements OpenTransaction {
     } catch (error) {
       throw asDuplicateKey(error, operation.services.catalog.find(collection.path) ?? collection, document);
     }
+  }
+
+  /** Refuses a write to a collection whose home is another region. */
+  #requireHome({ services: { forwarder, engine, catalog } }: Operation, path: ContainerPath): void {
+    const home = forwarder?.homeOf(path);
+    if (home === undefined || decidesNow(home, engine.region)) return;
+    // After a move, the transaction's next attempt may well begin in the right region.
+    const revision = catalog.findAny(path)?.record.term?.revision ?? 0;
+    if (home.awaited.length > 0 || revision > this.#startRevision) throw writeConflict();
+    const { message } = otherHome(`${path.database}.${path.container}`, home.region, engine.region);
+    throw new MongoError('OperationNotSupportedInTransaction', message);
   }
 
   async #stage({ services: { engine, runtime } }: Operation, write: Write): Promise<void> {

@@ -4,8 +4,9 @@ import { collectionOf, faultOperationsOf, keysOf } from '../commands/command-sub
 import { isSignedIn } from '../commands/dispatch.ts';
 import { noteIfSlow } from '../commands/slow-report.ts';
 import { errorReply } from '../error-reply.ts';
-import { type Reply, type Request, runCommand } from '../nodes/relay.ts';
+import { runCommand } from '../nodes/relay.ts';
 import { Operation } from '../operation.ts';
+import type { Reply, Request } from '../nodes/relayed-command.ts';
 
 /** Like `runCommand`, while a rule is active. */
 export function runUnderFaults(

@@ -3,7 +3,7 @@ import { type Doc, MongoError } from '../bson/index.ts';
 import type { Client } from '../client.ts';
 import { dispatch, isSecondary } from '../commands/dispatch.ts';
 import { errorReply } from '../error-reply.ts';
-import { type Reply, runCommand } from '../nodes/relay.ts';
+import { runCommand } from '../nodes/relay.ts';
 import type { Services } from '../operation.ts';
 import { runUnderFaults } from './faulty-command.ts';
 import {
@@ -17,6 +17,7 @@ import {
   writeReply,
 } from './message.ts';
 import { isStateChangeError } from './topology.ts';
+import type { Reply } from '../nodes/relayed-command.ts';
 
 /** Input beyond this size pauses the connection while a command runs. */
 const BACKLOG_BYTES_MAX = 64 << 10;

@@ -1,15 +1,16 @@
 /**
  * The background job behind MongoDB's TTL indexes, and the expiry of time series and clustered collections.
  * It searches each such collection for documents whose date has passed, and removes them. One region does
- * that for the whole account, and replication carries the deletes to the others.
+ * that, the collection's home or else the first, and replication carries the deletes to the others.
  */
-import { regionServing, servingRegions, shardsOf, takesWrites } from '../../../account/index.ts';
+import { regionServing, servingRegions, shardsOf, takesWrites, deciderOf } from '../../../account/index.ts';
 import { DateTime, type Doc, doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { toMongoError } from '../error-reply.ts';
 import { Operation, type Services } from '../operation.ts';
 import { queryOf } from '../query/query.ts';
 import { writeMatches } from './matches.ts';
+import { decidesNow } from '../../../engine/index.ts';
 
 /** How often cursors, sessions, transactions and documents are checked for expiry. */
 export const EXPIRY_INTERVAL_MS = 2000;
@@ -38,9 +39,11 @@ export async function deleteExpired(services: Services): Promise<void> {
   const { catalog, engine, runtime } = services;
   const { account, region } = engine;
   // One region is enough, and several would each log the same expiry.
-  if (servingRegions(account)[0]?.name !== region || !takesWrites(account, region)) return;
+  const first = servingRegions(account)[0]?.name ?? region;
+  if (!takesWrites(account, region)) return;
   for (const collection of catalog.list()) {
-    if (!isSweeper(services, collection)) continue;
+    const decider = deciderOf(engine.account, { region: first, container: collection.record });
+    if (!decidesNow(decider, region) || !isSweeper(services, collection)) continue;
     if (collection.cap !== undefined) await services.capped.trim(services, collection);
     const [expiries, startMs] = [expiriesOf(collection), runtime.monotonicMs()];
     if (expiries.length === 0 || startMs < (restEnds.get(collection) ?? startMs)) continue;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { deferAll, LAYOUT } from '../../../../test/kit/one-container.ts';
+import { deferAll, LAYOUT, ACCOUNT } from '../../../../test/kit/one-container.ts';
 import type { RequestContext } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Exchange } from '../http/exchange.ts';
@@ -20,7 +20,10 @@ function bulkOf(operations: readonly object[], { items, runtime, startedMs }: Se
       body: Buffer.from(JSON.stringify(operations)),
     },
     route: { database: 'd', container: 'c' },
-    service: { engine: { items: { bulk: deferAll, ...items }, resources }, runtime },
+    service: {
+      engine: { items: { bulk: deferAll, ...items }, resources, account: ACCOUNT, region: 'West US' },
+      runtime,
+    },
     activityId: 'a',
     startedMs,
   } as unknown as Exchange;

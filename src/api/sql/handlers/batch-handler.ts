@@ -1,21 +1,24 @@
 import { refusalCharge } from '../../../engine/index.ts';
-import { rangeIdOf as listedIdOf } from '../../../account/index.ts';
+import { rangeIdOf as listedIdOf, clusterVersionOf, demandWriteRole } from '../../../account/index.ts';
 import { joinSessionTokens } from '../../../causality/index.ts';
-import {
-  type BatchOperationResult,
-  checkIntendedContainer,
-  ResponseBudget,
-  type ResultHead,
-} from '../../../engine/index.ts';
+import { type BatchOperationResult, checkIntendedContainer, type ResultHead } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpRequest, HttpResponse } from '../../../runtime/index.ts';
 import { type BatchOperation, parseBatch } from '../http/batch-body.ts';
 import { failedStatusOf, resultsBody } from '../http/batch-results.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { addContext, containerPath, isSet, type Mutable, rangeIdOf } from '../http/request-headers.ts';
+import {
+  addContext,
+  containerPath,
+  isSet,
+  type Mutable,
+  rangeIdOf,
+  headerOf,
+} from '../http/request-headers.ts';
 import { commonHeaders, dataHeaders } from '../http/response.ts';
 import { handleAtomicBatch } from './atomic-batch-handler.ts';
-import { type Bulk, type Outcome, runTogether, runUntilFailure } from './bulk-operations.ts';
+import type { Bulk, Outcome } from './bulk-operations.ts';
+import { runInItsRegion } from './forwarded-bulk.ts';
 
 /**
  * Bulk requests: independent operations in one request, answered by a list of the same length and order. The
@@ -28,17 +31,26 @@ export function isBatch(request: HttpRequest): boolean {
 }
 
 export function handleBatch(exchange: Exchange): Promise<HttpResponse> {
-  const { request } = exchange;
+  const { request, service } = exchange;
   if (isSet(request, 'x-ms-cosmos-batch-atomic')) return handleAtomicBatch(exchange);
-  const bulk = { exchange, scope: scopeOf(exchange), room: new ResponseBudget() };
+  const scope = scopeOf(exchange);
   const operations = parseBatch(request.body);
-  const goesOn = isSet(request, 'x-ms-cosmos-batch-continue-on-error');
-  const done = goesOn ? runTogether(bulk, operations) : runUntilFailure(bulk, operations);
+  const headers = {
+    goesOn: isSet(request, 'x-ms-cosmos-batch-continue-on-error'),
+    partitionKey: headerOf(request, 'x-ms-documentdb-partitionkey') || undefined,
+  };
+  if (operations.some(({ type }) => type !== 'Read')) {
+    // Clients look for another region only if the whole request is refused, and then send all of it again.
+    // So the role counts now, and the writes of a request that has begun follow a handover.
+    demandWriteRole(service.engine.account, service.engine.region);
+    scope.isForwardable = clusterVersionOf(service.engine.account) >= 3;
+  }
+  const done = runInItsRegion(service, { scope, headers, operations });
   return done.then((outcomes) => bulkResponse(exchange, operations, outcomes));
 }
 
 /** @throws DatabaseError when the container or the range that the client has in its cache is gone. */
-function scopeOf({ request, route, service, startedMs }: Exchange): Bulk['scope'] {
+function scopeOf({ request, route, service, startedMs }: Exchange): Mutable<Bulk['scope']> {
   const rangeId = rangeIdOf(request);
   const scope: Mutable<Bulk['scope']> = { path: containerPath(route), requestedAtMs: startedMs };
   const record = service.engine.resources.containerOf(scope.path);

@@ -16,9 +16,8 @@ import { DatabaseError } from '../../../errors/index.ts';
 import { type PartitionKey, parsePartitionKeyHeader, requireKey } from '../../../resource/index.ts';
 import { CooperativeScheduler } from '../../../runtime/index.ts';
 import { type BatchOperation, optionsOf } from '../http/batch-body.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { Service } from '../http/exchange.ts';
 import { headOfFailure } from '../http/failure.ts';
-import { partitionKeyOf } from '../http/request-headers.ts';
 
 export type Outcome =
   | { readonly answer: ItemResult }
@@ -29,9 +28,13 @@ export type Outcome =
 
 /** What the operations of one request share. */
 export interface Bulk {
-  readonly exchange: Exchange;
+  readonly service: Service;
+  /** Whether operations run after one has failed, and the partition key of those that name none. */
+  readonly headers: { readonly goesOn: boolean; readonly partitionKey: string | undefined };
   readonly scope: RequestContext & Pick<ItemWrite, 'path'>;
   readonly room: ResponseBudget;
+  /** Once this holds, no further operation begins. */
+  readonly isOvertaken: () => boolean;
 }
 
 /** An operation, and what decides how it runs. */
@@ -51,8 +54,13 @@ const OPERATION_BYTES = 1_024;
 
 const KINDS = { Create: 'create', Upsert: 'upsert', Replace: 'replace', Patch: 'patch' } as const;
 
+/** An operation that has not begun because of `isOvertaken` has no outcome. */
+export function runBulk(bulk: Bulk, operations: readonly BatchOperation[]): Promise<(Outcome | undefined)[]> {
+  return bulk.headers.goesOn ? runTogether(bulk, operations) : runUntilFailure(bulk, operations);
+}
+
 /** Runs the operations concurrently, so that they share syncs. Those on the same item keep their order. */
-export async function runTogether(bulk: Bulk, operations: readonly BatchOperation[]): Promise<Outcome[]> {
+async function runTogether(bulk: Bulk, operations: readonly BatchOperation[]): Promise<Outcome[]> {
   const planned = plan(bulk, operations);
   const [groups, items] = [new Map<number, Planned[]>(), new Set<string | undefined>()];
   for (const one of planned) {
@@ -71,12 +79,13 @@ export async function runTogether(bulk: Bulk, operations: readonly BatchOperatio
 }
 
 /** Runs the operations in their order. Neighbouring writes to one partition share a call. */
-export async function runUntilFailure(bulk: Bulk, operations: readonly BatchOperation[]): Promise<Outcome[]> {
+async function runUntilFailure(bulk: Bulk, operations: readonly BatchOperation[]): Promise<Outcome[]> {
   const planned = plan(bulk, operations);
   const outcomes: Outcome[] = [];
   for (const { place, operation } of planned) {
-    if (outcomes[place] === undefined)
+    if (outcomes[place] === undefined && !bulk.isOvertaken())
       await runShared(bulk, leadingGroup(planned.slice(place)), outcomes, true);
+    if (outcomes[place] === undefined && bulk.isOvertaken()) return outcomes;
     const outcome = outcomes[place] ?? (await runAlone(bulk, operation));
     outcomes[place] = outcome;
     if (outcome !== 'skipped' && 'error' in outcome) break;
@@ -93,8 +102,8 @@ function leadingGroup(planned: readonly Planned[]): readonly Planned[] {
   return end < 0 ? planned : planned.slice(0, end);
 }
 
-function plan({ exchange, scope }: Bulk, operations: readonly BatchOperation[]): Planned[] {
-  const { resources } = exchange.service.engine;
+function plan({ service, scope }: Bulk, operations: readonly BatchOperation[]): Planned[] {
+  const { resources } = service.engine;
   const record = resources.containerOf(scope.path);
   const keys = operations.map((operation) => unlessInvalid(() => keyOf(operation)));
   // If any operation has no explicit partition key, only the ids are compared. `[]` depends on the container.
@@ -131,7 +140,7 @@ function writeOf(operation: BatchOperation, partitionKey: PartitionKey): BulkWri
 
 /** Sends writes to one partition in one call, and sets the outcomes of those that it does not defer. */
 async function runShared(
-  { exchange, scope, room }: Bulk,
+  { service, scope, room }: Bulk,
   group: readonly Planned[],
   outcomes: Outcome[],
   stopsAtFailure: boolean,
@@ -141,7 +150,7 @@ async function runShared(
   if (first === undefined || second === undefined) return;
   try {
     const request = { partitionKey: first.partitionKey, writes, stopsAtFailure, ...scope };
-    const { results, ...head } = await exchange.service.engine.items.bulk(request);
+    const { results, ...head } = await service.engine.items.bulk(request);
     for (const [at, result] of results.entries()) {
       const { place, operation } = group[at] as Planned;
       if (result !== 'deferred' && !('error' in result)) {
@@ -161,13 +170,13 @@ async function runShared(
 
 /** The loop yields to the event loop, since an item with thousands of words takes milliseconds. */
 async function runEachAlone(bulk: Bulk, planned: readonly Planned[], outcomes: Outcome[]): Promise<void> {
-  const turn = new CooperativeScheduler(bulk.exchange.service.runtime).begin();
+  const turn = new CooperativeScheduler(bulk.service.runtime).begin();
   const last = new Map<string, Promise<void>>();
   const runs: Promise<void>[] = [];
   let bytes = 0;
   for (const { place, operation, item } of planned) {
     const run = async (): Promise<void> => {
-      outcomes[place] = await runAlone(bulk, operation);
+      if (!bulk.isOvertaken()) outcomes[place] = await runAlone(bulk, operation);
     };
     const running = (item === undefined ? undefined : last.get(item))?.then(run) ?? run();
     // Avoids an unhandled rejection while the loop yields. `Promise.all` below reports the failure.
@@ -198,10 +207,13 @@ function withinBudget(room: ResponseBudget, { type }: BatchOperation, answer: It
   return { answer: type === 'Patch' ? room.forPatch(answer) : answer };
 }
 
-function perform({ exchange, scope }: Bulk, operation: BatchOperation): Promise<ItemResult> | ItemResult {
-  const { items } = exchange.service.engine;
+function perform(
+  { service, scope, headers }: Bulk,
+  operation: BatchOperation,
+): Promise<ItemResult> | ItemResult {
+  const { items } = service.engine;
   const { type, id, resourceBody: body } = operation;
-  const partitionKey = keyOf(operation) ?? partitionKeyOf(exchange.request);
+  const partitionKey = keyOf(operation) ?? keyOf(headers);
   if (type === 'Create' || type === 'Upsert') {
     const write: ItemWrite = { partitionKey, body, ...scope, ...optionsOf(operation) };
     return type === 'Create' ? items.create(write) : items.upsert(write);
@@ -213,6 +225,6 @@ function perform({ exchange, scope }: Bulk, operation: BatchOperation): Promise<
   return type === 'Replace' ? items.replace(target, body) : items.patch(target, body);
 }
 
-function keyOf({ partitionKey }: BatchOperation): PartitionKey | undefined {
+function keyOf({ partitionKey }: Pick<BatchOperation, 'partitionKey'>): PartitionKey | undefined {
   return partitionKey === undefined ? undefined : parsePartitionKeyHeader(partitionKey);
 }

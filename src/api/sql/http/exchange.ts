@@ -1,5 +1,5 @@
 import type { RegionEndpoint } from '../../../account/index.ts';
-import type { Engine, StrictContext } from '../../../engine/index.ts';
+import type { Engine, StrictContext, RequestForwarder } from '../../../engine/index.ts';
 import type { SlowLog } from '../../../monitor/index.ts';
 import type { HttpRequest, HttpResponse, Runtime } from '../../../runtime/index.ts';
 import type { QuerySpec } from '../../../sql/index.ts';
@@ -16,6 +16,7 @@ export interface ClientOrigin {
 
 export interface Service extends StrictContext {
   readonly engine: Engine;
+  readonly forwarder?: RequestForwarder | undefined;
   readonly runtime: Runtime;
   readonly slowLog?: SlowLog | undefined;
   readonly warn: (line: string) => void;

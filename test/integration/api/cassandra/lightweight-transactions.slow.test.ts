@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { serialRegionOf } from '../../../../src/account/index.ts';
+import { deciderOf } from '../../../../src/account/index.ts';
 import { sleep } from '../../../../src/runtime/index.ts';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { CREATE_KEYSPACE, cqlRows, errorCodeOf, frame, signIn, sized } from '../../../kit/cql-client.ts';
@@ -137,5 +137,5 @@ test('a forced failover moves transactions, and they stay when the lost region r
   await regions.until(regions.changes.bringOnline('A'));
   await regions.run(2_000);
   expect(await claim('A', 2)).toEqual([[false, 2, 'C']]);
-  expect(serialRegionOf(regions.directory.state)).toBe('B');
+  expect(deciderOf(regions.directory.state, { region: 'A', isSerial: true }).region).toBe('B');
 });

@@ -1,0 +1,162 @@
+/** Decodes and runs the messages that carry statements: QUERY, EXECUTE and BATCH. */
+import { DatabaseError } from '../../../errors/index.ts';
+import { PartialWriteError } from '../../protocol/index.ts';
+import type { CqlNode } from '../cql-node.ts';
+import { CqlError, refuse } from '../errors.ts';
+import { type Plan, runBatch } from '../plan/plan.ts';
+import type { Request, Result, Session } from '../request.ts';
+import { noteIfSlow } from '../slow-report.ts';
+import type { BoundStatement } from '../statement-subject.ts';
+import type { Reader, Writer } from '../types/bytes.ts';
+import { bindValues, readParameters, readStatement, violation } from './requests.ts';
+import { type Attempt, writeResult } from './responses.ts';
+
+export const OPCODES = {
+  error: 0x00,
+  startup: 0x01,
+  ready: 0x02,
+  authenticate: 0x03,
+  options: 0x05,
+  supported: 0x06,
+  query: 0x07,
+  result: 0x08,
+  prepare: 0x09,
+  execute: 0x0a,
+  register: 0x0b,
+  event: 0x0c,
+  batch: 0x0d,
+  authResponse: 0x0f,
+  authSuccess: 0x10,
+};
+
+export interface Response {
+  readonly opcode: number;
+  readonly charge?: number;
+  write?(out: Writer): void;
+}
+
+export interface Message {
+  readonly opcode: number;
+  readonly version: number;
+  readonly body: Reader;
+  /** What an error response needs to know about the request. It is filled in as the body is decoded. */
+  readonly attempt: Attempt;
+  readonly trace?: Request['trace'];
+  /** Called when the request begins to wait for another region. */
+  readonly onForward?: () => void;
+}
+
+/** A message whose statements are compiled and have their values. */
+export interface BoundMessage {
+  readonly request: Request;
+  readonly statements: readonly BoundStatement[];
+  /** The ids of its prepared statements. */
+  readonly ids: readonly Buffer[];
+  /** The bytes of its body, without a custom payload. */
+  readonly length: number;
+  readonly isLoggedBatch: boolean;
+  run(): Promise<Result>;
+  write(out: Writer, result: Result): void;
+}
+
+const BATCH_TYPES = ['logged', 'unlogged', 'counter'] as const;
+
+export function bindMessage(node: CqlNode, session: Session, message: Message): BoundMessage {
+  const bound = (message.opcode === OPCODES.batch ? bindBatch : bindStatement)(node, session, message);
+  if (message.trace !== undefined) bound.request.trace = message.trace;
+  return bound;
+}
+
+function planOf(node: CqlNode, source: Buffer | string, keyspace: string | undefined): Plan {
+  return typeof source === 'string' ? node.compile(source, keyspace) : node.planOf(source);
+}
+
+function bindStatement(
+  node: CqlNode,
+  session: Session,
+  { opcode, version, body, attempt }: Message,
+): BoundMessage {
+  const length = body.remaining;
+  const isPrepared = opcode === OPCODES.execute;
+  const source = readSource(body, isPrepared);
+  const metadataId = isPrepared && version >= 5 ? body.raw(body.short()) : undefined;
+  const parameters = readParameters(body, version);
+  const plan = planOf(node, source, parameters.keyspace ?? session.keyspace);
+  attempt.consistency = parameters.consistency;
+  attempt.writeType = plan.isRead ? undefined : 'SIMPLE';
+  const request = node.request(plan, session, parameters, bindValues(plan.variables, parameters));
+  // Only results with fixed columns can skip their metadata. Those of a conditional write depend on its
+  // outcome.
+  const known = metadataId &&
+    plan.columns && { id: metadataId, isSkipped: parameters.skipsMetadata === true };
+  return {
+    request,
+    statements: [{ plan, values: request.values }],
+    ids: typeof source === 'string' ? [] : [source],
+    length,
+    isLoggedBatch: plan.isLoggedBatch === true,
+    run: () => plan.run(request),
+    write: (out, result) => writeResult(out, result, version, known),
+  };
+}
+
+function bindBatch(node: CqlNode, session: Session, { version, body, attempt }: Message): BoundMessage {
+  const length = body.remaining;
+  const type = BATCH_TYPES[body.byte()] ?? violation('Invalid BATCH message type');
+  const entries = body.list(() => ({
+    source: readSource(body, body.byte() === 1),
+    values: body.list(() => body.value()),
+  }));
+  const parameters = readParameters(body, version);
+  const statements = entries.map(({ source, values }) => {
+    const plan = planOf(node, source, parameters.keyspace ?? session.keyspace);
+    const { variables, mutations } = plan;
+    if (mutations === undefined)
+      refuse('Invalid statement in batch: only UPDATE, INSERT and DELETE statements are allowed.');
+    const bound = bindValues(variables, { values });
+    return { plan, values: bound, bind: () => mutations({ ...request, values: bound }) };
+  });
+  const request = node.request({}, session, parameters, []);
+  attempt.consistency = request.options.consistency;
+  attempt.writeType = 'UNLOGGED_BATCH';
+  return {
+    request,
+    statements,
+    ids: entries.map(({ source }) => source).filter((source) => typeof source !== 'string'),
+    length,
+    isLoggedBatch: type === 'logged',
+    run: () =>
+      runBatch(
+        request,
+        type,
+        statements.map(({ bind }) => bind),
+      ),
+    write: (out, result) => writeResult(out, result, version),
+  };
+}
+
+/** The id of a prepared statement, or the text of another. */
+function readSource(body: Reader, isPrepared: boolean): Buffer | string {
+  return isPrepared ? body.raw(body.short()) : readStatement(body);
+}
+
+export function responseOf(
+  { request, statements, write }: BoundMessage,
+  running: Promise<Result>,
+): Promise<Response> {
+  const plans = statements.map(({ plan }) => plan);
+  return running.then(
+    (result): Response => {
+      noteIfSlow(request, plans, result);
+      return { opcode: OPCODES.result, charge: request.charge, write: (out) => write(out, result) };
+    },
+    (error: unknown) => {
+      noteIfSlow(request, plans, undefined, error);
+      if (!request.steps.hasEffect || error instanceof CqlError || error instanceof DatabaseError)
+        throw error;
+      // Report a timeout: the request may have written, and drivers would repeat it after a server error.
+      request.node.context.onFault(error);
+      throw new PartialWriteError(new CqlError('server', 'Internal server error'));
+    },
+  );
+}

@@ -1,0 +1,171 @@
+/**
+ * Runs a command that writes to a collection with a home in that region.
+ *
+ * A transaction runs in the home of its first statement's collection. The session's node here remembers
+ * where it has begun, and sends its later commands, its cursors' included, to the same place.
+ */
+import { isGone } from '../../../account/index.ts';
+import type { HybridTime } from '../../../causality/index.ts';
+import type { ContainerPath, Place, RequestForwarder, Served } from '../../../engine/index.ts';
+import { type Doc, decodeDocument, doc, encodeDocument, MongoError, toNumber } from '../bson/index.ts';
+import type { Client } from '../client.ts';
+import { dispatch, isSecondary, isSignedIn } from '../commands/dispatch.ts';
+import { namedPath, writtenPath } from '../catalog/written-path.ts';
+import { errorReply, isEngineError, toMongoError } from '../error-reply.ts';
+import type { Operation, Services } from '../operation.ts';
+import { readCommandInTurns } from '../wire/message.ts';
+import {
+  listOf,
+  payloadOf,
+  type Reply,
+  type Request,
+  type RunAnswer,
+  sessionOf,
+  vouchedFor,
+} from './relayed-command.ts';
+
+export interface ForwardedCommand {
+  readonly payload: Buffer;
+  readonly client: Client;
+}
+
+interface Answer extends RunAnswer {
+  /** The home's cluster time. */
+  readonly time: HybridTime;
+}
+
+/** These would make the driver take the region that it talks to for a secondary. */
+const ROLE_ERRORS: readonly unknown[] = [
+  'NotWritablePrimary',
+  'NotPrimaryNoSecondaryOk',
+  'ShutdownInProgress',
+];
+const SESSION_ENDS = ['endSessions', 'killSessions', 'killAllSessions'];
+
+/** Never rejects: an error becomes the reply. */
+export function runInItsRegion(request: Request): Promise<Reply> {
+  const { services, client, command } = request;
+  const { forwarder, forwardedTransactions } = services;
+  const mayLeave = forwarder !== undefined && (forwarder.hasHomes || forwardedTransactions.size > 0);
+  const sending = mayLeave && isSignedIn(services, client) ? forward(forwarder, request) : undefined;
+  if (sending === undefined) return dispatch(services, client, command);
+  return sending.then<Reply, Reply>(
+    (answer) => {
+      if (answer === undefined) return dispatch(services, client, command);
+      services.clock.observe(answer.time);
+      if (answer.lastRequest !== undefined) client.lastRequest = answer.lastRequest;
+      const reply = answer.isError ? decodeDocument(answer.reply) : answer.reply;
+      // The command may have created its collection.
+      return services.nodes.spreadCatalog()?.then(() => reply) ?? reply;
+    },
+    (error: unknown) => {
+      // The home recognizes a second attempt of a command that has a number.
+      const isRetryable = command.has('txnNumber') && isEngineError(error, 'RequestTimeout');
+      const failure = isRetryable ? new MongoError('HostUnreachable', (error as Error).message) : error;
+      return errorReply(failure, services, command);
+    },
+  );
+}
+
+/** Undefined, at once or after a handover, if the command runs in this region. */
+function forward(forwarder: RequestForwarder, request: Request): Promise<Answer | undefined> | undefined {
+  const { services, command } = request;
+  const { forwardedTransactions: transactions, engine } = services;
+  const isTransaction = command.has('autocommit');
+  const session = isTransaction || transactions.size > 0 ? (sessionOf(command.get('lsid')) ?? '') : '';
+  const txnNumber = toNumber(command.get('txnNumber'));
+  const known = transactions.get(session);
+  if (known !== undefined && txnNumber <= known.txnNumber && !isGone(engine.account, known.to.region)) {
+    const isEnd = command.has('commitTransaction') || command.has('abortTransaction');
+    if (isEnd && txnNumber === known.txnNumber) known.isOpen = false;
+    return forwarder.continueAt(known.to, 'mongo', messageOf(request));
+  }
+  if (known !== undefined && txnNumber > known.txnNumber) abort(forwarder, request, session);
+  if (transactions.size > 0) for (const id of endedSessions(request)) abort(forwarder, request, id);
+
+  const isStart = isTransaction && command.has('startTransaction');
+  if ((isTransaction && !isStart) || isSecondary(services)) return undefined;
+  const path = isStart ? namedPath(command) : writtenPath(command);
+  if (path === undefined || !forwarder.isNeeded({ path })) return undefined;
+  if (!isStart && !command.has('pipeline')) return forwarder.send('mongo', { path }, messageOf(request));
+  const begun = {
+    txnNumber,
+    lsid: command.get('lsid') ?? null,
+    startedMs: services.runtime.nowMs(),
+    isOpen: true,
+  };
+  const sending = forwarder.send<Answer>('mongo', { path }, messageOf(request), {
+    after: locallyWritten(services, command),
+    onSend: (to) => isStart && transactions.set(session, { ...begun, to }),
+  });
+  return sending.then((answer) => {
+    if (isStart && answer === undefined) transactions.delete(session);
+    return answer;
+  });
+}
+
+function messageOf({ services, client, payload }: Request): ForwardedCommand {
+  return { payload, client: { region: services.engine.region, ...vouchedFor(client) } };
+}
+
+/** A pipeline or transaction may read these in the home, and must find what its client has just written. */
+function locallyWritten({ catalog, forwarder }: Services, command: Doc): Place[] {
+  const isLocal = (path: ContainerPath): boolean =>
+    path.database === command.get('$db') && forwarder?.isNeeded({ path }) === false;
+  return catalog.list().flatMap(({ path }) => (isLocal(path) ? { path } : []));
+}
+
+function endedSessions({ services, client, command }: Request): string[] {
+  const name = SESSION_ENDS.find((one) => command.has(one));
+  if (name === undefined) return [];
+  if (name !== 'killAllSessions') return listOf(command.get(name)).flatMap((lsid) => sessionOf(lsid) ?? []);
+  return client.key?.isReadOnly ? [] : [...services.forwardedTransactions.keys()];
+}
+
+/** Does not wait for the home. If that misses the message, the transaction ends with its lifetime. */
+function abort(forwarder: RequestForwarder, request: Request, session: string): void {
+  const { services } = request;
+  const transaction = services.forwardedTransactions.get(session);
+  services.forwardedTransactions.delete(session);
+  if (transaction?.isOpen !== true) return;
+  const { lsid, txnNumber, to } = transaction;
+  const payload = payloadOf(doc({ abortTransaction: 1, lsid, txnNumber, autocommit: false, $db: 'admin' }));
+  forwarder
+    .continueAt(to, 'mongo', messageOf({ ...request, payload }))
+    .catch((error: unknown) => toMongoError(error, services));
+}
+
+/** The home's side. */
+export async function serveForwarded(
+  services: Services,
+  { payload, client }: ForwardedCommand,
+): Promise<Served> {
+  const command = await readCommandInTurns({ payload, isLegacy: false }, services.scheduler);
+  let operation: Operation | undefined;
+  let reply = await dispatch(services, client, command, (begun) => {
+    operation = begun;
+  });
+  if (ROLE_ERRORS.includes(reply.get('codeName')))
+    reply = errorReply(new MongoError('HostUnreachable', 'The home region is changing'), services, command);
+  const { lastRequest } = client;
+  const answer: Answer = {
+    reply: encodeDocument(reply),
+    isError: reply.has('code'),
+    time: services.clock.now,
+    ...(lastRequest && { lastRequest }),
+  };
+  return { answer, places: placesOf(command, reply, operation) };
+}
+
+/** A statement that has written nothing may have read any partition. */
+function placesOf(command: Doc, reply: Doc, operation: Operation | undefined): Place[] {
+  const written = [...(operation?.written.values() ?? [])].map(({ scope: { path, partitionKey } }) => ({
+    path,
+    partitionKey,
+  }));
+  const path = writtenPath(command) ?? namedPath(command);
+  const isSimple =
+    listOf(command.get('updates') ?? command.get('deletes')).length < 2 && !command.has('pipeline');
+  const isComplete = isSimple && written.length > 0 && !reply.has('code') && !reply.has('writeErrors');
+  return path === undefined || isComplete ? written : [{ path }];
+}

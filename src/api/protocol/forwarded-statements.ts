@@ -1,0 +1,44 @@
+/** Runs a statement of `POST /_statements` that writes in the region that decides it. */
+import { type Served, type Subject, decodeError, encodeError, type WireError } from '../../engine/index.ts';
+import {
+  type Api,
+  type ApiContext,
+  type ApiName,
+  type Statement,
+  StatementError,
+  type StatementResult,
+} from './protocol.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { PartialWriteError } from './request-steps.ts';
+
+export interface ForwardedStatement {
+  readonly api: ApiName;
+  readonly statement: Statement;
+  readonly subject: Subject;
+}
+
+type Answer = StatementResult | Pick<StatementError, 'message' | 'position'> | { readonly error: WireError };
+
+/** Undefined if the statement runs in this region. */
+export async function forwardStatement(
+  { forwarder }: Pick<ApiContext, 'forwarder'>,
+  message: ForwardedStatement,
+): Promise<StatementResult | undefined> {
+  const { statement, subject } = message;
+  if (statement.isReadOnly === true || forwarder?.isNeeded(subject) !== true) return undefined;
+  const answer = await forwarder.send<Answer>('statement', subject, message);
+  if (answer !== undefined && 'message' in answer) throw new StatementError(answer.message, answer.position);
+  if (answer !== undefined && 'error' in answer) throw decodeError(answer.error);
+  return answer;
+}
+
+export async function serveStatement(api: Api, { statement, subject }: ForwardedStatement): Promise<Served> {
+  const answer = await api.runStatement(statement).catch((error: unknown): Answer => {
+    if (error instanceof StatementError) return { message: error.message, position: error.position };
+    if (!(error instanceof DatabaseError)) throw error;
+    // This region's role is no reason for the client to avoid its own.
+    const isOfRole = error.code === 'WriteForbidden' || error.code === 'RegionGone';
+    return { error: encodeError(isOfRole ? new PartialWriteError(error) : error) };
+  });
+  return { answer, places: [subject, ...(subject.others ?? [])] };
+}

@@ -1,0 +1,101 @@
+/** Commits the authorized writes of one request, in the region that decides them. */
+import type { ItemTransaction, Served } from '../../engine/index.ts';
+import { decodeError, encodeError, type WireError } from '../../engine/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { HttpResponse } from '../../runtime/index.ts';
+import type { ApiContext } from '../protocol/index.ts';
+import { idOf } from './entity.ts';
+import { TableError } from './errors.ts';
+import type { Exchange } from './exchange.ts';
+import { writeScope } from './tables.ts';
+import { decide, readWrite, type Stored, targetOf, type Write, writeResponse } from './writes.ts';
+
+type PlainWrite = Omit<Write, 'exchange'>;
+
+/** Writes to one partition of a table. */
+export interface Commit {
+  readonly table: string;
+  readonly writes: readonly PlainWrite[];
+  readonly isTransaction: boolean;
+}
+
+interface Committed {
+  readonly charge: number;
+  readonly stored: readonly Stored[];
+}
+
+type Answer =
+  | Committed
+  | { readonly index: number; readonly error: WireError | Pick<TableError, 'code' | 'message'> };
+
+/** Is told the index of each write before it is decided, so that a failure can name it. */
+type OnWrite = (index: number) => void;
+
+const scopeOf = ({ table, writes }: Commit) => writeScope(table, (writes[0] as PlainWrite).key.partitionKey);
+
+export async function writeEntity(exchange: Exchange): Promise<HttpResponse> {
+  const write = readWrite(exchange);
+  const { context, request, meter } = exchange;
+  const { charge, stored } = await commitWrites(context, {
+    table: request.table,
+    writes: [write],
+    isTransaction: false,
+  });
+  meter.charge += charge;
+  return writeResponse(write, stored[0]);
+}
+
+export function commitWrites(context: ApiContext, commit: Commit, onWrite?: OnWrite): Promise<Committed> {
+  const { forwarder } = context;
+  const scope = scopeOf(commit);
+  if (forwarder?.isNeeded(scope) !== true) return commitHere(context, commit, onWrite);
+  const writes = commit.writes.map(({ kind, key, properties, ifMatch }) => ({
+    kind,
+    key,
+    properties,
+    ifMatch,
+  }));
+  return forwarder.send<Answer>('table', scope, { ...commit, writes }).then((answer) => {
+    if (answer === undefined) return commitHere(context, commit, onWrite);
+    if ('stored' in answer) return answer;
+    const { index, error } = answer;
+    onWrite?.(index);
+    throw 'details' in error ? decodeError(error) : new TableError(error.code, error.message);
+  });
+}
+
+async function commitHere({ engine }: ApiContext, commit: Commit, onWrite?: OnWrite): Promise<Committed> {
+  const { table, writes, isTransaction } = commit;
+  if (!isTransaction) {
+    const only = writes[0] as PlainWrite;
+    const result = await engine.items.modify(targetOf(table, only.key), (current) => decide(only, current));
+    return { charge: result.charge, stored: [result] };
+  }
+  let stored: Stored[] = [];
+  const writeAll = (transaction: ItemTransaction): void => {
+    stored = writes.map((write, index) => {
+      onWrite?.(index);
+      const id = idOf(write.key.rowKey);
+      return transaction.write(id, decide(write, transaction.get(id), 'transaction'));
+    });
+  };
+  const { charge } = await engine.items.transact(scopeOf(commit), writeAll);
+  return { charge, stored };
+}
+
+/** The deciding region's side. */
+export async function serveForwarded(context: ApiContext, commit: Commit): Promise<Served> {
+  let index = 0;
+  let answer: Answer;
+  try {
+    const { charge, stored } = await commitHere(context, commit, (at) => {
+      index = at;
+    });
+    answer = { charge, stored: stored.map((item) => item && { etag: item.etag, body: item.body }) };
+  } catch (error) {
+    if (error instanceof TableError) answer = { index, error: { code: error.code, message: error.message } };
+    else if (error instanceof DatabaseError) answer = { index, error: encodeError(error) };
+    else throw error;
+  }
+  return { answer, places: [scopeOf(commit)] };
+}

@@ -1,0 +1,89 @@
+/** The receiving end of forwarded writes. The region that has sent an operation charges and counts it. */
+import { DatabaseError } from '../../errors/index.ts';
+import { awaitRevision } from '../catalog/await-revision.ts';
+import type { Items } from '../items-interface.ts';
+import type { BatchResult } from '../messages.ts';
+import type { OperationRequest } from '../operations.ts';
+import { rethrowUnwrapped, wrappingErrors } from '../requests/callback-errors.ts';
+import { replay } from '../routing/optimistic-transaction.ts';
+import { transactAsOne } from '../routing/shard-calls.ts';
+import { encodeError, withErrors } from '../routing/wire-error.ts';
+import { demandDecider, type ForwardingOptions } from './forwarded-operations.ts';
+import { unreached } from './forwarder.ts';
+import { positionsOf } from './positions.ts';
+import type {
+  DeciderQuestion,
+  ForwardedAttempt,
+  Outcome,
+  Subject,
+  WholeName,
+  RequestHandlers,
+} from './questions.ts';
+import type { PartitionHolds } from './partition-holds.ts';
+import { describeError } from './forwarding-listener.ts';
+
+interface DeciderServerOptions extends ForwardingOptions {
+  /** They must not forward again. */
+  readonly operations: Items & Record<WholeName, unknown>;
+  readonly holds: PartitionHolds;
+  readonly handlers: RequestHandlers;
+  readonly isServing?: (() => boolean) | undefined;
+}
+
+type Operation = (request: OperationRequest, argument: unknown) => Promise<unknown>;
+
+/** Never rejects. */
+export async function serveAsDecider(
+  options: DeciderServerOptions,
+  question: DeciderQuestion,
+): Promise<Outcome> {
+  const { runtime, directory } = options;
+  const { revision } = question;
+  // The sender may have learned sooner of a new container, or of a handover.
+  if (revision > directory.state.revision) await awaitRevision(runtime, directory, revision);
+  try {
+    return Object.assign(await serve(options, question), { revision: directory.state.revision });
+  } catch (error) {
+    return { error: describeError(error), revision: directory.state.revision };
+  }
+}
+
+async function serve(options: DeciderServerOptions, question: DeciderQuestion): Promise<Outcome> {
+  const { runtime, region, operations, handlers, isServing } = options;
+  if (isServing?.() === false) throw unreached(region);
+  if (question.kind === 'request')
+    return handlers.get(question.api)?.(question) ?? Promise.reject(unreached(region));
+  const requestedAtMs = runtime.monotonicMs() - (question.elapsedMs ?? 0);
+  const request = Object.assign(question.kind === 'write' ? question.scope : question.request, {
+    requestedAtMs,
+  });
+  demandDecider(options, request);
+  if (question.kind === 'write') return commit(options, question);
+  const { kind, argument } = question;
+  const answer = await (operations[kind] as Operation)(request, argument);
+  if (kind === 'deleteConflict') return { answer, positions: positionsOf(options, [{ path: request.path }]) };
+  return {
+    answer: kind === 'batch' || kind === 'bulk' ? withErrors(answer as BatchResult, encodeError) : answer,
+  };
+}
+
+async function commit(
+  options: DeciderServerOptions,
+  { scope, attempt, sender = { region: '', holdMs: 0 } }: ForwardedAttempt,
+): Promise<Outcome> {
+  const { operations, holds } = options;
+  const run = transactAsOne(operations);
+  const transact: Items['transact'] = (within, body) =>
+    run(within, wrappingErrors(body)).catch(rethrowUnwrapped);
+  await holds.turnOf(sender.region, scope);
+  try {
+    const verdict = await replay({ transact }, scope, attempt);
+    if (verdict.corrections.size === 0) holds.release(sender.region, scope);
+    else if (sender.holdMs > 0) holds.take(sender.region, scope, sender.holdMs);
+    const { others = [] }: Subject = scope;
+    return { answer: { verdict }, positions: positionsOf(options, [scope, ...others]) };
+  } catch (error) {
+    if (error instanceof DatabaseError) return { answer: { error: encodeError(error) } };
+    throw error;
+  }
+}

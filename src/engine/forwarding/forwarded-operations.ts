@@ -1,0 +1,267 @@
+/**
+ * Runs each operation of a shard in the region that decides it: the container's home, the serial region, or
+ * for a forwardable write in a read region, the write region.
+ *
+ * An operation that is plain data travels whole. The callback of a transaction cannot travel, so the APIs
+ * that have callbacks forward their requests before they get here; see request-forwarder.ts. What is left
+ * runs its callback here, and the decider commits the result if its reads still hold: background jobs, the
+ * rest of a request that a handover has overtaken, and requests during an upgrade from cluster version 2.
+ */
+import { type Decider, deciderOf, demandWriteRole, isGone, takesWrites } from '../../account/index.ts';
+import { assert } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { awaitRevision } from '../catalog/await-revision.ts';
+import type { LevelGate } from '../consistency/level-gate.ts';
+import type { Items } from '../items-interface.ts';
+import type { BatchResult, ResultHead } from '../messages.ts';
+import type { ItemTransaction, PartitionScope } from '../model-operations.ts';
+import { modifyBy } from '../models/model-writes.ts';
+import { isReadOperation, type OperationRequest } from '../operations.ts';
+import { overloaded } from '../requests/overload.ts';
+import { ContendedItems } from '../routing/contended-items.ts';
+import { asParts } from '../routing/joint-calls.ts';
+import { type Attempt, OptimisticTransaction, type Verdict } from '../routing/optimistic-transaction.ts';
+import { decodeError, withErrors } from '../routing/wire-error.ts';
+import type { JointResult } from '../transaction-operations.ts';
+import {
+  decidesNow,
+  homedPartitions,
+  homeMoved,
+  isHomeMoved,
+  isRefusal,
+  otherHome,
+  RETRY_SHARE,
+  untilDecided,
+} from './deciders.ts';
+import { answerOf, type Forwarder } from './forwarder.ts';
+import { notApplied, type PositionOptions, reachPositions } from './positions.ts';
+import type { AttemptAnswer, Outcome, Position, Subject, WholeName } from './questions.ts';
+import type { PartitionHolds } from './partition-holds.ts';
+
+export interface ForwardingOptions extends PositionOptions {
+  readonly region: string;
+  readonly gate: Pick<LevelGate, 'kind' | 'holdsLease'>;
+  readonly forwarder: Forwarder;
+}
+
+type Body = (transaction: ItemTransaction) => void;
+type Run<R, G, A> = (request: R, argument: G) => Promise<A>;
+/** Runs an operation in another region. `sinceMs` is when its request arrived. */
+type Remote<R, G, A> = (request: R, argument: G, to: Decider, sinceMs: number) => Promise<A>;
+
+const RETRY_AFTER_MS = 50;
+/** A hold lasts three round trips, and at least long enough for a busy sender to run its callback. */
+const HOLD_TRIPS = 3;
+const HOLD_MS_MIN = 100;
+const ANY_WRITER = { kind: 'writer' } as const;
+
+/** A transaction runs in the first home among its containers. @throws DatabaseError if it has two. */
+function deciderFor({ directory, region }: ForwardingOptions, subject: Subject): Decider {
+  const { state } = directory;
+  const { isSerial = false, isForwardable = false, others = [] } = subject;
+  let home: Decider | undefined;
+  for (const { path } of homedPartitions(state).size === 0 ? [] : [subject, ...others]) {
+    const container = directory.findContainer(path.database, path.container);
+    if (container?.term === undefined) continue;
+    const decider = deciderOf(state, { region, container });
+    if (decider.awaited.length > 0) return decider;
+    home ??= decider;
+    if (decider.region !== home.region) throw otherHome(path.container, decider.region, home.region);
+  }
+  return home ?? deciderOf(state, { region, isSerial, isForwardable });
+}
+
+/** @throws DatabaseError for which `isRefusal` holds, unless this region decides for the subject now. */
+export function demandDecider(options: ForwardingOptions, subject: Subject): void {
+  const { directory, region, gate } = options;
+  const decider = deciderFor(options, subject);
+  // A failed condition writes nothing, so only the lease proves that no successor has written since.
+  const lacksLease = subject.isSerial === true && gate.kind === 'strong' && !gate.holdsLease();
+  if (
+    decider.kind === 'serial' &&
+    (lacksLease || !decidesNow(decider, region) || !takesWrites(directory.state, region))
+  )
+    throw new DatabaseError('RetryWith', `The region '${region}' does not run lightweight transactions now.`);
+  demandWriteRole(directory.state, region);
+  if (!decidesNow(decider, region)) throw homeMoved(region);
+}
+
+/** At Strong every read is linearizable, in any region. */
+function isSerialRead({ gate }: ForwardingOptions, { isSerial }: OperationRequest): boolean {
+  return isSerial === true && gate.kind !== 'strong';
+}
+
+/** Refuses serial operations outside the region that decides them. Only they need that fence. */
+export function withSerialCheck(inner: Items, options: ForwardingOptions): Items {
+  const checked = <R extends OperationRequest, A>(read: Run<R, void, A>): Run<R, void, A> => {
+    const serially = async (request: R): Promise<A> => {
+      demandDecider(options, request);
+      return read(request);
+    };
+    return (request) => (isSerialRead(options, request) ? serially(request) : read(request));
+  };
+  return {
+    ...inner,
+    scan: checked(inner.scan),
+    readMany: checked(inner.readMany),
+    transact(scope, body) {
+      if (scope.isSerial !== true) return inner.transact(scope, body);
+      // Check in the step that writes, so that no write follows the report that a successor catches up to.
+      return inner.transact(scope, (transaction) => {
+        demandDecider(options, scope);
+        body(transaction);
+      });
+    },
+  };
+}
+
+export class ForwardedOperations {
+  readonly #options: ForwardingOptions;
+  readonly #contended = new ContendedItems();
+
+  constructor(options: ForwardingOptions) {
+    this.#options = options;
+  }
+
+  around(inner: Items, holds: PartitionHolds): Items {
+    const inTurn =
+      <R extends PartitionScope, G, A>(run: Run<R, G, A>): Run<R, G, A> =>
+      (scope, callback) =>
+        holds.turnOf(this.#options.region, scope)?.then(() => run(scope, callback)) ?? run(scope, callback);
+    const [scan, readMany] = [this.whole('scan', inner.scan), this.whole('readMany', inner.readMany)];
+    const [batch, readRetry] = [this.whole('batch', inner.batch), this.whole('readRetry', inner.readRetry)];
+    const isSerial = (read: OperationRequest): boolean => isSerialRead(this.#options, read);
+    return {
+      ...inner,
+      create: this.whole('create', inner.create),
+      upsert: this.whole('upsert', inner.upsert),
+      replace: this.whole('replace', inner.replace),
+      patch: this.whole('patch', inner.patch),
+      delete: this.whole('delete', inner.delete),
+      bulk: this.whole('bulk', inner.bulk),
+      deletePartitionKey: this.whole('deletePartitionKey', inner.deletePartitionKey),
+      batch: (request) =>
+        request.operations.every(({ kind }) => kind === 'read') ? inner.batch(request) : batch(request),
+      scan: (request) => (isSerial(request) ? scan(request) : inner.scan(request)),
+      readMany: (request) => (isSerial(request) ? readMany(request) : inner.readMany(request)),
+      // A claim counts only in the region that commits the write.
+      readRetry: (request) => (request.claim === undefined ? inner.readRetry(request) : readRetry(request)),
+      transact: this.#routed(inTurn(inner.transact), (...all) => this.#transactIn(...all)),
+      modify: this.#routed(inTurn(inner.modify), (target, change, ...rest) =>
+        modifyBy((body) => this.#transactIn(target, body, ...rest), target, change),
+      ),
+      transactMany: this.#routed(
+        inTurn(inner.transactMany),
+        (scope, body, ...rest) =>
+          this.#transactIn(scope, (whole) => body(asParts(scope, whole)), ...rest) as Promise<JointResult>,
+      ),
+    };
+  }
+
+  /** Makes an operation whose arguments are plain data run in the region that decides it. */
+  whole<R extends OperationRequest, A, G = void>(kind: WholeName, here: Run<R, G, A>): Run<R, G, A> {
+    const { runtime, directory, forwarder } = this.#options;
+    const isRead = isReadOperation(kind);
+    const remote: Remote<R, G, A> = async (request, argument, to, sinceMs) => {
+      const outcome = await forwarder.decide(to.region, {
+        kind,
+        request: undated(request),
+        argument,
+        revision: directory.state.revision,
+        elapsedMs: runtime.monotonicMs() - sinceMs,
+      });
+      const head = 'error' in outcome ? outcome.error.head : (outcome.answer as Position | undefined);
+      if (!isRead) await this.#awaitApplied(to, outcome, head);
+      const answer = answerOf(outcome);
+      // The LSN is one of the other region's log.
+      if (head !== undefined) Object.assign(head, { basedOn: 0 });
+      return (
+        kind === 'batch' || kind === 'bulk' ? withErrors(answer as BatchResult, decodeError) : answer
+      ) as A;
+    };
+    return this.#routed(here, remote, isRead);
+  }
+
+  #routed<R extends OperationRequest, G, A>(
+    here: Run<R, G, A>,
+    remote: Remote<R, G, A>,
+    isRead = false,
+  ): Run<R, G, A> {
+    const options = this.#options;
+    const { runtime, directory, region } = options;
+    const route: Run<R, G, A> = (request, argument) => {
+      const sinceMs = request.requestedAtMs ?? runtime.monotonicMs();
+      const find = (): Decider => {
+        const decider = deciderFor(options, request);
+        const isLeft = decider.region === region && isGone(directory.state, region);
+        if (isLeft || !(isRead || request.isForwardable === true)) demandWriteRole(directory.state, region);
+        return decider;
+      };
+      const attempt = (to: Decider): Promise<A> =>
+        to.region === region ? here(request, argument) : remote(request, argument, to, sinceMs);
+      return untilDecided(options, { sinceMs, find, attempt });
+    };
+    return (request, argument) => {
+      const { state } = directory;
+      const { isSerial, isForwardable = false } = request;
+      if (isSerial === true || this.#hasHome(request) || (isForwardable && !takesWrites(state, region)))
+        return route(request, argument);
+      if (!state.multipleWriteRegions && !isForwardable) return here(request, argument);
+      // A handover may begin before the operation writes.
+      return here(request, argument).catch((error: unknown) => {
+        if (!(isForwardable ? isRefusal(error, ANY_WRITER) : isHomeMoved(error))) throw error;
+        return route(request, argument);
+      });
+    };
+  }
+
+  #hasHome({ path, others }: Subject): boolean {
+    const { directory } = this.#options;
+    if (homedPartitions(directory.state).size === 0) return false;
+    if (directory.findContainer(path.database, path.container)?.term !== undefined) return true;
+    return others?.some((other) => this.#hasHome(other)) === true;
+  }
+
+  async #transactIn(scope: PartitionScope, body: Body, to: Decider, sinceMs: number): Promise<ResultHead> {
+    const { runtime, directory, region, forwarder, operationTimeoutMs } = this.#options;
+    // The first attempt only guesses the items, so its failure is no sign of contention.
+    let holdMs = 0;
+    const send = async (attempt: Attempt): Promise<Verdict> => {
+      const elapsedMs = runtime.monotonicMs() - sinceMs;
+      if (elapsedMs >= operationTimeoutMs * RETRY_SHARE) throw overloaded('contention', RETRY_AFTER_MS);
+      const { revision } = directory.state;
+      const question = {
+        kind: 'write',
+        scope: undated(scope),
+        attempt,
+        revision,
+        elapsedMs,
+        sender: { region, holdMs },
+      } as const;
+      const outcome = await forwarder.decide(to.region, question);
+      holdMs = HOLD_MS_MIN + HOLD_TRIPS * (runtime.monotonicMs() - sinceMs - elapsedMs);
+      const answer = answerOf(outcome) as AttemptAnswer;
+      if ('error' in answer) throw decodeError(answer.error);
+      const { corrections, head } = answer.verdict;
+      if (corrections.size === 0) await this.#awaitApplied(to, outcome, head);
+      return answer.verdict;
+    };
+    const transaction = new OptimisticTransaction();
+    const head = await this.#contended.commit(scope, transaction, () => transaction.attempt(body, send));
+    return { ...head, basedOn: 0 };
+  }
+
+  async #awaitApplied(from: Decider, outcome: Outcome, head: Position | undefined): Promise<void> {
+    const { runtime, directory, region } = this.#options;
+    assert(from.region !== region, 'a region does not forward to itself');
+    const { revision = 0, positions = head === undefined ? [] : [head] } = outcome;
+    if (revision > directory.state.revision) await awaitRevision(runtime, directory, revision);
+    const isApplied = await reachPositions(this.#options, positions);
+    if (!isApplied && from.kind === 'home') throw notApplied(from.region);
+  }
+}
+
+/** Monotonic clocks differ between regions. */
+function undated<R extends OperationRequest>(request: R): R {
+  return request.requestedAtMs === undefined ? request : { ...request, requestedAtMs: undefined };
+}

@@ -1,0 +1,90 @@
+/** The receiving end of a `Forwarder`. */
+import { assert } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import {
+  answerCalls,
+  type Channel,
+  type Network,
+  type NetworkListener,
+  type Runtime,
+  type AnswerOptions,
+  waitUntil,
+} from '../../runtime/index.ts';
+import type { KeyRequest } from '../catalog/key-agreement.ts';
+import type { Items } from '../items-interface.ts';
+import { operationOf, type ReadName, isReadOperation } from '../operations.ts';
+import { encodeError } from '../routing/wire-error.ts';
+import { type HEARTBEAT, STOPPING } from './decider-link.ts';
+import type { DeciderQuestion, ForwardedError, Outcome } from './questions.ts';
+import type { ForwardedCall } from './forwarder.ts';
+
+/** Serves all that other regions send, except for the reads that any region may serve. */
+export type ServeForwarded = (question: DeciderQuestion | KeyRequest) => Promise<Outcome>;
+
+type Question = ForwardedCall | DeciderQuestion | KeyRequest;
+
+export interface ForwardingListener extends NetworkListener {
+  /** Asks the other regions to send no more writes, and waits briefly until theirs have their answers. */
+  drain(runtime: Runtime): Promise<void>;
+}
+
+const DRAIN = { pollMs: 10, timeoutMs: 2_000 };
+
+/**
+ * Answers the calls of other regions from `items`, which must not forward again. Closing the listener also
+ * closes its channels, so that callers reconnect to the restarted region.
+ */
+export async function serveForwarding(
+  network: Network,
+  address: string,
+  items: Items,
+  serve: ServeForwarded,
+  options: Pick<AnswerOptions, 'batching' | 'warn'> = {},
+): Promise<ForwardingListener> {
+  const channels = new Set<Channel>();
+  const writers = new Set<Channel>();
+  let isStopping = false;
+  const listener = await network.listen(address, (channel) => {
+    channels.add(channel);
+    const respond = (question: unknown): Promise<Outcome> => {
+      if ((question as typeof HEARTBEAT | undefined)?.kind !== 'heartbeat')
+        return answer(items, serve, question as Question).catch((error: unknown) => ({
+          error: describeError(error),
+        }));
+      if (!isStopping) writers.add(channel);
+      return Promise.resolve({ answer: isStopping ? STOPPING : undefined });
+    };
+    const onClosed = (): void => {
+      channels.delete(channel);
+      writers.delete(channel);
+    };
+    answerCalls(channel, respond, { ...options, onClosed });
+  });
+  return {
+    address: listener.address,
+    async drain(runtime) {
+      isStopping = true;
+      await waitUntil(runtime, () => writers.size === 0, DRAIN);
+      writers.clear();
+    },
+    async close() {
+      for (const channel of channels) channel.close();
+      channels.clear();
+      await listener.close();
+    },
+  };
+}
+
+async function answer(items: Items, serve: ServeForwarded, call: Question): Promise<Outcome> {
+  if (call.kind === 'keys' || call.kind === 'write' || call.kind === 'request') return serve(call);
+  if ('revision' in call) return serve(call as DeciderQuestion);
+  assert(isReadOperation(call.kind), 'a write names the revision by which it was forwarded');
+  return { answer: await operationOf(items, call.kind as ReadName)(call.request) };
+}
+
+export function describeError(error: unknown): ForwardedError {
+  const known =
+    error instanceof DatabaseError ? error : new DatabaseError('InternalServerError', String(error));
+  const encoded = encodeError(known);
+  return { ...encoded.details, ...encoded };
+}

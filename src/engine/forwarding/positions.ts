@@ -1,0 +1,108 @@
+/** Lets a region reply only when it has applied what another region has decided on. */
+import {
+  type ContainerRecord,
+  type Directory,
+  isInShard,
+  type PartitionRecord,
+} from '../../account/index.ts';
+import { parseSessionTokens, type VersionVector } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { PartitionHost, PartitionReader } from '../../partition/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import { partitionOfKey } from '../catalog/container-handle.ts';
+import type { Containers } from '../catalog/containers.ts';
+import { servingPartition, throughSplits } from '../catalog/region-partitions.ts';
+import { presentToken, sessionTokenOf } from '../consistency/request-gate.ts';
+import { isRedirect } from '../routing/redirect.ts';
+import { RETRY_SHARE } from './deciders.ts';
+import type { Place, Position } from './questions.ts';
+
+export interface PositionOptions {
+  readonly runtime: Runtime;
+  readonly directory: Directory;
+  readonly host: Pick<PartitionHost, 'get'>;
+  readonly containers: Containers;
+  readonly operationTimeoutMs: number;
+}
+
+/** What this shard has on disk of the places. */
+export function positionsOf({ directory, host }: PositionOptions, places: readonly Place[]): Position[] {
+  const positions = new Map<number, Position>();
+  for (const { path, partitionKey } of places) {
+    const container = directory.findContainer(path.database, path.container);
+    if (container === undefined) continue;
+    for (const record of partitionKey ? [partitionOfKey(container, partitionKey)] : container.partitions) {
+      const partition = servingPartition(host, record);
+      if (partition === undefined) continue;
+      const sessionToken =
+        partition.number === record.number
+          ? presentToken(directory.state, container, record, partition)
+          : sessionTokenOf(directory.state, container, record.id, partition.vector);
+      positions.set(record.number, { containerRid: container.rid, rangeId: record.id, sessionToken });
+    }
+  }
+  return [...positions.values()];
+}
+
+/** The position's partition, or its children after a split. */
+export function partitionsAt({ partitions }: ContainerRecord, { rangeId }: Position): PartitionRecord[] {
+  return partitions.filter(({ id, parents }) => id === rangeId || parents.includes(rangeId));
+}
+
+/** Waits until this shard has its part of the positions. False if replication has stalled before. */
+export async function reachPositions(
+  options: PositionOptions,
+  positions: readonly Position[],
+): Promise<boolean> {
+  for (const position of positions) {
+    try {
+      if (!(await throughSplits(() => reach(options, position)))) return false;
+    } catch (error) {
+      if (!(error instanceof DatabaseError)) throw error;
+      // A deleted container has nothing to wait for, and a partition moves only with all regions' writes.
+      if (error.code !== 'OwnerNotFound' && !isRedirect(error)) return false;
+    }
+  }
+  return true;
+}
+
+async function reach(options: PositionOptions, position: Position): Promise<boolean> {
+  const { directory, containers } = options;
+  const container = directory.state.containers[position.containerRid];
+  const demand = parseSessionTokens(position.sessionToken, [position.rangeId]);
+  if (container === undefined || demand === undefined) return true;
+  for (const record of partitionsAt(container, position)) {
+    if (!isInShard(directory.state, container, record)) continue;
+    const partition = await containers.partition(containers.handle(container), record);
+    while (!partition.vector.coversAll(demand)) {
+      const before = partition.vector.meet(demand).total();
+      await coveredOrLate(options, partition, demand);
+      if (partition.vector.meet(demand).total() === before) return false;
+    }
+  }
+  return true;
+}
+
+function coveredOrLate(
+  { runtime, operationTimeoutMs }: PositionOptions,
+  partition: PartitionReader,
+  demand: VersionVector,
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const covering = partition.durable.covering(demand);
+    if (covering === undefined) return resolve();
+    const cancel = runtime.after(operationTimeoutMs * RETRY_SHARE, () => {
+      covering.cancel();
+      resolve();
+    });
+    covering.promise.then(resolve, reject).then(cancel);
+  });
+}
+
+/** A reply would break the promise that the client can read what its home has decided. */
+export function notApplied(home: string): DatabaseError {
+  return new DatabaseError(
+    'RequestTimeout',
+    `The writes of the home region '${home}' do not arrive here. This one may have taken effect.`,
+  );
+}

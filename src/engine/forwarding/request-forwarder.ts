@@ -1,0 +1,315 @@
+/**
+ * Forwards a client's whole request to the same API in the region that decides it. That region evaluates the
+ * request's filters and conditions, and charges and counts it. So a distant writer needs one round trip, and
+ * cannot lose again and again to nearer ones.
+ *
+ * The sender has authenticated the client. The answer names the positions of the partitions that the request
+ * has used, and the sender replies once replication has brought it there.
+ */
+import {
+  type AccountState,
+  type ContainerRecord,
+  clusterVersionOf,
+  type Decider,
+  deciderOf,
+  demandWriteRole,
+  regionServing,
+  shardNumbers,
+  shardOf,
+  shardsOf,
+} from '../../account/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import { awaitRevision } from '../catalog/await-revision.ts';
+import type { Engine } from '../engine.ts';
+import type { ContainerPath } from '../messages.ts';
+import { shardFor } from '../routing/shard-router.ts';
+import { decidesNow, homedPartitions, homeMoved, untilDecided } from './deciders.ts';
+import { answerOf } from './forwarder.ts';
+import { notApplied, partitionsAt } from './positions.ts';
+import type { ForwardedRequest, Outcome, Place, Position, Subject, RequestHandlers } from './questions.ts';
+import { assert } from '../../base/index.ts';
+import type { UnservedRequests } from '../requests/unserved.ts';
+
+interface RequestForwarderOptions {
+  readonly runtime: Runtime;
+  /** Reaches all shards of the region. */
+  readonly engine: Engine;
+  /** The engine of the shard whose APIs use this forwarder. */
+  readonly own: Engine;
+  /** Counts the requests that got no answer. */
+  readonly unserved?: UnservedRequests | undefined;
+}
+
+/** The instance of an API that has answered a request. */
+export interface Destination extends Pick<Decider, 'region' | 'kind'> {
+  readonly shard: number;
+}
+
+/** An API's answer as plain data, and the places whose state the client may have learned from it. */
+export interface Served {
+  readonly answer: unknown;
+  readonly places: readonly Place[];
+}
+
+interface Sending {
+  /** Places that the request reads, and whose writes in this region it must see. */
+  readonly after?: readonly Place[];
+  /** Called before each attempt. */
+  readonly onSend?: (to: Destination) => void;
+}
+
+/** Bounds the memory of the requests that wait for a silent region. */
+const WAITING_MAX = 16_384;
+const NO_PATH: ContainerPath = { database: '', container: '' };
+
+export class RequestForwarder {
+  readonly #engine: Engine;
+  readonly #own: Engine;
+  readonly #timing: { readonly runtime: Runtime; readonly operationTimeoutMs: number };
+  readonly #handlers: RequestHandlers;
+  readonly #unserved: UnservedRequests | undefined;
+  #waiting = 0;
+
+  constructor({ runtime, engine, own, unserved }: RequestForwarderOptions) {
+    assert(own.inbox !== undefined, 'a shard has its own engine');
+    this.#engine = engine;
+    this.#own = own;
+    this.#unserved = unserved;
+    this.#timing = { runtime, operationTimeoutMs: own.inbox.operationTimeoutMs };
+    this.#handlers = own.inbox.handlers;
+  }
+
+  /** Whether any database or container has a home. */
+  get hasHomes(): boolean {
+    return hasHomes(this.#engine.account);
+  }
+
+  /** The container's home. One that does not exist yet will have its database's. */
+  homeOf(path: ContainerPath): Decider | undefined {
+    if (!this.hasHomes) return undefined;
+    const decider = this.#deciderFor({ path });
+    return decider.kind === 'home' ? decider : undefined;
+  }
+
+  /** Whether a request must go through `send` before it may run here. */
+  isNeeded(subject: Subject): boolean {
+    const { account, region } = this.#engine;
+    if (subject.isSerial !== true && subject.isForwardable !== true && !hasHomes(account)) return false;
+    return !decidesNow(this.#deciderFor(subject), region) && clusterVersionOf(account) >= 3;
+  }
+
+  /**
+   * The answer of the API in the region that decides; undefined if that has become this one.
+   * @throws DatabaseError `ServiceUnavailable` if the request had no effect, `RequestTimeout` if it may have
+   * had one, and as `demandWriteRole` for this region.
+   */
+  async send<A>(
+    api: string,
+    subject: Subject,
+    message: unknown,
+    sending: Sending = {},
+  ): Promise<A | undefined> {
+    const engine = this.#engine;
+    if (this.#waiting >= WAITING_MAX)
+      throw new DatabaseError('ServiceUnavailable', 'Too many requests wait for another region.');
+    const find = (): Decider => {
+      if (subject.isForwardable !== true) demandWriteRole(engine.account, engine.region);
+      return this.#deciderFor(subject);
+    };
+    let attempts = 0;
+    const attempt = async ({ region, kind }: Decider): Promise<A | undefined> => {
+      const shard = this.#shardTowards(region, subject, attempts++);
+      // Where every shard has failed over, each operation finds its own way.
+      if (region === engine.region || shard === undefined) return undefined;
+      const to = { region, kind, shard };
+      const after = sending.after === undefined ? [] : await this.#positionsOf(sending.after);
+      sending.onSend?.(to);
+      return this.#ask(to, {
+        kind: 'request',
+        api,
+        message,
+        subject,
+        after,
+        revision: engine.account.revision,
+      });
+    };
+    this.#waiting++;
+    try {
+      return await untilDecided(this.#timing, { sinceMs: this.#timing.runtime.monotonicMs(), find, attempt });
+    } catch (error) {
+      if (error instanceof DatabaseError && error.kind.status !== 403) this.#unserved?.count('write');
+      throw error;
+    } finally {
+      this.#waiting--;
+    }
+  }
+
+  /** As `send`, for a request that needs the state which an earlier one has left at `to`. */
+  continueAt<A>(to: Destination, api: string, message: unknown): Promise<A> {
+    const { revision } = this.#engine.account;
+    return untilDecided(this.#timing, {
+      sinceMs: this.#timing.runtime.monotonicMs(),
+      find: () => ({ ...to, awaited: [] }),
+      attempt: () =>
+        this.#ask(to, { kind: 'request', api, message, subject: undefined, after: [], revision }),
+    });
+  }
+
+  /** Answers other regions' requests. If `serve` rejects with `HomeMoved`, the sender repeats its request. */
+  listen<M>(api: string, serve: (message: M) => Promise<Served>): void {
+    const { region } = this.#engine;
+    this.#handlers.set(api, async ({ subject, message, after }): Promise<Outcome> => {
+      if (after.length > 0 && !(await this.#reach(after)))
+        throw new DatabaseError(
+          'ServiceUnavailable',
+          `The region '${region}' lacks the client's earlier writes.`,
+        );
+      if (subject !== undefined) {
+        demandWriteRole(this.#engine.account, region);
+        if (!decidesNow(this.#deciderFor(subject), region)) throw homeMoved(region);
+      }
+      const { answer, places } = await serve(message as M);
+      return { answer, positions: await this.#positionsOf(places) };
+    });
+  }
+
+  async #ask<A>(to: Destination, request: ForwardedRequest): Promise<A> {
+    const engine = this.#engine;
+    const outcome = await this.#shard(to.shard).forward(
+      { path: NO_PATH, shard: to.shard },
+      to.region,
+      request,
+    );
+    const { revision = 0, positions = [] } = outcome;
+    if (revision > engine.account.revision) {
+      const directory = {
+        get state() {
+          return engine.account;
+        },
+      };
+      await awaitRevision(this.#timing.runtime, directory, revision);
+    }
+    if (!(await this.#reach(positions)) && to.kind === 'home') throw notApplied(to.region);
+    return answerOf(outcome) as A;
+  }
+
+  #shard(shard: number): Engine['forwarding'] {
+    return (shard === (this.#own.account.shard ?? 0) ? this.#own : this.#engine).forwarding;
+  }
+
+  #containerAt(path: ContainerPath): ContainerRecord | undefined {
+    return unlessMissing(() => this.#engine.resources.containerOf(path));
+  }
+
+  #deciderFor({ path, isSerial = false, isForwardable = false }: Subject): Decider {
+    const { account, region, resources } = this.#engine;
+    if (!hasHomes(account)) return deciderOf(account, { region, isSerial, isForwardable });
+    const container = this.#containerAt(path);
+    const database = container ? undefined : unlessMissing(() => resources.databaseOf(path.database));
+    return deciderOf(account, { region, container, database, isSerial, isForwardable });
+  }
+
+  /**
+   * A shard has links only to its own copies in other regions. Attempts alternate between this shard and the
+   * subject's, so that a request depends on no shard but the one with its data.
+   */
+  #shardTowards(to: string, subject: Subject, attempt: number): number | undefined {
+    const { account, region } = this.#engine;
+    if (account.shards === undefined) return 0;
+    const isLinked = (shard: number): boolean =>
+      [region, to].every((one) => regionServing(account, shard, one) === one);
+    const container = this.#containerAt(subject.path);
+    const own = this.#own.account.shard ?? 0;
+    const data = container === undefined ? own : shardFor(container, subject);
+    const preferred = (subject.partitionKey === undefined ? [own, data] : [data]).filter(isLinked);
+    return preferred[attempt % preferred.length] ?? shardNumbers(account).find(isLinked);
+  }
+
+  /** Leaves out a shard that does not answer: the request itself has failed if it needed that shard. */
+  async #positionsOf(places: readonly Place[]): Promise<Position[]> {
+    const shardsAt = (place: Place): number[] => {
+      const container = this.#containerAt(place.path);
+      if (container === undefined) return [];
+      return place.partitionKey === undefined ? shardsOf(container) : [shardFor(container, place)];
+    };
+    const answers = await this.#inShards(places, shardsAt, (shard, own) =>
+      this.#shard(shard).positions({ path: NO_PATH, shard }, own),
+    );
+    return answers.flatMap((positions) => positions ?? []);
+  }
+
+  async #reach(positions: readonly Position[]): Promise<boolean> {
+    const shardsAt = (position: Position): number[] => {
+      const container = this.#engine.account.containers[position.containerRid];
+      return container ? partitionsAt(container, position).map((one) => shardOf(container, one)) : [];
+    };
+    const answers = await this.#inShards(positions, shardsAt, (shard, own) =>
+      this.#shard(shard).reach({ path: NO_PATH, shard }, own),
+    );
+    return answers.every((isReached) => isReached === true);
+  }
+
+  /** Asks each shard about its own elements. The answer of a shard that fails is undefined. */
+  #inShards<T, A>(
+    all: readonly T[],
+    shardsAt: (one: T) => number[],
+    ask: (shard: number, own: readonly T[]) => Promise<A>,
+  ): Promise<(A | undefined)[]> {
+    if (this.#engine.account.shards === undefined) return ask(0, all).then((answer) => [answer]);
+    const groups = new Map<number, T[]>();
+    for (const one of all)
+      for (const shard of shardsAt(one)) {
+        const group = groups.get(shard) ?? [];
+        groups.set(shard, group);
+        group.push(one);
+      }
+    const orNothing = (error: unknown): undefined => {
+      if (!(error instanceof DatabaseError)) throw error;
+    };
+    return Promise.all([...groups].map(([shard, own]) => ask(shard, own).catch(orNothing)));
+  }
+}
+
+const databaseHomes = new WeakMap<AccountState['databases'], boolean>();
+
+function hasHomes(account: AccountState): boolean {
+  const { databases, multipleWriteRegions } = account;
+  if (!multipleWriteRegions) return false;
+  let known = databaseHomes.get(databases);
+  if (known === undefined) {
+    known = Object.values(databases).some(({ home }) => home !== undefined);
+    databaseHomes.set(databases, known);
+  }
+  return known || homedPartitions(account).size > 0;
+}
+
+function unlessMissing<T>(find: () => T): T | undefined {
+  try {
+    return find();
+  } catch (error) {
+    if (error instanceof DatabaseError && error.kind.status === 404) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * The engine for requests from other regions. Their writes follow a handover even if this region loses its
+ * write role, because that refusal is not meant for another region's client.
+ */
+export function withForwardableWrites(engine: Engine): Engine {
+  const { items } = engine;
+  return {
+    ...engine,
+    get account() {
+      return engine.account;
+    },
+    items: {
+      ...items,
+      create: (write) => items.create({ isForwardable: true, ...write }),
+      modify: (target, change) => items.modify({ isForwardable: true, ...target }, change),
+      transact: (scope, body) => items.transact({ isForwardable: true, ...scope }, body),
+      transactMany: (scope, body) => items.transactMany({ isForwardable: true, ...scope }, body),
+    },
+  };
+}

@@ -1,0 +1,297 @@
+/** Forwarded writes of all five APIs, on the simulated clock. B is the home, and the clients are in C. */
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { KEYS, openApiDeployment } from '../../kit/api-deployment.ts';
+import { CREATE_KEYSPACE, cqlRows, errorCodeOf, queryFrame, signIn } from '../../kit/cql-client.ts';
+import { createGraph, gremlinClient } from '../../kit/gremlin-client.ts';
+import { connectMongo } from '../../kit/mongo-client.ts';
+import { PATH } from '../../kit/region-deployment.ts';
+import { DOCS, KEY_P, sqlClient } from '../../kit/sql-client.ts';
+import { tableClient } from '../../kit/table-client.ts';
+
+const DELAY_MS = 50;
+const LINK = { delayMs: DELAY_MS, jitterMs: 0, loss: 0, duplicate: 0, reorder: 0 };
+const INCREMENT = { operations: [{ op: 'incr', path: '/n', value: 1 }] };
+const BULK = { 'x-ms-cosmos-is-batch-request': 'true', 'x-ms-cosmos-batch-continue-on-error': 'true' };
+const increments = (length) =>
+  Array(length).fill({ operationType: 'Patch', id: 'a', partitionKey: '["p"]', resourceBody: INCREMENT });
+const UPDATE = { update: 'c', updates: [{ q: { n: { $gte: 0 } }, u: { $inc: { n: 1 } } }] };
+const statusOf = ({ status }) => (status < 300 ? 'ok' : status);
+
+async function open(options = {}) {
+  const { regions, endpoint } = await openApiDeployment(['mongo', 'cassandra', 'gremlin', 'table'], {
+    link: LINK,
+    ...options,
+  });
+  onTestFinished(async () => {
+    await regions.close();
+    expect(regions.failures).toEqual([]);
+  });
+  const sql = Object.fromEntries(regions.names.map((region) => [region, sqlClient(regions, { region })]));
+  const setHomes = (region) =>
+    Promise.all(
+      Object.keys(regions.directory.state.databases).map((rid) => regions.changes.setHome(rid, region)),
+    );
+  const setUp = async () => {
+    await sql.A.upsert({ id: 'a', n: 0 });
+    await (await connectMongo(endpoint('A'))).run({ insert: 'c', documents: [{ _id: 1, n: 0 }] });
+    for (const text of [CREATE_KEYSPACE, 'CREATE TABLE t (k int PRIMARY KEY, n counter)'])
+      await cqlRows(endpoint('A', 'cassandra'), text);
+    await createGraph(endpoint('A'));
+    await gremlinClient(endpoint('A', 'gremlin')).submit("g.addV().property('id', 'a').property('pk', 'p')");
+    await tableClient(endpoint('A', 'table')).send('POST', '/Tables', { TableName: 'things' });
+    await setHomes('B');
+  };
+  await regions.until(setUp());
+  await regions.run(1_000);
+  return { regions, endpoint, sql, setHomes };
+}
+
+/** Each API's client adds one to a count, and reads it in its region without a session. */
+const APIS = {
+  nosql: async ({ sql }, region) => ({
+    add: () => sql[region].send(`PATCH ${DOCS}/a`, INCREMENT, KEY_P).then(statusOf),
+    count: async () => (await sql[region].send(`GET ${DOCS}/a`, '', KEY_P)).json.n,
+    failures: [408, 503],
+  }),
+  bulk: async ({ sql }, region) => ({
+    add: () => sql[region].send(`POST ${DOCS}`, increments(4), BULK).then(statusOf),
+    count: async () => (await sql[region].send(`GET ${DOCS}/a`, '', KEY_P)).json.n / 4,
+    failures: [408, 503],
+  }),
+  async mongo({ endpoint }, region, key?) {
+    const { run, find } = await connectMongo(endpoint(region), key);
+    return {
+      add: () =>
+        run(UPDATE).then(
+          () => 'ok',
+          ({ codeName }) => codeName,
+        ),
+      count: async () => (await find('c'))[0].n,
+      failures: ['MaxTimeMSExpired', 'HostUnreachable'],
+    };
+  },
+  async cassandra({ endpoint }, region, key?) {
+    const connection = await signIn(endpoint(region, 'cassandra'), key);
+    return {
+      add: async () =>
+        errorCodeOf(await connection.request(queryFrame('UPDATE ks.t SET n = n + 1 WHERE k = 1'))) ?? 'ok',
+      count: async () => (await cqlRows(endpoint(region, 'cassandra'), 'SELECT n FROM t'))[0]?.[0] ?? 0,
+      failures: [0x1100, 0x1000],
+    };
+  },
+  async gremlin({ endpoint }, region, key?) {
+    const { submit } = gremlinClient(endpoint(region, 'gremlin'), 'graph', key);
+    return {
+      add: () =>
+        submit("g.V('a').property(list, 'n', 1).id()").then(
+          () => 'ok',
+          ({ attributes }) => attributes['x-ms-status-code'],
+        ),
+      count: async () => (await submit("g.V('a').values('n')")).length,
+      failures: [408, 503],
+    };
+  },
+  async table({ endpoint, regions }, region, key?) {
+    const { send, query } = tableClient(endpoint(region, 'table'), key);
+    return {
+      add: () =>
+        send('POST', '/things', { PartitionKey: 'p', RowKey: `${regions.random.next()}` }).then(statusOf),
+      count: async () => (await query('things')).length,
+      failures: [408, 503],
+    };
+  },
+};
+
+describe.each(Object.keys(APIS))('%s', (api) => {
+  async function connected() {
+    const world = await open();
+    const until = (work) => world.regions.until(work);
+    const client = await until(APIS[api](world, 'C'));
+    expect(await until(client.add())).toBe('ok');
+    return { ...world, ...client, until };
+  }
+
+  test('a write takes one round trip, is charged once, and its region has it with the reply', async () => {
+    const world = await connected();
+    const { regions, add, count, until } = world;
+    const charged = () =>
+      regions.names
+        .flatMap((name) => Object.values(regions.region(name).metrics().operations))
+        .reduce((sum, { charge }) => sum + charge, 0);
+    const measure = async (write) => {
+      const [startMs, before] = [regions.machine('C').monotonicMs(), charged()];
+      await write();
+      return {
+        trips: Math.floor((regions.machine('C').monotonicMs() - startMs) / DELAY_MS) / 2,
+        charge: charged() - before,
+        count: await count(),
+      };
+    };
+    const forwarded = await until(measure(add));
+    const local = await until(measure((await until(APIS[api](world, 'B'))).add));
+    expect(local.charge).toBeGreaterThan(0);
+    expect(forwarded).toEqual({ trips: 1, charge: expect.closeTo(local.charge, 0), count: 2 });
+  });
+
+  test('a link that repeats frames applies each write once', async () => {
+    const { regions, add, count, until } = await connected();
+    regions.network.setAllLinks({ ...LINK, duplicate: 1 });
+    for (let n = 0; n < 5; n++) expect(await until(add())).toBe('ok');
+    await regions.run(2_000);
+    expect(await until(count())).toBe(6);
+  });
+
+  test('behind a cut, a write that was sent has an unknown outcome, and a later one has no effect', async () => {
+    const { regions, add, count, failures, until } = await connected();
+    regions.network.cut('B', 'C');
+    expect([await until(add()), await until(add())]).toEqual(failures);
+    regions.heal();
+    await regions.run(10_000);
+    expect([await until(add()), await until(count())]).toEqual(['ok', 3]);
+  });
+
+  test('writes go on while the home moves, loses its write role, and is removed', async () => {
+    const world = await connected();
+    const { regions, setHomes, until } = world;
+    const outcomes = ['ok'];
+    let isOver = false;
+    const loops = ['A', 'C', 'C'].map(async (region) => {
+      const { add } = await APIS[api](world, region);
+      while (!isOver) {
+        outcomes.push(await add());
+        await regions.runtime.sleep(60 * regions.random.next(), 'think time');
+      }
+    });
+    const changes = [
+      ...['C', 'B'].map((region) => () => setHomes(region)),
+      ...['read', 'read-write'].map((role) => () => regions.changes.changeRole('B', role)),
+      () => setHomes('B'),
+      () => regions.changes.remove('B', { isForced: false }),
+    ];
+    for (const change of changes) await until(change()).then(() => regions.run(300));
+    isOver = true;
+    await until(Promise.all(loops));
+    await regions.run(1_000);
+    expect(new Set(outcomes)).toEqual(new Set(['ok']));
+    expect(await until(world.count())).toBe(outcomes.length);
+  });
+});
+
+test.each(['mongo', 'cassandra', 'gremlin', 'table'])(
+  'a read-only key of %s writes nothing in the home',
+  async (api) => {
+    const world = await open();
+    const attempt = (region) =>
+      world.regions.until(
+        APIS[api](world, region, KEYS.primaryReadOnly).then(async ({ add, count }) => [
+          await add(),
+          await count(),
+        ]),
+      );
+    const [refusal] = await attempt('B');
+    expect(await attempt('C')).toEqual([refusal, 0]);
+  },
+);
+
+test('no region but the home can log a write, expiries included', async () => {
+  const { regions, endpoint, sql, setHomes } = await open({ container: { defaultTtl: -1 } });
+  await regions.until(setHomes(null));
+  const { run, find } = await regions.until(connectMongo(endpoint('A')));
+  await regions.until(sql.A.upsert({ id: 'brief', ttl: 5 }));
+  await regions.until(
+    run({ createIndexes: 'c', indexes: [{ key: { at: 1 }, name: 'at', expireAfterSeconds: 5 }] }),
+  );
+  await regions.until(setHomes('B'));
+  await regions.until(
+    run({ insert: 'c', documents: [{ at: { $date: new Date(endpoint('A').nowMs()).toISOString() } }] }),
+  );
+  const { number } = endpoint('A').engine.resources.containerOf(PATH).partitions[0];
+  const partition = regions.region('A').partitions.get(number);
+  const logged = () => regions.names.map((name) => partition.vector.get(regions.region(name).origin));
+  expect(logged()).toEqual([2, 0, 0]);
+  await regions.run(60_000);
+  expect(logged()).toEqual([2, 1, 0]);
+  expect(await regions.until(find('c'))).toHaveLength(1);
+  expect(await regions.refusal(partition.write('00/x', () => ({ kind: 'delete' })))).toBe('HomeMoved');
+});
+
+test("MongoDB's reads stay local in a causal session, and go to the home if they are linearizable", async () => {
+  const { regions, endpoint } = await open();
+  const [home, away] = await regions.until(
+    Promise.all(['B', 'C'].map((name) => connectMongo(endpoint(name)))),
+  );
+  const { operationTime } = await regions.until(away.run(UPDATE));
+  const readAfterUpdate = (readConcern) =>
+    regions.until(home.run(UPDATE).then(() => away.find('c', { readConcern })));
+  expect(await readAfterUpdate({ afterClusterTime: operationTime })).toMatchObject([{ n: 1 }]);
+  expect(await readAfterUpdate({ level: 'linearizable' })).toMatchObject([{ n: 3 }]);
+});
+
+test('a retryable write applies once, in whichever region and home it is repeated', async () => {
+  const { regions, endpoint, setHomes } = await open();
+  const attempt = async (region) => {
+    const { run, find } = await connectMongo(endpoint(region));
+    expect(await run({ ...UPDATE, lsid: { id: 's' }, txnNumber: 2 })).toMatchObject({ nModified: 1 });
+    expect(await find('c')).toMatchObject([{ n: 1 }]);
+  };
+  await regions.until(attempt('C').then(() => attempt('A')));
+  await regions.until(setHomes('A').then(() => attempt('C')));
+});
+
+test('the end of a session frees the locks of its transaction in the home', async () => {
+  const { regions, endpoint } = await open();
+  const { run } = await regions.until(connectMongo(endpoint('C')));
+  const begin = (id) =>
+    regions.until(run({ ...UPDATE, lsid: { id }, txnNumber: 1, autocommit: false, startTransaction: true }));
+  await begin('s');
+  await expect(begin('t')).rejects.toMatchObject({ codeName: 'WriteConflict' });
+  await regions.until(run({ killSessions: [{ id: 's' }] }));
+  expect(await begin('u')).toMatchObject({ nModified: 1 });
+});
+
+test('a statement evaluates its filter in the home', async () => {
+  const { regions, endpoint } = await open();
+  const add = (region, n) =>
+    endpoint(region).runStatement({
+      database: 'mongo',
+      container: '',
+      text: JSON.stringify({ update: 'c', updates: [{ q: { n }, u: { $inc: { n: 1 } } }] }),
+    });
+  expect((await regions.until(add('B', 0).then(() => add('C', 1)))).rows).toMatchObject([{ nModified: 1 }]);
+});
+
+test('a CQL connection serves other tables while hundreds of its writes wait for a home', async () => {
+  const { regions, endpoint } = await open();
+  for (const text of [CREATE_KEYSPACE.replace(' ks ', ' free '), 'CREATE TABLE free.t (k int PRIMARY KEY)'])
+    await regions.until(cqlRows(endpoint('C', 'cassandra'), text));
+  const connection = await regions.until(signIn(endpoint('C', 'cassandra')));
+  regions.isolate('B');
+  for (let n = 0; n < 600; n++) connection.send(queryFrame('UPDATE ks.t SET n = n + 1 WHERE k = 1'));
+  const first = await regions.until(connection.request(queryFrame('INSERT INTO free.t (k) VALUES (1)')));
+  expect(errorCodeOf(first)).toBeUndefined();
+});
+
+test('a bulk request gets 403/3 as a whole, and one that has written follows a failover', async () => {
+  const { regions, sql } = await open({ multipleWriteRegions: false });
+  const refused = await regions.until(sql.B.send(`POST ${DOCS}`, increments(1), BULK));
+  expect([refused.status, refused.headers['x-ms-substatus']]).toEqual([403, '3']);
+  const running = sql.A.send(`POST ${DOCS}`, increments(100), BULK);
+  await regions.run(2);
+  await regions.until(regions.changes.failOver('B'));
+  const { json } = await regions.until(running);
+  expect(json.map(({ resourceBody }) => resourceBody?.n)).toEqual(json.map((_, at) => at + 1));
+});
+
+test('a write that a move overtakes is not starved by the writers of the new home', async () => {
+  const { regions } = await open();
+  const target = { path: PATH, partitionKey: ['p'], id: 'a' };
+  const touch = (name) =>
+    regions.items(name).modify(target, () => ({ kind: 'put', body: Buffer.from('{"id":"a","pk":"p"}') }));
+  let isOver = false;
+  const near = (async () => {
+    while (!isOver) await touch('B');
+  })();
+  expect(await regions.refusal(touch('C'))).toBeUndefined();
+  isOver = true;
+  await regions.until(near);
+});
