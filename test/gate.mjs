@@ -46,6 +46,6 @@ export const GATE_FILES = {
   ],
   /** `kill -9`, a restore, and the data and interfaces of the releases. */
   processes: ['test/e2e/recovery.', 'test/e2e/backup.', 'test/e2e/released-'],
-  /** Below `conformance`: the previous release's data in all five APIs, and failovers. */
-  clients: ['suites/released-data.', 'suites/mongo/replica-set.', 'suites/region-names.'],
+  /** Below `conformance`: the previous release's data in all five APIs, failovers, and the examples. */
+  clients: ['suites/released-data.', 'suites/mongo/replica-set.', 'suites/region-names.', 'suites/example.'],
 };

@@ -1,0 +1,41 @@
+// A shop with the MongoDB driver: the stock has a home and is never oversold, while carts work in every
+// region.
+import assert from 'node:assert/strict';
+import { MongoClient } from 'mongodb';
+import { start } from 'orrery';
+
+const db = await start({ regions: ['West US', 'North Europe', 'Japan East'], latency: 20 });
+const clients = db.regions.map(({ apis }) => new MongoClient(apis.mongo));
+const shops = clients.map((client) => client.db('shop'));
+const [west, , japan] = shops;
+await west.collection('stock').insertOne({ _id: 'lamp', left: 10 });
+await west.collection('carts').insertOne({ _id: 'ada', items: [] });
+await db.setHome('shop/stock', 'West US');
+await db.quiesce();
+
+async function buy(shop) {
+  const sale = await shop
+    .collection('stock')
+    .updateOne({ _id: 'lamp', left: { $gt: 0 } }, { $inc: { left: -1 } });
+  return sale.modifiedCount;
+}
+
+const sales = await Promise.all(Array.from({ length: 30 }, (_, n) => buy(shops[n % 3])));
+const sold = sales.filter(Boolean).length;
+console.log(`30 customers in three regions have bought ${sold} of 10 lamps.`);
+assert.equal(sold, 10);
+
+await db.fault({ kind: 'isolate', region: 'Japan East' });
+await assert.rejects(buy(japan));
+await japan.collection('carts').updateOne({ _id: 'ada' }, { $push: { items: 'bulb' } });
+await west.collection('carts').updateOne({ _id: 'ada' }, { $push: { items: 'shade' } });
+console.log('Cut off from the home, Japan East cannot sell, but still fills carts.');
+
+await db.quiesce(); // heals the cut, and waits for replication
+const { items } = await japan.collection('carts').findOne();
+console.log('Healed, the cart holds', items);
+assert.deepEqual(items.toSorted(), ['bulb', 'shade']);
+assert.equal((await japan.collection('stock').findOne()).left, 0);
+
+for (const client of clients) await client.close();
+await db.stop();
