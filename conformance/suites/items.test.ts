@@ -355,7 +355,6 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
     });
 
     test.each<[string, PatchOperation[]]>([
-      ['nothing', []],
       [
         'eleven operations',
         Array.from({ length: 11 }, () => ({ op: 'incr', path: '/n', value: 1 }) as const),

@@ -13,6 +13,7 @@ interface Row {
   readonly id: string;
   readonly pk: string;
   readonly n: number;
+  readonly at: object;
   readonly color: string;
   readonly size?: number;
   readonly tags: readonly string[];
@@ -28,6 +29,7 @@ const ROWS: readonly Row[] = Array.from({ length: 150 }, (_, index) => ({
   id: `row-${index}`,
   pk: `key-${index % 25}`,
   n: (index * 37) % 150,
+  at: { type: 'Point', coordinates: [index / 10, 0] },
   color: COLORS[index % 4] ?? '',
   ...(index % 3 === 0 ? {} : { size: index % 6 }),
   tags: ['a', 'b', 'c', 'd'].slice(0, index % 5),
@@ -161,6 +163,14 @@ const UNORDERED: readonly (readonly [query: string, rows: readonly unknown[]])[]
 
 /** Rows in the order that the query asks for. */
 const ORDERED: readonly (readonly [query: string, rows: readonly unknown[]])[] = [
+  [
+    `SELECT c.id AS 'row id' FROM c ORDER BY ST_DISTANCE(c.at, {type: 'Point', coordinates: [0, 0]})`,
+    ROWS.map(({ id }) => ({ 'row id': id })),
+  ],
+  [
+    'SELECT VALUE g.color FROM (SELECT c.color FROM c GROUP BY c.color) g ORDER BY g.color',
+    COLORS.toSorted(),
+  ],
   ['SELECT VALUE c.n FROM c ORDER BY c.n DESC', ROWS.map(({ n }) => n).sort((a, b) => b - a)],
   [
     'SELECT c.color, c.n FROM c ORDER BY c.color, c.n DESC',
@@ -350,14 +360,14 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk, module }) => {
       'within a key, distinct',
       { partitionKey: 'key-3', maxItemCount: 1 },
       'SELECT DISTINCT VALUE c.color FROM c',
-      unique(ROWS.filter(({ pk }) => pk === 'key-3').map(({ color }) => color)),
+      unique(ROWS.filter(({ pk }) => pk === 'key-3').map(({ color }) => color)).sort(),
     ],
     [
       'within a key, grouped',
       { partitionKey: 'key-3', maxItemCount: 1 },
       'SELECT c.color, COUNT(1) AS n FROM c GROUP BY c.color',
       groups(
-        ROWS.filter(({ pk }) => pk === 'key-3'),
+        ROWS.filter(({ pk }) => pk === 'key-3').sort((a, b) => a.color.localeCompare(b.color)),
         ({ color }) => color,
       ).map(([color, rows]) => ({ color, n: rows.length })),
     ],

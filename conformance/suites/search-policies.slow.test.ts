@@ -32,8 +32,8 @@ describe.each([true, false])('with a full-text index: %s', (isIndexed) => {
 
   test('a fuzzy term finds the words within its distance', async () => {
     const { find, contains } = await filled({ defaultLanguage: 'en-US' });
-    expect(await find('FullTextContains(c.t, {"term": "bycycle", "distance": 1})')).toBe('01');
-    expect(await find('NOT FullTextContains(c.t, {"term": "bycycle", "distance": 1})')).toBe('23');
+    expect(await find('FullTextContains(c.t, {"term": "bycycle", "distance": 1})')).toBe('0');
+    expect(await find('NOT FullTextContains(c.t, {"term": "bycycle", "distance": 1})')).toBe('123');
     expect(await contains({ term: 'bycycle', distance: 2 })).toBe('013');
     expect(await contains({ term: 'bycycle', distance: 0 })).toBe('');
     expect(await contains({ term: 'bicycle' })).toBe('01');

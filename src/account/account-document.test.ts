@@ -49,6 +49,7 @@ test('all published fields are there, the query limits as a text', () => {
         'readableLocations',
         'enableMultipleWriteLocations',
         'continuousBackupEnabled',
+        'disableCrossRegionalHedging',
       ],
       ...['enableNRegionSynchronousCommit', 'enablePerPartitionFailoverBehavior', 'readPolicy'],
       ...[

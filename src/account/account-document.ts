@@ -68,6 +68,7 @@ export function accountDocument(state: AccountState, endpoints: readonly RegionE
     readableLocations: readable,
     enableMultipleWriteLocations: state.multipleWriteRegions,
     continuousBackupEnabled: (state.historyMinutes ?? 0) > 0,
+    disableCrossRegionalHedging: false,
     enableNRegionSynchronousCommit: false,
     enablePerPartitionFailoverBehavior: false,
     userReplicationPolicy: ONE_REPLICA,

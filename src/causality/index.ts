@@ -21,6 +21,7 @@ export { HybridClock, type HybridTime, hybridTime, tickOf, unixMs } from './hybr
 export { formatMergedToken, withoutLanes } from './merged-token.ts';
 export { type ClockReading, PeerClocks, READING_MS_MAX, SPREAD_MS_MAX } from './peer-clocks.ts';
 export {
+  excessLsns,
   formatSessionToken,
   joinSessionTokens,
   parseSessionTokens,

@@ -25,5 +25,5 @@ test('each partition must reach the positions in its own lane, in any token of t
 
 test('a lane with an invalid origin or position is refused', () => {
   for (const header of ['2:1#1#19999=1', '2:1#1#10000=1', `2:1#1#10001=${'9'.repeat(20)}`])
-    expect(() => parseSessionTokens(withoutLanes(header), ['0']), header).toThrow('is not valid');
+    expect(() => parseSessionTokens(withoutLanes(header), ['0']), header).toThrow('is invalid');
 });

@@ -53,7 +53,7 @@ export function parseSessionTokens(header: string, rangeIds: readonly string[]):
     const colon = part.indexOf(':');
     if (colon <= 0) throw malformed(header);
     if (!rangeIds.includes(part.slice(0, colon).trim())) continue;
-    const vector = parseVector(part.slice(colon + 1), header);
+    const vector = parseVector(part.slice(colon + 1));
     if (demand === undefined) demand = vector;
     else demand.join(vector);
   }
@@ -76,6 +76,18 @@ export function joinSessionTokens(headers: Iterable<string>): string {
   return [...byRange.values()].join(',');
 }
 
+/** The global LSNs that exceed the sum of their token's positions, by range id. No region issues those. */
+export function excessLsns(header: string): Map<string, number> {
+  const lsns = new Map<string, number>();
+  for (const token of header.split(',')) {
+    const { rangeId, positions } = partsOf(token.trim());
+    const lsn = Number(token.split('#')[1]);
+    const sum = [...positions.values()].reduce((total, n) => total + n, 0);
+    if (Number.isSafeInteger(lsn) && lsn > sum) lsns.set(rangeId, lsn);
+  }
+  return lsns;
+}
+
 function joinTokens(one: string, other: string): string {
   const [a, b] = [partsOf(one), partsOf(other)];
   const [newer, older] = a.version >= b.version ? [a, b] : [b, a];
@@ -96,21 +108,21 @@ function partsOf(token: string): { rangeId: string; version: number; positions: 
   return { rangeId, version: Number(version), positions: new Map(pairs) };
 }
 
-function parseVector(text: string, header: string): VersionVector {
+function parseVector(text: string): VersionVector {
   const [version, global, ...locals] = text.trim().split('#');
-  if (!/^-?\d{1,18}$/.test(version ?? '')) throw malformed(header);
-  if (global !== undefined && !/^-?\d{1,16}$/.test(global)) throw malformed(header);
+  if (!/^-?\d{1,18}$/.test(version ?? '')) throw malformed(text);
+  if (global !== undefined && !/^-?\d{1,16}$/.test(global)) throw malformed(text);
   const vector = new VersionVector();
   for (const local of locals) {
     const match = /^(\d{1,4})=(-?\d{1,15})$/.exec(local);
-    if (match === null) throw malformed(header);
+    if (match === null) throw malformed(text);
     const origin = Number(match[1]);
-    if (origin < 1 || origin > ORIGIN_MAX) throw malformed(header);
+    if (origin < 1 || origin > ORIGIN_MAX) throw malformed(text);
     vector.advance(origin, Math.max(0, Number(match[2])));
   }
   return vector;
 }
 
-function malformed(header: string): DatabaseError {
-  return new DatabaseError('BadRequest', `The session token '${header.slice(0, 200)}' is not valid.`);
+function malformed(text: string): DatabaseError {
+  return new DatabaseError('BadRequest', `The session token provided '${text.slice(0, 200)}' is invalid.`);
 }

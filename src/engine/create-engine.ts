@@ -13,12 +13,17 @@ import { KeyProposals } from './catalog/unique-key-proposal.ts';
 import { createConflictFeed } from './conflicts/conflict-feed.ts';
 import { ConflictHub } from './conflicts/conflict-hub.ts';
 import { ConflictRetention } from './conflicts/conflict-retention.ts';
-import type { ServeForwarded } from './forwarding/forwarding-listener.ts';
 import { Prober } from './consistency/prober.ts';
 import { createItems, type SharedParts } from './create-items.ts';
 import type { Engine, ScriptExecution } from './engine.ts';
 import type { EngineOptions } from './engine-options.ts';
 import { SuspendedQueries } from './feeds/suspended-queries.ts';
+import { serveAsDecider } from './forwarding/decider-server.ts';
+import { ForwardedOperations } from './forwarding/forwarded-operations.ts';
+import type { ServeForwarded } from './forwarding/forwarding-listener.ts';
+import { PartitionHolds } from './forwarding/partition-holds.ts';
+import { positionsOf, reachPositions } from './forwarding/positions.ts';
+import type { DeciderQuestion, Place, RequestHandlers } from './forwarding/questions.ts';
 import type { Items } from './items-interface.ts';
 import { AttemptFences } from './models/attempt-fences.ts';
 import { SnapshotServer } from './remote/snapshot-server.ts';
@@ -36,11 +41,6 @@ import { CommitRecovery } from './transactions/commit-recovery.ts';
 import { OpenTransactions } from './transactions/open-transactions.ts';
 import { PreparedTransactions } from './transactions/prepared-transactions.ts';
 import { awaitWholeParts } from './transactions/whole-parts.ts';
-import { ForwardedOperations } from './forwarding/forwarded-operations.ts';
-import { serveAsDecider } from './forwarding/decider-server.ts';
-import { positionsOf, reachPositions } from './forwarding/positions.ts';
-import type { DeciderQuestion, Place, RequestHandlers } from './forwarding/questions.ts';
-import { PartitionHolds } from './forwarding/partition-holds.ts';
 
 export interface EngineParts {
   readonly engine: Engine;
@@ -261,7 +261,7 @@ function ownPartitions({ directory: { state }, host }: EngineOptions) {
 function createMetering(options: EngineOptions, { news }: SharedParts, items: Items): Metering {
   const { settings, runtime, region, origin, directory, host, gate, sharedBudgets } = options;
   const deadlines = new Deadlines(runtime, options.operationTimeoutMs);
-  const ranges = new MergedRanges({ directory, host, gate });
+  const ranges = new MergedRanges({ directory, host, gate, strictness: strictContextOf(options) });
   const loads = new PartitionLoads(runtime.monotonicMs());
   // Only an account that may have several shards is balanced.
   const counted = options.otherShards && loads;

@@ -31,13 +31,17 @@ export type { ScriptPath } from './catalog/script-resources.ts';
 export type { LogMarks } from './change-feed/log-marks.ts';
 export { NARROW_RANGES_MAX } from './change-feed/wide-feed.ts';
 export type { Peer } from './conflicts/conflict-barrier.ts';
+export { checkConsistency, checkIntendedContainer, generationOf } from './consistency/request-gate.ts';
+export { createEngine, type EngineParts } from './create-engine.ts';
+export type { Engine, Resources, ScriptExecution } from './engine.ts';
+export { decidesNow, demandHome, isHomeMoved, isHomeOf, otherHome } from './forwarding/deciders.ts';
 export {
   createForwarder,
   type Forwarder,
   unknownOutcome,
   unreached,
 } from './forwarding/forwarder.ts';
-export { decidesNow, demandHome, isHomeMoved, isHomeOf, otherHome } from './forwarding/deciders.ts';
+export { type ForwardingListener, serveForwarding } from './forwarding/forwarding-listener.ts';
 export type { Place, Subject } from './forwarding/questions.ts';
 export {
   type Destination,
@@ -45,10 +49,6 @@ export {
   type Served,
   withForwardableWrites,
 } from './forwarding/request-forwarder.ts';
-export { decodeError, encodeError, type WireError } from './routing/wire-error.ts';
-export { checkIntendedContainer } from './consistency/request-gate.ts';
-export { createEngine, type EngineParts } from './create-engine.ts';
-export type { Engine, Resources, ScriptExecution } from './engine.ts';
 export { ResponseBudget } from './items/response-budget.ts';
 export type { Items, OtherShards } from './items-interface.ts';
 export type {
@@ -99,6 +99,7 @@ export { mapScanPage } from './models/column-page.ts';
 export { nearestRows } from './models/nearest-scan.ts';
 export type { IndexTraits, SortedBranch, SortedRequest } from './models/sorted-request.ts';
 export { defineItems, isReadOperation, operationOf } from './operations.ts';
+export { refusalCharge } from './requests/charge.ts';
 export { ITEM_QUOTA, itemUsage } from './requests/item-quota.ts';
 export type { OperationCounts } from './requests/meter.ts';
 export { isOverload } from './requests/overload.ts';
@@ -108,6 +109,7 @@ export { createRoutedEngine } from './routing/routed-engine.ts';
 export type { ShardCall, ShardOutcome, ShardTransport } from './routing/shard-calls.ts';
 export { shardFor } from './routing/shard-router.ts';
 export { ShardServer } from './routing/shard-server.ts';
+export { decodeError, encodeError, type WireError } from './routing/wire-error.ts';
 export {
   checkStrictly,
   imitatesAzure,
@@ -135,5 +137,3 @@ export {
   shardsOfPart,
 } from './transactions/part-places.ts';
 export type { VoteAnswer, VoteQuestion } from './transactions/votes.ts';
-export { refusalCharge } from './requests/charge.ts';
-export { type ForwardingListener, serveForwarding } from './forwarding/forwarding-listener.ts';

@@ -219,6 +219,8 @@ export interface QueryRequest extends FeedScope {
   readonly keepsFormerRange?: boolean;
   /** The client cannot follow a query plan: the server sorts, groups and ranks over up to 64 ranges. */
   readonly mergesRanges?: boolean;
+  /** The client also asks ranges outside its plan. If the first answers for all, they are empty. */
+  readonly asksEveryRange?: boolean;
   /** Rejects a cross-partition query, unless it names one range or filters by one partition key. */
   readonly staysInOneKey?: boolean;
   /** A query that has no row in time returns an empty page and continues, instead of timing out. */
@@ -258,6 +260,8 @@ export interface ChangeRequest extends FeedScope {
    * - `bounding`: the client names a merged range without bounds, so the etag must say which part it reads.
    */
   readonly etagForm?: 'number' | 'checked' | 'bounding' | undefined;
+  /** If given, `_lsn` counts these writes too, and those that the reader has seen in its other partitions. */
+  readonly lsnOffset?: number | undefined;
   /** Long polling: how long to wait for a change if there is none. Ends before the request's deadline. */
   readonly waitMs?: number;
   /**

@@ -94,7 +94,11 @@ export function completeKey(definition: PartitionKeyDefinition, key: PartitionKe
 /** As `completeKey`. Only in a container without a partition key may the request omit it. */
 export function requireKey(definition: PartitionKeyDefinition, key: PartitionKey | undefined): PartitionKey {
   if (key !== undefined || definition.systemKey === true) return completeKey(definition, key ?? []);
-  throw new DatabaseError('BadRequest', 'PartitionKey value must be supplied for this operation.');
+  throw new DatabaseError(
+    'PartitionKeyMismatch',
+    'PartitionKey value must be supplied for this operation. The partition key supplied in ' +
+      'x-ms-partitionkey header has fewer components than defined in the the collection.',
+  );
 }
 
 /**

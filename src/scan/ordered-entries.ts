@@ -112,10 +112,15 @@ export interface IndexOrder {
   readonly isConsumed: IsConsumed | undefined;
   /** Lossy entries of unwanted items are dropped, to avoid loading those items. */
   readonly isWanted?: ((number: ItemNumber) => boolean) | undefined;
+  /** For a skip scan, which must ascend: whether the item makes all later ones with its value redundant. */
+  readonly standsForValue?: ((number: ItemNumber) => boolean) | undefined;
   /** Loads the items' full sort values, in the order of `numbers`. */
   readonly readKeys: (numbers: readonly ItemNumber[]) => Promise<KeyedItem[]>;
   readonly meter: PostingMeter;
 }
+
+/** A seek costs about as much as reading this many postings. */
+const SKIPPED_BEFORE_SEEK = 128;
 
 /**
  * Reads an index in order. Long strings and integers have lossy entries, which are adjacent but unordered in
@@ -123,7 +128,7 @@ export interface IndexOrder {
  */
 export class IndexEntries implements OrderedEntries {
   readonly #order: IndexOrder;
-  readonly #cursor: PostingCursor;
+  #cursor: PostingCursor;
   /** Postings from the cursor; those from `#place` on are unconsumed. */
   #postings: Posting[] = [];
   #place = 0;
@@ -166,9 +171,24 @@ export class IndexEntries implements OrderedEntries {
       else {
         entries.push({ number, value });
         this.#place++;
+        if (this.#order.standsForValue?.(number) && isExact(value)) await this.#skip(value);
       }
     }
     return entries;
+  }
+
+  /** Skips the further postings of a value. It seeks if they fill another chunk. */
+  async #skip(value: Buffer): Promise<void> {
+    for (let chunks = 0; ; chunks++) {
+      while (this.#postings[this.#place]?.value.equals(value)) this.#place++;
+      if (this.#place < this.#postings.length || this.#isExhausted) return;
+      if (chunks > 0) break;
+      await this.#read(SKIPPED_BEFORE_SEEK);
+    }
+    const { source, pathId, range, meter } = this.#order;
+    await meter.began();
+    await this.#cursor.close();
+    this.#cursor = source.scanIndex({ pathId, range: { from: prefixEnd(value) ?? range.to, to: range.to } });
   }
 
   /** Reads further postings; false at the end. */

@@ -74,7 +74,7 @@ export function compareStrings(a: string, b: string): number {
  * apply: a side is missing, types differ, or they are arrays or objects.
  */
 export function compareRelational(a: Value, b: Value): number | undefined {
-  if (typeof a === 'number' && typeof b === 'number') return a - b;
+  if (typeof a === 'number' && typeof b === 'number') return a === b ? 0 : a - b;
   if (typeof a === 'string' && typeof b === 'string') return compareStrings(a, b);
   if (typeof a === 'boolean' && typeof b === 'boolean') return Number(a) - Number(b);
   if (isNumeric(a) && isNumeric(b)) return compareNumeric(a, b);
@@ -98,6 +98,7 @@ export function isPrimitive(value: Value): value is null | boolean | number | st
 
 /** A string that only deeply equal values share, whatever the order of their members. */
 export function canonicalText(value: Json): string {
+  if (typeof value === 'number') return String(value);
   if (!isNested(value)) return stringifyWithLongs(value);
   if (Array.isArray(value)) return `[${value.map(canonicalText).join(',')}]`;
   const names = Object.keys(value).sort();

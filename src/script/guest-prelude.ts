@@ -165,6 +165,24 @@ function textOf(value) {
   return typeof value === 'string' ? value : stringify(value);
 }
 
+function restrictTrigger() {
+  function refusal(text) { return function () { throw Error(text); }; }
+  var isPostTrigger = input.responseValues !== undefined;
+  if (isPostTrigger) {
+    request.setBody = request.appendBody = request.setValue = request.appendValue =
+      refusal('The request cannot be changed in a post-trigger.');
+    return;
+  }
+  context.getResponse = refusal('The response is not available in a pre-trigger.');
+  ['setValue', 'appendValue'].forEach(function (method) {
+    var change = request[method];
+    request[method] = function (name, value) {
+      if (request.getValue(name) === undefined) throw Error('The request has no value ' + name + '.');
+      change(name, value);
+    };
+  });
+}
+
 var request, response, isResponseSet;
 `;
 }
@@ -211,6 +229,7 @@ var context = {
 };
 function expose() {
   if (input.kind === 'function') return;
+  if (input.kind === 'trigger' && input.isStrict) restrictTrigger();
   global.getContext = function () { return context; };
   global.__ = collection;
   collection.request = request;

@@ -84,6 +84,8 @@ export interface ScriptRun {
   /** The response of a post-trigger. */
   readonly responseBody?: Json | undefined;
   readonly responseValues?: Readonly<Record<string, string>>;
+  /** Whether a trigger throws on a call that can have no effect, as in Azure. */
+  readonly isStrict?: boolean;
   /** Whether to capture `console.log` output. */
   readonly isLogging?: boolean;
   readonly limits: ScriptLimits;

@@ -22,6 +22,7 @@
  * Read `execution/execute.ts` first, then `binder/compiled-query.ts`.
  */
 
+export { azureRefusalOf, checkParameterNames } from './binder/azure-dialect.ts';
 export { type CompiledQuery, compileQuery, prepareQuery } from './binder/compiled-query.ts';
 export {
   type ComputedProperties,
@@ -39,6 +40,7 @@ export {
   partOfPlan,
   planTextInTurns,
   soleKeyRange,
+  unplannedText,
 } from './client-plan/client-plan.ts';
 export { AGGREGATE_NAMES } from './eval/aggregates.ts';
 export { beginEnvironment, type QueryEnvironment } from './eval/environment.ts';
@@ -63,4 +65,3 @@ export { FUNCTION_FAMILIES } from './functions/function-table.ts';
 export { RANK_FUNCTIONS } from './functions/rank-functions.ts';
 export type { QuerySpec } from './query-spec.ts';
 export { queryShape } from './syntax/query-shape.ts';
-export { refuseReservedNames } from './syntax/reserved-words.ts';

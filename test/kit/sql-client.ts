@@ -1,8 +1,8 @@
 /** The real SQL API of one region, called with signed requests in memory. */
 import { createHmac } from 'node:crypto';
 import { createSqlApi } from '../../src/api/sql/index.ts';
-import type { EngineDeployment } from './engine-deployment.ts';
 import { RequestForwarder } from '../../src/engine/index.ts';
+import type { EngineDeployment } from './engine-deployment.ts';
 
 const KEYS = { primary: btoa('the primary key') };
 export const DOCS = '/dbs/d/colls/c/docs';
@@ -11,7 +11,7 @@ const QUERY = { 'x-ms-documentdb-isquery': 'true', 'x-ms-documentdb-query-enable
 
 export function sqlClient(
   deployment: EngineDeployment,
-  { region = 0, settings = undefined, warn = undefined } = {},
+  { region = 0, settings = undefined, warn = undefined, ...more } = {},
 ) {
   const { engine, runtime = deployment.runtime } = deployment.region(region);
   const { handler } = createSqlApi({
@@ -20,6 +20,7 @@ export function sqlClient(
     runtime,
     settings,
     warn,
+    ...more,
     keys: () => KEYS,
     endpoints: () => [],
     onFault: (error) => {
@@ -40,7 +41,13 @@ export function sqlClient(
     const response = await handler({
       method,
       target,
-      headers: { authorization, 'x-ms-date': date, 'x-ms-version': '2020-07-15', ...headers },
+      headers: {
+        host: 'localhost',
+        authorization,
+        'x-ms-date': date,
+        'x-ms-version': '2020-07-15',
+        ...headers,
+      },
       body: Buffer.from(typeof body === 'string' ? body : JSON.stringify(body)),
     });
     const text = [response.body ?? ''].flat().join('');

@@ -12,7 +12,7 @@ import { EngineDeployment, type EngineRegion } from '../kit/engine-deployment.ts
  */
 
 /** Where a value is known from; see README.md. */
-type Evidence = 'T' | 'D' | 'B' | 'S' | 'K' | 'own';
+type Evidence = 'R' | 'T' | 'D' | 'B' | 'S' | 'K' | 'own';
 
 /** An expression over the data set's item, and its value; without one it is undefined. */
 type ValueCase = readonly [expression: string, evidence: Evidence, value?: Json];
@@ -272,7 +272,7 @@ describe('the data', () => {
 
   test('every case says where it is known from', () => {
     const marks = all.map((one) => ('query' in one ? one.evidence : one[1]));
-    expect(marks.filter((mark) => !['T', 'D', 'B', 'S', 'K', 'own'].includes(mark))).toEqual([]);
+    expect(marks.filter((mark) => !['R', 'T', 'D', 'B', 'S', 'K', 'own'].includes(mark))).toEqual([]);
   });
 
   test('every function has a case with a value, and one that its arguments make undefined', () => {

@@ -74,6 +74,8 @@ export interface FaultTarget {
   readonly operations: readonly FaultOperation[];
   /** The partition keys that the request names. It may throw the error of a malformed request. */
   keys(): readonly PartitionKey[];
+  /** For a request that gives hashes in place of a key: whether they all belong to this key or prefix. */
+  isWithin?(prefix: readonly string[]): boolean;
   /** Whether the client has addressed a partition key range by its id. */
   readonly namesRange?: boolean;
   /** Makes the API close the connection in place of this request's reply. */
@@ -182,5 +184,6 @@ function matches(match: RequestMatch, region: string, target: FaultTarget): bool
   if (partitionKey === undefined) return true;
   // Components are compared as text: a command line has no types, and Cassandra stores its keys as text.
   const prefix = [partitionKey].flat().map(String);
+  if (target.isWithin?.(prefix)) return true;
   return target.keys().some((key) => prefix.every((text, at) => at < key.length && text === String(key[at])));
 }

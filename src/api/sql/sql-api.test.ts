@@ -111,7 +111,10 @@ describe('items', () => {
     expect(replaced).toMatchObject({ status: 200, text: '{"id":"i","n":2}' });
     expect(await create({ id: 'i', n: 3 }, UPSERT)).toMatchObject({ status: 200 });
     expect(await create({ id: 'j' }, UPSERT)).toMatchObject({ status: 201 });
-    expect((await ask('PATCH', `${DOCS}/i`, { headers: PK, body: [] })).json).toEqual({ id: 'i', patch: [] });
+    expect((await ask('PATCH', `${DOCS}/i`, { headers: PK, body: [1] })).json).toEqual({
+      id: 'i',
+      patch: [1],
+    });
     expect(await ask('DELETE', `${DOCS}/i`, { headers: PK })).toMatchObject({ status: 204, text: '' });
     expect((await ask('GET', `${DOCS}/i`, { headers: PK })).status).toBe(404);
   });
@@ -269,7 +272,10 @@ describe('feeds and queries', () => {
     };
     expect(read('x-ms-cosmos-index-utilization')).toEqual({
       UtilizedIndexes: indexes('/a/?', ['/a ASC', '/b DESC']),
-      PotentialIndexes: indexes('/"ü b"/?', ['/a ASC', '/c ASC']),
+      PotentialIndexes: {
+        SingleIndexes: [{ IndexSpec: '/"ü b"/?', IndexImpactScore: 'High' }],
+        CompositeIndexes: [{ IndexSpecs: ['/a ASC', '/c ASC'], IndexImpactScore: 'High' }],
+      },
     });
     expect(read('x-orrery-explain')).toMatchObject({ requestUnits: 2.29, plan: { path: '/a/?' } });
     expect(told['x-ms-documentdb-query-metrics']).toBeUndefined();

@@ -9,31 +9,34 @@ import { type AccessControl, firewallMessage, withCors } from '../protocol/index
 import { toJsonText } from './encodings/binary-json.ts';
 import { handleAccessFeed, handleAccessMember } from './handlers/access-handlers.ts';
 import { readAccount } from './handlers/account-handler.ts';
-import { checkReplica, readAddresses } from './handlers/address-handlers.ts';
+import { checkRangeOwner, checkReplica, readAddresses } from './handlers/address-handlers.ts';
 import { authorize } from './handlers/authorization.ts';
 import { handleConflict, handleConflicts } from './handlers/conflict-handlers.ts';
 import { handleContainer, handleContainers } from './handlers/container-handlers.ts';
 import { handleDatabase, handleDatabases } from './handlers/database-handlers.ts';
+import { type ForwardedBulk, serveBulk } from './handlers/forwarded-bulk.ts';
 import { handleItem, handleItems } from './handlers/item-handlers.ts';
 import { handleKeyDelete } from './handlers/key-delete-handler.ts';
 import { handleOffer, handleOffers } from './handlers/offer-handlers.ts';
 import { handleRanges } from './handlers/range-handlers.ts';
 import { authorizeByRole } from './handlers/role-authorization.ts';
 import { handleScript, handleScripts } from './handlers/script-handlers.ts';
+import { checkEtagOwner } from './handlers/stale-readers.ts';
 import { handleStatement } from './handlers/statement-handler.ts';
 import { checkRequestStrictly, noteStrictRefusal } from './handlers/strict-checks.ts';
 import { ActivityIds } from './http/activity-ids.ts';
 import { type AccountKeys, Authentication, bearerTokenOf } from './http/authentication.ts';
+import { clientOf } from './http/client-traits.ts';
 import type { ClientOrigin, Exchange, Reply, Service } from './http/exchange.ts';
 import { failureResponse, refusalResponse } from './http/failure.ts';
 import { methodNotAllowed } from './http/method.ts';
 import { redirecting } from './http/refusal.ts';
+import { withReplicaHeaders } from './http/replica-headers.ts';
 import { faultTargetOf } from './http/request-subject.ts';
 import { routeOf } from './http/route.ts';
 import { noteIfSlow } from './http/slow-report.ts';
 import { checkSpecialHeaders } from './http/special-headers.ts';
 import { refuseReboundPage } from './http/web-pages.ts';
-import { type ForwardedBulk, serveBulk } from './handlers/forwarded-bulk.ts';
 
 export interface SqlApiOptions {
   /** Absent: every setting is off. */
@@ -143,7 +146,9 @@ function stagesOf({ faults }: SqlApiOptions) {
   const conclude = (exchange: Exchange, response: HttpResponse): HttpResponse => {
     noteIfSlow(exchange, response);
     if (response.status < 400) noteStrictRefusal(exchange);
-    return exchange.isReplyLost ? droppedResponse(exchange.request) : response;
+    const { request, isReplyLost } = exchange;
+    if (isReplyLost) return droppedResponse(request);
+    return clientOf(request).requiresReplicaHeaders ? withReplicaHeaders(exchange, response) : response;
   };
   return { serve, conclude };
 }
@@ -159,7 +164,9 @@ function screen(request: HttpRequest, access: AccessControl): string | undefined
 function dispatch(exchange: Exchange): Reply {
   checkRequestStrictly(exchange);
   checkSpecialHeaders(exchange);
+  checkEtagOwner(exchange);
   checkReplica(exchange);
+  checkRangeOwner(exchange);
   switch (exchange.route.kind) {
     case 'item':
       return handleItem(exchange);

@@ -34,7 +34,7 @@ import {
   type ComputedProperty,
   compileComputedProperties,
 } from '../../sql/index.ts';
-import { refusesStrictly, type StrictContext } from '../strict-refusals.ts';
+import { imitatesAzure, refusesStrictly, type StrictContext } from '../strict-refusals.ts';
 import { hasDefaultPolicy } from './merge-policy.ts';
 
 /** A container prepared for requests: caches what each request would otherwise derive from the definition. */
@@ -78,6 +78,10 @@ export interface ContainerHandle {
   readonly indexing: 'chosen' | 'automatic' | 'none';
   /** Whether the spatial functions treat coordinates as points on the globe or in a plane. */
   readonly geospatialType: 'Geography' | 'Geometry';
+  /** Whether queries and scripts fail where Azure's do (`--strict`). */
+  readonly isStrict: boolean;
+  /** See `ExecuteOptions.impliesOrder`. */
+  readonly impliesOrder: boolean;
   /** The full-text and vector embedding policies. */
   readonly search: SearchPolicies;
   /** Undefined if the container has no computed properties, which is the common case. */
@@ -171,6 +175,8 @@ export function prepareContainer(
     indexing: indexingOf(definition),
     search: searchPolicies(definition),
     computed: computedPropertiesOf(definition),
+    impliesOrder: version >= 3,
+    isStrict: strictness !== undefined && imitatesAzure(strictness),
     geospatialType: definition.geospatialConfig.type === 'Geometry' ? 'Geometry' : 'Geography',
   };
 }

@@ -98,7 +98,7 @@ interface Page extends Pace {
   readonly bytesMax: number;
   readonly rows: (Buffer | string)[];
   bytes: number;
-  /** Added to `_lsn`: a numeric ETag also counts the writes of the range's other partitions. */
+  /** Added to `_lsn`: see `ChangeRequest.lsnOffset`. */
   lsnOffset: number;
   /** Whether every range read so far was read to its end. */
   isAll: boolean;
@@ -150,8 +150,8 @@ export class ChangeFeed {
     const page = this.#begin(request, intersectRanges(confine, asked) ?? NO_KEYS);
     const read: (Step | RemoteStep)[] = [];
     for (const step of steps) {
-      if (request.etagForm === 'number')
-        page.lsnOffset = seenCount([...read, ...steps.slice(read.length + 1)]);
+      if (request.lsnOffset !== undefined || request.etagForm === 'number')
+        page.lsnOffset = (request.lsnOffset ?? 0) + seenCount([...read, ...steps.slice(read.length + 1)]);
       const outcome = await ('partition' in step
         ? this.#readLocal(step, page)
         : this.#readRemote(step, page));
@@ -216,6 +216,7 @@ export class ChangeFeed {
   async #readRemote(step: RemoteStep, page: Page): Promise<RemoteStep> {
     const { rows, place, isModified, ...head } = await readRemoteChanges(this.#options, step, {
       ...page.request,
+      lsnOffset: page.lsnOffset,
       itemCountMax: page.itemCountMax - page.rows.length,
       roomBytes: page.bytesMax - page.bytes,
     });

@@ -32,13 +32,13 @@ import {
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
-import type { ForwardedCall } from '../forwarding/forwarder.ts';
 import {
   checkConsistency,
   checkIntendedContainer,
   headOf,
   sessionDemand,
 } from '../consistency/request-gate.ts';
+import type { ForwardedCall } from '../forwarding/forwarder.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import type { FeedResult, FeedScope, QueryMetrics, QueryRequest, ResultHead } from '../messages.ts';
 import { beginPace, type Pace } from '../requests/pace.ts';
@@ -79,6 +79,7 @@ const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
 const PAGE_BYTES_MAX = ANSWER_BYTES_MAX - 256;
 /** The most ranges that one page reads: each adds its session token to the response's header. */
 const RANGES_MAX = 64;
+const NO_ROWS: QuerySpec = { query: 'SELECT * FROM c WHERE false', parameters: [] };
 const LIST: QuerySpec = { query: 'SELECT * FROM c', parameters: [] };
 
 /** The page that is being filled. */
@@ -116,11 +117,12 @@ export class Feeds {
   }
 
   query(request: QueryRequest): Promise<FeedResult> {
-    const isEverywhere =
-      request.rangeId !== undefined &&
-      isPlannedAsOne(request.spec) &&
-      namesPlannedRange(this.#options.containers.owner(request.path), request);
-    const asked = isEverywhere ? withoutScope(request) : request;
+    let asked = request;
+    if (request.rangeId !== undefined && isPlannedAsOne(request.spec)) {
+      const handle = this.#options.containers.owner(request.path);
+      if (namesPlannedRange(handle, request)) asked = withoutScope(request);
+      else if (request.asksEveryRange) asked = { ...request, spec: NO_ROWS };
+    }
     return this.#begin(asked, { kind: 'query', request: asked });
   }
 
@@ -142,8 +144,8 @@ export class Feeds {
     await pace.turn();
     const { identity, token, steps, confine } = await this.#stepsOf(handle, request, compiled, pace);
     const page = emptyPage();
-    const { geospatialType, search } = handle;
-    const environment = beginEnvironment(runtime, { geospatialType, search, ...startOf(token) });
+    const { geospatialType, search, isStrict } = handle;
+    const environment = beginEnvironment(runtime, { geospatialType, search, isStrict, ...startOf(token) });
     const wanted = wantedCount(request.itemCountMax);
     const run = { name: token?.runName };
     let answer: FeedResult | undefined;
@@ -241,7 +243,10 @@ export class Feeds {
     // More partitions are read one by one, and their tokens name only those that are left.
     if (records.length <= RANGES_MAX) checkResumption(handle, request, token, compiled.isPartOfOrder);
     const isMerged = request.mergesRanges === true && !isServableAcrossPartitions(compiled);
-    const isWhole = found.isWhole || isMerged || (isServableAsOne(compiled) && request.rangeId === undefined);
+    // Azure leaves sorted groups to the client, so under `--strict` the client must ask for their plan.
+    const needsPlan = isStrict && compiled.block.inner === undefined && !isPlannedAsOne(request.spec);
+    const isAsOne = isServableAsOne(compiled) && request.rangeId === undefined && !needsPlan;
+    const isWhole = found.isWhole || isMerged || isAsOne;
     const steps =
       isWhole && token === undefined && records.length <= RANGES_MAX
         ? stepOver(records, asked)

@@ -149,6 +149,7 @@ export class RangeReader {
         source,
         indexer: source.indexer,
         isIndexApproximate: cells !== undefined,
+        impliesOrder: handle.impliesOrder && cells === undefined,
         itemCountMax: room.itemCountMax,
         bytesMax: room.bytesMax,
         isBegun: room.isBegun,

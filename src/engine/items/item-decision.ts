@@ -267,7 +267,9 @@ export function parseJson(body: Buffer): Json {
   try {
     return parseExact(body.toString('utf8'));
   } catch (cause) {
-    throw new DatabaseError('BadRequest', `The body of the request is not valid JSON. ${String(cause)}`, {
+    const message =
+      'Invalid patch request: check syntax of patch spec. The body of the request is not valid JSON.';
+    throw new DatabaseError('BadRequest', `${message} ${String(cause)}`, {
       cause,
     });
   }

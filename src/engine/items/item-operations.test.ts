@@ -120,7 +120,11 @@ describe('invalid requests', () => {
       () => a.items.create(writing({ id: 'i', pk: 'p' }, { partitionKey: ['p', 'q'] })),
       'PartitionKeyMismatch',
     ],
-    ['no key to delete by', () => a.items.delete(target('x', { partitionKey: undefined })), 'BadRequest'],
+    [
+      'no key to delete by',
+      () => a.items.delete(target('x', { partitionKey: undefined })),
+      'PartitionKeyMismatch',
+    ],
     [
       'no such container',
       () => a.items.create(writing({ id: 'i' }, { path: { database: 'd', container: 'x' } })),

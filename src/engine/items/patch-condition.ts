@@ -13,6 +13,9 @@ import { beginEnvironment, matchesCondition } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import { tooLate } from '../requests/deadlines.ts';
 
+/** The substatus by which a client tells a false condition from a stale ETag. */
+const CONDITION_NOT_MET = 1110;
+
 /**
  * Aborts the synchronous step that decides a write, because a patch's condition is slow to evaluate. Nothing
  * was written. Await `settle`, which evaluates the condition, and then repeat the step.
@@ -55,7 +58,9 @@ export class PatchCondition {
       this.#known = { etag, holds };
     }
     if (this.#known.holds) return;
-    throw new DatabaseError('PreconditionFailed', 'One of the specified pre-condition is not met.');
+    throw new DatabaseError('PreconditionFailed', 'One of the specified pre-condition is not met.', {
+      substatus: CONDITION_NOT_MET,
+    });
   }
 
   #postponed(etag: string, steps: Steps<boolean>): ConditionPostponed {

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { EngineDeployment } from '../../../test/kit/engine-deployment.ts';
+import { DOCS, sqlClient } from '../../../test/kit/sql-client.ts';
 import { type ContainerRecord, dueReport, type ListedRange, rangesOf } from '../../account/index.ts';
 import { parseSessionTokens, withoutLanes } from '../../causality/index.ts';
 import { intersectRanges } from '../feeds/feed-token.ts';
@@ -329,4 +330,20 @@ describe('session tokens', () => {
     await deployment.region(1).pull(deployment.region(0));
     expect((await waiting).sessionToken).toMatch(/^0:300003001#/);
   });
+});
+
+test('after a merge, the .NET client estimates one unread change as a lag of one', async () => {
+  const [[n]] = await fill();
+  await merge(0);
+  const read = (etag) =>
+    sqlClient(deployment).send(`GET ${DOCS}`, '', {
+      'user-agent': 'cosmos-netstandard-sdk/3.64.0',
+      'a-im': 'Incremental Feed',
+      'x-ms-documentdb-partitionkeyrangeid': rangeAt(0).id,
+      'if-none-match': etag,
+    });
+  const { etag } = (await read('*')).headers;
+  await write(n);
+  const { headers, json } = await read(etag);
+  expect(json.Documents[0]._lsn).toBe(Number(headers['x-ms-session-token'].split('#')[1]));
 });

@@ -17,8 +17,10 @@ import {
   type PartitionRecord,
   rangeById,
   rangeIdOf,
+  writesUpTo,
 } from '../../account/index.ts';
 import {
+  excessLsns,
   formatMergedToken,
   tokenVersion,
   VersionVector,
@@ -28,15 +30,18 @@ import {
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionHost } from '../../partition/index.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
+import { hasOneWriter } from '../change-feed/lsn-etag.ts';
 import type { LevelGate } from '../consistency/level-gate.ts';
-import { generationOf, originsOf, sessionDemand } from '../consistency/request-gate.ts';
+import { generationOf, originsOf, sessionDemand, sessionTokenOf } from '../consistency/request-gate.ts';
 import type { ContainerPath, RequestContext, ResultHead } from '../messages.ts';
+import { imitatesAzure, type StrictContext } from '../strict-refusals.ts';
 import { ResultError } from './result-error.ts';
 
 export interface MergedRangesOptions {
   readonly directory: Pick<Directory, 'state' | 'findContainer'>;
   readonly host: Pick<PartitionHost, 'get'>;
   readonly gate: Pick<LevelGate, 'kind' | 'committedHere'>;
+  readonly strictness: StrictContext;
 }
 
 /** The inputs and the cache for translating one result's session token. */
@@ -64,13 +69,30 @@ export class MergedRanges {
    * The request with a session token that names partitions, and without the tokens of earlier containers of
    * its name.
    */
-  inward<R extends RequestContext & { readonly path: ContainerPath }>(request: R): R {
+  inward<R extends RequestContext & { readonly path: ContainerPath }>(request: R, isRead = false): R {
     if (request.sessionToken === undefined) return request;
     const container = this.#options.directory.findContainer(request.path.database, request.path.container);
     const generation = container === undefined ? 0 : generationOf(container);
-    const current = withoutLanes(withoutEarlierGenerations(request.sessionToken, generation));
-    const sessionToken = container?.merges === undefined ? current : this.#withLostWrites(container, current);
+    const given = withoutEarlierGenerations(request.sessionToken, generation);
+    const current = withoutLanes(given);
+    let sessionToken = container?.merges === undefined ? current : this.#withLostWrites(container, current);
+    if (isRead && container !== undefined && imitatesAzure(this.#options.strictness))
+      sessionToken = [sessionToken, ...this.#globalDemands(container, given)].join(',');
     return sessionToken === request.sessionToken ? request : { ...request, sessionToken };
+  }
+
+  /**
+   * Tokens for the writes up to each global LSN, which tests raise to provoke 404/1002. That number names
+   * certain writes only with one write region, and in a range that has never merged.
+   */
+  #globalDemands(container: ContainerRecord, header: string): string[] {
+    const { state } = this.#options.directory;
+    if (!hasOneWriter(state)) return [];
+    return [...excessLsns(header)].flatMap(([rangeId, lsn]) =>
+      descendantsOf(container, rangeId)
+        .filter(({ id, listing }) => listing === undefined && mergeOf(container, id) === undefined)
+        .map((record) => sessionTokenOf(state, container, record.id, writesUpTo(state, record, lsn))),
+    );
   }
 
   /**

@@ -78,7 +78,7 @@ export class OperationRunner {
   /** A point read. If `inner` answers synchronously, so does this, without a deadline. */
   read(inner: Items, asked: ItemTarget): ItemResult | Promise<ItemResult> {
     const { runtime, directory, ranges, governor } = this.#options;
-    const target = ranges.inward(asked);
+    const target = ranges.inward(asked, true);
     const startMs = target.requestedAtMs ?? runtime.monotonicMs();
     const running: Running = {
       meter: this.#reads,
@@ -142,7 +142,7 @@ export class OperationRunner {
     isRead = false,
   ): Promise<A> {
     const { runtime, directory, deadlines, meter, news, ranges, governor } = this.#options;
-    const request = ranges.inward(asked);
+    const request = ranges.inward(asked, isRead);
     // Only `served` loses its token: MergedRanges needs the request's token for the result's at every level.
     const served = isRead ? atItsLevel(directory.state, request) : request;
     const startMs = request.requestedAtMs ?? runtime.monotonicMs();

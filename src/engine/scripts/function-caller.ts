@@ -69,7 +69,11 @@ async function callOne(
 ): Promise<Value[]> {
   const script = directory.findScript(container.rid, 'userDefinedFunction', name);
   if (script === undefined) {
-    throw new DatabaseError('BadRequest', `The container has no user-defined function '${name}'.`);
+    throw new DatabaseError(
+      'BadRequest',
+      `The container has no user-defined function '${name}'. The input user defined function '${name}' ` +
+        'is not present in the collection. Ensure to pass a valid function identifier.',
+    );
   }
   const outcome = await runner.run(
     {

@@ -321,7 +321,7 @@ describe('stored procedures', () => {
     await expect(engine().scripts.execute(execution)).rejects.toEqual(refused('NotFound'));
     await script('storedProcedure', 'p', 'function () {}');
     const keyless = { ...execution, id: 'p', partitionKey: undefined };
-    await expect(engine().scripts.execute(keyless)).rejects.toEqual(refused('BadRequest', 'PartitionKey'));
+    await expect(engine().scripts.execute(keyless)).rejects.toEqual(refused('PartitionKeyMismatch'));
   });
 
   test('of two upserts of a new script at once, one makes it and the other replaces it', async () => {

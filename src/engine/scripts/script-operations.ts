@@ -239,6 +239,7 @@ export class ScriptOperations {
         selfLink: handle.selfLink,
         altLink: handle.path,
         geospatialType: handle.geospatialType,
+        isStrict: handle.isStrict,
         limits: SCRIPT_LIMITS,
         waits: transaction.waits,
         onWork: transaction.compute,
@@ -257,7 +258,12 @@ export class ScriptOperations {
     const { directory } = this.#options;
     const find = (id: string, type: TriggerType): ScriptRecord => {
       const script = directory.findScript(handle.record.rid, 'trigger', id);
-      if (script === undefined) throw new DatabaseError('BadRequest', `The trigger '${id}' does not exist.`);
+      if (script === undefined)
+        throw new DatabaseError(
+          'BadRequest',
+          `The trigger '${id}' does not exist. The input trigger '${id}' for the document is not present ` +
+            'in the collection. Ensure to pass a valid trigger.',
+        );
       const { trigger } = script.definition;
       if (trigger?.type !== type || !FIRES_ON[op].includes(trigger.operation)) {
         throw new DatabaseError(

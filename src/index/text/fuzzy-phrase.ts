@@ -1,20 +1,25 @@
 import { StepCounter, type Steps } from '../../base/index.ts';
-import type { AnalyzedText } from './text-analyzer.ts';
+import { analyzePhraseSteps, type TextAnalyzer } from './text-analyzer.ts';
 
 /** The words compared between two yields. */
 const COMPARED_PER_STEP = 2_048;
 
-/** Whether the text contains the phrase, if each word may differ by `editsMax` characters. */
+/** Whether the text contains the phrase, if each word may have `editsMax` typos, or another inflection. */
 export function* containsFuzzySteps(
-  text: AnalyzedText,
-  phrase: AnalyzedText,
+  analyzer: TextAnalyzer,
+  given: { readonly text: string; readonly phrase: string },
   editsMax: number,
 ): Steps<boolean> {
+  const text = yield* analyzer.unstemmed.analyzeSteps(given.text);
+  const phrase = yield* analyzePhraseSteps(analyzer.unstemmed, given.phrase);
+  const textStems = yield* analyzer.analyzeSteps(given.text);
+  const phraseStems = yield* analyzePhraseSteps(analyzer, given.phrase);
   const compared = new StepCounter(COMPARED_PER_STEP);
   for (let start = 0; phrase.length > 0 && start + phrase.length <= text.length; start++) {
     const differsAt = phrase.findIndex((wanted, at) => {
       const word = text[start + at];
-      return wanted !== undefined && (word === undefined || !isWithin(word, wanted, editsMax));
+      if (wanted === undefined || textStems[start + at] === phraseStems[at]) return false;
+      return word === undefined || !isWithin(word, wanted, editsMax);
     });
     if (differsAt < 0) return true;
     compared.add(differsAt + 1);

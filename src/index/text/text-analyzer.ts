@@ -41,10 +41,18 @@ export class TextAnalyzer {
   readonly #terms = new Map<string, string | undefined>();
   readonly #recent: { readonly text: string; readonly terms: AnalyzedText }[] = [];
   #oldest = 0;
+  /** Gives the words at the same positions, without stemming them. */
+  readonly unstemmed: TextAnalyzer;
 
-  constructor(language: FullTextLanguage, stopList: StopList = language, analysis?: TextAnalysis) {
+  constructor(
+    language: FullTextLanguage,
+    stopList: StopList = language,
+    analysis?: TextAnalysis,
+    stems = analysis?.stems !== false,
+  ) {
+    this.unstemmed = stems ? new TextAnalyzer(language, stopList, analysis, false) : this;
     this.#stopWords = stopWordsOf(stopList, analysis);
-    this.#stem = analysis?.stems === false ? (word) => word : STEMMERS[language]().stemmer;
+    this.#stem = stems ? STEMMERS[language]().stemmer : (word) => word;
     this.#elision = ELISIONS[language];
   }
 

@@ -13,6 +13,8 @@ export type CostOutcome = 'throttled' | 'conflict' | undefined;
 /** What the ledger needs of a request beyond its OperationReport. */
 export interface CostFacts {
   readonly outcome: CostOutcome;
+  /** For a bulk request, whose first failure is `outcome`: its other failures. */
+  readonly furtherOutcomes?: readonly CostOutcome[] | undefined;
   /** The partition keys that the request names. They share its charge evenly. */
   readonly keys: readonly (readonly unknown[])[];
   /** The account's revision. While it stays the same, so do the indexes that a shape lacks. */
@@ -75,6 +77,8 @@ export class CostLedger {
     costs.requestUnits += charge;
     costs.itemsRead += report.itemsRead ?? 0;
     costs.itemsReturned += report.itemsReturned;
+    for (const further of facts.furtherOutcomes ?? [])
+      if (further !== undefined) costs[further === 'conflict' ? 'conflicts' : 'throttled']++;
     if (outcome === 'throttled') costs.throttled++;
     else if (outcome === 'conflict') costs.conflicts++;
     else if (report.failed) costs.failed++;

@@ -131,7 +131,7 @@ describe('indexing policies', () => {
       { path: '/b', order: 'descending' },
     ]);
     expect(policy.spatialIndexes?.map(({ types }) => types)).toEqual([
-      ['Point'],
+      ['Point', 'LineString', 'Polygon', 'MultiPolygon'],
       ['Point', 'LineString', 'Polygon', 'MultiPolygon'],
     ]);
   });

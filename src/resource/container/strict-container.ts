@@ -33,6 +33,9 @@ export function checkContainerStrictly(body: JsonObject): void {
   }
   if (body.ttlPropertyPath && body.defaultTtl === undefined)
     throw refuse("'ttlPropertyPath' needs a 'defaultTtl'.");
+  const mode = objectAt(body, 'indexingPolicy')?.indexingMode;
+  if (typeof body.defaultTtl === 'number' && typeof mode === 'string' && mode.toLowerCase() === 'none')
+    throw refuse("A container with the indexing mode 'none' cannot have a 'defaultTtl'.");
   // A replacement does not inherit the embeddings that its vector indexes need.
   for (const index of parseVectorIndexes(objectAt(body, 'indexingPolicy') ?? {}, vectorDimensions(body)) ??
     []) {

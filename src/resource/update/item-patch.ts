@@ -43,10 +43,17 @@ const SYSTEM = new Set(['id', '_rid', '_self', '_etag', '_ts', '_attachments']);
 export function parsePatch(body: Json, keyPaths: readonly (readonly string[])[]): Patch {
   const list = Array.isArray(body) ? body : isJsonObject(body) ? body.operations : undefined;
   if (!Array.isArray(list) || list.length === 0) {
-    throw new DatabaseError('BadRequest', 'The patch request must hold a non-empty list of operations.');
+    throw new DatabaseError(
+      'BadRequest',
+      `${lacks('operations')} The patch request must hold a non-empty list of operations.`,
+    );
   }
   if (list.length > OPERATIONS_MAX) {
-    throw new DatabaseError('BadRequest', `The number of patch operations can't exceed ${OPERATIONS_MAX}.`);
+    throw new DatabaseError(
+      'BadRequest',
+      `The number of patch operations cannot exceed '${OPERATIONS_MAX}'. The request has ${list.length}, ` +
+        `and can't exceed ${OPERATIONS_MAX}.`,
+    );
   }
   const condition = isJsonObject(body) ? body.condition : undefined;
   if (condition !== undefined && condition !== null && typeof condition !== 'string') {
@@ -60,11 +67,14 @@ export function parsePatch(body: Json, keyPaths: readonly (readonly string[])[])
 
 function parseOperation(entry: Json, keyPaths: readonly (readonly string[])[]): PatchOperation {
   if (!isJsonObject(entry)) throw new DatabaseError('BadRequest', 'A patch operation must be an object.');
+  for (const name of ['op', 'path'])
+    if (entry[name] === undefined) throw new DatabaseError('BadRequest', lacks(name));
   const op = KINDS.find((kind) => kind === entry.op);
   if (op === undefined) {
     throw new DatabaseError(
       'BadRequest',
-      `The patch operation ${told(entry.op)} is not one of ${KINDS.join(', ')}.`,
+      `Invalid value of the patch operation 'op' property in patch request: ${told(entry.op)} ` +
+        `is not one of ${KINDS.join(', ')}.`,
     );
   }
   const path = parsePointer(entry.path);
@@ -76,7 +86,7 @@ function parseOperation(entry: Json, keyPaths: readonly (readonly string[])[]): 
     throw new DatabaseError('BadRequest', 'A patch cannot move a value into itself.');
   }
   if ((op === 'add' || op === 'set' || op === 'replace' || op === 'incr') && entry.value === undefined) {
-    throw new DatabaseError('BadRequest', `The patch operation '${op}' needs a value.`);
+    throw new DatabaseError('BadRequest', `${lacks('value')} The patch operation '${op}' needs a value.`);
   }
   if (entry.value !== undefined) checkValue(entry.value, NESTING_MAX - path.length);
   return { op, path, from, value: entry.value };
@@ -100,7 +110,10 @@ function checkValue(value: Json, levels: number): void {
 /** A path replicates as UTF-8, in which a lone surrogate would turn into the name of another property. */
 function parsePointer(value: Json | undefined): string[] {
   if (typeof value !== 'string' || !value.startsWith('/') || value.length < 2 || !isWellFormed(value)) {
-    throw new DatabaseError('BadRequest', `The patch path ${told(value)} is not valid.`);
+    throw new DatabaseError(
+      'BadRequest',
+      `One of the specified inputs is invalid. The patch path ${told(value)} is not valid.`,
+    );
   }
   return value
     .slice(1)
@@ -121,9 +134,12 @@ function checkTarget(path: readonly string[], keyPaths: readonly (readonly strin
     return key.slice(0, shorter).every((segment, place) => segment === path[place]);
   });
   if ((path.length === 1 && SYSTEM.has(path[0] ?? '')) || touchesKey) {
+    const phrase = SYSTEM.has(path[0] ?? '')
+      ? `Invalid patch request: Cannot patch system property '${path[0]}'.`
+      : "PartitionKey extracted from document doesn't match the one specified in the header.";
     throw new DatabaseError(
       'BadRequest',
-      `The patch path '/${path.join('/')}' points to a property that cannot be changed.`,
+      `${phrase} The patch path '/${path.join('/')}' points to a property that cannot be changed.`,
     );
   }
 }
@@ -138,9 +154,14 @@ export function applyPatch(
   beforeEach?: (operation: PatchOperation) => void,
 ): { readonly item: JsonObject; readonly edits: PathEdit[] } {
   const edits: PathEdit[] = [];
-  for (const operation of operations) {
+  for (const [place, operation] of operations.entries()) {
     beforeEach?.(operation);
-    applyOne(item, operation, edits);
+    try {
+      applyOne(item, operation, edits);
+    } catch (error) {
+      if (!(error instanceof DatabaseError)) throw error;
+      throw new DatabaseError(error.code, `For Operation(${place + 1}): ${error.message}`);
+    }
   }
   return { item, edits };
 }
@@ -176,7 +197,8 @@ export type UndoLog = (() => void)[];
  */
 export function applyInPlace(item: JsonObject, operation: PatchOperation, undo?: UndoLog): void {
   const { op, path, value = null } = operation;
-  if (op === 'replace' && pointedValue(item, path) === undefined) throw missing(path);
+  if (op === 'replace' && pointedValue(item, path) === undefined)
+    throw missing(path, `Node('${firstAbsent(item, path)}') to be replaced is absent.`);
   if (op === 'incr') increment(item, path, value, undo);
   else if (op === 'remove') remove(item, path, undo);
   // A copy, since later operations may change its contents, and a patch may be applied more than once.
@@ -221,9 +243,14 @@ function increment(
   const current = pointedValue(item, path);
   const [by, from] = [operandOf(amount), current === undefined ? 0 : operandOf(current)];
   if (by === undefined || from === undefined) {
+    const phrase =
+      by === undefined
+        ? 'The Increment patch operation requested has an unsupported data type.'
+        : `Node('${path.at(-1)}') is not a number.`;
     throw new DatabaseError(
       'BadRequest',
-      `The patch path '/${path.join('/')}' can only be incremented by a number if it holds a number.`,
+      `${phrase} The patch path '/${path.join('/')}' can only be incremented by a number if it ` +
+        'holds a number.',
     );
   }
   // Adding 0 avoids -0, which no merged sum has. It would show only where the counter was collected.
@@ -244,14 +271,18 @@ export function childOf(value: Json | undefined, segment: string): Json | undefi
   return isJsonObject(value) && Object.hasOwn(value, segment) ? value[segment] : undefined;
 }
 
-function parentOf(item: JsonObject, path: readonly string[]): Json[] | JsonObject {
+function parentOf(item: JsonObject, path: readonly string[], inserts = false): Json[] | JsonObject {
   const parent = pointedValue(item, path.slice(0, -1));
   if (Array.isArray(parent) || isJsonObject(parent)) return parent;
-  throw missing(path);
+  throw missing(
+    path,
+    `${inserts ? 'Add' : 'Given'} Operation can only create a child object of an existing node(array or ` +
+      `object) and cannot create path recursively, no path found beyond: '${firstAbsent(item, path)}'.`,
+  );
 }
 
 function put(item: JsonObject, path: readonly string[], value: Json, inserts: boolean, undo?: UndoLog): void {
-  const parent = parentOf(item, path);
+  const parent = parentOf(item, path, inserts);
   const leaf = path.at(-1) ?? '';
   if (!Array.isArray(parent)) {
     const old = Object.hasOwn(parent, leaf) ? parent[leaf] : undefined;
@@ -260,16 +291,20 @@ function put(item: JsonObject, path: readonly string[], value: Json, inserts: bo
     return;
   }
   const index = leaf === '-' ? parent.length : arrayIndex(leaf, parent.length);
-  if (index === undefined) throw missing(path);
+  if (index === undefined) throw missing(path, `Index('${leaf}') to operate on is out of array bounds.`);
   const replaced = parent.splice(index, inserts ? 0 : 1, value);
   undo?.push(() => parent.splice(index, 1, ...replaced));
 }
 
 /** Returns the removed value. */
 function remove(item: JsonObject, path: readonly string[], undo?: UndoLog): Json {
-  const [parent, old] = [parentOf(item, path), pointedValue(item, path)];
+  const old = pointedValue(item, path);
   const leaf = path.at(-1) ?? '';
-  if (old === undefined) throw missing(path);
+  if (old === undefined) {
+    const from = firstAbsent(item, path);
+    throw missing(path, `Path(from '${from}') on which patch operation has to be applied is absent.`);
+  }
+  const parent = parentOf(item, path);
   if (Array.isArray(parent)) {
     parent.splice(Number(leaf), 1);
     undo?.push(() => parent.splice(Number(leaf), 0, old));
@@ -295,6 +330,18 @@ function arrayIndex(segment: string, max: number): number | undefined {
   return index <= max ? index : undefined;
 }
 
-function missing(path: readonly string[]): DatabaseError {
-  return new DatabaseError('BadRequest', `The patch path '/${path.join('/')}' does not exist in the item.`);
+function firstAbsent(item: JsonObject, path: readonly string[]): string | undefined {
+  return path.find((_, place) => pointedValue(item, path.slice(0, place + 1)) === undefined);
+}
+
+function lacks(property: string): string {
+  return `The required property '${property}' could not be found in patch request.`;
+}
+
+/** `phrase` is Azure's sentence, which programs look for. */
+function missing(path: readonly string[], phrase: string): DatabaseError {
+  return new DatabaseError(
+    'BadRequest',
+    `${phrase} The patch path '/${path.join('/')}' does not exist in the item.`,
+  );
 }

@@ -36,6 +36,8 @@ const ALPN_HTTP1 = Buffer.from('\x08http/1.1');
 const HEADER_BYTES_MAX = 128 * 1024;
 /** How long `close` waits for clients that do not read their responses. */
 const GRACE_MS = 10_000;
+/** A client that closes an unused connection later than this has accepted the certificate. */
+const REFUSAL_MS_MAX = 500;
 /** Bodies up to this many times the limit are read and dropped, so that the client can receive the 413. */
 const DRAIN_FACTOR = 8;
 /** A response above this size may still be unsent when `end` returns. */
@@ -175,8 +177,10 @@ class NodeHttpListener {
   #watchForAbandonment(socket: TLSSocket): void {
     if (socket.alpnProtocol) return;
     const peer = clientAddress(socket) ?? '';
+    const startMs = performance.now();
     socket.once('end', () => {
-      if (socket.bytesRead === 0) this.#options.secondProtocol?.onAbandoned?.(peer);
+      if (socket.bytesRead === 0 && performance.now() - startMs < REFUSAL_MS_MAX)
+        this.#options.secondProtocol?.onAbandoned?.(peer);
     });
   }
 

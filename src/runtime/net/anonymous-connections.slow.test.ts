@@ -192,3 +192,25 @@ test('connections of the second protocol may idle, and take turns with large fir
   for (const { socket } of clients) socket.write(Buffer.alloc(8 * MIB));
   await expect.poll(() => clients.map(({ text }) => text)).toEqual(Array(3).fill('........'));
 });
+
+test('a TLS connection that was idle before it closed does not count as a refused certificate', async () => {
+  const peers = [];
+  const secondProtocol = { onAbandoned: (peer) => peers.push(peer) };
+  const listener = await listenHttp({
+    host: HOST,
+    port: 0,
+    tls: { key, cert },
+    bodyBytesMax: 1,
+    secondProtocol,
+  });
+  onTestFinished(() => listener.close());
+  const leaveAfter = async (ms) => {
+    const { socket, closed } = await dial(listener.port, { secure: true });
+    await sleep(ms);
+    socket.end();
+    await closed;
+    return peers.length;
+  };
+  expect(await leaveAfter(2_000)).toBe(0);
+  await expect.poll(() => leaveAfter(0), { timeout: 10_000 }).toBe(1);
+});

@@ -5,6 +5,7 @@ import type { Value } from '../../scan/index.ts';
 import { type Aggregate, findAggregate } from '../eval/aggregates.ts';
 import type { QueryEnvironment } from '../eval/environment.ts';
 import type { LongWork } from '../eval/long-work.ts';
+import { towardsResult } from '../eval/non-finite.ts';
 import type { FunctionCalls } from '../eval/user-functions.ts';
 import type { BuiltInFunction } from '../functions/built-in-function.ts';
 import { printExpression } from '../syntax/printer.ts';
@@ -74,7 +75,7 @@ function ungrouped(reference: string, location: Location): QueryFault {
 }
 
 /** Where an expression stands, which decides what names and aggregates mean in it. */
-type ExpressionContext = 'row' | 'group' | 'aggregate';
+type ExpressionContext = 'row' | 'filter' | 'group' | 'aggregate';
 
 /** The names and aggregates that one SELECT declares. A subquery also sees the enclosing scopes. */
 interface Scope {
@@ -172,6 +173,10 @@ export class Binder {
     aliases.set(name, slot);
   }
 
+  get isOutermost(): boolean {
+    return this.#scope.outer === undefined;
+  }
+
   /** Whether the current scope itself declares the name. */
   isDeclared(name: string): boolean {
     return this.#scope.aliases.has(name);
@@ -179,7 +184,7 @@ export class Binder {
 
   /** Records that the whole item is selected. `touched` holds the paths that were read before that. */
   selectItem(touched: TouchedPaths): void {
-    const isOutermost = this.#scope.outer === undefined;
+    const { isOutermost } = this;
     this.givesItems ||= isOutermost;
     this.touched = isOutermost ? touched : undefined;
   }
@@ -242,10 +247,14 @@ export class Binder {
   }
 
   /** Compiles in group context: aggregates are allowed, and aliases only inside them or in group keys. */
-  *inGroup<T>(compile: () => Steps<T>): Steps<T> {
+  inGroup<T>(compile: () => Steps<T>): Steps<T> {
+    return this.within('group', compile);
+  }
+
+  *within<T>(place: ExpressionContext, compile: () => Steps<T>): Steps<T> {
     const scope = this.#scope;
     const outer = scope.place;
-    scope.place = 'group';
+    scope.place = place;
     try {
       return yield* compile();
     } finally {
@@ -259,7 +268,7 @@ export class Binder {
     this.#scope.keys ??= { slots: new Map(), sizes: new Set() };
     this.#scope.keys.slots.set(printExpression(expression), slot);
     this.#scope.keys.sizes.add(this.sizeOf(expression));
-    return { evaluate, slot };
+    return { evaluate: towardsResult(evaluate), slot };
   }
 
   /** In group context, the slot of the group key that equals `expression`; otherwise undefined. */
@@ -302,6 +311,10 @@ export class Binder {
     if (place === 'aggregate') {
       this.faults.refuse({ code: 'SC2101', message: NESTED_AGGREGATE, location: aggregateSpan ?? node.span });
     }
+    if (place === 'filter') {
+      const message = 'Aggregates are not allowed in the WHERE clause.';
+      this.faults.refuse({ code: 'SC2104', message, location: node.span });
+    }
     if (place !== 'group') {
       const message = `The aggregate function ${node.name} cannot be used outside the select list.`;
       this.faults.refuse({ code: 'SC2101', message, location: node.span });
@@ -320,7 +333,9 @@ export class Binder {
     const slot = this.layout.newSlot();
     const { aggregates } = this.#scope;
     this.#scope.aggregateSpan = node.span;
-    const evaluate = this.#at('aggregate', compileOperand);
+    const given = this.#at('aggregate', compileOperand);
+    const isPlain = path !== undefined || aggregate.name === 'COUNT';
+    const evaluate = isPlain ? given : towardsResult(given, ['SUM', 'AVG'].includes(aggregate.name));
     aggregates.push({ aggregate, countsRows, path, slot, expression: operand, operand: evaluate });
     return slot;
   }

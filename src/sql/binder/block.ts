@@ -54,7 +54,9 @@ export function* blockSteps(
   checkValueDepth(query);
   const from = yield* fromSteps(query.from ?? [], binder, readsItem);
   checkSelection(query, binder);
-  const { predicate, tested, levels } = yield* whereSteps(query.where, from, binder);
+  const { predicate, tested, levels } = yield* binder.within('filter', () =>
+    whereSteps(query.where, from, binder),
+  );
   const expressionsBefore = binder.steps.total;
   const keys: GroupKey[] = [];
   for (const expression of query.groupBy ?? []) {

@@ -13,6 +13,7 @@ import type { Block } from '../eval/compiled-block.ts';
 import type { QueryEnvironment } from '../eval/environment.ts';
 import { expressionSteps, type Predicate } from '../eval/evaluate.ts';
 import { LongWork } from '../eval/long-work.ts';
+import { finiteOnly } from '../eval/non-finite.ts';
 import { isOrderedRow, outputNames, type Projection } from '../eval/projection.ts';
 import { NO_FUNCTIONS } from '../eval/user-functions.ts';
 import type { Condition } from '../planner/condition.ts';
@@ -33,17 +34,26 @@ import {
   partSteps,
   type Query,
 } from '../syntax/syntax.ts';
-import { type CountClause, countError, queryError, unsupported } from '../syntax/syntax-error.ts';
+import { type CountClause, countError, orderError, queryError, unsupported } from '../syntax/syntax-error.ts';
 import { type AggregateCall, Binder, type Frame } from './binder.ts';
-import { blockSteps, isGathering, isWholeItem, itemAliases, itemQuery, subquerySteps } from './block.ts';
+import {
+  aliasOf,
+  blockSteps,
+  callsAggregate,
+  isGathering,
+  isWholeItem,
+  itemAliases,
+  itemQuery,
+  subquerySteps,
+} from './block.ts';
 import { type ColumnPaths, columnPaths } from './column-paths.ts';
 import { CompiledTexts } from './compiled-texts.ts';
 import { pathOf } from './document-path.ts';
 import { ITEM_SLOT } from './frame-layout.ts';
-import { type OrderKey, orderPathOf, orderPaths } from './order-key.ts';
+import { isDistanceOfItem, type OrderKey, orderPathOf, orderPaths } from './order-key.ts';
 import { parameterSize } from './parameters.ts';
 import { compileRanking, isScore, type Ranking } from './ranking.ts';
-import { flattenForOrder } from './subquery-flattening.ts';
+import { columnPathOf, flattenForOrder } from './subquery-flattening.ts';
 import type { TouchedPaths } from './touched-paths.ts';
 
 /** A query made ready to run against any container; immutable, shared by executions. */
@@ -146,7 +156,7 @@ export function* compileSteps(text: string, parsed: Query): Steps<CompiledQuery>
   const condition = yield* conditionOf(tree, readerTree, binder);
   yield;
   const itemNames = itemAliases(tree);
-  const order = compileOrder(text, tree, itemNames, binder);
+  const order = compileOrder(text, tree, block, binder);
   const ranking = compileRanking(tree, binder);
   binder.faults.check();
   for (const count of [tree.top, tree.offset, tree.limit]) {
@@ -239,12 +249,8 @@ function isTimeless({ calls }: Binder): boolean {
   return calls.stable + calls.volatile + calls.userDefined === 0;
 }
 
-function compileOrder(
-  text: string,
-  { orderBy = [], groupBy, isRanked }: Query,
-  itemNames: ReadonlySet<string>,
-  binder: Binder,
-): OrderKey[] {
+function compileOrder(text: string, tree: Query, block: Block, binder: Binder): OrderKey[] {
+  const { orderBy = [], groupBy, isRanked } = tree;
   // Each score becomes a query of its own, which the client sends: see hybrid-plan.ts.
   if (isRanked) {
     const note = (node: Expression | Collection) => {
@@ -256,8 +262,12 @@ function compileOrder(
     for (const { expression } of orderBy) forEachPart(expression, note);
     return [];
   }
+  const itemNames = itemAliases(tree);
+  const joined = new Set(tree.from?.slice(1).map(aliasOf));
   return orderBy.map(({ expression, isDescending, location, computed }) => {
-    const path = computed === undefined ? orderPathOf(expression, itemNames) : [computed];
+    if (callsAggregate(expression)) throw orderError();
+    const stored = isGathering(block) ? columnPathOf(expression, tree) : orderPathOf(expression, itemNames);
+    const path = computed === undefined ? stored : [computed];
     const isOfGroups = groupBy !== undefined && binder.isInGroupKey(expression);
     if (groupBy !== undefined && !isOfGroups && path !== undefined) {
       const property = text.slice(location.start, location.end);
@@ -267,11 +277,14 @@ function compileOrder(
       throw queryError('SC2103', message, location);
     }
     const steps = () => expressionSteps(expression, binder);
+    const evaluate = finish(isOfGroups ? binder.inGroup(steps) : steps());
     return {
-      evaluate: finish(isOfGroups ? binder.inGroup(steps) : steps()),
+      evaluate: computed === undefined ? evaluate : finiteOnly(evaluate),
       path,
       isComputed: computed !== undefined,
       isDescending,
+      isDistance: path === undefined && orderBy.length === 1 && isDistanceOfItem(expression, itemNames),
+      isCorrelated: pathOf(expression, joined) !== undefined,
     };
   });
 }
@@ -412,5 +425,5 @@ function countOf(
   const value =
     node.kind === 'constant' ? node.value : frame.parameters[compiled.parameterNames.indexOf(node.name)];
   if (typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= COUNT_MAX) return value;
-  throw countError(clause, value, node.location);
+  throw countError(clause, node.location);
 }

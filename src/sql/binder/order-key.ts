@@ -8,6 +8,7 @@ import type { Expression } from '../syntax/syntax.ts';
 import { orderError } from '../syntax/syntax-error.ts';
 import type { Evaluator } from './binder.ts';
 import { pathOf } from './document-path.ts';
+import { isLiteral } from './literal.ts';
 
 /** The path of a sort key as the indexing policy names it: `c.marks[2]` is `/marks/[]`. */
 export type OrderPath = readonly PathStep[];
@@ -23,6 +24,16 @@ export function orderPathOf(expression: Expression, aliases: ReadonlySet<string>
   return index.kind === 'constant' && Number.isInteger(index.value) ? [...above, ARRAY_ELEMENT] : undefined;
 }
 
+/** Whether the expression is the distance from a property of the item to a constant or another property. */
+export function isDistanceOfItem(expression: Expression, aliases: ReadonlySet<string>): boolean {
+  if (expression.kind !== 'call' || expression.isUserDefined) return false;
+  if (expression.name.toUpperCase() !== 'ST_DISTANCE') return false;
+  const varying = expression.operands.filter((operand) => !isLiteral(operand, 'parameters'));
+  return varying.length > 0 && varying.every((operand) => orderPathOf(operand, aliases) !== undefined);
+}
+
+export const EXCLUDED_ORDER = 'The index path corresponding to the specified order-by item is excluded.';
+
 /** One term of ORDER BY. */
 export interface OrderKey {
   readonly evaluate: Evaluator;
@@ -31,6 +42,10 @@ export interface OrderKey {
   /** Whether the term is a computed property, which items do not store. */
   readonly isComputed: boolean;
   readonly isDescending: boolean;
+  /** Whether the term is the only one, and a call of ST_DISTANCE on the item's properties. */
+  readonly isDistance?: boolean;
+  /** Whether the term is a property of a JOIN's alias. */
+  readonly isCorrelated?: boolean;
 }
 
 /**
@@ -39,7 +54,11 @@ export interface OrderKey {
  */
 export function orderPaths(order: readonly OrderKey[]): { key: OrderKey; path: OrderPath }[] {
   return order.map((key) => {
-    if (key.path === undefined || key.path.length === 0) throw orderError();
+    if (key.path === undefined)
+      throw orderError(
+        key.isCorrelated ? 'Order-by over correlated collections is not supported.' : undefined,
+      );
+    if (key.path.length === 0) throw orderError(EXCLUDED_ORDER);
     return { key, path: key.path };
   });
 }
@@ -82,5 +101,7 @@ export function unpackPlaces(packed: Buffer, count: number): KeyPlaces | undefin
 
 /** Whether a page sorts items in memory, and so may carry sorted items over to the next page. */
 export function isSortedInMemory(order: readonly OrderKey[]): boolean {
-  return order.length > 1 || order[0]?.path?.includes(ARRAY_ELEMENT) === true;
+  return (
+    order.length > 1 || order[0]?.isDistance === true || order[0]?.path?.includes(ARRAY_ELEMENT) === true
+  );
 }

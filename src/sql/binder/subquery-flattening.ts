@@ -11,7 +11,9 @@
 import { outputNames } from '../eval/projection.ts';
 import type { Expression, Query, Selection, Source } from '../syntax/syntax.ts';
 import { mapParts } from '../syntax/syntax-rewriter.ts';
-import { aliasOf, isAggregating } from './block.ts';
+import { aliasOf, isAggregating, itemAliases } from './block.ts';
+import { pathOf } from './document-path.ts';
+import { type OrderPath, orderPathOf } from './order-key.ts';
 
 /** An equivalent query that reads the items directly; `query` itself if it needs or allows no flattening. */
 export function flattenForOrder(query: Query, text: string): Query {
@@ -25,6 +27,18 @@ export function flattenForOrder(query: Query, text: string): Query {
     return `_${number}`;
   };
   return flatten(query, freshName) ?? query;
+}
+
+/** The item's property that a sort term shows, also as a column of subqueries in FROM that may group. */
+export function columnPathOf(term: Expression, query: Query): OrderPath | undefined {
+  const [source] = query.from ?? [];
+  if (source?.collection.kind !== 'subquery') return orderPathOf(term, itemAliases(query));
+  const inner = source.collection.query;
+  const row = source.iterates || inner.isDistinct ? undefined : rowOf(inner, source);
+  const names = pathOf(term, { has: (name) => name === source.alias });
+  if (row === undefined || names === undefined) return undefined;
+  const column = names.reduce<Expression>((object, name) => ({ kind: 'member', object, name }), row);
+  return columnPathOf(column, inner);
 }
 
 function isGrouping(query: Query): boolean {

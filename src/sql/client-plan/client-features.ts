@@ -32,10 +32,14 @@ export function checkFeatures(query: Query, features: ReadonlySet<string>, isCou
   const needed: ClientFeature[] = isCountedDistinct ? ['DCount'] : featuresOf(query);
   const missing = needed.filter((feature) => !features.has(feature));
   if (missing.length === 0) return;
+  const phrase = missing.includes('NonValueAggregate')
+    ? "Cross partition query only supports 'VALUE <AggregateFunc>' for aggregates."
+    : 'Query contains 1 or more unsupported features. Upgrade your SDK to a version that does support the ' +
+      `requested features: ${missing.join(', ')}.`;
   const message =
     'The query needs features that the client does not have: ' +
     `${missing.join(', ')}. Use a newer client, or confine the query to one partition key.`;
-  throw new DatabaseError('BadRequest', message);
+  throw new DatabaseError('BadRequest', `${phrase} ${message}`);
 }
 
 function featuresOf(query: Query): ClientFeature[] {

@@ -115,8 +115,10 @@ function* planSteps(
   const queryRanges = yield* partitionKeyRanges(compiled, frame, target.partitionKey);
   const counted = countedDistinct(compiled, features);
   const isMerged = counted !== undefined || (target.keepsGroupOrder === true && hasMergeableGroups(compiled));
-  if (isServableAsOne(compiled) && !isMerged) return planAsOne(compiled, spec.query);
-  if (features !== undefined) checkFeatures(compiled.tree, features, counted !== undefined);
+  const isAsOne = isServableAsOne(compiled) && !isMerged;
+  const needsFeatures = !isAsOne || (target.isStrict === true && compiled.block.inner === undefined);
+  if (features !== undefined && needsFeatures) checkFeatures(compiled.tree, features, counted !== undefined);
+  if (isAsOne) return planAsOne(compiled, spec.query);
   if (compiled.tree.isRanked) {
     const hybridSearchQueryInfo = hybridPlan({ ...target, compiled, parameters: spec.parameters, frame });
     return { partitionedQueryExecutionInfoVersion: 2, hybridSearchQueryInfo, queryRanges };
@@ -158,6 +160,11 @@ export function isPlannedAsOne({ query }: QuerySpec): boolean {
   return query.endsWith(AS_ONE);
 }
 
+/** The text without the suffix of `planAsOne`. */
+export function unplannedText(spec: QuerySpec): string {
+  return isPlannedAsOne(spec) ? spec.query.slice(0, -AS_ONE.length) : spec.query;
+}
+
 /**
  * Whether the query has the form that a plan uses to ask one range for its groups, or its best-ranked rows.
  */
@@ -187,6 +194,8 @@ export interface PlanTarget {
   readonly search: SearchPolicies;
   /** Whether the client merges sorted rows before it groups them, and returns groups in that order. */
   readonly keepsGroupOrder?: boolean;
+  /** Whether a client must be able to merge sorted groups, as in Azure, although the server does it. */
+  readonly isStrict?: boolean;
   /** See `Planned` in hybrid-plan.ts. */
   readonly fillsOnlyWithStatistics?: boolean;
 }
@@ -298,7 +307,8 @@ function rewritten(query: PlannedQuery): JsonObject {
   const { compiled, isCombining, isSinglePoint } = query;
   const { tree } = compiled;
   if (compiled.isGathering) return rewriteGroups(compiled);
-  if (tree.orderBy !== undefined && compiled.ranking === undefined) orderPaths(compiled.order);
+  if (tree.orderBy !== undefined && compiled.ranking === undefined && !compiled.order[0]?.isDistance)
+    orderPaths(compiled.order);
   // The only range runs the original text, and applies both the order and the window.
   if (tree.offset !== undefined && isSinglePoint && !isCombining) return {};
   if (tree.orderBy !== undefined) return rewriteOrder(query, tree.orderBy);

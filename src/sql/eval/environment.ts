@@ -13,6 +13,8 @@ export interface QueryEnvironment {
   readonly geospatialType: GeospatialType;
   /** The container's full-text and vector policies. */
   readonly search: SearchPolicies;
+  /** Whether a result with infinity or NaN fails: see non-finite.ts. */
+  readonly isStrict?: boolean | undefined;
 }
 
 /** The default for a container without full-text or vector policies. */
@@ -23,10 +25,17 @@ export type GeospatialType = 'Geography' | 'Geometry';
 /** The environment of a page that starts now. Without `startedMs`, it is the query's first page. */
 export function beginEnvironment(
   runtime: { nowMs(): number; random(): number },
-  { geospatialType = 'Geography', search = NO_SEARCH, startedMs }: Partial<QueryEnvironment> = {},
+  { geospatialType = 'Geography', search = NO_SEARCH, startedMs, isStrict }: Partial<QueryEnvironment> = {},
 ): QueryEnvironment {
   const nowMs = Math.floor(runtime.nowMs());
-  return { nowMs, startedMs: startedMs ?? nowMs, random: () => runtime.random(), geospatialType, search };
+  return {
+    nowMs,
+    startedMs: startedMs ?? nowMs,
+    random: () => runtime.random(),
+    geospatialType,
+    search,
+    isStrict,
+  };
 }
 
 /**

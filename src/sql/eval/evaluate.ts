@@ -53,6 +53,7 @@ import { NO_ENVIRONMENT } from './environment.ts';
 import { callOf, onceInExecution, userCallOf } from './function-call.ts';
 import { compileLike, likeEffort, likeSteps, matchesLike } from './like-pattern.ts';
 import { EFFORT_OF_LARGE, LATER, LongWork } from './long-work.ts';
+import { finiteOnly } from './non-finite.ts';
 import {
   compileBetween,
   compileBinary,
@@ -193,7 +194,7 @@ function compileNode(expression: Exclude<Expression, ConstantNode>, binder: Bind
       return (frame) => frame.parameters[slot];
     }
     case 'name': {
-      if (isInfinite(expression, binder)) return () => undefined;
+      if (isInfinite(expression, binder)) return always(Number(expression.name));
       const slot = binder.slotOf(expression.name, expression.location);
       if (slot === ITEM_SLOT) binder.touched = undefined;
       return (frame) => frame.slots[slot];
@@ -401,7 +402,7 @@ function compileCall(node: CallNode, binder: Binder): Evaluator {
   if (node.isUserDefined) {
     binder.calls.userDefined++;
     const { name } = node;
-    const operands = node.operands.map((operand) => compileExpression(operand, binder));
+    const operands = node.operands.map((operand) => finiteOnly(compileExpression(operand, binder)));
     return userCallOf(name, operands, binder.layout.newSite());
   }
   const found = findFunction(node.name);
@@ -414,8 +415,6 @@ function compileCall(node: CallNode, binder: Binder): Evaluator {
   });
   if (fault !== undefined) binder.faults.report(fault);
   if (found === undefined || fault !== undefined) return () => undefined;
-  if (found.name === 'TOSTRING' && first?.kind === 'name' && isInfinite(first, binder))
-    return () => first.name;
   binder.calls[found.volatility]++;
   const paths = node.operands.map((operand) => pathOf(operand, { has: (name) => binder.isItem(name) }));
   const evaluator = callOf(found, operands, { paths }, binder.layout.newSite());
@@ -423,10 +422,7 @@ function compileCall(node: CallNode, binder: Binder): Evaluator {
   return isLiteral(node, 'execution') && !isLiteral(node) ? onceInExecution(evaluator, binder) : evaluator;
 }
 
-/**
- * Whether the name is `NaN` or `Infinity` and not an alias. Clients write such constants, but they are not
- * values: they evaluate to undefined, except in `ToString`.
- */
+/** Whether the name is the constant `NaN` or `Infinity`, and not an alias. */
 function isInfinite({ name }: NameNode, binder: Binder): boolean {
   return (name === 'NaN' || name === 'Infinity') && !binder.isKnown(name);
 }

@@ -30,10 +30,13 @@ export interface PartialGroup extends Omit<Group, 'accumulators'> {
   readonly states: readonly (readonly Value[])[];
 }
 
-export interface SortedGroup {
-  readonly group: Group;
-  /** The group's values for the ORDER BY terms. */
+export interface SortedRow {
+  /** The row's values for the ORDER BY terms. */
   readonly values: readonly Value[];
+}
+
+export interface SortedGroup extends SortedRow {
+  readonly group: Group;
 }
 
 const ACCUMULATOR_BYTES = 64;
@@ -180,6 +183,8 @@ export interface GatheredRows {
   readonly groups: Groups | undefined;
   /** The rows as JSON texts, if the outermost query does not group. */
   readonly texts: readonly string[];
+  /** The sort values of each row, if the query has an order. */
+  readonly sortValues: readonly SortedRow[];
 }
 
 /** The set of rows seen so far, for DISTINCT. The order of object members does not matter. */

@@ -2,9 +2,10 @@
 import { assert, isNumeric, type Json } from '../../base/index.ts';
 import { compareRelational, deepEqual, isPrimitive, type Value } from '../../scan/index.ts';
 import type { Binder, Evaluator, Frame } from '../binder/binder.ts';
-import { copyingEffort, finite, joined } from '../functions/built-in-function.ts';
+import { copyingEffort, joined } from '../functions/built-in-function.ts';
 import type { BinaryOperator } from '../syntax/syntax.ts';
 import { effortOf, equalSteps } from './long-values.ts';
+import { towardsResult } from './non-finite.ts';
 
 function not(value: Value): Value {
   return typeof value === 'boolean' ? !value : undefined;
@@ -42,8 +43,8 @@ export function isArithmetic(operator: BinaryOperator): boolean {
 }
 
 function calculated(arithmetic: Arithmetic, x: Value, y: Value): Value {
-  if (typeof x === 'number' && typeof y === 'number') return finite(arithmetic(x, y));
-  return isNumeric(x) && isNumeric(y) ? finite(arithmetic(Number(x), Number(y))) : undefined;
+  if (typeof x === 'number' && typeof y === 'number') return arithmetic(x, y);
+  return isNumeric(x) && isNumeric(y) ? arithmetic(Number(x), Number(y)) : undefined;
 }
 
 /**
@@ -86,11 +87,13 @@ export function compileBinary(
       return compileEquals(left, right, binder);
     case '!=':
       return negate(compileEquals(left, right, binder), true);
-    case '??':
+    case '??': {
+      const preferred = towardsResult(left);
       return (frame) => {
-        const value = left(frame);
+        const value = preferred(frame);
         return value === undefined ? right(frame) : value;
       };
+    }
     default:
       assert(operator === '||', 'the tables above hold all other operators');
       return compileJoin(left, right, binder);
@@ -99,7 +102,8 @@ export function compileBinary(
 
 function compared(a: Value, b: Value, frame: Frame): number | undefined {
   noteComparison(a, b, frame);
-  return compareRelational(a, b);
+  const difference = compareRelational(a, b);
+  return Number.isNaN(difference) ? undefined : difference;
 }
 
 /**

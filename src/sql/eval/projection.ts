@@ -4,9 +4,10 @@ import type { Binder, Evaluator, Frame } from '../binder/binder.ts';
 import { pathOf } from '../binder/document-path.ts';
 import { ITEM_SLOT } from '../binder/frame-layout.ts';
 import type { Expression, SelectItem, Selection } from '../syntax/syntax.ts';
-import { queryError } from '../syntax/syntax-error.ts';
+import { duplicateName } from '../syntax/syntax-error.ts';
 import { expressionSteps } from './evaluate.ts';
 import { checkRowLength } from './long-values.ts';
+import { towardsResult } from './non-finite.ts';
 import { rowText } from './row-text.ts';
 
 /** Computes the output row from a frame. An undefined result means that the row is omitted. */
@@ -98,18 +99,22 @@ function* listSteps(
     members.push({
       name: names[index] ?? '',
       key: `${JSON.stringify(names[index])}:`,
-      evaluate,
+      // DISTINCT must compare the rows as they are returned.
+      evaluate: binder.isOutermost ? towardsResult(evaluate) : evaluate,
       write: (index === 1 && isOrderedRow(names) ? sortValuesWriter : writerOf)(evaluate, site),
       isItem: isItem(expression, itemNames),
     });
     if (members.at(-1)?.isItem === true) binder.selectItem(touched);
     if (binder.steps.isDue()) yield;
   }
+  // A client cannot merge a sorted row without its payload.
+  const required = isOrderedRow(names) ? members.at(-1)?.write : undefined;
   const project: Projection['project'] = (frame, itemText) => {
     let text = '{';
     for (const { key, write, isItem } of members) {
       // Reuse the item's stored text instead of serializing the item again.
       const value = isItem && itemText !== undefined ? itemText.toString('utf8') : write(frame);
+      if (value === undefined && write === required) return undefined;
       if (value === undefined) continue;
       text += (text === '{' ? key : `,${key}`) + value;
       checkRowLength(text.length);
@@ -133,10 +138,7 @@ export function outputNames(items: readonly SelectItem[]): string[] {
   let unnamed = 0;
   return items.map(({ expression, alias, nameLocation }) => {
     const name = alias ?? impliedName(expression) ?? `$${++unnamed}`;
-    if (taken.has(name)) {
-      const message = `Object creation error, property name '${name}' specified more than once.`;
-      throw queryError('SC2022', message, nameLocation);
-    }
+    if (taken.has(name)) throw duplicateName(name, nameLocation);
     taken.add(name);
     return name;
   });

@@ -21,6 +21,8 @@ export interface ExecuteOptions extends PageLimits {
    * give only candidates: every item is loaded and tested, even for a count.
    */
   readonly isIndexApproximate?: boolean;
+  /** Whether to apply `withImpliedOrder`. A node of cluster version 2 would misread the continuations. */
+  readonly impliesOrder?: boolean;
   /** Restricts the query to items whose effective partition key is in this range. */
   readonly epkRange?: EpkRange;
   /**

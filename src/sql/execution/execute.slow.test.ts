@@ -552,7 +552,7 @@ describe('projections, windows and aggregates', () => {
     ['SELECT * FROM c ORDER BY RANK RRF(c.a)', 'SC2221'],
     ['SELECT *', 'SC1021'],
     ['SELECT c.a, c.b AS a FROM c', 'SC2022'],
-    ['SELECT * FROM c WHERE COUNT(1) > 1', 'SC2101'],
+    ['SELECT * FROM c WHERE COUNT(1) > 1', 'SC2104'],
     ['SELECT c.a, COUNT(1) FROM c', 'SC2102'],
     ['SELECT * FROM c ORDER BY c.a, c.b', 'does not have a corresponding composite index'],
     ['SELECT * FROM c ORDER BY 1', '"code":2206'],

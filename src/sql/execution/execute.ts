@@ -28,6 +28,7 @@ import { type CompiledQuery, frameFor, windowOf } from '../binder/compiled-query
 import { FunctionCalls, NO_FUNCTIONS } from '../eval/user-functions.ts';
 import { MeasuredExecution } from '../explain/measured-execution.ts';
 import { withComposites } from '../planner/composite-access.ts';
+import { withImpliedOrder } from '../planner/implied-order.ts';
 import { hasOneRowEach } from '../planner/one-row-each.ts';
 import { accessSteps, planOrder } from '../planner/plan.ts';
 import { executeGathering, groupItems } from './aggregate/aggregate-execution.ts';
@@ -63,7 +64,7 @@ const MANY_VALUES = 256;
 const SPENT_TO_KEEP = 1_024;
 
 /**
- * Executes one page. Without ORDER BY, rows come in insertion order. With it, they come in index order, and
+ * Executes one page. Without an order, rows come in insertion order. With one, they come in index order, and
  * ties by item number in the direction of the sort. Rejects with DatabaseError `BadRequest` for a
  * continuation of another version, an invalid count, and an order that no index can serve.
  */
@@ -74,11 +75,12 @@ export async function executePage(given: CompiledQuery, options: ExecuteOptions)
   const start: Continuation =
     options.continuation === undefined ? { after: -1, ...window } : decodeContinuation(options.continuation);
   if (given.tree.isRanked) return executeFused(given, options, start, executePage);
+  const compiled = options.impliesOrder ? withImpliedOrder(given, options.indexer, start) : given;
   const times = options.trace?.operators;
   const execution =
     times === undefined
-      ? new Execution(given, frame, start, options)
-      : new MeasuredExecution(times, { compiled: given, frame, start }, options);
+      ? new Execution(compiled, frame, start, options)
+      : new MeasuredExecution(times, { compiled, frame, start }, options);
   try {
     return await fillFrom(execution, start, options);
   } finally {

@@ -9,13 +9,14 @@ import { OPERATORS, type OperatorTime } from './operator-times.ts';
 export function sumExplanations(all: readonly Explanation[]): Explanation | undefined {
   const [first, ...others] = all;
   if (first === undefined || others.length === 0) return first;
-  const union = (list: 'usedIndexes' | 'missingIndexes') =>
-    [...new Set(all.flatMap((each) => each[list]))].sort();
+  const union = (list: 'usedIndexes' | 'aggregatedIndexes' | 'missingIndexes') =>
+    [...new Set(all.flatMap((each) => each[list] ?? []))].sort();
   return {
     operators: sumOperators(all.flatMap(({ operators }) => operators)),
     plan: others.reduce((sum, { plan }) => sumPlans(sum, plan), first.plan),
     steps: sumSteps(all.flatMap(({ steps }) => steps)),
     usedIndexes: union('usedIndexes'),
+    aggregatedIndexes: union('aggregatedIndexes'),
     usedComposites: differing(all.flatMap(({ usedComposites }) => usedComposites)),
     missingIndexes: union('missingIndexes'),
     missingComposites: differing(all.flatMap(({ missingComposites }) => missingComposites)),

@@ -91,6 +91,8 @@ export interface Explanation {
   readonly steps: readonly ExplainedStep[];
   /** The paths whose indexes contributed to the result. */
   readonly usedIndexes: readonly string[];
+  /** The indexes of aggregated properties, even if loading the items was cheaper. Older nodes omit them. */
+  readonly aggregatedIndexes?: readonly string[];
   /** The composite indexes that contributed, each as its paths and directions, such as `/a ASC`. */
   readonly usedComposites: readonly (readonly string[])[];
   /** The paths that the query filters or sorts by, and that have no index. */
@@ -137,6 +139,9 @@ export function explain(
     plan: planNode(access, { source, names, reads }),
     steps: stepsOf(reads, names),
     usedIndexes: [...used].sort(),
+    aggregatedIndexes: compiled.aggregates.flatMap(({ path }) =>
+      path?.length && source.indexer.coverage(path).indexed ? policyPath(pathText(path)) : [],
+    ),
     usedComposites: [...usedComposites],
     missingIndexes: unindexedPaths([...pathsOf(compiled)], source.indexer),
     missingComposites: missingComposites(compiled.condition, planned, source.indexer).map(specsOf),

@@ -269,6 +269,17 @@ function ofSets(
   });
 }
 
+function* intersect(a: readonly Json[], b: readonly Json[]): Steps<Json[]> {
+  const second = yield* setOf(b);
+  let hasMore = false;
+  const common = yield* kept([a], (element, key) => {
+    const isCommon = second.has(element, key);
+    hasMore ||= !isCommon;
+    return isCommon;
+  });
+  return hasMore && common.length === second.size ? yield* kept([b], () => true) : common;
+}
+
 function* isSameSet(a: readonly Json[], b: readonly Json[]): Steps<boolean> {
   const first = yield* setOf(a);
   const second = yield* setOf(b);
@@ -350,10 +361,11 @@ export const ARRAY_FUNCTIONS: FunctionFamily = {
       return yield* kept([a], (element, key) => !second.has(element, key));
     }),
     ofSets('SETEQUAL', 'true when both have the same elements', isSameSet),
-    ofSets('SETINTERSECT', 'elements of both, in the order of the second', function* (a, b) {
-      const first = yield* setOf(a);
-      return yield* kept([b], (element, key) => first.has(element, key));
-    }),
+    ofSets(
+      'SETINTERSECT',
+      'elements of both, in the order of the first, or of a second that is its proper subset',
+      intersect,
+    ),
     ofSets('SETUNION', 'elements of either, in the order in which they come', (a, b) =>
       kept([a, b], () => true),
     ),

@@ -66,7 +66,14 @@ function toNull(text: string): Value {
   return LIKE_WORD.test(text) && parseJson(text) === null ? null : undefined;
 }
 
+/** As in Azure, a number beyond 64 bits has an exponent, and an exponent has at least two digits. */
+function numberText(value: number): string {
+  const text = Math.abs(value) > 2 ** 64 ? value.toExponential() : String(value);
+  return text.replace(/e-(\d)$/, 'e-0$1');
+}
+
 function* textSteps(value: Value): Steps<Value> {
+  if (typeof value === 'number') return numberText(value);
   return typeof value === 'string' || value === undefined ? value : yield* jsonSteps(value);
 }
 

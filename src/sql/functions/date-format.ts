@@ -4,25 +4,15 @@ import { type Instant, toFields } from './date-time.ts';
 /** A format is compiled and applied without yielding, so its length is limited. */
 const FORMAT_LENGTH_MAX = 4_096;
 
-const DAYS = ['Sunday', 'Monday', 'Tuesday', 'Wednesday', 'Thursday', 'Friday', 'Saturday'] as const;
-const MONTHS = [
-  ...(['January', 'February', 'March', 'April', 'May', 'June', 'July', 'August'] as const),
-  ...(['September', 'October', 'November', 'December'] as const),
-] as const;
-
+type FormattedFields = ReturnType<typeof toFields>;
 type Piece = (fields: FormattedFields) => string;
-
-interface FormattedFields extends ReturnType<typeof toFields> {
-  /** 0 for Sunday. */
-  readonly weekday: number;
-}
 
 /** A compiled date format. */
 export type DateFormat = readonly Piece[];
 
 /**
- * Compiles the custom format specifiers of .NET, in its invariant culture: `d` to `dddd`, `f` to `fffffff`,
- * `F` to `FFFFFFF` (without trailing zeros), `g`, `h`, `H`, `K`, `m`, `M` to `MMMM`, `s`, `t`, `y` to `yyyy`,
+ * Compiles the custom format specifiers of .NET, in its invariant culture: `d`, `dd`, `f` to `fffffff`,
+ * `F` to `FFFFFFF` (without trailing zeros), `g`, `h`, `H`, `K`, `m`, `M`, `MM`, `s`, `t`, `y` to `yyyy`,
  * `z`. A longer run of a letter acts like its longest form. `\` escapes the next character, and quotes
  * enclose literal text; every other character is literal. Returns undefined for a format that ends inside
  * quotes or after `\`.
@@ -57,7 +47,7 @@ export function compileDateFormat(format: string): DateFormat | undefined {
 }
 
 export function formatWith(format: DateFormat, instant: Instant): string {
-  const fields = { ...toFields(instant), weekday: new Date(instant.ms).getUTCDay() };
+  const fields = toFields(instant);
   let text = '';
   for (const piece of format) text += piece(fields);
   return text;
@@ -73,10 +63,8 @@ function specifier(character: string, count: number): Piece {
   };
   switch (character) {
     case 'd':
-      if (count > 2) return ({ weekday }) => shortened(DAYS[weekday] ?? '', count);
       return padded(({ day }) => day);
     case 'M':
-      if (count > 2) return ({ month }) => shortened(MONTHS[month - 1] ?? '', count);
       return padded(({ month }) => month);
     case 'y':
       return count > 2 ? padded(({ year }) => year, Math.min(count, 4)) : padded(({ year }) => year % 100);
@@ -106,10 +94,6 @@ function specifier(character: string, count: number): Piece {
     default:
       return literal(character.repeat(count));
   }
-}
-
-function shortened(name: string, count: number): string {
-  return count === 3 ? name.slice(0, 3) : name;
 }
 
 function fractionOf({ fraction }: FormattedFields, digits: number): string {

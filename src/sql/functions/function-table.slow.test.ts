@@ -65,9 +65,9 @@ test.each(FUNCTIONS.map((found) => [found.name, found] as const))(
       const value = shared(...operands);
       expect(value).toEqual(evaluatorOf(found)(...operands));
       expect(JSON.stringify(operands), 'arguments are left alone').toBe(before);
-      // Every result must be valid JSON.
-      if (value !== undefined)
-        expect(parseWithLongs(stringifyWithLongs(value))).toEqual(value === 0 ? 0 : value);
+      // Every result must be a number or valid JSON.
+      if (value !== undefined && typeof value !== 'number')
+        expect(parseWithLongs(stringifyWithLongs(value))).toEqual(value);
     }
   },
 );

@@ -2,7 +2,7 @@ import type { Value } from '../../scan/index.ts';
 import { type BuiltInFunction, type FunctionFamily, finite, pure, volatile } from './built-in-function.ts';
 
 function ofNumber(name: string, about: string, evaluate: (x: number) => number): BuiltInFunction {
-  return pure(`${name}(number)`, about, (x) => (typeof x === 'number' ? finite(evaluate(x)) : undefined));
+  return pure(`${name}(number)`, about, (x) => (typeof x === 'number' ? evaluate(x) : undefined));
 }
 
 function ofTwoNumbers(
@@ -11,7 +11,7 @@ function ofTwoNumbers(
   evaluate: (x: number, y: number) => number,
 ): BuiltInFunction {
   return pure(signature, about, (x, y) =>
-    typeof x === 'number' && typeof y === 'number' ? finite(evaluate(x, y)) : undefined,
+    typeof x === 'number' && typeof y === 'number' ? evaluate(x, y) : undefined,
   );
 }
 
@@ -20,7 +20,7 @@ function roundTo(round: (x: number) => number): (...operands: Value[]) => Value 
   return (...operands) => {
     const [x, digits] = operands;
     if (typeof x !== 'number') return undefined;
-    if (operands.length < 2) return finite(round(x));
+    if (operands.length < 2) return round(x);
     if (typeof digits !== 'number' || !Number.isInteger(digits)) return undefined;
     const shifted = shift(x, digits);
     // A number this large has no digits at that position.
@@ -41,11 +41,11 @@ function roundHalfAway(x: number): number {
 function log(...operands: Value[]): Value {
   const [x, base] = operands;
   if (typeof x !== 'number') return undefined;
-  if (operands.length < 2) return finite(Math.log(x));
+  if (operands.length < 2) return Math.log(x);
   if (typeof base !== 'number') return undefined;
   // The quotient of natural logarithms misses the last digit for the bases that people use.
-  if (base === 10) return finite(Math.log10(x));
-  return finite(Math.log2(x) / Math.log2(base));
+  if (base === 10) return Math.log10(x);
+  return Math.log2(x) / Math.log2(base);
 }
 
 /** Rounds x down to a multiple of `size`; up if `size` is negative. */

@@ -90,14 +90,19 @@ const EFFORT_OF_CHARACTER = 2;
 function textFunction(
   signature: string,
   about: string,
-  evaluate: (text: AnalyzedText, reader: PropertyReader, operands: readonly Value[]) => Steps<Value>,
+  evaluate: (
+    text: AnalyzedText,
+    reader: PropertyReader,
+    operands: readonly Value[],
+    raw: string,
+  ) => Steps<Value>,
 ): BuiltInFunction {
   return stable(signature, about, ({ paths }) => {
     const readerOf = perEnvironment((environment) => new PropertyReader(analyzerAt(environment, paths[0])));
     const atOnce = (environment: QueryEnvironment, text: Value, ...operands: Value[]) => {
       if (typeof text !== 'string') return undefined;
       const reader = readerOf(environment);
-      return finish(evaluate(reader.analyzer.analyze(text), reader, operands));
+      return finish(evaluate(reader.analyzer.analyze(text), reader, operands, text));
     };
     return Object.assign(atOnce, {
       long: {
@@ -107,7 +112,7 @@ function textFunction(
           const reader = readerOf(environment);
           const terms = yield* reader.analyzer.analyzeSteps(text);
           yield;
-          return yield* evaluate(terms, reader, operands);
+          return yield* evaluate(terms, reader, operands, text);
         },
       },
     });
@@ -120,13 +125,14 @@ function asTexts(operands: readonly Value[]): readonly string[] | undefined {
 
 /** `isAny`: one of the phrases is enough. */
 function containing(isAny: boolean): Parameters<typeof textFunction>[2] {
-  return function* (text, reader, operands) {
+  return function* (text, reader, operands, raw) {
     const phrases = searchPhrasesOf(operands);
     if (phrases === undefined) return undefined;
     for (const { term, distance } of phrases) {
-      const phrase = yield* reader.phrase(term);
       const finding =
-        distance > 0 ? containsFuzzySteps(text, phrase, distance) : containsPhraseSteps(text, phrase);
+        distance > 0
+          ? containsFuzzySteps(reader.analyzer, { text: raw, phrase: term }, distance)
+          : containsPhraseSteps(text, yield* reader.phrase(term));
       if ((yield* finding) === isAny) return isAny;
     }
     return !isAny;

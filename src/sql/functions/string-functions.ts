@@ -183,7 +183,8 @@ function* indexOf(...operands: Value[]): Steps<Value> {
 function* lastIndexOf(...operands: Value[]): Steps<Value> {
   const [text, part, end] = operands;
   if (typeof text !== 'string' || typeof part !== 'string') return undefined;
-  if (operands.length < 3) return yield* lastPlaceSteps(text, part);
+  if (operands.length < 3)
+    return part === '' ? Math.max(0, text.length - 1) : yield* lastPlaceSteps(text, part);
   if (!isWholeNumber(end)) return undefined;
   const from = end - part.length + 1;
   return from < 0 ? -1 : yield* lastPlaceSteps(text, part, from);
@@ -260,9 +261,8 @@ function* joinedSteps(texts: readonly string[], separator: string): Steps<string
 }
 
 function replicate(text: Value, times: Value): Value {
-  if (typeof text !== 'string' || typeof times !== 'number' || times < 0) return undefined;
-  const count = Math.trunc(times);
-  return text.length * count > REPLICATED_LENGTH_MAX ? undefined : text.repeat(text === '' ? 0 : count);
+  if (typeof text !== 'string' || !isWholeNumber(times) || times < 0) return undefined;
+  return text.length * times > REPLICATED_LENGTH_MAX ? undefined : text.repeat(text === '' ? 0 : times);
 }
 
 function* stringJoin(array: Value, separator: Value): Steps<Value> {

@@ -61,7 +61,7 @@ import type { Evaluator, Frame } from '../binder/binder.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
 import { itemWith } from '../binder/document-path.ts';
 import { ITEM_SLOT } from '../binder/frame-layout.ts';
-import { type OrderKey, type OrderPath, orderPaths } from '../binder/order-key.ts';
+import { EXCLUDED_ORDER, type OrderKey, type OrderPath, orderPaths } from '../binder/order-key.ts';
 import { LATER, LongWork } from '../eval/long-work.ts';
 import { compositePart } from './composite-access.ts';
 import {
@@ -336,7 +336,7 @@ function valuesAccess(condition: ValuesCondition, binding: Binding): Access {
 
 /** Undefined if no value can satisfy the comparison. */
 function comparisonRange(operator: Exclude<Comparison, '='>, value: Value): IndexRange | undefined {
-  if (value === undefined) return undefined;
+  if (value === undefined || Number.isNaN(value)) return undefined;
   switch (operator) {
     case '<':
       return rangeBelow(value, false);
@@ -392,6 +392,7 @@ export function planOrder(
   access: Access,
   indexes: IndexCoverage,
 ): OrderPlan | SortedPlan {
+  if (compiled.order[0]?.isDistance) return SORTED;
   const terms = orderPaths(compiled.order);
   const [first, second] = terms;
   assert(first !== undefined, 'only ordered queries have an order to plan');
@@ -418,12 +419,19 @@ export function planOrder(
 function planComputedOrder(path: OrderPath, indexes: IndexCoverage): SortedPlan {
   const { indexed, explicit, isComing } = indexes.coverage(path);
   if (explicit && (indexed || isComing === true)) return SORTED;
-  throw excludedOrder();
+  throw excludedOrder(path, indexes);
 }
 
-function excludedOrder(): DatabaseError {
-  const message = 'The index path corresponding to the specified order-by item is excluded.';
-  return new DatabaseError('BadRequest', message);
+function excludedOrder(path: OrderPath, indexes: IndexCoverage): DatabaseError {
+  const sentences = [EXCLUDED_ORDER];
+  if (path[0] === '_rid') sentences.push('Primary key order-by is not supported.');
+  // Every other mode indexes the id.
+  if (!indexes.coverage(['id']).indexed)
+    sentences.push(
+      "A query has been specified for a document collection with indexing mode 'none'.",
+      'Consider adding allow scan header in the request.',
+    );
+  return new DatabaseError('BadRequest', sentences.join(' '));
 }
 
 function planIndexOrder(
@@ -435,7 +443,7 @@ function planIndexOrder(
   const coverage = indexes.coverage(segments);
   const isComing = coverage.isComing === true;
   if (!coverage.indexed && !isComing) {
-    throw excludedOrder();
+    throw excludedOrder(path, indexes);
   }
   // The index does not record the position of an element.
   if (path.includes(ARRAY_ELEMENT)) return SORTED;

@@ -3,7 +3,14 @@
 import { assert, finish, type Steps } from '../../base/index.ts';
 import type { NameParameters } from './name-parameters.ts';
 import { infixStrength, isBinaryOperator, STRENGTH } from './precedence.ts';
-import { type Expression, type LogicalNode, numberLiteral, type Query, type SubqueryNode } from './syntax.ts';
+import {
+  type Expression,
+  type LogicalNode,
+  numberLiteral,
+  type ObjectNode,
+  type Query,
+  type SubqueryNode,
+} from './syntax.ts';
 import { queryError } from './syntax-error.ts';
 import type { TokenStream } from './token-stream.ts';
 import { acceptValue, type ValueRun } from './value-runs.ts';
@@ -234,7 +241,15 @@ export class ExpressionParser {
     if (!this.#tokens.isWord('ESCAPE')) return undefined;
     this.#tokens.next();
     const token = this.#tokens.next();
-    if (token.kind !== 'string' || token.text.length !== 1) throw this.#tokens.unexpected(token);
+    if (token.kind !== 'string') throw this.#tokens.unexpected(token);
+    if (token.text.length !== 1) {
+      const shown = token.text.slice(0, 100);
+      throw queryError(
+        'SC2207',
+        `The invalid escape character '${shown}' was specified in a LIKE predicate.`,
+        token,
+      );
+    }
     return token.text;
   }
 
@@ -391,10 +406,14 @@ export class ExpressionParser {
     const tokens = this.#tokens;
     const { start } = tokens.peek(-1);
     const members: { name: string; value: Expression }[] = [];
+    const names = new Set<string>();
+    let duplicate: ObjectNode['duplicate'];
     let height = 0;
     while (!tokens.isSymbol('}')) {
       if (members.length > 0) tokens.expectSymbol(',');
-      const name = tokens.peek().kind === 'string' ? tokens.next().text : tokens.expectName();
+      const name = tokens.expectNameOrString();
+      if (names.has(name)) duplicate ??= { name, location: tokens.peek(-1) };
+      names.add(name);
       tokens.expectSymbol(':');
       members.push({ name, value: this.parse() });
       height = Math.max(height, this.#height);
@@ -402,6 +421,6 @@ export class ExpressionParser {
     }
     tokens.expectSymbol('}');
     this.#height = height + 1;
-    return { kind: 'object', members, span: { start, end: tokens.peek(-1).end } };
+    return { kind: 'object', members, duplicate, span: { start, end: tokens.peek(-1).end } };
   }
 }

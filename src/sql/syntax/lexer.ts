@@ -38,10 +38,6 @@ for (const symbol of '>>> <= >= != <> ?? || << >> ( ) [ ] { } , . : ? = < > + - 
 }
 
 const ESCAPES: Readonly<Record<string, string>> = {
-  '"': '"',
-  "'": "'",
-  '\\': '\\',
-  '/': '/',
   b: '\b',
   f: '\f',
   n: '\n',
@@ -214,9 +210,8 @@ function readEscapedString(text: string, start: number, quote: string): Token {
       value += String.fromCharCode(Number.parseInt(digits, 16));
       position += 5;
     } else {
-      const plain = Object.hasOwn(ESCAPES, escaped) ? ESCAPES[escaped] : undefined;
-      if (plain === undefined) throw badEscape(text, position);
-      value += plain;
+      // As in Azure, a backslash before any other character is dropped.
+      value += ESCAPES[escaped] ?? escaped;
       position += 1;
     }
     runStart = position + 1;

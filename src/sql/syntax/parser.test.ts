@@ -169,7 +169,7 @@ describe('syntax errors', () => {
     ['SELECT TOP 1.5 * FROM c', ''],
     ['SELECT TOP -1 * FROM c', '-'],
     ['SELECT TOP 99999999999 * FROM c', ''],
-    ['SELECT "\\x" FROM c', '\\x" FR'],
+    ['SELECT "\\u" FROM c', '\\u" FR'],
     ['SELECT "\\u12g4" FROM c', '\\u12g4'],
     ['SELECT c.1 FROM c', '.1'],
     ['SELECT * FROM c /* open', '/*'],

@@ -200,7 +200,8 @@ class QueryParser {
     if (token.kind === 'parameter') return { kind: 'parameter', name: token.text, location };
     if (token.kind !== 'number') throw this.#tokens.unexpected(token);
     const value = Number(token.text);
-    if (!Number.isInteger(value) || value > COUNT_MAX) throw countError(clause, value, location);
+    if (clause !== 'TOP' && !Number.isInteger(value)) throw this.#tokens.unexpected(token);
+    if (!Number.isInteger(value) || value > COUNT_MAX) throw countError(clause, location);
     return { kind: 'constant', value, location };
   }
 
@@ -214,7 +215,7 @@ class QueryParser {
     do {
       const { expression, location } = this.#parseLocated();
       // After AS even a keyword is a plain name, because it cannot be the start of a clause.
-      const alias = tokens.acceptKeyword('AS') ? tokens.expectName() : this.#parseAlias();
+      const alias = tokens.acceptKeyword('AS') ? tokens.expectNameOrString() : this.#parseAlias();
       items.push({ expression, alias, location, nameLocation: this.#lastName() });
       if (items.length % PARTS_PER_STEP === 0) yield;
     } while (tokens.acceptSymbol(','));

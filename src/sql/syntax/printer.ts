@@ -63,7 +63,10 @@ function printSelection(selection: Selection): string {
       return `VALUE ${print(selection.expression, 0)}`;
     case 'list':
       return selection.items
-        .map((item) => print(item.expression, 0) + (item.alias === undefined ? '' : ` AS ${item.alias}`))
+        .map(
+          (item) =>
+            print(item.expression, 0) + (item.alias === undefined ? '' : ` AS ${aliasText(item.alias)}`),
+        )
         .join(', ');
     default:
       return unreachable(selection);
@@ -187,4 +190,8 @@ function printMembership(expression: Extract<Expression, { kind: 'in' | 'between
     default:
       return unreachable(expression);
   }
+}
+
+function aliasText(alias: string): string {
+  return /^[A-Za-z_]\w*$/.test(alias) && !isReservedWord(alias) ? alias : quote(alias);
 }

@@ -15,7 +15,9 @@ export function queryShape(text: string): string {
       isSymbol(previous, '[') &&
       isSymbol(next, ']') &&
       (before?.kind === 'identifier' || isSymbol(before, ']'));
-    const isResultName = isInSelect && isSymbol(next, ':') && isSymbol(previous, '{', ',');
+    const isResultName =
+      (isInSelect && isSymbol(next, ':') && isSymbol(previous, '{', ',')) ||
+      (previous?.kind === 'keyword' && previous.text === 'AS');
     const isValue =
       token.kind === 'number' ||
       token.kind === 'parameter' ||

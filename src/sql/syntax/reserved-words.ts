@@ -1,11 +1,13 @@
 /** The hosted service refuses keywords as names even where they are unambiguous, as in `c.value`. */
-import { KEYWORDS, type Token, tokenize } from './lexer.ts';
-import { syntaxError } from './syntax-error.ts';
+import { KEYWORDS, type Token } from './lexer.ts';
 
 const RESERVED: ReadonlySet<string> = new Set([
   ...KEYWORDS.keys(),
   'array',
+  'case',
+  'cast',
   'escape',
+  'having',
   'left',
   'rank',
   'right',
@@ -17,26 +19,32 @@ export function isReservedWord(name: string): boolean {
   return RESERVED.has(name.toLowerCase());
 }
 
-/** @throws DatabaseError `BadRequest` (SC1001) at the first reserved word that is used as a name. */
-export function refuseReservedNames(text: string): void {
-  const tokens = tokenize(text);
-  for (const [place, token] of tokens.entries()) {
-    if ((token.kind !== 'keyword' && token.kind !== 'identifier') || !isReservedWord(token.text)) continue;
-    if (isName(tokens[place - 1], token, tokens[place + 1]))
-      throw syntaxError(text.slice(token.start, token.end), token);
-  }
+/** If the token at `place` is a misused reserved word: the token at which Azure's parser stops. */
+export function misusedWord(tokens: readonly Token[], place: number): Token | undefined {
+  const [token, after] = [tokens[place] as Token, tokens[place + 1]];
+  if ((token.kind !== 'keyword' && token.kind !== 'identifier') || !isReservedWord(token.text))
+    return undefined;
+  // `udf` is a keyword only in lower case, so no other spelling begins a call.
+  if (token.text !== 'udf' && token.text.toLowerCase() === 'udf')
+    return isOneOf(after, '.') && isOneOf(tokens[place + 3], '(') ? tokens[place + 3] : undefined;
+  if (isName(tokens[place - 1], token, after)) return token;
+  return token.text === 'udf' && !isOneOf(after, '.') ? after : undefined;
 }
 
 function isName(before: Token | undefined, word: Token, after: Token | undefined): boolean {
   if (isOneOf(before, '.', 'AS') || (isOneOf(before, '{', ',') && isOneOf(after, ':'))) return true;
   if (word.kind === 'keyword') return false;
   switch (word.text.toLowerCase()) {
+    case 'case':
+    case 'cast':
+    case 'having':
+      return true;
     case 'udf':
-      return !isOneOf(after, '.');
+      return false;
     case 'rank':
       return !isOneOf(before, 'BY');
     case 'escape':
-      return after?.kind !== 'string';
+      return !['string', 'number', 'parameter'].includes(after?.kind ?? '');
     default:
       return !isOneOf(after, '(');
   }

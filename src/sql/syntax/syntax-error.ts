@@ -31,14 +31,24 @@ export function queryError(code: string, message: string, location: Location): D
 }
 
 /** The error for an ORDER BY term that is not a property path, so that no index can serve it. */
-export function orderError(): DatabaseError {
+export function orderError(detail?: string): DatabaseError {
   const message =
     'Unsupported ORDER BY clause. ORDER BY item expression could not be mapped to a document path.';
-  return queryErrors([{ code: 2206, message, location: undefined }]);
+  return queryErrors([
+    { code: 2206, message: detail ? `${message} ${detail}` : message, location: undefined },
+  ]);
 }
 
 export function syntaxError(near: string, location: Location): DatabaseError {
   return queryError('SC1001', `Syntax error, incorrect syntax near '${near.slice(0, 100)}'.`, location);
+}
+
+export function duplicateName(name: string, location: Location): DatabaseError {
+  return queryError(
+    'SC2022',
+    `Object creation error, property name '${name}' specified more than once.`,
+    location,
+  );
 }
 
 export type CountClause = 'TOP' | 'OFFSET' | 'LIMIT';
@@ -46,11 +56,11 @@ export type CountClause = 'TOP' | 'OFFSET' | 'LIMIT';
 const COUNT_CODES = { TOP: 'SC2060', LIMIT: 'SC2061', OFFSET: 'SC2062' } as const;
 
 /** The error for a count that is not an integer from 0 to `COUNT_MAX`. */
-export function countError(clause: CountClause, value: unknown, location: Location): DatabaseError {
-  const isTooLarge = clause !== 'TOP' && Number.isInteger(value) && Number(value) > 0;
-  const message = isTooLarge
-    ? `The ${clause} count value exceeds the maximum allowed value.`
-    : `The count value provided for a ${clause} clause must be an integer.`;
+export function countError(clause: CountClause, location: Location): DatabaseError {
+  const message =
+    clause !== 'TOP'
+      ? `The ${clause} count value exceeds the maximum allowed value.`
+      : `The count value provided for a ${clause} clause must be an integer.`;
   return queryError(COUNT_CODES[clause], message, location);
 }
 

@@ -171,6 +171,8 @@ export interface ArrayNode {
 export interface ObjectNode {
   readonly kind: 'object';
   readonly members: readonly { readonly name: string; readonly value: Expression }[];
+  /** The first name that stands a second time. */
+  readonly duplicate?: { readonly name: string; readonly location: Location } | undefined;
   readonly span: Location;
 }
 

@@ -79,6 +79,10 @@ export class TokenStream {
     return this.#text.slice(token.start, token.end);
   }
 
+  expectNameOrString(): string {
+    return this.peek().kind === 'string' ? this.next().text : this.expectName();
+  }
+
   expectEnd(): void {
     if (this.peek().kind !== 'end') throw this.unexpected();
   }

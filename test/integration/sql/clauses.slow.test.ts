@@ -304,7 +304,7 @@ describe('refusals', () => {
 /** Nothing sorts such rows, so the order must be refused wherever the query is run or planned. */
 test.each([
   'SELECT x.n FROM (SELECT DISTINCT f.n FROM f) AS x ORDER BY x.n DESC',
-  'SELECT TOP 2 x.n FROM (SELECT f.n, COUNT(1) AS k FROM f GROUP BY f.n) AS x ORDER BY x.n',
+  'SELECT TOP 2 x.n FROM (SELECT f.n, COUNT(1) AS k FROM f GROUP BY f.n) AS x ORDER BY x.k',
   'SELECT VALUE t FROM t IN (SELECT VALUE [3, 1, 2]) ORDER BY t',
   'SELECT COUNT(1) AS n FROM f ORDER BY f.n + 1',
 ])('%s is refused', async (query) => {

@@ -49,7 +49,7 @@ export function noteIfSlow(operation: Operation, reply: Doc | undefined, error?:
     suggestedIndexes: isSlow ? queries.flatMap((query) => suggestedIndex(query) ?? []) : [],
   });
   slowLog.costs?.note(describe, {
-    outcome: outcomeOf(reply, error),
+    ...outcomesOf(reply, error),
     keys: keysOf(operation.continued ?? operation, KEYS_PER_REQUEST_MAX),
     revision: operation.services.engine.account.revision,
     isIndexed: () => !queries.some(isCollectionScan),
@@ -61,12 +61,19 @@ export function noteIfSlow(operation: Operation, reply: Doc | undefined, error?:
 }
 
 /** A command counts by its own error, or else by that of its first failed statement. */
-function outcomeOf(reply: Doc | undefined, error: unknown): CostOutcome {
+function outcomesOf(
+  reply: Doc | undefined,
+  error: unknown,
+): { outcome: CostOutcome; furtherOutcomes: CostOutcome[] } {
   const errors = reply?.get('writeErrors');
-  const first = Array.isArray(errors) ? errors[0] : undefined;
-  const code = error instanceof MongoError ? error.code : isDoc(first) ? first.get('code') : undefined;
+  const [first, ...further] = Array.isArray(errors) ? errors.filter(isDoc).map((one) => one.get('code')) : [];
+  const outcome = outcomeOfCode(error instanceof MongoError ? error.code : first) ?? outcomeOfError(error);
+  return { outcome, furtherOutcomes: further.map(outcomeOfCode) };
+}
+
+function outcomeOfCode(code: unknown): CostOutcome {
   if (code === CODES.TooManyRequests) return 'throttled';
-  return code === CODES.DuplicateKey || code === CODES.WriteConflict ? 'conflict' : outcomeOfError(error);
+  return code === CODES.DuplicateKey || code === CODES.WriteConflict ? 'conflict' : undefined;
 }
 
 export function returnedCount(reply: Doc): number {

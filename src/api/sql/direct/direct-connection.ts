@@ -28,7 +28,7 @@ import type {
   SecondProtocol,
 } from '../../../runtime/index.ts';
 import { ActivityIds } from '../http/activity-ids.ts';
-import { isFrom } from '../http/client-kind.ts';
+import { clientOf } from '../http/client-traits.ts';
 import { failureResponse } from '../http/failure.ts';
 import {
   ByteQueue,
@@ -85,7 +85,11 @@ export function directMode(
   };
   return {
     recognize: beginsDirectMode,
-    accept: (connection, sink) => new DirectConnection(shared, connection, sink),
+    accept(connection, sink) {
+      // A client that refuses the certificate never gets this far.
+      if (abandoned < ABANDONED_BEFORE_WARNING) abandoned = 0;
+      return new DirectConnection(shared, connection, sink);
+    },
     // The client itself reports only 503, after a minute, and blames the network.
     onAbandoned(peer) {
       if (++abandoned !== ABANDONED_BEFORE_WARNING) return;
@@ -237,7 +241,7 @@ class DirectConnection implements ConnectionHandler {
     const { host, port } = this.#connection;
     const userAgent = readGreeting(head);
     this.#client = { host: `${host}:${port}`, userAgent };
-    this.#output.greet(head, isFrom({ headers: { 'user-agent': userAgent } }, 'java'));
+    this.#output.greet(head, clientOf({ headers: { 'user-agent': userAgent } }).needsSeparateFrames);
   }
 
   #readBody(head: Buffer, request: DirectRequest, length: number): boolean {

@@ -1,7 +1,10 @@
-/** The address feed of direct mode, and the check that a request's replica address is still current. */
+/** The address feed of direct mode, and the checks that a client's addresses and ranges are still current. */
 import { type ContainerRecord, rangeIdOf } from '../../../account/index.ts';
+import { withoutEarlierGenerations } from '../../../causality/index.ts';
+import { generationOf } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
+import { clientOf } from '../http/client-traits.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { METADATA_PATH, REPLICA_HEADER, replicaOf, replicaPath } from '../http/replica-path.ts';
@@ -69,12 +72,29 @@ export function checkReplica({ request, route, service }: Exchange): void {
   if (container === current?.container && path === current.path) return;
   const replica = replicaOf(path);
   if (replica === undefined) return;
-  if (replica.containerRid !== container.rid)
-    throw new DatabaseError('NameCacheStale', 'The container was deleted and created again.');
+  if (replica.containerRid !== container.rid) throw recreated();
   if (!container.partitions.some((partition) => rangeIdOf(partition) === replica.rangeId)) {
     // Clients handle 1002 only where they named the range. After 1007 they route by the key again.
     const code = namedRangeOf(request) === undefined ? 'ReplicaOutdated' : 'PartitionKeyRangeGone';
     throw new DatabaseError(code, `The partition key range '${replica.rangeId}' is gone.`);
   }
   current = { path, container };
+}
+
+/**
+ * Rejects a request that names a range of an earlier container of this name, as its session token shows.
+ * The new container's range of that id may hold only some of the keys that the client expects.
+ * @throws DatabaseError `NameCacheStale`
+ */
+export function checkRangeOwner({ request, route, service }: Exchange): void {
+  if (route.kind !== 'items' || !clientOf(request).keepsDeletedRanges) return;
+  const token = headerOf(request, 'x-ms-session-token');
+  const rid = headerOf(request, 'x-ms-cosmos-intended-collection-rid') ?? headerOf(request, REPLICA_HEADER);
+  if (token === undefined || rid !== undefined || namedRangeOf(request) === undefined) return;
+  const generation = generationOf(service.engine.resources.containerOf(containerPath(route)));
+  if (withoutEarlierGenerations(token, generation) === '') throw recreated();
+}
+
+function recreated(): DatabaseError {
+  return new DatabaseError('NameCacheStale', 'The container was deleted and created again.');
 }

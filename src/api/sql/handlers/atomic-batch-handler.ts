@@ -3,15 +3,10 @@ import { DatabaseError } from '../../../errors/index.ts';
 import { parsePartitionKeyHeader, samePartitionKey } from '../../../resource/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { type BatchOperation, optionsOf, parseBatch } from '../http/batch-body.ts';
-import { failedStatusOf, resultsBody } from '../http/batch-results.ts';
+import { failedStatusesOf, resultsBody } from '../http/batch-results.ts';
+import { clientOf } from '../http/client-traits.ts';
 import type { Exchange } from '../http/exchange.ts';
-import {
-  addContext,
-  containerPath,
-  type Mutable,
-  partitionKeyOf,
-  readsOneRange,
-} from '../http/request-headers.ts';
+import { addContext, containerPath, type Mutable, partitionKeyOf } from '../http/request-headers.ts';
 import { dataHeaders } from '../http/response.ts';
 
 /** The limit on the request's body. */
@@ -41,7 +36,7 @@ export async function handleAtomicBatch(exchange: Exchange): Promise<HttpRespons
       );
     }
   }
-  const hasOneEtag = readsOneRange(request);
+  const hasOneEtag = clientOf(request).hasOneBatchEtag;
   const batch: Mutable<BatchRequest> = {
     path: containerPath(route),
     partitionKey,
@@ -49,7 +44,7 @@ export async function handleAtomicBatch(exchange: Exchange): Promise<HttpRespons
   };
   addContext(request, batch);
   const answer = await service.engine.items.batch(batch);
-  exchange.failedStatus = failedStatusOf(answer.results);
+  exchange.failedStatuses = failedStatusesOf(answer.results);
   const body = resultsBody(request, operations, answer.results);
   const headers = dataHeaders(exchange, answer);
   const isMixed =

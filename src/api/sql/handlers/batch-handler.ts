@@ -1,19 +1,23 @@
-import { refusalCharge } from '../../../engine/index.ts';
-import { rangeIdOf as listedIdOf, clusterVersionOf, demandWriteRole } from '../../../account/index.ts';
+import { clusterVersionOf, demandWriteRole, rangeIdOf as listedIdOf } from '../../../account/index.ts';
 import { joinSessionTokens } from '../../../causality/index.ts';
-import { type BatchOperationResult, checkIntendedContainer, type ResultHead } from '../../../engine/index.ts';
+import {
+  type BatchOperationResult,
+  checkIntendedContainer,
+  type ResultHead,
+  refusalCharge,
+} from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpRequest, HttpResponse } from '../../../runtime/index.ts';
 import { type BatchOperation, parseBatch } from '../http/batch-body.ts';
-import { failedStatusOf, resultsBody } from '../http/batch-results.ts';
+import { failedStatusesOf, resultsBody } from '../http/batch-results.ts';
 import type { Exchange } from '../http/exchange.ts';
 import {
   addContext,
   containerPath,
+  headerOf,
   isSet,
   type Mutable,
   rangeIdOf,
-  headerOf,
 } from '../http/request-headers.ts';
 import { commonHeaders, dataHeaders } from '../http/response.ts';
 import { handleAtomicBatch } from './atomic-batch-handler.ts';
@@ -72,7 +76,7 @@ function bulkResponse(
   }
   const results = outcomes.map(resultOf);
   exchange.batch = operations;
-  exchange.failedStatus = failedStatusOf(results);
+  exchange.failedStatuses = failedStatusesOf(results);
   const body = resultsBody(exchange.request, operations, results);
   const heads = new Map<string, ResultHead>();
   const tokens = new Set<string>();

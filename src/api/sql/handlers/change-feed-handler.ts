@@ -1,9 +1,10 @@
 import type { ChangeRequest, ChangeStart } from '../../../engine/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
-import { isFrom } from '../http/client-kind.ts';
+import { clientOf } from '../http/client-traits.ts';
 import type { Exchange, Reply } from '../http/exchange.ts';
 import { feedScope, headerOf, invalidHeader } from '../http/request-headers.ts';
 import { dataHeaders, feedResponse } from '../http/response.ts';
+import { withRangeReload } from './stale-readers.ts';
 
 /** The values of the header `A-IM`, in lower case. */
 const MODES: ReadonlyMap<string, ChangeRequest['mode']> = new Map([
@@ -11,30 +12,30 @@ const MODES: ReadonlyMap<string, ChangeRequest['mode']> = new Map([
   ['full-fidelity feed', 'all'],
 ]);
 
-/** These clients keep a reader's position when its container is deleted and created again. */
-const CHECKED_CLIENTS = ['javascript', 'python', 'rust'] as const;
-
 /** `GET …/docs` with the header `A-IM`: the change feed. */
 export async function handleChangeFeed(exchange: Exchange): Promise<Awaited<Reply>> {
   const { request, route, service } = exchange;
   const kind = headerOf(request, 'a-im') ?? '';
   const mode = MODES.get(kind.toLowerCase());
   if (mode === undefined) throw invalidHeader('a-im', kind);
+  const { estimatesLag, keepsDeletedFeedRanges, filesTokensBySelf } = clientOf(request);
   const changes: ChangeRequest = {
     ...feedScope(request, route),
     mode,
     start: startOf(request),
     isWrapped: isWrapped(request),
     etagForm: etagFormOf(request),
+    lsnOffset: estimatesLag ? 0 : undefined,
   };
-  const answer = await service.engine.items.changes(changes);
+  const answer = await service.engine.items.changes(changes).catch((error: unknown) => {
+    throw keepsDeletedFeedRanges ? withRangeReload(exchange, error) : error;
+  });
   const etag = ['etag', answer.etag];
   if (answer.isModified) return feedResponse(exchange, answer, etag);
-  return {
-    status: 304,
-    headers: [...dataHeaders(exchange, answer), ...etag, 'x-ms-item-count', '0'],
-    body: undefined,
-  };
+  const headers = [...dataHeaders(exchange, answer), ...etag, 'x-ms-item-count', '0'];
+  // A 304 has no `_self`. It shows no item either, so the session does not need its token.
+  if (filesTokensBySelf) headers.splice(headers.indexOf('x-ms-session-token'), 2);
+  return { status: 304, headers, body: undefined };
 }
 
 function isWrapped(request: HttpRequest): boolean {
@@ -42,9 +43,10 @@ function isWrapped(request: HttpRequest): boolean {
 }
 
 function etagFormOf(request: HttpRequest): ChangeRequest['etagForm'] {
-  if (isFrom(request, 'java')) return 'number';
-  if (isFrom(request, 'go')) return 'bounding';
-  return CHECKED_CLIENTS.some((client) => isFrom(request, client)) ? 'checked' : undefined;
+  const { parsesEtag, omitsFeedBounds, keepsDeletedEtag } = clientOf(request);
+  if (parsesEtag) return 'number';
+  if (omitsFeedBounds) return 'bounding';
+  return keepsDeletedEtag ? 'checked' : undefined;
 }
 
 /** Where the feed starts. An etag takes precedence, since clients keep sending their original start time. */

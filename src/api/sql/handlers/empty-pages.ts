@@ -5,8 +5,8 @@
  */
 import type { FeedResult, QueryRequest } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
+import { clientOf } from '../http/client-traits.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { headerOf } from '../http/request-headers.ts';
 
 /** How long a request is held while its query has no rows. The client's own timeout is 60 s. */
 const HELD_MS_MAX = 50_000;
@@ -18,29 +18,18 @@ export function queryPage(exchange: Exchange, query: QueryRequest): Promise<Feed
   const { engine, runtime } = exchange.service;
   const answering = engine.items.query(query);
   if (query.rangeId === undefined) return answering;
+  const { endsAtEmptyGroups, endsAtEmptyRanking } = clientOf(exchange.request);
   const endMs = runtime.monotonicMs() + HELD_MS_MAX;
   const adapted = (page: FeedResult): FeedResult | Promise<FeedResult> => {
     const { emptyPartOf, continuation } = page;
-    const version = emptyPartOf && javaScriptVersion(exchange);
-    if (version === undefined) return page;
-    if (emptyPartOf === 'groups') return isBefore(version, [4, 0, 0]) ? page : { ...page, rows: FILLER };
-    if (continuation === undefined || !isBefore(version, [4, 10, 1])) return page;
+    if (emptyPartOf === 'groups' && endsAtEmptyGroups) return { ...page, rows: FILLER };
+    if (emptyPartOf !== 'ranking' || continuation === undefined || !endsAtEmptyRanking) return page;
     if (runtime.monotonicMs() > endMs) throw rankedTooLong();
     return engine.items
       .query({ ...query, continuation })
       .then((next) => adapted({ ...next, charge: next.charge + page.charge }));
   };
   return answering.then(adapted);
-}
-
-function javaScriptVersion({ request }: Exchange): number[] | undefined {
-  const found = /azure-cosmos-js\/(\d+)\.(\d+)\.(\d+)/.exec(headerOf(request, 'user-agent') ?? '');
-  return found?.slice(1).map(Number);
-}
-
-function isBefore(version: readonly number[], other: readonly number[]): boolean {
-  const differences = version.map((part, place) => part - (other[place] ?? 0));
-  return (differences.find((difference) => difference !== 0) ?? 0) < 0;
 }
 
 function rankedTooLong(): DatabaseError {

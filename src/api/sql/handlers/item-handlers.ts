@@ -50,6 +50,7 @@ export function handleItem(exchange: Exchange): Reply {
         .then((answer) => itemResponse(exchange, answer, isMinimal(request)));
     case 'PATCH':
       refuseTriggers(request);
+      if (isEmptyPatch(request.body)) return unmodified(exchange, target);
       return items
         .patch(target, request.body)
         .then((answer) => itemResponse(exchange, answer, isMinimal(request)));
@@ -59,6 +60,17 @@ export function handleItem(exchange: Exchange): Reply {
     default:
       throw methodNotAllowed(request);
   }
+}
+
+const EMPTY_PATCH = /^(?:\[\]|\{"operations":\[\]\})$/;
+const EMPTY_PATCH_BYTES_MAX = 32;
+
+function isEmptyPatch(body: Buffer): boolean {
+  return body.length <= EMPTY_PATCH_BYTES_MAX && EMPTY_PATCH.test(body.toString().replace(/\s/g, ''));
+}
+
+async function unmodified(exchange: Exchange, target: ItemTarget): Promise<Awaited<Reply>> {
+  return itemResponse(exchange, { ...(await exchange.service.engine.items.read(target)), status: 304 }, true);
 }
 
 /** The item that a request addresses, with the request's options. */

@@ -6,7 +6,7 @@
 import { type ContainerRecord, rangesOf } from '../../../account/index.ts';
 import { isJsonObject, type Json } from '../../../base/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
-import { isFrom } from '../http/client-kind.ts';
+import { clientOf } from '../http/client-traits.ts';
 import { headerOf } from '../http/request-headers.ts';
 
 interface Entry {
@@ -28,7 +28,7 @@ export const MAY_LOSE_ROWS =
 /** Undefined for any other token, which the client or a later request refuses. */
 export function queryControlTokenOf(request: HttpRequest): QueryControlToken | undefined {
   const token = headerOf(request, 'x-ms-continuation');
-  if (token?.startsWith('{') !== true || !isFrom(request, 'javascript')) return undefined;
+  if (token?.startsWith('{') !== true || !clientOf(request).hasQueryControlTokens) return undefined;
   let parsed: Json;
   try {
     parsed = JSON.parse(token) as Json;

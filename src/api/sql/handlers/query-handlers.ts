@@ -1,4 +1,9 @@
-import type { FeedResult, QueryMetrics, QueryRequest } from '../../../engine/index.ts';
+import {
+  type FeedResult,
+  imitatesAzure,
+  type QueryMetrics,
+  type QueryRequest,
+} from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { searchPolicies } from '../../../resource/index.ts';
 import { CooperativeScheduler, type HttpResponse } from '../../../runtime/index.ts';
@@ -10,7 +15,7 @@ import {
   queryAdvice,
 } from '../../../sql/index.ts';
 import { policyAdditions } from '../../protocol/index.ts';
-import { isFrom } from '../http/client-kind.ts';
+import { clientOf } from '../http/client-traits.ts';
 import type { Exchange, Reply } from '../http/exchange.ts';
 import { explanationText } from '../http/explanation-text.ts';
 import { headerJson } from '../http/header-text.ts';
@@ -33,26 +38,34 @@ export async function handleQueryPlan(exchange: Exchange): Promise<HttpResponse>
   const token = queryControlTokenOf(request);
   if (token && mayLoseRows(token, container))
     service.warn(`container ${container.definition.id}: ${MAY_LOSE_ROWS}`);
-  const features = headerOf(request, 'x-ms-cosmos-supported-query-features');
   const { runtime } = service;
   const spec = (await longQuerySpecOf(request, runtime)) ?? querySpecOf(request);
   checkQueryStrictly(exchange, spec);
   const turn = new CooperativeScheduler(runtime).begin();
   await prepareQuery(spec.query, turn, spec.parameters);
   const { definition } = container;
+  const { keepsGroupOrder, fillsOnlyWithStatistics } = clientOf(request);
   const plan = await planTextInTurns(
     spec,
     {
       partitionKey: definition.partitionKey,
       search: searchPolicies(definition),
-      keepsGroupOrder: isFrom(request, 'dotnet'),
-      fillsOnlyWithStatistics: isFrom(request, 'python'),
+      keepsGroupOrder,
+      fillsOnlyWithStatistics,
+      isStrict: imitatesAzure(service),
     },
-    features === undefined ? undefined : parseFeatures(features),
+    featuresOf(exchange),
     turn,
   );
   const body = token && namesMergedPart(token, container) ? withLastRow(plan, token) : plan;
   return { status: 200, headers: commonHeaders(exchange, PLAN_CHARGE), body };
+}
+
+/** The kinds of query whose results the client can merge; undefined if it does not say. */
+function featuresOf({ request }: Exchange): ReadonlySet<string> | undefined {
+  const listed = headerOf(request, 'x-ms-cosmos-supported-query-features');
+  if (listed === undefined) return undefined;
+  return parseFeatures(clientOf(request).mergesListsUnannounced ? `${listed},ListAndSetAggregate` : listed);
 }
 
 /** Asks for a page's explanation, which the response has in the same header as percent-encoded JSON. */
@@ -73,9 +86,9 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
   checkQueryStrictly(exchange, spec);
   const query: Mutable<QueryRequest> = { ...feedScope(request, route), spec, maySuspend: true };
   exchange.query = spec;
-  // After 410/1002 (range gone), the JavaScript client retries that range forever. So the server follows the
-  // split for it.
-  if (isFrom(request, 'javascript')) query.followsSplits = true;
+  const { retriesGoneRange, ignoresPlanRanges } = clientOf(request);
+  if (retriesGoneRange) query.followsSplits = true;
+  if (ignoresPlanRanges) query.asksEveryRange = true;
   if (isSet(request, 'x-orrery-merge-ranges')) query.mergesRanges = true;
   const wantsMetrics = isSet(request, 'x-ms-documentdb-populatequerymetrics');
   const wantsIndexes = isSet(request, 'x-ms-cosmos-populateindexmetrics-v2');
@@ -97,7 +110,7 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
       if (metrics === undefined) return feedResponse(exchange, answer, headers);
       if (wantsMetrics) headers.push('x-ms-documentdb-query-metrics', metricsText(metrics));
       if (wantsIndexes || wantsFirstForm) {
-        const confined = withKeyPaths(exchange, query, metrics);
+        const confined = withImpliedIndexes(exchange, query, metrics);
         const text = wantsIndexes ? utilizationText(confined) : firstUtilizationText(confined);
         headers.push('x-ms-cosmos-index-utilization', text);
       }
@@ -119,32 +132,39 @@ function withIndexAdvice({ service }: Exchange, { path, spec }: QueryRequest, er
 }
 
 function pageFor(exchange: Exchange, query: QueryRequest): Promise<FeedResult> {
-  if (isFrom(exchange.request, 'python')) return pythonPage(exchange, query);
-  return isFrom(exchange.request, 'javascript')
-    ? javaScriptPage(exchange, query)
-    : queryPage(exchange, query);
+  const { restartsGoneRange, retriesGoneRange } = clientOf(exchange.request);
+  if (restartsGoneRange) return pythonPage(exchange, query);
+  return retriesGoneRange ? javaScriptPage(exchange, query) : queryPage(exchange, query);
 }
 
-/** The service confines a query to a partition key through that key's index, and reports it as used. */
-function withKeyPaths({ service }: Exchange, query: QueryRequest, metrics: QueryMetrics): QueryMetrics {
+/** Azure also reports the indexes of the partition key and of aggregated properties as used. */
+function withImpliedIndexes({ service }: Exchange, query: QueryRequest, metrics: QueryMetrics): QueryMetrics {
   const { explanation } = metrics;
-  if (explanation === undefined || query.partitionKey === undefined) return metrics;
+  if (explanation === undefined) return metrics;
   const { partitionKey } = service.engine.resources.containerOf(query.path).definition;
-  const paths = partitionKey.paths.slice(0, query.partitionKey.length);
-  const usedIndexes = [...new Set([...explanation.usedIndexes, ...paths.map((path) => `${path}/?`)])];
+  const paths = partitionKey.paths.slice(0, query.partitionKey?.length ?? 0).map((path) => `${path}/?`);
+  const usedIndexes = [
+    ...new Set([...explanation.usedIndexes, ...(explanation.aggregatedIndexes ?? []), ...paths]),
+  ];
   return { ...metrics, explanation: { ...explanation, usedIndexes } };
 }
 
 /** The index metrics in version 2 of the published format. */
 function utilizationText({ explanation }: QueryMetrics): string {
   return headerJson((shorten) => {
-    const indexes = (paths: readonly string[] = [], composites: readonly (readonly string[])[] = []) => ({
-      SingleIndexes: shorten(paths).map((path) => ({ IndexSpec: path })),
-      CompositeIndexes: shorten(composites).map((specs) => ({ IndexSpecs: specs })),
+    const indexes = (
+      paths: readonly string[] = [],
+      composites: readonly (readonly string[])[] = [],
+      more = {},
+    ) => ({
+      SingleIndexes: shorten(paths).map((path) => ({ IndexSpec: path, ...more })),
+      CompositeIndexes: shorten(composites).map((specs) => ({ IndexSpecs: specs, ...more })),
     });
     return {
       UtilizedIndexes: indexes(explanation?.usedIndexes, explanation?.usedComposites),
-      PotentialIndexes: indexes(explanation?.missingIndexes, explanation?.missingComposites),
+      PotentialIndexes: indexes(explanation?.missingIndexes, explanation?.missingComposites, {
+        IndexImpactScore,
+      }),
     };
   });
 }

@@ -1,5 +1,5 @@
-import type { Json } from '../../../base/index.ts';
-import type { ScriptExecution, ScriptPath } from '../../../engine/index.ts';
+import { isJsonObject, type Json } from '../../../base/index.ts';
+import { imitatesAzure, type ScriptExecution, type ScriptPath } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { ScriptResourceKind } from '../../../resource/index.ts';
 import type { Exchange, Reply } from '../http/exchange.ts';
@@ -103,7 +103,7 @@ function execute(exchange: Exchange): Reply {
     path: containerPath(route),
     id: route.id,
     partitionKey: partitionKeyOf(request),
-    arguments: argumentsOf(request.body),
+    arguments: argumentsOf(exchange),
     isLogging: isSet(request, 'x-ms-documentdb-script-enable-logging'),
   };
   addContext(request, execution);
@@ -117,7 +117,7 @@ function execute(exchange: Exchange): Reply {
 }
 
 /** A JSON array of arguments, one argument by itself, or nothing. */
-function argumentsOf(body: Buffer): readonly Json[] {
+function argumentsOf({ request: { body }, service }: Exchange): readonly Json[] {
   if (body.length === 0) return [];
   let given: Json;
   try {
@@ -126,5 +126,10 @@ function argumentsOf(body: Buffer): readonly Json[] {
     const message = 'The arguments of a stored procedure must be a JSON array.';
     throw new DatabaseError('BadRequest', message, { cause });
   }
-  return Array.isArray(given) ? given : [given];
+  if (Array.isArray(given)) return given;
+  if (!imitatesAzure(service)) return [given];
+  // Azure passes the body to `apply`, which reads an object's `length` and its numbered members.
+  if (!isJsonObject(given) || typeof given.length !== 'number') return [];
+  const length = Math.min(given.length, Object.keys(given).length);
+  return Array.from({ length }, (_, place) => given[place] ?? null);
 }

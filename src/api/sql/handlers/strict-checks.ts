@@ -1,12 +1,14 @@
 /** The checks of `--strict`, which rejects requests that Orrery would otherwise accept. */
 
-import { refusesStrictly, strictRefusalOf } from '../../../engine/index.ts';
+import { parseSessionTokens, withoutLanes } from '../../../causality/index.ts';
+import { checkConsistency, refusesStrictly, strictRefusalOf } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { checkContainerStrictly } from '../../../resource/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { isQuery, isQueryPlan } from '../http/query-request.ts';
 import {
+  consistencyLevel,
   containerPath,
   headerOf,
   hostOf,
@@ -37,6 +39,7 @@ export function noteStrictRefusal(exchange: Exchange): void {
 function checkRequest(exchange: Exchange): void {
   const { request, route } = exchange;
   checkHttp(request);
+  checkCommonHeaders(exchange);
   if (isQuery(request) || isQueryPlan(request)) {
     if (route.kind === 'items' && !isQueryPlan(request)) checkEmptyKey(exchange);
     if (route.kind === 'items' && isQueryPlan(request)) checkQueryControlToken(exchange);
@@ -82,6 +85,23 @@ function checkHttp(request: HttpRequest): void {
   const coding = headerOf(request, 'transfer-encoding') ?? 'chunked';
   if (coding.toLowerCase() !== 'chunked')
     throw new DatabaseError('NotImplemented', `The transfer coding '${coding}' is not supported.`);
+}
+
+const FIRST_VERSION = '2014-08-21';
+
+/** Azure checks these headers also on requests for which they have no meaning. */
+function checkCommonHeaders({ request, route, service }: Exchange): void {
+  const version = String(request.headers['x-ms-version'] ?? FIRST_VERSION);
+  if (!/^\d{4}-\d\d-\d\d/.test(version) || version < FIRST_VERSION) {
+    const message = 'Invalid API version. Ensure a valid x-ms-version header value is passed.';
+    throw new DatabaseError('BadRequest', message);
+  }
+  const text = headerOf(request, 'x-ms-consistency-level');
+  if (text !== undefined && route.kind !== 'account')
+    checkConsistency(service.engine.account, consistencyLevel(text, true));
+  const token = route.type === 'docs' ? headerOf(request, 'x-ms-session-token') : undefined;
+  for (const one of token === undefined ? [] : withoutLanes(token).split(','))
+    if (one !== '') parseSessionTokens(one, one.trim().split(':', 1));
 }
 
 /** `[]` is a prefix of every hierarchical key, so such a query crosses partitions. */

@@ -1,5 +1,5 @@
-import { refusalCharge } from '../../../engine/index.ts';
 import type { BatchOperationResult } from '../../../engine/index.ts';
+import { refusalCharge } from '../../../engine/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
 import { encodeResults, isHybridRow, type ResultRow } from '../encodings/hybrid-row.ts';
 import type { BatchOperation } from './batch-body.ts';
@@ -48,9 +48,10 @@ function jsonList(rows: readonly ResultRow[]): Buffer {
   return joinText(['[', ...pieces, ']']);
 }
 
-/** The status of the first operation that has failed by itself. */
-export function failedStatusOf(results: readonly BatchOperationResult[]): number | undefined {
+/** The statuses of the operations that have failed by themselves. */
+export function failedStatusesOf(results: readonly BatchOperationResult[]): number[] {
+  const statuses: number[] = [];
   for (const result of results)
-    if (typeof result === 'object' && 'error' in result) return result.error.kind.status;
-  return undefined;
+    if (typeof result === 'object' && 'error' in result) statuses.push(result.error.kind.status);
+  return statuses;
 }

@@ -1,5 +1,5 @@
 import type { RegionEndpoint } from '../../../account/index.ts';
-import type { Engine, StrictContext, RequestForwarder } from '../../../engine/index.ts';
+import type { Engine, RequestForwarder, StrictContext } from '../../../engine/index.ts';
 import type { SlowLog } from '../../../monitor/index.ts';
 import type { HttpRequest, HttpResponse, Runtime } from '../../../runtime/index.ts';
 import type { QuerySpec } from '../../../sql/index.ts';
@@ -42,9 +42,9 @@ export interface Exchange {
   /** Handlers set these for the report of a slow operation. */
   query?: QuerySpec | undefined;
   itemsRead?: number | undefined;
-  /** Of a bulk request: its operations. Of any batch: the status of the first one that failed. */
+  /** Of a bulk request: its operations. Of any batch: the statuses of those that failed. */
   batch?: readonly BatchOperation[];
-  failedStatus?: number | undefined;
+  failedStatuses?: readonly number[];
   /** Why `--strict` would refuse the request. A function is called only if the request has succeeded. */
   strictRefusal?: string | (() => string) | undefined;
   /** An injected fault closes the connection in place of the response. */

@@ -1,5 +1,5 @@
 import type { ResultHead } from '../../../engine/index.ts';
-import { CATALOGUE, DatabaseError } from '../../../errors/index.ts';
+import { CATALOGUE, DatabaseError, type ErrorCode } from '../../../errors/index.ts';
 import type { HttpRefusal, HttpResponse } from '../../../runtime/index.ts';
 import { commonHeaders, pathText } from './response.ts';
 
@@ -65,11 +65,40 @@ function addHead(headers: string[], head: ResultHead): void {
   headers.push('x-ms-documentdb-partitionkeyrangeid', head.rangeId, 'lsn', lsn, 'x-ms-cosmos-llsn', lsn);
 }
 
+type Phrases = Readonly<Partial<Record<ErrorCode, readonly string[]>>>;
+
+const NOT_FOUND = 'Resource Not Found. Learn more: https://aka.ms/cosmosdb-tsg-not-found';
+const NOT_MET = 'Operation cannot be performed because one of the specified precondition is not met.';
+
+/** Azure's sentences, which programs look for. They follow the error's own message. */
+const ITEM_PHRASES: Phrases = {
+  NotFound: [NOT_FOUND],
+  Conflict: [],
+  PreconditionFailed: [NOT_MET],
+};
+const RESOURCE_PHRASES: Phrases = {
+  ...ITEM_PHRASES,
+  OwnerNotFound: [NOT_FOUND],
+  Conflict: ['Resource with specified id, name, or unique index already exists.'],
+};
+const BODY_PHRASES = [
+  'One of the specified inputs is invalid',
+  'The request payload is invalid. Ensure to provide a valid request payload.',
+];
+
 /** Wraps the message as the hosted service does for most failures, since client code looks for that form. */
-function messageOf({ kind, message }: DatabaseError, { activityId, target }: FailedRequest): string {
-  const end = `\r\nActivityId: ${activityId}, Request URI: ${target}`;
+function messageOf(failure: DatabaseError, { activityId, target }: FailedRequest): string {
+  const { kind, message } = failure;
+  // Programs tell a missing item from a missing container by this type.
+  const isOfItem = failure.code in ITEM_PHRASES && headOfFailure(failure) !== undefined;
+  const phrases = message.startsWith('The input content is invalid')
+    ? BODY_PHRASES
+    : ((isOfItem ? ITEM_PHRASES : RESOURCE_PHRASES)[failure.code] ?? []);
+  const type = isOfItem ? ', ResourceType: Document' : '';
+  const end = `\r\nActivityId: ${activityId}, Request URI: ${target}${type}`;
   if (kind.status === CATALOGUE.Unauthorized.status || kind.status === CATALOGUE.Forbidden.status)
     return message + end;
   // The message of an error in a query's text is already a JSON object.
-  return `Message: ${message.startsWith('{') ? message : JSON.stringify({ Errors: [message] })}${end}`;
+  const errors = message.startsWith('{') ? message : JSON.stringify({ Errors: [message, ...phrases] });
+  return `Message: ${errors}${end}`;
 }

@@ -32,9 +32,10 @@ export function* feedBody(
   ownerRid: string,
   name: string,
   rows: readonly (Buffer | string)[],
+  selfLink?: string,
 ): Steps<PooledBody> {
   const head = `{"_rid":${JSON.stringify(ownerRid)},"${name}":[`;
-  const tail = `],"_count":${rows.length}}`;
+  const tail = `],"_count":${rows.length}${selfLink ? `,"_self":"${selfLink}"` : ''}}`;
   const pace = new StepCounter(ROWS_AT_ONCE);
   let length = Buffer.byteLength(head) + Math.max(0, rows.length - 1) + tail.length;
   for (const row of rows) {

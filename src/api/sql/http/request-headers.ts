@@ -16,7 +16,7 @@ import {
   type Throughput,
 } from '../../../resource/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
-import { isFrom } from './client-kind.ts';
+import { clientOf } from './client-traits.ts';
 import { REPLICA_HEADER } from './replica-path.ts';
 import type { Route } from './route.ts';
 
@@ -53,7 +53,8 @@ export function addContext(request: HttpRequest, context: Mutable<RequestContext
   const token = headers['x-ms-session-token'];
   if (typeof token === 'string' && token !== '') context.sessionToken = token;
   const consistency = headers['x-ms-consistency-level'];
-  if (typeof consistency === 'string') context.consistency = consistencyLevel(consistency);
+  if (typeof consistency === 'string' && consistency !== '')
+    context.consistency = consistencyLevel(consistency);
   const strategy = headers[STRATEGY_HEADER];
   if (typeof strategy === 'string') applyStrategy(strategy, context);
   const priority = headers['x-ms-cosmos-priority-level'];
@@ -82,12 +83,12 @@ function applyStrategy(text: string, context: Mutable<RequestContext>): void {
   else context.consistency = level;
 }
 
-function consistencyLevel(text: string): ConsistencyLevel {
+export function consistencyLevel(text: string, isCaseSensitive = false): ConsistencyLevel {
   const level = LEVELS.get(text.toLowerCase());
-  if (level !== undefined) return level;
+  if (level !== undefined && (level === text || !isCaseSensitive)) return level;
   throw new DatabaseError(
     'BadRequest',
-    `The value '${text}' specified for the header 'x-ms-consistency-level' is invalid.`,
+    `Value '${text}' specified for the header 'x-ms-consistency-level' is invalid.`,
   );
 }
 
@@ -126,15 +127,14 @@ export function itemCountMaxOf(request: HttpRequest): number | undefined {
   if (text === undefined) return undefined;
   const count = Number(text);
   if (Number.isSafeInteger(count) && (count > 0 || count === -1)) return count;
-  // The Java client asks for as many rows as `TOP 0` wants, and discards any that come.
-  if (count === 0 && isFrom(request, 'java')) return 1;
+  if (count === 0 && clientOf(request).asksForEmptyPages) return 1;
   throw invalidHeader('x-ms-max-item-count', text);
 }
 
-/** The .NET and Java clients expect a response to come from one range, and parse only one session token. */
+/** Whether the response must come from one range, as it must for every request in direct mode. */
 export function readsOneRange(request: HttpRequest): boolean {
   if (request.headers[REPLICA_HEADER] !== undefined) return true;
-  return isFrom(request, 'dotnet') || isFrom(request, 'java');
+  return clientOf(request).readsOneRange;
 }
 
 export function feedScope(request: HttpRequest, route: Route): FeedScope {

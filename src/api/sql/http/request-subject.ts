@@ -1,12 +1,12 @@
 /** What a request on items does and addresses, for injected faults and reports. */
 import { namesOf } from '../../../monitor/index.ts';
-import { type PartitionKey, parsePartitionKeyHeader } from '../../../resource/index.ts';
+import { type PartitionKey, parsePartitionKeyHeader, partitionKeyRange } from '../../../resource/index.ts';
 import type { FaultOperation, FaultTarget } from '../../protocol/index.ts';
 import { parseBatch } from './batch-body.ts';
-import { isFrom } from './client-kind.ts';
+import { clientOf } from './client-traits.ts';
 import type { Exchange } from './exchange.ts';
 import { isQuery, isQueryPlan } from './query-request.ts';
-import { headerOf, isSet, partitionKeyOf, rangeIdOf } from './request-headers.ts';
+import { feedScope, headerOf, isSet, partitionKeyOf, rangeIdOf } from './request-headers.ts';
 
 const ITEM_OPERATIONS: Readonly<Record<string, string>> = {
   GET: 'read',
@@ -61,10 +61,32 @@ export function faultTargetOf(exchange: Exchange): FaultTarget | undefined {
     containers: [placeOf(exchange)],
     operations: [FAULT_NAMES[operation] ?? (operation as FaultOperation)],
     keys: () => keysOf(exchange, operation),
-    // After 410/1002, a query of the JavaScript client spins forever.
-    namesRange: rangeIdOf(request) !== undefined && !(operation === 'query' && isFrom(request, 'javascript')),
+    isWithin: (prefix) => isWithin(exchange, prefix),
+    namesRange:
+      rangeIdOf(request) !== undefined && !(operation === 'query' && clientOf(request).retriesGoneRange),
     loseReply: () => {
       exchange.isReplyLost = true;
     },
   };
+}
+
+/** Whether the request's effective keys all belong to a key or prefix, whose components are given as text. */
+function isWithin({ request, route, service }: Exchange, prefix: readonly string[]): boolean {
+  const { epkRange, path } = feedScope(request, route);
+  if (epkRange === undefined) return false;
+  const { partitionKey } = service.engine.resources.containerOf(path).definition;
+  if (prefix.length > partitionKey.paths.length) return false;
+  const keys = prefix.reduce<PartitionKey[]>(
+    (heads, text) => heads.flatMap((head) => componentsOf(text).map((last) => [...head, last])),
+    [[]],
+  );
+  return keys.some((key) => {
+    const { min, max } = partitionKeyRange(partitionKey, key);
+    return epkRange.min >= min && (epkRange.max <= max || epkRange.max === `${min}FF`);
+  });
+}
+
+/** The key components that have this text. */
+function componentsOf(text: string): PartitionKey {
+  return [text, Number(text), true, false, null].filter((value) => String(value) === text);
 }

@@ -3,6 +3,7 @@ import type { FeedResult, ItemResult, ResultHead } from '../../../engine/index.t
 import { ITEM_QUOTA, itemUsage } from '../../../engine/index.ts';
 import { CooperativeScheduler, type HttpResponse } from '../../../runtime/index.ts';
 import type { PooledBody } from './body-pool.ts';
+import { clientOf } from './client-traits.ts';
 import type { Exchange, Reply } from './exchange.ts';
 import { feedBody, isLongBody } from './feed.ts';
 import { readsOneRange } from './request-headers.ts';
@@ -100,9 +101,15 @@ export function feedResponse(exchange: Exchange, answer: FeedResult, extra: read
     if (continuation !== undefined) headers.push('x-ms-continuation', continuation);
     return { status: 200, headers: [...headers, ...extra], body, onSent: release };
   };
-  const making = feedBody(containerRid, 'Documents', rows);
+  const making = feedBody(containerRid, 'Documents', rows, selfLinkFor(exchange, containerRid));
   if (!isLongBody(rows)) return respond(finish(making));
   return finishInTurns(making, new CooperativeScheduler(exchange.service.runtime).begin()).then(respond);
+}
+
+function selfLinkFor({ request, service }: Exchange, containerRid: string): string | undefined {
+  if (!clientOf(request).filesTokensBySelf) return undefined;
+  const container = service.engine.account.containers[containerRid];
+  return container && `dbs/${container.databaseRid}/colls/${containerRid}/docs/`;
 }
 
 /** A resource that is metadata; `extra` headers are appended. */

@@ -55,7 +55,8 @@ function noteCosts(exchange: Exchange, operation: string, response: HttpResponse
   // 400/1004 only tells the client to follow a query plan.
   if (response.status === 400 && numberIn(response, 'x-ms-substatus') === 1004) return;
   slowLog?.costs?.note((isAdvised) => reportOf(exchange, operation, response, isAdvised), {
-    outcome: outcomeOfStatus(exchange.failedStatus ?? response.status),
+    outcome: outcomeOfStatus(exchange.failedStatuses?.[0] ?? response.status),
+    furtherOutcomes: exchange.failedStatuses?.slice(1).map(outcomeOfStatus),
     keys: validKeysOf(exchange, operation),
     revision: engine.account.revision,
     isIndexed: lacksOnlyComposites,

@@ -30,7 +30,7 @@ import {
 import type { DocumentPath } from '../../binder/document-path.ts';
 import { ITEM_SLOT } from '../../binder/frame-layout.ts';
 import type { Block } from '../../eval/compiled-block.ts';
-import { DistinctRows, type GatheredRows, Groups } from '../../eval/grouping.ts';
+import { DistinctRows, type GatheredRows, Groups, type SortedRow } from '../../eval/grouping.ts';
 import { LATER } from '../../eval/long-work.ts';
 import { RowCursor } from '../../eval/row-levels.ts';
 import { rowText } from '../../eval/row-text.ts';
@@ -43,7 +43,7 @@ import type { Execution } from '../execution.ts';
 import { parseItemSteps } from '../item-reader.ts';
 import { ENTRY_BYTES } from '../query-memory.ts';
 import { ColumnAggregator } from './column-aggregator.ts';
-import { countUpTo, positionBehind, sortGroups } from './group-order.ts';
+import { countUpTo, positionBehind, sortRows } from './group-order.ts';
 import { aggregateFromIndex, type Reply } from './index-aggregates.ts';
 import { countExactly } from './index-count.ts';
 import { mergePartialGroups } from './partial-groups.ts';
@@ -63,6 +63,7 @@ class Collector {
   readonly #cursor: RowCursor;
   /** Rows of the outermost query, unless it groups. */
   readonly #texts: string[] = [];
+  readonly #sortValues: SortedRow[] = [];
   /** Where to resume after a deferred evaluation: iterating the sources, adding a row, or passing one on. */
   #isTaking = false;
   #hasRow = false;
@@ -119,7 +120,7 @@ class Collector {
   }
 
   #pass(): void {
-    const { frame, memory } = this.#execution;
+    const { frame, memory, compiled } = this.#execution;
     if (!this.#isPassing) {
       const row = this.#block.projection.value(frame);
       const identity = row === undefined ? undefined : this.#distinct?.unseen(row, frame);
@@ -127,8 +128,11 @@ class Collector {
       const text = this.#next === undefined ? rowText(row, this.#block.site, frame) : '';
       if (identity !== undefined) this.#distinct?.note(identity);
       if (this.#next === undefined) {
+        if (text === undefined) return;
         memory.take(ENTRY_BYTES + 2 * text.length);
         this.#texts.push(text);
+        if (compiled.order.length > 0)
+          this.#sortValues.push({ values: compiled.order.map((key) => key.evaluate(frame)) });
         return;
       }
       frame.slots[this.#next.slot] = row;
@@ -156,7 +160,7 @@ class Collector {
 
   /** Rows of the outermost query. */
   get rows(): GatheredRows {
-    return { groups: this.#groups, texts: this.#texts };
+    return { groups: this.#groups, texts: this.#texts, sortValues: this.#sortValues };
   }
 }
 
@@ -187,9 +191,7 @@ export async function executeGathering(
   else if (!(await mergePartialGroups(execution, first.groups))) await collect(execution, access, first);
   await first.finish();
   execution.meter.noteGathered(last.rows.groups?.size ?? last.rows.texts.length);
-  if (last.groups !== undefined && execution.compiled.order.length > 0)
-    await sortGroups(execution, last.groups);
-  return giveRows(execution, last.rows, start);
+  return giveRows(execution, await sortRows(execution, last.rows), start);
 }
 
 /** The groups of the query block that reads the items. */
@@ -367,7 +369,7 @@ async function giveRows(
 ): Promise<QueryPage> {
   const { compiled, frame, page } = execution;
   const { grouping, isDistinct, projection } = compiled.block;
-  const sorted = compiled.order.length > 0 ? rows.groups?.sorted : undefined;
+  const sorted = compiled.order.length > 0 ? rows.sortValues : undefined;
   const sortedBefore = sorted && countUpTo(sorted, compiled.order, start.order);
   const distinct =
     isDistinct && grouping !== undefined

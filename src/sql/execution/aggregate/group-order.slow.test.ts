@@ -116,7 +116,7 @@ describe('other orders of groups are refused', () => {
   test.each([
     ['SELECT c.a FROM c GROUP BY c.a ORDER BY c.b', 'SC2103'],
     ['SELECT c.a, COUNT(1) AS n FROM c GROUP BY c.a ORDER BY n', 'SC2001'],
-    ['SELECT c.a FROM c GROUP BY c.a ORDER BY COUNT(1)', 'SC2101'],
+    ['SELECT c.a FROM c GROUP BY c.a ORDER BY COUNT(1)', '"code":2206'],
     ['SELECT COUNT(1) FROM c GROUP BY c.a + 1 ORDER BY c.a + 1', '"code":2206'],
     ['SELECT t FROM c JOIN t IN c.tags GROUP BY t ORDER BY t', '"code":2206'],
     ['SELECT c.v FROM c GROUP BY c.v ORDER BY VectorDistance(c.v, [1, 2])', 'a score with GROUP BY'],

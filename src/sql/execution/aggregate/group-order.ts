@@ -15,7 +15,7 @@ import {
   packPlaces,
   unpackPlaces,
 } from '../../binder/order-key.ts';
-import type { Groups, SortedGroup } from '../../eval/grouping.ts';
+import type { GatheredRows, Groups, SortedGroup, SortedRow } from '../../eval/grouping.ts';
 import type { OrderPosition } from '../continuation.ts';
 import type { Execution } from '../execution.ts';
 
@@ -25,10 +25,11 @@ const TERMS_MAX = 8;
 const SORTED_BYTES = 64;
 
 /** Sorts the groups by ORDER BY. Ties stay in the order of their first rows. */
-export async function sortGroups(execution: Execution, groups: Groups): Promise<void> {
+async function sortGroups(execution: Execution, groups: Groups): Promise<void> {
   const { compiled, frame, memory, meter } = execution;
   const { order } = compiled;
-  memory.take(SORTED_BYTES * groups.size);
+  // An implied order must not lower the number of groups that a query can have.
+  if (compiled.tree.orderBy !== undefined) memory.take(SORTED_BYTES * groups.size);
   const valued: SortedGroup[] = [];
   for (const group of groups.all()) {
     groups.showKeys(group, frame);
@@ -39,9 +40,22 @@ export async function sortGroups(execution: Execution, groups: Groups): Promise<
   groups.reorder(await meter.sort(valued, (a, b) => compareKeys(a.values, b.values, order)));
 }
 
+/** Sorts the rows of a blocking query by its order. */
+export async function sortRows(execution: Execution, rows: GatheredRows): Promise<GatheredRows> {
+  const { order } = execution.compiled;
+  if (order.length === 0) return rows;
+  if (rows.groups !== undefined) {
+    await sortGroups(execution, rows.groups);
+    return { ...rows, sortValues: rows.groups.sorted };
+  }
+  const valued = rows.texts.map((text, place) => ({ text, values: rows.sortValues[place]?.values ?? [] }));
+  const sorted = await execution.meter.sort(valued, (a, b) => compareKeys(a.values, b.values, order));
+  return { groups: undefined, texts: sorted.map(({ text }) => text), sortValues: sorted };
+}
+
 /** The number of sorted groups that earlier pages consumed, up to `position`. */
 export function countUpTo(
-  sorted: readonly SortedGroup[],
+  sorted: readonly SortedRow[],
   order: readonly OrderKey[],
   position: OrderPosition | undefined,
 ): number {
@@ -54,7 +68,7 @@ export function countUpTo(
 
 /** The position after the first `count` sorted groups; undefined if `count` is 0. */
 export function positionBehind(
-  sorted: readonly SortedGroup[],
+  sorted: readonly SortedRow[],
   order: readonly OrderKey[],
   count: number,
 ): OrderPosition | undefined {
@@ -67,7 +81,7 @@ export function positionBehind(
 
 /** Counts, by binary search, the leading groups whose comparison with `places` satisfies `isBefore`. */
 function countBefore(
-  sorted: readonly SortedGroup[],
+  sorted: readonly SortedRow[],
   order: readonly OrderKey[],
   places: KeyPlaces,
   isBefore: (difference: number) => boolean,
@@ -75,7 +89,7 @@ function countBefore(
   let [from, to] = [0, sorted.length];
   while (from < to) {
     const middle = (from + to) >>> 1;
-    if (isBefore(comparePlaces(placesIn(sorted[middle] as SortedGroup), places, order))) from = middle + 1;
+    if (isBefore(comparePlaces(placesIn(sorted[middle] as SortedRow), places, order))) from = middle + 1;
     else to = middle;
   }
   return from;
@@ -91,6 +105,6 @@ function comparePlaces(a: KeyPlaces, b: KeyPlaces, order: readonly OrderKey[]): 
   return 0;
 }
 
-function placesIn({ values }: SortedGroup): KeyPlaces {
+function placesIn({ values }: SortedRow): KeyPlaces {
   return placesOf(values.slice(0, TERMS_MAX));
 }

@@ -34,8 +34,11 @@ import {
   type SortPosition,
   type SourceItem,
   sortKeyed,
+  type Value,
   walkBudget,
 } from '../../../scan/index.ts';
+import { isSamePath } from '../../binder/document-path.ts';
+import { distinctPathOf } from '../../planner/implied-order.ts';
 import { hasOneRowEach } from '../../planner/one-row-each.ts';
 import type { OrderPlan } from '../../planner/plan.ts';
 import type { Continuation } from '../continuation.ts';
@@ -182,6 +185,12 @@ async function listRest(execution: Execution, plan: OrderPlan): Promise<Gathered
   }
 }
 
+/** Whether the query lists the distinct values of its sort key, in ascending order. */
+function hasRowPerValue({ compiled }: Execution, { key }: OrderPlan): boolean {
+  const path = distinctPathOf(compiled);
+  return path !== undefined && !key.isDescending && isSamePath(path, key.path ?? []);
+}
+
 function indexEntries(
   execution: Execution,
   plan: OrderPlan,
@@ -194,6 +203,8 @@ function indexEntries(
   const readKeys = async (numbers: readonly ItemNumber[]) =>
     (await readItems(execution, plan, numbers, wanted)) ?? [];
   const { isDescending } = key;
+  const isWanted = (number: ItemNumber) => filter.members === undefined || isAmong(filter.members, number);
+  const isRow = (number: ItemNumber) => filter.isExact && filter.isConfined && isWanted(number);
   return new IndexEntries({
     source,
     pathId,
@@ -202,7 +213,8 @@ function indexEntries(
     withMissing,
     start,
     isConsumed,
-    isWanted: (number) => filter.members === undefined || isAmong(filter.members, number),
+    isWanted,
+    standsForValue: hasRowPerValue(execution, plan) ? isRow : undefined,
     readKeys,
     meter,
   });
@@ -244,6 +256,8 @@ async function readItems(
   const keyed: KeyedItem[] = [];
   // A separate budget: the keys of one group of lossy entries are dropped before the next group is read.
   const memory = new QueryMemory();
+  // Many items may have the same long string.
+  const strings = new Map<Value, Value>();
   let keptBytes = 0;
   for (let place = 0; place < numbers.length; place += execution.pacing.chunkMax) {
     const items = await execution.load(numbers.slice(place, place + execution.pacing.chunkMax));
@@ -255,8 +269,10 @@ async function readItems(
       );
       const found = evaluated instanceof Promise ? await evaluated : evaluated;
       if (found === undefined) continue;
-      const { value } = found;
-      memory.take(textBytes([value]));
+      const shared = strings.get(found.value);
+      const value = shared ?? found.value;
+      if (shared === undefined) memory.take(textBytes([value]));
+      if (execution.rows.isDistinct && typeof value === 'string') strings.set(value, value);
       if (memory.used > bytesMax) return undefined;
       if (isKept) keyed.push({ number: item.number, key: value });
       else {
@@ -304,9 +320,10 @@ async function fillPage(
           ? execution.nextChunk(filter.isExact && filter.isConfined)
           : PASSED_CHUNK;
       const chunk = await entries.next(want);
+      const distinctBefore = execution.rows.distinctCount;
       const { isWhole, loaded, kept } = await consumeChunk(execution, chunk, filter, position);
       sample.loaded += loaded;
-      sample.kept += kept;
+      sample.kept += hasRowPerValue(execution, plan) ? execution.rows.distinctCount - distinctBefore : kept;
       passed += chunk.length;
       if (!isWhole) break;
       if (chunk.length < want) return 'none';
