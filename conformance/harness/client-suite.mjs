@@ -10,17 +10,25 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { start } from '../../dist/cli/library.js';
+import { runLifecycle } from './client-lifecycle.mjs';
 import { startLocalCluster } from './local-cluster.mjs';
 import { quit } from './requirements.mjs';
 
 const SCENARIO_MS_MAX = 180_000;
 const MULTI_WRITE = ['concurrency', 'search', 'paging', 'changes', 'outage'];
+/** Servers of their own, because a change of role also changes the regions' priorities. */
+export const LIFECYCLE_DEPLOYMENTS = {
+  roles: { options: {}, scenarios: ['lifecycle'] },
+  handovers: { options: { write: 'single' }, scenarios: ['lifecycle'] },
+  'handovers-workers': { options: { write: 'single', workers: 2 }, scenarios: ['lifecycle'] },
+};
 /** `--short` takes the first. `failover` needs a single write region. */
 export const DEPLOYMENTS = {
   default: { options: {}, scenarios: ['first', ...MULTI_WRITE] },
   single: { options: { write: 'single' }, scenarios: ['failover'] },
   workers: { options: { workers: 2 }, scenarios: MULTI_WRITE, isSecure: true },
   'single-workers': { options: { write: 'single', workers: 2 }, scenarios: ['failover'], isSecure: true },
+  ...LIFECYCLE_DEPLOYMENTS,
 };
 /** For the clients that have these features. */
 export const FEATURE_DEPLOYMENTS = {
@@ -35,6 +43,7 @@ const ROUTES = {
   start: '/faults/start',
   quiesce: '/faults/quiesce',
   failover: '/regions/failover',
+  role: '/regions/role',
   offline: '/regions/offline',
   online: '/regions/online',
 };
@@ -106,7 +115,9 @@ export async function runScenarios({ on, deployments, isSelected }, { commands, 
           const command = Array.isArray(given) ? [...given, scenario] : given(scenario);
           if (command !== undefined)
             await report(`${label} ${scenario} on ${name}`, () =>
-              run(command, server, variables, console.log),
+              scenario === 'lifecycle'
+                ? drive(command, server, variables, options)
+                : run(command, server, variables, console.log),
             );
         }
       }
@@ -130,9 +141,22 @@ async function runFirst({ command, printed }, server, variables) {
   assert.deepEqual(lines, [printed, printed]);
 }
 
-async function run([program, ...argv], server, variables, onLine) {
+function launch([program, ...argv], variables) {
   const env = { ...process.env, ...variables };
-  const child = spawn(program, argv, { env, stdio: ['pipe', 'pipe', 'inherit'], timeout: SCENARIO_MS_MAX });
+  return spawn(program, argv, { env, stdio: ['pipe', 'pipe', 'inherit'], timeout: SCENARIO_MS_MAX });
+}
+
+function drive(command, server, variables, { write }) {
+  const child = launch(command, variables);
+  const options = {
+    changeServer: (request) => changeServer(server, request),
+    isSingleWrite: write === 'single',
+  };
+  return runLifecycle(child, server, options).finally(() => child.kill());
+}
+
+async function run(command, server, variables, onLine) {
+  const child = launch(command, variables);
   const exited = once(child, 'exit');
   try {
     for await (const line of createInterface(child.stdout)) {
@@ -156,7 +180,7 @@ async function changeServer({ management }, request) {
   const response = await fetch(new URL(ROUTES[action], management), {
     method: 'POST',
     headers,
-    body: action === 'fault' ? subject : JSON.stringify(body),
+    body: subject.startsWith('{') ? subject : JSON.stringify(body),
   });
   const text = await response.text();
   if (!response.ok || text.includes('"isDone":false'))

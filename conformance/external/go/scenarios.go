@@ -147,30 +147,35 @@ func paging() {
 	}
 }
 
-func changes() {
-	var readers []*azcosmos.ChangeFeedOptions
+func newReaders() (readers []*azcosmos.ChangeFeedOptions) {
 	for _, feedRange := range must(container.ReadFeedRanges(ctx, nil)) {
 		readers = append(readers, &azcosmos.ChangeFeedOptions{FeedRange: &feedRange, MaxItemCount: 3})
 	}
-	read := func() (numbers []int) {
-		for _, reader := range readers {
-			for count := 1; count > 0; {
-				page := must(container.ReadChangeFeed(ctx, reader))
-				numbers, count = append(numbers, numbersOf(page.Items)...), page.Count
-				reader.Continuation = &page.ContinuationToken
-			}
+	return readers
+}
+
+func readChanges(readers []*azcosmos.ChangeFeedOptions) (numbers []int) {
+	for _, reader := range readers {
+		for count := 1; count > 0; {
+			page := must(container.ReadChangeFeed(ctx, reader))
+			numbers, count = append(numbers, numbersOf(page.Items)...), page.Count
+			reader.Continuation = &page.ContinuationToken
 		}
-		slices.Sort(numbers)
-		return numbers
 	}
+	slices.Sort(numbers)
+	return numbers
+}
+
+func changes() {
+	readers := newReaders()
 	write(span(0, 10))
-	check(read(), span(0, 10))
+	check(readChanges(readers), span(0, 10))
 	for place, change := range rangeChanges {
 		first := 10 + 20*place
 		write(span(first, first+10))
 		ask(change + " " + path)
 		write(span(first+10, first+20))
-		check(read(), span(first, first+20))
+		check(readChanges(readers), span(first, first+20))
 	}
 }
 
@@ -206,7 +211,14 @@ func main() {
 	if os.Args[1] == "outage" || os.Args[1] == "failover" {
 		options.PreferredRegions = []string{"West US", "North Europe"}
 	}
-	client := must(azcosmos.NewClientWithKey(os.Getenv("COSMOS_ENDPOINT"), key, &options))
+	connect := func() *azcosmos.Client {
+		return must(azcosmos.NewClientWithKey(os.Getenv("COSMOS_ENDPOINT"), key, &options))
+	}
+	if os.Args[1] == "lifecycle" {
+		lifecycle(connect)
+		return
+	}
+	client := connect()
 	id := fmt.Sprint(time.Now().UnixNano())
 	must(client.CreateDatabase(ctx, azcosmos.DatabaseProperties{ID: id}, nil))
 	throughput := azcosmos.NewManualThroughputProperties(12000)

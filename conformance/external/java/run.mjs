@@ -7,6 +7,7 @@ import {
   cacheFolder,
   FEATURE_DEPLOYMENTS,
   firstProgram,
+  LIFECYCLE_DEPLOYMENTS,
   runScenarios,
   runStep,
   suiteArguments,
@@ -31,6 +32,7 @@ const DEPLOYMENTS = {
   workers: { options: { workers: 2 }, scenarios: MULTI_WRITE },
   'single-workers': { options: { write: 'single', workers: 2 }, scenarios: ['failover'] },
   ...FEATURE_DEPLOYMENTS,
+  ...LIFECYCLE_DEPLOYMENTS,
   cluster: { clusterFlags: [], scenarios: MULTI_WRITE },
   'single-cluster': { clusterFlags: ['--write=single'], scenarios: ['failover'] },
 };
@@ -72,6 +74,7 @@ await runScenarios(options, {
 function commandOf(mode, scenario) {
   if (options.short && LONG.includes(`${mode} ${scenario}`)) return undefined;
   if (scenario === 'table') return mode === 'gateway' ? java([], 'Tables') : undefined;
+  if (scenario === 'lifecycle') return java(TRUST, 'Lifecycle', mode);
   if (scenario === 'spring') return java(TRUST, 'SpringData', mode);
   if (scenario !== 'trust') return java(TRUST, 'Scenarios', mode, scenario);
   // The two settings of docs/start/clients.md that need no trust store.

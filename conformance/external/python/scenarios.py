@@ -13,6 +13,7 @@ from azure.cosmos import CosmosClient, GlobalSecondaryIndexDefinition, Partition
 warnings.filterwarnings("ignore", "Unverified HTTPS request")
 
 IS_ASYNC = sys.argv[1] == "async"
+ACCOUNT = os.environ["COSMOS_ENDPOINT"], os.environ["COSMOS_KEY"]
 CALLERS = 32
 # The first merge joins ranges that never were one.
 RANGE_CHANGES = ["merge", "split", "split", "merge"]
@@ -244,16 +245,49 @@ async def failover(client):
     await survive(client, ["failover North Europe"], forced, back)
 
 
+async def lifecycle(_):
+    """See harness/client-lifecycle.mjs."""
+    containers, position = {}, {}
+
+    async def perform(kind, container, items):
+        if kind == "create":
+            return [await call(container.create_item, item) for item in items]
+        if kind == "batch":
+            results = await call(container.execute_item_batch, [("create", (item,)) for item in items], items[0]["pk"])
+            return [result["resourceBody"] for result in results]
+        if kind == "read":
+            return [await call(container.read_item, item["id"], item["pk"]) for item in items]
+        if kind == "many":
+            return await call(container.read_items, [(item["id"], item["pk"]) for item in items])
+        if kind != "feed":
+            return await listed(query(container, "SELECT * FROM c" + " ORDER BY c.n" * (kind == "sorted")))
+        start = dict([position.popitem()]) if position else {"start_time": "Beginning"}
+        changed = await listed(container.query_items_change_feed(**start))
+        position["continuation"] = container.client_connection.last_response_headers["etag"]
+        return changed
+
+    print("create batch read many query sorted feed", flush=True)
+    for line in sys.stdin:
+        kind, *ids = line.split()
+        if kind not in containers:
+            client = await aio.CosmosClient(*ACCOUNT).__aenter__() if IS_ASYNC else CosmosClient(*ACCOUNT)
+            containers[kind] = client.get_database_client("lifecycle").get_container_client("c")
+        items = [{"id": n, "pk": f"p{int(n) // 2}", "n": int(n)} for n in ids]
+        try:
+            print("ok", *(item["n"] for item in await perform(kind, containers[kind], items)), flush=True)
+        except Exception as error:
+            print("error", repr(str(error)), flush=True)
+
+
 async def main(scenario):
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(CALLERS))
-    account = os.environ["COSMOS_ENDPOINT"], os.environ["COSMOS_KEY"]
     # Without this option the client writes to the first region only.
     options = {"multiple_write_locations": True} if scenario is outage else {}
     if IS_ASYNC:
-        async with aio.CosmosClient(*account, **options) as client:
+        async with aio.CosmosClient(*ACCOUNT, **options) as client:
             await scenario(client)
     else:
-        await scenario(CosmosClient(*account, **options))
+        await scenario(CosmosClient(*ACCOUNT, **options))
 
 
 asyncio.run(main(globals()[sys.argv[2]]))

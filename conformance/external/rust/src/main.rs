@@ -11,6 +11,8 @@ use futures::{future::try_join_all, TryStreamExt};
 use serde_json::{json, Value};
 use std::{env, ops::Range, time::Duration, time::UNIX_EPOCH};
 
+mod lifecycle;
+
 type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
 
 const CALLERS: u64 = 32;
@@ -123,6 +125,15 @@ async fn read_changes(
     token: Option<ContinuationToken>,
     expected: Range<u64>,
 ) -> Result<ContinuationToken> {
+    let (items, next) = changes_after(container, token).await?;
+    check_numbers(&items, expected, false);
+    Ok(next)
+}
+
+async fn changes_after(
+    container: &ContainerClient,
+    token: Option<ContinuationToken>,
+) -> Result<(Vec<Value>, ContinuationToken)> {
     let options = token.map(|token| ChangeFeedOptions::default().with_continuation_token(token));
     let feed = container.query_change_feed::<Value>(
         FeedScope::full_container(),
@@ -136,8 +147,7 @@ async fn read_changes(
         let page = pages.try_next().await?.unwrap();
         items.extend(page.items().iter().map(|change| change.current().unwrap().clone()));
     }
-    check_numbers(&items, expected, false);
-    Ok(pages.to_continuation_token()?)
+    Ok((items, pages.to_continuation_token()?))
 }
 
 async fn changes(container: &ContainerClient, path: &str) -> Result {
@@ -165,14 +175,17 @@ async fn survive(container: &ContainerClient, steps: &[&[&str]]) -> Result {
     Ok(())
 }
 
-/// It has two ranges, and throughput that one can serve. Its policy goes out with `automatic: false`.
-async fn new_container(id: &str) -> Result<ContainerClient> {
+async fn connect() -> Result<CosmosClient> {
     let account = AccountReference::with_authentication_key(
         env::var("COSMOS_ENDPOINT")?.parse()?,
         env::var("COSMOS_KEY")?,
     );
-    let client =
-        CosmosClient::builder().build(account, RoutingStrategy::ProximityTo("West US".into())).await?;
+    Ok(CosmosClient::builder().build(account, RoutingStrategy::ProximityTo("West US".into())).await?)
+}
+
+/// It has two ranges, and throughput that one can serve. Its policy goes out with `automatic: false`.
+async fn new_container(id: &str) -> Result<ContainerClient> {
+    let client = connect().await?;
     client.create_database(id, None).await?;
     let policy = IndexingPolicy::default().with_indexing_mode(IndexingMode::Consistent);
     let properties = ContainerProperties::new("c", "/pk".into()).with_indexing_policy(policy);
@@ -186,6 +199,9 @@ async fn new_container(id: &str) -> Result<ContainerClient> {
 
 #[tokio::main]
 async fn main() -> Result {
+    if env::args().nth(1).unwrap() == "lifecycle" {
+        return lifecycle::run().await;
+    }
     let id = UNIX_EPOCH.elapsed()?.as_nanos().to_string();
     let (container, path) = (&new_container(&id).await?, &format!("{id}/c"));
     match env::args().nth(1).unwrap().as_str() {

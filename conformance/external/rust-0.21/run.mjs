@@ -1,0 +1,15 @@
+// The last Rust client before its rewrite, which requires more response headers than any other.
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { cacheFolder, runScenarios, runStep, suiteArguments } from '../../harness/client-suite.mjs';
+import { requireProgram } from '../../harness/requirements.mjs';
+
+const options = suiteArguments({ default: { options: {}, scenarios: ['calls'] } });
+const sources = fileURLToPath(new URL('.', import.meta.url));
+const target = process.env.CARGO_TARGET_DIR ?? join(cacheFolder('rust'), 'target');
+
+requireProgram('cargo', 'https://rustup.rs');
+runStep(sources, 'cargo', 'fetch', '--locked');
+if (options.install) process.exit();
+runStep(sources, 'cargo', 'build', '--frozen', '--target-dir', target);
+await runScenarios(options, { commands: { 'rust 0.21': [join(target, 'debug/early-client')] } });
