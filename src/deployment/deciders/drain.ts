@@ -2,7 +2,7 @@
  * Waits until the regions of a term have the writes of its predecessors, to the containers concerned only.
  *
  * A *goal* is the set of writes that a predecessor reports once it knows of the term. If a predecessor is
- * offline or removed, the successor instead waits briefly for what the other regions have.
+ * offline or removed, the successor instead inherits what the other regions have.
  */
 import {
   type ContainerRecord,
@@ -107,8 +107,8 @@ export class Drain {
       if (!this.#isWanted()) return;
       if (this.#isLost(scope, name)) {
         if (findRegion(directory.state, name) !== undefined) await scope.hosts.fence(name);
-        const all = directory.state.regions.map((one) => one.name);
-        await this.#shareBriefly(scope, all, [successor]);
+        this.#obstacles.set(key, `'${successor}' lacks writes that other regions have`);
+        if (!(await this.#inherit(scope, successor))) return;
         break;
       }
       let silent: string | undefined;
@@ -133,6 +133,24 @@ export class Drain {
     this.#obstacles.delete(key);
   }
 
+  /**
+   * A home that is cut off itself may lack the writes of earlier homes, which no report would count. So it
+   * waits without a limit for the regions that are online and answer. Returns false if no longer wanted.
+   */
+  async #inherit(scope: Scope, successor: string): Promise<boolean> {
+    const { runtime, directory } = this.#options;
+    const all = () => directory.state.regions.map(({ name }) => name);
+    await this.#shareBriefly(scope, all(), [successor]);
+    if (this.#pending.rids === undefined) return true;
+    while (this.#isWanted()) {
+      const online = all().filter((name) => !this.#isLost(scope, name));
+      const whole = await this.#shareBriefly(scope, online, [successor]);
+      if (whole.length > 0) return true;
+      await sleep(runtime, SILENCE_POLL_MS);
+    }
+    return false;
+  }
+
   #isLost({ shard }: Scope, name: string): boolean {
     const { state } = this.#options.directory;
     const record = findRegion(state, name);
@@ -140,18 +158,30 @@ export class Drain {
     return shard !== undefined && state.shards?.[shard]?.phases[record.origin] === 'offline';
   }
 
-  /** Gives the regions `into` a moment to get the writes of `from`. Ignores regions that do not answer. */
-  async #shareBriefly(scope: Scope, from: readonly string[], into: readonly string[]): Promise<void> {
+  /**
+   * Gives the regions `into` a moment to get the writes of `from`, and returns those that have them. Ignores
+   * regions that do not answer.
+   */
+  async #shareBriefly(
+    scope: Scope,
+    from: readonly string[],
+    into: readonly string[],
+  ): Promise<RegionStatus[]> {
     const ask = async (names: readonly string[]) =>
       (await Promise.all(names.map((name) => scope.hosts.status(name)))).flatMap((status) => status ?? []);
     const goals = (await ask(from)).map((status) => this.#goalOf(scope, status));
-    const isOver = async () =>
-      !this.#isWanted() || (await ask(into)).every((own) => goals.every((goal) => hasAllOf(own, goal)));
+    let whole: RegionStatus[] = [];
+    const isOver = async () => {
+      const answers = await ask(into);
+      whole = answers.filter((own) => goals.every((goal) => hasAllOf(own, goal)));
+      return !this.#isWanted() || whole.length === answers.length;
+    };
     await waitUntil(this.#options.runtime, isOver, {
       pollMs: POLL_MS,
       timeoutMs: BRIEF_MS,
       skipsLateCheck: true,
     });
+    return whole;
   }
 
   #ranges({ shard }: Scope): Set<string> {
