@@ -81,6 +81,8 @@ export interface RegionDeploymentOptions extends Partial<Omit<AccountPlan, 'id'>
   readonly container?: JsonObject;
   /** What each life of a region gets in the place of its log and of the directory, and further options. */
   readonly interpose?: (own: Belongings, region: string, machine: SimulatedMachine) => Belongings;
+  /** Forced failovers leave their reports in the account. */
+  readonly reportsFailovers?: boolean;
 }
 
 export interface Belongings {
@@ -160,7 +162,13 @@ export class RegionDeployment {
       runtime: this.runtime.forRegion('server'),
       directory: this.directory,
       hosts: this.#hosts(),
-      logger: loggerOf((line) => this.failures.push(line)),
+      logger: loggerOf((line) => line.includes('forced failover of') || this.failures.push(line)),
+      ...(this.#options.reportsFailovers && {
+        observer: {
+          status: async (name) => this.statusOf(name),
+          metrics: async (name) => this.statusOf(name) && this.region(name).metrics(),
+        },
+      }),
     });
   }
 

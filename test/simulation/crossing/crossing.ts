@@ -35,12 +35,19 @@ function featuresOf(seed: number): string[] {
   return names.filter((_, at) => at % SEEDS_IN_GROUP === seed % SEEDS_IN_GROUP);
 }
 
-export async function playCrossing(seed: number, names = featuresOf(seed)): Promise<Outcome> {
+/** In every second group of seeds, the containers have homes that keep changing. */
+export const drawsHomes = (seed: number): boolean => Math.ceil(seed / SEEDS_IN_GROUP) % 2 === 0;
+
+export async function playCrossing(
+  seed: number,
+  names = featuresOf(seed),
+  hasHomes = false,
+): Promise<Outcome> {
   const features = names.map((name) => {
     const [api, make] = FEATURES[name];
     return { name, api, read: ({ all }) => all(), ...make(name, api) };
   });
-  const world = await World.open(seed, features);
+  const world = await World.open(seed, features, hasHomes);
   try {
     return await world.regions.until(world.within(RUN_MS_MAX, new Run(world).play()));
   } finally {
@@ -71,6 +78,10 @@ class Run {
     const clients = features.flatMap((feature) =>
       [...REGIONS, 'D'].map((region) => this.#work(feature, region)),
     );
+    if (world.homes) {
+      await world.homes.setAll();
+      world.unfinished.push(world.homes.keepChanging(() => this.#isOver));
+    }
     const events = world.random.shuffled(Object.keys(EVENTS));
     while (events.length > 0) await this.#befall(events, world.random.shuffled(REGIONS).slice(1));
     this.#isOver = true;
@@ -124,7 +135,9 @@ class Run {
       await feature.steps[step](this.#actor(feature, client, step, random));
       if (feature.always && random.chance(0.1)) feature.always(await feature.read(client));
     };
-    for (; !this.#isOver; await runtime.sleep(random.between(10, THINK_MS_MAX), 'think time')) {
+    // A handover is brief, so few features must write more often to meet one.
+    const thinkMsMax = THINK_MS_MAX * (world.homes ? Math.min(1, world.features.length / 5) : 1);
+    for (; !this.#isOver; await runtime.sleep(random.between(10, thinkMsMax), 'think time')) {
       if (!world.serves(region) || !takesWrites(directory.state, region)) continue;
       const step = random.pick(Object.keys(feature.steps));
       const key = `${feature.name} ${step}`;
@@ -141,8 +154,9 @@ class Run {
   }
 
   async #judge(feature: NamedFeature): Promise<void> {
-    const { ledger, regions, restores } = this.#world;
+    const { ledger, regions, restores, homes } = this.#world;
     const { name } = feature;
+    for (const violation of homes?.judge(name) ?? []) this.#note(name, violation);
     const rows = await this.#converged(feature, name);
     for (const violation of ledger.judge(name, rows)) this.#note(name, violation);
     feature.always?.(rows);

@@ -10,6 +10,7 @@ import { Media } from '../environment/media.ts';
 import { SeededRandom } from '../environment/seeded-random.ts';
 import { CONNECT } from './clients.ts';
 import type { Feature } from './features/feature.ts';
+import { Homes } from './homes.ts';
 import { Restores } from './restores.ts';
 import { WriteLedger } from './write-ledger.ts';
 
@@ -23,7 +24,8 @@ export interface NamedFeature extends Feature {
 export class World {
   readonly features: readonly NamedFeature[];
   readonly random: SeededRandom;
-  readonly ledger = new WriteLedger();
+  readonly ledger: WriteLedger;
+  readonly homes: Homes | undefined;
   /** When regions were taken offline. */
   readonly failoversMs: number[] = [];
   /** The regions that have been cut off so far, in that order. */
@@ -38,17 +40,20 @@ export class World {
   readonly #isolated = new Set<string>();
   #deployment;
 
-  private constructor(seed: number, features: readonly NamedFeature[]) {
+  private constructor(seed: number, features: readonly NamedFeature[], hasHomes: boolean) {
     this.features = features;
+    this.ledger = new WriteLedger({ isPassedOn: hasHomes });
+    this.homes = hasHomes ? new Homes(this) : undefined;
     this.random = new SeededRandom(seed).split('events');
     this.#media = new Media({ random: this.random.split('media'), hasFileLogs: false });
   }
 
-  static async open(seed: number, features: readonly NamedFeature[]): Promise<World> {
-    const world = new World(seed, features);
+  static async open(seed: number, features: readonly NamedFeature[], hasHomes: boolean): Promise<World> {
+    const world = new World(seed, features, hasHomes);
     world.#deployment = await openApiDeployment(['mongo', 'cassandra', 'gremlin', 'table'], {
       seed,
       loadsSeeds: true,
+      reportsFailovers: hasHomes,
       link: { jitterMs: 15 },
       interpose: (own, region, machine) => world.#observed(own, region, machine),
     });
@@ -61,9 +66,14 @@ export class World {
     const { origin } = findRegion(directory.state, region);
     const append = (partition, tail, entries) => {
       const [appending, atMs] = [log.append(partition, tail, entries), machine.monotonicMs()];
+      const isRestore = this.containerOf(partition)?.staged !== undefined;
+      const own = isRestore ? [] : entries.filter((bytes) => peekDot(bytes).origin === origin);
+      const noteDecision = own.length > 0 ? this.homes?.noteAppend(region, partition, atMs) : undefined;
       const note = () => {
-        for (const bytes of entries)
-          if (peekDot(bytes).origin === origin) this.ledger.noteEntry(region, bytes, atMs);
+        for (const bytes of own) {
+          this.ledger.noteEntry(region, bytes, atMs);
+          noteDecision?.(bytes);
+        }
       };
       // The region handles a failure.
       appending.then(note, () => undefined);
@@ -88,6 +98,12 @@ export class World {
       failoversMs: this.failoversMs,
       cuts: this.cuts,
     };
+  }
+
+  containerOf(partition: number) {
+    return Object.values(this.regions?.directory.state.containers ?? {}).find(({ partitions }) =>
+      partitions.some(({ number, ancestors }) => number === partition || ancestors?.includes(partition)),
+    );
   }
 
   serves(region: string): boolean {

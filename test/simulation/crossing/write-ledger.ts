@@ -10,6 +10,8 @@ import { decodeEntry, type Loss } from '../../../src/partition/index.ts';
 
 /** Timestamps have whole milliseconds, so they may order two writes this close either way. */
 export const TIE_MS = 2;
+/** A write without an answer by then was sent to a region that has crashed. */
+const ANSWER_MS_MAX = 10_000;
 
 export interface Claim {
   /** The id of the item. */
@@ -53,9 +55,16 @@ export class WriteLedger {
   readonly #unmarked = new Map<string, Write>();
   /** The reported causes, by item and dot. No two features share the id of an item. */
   readonly #losses = new Map<string, Set<string>>();
+  readonly #isPassedOn: boolean;
+
+  /** `isPassedOn`: another region than the client's may log a write. */
+  constructor({ isPassedOn = false } = {}) {
+    this.#isPassedOn = isPassedOn;
+  }
 
   /** `send` resolves to false if the server refused, and rejects if the outcome is unknown. */
   async record(sent: Omit<Write, 'mark' | 'outcome'>, send: (mark: string) => Promise<unknown>) {
+    if (this.#isPassedOn && sent.unmarked) this.#demandAlone(sent);
     const write: Write = { ...sent, mark: `mark${this.#writes.length}x`, outcome: 'unknown' };
     const client = `${write.region} ${write.feature}`;
     this.#writes.push(write);
@@ -68,13 +77,25 @@ export class WriteLedger {
     return write.outcome === 'acknowledged';
   }
 
+  /** The log could not tell two unmarked writes of one item apart, so the second is not sent. */
+  #demandAlone({ item, atMs }: Pick<Write, 'item' | 'atMs'>): void {
+    for (const [client, other] of this.#unmarked) {
+      if (other.item !== item) continue;
+      if (atMs - other.atMs < ANSWER_MS_MAX) throw new Error(`Another client is writing ${item}.`);
+      this.#unmarked.delete(client);
+    }
+  }
+
   /** Call it for each durable entry of the region's own. */
   noteEntry(region: string, bytes: Uint8Array, atMs: number): void {
     for (const { itemKey: key, operation } of decodeEntry(bytes).changes) {
       const { kind, dot, context, body = '' } = operation;
       const marked = marksIn(Buffer.from(body).toString()).map((mark) => this.#writes[numberOf(mark)]);
       const unmarked = [...this.#unmarked.values()].filter(
-        (write) => write.region === region && write.unmarked === kind && key.endsWith(write.item),
+        (write) =>
+          (this.#isPassedOn ? marked.every(({ entry }) => entry) : write.region === region) &&
+          write.unmarked === kind &&
+          key.endsWith(write.item),
       );
       for (const write of [...marked, ...unmarked])
         if (write.entry === undefined) Object.assign(write, { atMs, entry: { key, dot, context } });

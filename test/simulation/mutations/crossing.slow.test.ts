@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest';
 import { plant, seedsToTry, uproot } from './planted-faults.ts';
 
-/* Each test takes one rule of the merge out of the product, which the crossing workload has to notice. */
+/* Each test takes one rule out of the product, which the crossing workload has to notice. */
 
 afterEach(uproot);
 
@@ -12,19 +12,20 @@ const replaceIn = (module: string, replace) =>
     return { ...real, ...replace(real) };
   });
 
-async function violationsOf(seed: number, feature: string): Promise<string[]> {
+async function violationsOf(seed: number, feature: string, hasHomes: boolean): Promise<string[]> {
   const { playCrossing } = await import('../crossing/crossing.ts');
-  return (await playCrossing(seed, [feature])).violations;
+  return (await playCrossing(seed, [feature], hasHomes)).violations;
 }
 
 /** Some seed must have this violation, and none at all once the fault is gone. */
-async function expectFound(feature: string, expected: RegExp): Promise<void> {
+async function expectFound(feature: string, expected: RegExp, { hasHomes = false } = {}): Promise<void> {
   const { seeds, noteFound } = seedsToTry(20);
   for (const seed of seeds) {
-    if (!(await violationsOf(seed, feature)).some((violation) => expected.test(violation))) continue;
+    if (!(await violationsOf(seed, feature, hasHomes)).some((violation) => expected.test(violation)))
+      continue;
     noteFound(seed);
     uproot();
-    return expect(await violationsOf(seed, feature)).toEqual([]);
+    return expect(await violationsOf(seed, feature, hasHomes)).toEqual([]);
   }
   expect.unreachable(`No seed has the violation ${expected}.`);
 }
@@ -61,4 +62,16 @@ test('combined increments that forget their times', () => {
     partsOf: (steps, ...rest) => partsOf(steps.map(untimed), ...rest),
   }));
   return expectFound('sqlResets', /increments since the reset/);
+});
+
+test('a handover of a home without its fence', () => {
+  replaceIn('account/deciders/decider.ts', ({ deciderOf }) => ({
+    deciderOf: (state, write) => ({ ...deciderOf(state, write), awaited: [] }),
+  }));
+  return expectFound('sqlCounters', /I21 one region decides/, { hasHomes: true });
+});
+
+test('a forced move of a home that is not reported', () => {
+  replaceIn('account/deciders/lost-homes.ts', () => ({ movedHomes: () => [] }));
+  return expectFound('sqlCounters', /I21 one region decides/, { hasHomes: true });
 });
