@@ -40,6 +40,7 @@ function checkRequest(exchange: Exchange): void {
   const { request, route } = exchange;
   checkHttp(request);
   checkCommonHeaders(exchange);
+  if (route.kind === 'databases' || route.kind === 'containers') checkNameLength(request);
   if (isQuery(request) || isQueryPlan(request)) {
     if (route.kind === 'items' && !isQueryPlan(request)) checkEmptyKey(exchange);
     if (route.kind === 'items' && isQueryPlan(request)) checkQueryControlToken(exchange);
@@ -60,6 +61,15 @@ function checkRequest(exchange: Exchange): void {
     if (/^\s*[-\d"tf]/.test(request.body.toString('latin1', 0, 64)))
       throw new DatabaseError('BadRequest', 'The arguments of a stored procedure must be a JSON array.');
   }
+}
+
+/** Azure's documentation allows 255 characters, but the service allows 254. */
+function checkNameLength(request: HttpRequest): void {
+  if (request.method !== 'POST' || isQuery(request) || isQueryPlan(request)) return;
+  const { id } = objectBody(request);
+  if (typeof id !== 'string' || id.length < 255) return;
+  const advice = "Ensure to provide a unique non-empty string less than '255' characters.";
+  throw new DatabaseError('BadRequest', `The input name is invalid. ${advice}`);
 }
 
 /** Without `--strict`, a replace that omits the policy inherits it. */

@@ -162,6 +162,8 @@ describe('only --strict', () => {
   test.each([
     ['GET /dbs', '', { 'x-ms-version': '2010-01-01' }, '400'],
     ['GET /dbs', '', { 'x-ms-version': 'new' }, '400'],
+    ['POST /dbs', { id: 'n'.repeat(255) }, {}, '400'],
+    ['POST /dbs/d/colls', { ...CONTAINER, id: 'n'.repeat(255) }, {}, '400'],
     ['GET /dbs', '', { 'x-ms-consistency-level': 'Strong' }, '400'],
     [`GET ${DOCS}/i`, '', { 'x-ms-consistency-level': 'eventual' }, '400'],
     [`GET ${DOCS}/i`, '', { [TOKEN]: '7:x#1' }, '400'],
