@@ -27,11 +27,20 @@ export function tokenVersion(generation: number, epoch: number): number {
 /** The header without the tokens of earlier containers. A token without a generation stays. */
 export function withoutEarlierGenerations(header: string, generation: number): string {
   const isCurrent = (token: string) => {
-    const version = Number.parseInt(token.slice(token.indexOf(':') + 1), 10);
+    const version = versionOf(token);
     return !(version >= VERSIONS_PER_GENERATION && version < tokenVersion(generation, 0));
   };
   if (header.includes(',')) return header.split(',').filter(isCurrent).join(',');
   return isCurrent(header) ? header : '';
+}
+
+/** Whether `token` belongs to an earlier container than `current`. */
+export function isOfEarlierGeneration(token: string, current: string): boolean {
+  return withoutEarlierGenerations(token, Math.floor(versionOf(current) / VERSIONS_PER_GENERATION)) === '';
+}
+
+function versionOf(token: string): number {
+  return Number.parseInt(token.slice(token.indexOf(':') + 1), 10);
 }
 
 /** `origins`: every origin of this membership epoch. */

@@ -2,6 +2,7 @@ import com.azure.cosmos.*;
 import com.azure.cosmos.models.*;
 import java.util.*;
 import java.util.stream.Collectors;
+import reactor.core.Exceptions;
 import reactor.core.publisher.Flux;
 
 /** See harness/client-lifecycle.mjs. */
@@ -52,7 +53,11 @@ final class Lifecycle {
                 .readMany(items.stream().map(item -> new CosmosItemIdentity(item.key(), item.id())).toList(), ITEM)
                 .flatMapIterable(FeedResponse::getResults);
             case "query" -> container.queryItems("SELECT * FROM c", ITEM);
-            case "sorted" -> container.queryItems("SELECT * FROM c ORDER BY c.n", ITEM);
+            case "sorted" -> container.queryItems("SELECT * FROM c ORDER BY c.n", ITEM)
+                // After a recreation, OrderByUtils wraps the errors of several ranges, and StaleResourceRetryPolicy
+                // does not unwrap them. An unsorted query refreshes the cache.
+                .onErrorResume(Exceptions::isMultiple, failure -> perform("query", container, items)
+                    .thenMany(container.queryItems("SELECT * FROM c ORDER BY c.n", ITEM)));
             case "feed" -> container.queryChangeFeed(continuation == null
                     ? CosmosChangeFeedRequestOptions.createForProcessingFromBeginning(FeedRange.forFullRange())
                     : CosmosChangeFeedRequestOptions.createForProcessingFromContinuation(continuation), ITEM)

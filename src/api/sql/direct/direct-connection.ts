@@ -309,5 +309,6 @@ function askedBy(head: Buffer, { requestId, method, headers }: DirectRequest): A
   const token = headers['x-ms-session-token'];
   // A session token that is too long for a response is not echoed.
   const sessionToken = token !== undefined && token.length < 16_384 ? token : undefined;
-  return { head, requestId, sessionToken, wantsBody: method !== 'HEAD' };
+  const isRead = method === 'GET' || method === 'HEAD' || 'x-ms-documentdb-isquery' in headers;
+  return { head, requestId, sessionToken, isRead, wantsBody: method !== 'HEAD' };
 }

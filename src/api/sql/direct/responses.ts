@@ -6,7 +6,7 @@
  * quorum's, and names no read regions, and clients send no barrier requests. No number in its session token
  * lies below that in the request's: after a merge, clients send numbers that no partition has.
  */
-import { coveringToken } from '../../../causality/index.ts';
+import { coveringToken, isOfEarlierGeneration } from '../../../causality/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { ACTIVITY_ID_AT, LENGTH_BYTES, PREFIX_BYTES, TYPE } from './frames.ts';
 
@@ -16,6 +16,8 @@ export interface Asked {
   readonly head: Buffer;
   readonly requestId: number;
   readonly sessionToken: string | undefined;
+  /** Clients check only a read's session token against their own. */
+  readonly isRead: boolean;
   readonly wantsBody: boolean;
 }
 
@@ -120,7 +122,9 @@ export class ResponseWriter {
     const floor = isLagging ? undefined : asked.sessionToken && firstToken(asked.sessionToken);
     if (sessionToken !== undefined) {
       const token = firstToken(sessionToken);
-      this.#sessionToken(floor ? coveringToken(token, floor, this.isForJava) : token);
+      // A deleted container's numbers would make the next request demand writes that never happened.
+      const covers = floor && (asked.isRead || !isOfEarlierGeneration(floor, token));
+      this.#sessionToken(covers ? coveringToken(token, floor, this.isForJava) : token);
     } else if (floor) this.#repeat(floor);
     this.#uint32(REPLICA_SET_SIZE, 1);
     this.#uint32(WRITE_QUORUM, 1);
