@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { KEYS, openApiDeployment } from '../../kit/api-deployment.ts';
 import { CREATE_KEYSPACE, cqlRows, errorCodeOf, queryFrame, signIn } from '../../kit/cql-client.ts';
 import { createGraph, gremlinClient } from '../../kit/gremlin-client.ts';
-import { connectMongo } from '../../kit/mongo-client.ts';
+import { connectMongo, messageOf } from '../../kit/mongo-client.ts';
 import { PATH } from '../../kit/region-deployment.ts';
 import { DOCS, KEY_P, sqlClient } from '../../kit/sql-client.ts';
 import { tableClient } from '../../kit/table-client.ts';
@@ -294,4 +294,15 @@ test('a write that a move overtakes is not starved by the writers of the new hom
   expect(await regions.refusal(touch('C'))).toBeUndefined();
   isOver = true;
   await regions.until(near);
+});
+
+test('unacknowledged writes hold up only the commands on their own collection', async () => {
+  const { regions, endpoint } = await open();
+  const { connection, run, find } = await regions.until(connectMongo(endpoint('C')));
+  const other = await regions.until(connectMongo(endpoint('C')));
+  const MORE_TO_COME = 2;
+  for (let n = 0; n < 3; n++) connection.send(messageOf(UPDATE).fill(MORE_TO_COME, 16, 17));
+  const inserted = run({ insert: 'c', documents: [{}], $db: 'free' });
+  expect(await regions.until(inserted.then(() => other.find('c')))).toMatchObject([{ n: 0 }]);
+  expect(await regions.until(find('c'))).toMatchObject([{ n: 3 }]);
 });

@@ -5,8 +5,8 @@ import { isSignedIn } from '../commands/dispatch.ts';
 import { noteIfSlow } from '../commands/slow-report.ts';
 import { errorReply } from '../error-reply.ts';
 import { runCommand } from '../nodes/relay.ts';
-import { Operation } from '../operation.ts';
 import type { Reply, Request } from '../nodes/relayed-command.ts';
+import { Operation } from '../operation.ts';
 
 /** Like `runCommand`, while a rule is active. */
 export function runUnderFaults(

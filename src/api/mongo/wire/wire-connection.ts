@@ -4,6 +4,7 @@ import type { Client } from '../client.ts';
 import { dispatch, isSecondary } from '../commands/dispatch.ts';
 import { errorReply } from '../error-reply.ts';
 import { runCommand } from '../nodes/relay.ts';
+import type { Reply, Request } from '../nodes/relayed-command.ts';
 import type { Services } from '../operation.ts';
 import { runUnderFaults } from './faulty-command.ts';
 import {
@@ -17,7 +18,7 @@ import {
   writeReply,
 } from './message.ts';
 import { isStateChangeError } from './topology.ts';
-import type { Reply } from '../nodes/relayed-command.ts';
+import { UnacknowledgedWrites } from './unacknowledged-writes.ts';
 
 /** Input beyond this size pauses the connection while a command runs. */
 const BACKLOG_BYTES_MAX = 64 << 10;
@@ -28,6 +29,7 @@ export class WireConnection implements ConnectionHandler {
   readonly #services: Services;
   readonly #connection: Connection;
   readonly #client: Client;
+  readonly #unacknowledged = new UnacknowledgedWrites();
   #chunks: Buffer[] = [];
   #bufferedBytes = 0;
   /** The length of the next message, or of its length field while that is incomplete. */
@@ -111,7 +113,7 @@ export class WireConnection implements ConnectionHandler {
         if (this.#isRetired) return this.#refuse(frame, readCommand(frame), 'ShutdownInProgress');
         let reply = await this.#run(frame);
         if (this.#isReplyLost) return this.#connection.close();
-        if (!frame.wantsReply) continue;
+        if (!frame.wantsReply || reply === undefined) continue;
         if (reply instanceof Map && isStateChangeError(reply)) {
           const hasSteppedDown = this.#hasSeenPrimary && isSecondary(this.#services);
           reply = await this.#services.topology.announce(reply, hasSteppedDown);
@@ -161,7 +163,7 @@ export class WireConnection implements ConnectionHandler {
     return this.#connection.write(bytes);
   }
 
-  async #run(frame: Frame): Promise<Reply> {
+  async #run(frame: Frame): Promise<Reply | undefined> {
     this.#services.activity.network.numRequests++;
     try {
       const reading = readCommandInTurns(frame, this.#services.scheduler);
@@ -169,14 +171,18 @@ export class WireConnection implements ConnectionHandler {
       this.#hasSeenPrimary ||= !isSecondary(this.#services);
       if (frame.wantsReply && command.has('txnNumber')) this.#unanswered = { frame, command };
       const request = { services: this.#services, client: this.#client, command, payload: frame.payload };
-      const { faults } = this.#services;
-      if (!faults?.isActive) return await runCommand(request);
-      return await runUnderFaults(faults, request, () => {
-        this.#isReplyLost = true;
-      });
+      return await this.#unacknowledged.schedule(request, frame.wantsReply, () => this.#runCommand(request));
     } catch (error) {
       return errorReply(error, this.#services);
     }
+  }
+
+  #runCommand(request: Request): Promise<Reply> {
+    const { faults } = this.#services;
+    if (!faults?.isActive) return runCommand(request);
+    return runUnderFaults(faults, request, () => {
+      this.#isReplyLost = true;
+    });
   }
 
   #nextFrame(): Frame | undefined {
