@@ -1,7 +1,10 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
+	"io"
+	"math"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -14,10 +17,10 @@ type input struct {
 	expected, next int64
 }
 
-// found is the value that a read or a failed condition reported.
+// found is the value that a read or a failed condition reported, unless it isBlind.
 type output struct {
-	isUnknown, isApplied bool
-	found                int64
+	isUnknown, isApplied, isBlind bool
+	found                         int64
 }
 
 var registers = porcupine.Model{
@@ -38,7 +41,7 @@ var registers = porcupine.Model{
 		if !in.isRead && value == in.expected {
 			return out.isUnknown || out.isApplied, in.next
 		}
-		return out.isUnknown || (!out.isApplied && out.found == value), value
+		return out.isUnknown || (!out.isApplied && (out.isBlind || out.found == value)), value
 	},
 }
 
@@ -72,4 +75,24 @@ func check(history []porcupine.Operation) error {
 		return fmt.Errorf("Porcupine's verdict on a planted stale read is %s", verdict)
 	}
 	return nil
+}
+
+// judge gives Porcupine's verdict on a history that homes.mjs has recorded.
+func judge(recorded io.Reader) porcupine.CheckResult {
+	var rows []struct {
+		Key                                 int
+		Outcome                             string
+		Expected, Next, Found, Call, Return int64
+	}
+	must(json.NewDecoder(recorded).Decode(&rows))
+	var history []porcupine.Operation
+	for _, row := range rows {
+		in := input{key: row.Key, isRead: row.Outcome == "read", expected: row.Expected, next: row.Next}
+		out := output{isUnknown: row.Outcome == "unknown", isApplied: row.Outcome == "applied", isBlind: !in.isRead, found: row.Found}
+		if out.isUnknown {
+			row.Return = math.MaxInt64
+		}
+		history = append(history, porcupine.Operation{Input: in, Call: row.Call, Output: out, Return: row.Return})
+	}
+	return porcupine.CheckOperationsTimeout(registers, history, time.Minute)
 }

@@ -2,6 +2,7 @@
 //
 // The argument lists the ports as JSON, the global one first. For each line of input, the program prints a line
 // once the global port has applied further transactions. The end of the input ends the load.
+// With the argument "judge", it only prints the verdict on the history in its input.
 package main
 
 import (
@@ -117,6 +118,10 @@ func must(err error) {
 }
 
 func main() {
+	if os.Args[1] == "judge" {
+		fmt.Println(judge(os.Stdin))
+		return
+	}
 	var ports []port
 	must(json.Unmarshal([]byte(os.Args[1]), &ports))
 	session, err := connect(ports[0])

@@ -1,4 +1,5 @@
-// Porcupine checks the lightweight transactions of gocql while regions restart and fail over.
+// Porcupine checks the lightweight transactions of gocql while regions restart and fail over,
+// and compare-and-set in containers with a home.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,17 +10,19 @@ import { start } from '../../../dist/cli/library.js';
 import { cacheFolder, runStep, suiteArguments } from '../../harness/client-suite.mjs';
 import { startLocalCluster } from '../../harness/local-cluster.mjs';
 import { requireProgram } from '../../harness/requirements.mjs';
+import { playWithHomes } from './homes.mjs';
 
 const SCENARIO_MS_MAX = 200_000;
 const [A, B, C] = ['West US', 'North Europe', 'Southeast Asia'];
 const STRONG = { write: 'single', consistency: 'Strong' };
 const DEPLOYMENTS = {
-  default: { options: {}, scenarios: ['priorities', 'loss'] },
+  default: { options: {}, scenarios: ['priorities', 'loss', 'home', 'no-home'] },
   single: { options: { write: 'single' }, scenarios: ['handovers', 'loss'] },
   strong: { options: STRONG, scenarios: ['forced'] },
-  workers: { options: { workers: 2 }, scenarios: ['priorities', 'loss'] },
+  workers: { options: { workers: 2 }, scenarios: ['priorities', 'loss', 'home'] },
   'strong-workers': { options: { ...STRONG, workers: 2 }, scenarios: ['forced'] },
   cluster: { clusterFlags: [], scenarios: ['priorities', 'loss'] },
+  'three-region-cluster': { clusterFlags: [`--regions=${[A, B, C]}`], scenarios: ['home'] },
   'strong-cluster': { clusterFlags: ['--write=single', '--consistency=Strong'], scenarios: ['forced'] },
 };
 
@@ -81,7 +84,37 @@ const SCENARIOS = {
       assert.deepEqual([report.region, report.successor, typeof report.atRisk.writes], [A, B, 'number']);
     },
   },
+  home: {
+    title: 'with a home, compare-and-set is linearizable through cuts, kills and moves',
+    home: B,
+    verdict: 'Ok',
+    async run({ post, serves, setHome }) {
+      await isolate(C, post, () => serves(C));
+      await restart(B, post, serves);
+      for (const region of [C, A]) await setHome(region).then(() => serves());
+      // The home decides, and its replies are lost.
+      await during({ kind: 'cut', from: A, to: B, direction: 'one' }, post, () => serves(B));
+      await serves();
+      await restart(C, post, serves);
+      await isolate(A, post, () => serves(B, C));
+      await serves();
+      await setHome(B);
+    },
+  },
+  'no-home': {
+    title: 'without a home, Porcupine rejects the same load',
+    verdict: 'Illegal',
+    run: ({ post, serves }) => isolate(C, post, () => serves().then(() => serves())),
+  },
 };
+
+async function during(fault, post, work) {
+  const { id } = await post('/faults', fault);
+  await work();
+  await post(`/faults/${id}`, undefined, 'DELETE');
+}
+
+const isolate = (region, post, work) => during({ kind: 'isolate', region }, post, work);
 
 async function restart(region, post, serves) {
   await post('/faults/kill', { region });
@@ -99,6 +132,7 @@ async function play(scenario, server, program) {
   const headers = { 'content-type': 'application/json' };
   const post = (route, body, method = 'POST') =>
     request(route, { method, headers, body: JSON.stringify(body) });
+  if ('verdict' in SCENARIOS[scenario]) return playWithHomes(SCENARIOS[scenario], server, program, post);
   const regions = server.regions.map(({ name }) => name);
   const ports = [server, ...server.regions].map(({ apis }) => apis.cassandra);
   const argv = [JSON.stringify(ports), ...(scenario === 'loss' ? ['unchecked'] : [])];
