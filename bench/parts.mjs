@@ -17,6 +17,7 @@ import { measureCreates } from './parts/creates.mjs';
 import { measureDisk } from './parts/disk.mjs';
 import { measureFilter } from './parts/filter.mjs';
 import { measureHalfLoad } from './parts/half-load.mjs';
+import { measureHomes } from './parts/homes.mjs';
 import { measureImport } from './parts/import.mjs';
 import { measureIndexes } from './parts/indexes.mjs';
 import { measureMembers } from './parts/members.mjs';
@@ -95,6 +96,7 @@ export const TRIALS = {
   soak: part(measureSoak, 'minutes'),
   mixedTurns: part(measureMixedTurns, 'minutes', 'checkout'),
   storage: part(measureStorage, 'scale', 'checkout'),
+  homes: timed(measureHomes, 'scale'),
   merging: part(measureMerging, 'scale', 'baseline'),
   transactions: part(measureTransactions, 'scale'),
   workers: part(measureWorkers, 'long-seconds', 'rows'),

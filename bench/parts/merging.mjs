@@ -12,7 +12,7 @@ const ROUNDS = 3;
 const IDLE_SECONDS = 2;
 /** The cost of plain replication does not depend on the backlog, so a part of it is enough. */
 const PLAIN_MAX = 100_000;
-const INCREMENT = { op: 'incr', path: '/n', value: 1 };
+export const INCREMENT = { op: 'incr', path: '/n', value: 1 };
 const APPEND = { op: 'add', path: '/list/-', value: 1 };
 
 async function open({ name, checkout }) {
@@ -27,7 +27,7 @@ async function open({ name, checkout }) {
   return side;
 }
 
-async function manage({ server }, path, body) {
+export async function manage({ server }, path, body) {
   const request = {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
@@ -37,7 +37,7 @@ async function manage({ server }, path, body) {
   if (!response.ok) throw new Error(`${path}: ${await response.text()}`);
 }
 
-async function sendAll(count, send) {
+export async function sendAll(count, send) {
   let sent = 0;
   const call = async () => {
     while (sent < count) await send(sent++);
@@ -45,7 +45,7 @@ async function sendAll(count, send) {
   await Promise.all(Array.from({ length: CALLERS }, call));
 }
 
-function patch(client, item, operation) {
+export function patch(client, item, operation) {
   const read = client.readRequest(item);
   const headers = { ...read.headers, 'content-type': 'application/json', prefer: 'return=minimal' };
   return client.send({ ...read, method: 'PATCH', headers, body: JSON.stringify([operation]) });
