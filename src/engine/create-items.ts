@@ -17,10 +17,11 @@ import { logMarks } from './change-feed/log-marks.ts';
 import { pollChanges } from './change-feed/long-poll.ts';
 import { ConsistencyGuard } from './consistency/consistency-guard.ts';
 import { withConsistency } from './consistency/consistency-layer.ts';
-import type { Forwarder } from './forwarding/forwarder.ts';
 import type { EngineOptions } from './engine-options.ts';
 import { Feeds } from './feeds/feeds.ts';
 import type { SuspendedReads } from './feeds/range-reader.ts';
+import { withSerialCheck } from './forwarding/forwarded-operations.ts';
+import type { Forwarder } from './forwarding/forwarder.ts';
 import { runBatch } from './items/item-batch.ts';
 import { runBulk } from './items/item-bulk.ts';
 import { ItemOperations } from './items/item-operations.ts';
@@ -40,7 +41,6 @@ import type { CommitRecovery } from './transactions/commit-recovery.ts';
 import type { OpenTransactions } from './transactions/open-transactions.ts';
 import type { PreparedTransactions } from './transactions/prepared-transactions.ts';
 import { transactionOperations } from './transactions/transaction-steps.ts';
-import { withSerialCheck } from './forwarding/forwarded-operations.ts';
 
 /** The parts that clients' requests share with those that other regions forward. */
 export interface SharedParts {

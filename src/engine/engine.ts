@@ -11,9 +11,9 @@ import type { AccessResources } from './catalog/access-resources.ts';
 import type { ScriptResources } from './catalog/script-resources.ts';
 import type { KeyProposals } from './catalog/unique-key-proposal.ts';
 import type { Conflicts } from './conflicts/conflict-feed.ts';
+import type { ForwardedRequest, Outcome, Place, Position, RequestHandlers } from './forwarding/questions.ts';
 import type { Items } from './items-interface.ts';
 import type { ContainerPath, ContainerUsage, RequestContext, ResultHead } from './messages.ts';
-import type { ForwardedRequest, Outcome, Place, Position, RequestHandlers } from './forwarding/questions.ts';
 
 /** Metadata as the SQL protocol shows it: complete resources with `_rid`, `_self`, `_etag`, `_ts`. */
 export interface Resources {

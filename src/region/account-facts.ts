@@ -8,7 +8,7 @@ import {
 } from '../account/index.ts';
 import { assert } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
-import { type Peer, isHomeOf } from '../engine/index.ts';
+import { isHomeOf, type Peer } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { LevelDemand, Replication } from '../replication/index.ts';
 

@@ -7,22 +7,22 @@ import {
   type ApiContext,
   type ApiKey,
   type ApiName,
+  type ForwardedStatement,
   firewallMessage,
   type NodeOutcome,
   odataError,
   type Statement,
   type StatementResult,
+  serveStatement,
   TEMPORARY_COLLECTION,
   tableRequestKind,
-  type ForwardedStatement,
-  serveStatement,
 } from '../api/protocol/index.ts';
 import { type AccountKeys, refuseReboundPage } from '../api/sql/index.ts';
 import { assert, type Settings, Slots } from '../base/index.ts';
 import {
   type Engine,
-  type UnservedRequests,
   type Served,
+  type UnservedRequests,
   unknownOutcome,
   unreached,
 } from '../engine/index.ts';

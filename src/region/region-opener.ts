@@ -1,7 +1,7 @@
 /** Opens a local region on its files, closes it, and reopens it after a failure of its store. */
 import { createSqlApi, type SqlApi } from '../api/sql/index.ts';
 import { AssertionError, type SerialQueue } from '../base/index.ts';
-import { guardDefinitions, type UnservedRequests, RequestForwarder } from '../engine/index.ts';
+import { guardDefinitions, RequestForwarder, type UnservedRequests } from '../engine/index.ts';
 import type { LogDamagedError } from '../log/index.ts';
 import type { SlowLog } from '../monitor/index.ts';
 import { type Cancel, isDiskFull, SpillFolder, sleep } from '../runtime/index.ts';

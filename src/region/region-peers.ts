@@ -8,9 +8,9 @@ import {
   createForwarder,
   type EngineParts,
   type Forwarder,
+  type ForwardingListener,
   partitionsOfPart,
   serveForwarding,
-  type ForwardingListener,
 } from '../engine/index.ts';
 import type { PartitionHost } from '../partition/index.ts';
 import { type Levels, type Replication, startReplication, type WritePacer } from '../replication/index.ts';

@@ -1,6 +1,6 @@
 import { demandWriteRole, hubOf, isSealed, takesWrites } from '../account/index.ts';
 import type { Origin } from '../causality/index.ts';
-import { rangeGone, demandHome, isHomeOf } from '../engine/index.ts';
+import { demandHome, isHomeOf, rangeGone } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { PartitionReader } from '../partition/index.ts';
 import type { Levels } from '../replication/index.ts';

@@ -2,12 +2,12 @@
 import { expect } from 'vitest';
 import type { ApiContext, ApiName, Statement, StatementResult } from '../../src/api/protocol/index.ts';
 import type { Settings } from '../../src/base/index.ts';
+import { RequestForwarder } from '../../src/engine/index.ts';
 import { API_LOADERS, type Region, RegionApis } from '../../src/region/index.ts';
 import type { HttpRequest, HttpResponse } from '../../src/runtime/index.ts';
 import type { SeededRandom } from '../simulation/environment/seeded-random.ts';
 import { MemoryConnection } from './memory-connection.ts';
 import { RegionDeployment, type RegionDeploymentOptions } from './region-deployment.ts';
-import { RequestForwarder } from '../../src/engine/index.ts';
 
 export const USER = 'tested';
 export const KEYS = { primary: btoa('the primary key'), primaryReadOnly: btoa('the read-only key') };

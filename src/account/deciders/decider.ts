@@ -4,7 +4,7 @@
  */
 import type { EffectivePartitionKey } from '../../resource/index.ts';
 import { regionServing, shardOf } from '../shards/shard-state.ts';
-import type { AccountState, ContainerRecord, Term, DatabaseRecord } from '../state.ts';
+import type { AccountState, ContainerRecord, DatabaseRecord, Term } from '../state.ts';
 import { writeRegionFor } from '../topology/region-roles.ts';
 
 interface Write {
@@ -60,10 +60,6 @@ export function serialTermOf({ multipleWriteRegions, regions, serial }: AccountS
     : regions[0];
   return { region: first?.name ?? '', revision: 0, predecessors: NONE };
 }
-
-export const serialRegionOf = (state: AccountState): string => serialTermOf(state).region;
-export const serialPredecessors = (state: AccountState): readonly string[] =>
-  serialTermOf(state).predecessors;
 
 function shardOfKey({ shards }: AccountState, { container, key }: Write): number | undefined {
   if (shards === undefined || container === undefined || key === undefined) return undefined;

@@ -1,9 +1,9 @@
+import { withForwardableWrites } from '../../engine/index.ts';
 import type { ApiContext, ConnectionApi } from '../protocol/index.ts';
 import { CqlNode } from './cql-node.ts';
 import { truncationProofEngine } from './rows/truncation.ts';
 import { runStatement } from './run-statement.ts';
 import { CqlConnection } from './wire/cql-connection.ts';
-import { withForwardableWrites } from '../../engine/index.ts';
 import { type ForwardedMessage, serveForwarded } from './wire/forwarded-messages.ts';
 
 /** The Cassandra API of one region. */

@@ -3,12 +3,12 @@
 import { isSafeNumber, parse } from 'lossless-json';
 import type { Json } from '../../base/index.ts';
 import {
+  forwardStatement,
   runTransfer,
   type Statement,
   StatementError,
   type StatementResult,
   StatementWriteError,
-  forwardStatement,
 } from '../protocol/index.ts';
 import type { CqlNode } from './cql-node.ts';
 import { CqlError, refuse } from './errors.ts';
@@ -16,10 +16,10 @@ import { STATIC_ID } from './rows/keys.ts';
 import { liveItem, parseItem } from './rows/row.ts';
 import type { Table } from './schema/table.ts';
 import { noteIfSlow } from './slow-report.ts';
+import { subjectOf } from './statement-subject.ts';
 import { RowTransfer } from './transfer/row-transfer.ts';
 import type { CqlType } from './types/cql-type.ts';
 import { toJson, toJsonObject } from './types/json.ts';
-import { subjectOf } from './statement-subject.ts';
 
 const PAGE_SIZE = 100;
 

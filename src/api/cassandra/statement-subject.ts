@@ -1,9 +1,10 @@
 /** What a statement does and addresses, for injected faults, reports and forwarding. */
+
+import { otherHome, type RequestForwarder, type Subject } from '../../engine/index.ts';
 import type { PartitionKey } from '../../resource/index.ts';
 import type { FaultOperation, FaultTarget } from '../protocol/index.ts';
 import type { Plan } from './plan/plan.ts';
 import type { PartitionName, Request } from './request.ts';
-import { otherHome, type RequestForwarder, type Subject } from '../../engine/index.ts';
 
 /** In CQL, INSERT and UPDATE both write a row whether or not it exists. */
 const OPERATIONS: Readonly<Record<string, readonly FaultOperation[]>> = {

@@ -1,14 +1,15 @@
 import { type Json, type JsonObject, parseWithLongs } from '../../base/index.ts';
+import { withForwardableWrites } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
   type ApiContext,
   type ConnectionApi,
+  forwardStatement,
   runTransfer,
   type Statement,
   StatementError,
   type StatementResult,
   StatementWriteError,
-  forwardStatement,
 } from '../protocol/index.ts';
 import { ElementTransfer } from './element-transfer.ts';
 import { GremlinError } from './errors.ts';
@@ -20,9 +21,8 @@ import { checkValueSize, Edge, Vertex, weigh } from './language/values.ts';
 import { type MemoryPool, TRAVERSER_BYTES } from './traversal/budget.ts';
 import { Execution } from './traversal/execution.ts';
 import { untypedWriter } from './wire/graphson-writer.ts';
-import { Session } from './wire/session.ts';
-import { withForwardableWrites } from '../../engine/index.ts';
 import { type ForwardedTraversal, serveForwarded } from './wire/requests.ts';
+import { Session } from './wire/session.ts';
 
 const PAGE_ROWS = 1_000;
 

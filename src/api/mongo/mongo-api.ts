@@ -1,3 +1,4 @@
+import { withForwardableWrites } from '../../engine/index.ts';
 import { type Cancel, CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import type { ApiContext, ConnectionApi } from '../protocol/index.ts';
 import { Activity } from './activity.ts';
@@ -8,6 +9,7 @@ import { CatalogIndex } from './catalog/catalog-index.ts';
 import { upgradeIndexes } from './catalog/index-upgrade.ts';
 import { Temporaries } from './catalog/temporaries.ts';
 import { toMongoError } from './error-reply.ts';
+import { type ForwardedCommand, serveForwarded } from './nodes/homes.ts';
 import { type NodeMessage, RegionNodes } from './nodes/region-nodes.ts';
 import { answerNode } from './nodes/relay.ts';
 import type { Services } from './operation.ts';
@@ -23,8 +25,6 @@ import { Scram } from './wire/scram.ts';
 import { Topology } from './wire/topology.ts';
 import { WireConnection } from './wire/wire-connection.ts';
 import { deleteExpired, EXPIRY_INTERVAL_MS } from './write/ttl-monitor.ts';
-import { withForwardableWrites } from '../../engine/index.ts';
-import { type ForwardedCommand, serveForwarded } from './nodes/homes.ts';
 
 /** Creates the MongoDB API of one region. */
 export function createMongoApi(context: ApiContext): ConnectionApi {

@@ -6,12 +6,12 @@ import { findRegion } from '../../account/index.ts';
 import type { HybridTime } from '../../causality/index.ts';
 import type {
   Change,
+  Destination,
   Items,
   PartitionScope,
   RequestContext,
   ResultHead,
   RetryKey,
-  Destination,
 } from '../../engine/index.ts';
 import type { CooperativeScheduler } from '../../runtime/index.ts';
 import type { ApiContext } from '../protocol/index.ts';

@@ -1,12 +1,12 @@
 /** Statements in Extended JSON: a filter, a pipeline or a command document. */
 import type { Throughput } from '../../resource/index.ts';
 import {
+  forwardStatement,
   runTransfer,
   type Statement,
   StatementError,
   type StatementResult,
   StatementWriteError,
-  forwardStatement,
 } from '../protocol/index.ts';
 import {
   type Doc,
@@ -21,15 +21,15 @@ import {
   toExtendedJson,
   toTypedText,
 } from './bson/index.ts';
+import { writtenPath } from './catalog/written-path.ts';
 import type { Client } from './client.ts';
 import { execute, isCommandName } from './commands/dispatch.ts';
 import { noteIfSlow } from './commands/slow-report.ts';
 import { Fields } from './fields.ts';
 import { decoded, runCommand } from './nodes/relay.ts';
+import { payloadOf } from './nodes/relayed-command.ts';
 import { Operation, type Services } from './operation.ts';
 import { asTransient, DocumentTransfer, type RunCommand } from './transfer.ts';
-import { payloadOf } from './nodes/relayed-command.ts';
-import { writtenPath } from './catalog/written-path.ts';
 
 export async function runStatement(services: Services, statement: Statement): Promise<StatementResult> {
   const { transfer } = statement;

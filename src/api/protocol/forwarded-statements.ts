@@ -1,5 +1,6 @@
 /** Runs a statement of `POST /_statements` that writes in the region that decides it. */
-import { type Served, type Subject, decodeError, encodeError, type WireError } from '../../engine/index.ts';
+import { decodeError, encodeError, type Served, type Subject, type WireError } from '../../engine/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import {
   type Api,
   type ApiContext,
@@ -8,7 +9,6 @@ import {
   StatementError,
   type StatementResult,
 } from './protocol.ts';
-import { DatabaseError } from '../../errors/index.ts';
 import { PartialWriteError } from './request-steps.ts';
 
 export interface ForwardedStatement {

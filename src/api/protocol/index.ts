@@ -11,6 +11,7 @@ export { type AccessControl, type Caller, firewallMessage, type Right } from './
 export { Admission, payComputation } from './admission.ts';
 export { withCors } from './cors.ts';
 export { CQL_SETUP_MS } from './cql-setup.ts';
+export { type ForwardedStatement, forwardStatement, serveStatement } from './forwarded-statements.ts';
 export {
   accountResourceId,
   DEFAULT_GROUP,
@@ -83,4 +84,3 @@ export {
   unlessExisting,
   writeEach,
 } from './transfer.ts';
-export { type ForwardedStatement, forwardStatement, serveStatement } from './forwarded-statements.ts';

@@ -2,6 +2,7 @@
 
 import type { HttpResponse } from '../../runtime/index.ts';
 import { refusesStrictly } from '../protocol/index.ts';
+import { commitWrites } from './commit.ts';
 import { errorResponse, hasCode, TableError } from './errors.ts';
 import type { Exchange } from './exchange.ts';
 import {
@@ -16,7 +17,6 @@ import { ODataWriter } from './odata-writer.ts';
 import { readEntities } from './reads.ts';
 import { header, readRequest, type TableRequest } from './request.ts';
 import { readWrite, type Write, writeResponse } from './writes.ts';
-import { commitWrites } from './commit.ts';
 
 const OPERATIONS_MAX = 100;
 const STRICT_BYTES_MAX = 2 << 20;

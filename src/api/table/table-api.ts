@@ -3,6 +3,7 @@ import { droppedResponse } from '../../runtime/index.ts';
 import { type ApiContext, type HttpApi, withCors } from '../protocol/index.ts';
 import { authenticate } from './authentication.ts';
 import { runBatch } from './batch.ts';
+import { type Commit, serveForwarded, writeEntity } from './commit.ts';
 import { errorResponse, isExpected, TableError } from './errors.ts';
 import type { Exchange, Meter } from './exchange.ts';
 import { ODataWriter } from './odata-writer.ts';
@@ -12,7 +13,6 @@ import { faultTargetOf } from './request-subject.ts';
 import { noteIfSlow } from './slow-report.ts';
 import { runStatement } from './statement.ts';
 import { createTable, deleteTable, listTables, readTable } from './tables.ts';
-import { type Commit, serveForwarded, writeEntity } from './commit.ts';
 
 const SERVICE_VERSION = '2019-02-02';
 const PRINTABLE_ID = /^[ -~]{1,1024}$/;

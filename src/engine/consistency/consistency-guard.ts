@@ -23,10 +23,10 @@ import { parseSessionTokens, type VersionVector } from '../../causality/index.ts
 import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
+import type { ForwardedCall, Forwarder } from '../forwarding/forwarder.ts';
 import type { FeedResult, ItemResult, RequestContext, ResultHead } from '../messages.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { JointResult } from '../transaction-operations.ts';
-import type { ForwardedCall, Forwarder } from '../forwarding/forwarder.ts';
 import { hedgedRequest } from './hedged-request.ts';
 import type { CommitWait, LevelGate } from './level-gate.ts';
 import { sessionDemand, sessionTokenOf } from './request-gate.ts';

@@ -2,12 +2,12 @@ import { expect, test } from 'vitest';
 import type { ConsistencyLevel, Directory } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { createNodeRuntime } from '../../runtime/index.ts';
+import type { Forwarder } from '../forwarding/forwarder.ts';
 import type { Items } from '../items-interface.ts';
 import type { ItemResult, ItemTarget } from '../messages.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { ConsistencyGuard } from './consistency-guard.ts';
 import { withConsistency } from './consistency-layer.ts';
-import type { Forwarder } from '../forwarding/forwarder.ts';
 import type { LevelGate } from './level-gate.ts';
 
 const HEAD = {

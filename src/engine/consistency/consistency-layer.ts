@@ -8,11 +8,12 @@
  *
  * Only Strong and BoundedStaleness need this. An operation that is taken straight from `inner` has no guard.
  */
+
+import type { ForwardedCall } from '../forwarding/forwarder.ts';
 import type { Items } from '../items-interface.ts';
 import type { ChangeRequest, ChangeResult, FeedResult, ItemResult } from '../messages.ts';
 import { defineItems, OPERATIONS, type Operation, operationOf } from '../operations.ts';
 import type { ConsistencyGuard } from './consistency-guard.ts';
-import type { ForwardedCall } from '../forwarding/forwarder.ts';
 
 /** Repeats a read of the change feed, without `waitMs`, until it finds a change. */
 type Poll = (request: ChangeRequest, read: Items['changes']) => Promise<ChangeResult>;

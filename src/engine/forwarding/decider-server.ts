@@ -10,17 +10,17 @@ import { transactAsOne } from '../routing/shard-calls.ts';
 import { encodeError, withErrors } from '../routing/wire-error.ts';
 import { demandDecider, type ForwardingOptions } from './forwarded-operations.ts';
 import { unreached } from './forwarder.ts';
+import { describeError } from './forwarding-listener.ts';
+import type { PartitionHolds } from './partition-holds.ts';
 import { positionsOf } from './positions.ts';
 import type {
   DeciderQuestion,
   ForwardedAttempt,
   Outcome,
+  RequestHandlers,
   Subject,
   WholeName,
-  RequestHandlers,
 } from './questions.ts';
-import type { PartitionHolds } from './partition-holds.ts';
-import { describeError } from './forwarding-listener.ts';
 
 interface DeciderServerOptions extends ForwardingOptions {
   /** They must not forward again. */

@@ -34,9 +34,9 @@ import {
   untilDecided,
 } from './deciders.ts';
 import { answerOf, type Forwarder } from './forwarder.ts';
+import type { PartitionHolds } from './partition-holds.ts';
 import { notApplied, type PositionOptions, reachPositions } from './positions.ts';
 import type { AttemptAnswer, Outcome, Position, Subject, WholeName } from './questions.ts';
-import type { PartitionHolds } from './partition-holds.ts';
 
 export interface ForwardingOptions extends PositionOptions {
   readonly region: string;

@@ -17,7 +17,7 @@ import {
 import type { KeyAnswer, KeyRequest } from '../catalog/key-agreement.ts';
 import type { Items } from '../items-interface.ts';
 import type { FeedResult, ItemResult } from '../messages.ts';
-import { type ReadName, isReadOperation } from '../operations.ts';
+import { isReadOperation, type ReadName } from '../operations.ts';
 import { decodeError } from '../routing/wire-error.ts';
 import { DeciderLink } from './decider-link.ts';
 import type { DeciderQuestion, Outcome } from './questions.ts';

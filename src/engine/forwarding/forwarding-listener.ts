@@ -2,21 +2,21 @@
 import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
+  type AnswerOptions,
   answerCalls,
   type Channel,
   type Network,
   type NetworkListener,
   type Runtime,
-  type AnswerOptions,
   waitUntil,
 } from '../../runtime/index.ts';
 import type { KeyRequest } from '../catalog/key-agreement.ts';
 import type { Items } from '../items-interface.ts';
-import { operationOf, type ReadName, isReadOperation } from '../operations.ts';
+import { isReadOperation, operationOf, type ReadName } from '../operations.ts';
 import { encodeError } from '../routing/wire-error.ts';
 import { type HEARTBEAT, STOPPING } from './decider-link.ts';
-import type { DeciderQuestion, ForwardedError, Outcome } from './questions.ts';
 import type { ForwardedCall } from './forwarder.ts';
+import type { DeciderQuestion, ForwardedError, Outcome } from './questions.ts';
 
 /** Serves all that other regions send, except for the reads that any region may serve. */
 export type ServeForwarded = (question: DeciderQuestion | KeyRequest) => Promise<Outcome>;

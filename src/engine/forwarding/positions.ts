@@ -66,10 +66,19 @@ export async function reachPositions(
   return true;
 }
 
+/** A cache: the writes of one group commit have the same token. */
+let last: { readonly token: string; readonly demand: VersionVector | undefined } | undefined;
+
+function demandOf({ sessionToken, rangeId }: Position): VersionVector | undefined {
+  if (last?.token !== sessionToken)
+    last = { token: sessionToken, demand: parseSessionTokens(sessionToken, [rangeId]) };
+  return last.demand;
+}
+
 async function reach(options: PositionOptions, position: Position): Promise<boolean> {
   const { directory, containers } = options;
   const container = directory.state.containers[position.containerRid];
-  const demand = parseSessionTokens(position.sessionToken, [position.rangeId]);
+  const demand = demandOf(position);
   if (container === undefined || demand === undefined) return true;
   for (const record of partitionsAt(container, position)) {
     if (!isInShard(directory.state, container, record)) continue;
@@ -95,7 +104,7 @@ function coveredOrLate(
       covering.cancel();
       resolve();
     });
-    covering.promise.then(resolve, reject).then(cancel);
+    void covering.promise.then(resolve, reject).then(cancel);
   });
 }
 

@@ -18,18 +18,18 @@ import {
   shardOf,
   shardsOf,
 } from '../../account/index.ts';
+import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import type { Engine } from '../engine.ts';
 import type { ContainerPath } from '../messages.ts';
+import type { UnservedRequests } from '../requests/unserved.ts';
 import { shardFor } from '../routing/shard-router.ts';
 import { decidesNow, homedPartitions, homeMoved, untilDecided } from './deciders.ts';
 import { answerOf } from './forwarder.ts';
 import { notApplied, partitionsAt } from './positions.ts';
-import type { ForwardedRequest, Outcome, Place, Position, Subject, RequestHandlers } from './questions.ts';
-import { assert } from '../../base/index.ts';
-import type { UnservedRequests } from '../requests/unserved.ts';
+import type { ForwardedRequest, Outcome, Place, Position, RequestHandlers, Subject } from './questions.ts';
 
 interface RequestForwarderOptions {
   readonly runtime: Runtime;

@@ -24,12 +24,12 @@ import {
   partitionsOverlapping,
 } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
-import type { ForwardedCall, Forwarder } from '../forwarding/forwarder.ts';
 import { headOf, sessionDemand } from '../consistency/request-gate.ts';
 import { convertedSource } from '../feeds/converted-source.ts';
 import { scopeOf } from '../feeds/feed-scope.ts';
 import { billOtherShards, openParts, ownRecords, type Part, type PartsScope } from '../feeds/feed-sources.ts';
 import { EVERYTHING, intersectRanges } from '../feeds/feed-token.ts';
+import type { ForwardedCall, Forwarder } from '../forwarding/forwarder.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import type { OtherShards } from '../items-interface.ts';
 import type { FeedResult, ResultHead } from '../messages.ts';

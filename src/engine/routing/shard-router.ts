@@ -12,13 +12,13 @@
 import {
   type ContainerRecord,
   type Directory,
+  deciderOf,
   demandWriteRole,
   formerRangesOf,
   movesOf,
   rangeIdOf,
   shardOf,
   takesWrites,
-  deciderOf,
 } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { partitionKeyRange } from '../../resource/index.ts';

@@ -11,7 +11,7 @@
  * At Strong, a failover could still cancel a vote that other regions do not hold yet. So a *tentative* round
  * comes between the two: it tells the shards the order, and waits until the votes are committed.
  */
-import { familyOf, type PartitionRecord, shardOf, deciderOf } from '../../account/index.ts';
+import { deciderOf, familyOf, type PartitionRecord, shardOf } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { CommitDecision, Participant, Vote } from '../../partition/index.ts';
 import { partitionKeyRange } from '../../resource/index.ts';

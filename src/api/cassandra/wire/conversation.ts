@@ -9,10 +9,10 @@ import { releaseOf } from '../release.ts';
 import type { Request, Session } from '../request.ts';
 import { type BoundStatement, faultTargetOf } from '../statement-subject.ts';
 import type { Reader, Writer } from '../types/bytes.ts';
+import { runInItsRegion } from './forwarded-messages.ts';
+import { bindMessage, type Message, OPCODES, type Response, responseOf } from './messages.ts';
 import { readPreparedKeyspace, readStatement, violation } from './requests.ts';
 import { type Attempt, writePrepared } from './responses.ts';
-import { bindMessage, type Message, OPCODES, type Response, responseOf } from './messages.ts';
-import { runInItsRegion } from './forwarded-messages.ts';
 
 /** Every driver sends its user name on every connection, so this option needs no support from a driver. */
 const REGIONS_SUFFIX = '+regions';

@@ -1,7 +1,9 @@
 /** Runs a write to a table with a home, or a lightweight transaction, in the region that decides it. */
 import { isHomeMoved, type Served, type Subject } from '../../../engine/index.ts';
+import { sleep } from '../../../runtime/index.ts';
 import type { CqlNode, PreparedSource } from '../cql-node.ts';
 import type { Session } from '../request.ts';
+import { subjectOf } from '../statement-subject.ts';
 import { Reader, Writer } from '../types/bytes.ts';
 import {
   type BoundMessage,
@@ -12,8 +14,6 @@ import {
   responseOf,
 } from './messages.ts';
 import { type Attempt, toCqlError, writeError } from './responses.ts';
-import { sleep } from '../../../runtime/index.ts';
-import { subjectOf } from '../statement-subject.ts';
 
 export interface ForwardedMessage extends Pick<Message, 'opcode' | 'version' | 'trace'> {
   readonly body: Buffer;

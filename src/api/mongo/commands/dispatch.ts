@@ -1,6 +1,6 @@
 /** The command table, and the checks and reply fields that all commands share. */
 
-import { isWriteRegion, findRegion } from '../../../account/index.ts';
+import { findRegion, isWriteRegion } from '../../../account/index.ts';
 import { payComputation } from '../../protocol/index.ts';
 import {
   Binary,
@@ -16,6 +16,7 @@ import {
   unsupported,
   type Value,
 } from '../bson/index.ts';
+import { namedPath, writtenPath } from '../catalog/written-path.ts';
 import type { Client } from '../client.ts';
 import { errorReply, isEngineError } from '../error-reply.ts';
 import { type Command, Operation, type Services } from '../operation.ts';
@@ -48,7 +49,6 @@ import { bucketCommandOf } from './time-series-buckets.ts';
 import { refuseIfStrict } from './tolerance.ts';
 import { VALIDATE_COMMANDS } from './validate.ts';
 import { WRITE_COMMANDS } from './writes.ts';
-import { namedPath, writtenPath } from '../catalog/written-path.ts';
 
 const COMMANDS: ReadonlyMap<string, Command> = new Map(
   [

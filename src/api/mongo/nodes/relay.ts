@@ -17,8 +17,8 @@ import { errorReply } from '../error-reply.ts';
 import type { Services } from '../operation.ts';
 import { forgetUses, usesOf } from '../query/index-usage.ts';
 import { readCommandInTurns } from '../wire/message.ts';
-import type { NodeMessage } from './region-nodes.ts';
 import { runInItsRegion } from './homes.ts';
+import type { NodeMessage } from './region-nodes.ts';
 import {
   listOf,
   type Reply,

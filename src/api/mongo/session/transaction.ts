@@ -5,10 +5,12 @@
  * See commit-writes.ts for the ways in which it commits.
  */
 
+import { type ContainerPath, decidesNow, otherHome } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Admission } from '../../protocol/index.ts';
 import { doc, fromItemText, MongoError } from '../bson/index.ts';
 import type { Collection, Creation } from '../catalog/collection.ts';
+import { writtenPath } from '../catalog/written-path.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Modification, OpenTransaction, Operation } from '../operation.ts';
 import { admissionOf, admitted } from '../patient-operation.ts';
@@ -31,8 +33,6 @@ import {
   writeConflict,
 } from './transaction-errors.ts';
 import { Turns } from './turns.ts';
-import { type ContainerPath, decidesNow, otherHome } from '../../../engine/index.ts';
-import { writtenPath } from '../catalog/written-path.ts';
 
 const BYTES_MAX = 128 << 20;
 const REGION_BYTES_MAX = 256 << 20;

@@ -3,14 +3,14 @@
  * It searches each such collection for documents whose date has passed, and removes them. One region does
  * that, the collection's home or else the first, and replication carries the deletes to the others.
  */
-import { regionServing, servingRegions, shardsOf, takesWrites, deciderOf } from '../../../account/index.ts';
+import { deciderOf, regionServing, servingRegions, shardsOf, takesWrites } from '../../../account/index.ts';
+import { decidesNow } from '../../../engine/index.ts';
 import { DateTime, type Doc, doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { toMongoError } from '../error-reply.ts';
 import { Operation, type Services } from '../operation.ts';
 import { queryOf } from '../query/query.ts';
 import { writeMatches } from './matches.ts';
-import { decidesNow } from '../../../engine/index.ts';
 
 /** How often cursors, sessions, transactions and documents are checked for expiry. */
 export const EXPIRY_INTERVAL_MS = 2000;

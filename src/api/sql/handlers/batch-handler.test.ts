@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { deferAll, LAYOUT, ACCOUNT } from '../../../../test/kit/one-container.ts';
+import { ACCOUNT, deferAll, LAYOUT } from '../../../../test/kit/one-container.ts';
 import type { RequestContext } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Exchange } from '../http/exchange.ts';

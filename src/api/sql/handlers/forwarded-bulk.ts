@@ -10,10 +10,10 @@ import {
   type Served,
   type WireError,
 } from '../../../engine/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
 import type { BatchOperation } from '../http/batch-body.ts';
 import type { Service } from '../http/exchange.ts';
 import { type Bulk, type Outcome, runBulk } from './bulk-operations.ts';
-import { DatabaseError } from '../../../errors/index.ts';
 
 export interface ForwardedBulk extends Pick<Bulk, 'scope' | 'headers'> {
   readonly operations: readonly BatchOperation[];
