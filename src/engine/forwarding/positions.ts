@@ -1,5 +1,6 @@
 /** Lets a region reply only when it has applied what another region has decided on. */
 import {
+  type AccountState,
   type ContainerRecord,
   type Directory,
   isInShard,
@@ -60,10 +61,16 @@ export async function reachPositions(
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error;
       // A deleted container has nothing to wait for, and a partition moves only with all regions' writes.
-      if (error.code !== 'OwnerNotFound' && !isRedirect(error)) return false;
+      if (!isRedirect(error) && isHeld(options.directory.state, position)) return false;
     }
   }
   return true;
+}
+
+function isHeld(state: AccountState, position: Position): boolean {
+  const container = state.containers[position.containerRid];
+  if (container === undefined) return false;
+  return partitionsAt(container, position).some((record) => isInShard(state, container, record));
 }
 
 /** A cache: the writes of one group commit have the same token. */
@@ -76,13 +83,15 @@ function demandOf({ sessionToken, rangeId }: Position): VersionVector | undefine
 }
 
 async function reach(options: PositionOptions, position: Position): Promise<boolean> {
-  const { directory, containers } = options;
+  const { directory, host, containers } = options;
   const container = directory.state.containers[position.containerRid];
   const demand = demandOf(position);
   if (container === undefined || demand === undefined) return true;
   for (const record of partitionsAt(container, position)) {
     if (!isInShard(directory.state, container, record)) continue;
-    const partition = await containers.partition(containers.handle(container), record);
+    // A partition that serves no requests for a moment still receives writes.
+    const partition =
+      host.get(record.number) ?? (await containers.partition(containers.handle(container), record));
     while (!partition.vector.coversAll(demand)) {
       const before = partition.vector.meet(demand).total();
       await coveredOrLate(options, partition, demand);
