@@ -86,6 +86,8 @@ class Run {
     while (events.length > 0) await this.#befall(events, world.random.shuffled(REGIONS).slice(1));
     this.#isOver = true;
     await Promise.all([...clients, ...world.unfinished]);
+    // The kit starts a restarted region's APIs, and so their background jobs, with its first client.
+    for (const region of regions.names) await world.connect({ api: 'mongo' }, region);
     await regions.runtime.sleep(SETTLE_MS, 'convergence');
     for (const feature of features)
       await this.#judge(feature).catch((error) => this.#note(feature.name, error));

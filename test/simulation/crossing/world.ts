@@ -54,7 +54,8 @@ export class World {
       seed,
       loadsSeeds: true,
       reportsFailovers: hasHomes,
-      link: { jitterMs: 15 },
+      // A handover can only go wrong while writes are on their way.
+      link: { jitterMs: 15, ...(hasHomes && { delayMs: 80 }) },
       interpose: (own, region, machine) => world.#observed(own, region, machine),
     });
     world.regions = world.#deployment.regions;

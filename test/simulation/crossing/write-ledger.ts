@@ -132,6 +132,9 @@ export class WriteLedger {
         return undefined;
       if (counts.has(write.removes)) return 'removal undone';
       if (count > 0 || write.unmarked || write.isTransient) return undefined;
+      // The log cannot tell whether an unanswered removal without an item took effect.
+      const mayRemove = (one: Write) => one.removes === mark && one.outcome === 'unknown' && !one.item;
+      if (this.#isPassedOn && writes.some(mayRemove)) return undefined;
       return applied.some((later) => overwrites(later, write)) ? undefined : 'lost';
     };
     return writes.flatMap((write) => {
