@@ -57,7 +57,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   ],
   account: ['merge', 'resource', 'log', 'store', 'causality', 'runtime'],
   replication: ['partition', 'log', 'causality', 'runtime'],
-  partition: ['merge', 'scan', 'index', 'resource', 'log', 'store', 'causality', 'runtime'],
+  partition: ['merge', 'sql', 'scan', 'index', 'resource', 'log', 'store', 'causality', 'runtime'],
   merge: ['resource', 'causality'],
   sql: ['regex', 'scan', 'index', 'script', 'resource'],
   regex: [],

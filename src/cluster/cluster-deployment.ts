@@ -9,6 +9,7 @@
  * `awaitFence` until a former write region can no longer write. A shard can fail over alone, so an account
  * with several has a further `ClusterDeployment` for each, whose `whole` is the account's.
  */
+
 import {
   type Directory,
   findRegion,
@@ -31,7 +32,7 @@ import {
 import { assert, type Logger } from '../base/index.ts';
 import { AutomaticFailover, RegionChanges, type RegionHosts, waitAtMost } from '../deployment/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import type { ListenerCounts, RecordedCosts, SlowOperation } from '../monitor/index.ts';
+import type { LedgerMode, ListenerCounts, RecordedCosts, SlowOperation } from '../monitor/index.ts';
 import { type AdmissionOptions, awaitAdmission } from '../region/index.ts';
 import { waitUntil } from '../runtime/index.ts';
 import { problemReporter, reasonOf } from './cluster-error.ts';
@@ -232,7 +233,7 @@ export class ClusterDeployment implements Deployment {
     );
   }
 
-  costs(region: string, mode: 'read' | 'reset'): Promise<(RecordedCosts | undefined)[]> {
+  costs(region: string, mode: LedgerMode): Promise<(RecordedCosts | undefined)[]> {
     const { peers } = this.#options;
     return this.readings.gather(region, (address) =>
       peers.call(address, 'costs', mode).catch(() => undefined),

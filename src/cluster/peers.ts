@@ -12,7 +12,7 @@ import type {
 } from '../api/management/index.ts';
 import type { ApiName, NodeOutcome } from '../api/protocol/index.ts';
 import type { ShardCall, ShardOutcome } from '../engine/index.ts';
-import type { ListenerCounts, RecordedCosts, SlowOperation } from '../monitor/index.ts';
+import type { LedgerMode, ListenerCounts, RecordedCosts, SlowOperation } from '../monitor/index.ts';
 import type { StandbyProgress } from '../region/index.ts';
 import {
   answerCalls,
@@ -50,7 +50,7 @@ export interface NodeCalls {
   takeUnserved(withLatencies: true): ListenerCounts;
   slowOperations(): SlowOperation[];
   /** Undefined without `--report`. */
-  costs(mode: 'read' | 'reset'): RecordedCosts | undefined;
+  costs(mode: LedgerMode): RecordedCosts | undefined;
   backup(call: { readonly shard: number; readonly request: BackupRequest }): Buffer | undefined;
   /** To the leader of a region's first shard. */
   load(load: ItemLoad): LoadOutcome | undefined;

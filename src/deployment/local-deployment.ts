@@ -14,7 +14,7 @@ import {
   type WriteCount,
 } from '../api/management/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import type { ListenerCounts, RecordedCosts, SlowOperation } from '../monitor/index.ts';
+import type { LedgerMode, ListenerCounts, RecordedCosts, SlowOperation } from '../monitor/index.ts';
 import {
   type AdmissionOptions,
   awaitAdmission,
@@ -246,7 +246,7 @@ export class LocalDeployment implements Deployment {
     return this.#member(region).slowLog.list();
   }
 
-  async costs(region: string, mode: 'read' | 'reset'): Promise<(RecordedCosts | undefined)[]> {
+  async costs(region: string, mode: LedgerMode): Promise<(RecordedCosts | undefined)[]> {
     return [this.#member(region).slowLog.costs?.take(mode)];
   }
 

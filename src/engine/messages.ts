@@ -89,6 +89,8 @@ export interface FeedResult extends ResultHead {
   readonly metrics: QueryMetrics | undefined;
   /** The number of items loaded for this page of a list, query or scan. */
   readonly examinedCount?: number;
+  /** Set if the page of a query has scanned, or would in Azure. */
+  readonly scan?: 'here' | 'azure' | undefined;
   /**
    * Set on an empty page of a query with `maySuspend`: whether a client that follows a query plan groups or
    * ranks the query's rows.

@@ -8,10 +8,14 @@ import type { ContainerPath } from './messages.ts';
 
 type Api = 'nosql' | 'mongo' | 'cassandra' | 'gremlin' | 'table';
 
-/** The part of a process's log of operations that counts refusals. `costs` is absent without `--report`. */
+/** The part of a process's log of operations that the engine feeds. `costs` is absent without `--report`. */
 export interface RefusalLog {
   readonly costs?:
-    | { noteRefusal(api: Api, place: ContainerPath | undefined, reason: string): void }
+    | {
+        noteRefusal(api: Api, place: ContainerPath | undefined, reason: string): void;
+        noteIndexed(place: ContainerPath, name: string, requestUnits: number): void;
+        noteSearched(place: ContainerPath, name: string): void;
+      }
     | undefined;
 }
 

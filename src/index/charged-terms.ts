@@ -5,7 +5,15 @@
  * The counter listens to the pass that validates an item, and keeps a 30-bit hash of each term. It samples a
  * long value, so it can miss a change that keeps the length.
  */
-import { behindSpace, endOfScalar, endOfString, endOfValue, isNestedAt, spells } from '../base/index.ts';
+import {
+  behindSpace,
+  endOfScalar,
+  endOfString,
+  endOfValue,
+  isNestedAt,
+  type MemberCursor,
+  spells,
+} from '../base/index.ts';
 import { type IndexingPolicy, type JsonListener, SYSTEM_PROPERTIES } from '../resource/index.ts';
 import { compileRules, type PathRules } from './path-rules.ts';
 
@@ -70,6 +78,12 @@ export class TermCounter implements JsonListener {
   termsOf(text: Buffer): ChargedTerms {
     const terms = this.begin();
     this.#skim(text, behindSpace(text, 0));
+    return terms;
+  }
+
+  termsOfMember({ text, from, nameTo, valueFrom }: MemberCursor): ChargedTerms {
+    const terms = this.begin();
+    if (this.enter(text, from, nameTo)) this.leave(text, valueFrom, this.#skim(text, valueFrom));
     return terms;
   }
 

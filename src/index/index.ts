@@ -31,6 +31,7 @@ export { compileIndexingPolicy, compileIndexRules, type Indexer } from './indexe
 export { findTerms, NO_TERMS, type PackedTerms, packTerms } from './packed-terms.ts';
 export {
   ARRAY_ELEMENT,
+  DERIVED_NAME,
   GEOMETRY_CELLS,
   type PathSegment,
   type PathStep,
@@ -40,6 +41,7 @@ export {
   TEXT_REPEATS,
   TEXT_WORDS,
 } from './path-id.ts';
+export { parseIndexPath } from './path-rules.ts';
 export type { Coverage } from './path-tree.ts';
 export { PostingBlock, type TermRange, type TermText, termBytes } from './postings/posting-block.ts';
 export { PostingGatherer } from './postings/posting-gatherer.ts';

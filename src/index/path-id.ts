@@ -110,3 +110,6 @@ function idBelow(parent: Buffer, kind: number, name: string): Buffer {
   id.writeUInt32BE(low, 4);
   return id;
 }
+
+/** Begins the name of a value that an indexer derives from the item. No wildcard covers such a name. */
+export const DERIVED_NAME = '\0derived ';

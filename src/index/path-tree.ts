@@ -6,6 +6,7 @@ import { NameTable } from './name-table.ts';
 import {
   ARRAY_ELEMENT,
   childPathId,
+  DERIVED_NAME,
   GEOMETRY_CELLS,
   type PathSegment,
   type PathStep,
@@ -102,7 +103,8 @@ export class PathTree {
   coverage(segments: readonly PathSegment[]): Coverage {
     let node = this.root;
     const last = segments[segments.length - 1];
-    const isSpecial = typeof last === 'symbol' && last !== ARRAY_ELEMENT;
+    const isDerived = typeof segments[0] === 'string' && segments[0].startsWith(DERIVED_NAME);
+    const isSpecial = isDerived || (typeof last === 'symbol' && last !== ARRAY_ELEMENT);
     for (const segment of segments) {
       if (segment === TEXT_WORDS) {
         const indexed = node.words?.isCurrent === true;

@@ -33,7 +33,13 @@ export {
   primaryAggregation,
 } from './catalogue.ts';
 export { costReportOf } from './costs/combine.ts';
-export { type CostOutcome, KEYS_PER_REQUEST_MAX, type RecordedCosts } from './costs/cost-ledger.ts';
+export {
+  type CostOutcome,
+  KEYS_PER_REQUEST_MAX,
+  type LedgerMode,
+  type RecordedCosts,
+  scanByReads,
+} from './costs/cost-ledger.ts';
 export {
   type CostApi,
   type CostReport,

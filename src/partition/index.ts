@@ -73,9 +73,9 @@ export type { PartitionHostOptions, PartitionRules, SplitChild } from './host/ho
 export { PartitionHost } from './host/partition-host.ts';
 export { RETIRED_VIEWS_MS } from './host/partition-lifecycle.ts';
 export { holds } from './host/split-lineage.ts';
+export { withComputed, withDerivedTokens } from './indexing/derived-indexers.ts';
 export { conversionPercent, coverageOfRules, rulesOfCoverage } from './indexing/index-conversion.ts';
 export { ALL_ITEMS_PATH_ID } from './indexing/index-runs.ts';
-export { withDerivedTokens } from './indexing/token-indexer.ts';
 export { Partition } from './partition.ts';
 export type { FlushablePartition, PartitionWriter } from './partition-interfaces.ts';
 export type { PartitionReader } from './partition-reader.ts';

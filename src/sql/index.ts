@@ -24,6 +24,7 @@
 
 export { azureRefusalOf, checkParameterNames } from './binder/azure-dialect.ts';
 export { type CompiledQuery, compileQuery, prepareQuery } from './binder/compiled-query.ts';
+export { computedAdder } from './binder/computed-index.ts';
 export {
   type ComputedProperties,
   type ComputedProperty,
@@ -50,6 +51,7 @@ export type { FunctionCall, FunctionCaller } from './eval/user-functions.ts';
 export { CarryOvers } from './execution/carry-over.ts';
 export { executePage, executePartial, firstContinuation } from './execution/execute.ts';
 export type { ExecuteOptions, PartialGroups, QueryPage } from './execution/execute-options.ts';
+export { PAGE_CHARGE, priceOf, type ScanKind } from './execution/query-charge.ts';
 export { evaluateOverResources, matchesCondition, resourceSteps } from './execution/resource-query.ts';
 export {
   type Explanation,
@@ -60,6 +62,7 @@ export {
 } from './explain/explanation.ts';
 export { sumExplanations } from './explain/explanation-sum.ts';
 export { queryAdvice } from './explain/query-advice.ts';
+export { searchedNames } from './explain/searched-names.ts';
 export { type TraceDetail, type TracedPage, tracedPage } from './explain/traced-page.ts';
 export { FUNCTION_FAMILIES } from './functions/function-table.ts';
 export { RANK_FUNCTIONS } from './functions/rank-functions.ts';

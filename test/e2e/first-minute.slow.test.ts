@@ -107,6 +107,20 @@ test('import, query over several ranges, export, status and reset', async () => 
   expect(await rows(db, 'shop/orders', 'SELECT VALUE c.id FROM c')).toEqual(['1']);
 });
 
+test('reset() leaves its seed out of the report, and keeps what was counted', async () => {
+  const own = await start({ seed, regions: ['One'], report: true });
+  try {
+    for (const requests of [1, 2]) {
+      await rows(own, 'shop/orders', 'SELECT * FROM c WHERE c.customer = "ada"');
+      await own.reset();
+      const report = await (await fetch(new URL('report', own.management))).json();
+      expect(report).toMatchObject({ operations: [{ operation: 'query', requests }], unusedIndexes: [] });
+    }
+  } finally {
+    await own.stop();
+  }
+});
+
 test('a second start needs no flags, names ignored ones, and its seed changes nothing', async () => {
   const data = join(folder, 'data');
   const first = await start({ data, seed, regions: ['Solo'], write: 'single', consistency: 'Strong' });

@@ -1,6 +1,6 @@
 /** Adds slow statements to the log of slow operations, with `?` in place of their constants. */
 
-import { KEYS_PER_REQUEST_MAX } from '../../monitor/index.ts';
+import { KEYS_PER_REQUEST_MAX, scanByReads } from '../../monitor/index.ts';
 import { listShape, outcomeOfError, withShortLists } from '../protocol/index.ts';
 import { type Token, Tokens } from './cql/tokens.ts';
 import type { Plan } from './plan/plan.ts';
@@ -43,6 +43,10 @@ export function noteIfSlow(
   slowLog.costs?.note(describe, {
     outcome: isUnapplied(result) ? 'conflict' : outcomeOfError(error),
     keys: partitions.length > KEYS_PER_REQUEST_MAX ? [] : partitions.map(keyOf),
+    scan:
+      partitions.length === 0 && result?.kind === 'rows'
+        ? scanByReads(request.examined, result.rows.length)
+        : undefined,
     revision: request.node.context.engine.account.revision,
   });
   if (slowLog.wants(durationMs)) slowLog.report(durationMs, describe, request.trace);

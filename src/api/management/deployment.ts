@@ -2,7 +2,7 @@ import type { Directory, RegionRole, ReplicatedEntries, ShownRole } from '../../
 import type { HistogramSnapshot } from '../../base/index.ts';
 import type { ClockSkew, Origin } from '../../causality/index.ts';
 import type { OperationCounts, RegionUsage } from '../../engine/index.ts';
-import type { ListenerCounts, RecordedCosts, SlowOperation } from '../../monitor/index.ts';
+import type { LedgerMode, ListenerCounts, RecordedCosts, SlowOperation } from '../../monitor/index.ts';
 import type { LinkFault } from '../../replication/index.ts';
 import type { RequestFault } from '../protocol/index.ts';
 import type { ItemLoad, LoadOutcome } from './restore-protocol.ts';
@@ -50,7 +50,7 @@ export interface Deployment {
   /** The slow operations that the region's processes list; nothing from one that does not answer. */
   slowOperations(region: string): Promise<readonly SlowOperation[]>;
   /** The ledger of each of the region's processes; undefined for one that has none or does not answer. */
-  costs(region: string, mode: 'read' | 'reset'): Promise<readonly (RecordedCosts | undefined)[]>;
+  costs(region: string, mode: LedgerMode): Promise<readonly (RecordedCosts | undefined)[]>;
   /** Describes the disk corruption that keeps a region down, if any. */
   damage(region: string): string | undefined;
 }

@@ -56,7 +56,7 @@ import {
   statuses,
 } from './region-routes.ts';
 import { replicationRow } from './replication-row.ts';
-import { resetReport, showReport } from './report-routes.ts';
+import { resetReport, showReport, switchReport } from './report-routes.ts';
 import { backupsBody, orderRestore } from './restore-routes.ts';
 import { addShards, removeShards } from './shard-routes.ts';
 import { checkFields } from './unknown-fields.ts';
@@ -128,6 +128,8 @@ export const ROUTES: readonly Route[] = [
   monitored('GET', /^\/slow$/, listSlow),
   monitored('GET', /^\/report$/, showReport),
   monitored('DELETE', /^\/report$/, resetReport),
+  monitored('POST', /^\/report\/pause$/, switchReport('pause')),
+  monitored('POST', /^\/report\/resume$/, switchReport('resume')),
   monitored('GET', /^\/events$/, listEvents),
   monitored('GET', /^\/alerts$/, listAlerts),
   monitored('GET', /^\/alerts\/([^/]+)$/, showAlert),

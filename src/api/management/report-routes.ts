@@ -50,6 +50,14 @@ export async function resetReport({ deployment }: { readonly deployment: Deploym
   return {};
 }
 
+/** Leaves the requests between `pause` and `resume` out of the report. */
+export function switchReport(mode: 'pause' | 'resume'): typeof resetReport {
+  return async ({ deployment }) => {
+    await Promise.all(deployment.regions.map((region) => deployment.costs(region, mode)));
+    return {};
+  };
+}
+
 async function conflictsOf(deployment: Deployment): Promise<Conflicts> {
   const regions = await statuses(deployment);
   return {

@@ -1,5 +1,5 @@
 /** Reports a slow request on entities. */
-import { type OperationReport, SHAPE_LENGTH_MAX } from '../../monitor/index.ts';
+import { type OperationReport, SHAPE_LENGTH_MAX, scanByReads } from '../../monitor/index.ts';
 import { type ApiContext, outcomeOfStatus, policyAdditions, TABLE_LAYOUT } from '../protocol/index.ts';
 import type { Meter } from './exchange.ts';
 import type { Condition } from './filter.ts';
@@ -35,6 +35,7 @@ export function noteIfSlow(context: ApiContext, request: Reported, meter: Meter,
     slowLog.costs.note(describe, {
       outcome: outcomeOfStatus(meter.failedStatus ?? 200),
       keys: key === undefined ? [] : [[key]],
+      scan: scanByReads(meter.examined ?? 0, meter.returned ?? 0),
       revision: context.engine.account.revision,
     });
   }

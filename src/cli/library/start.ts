@@ -54,9 +54,10 @@ export async function start(options: StartOptions = {}): Promise<Orrery> {
       const { resetToSeed } = await import('../data/seed.ts');
       const settle = options.allowFaults === false ? async () => undefined : quiesce;
       await settle();
+      await manage('POST', '/report/pause');
       await resetToSeed({ endpoint, key, path: seed }, (home) =>
         settle().then(() => manage('POST', '/homes', home)),
-      );
+      ).finally(() => manage('POST', '/report/resume'));
       await settle();
     },
     async stop() {

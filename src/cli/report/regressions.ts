@@ -22,6 +22,11 @@ const SELECTORS = ['api', 'container', 'operation', 'shape'] as const;
 /** Counts that depend on timing. Against a baseline, only their first appearance is a regression. */
 const INCIDENTS = ['throttled', 'conflicts', 'losingWrites'] as const;
 
+/**
+ * A few more items do not make a request dearer by the tolerance, because most of a page's charge is fixed.
+ */
+const READS_OF_A_PAGE = 12;
+
 type Selection = Partial<Record<(typeof SELECTORS)[number], Json>>;
 
 /** @throws CommandError naming the first field that is wrong. */
@@ -85,7 +90,8 @@ function checked(
 }
 
 /**
- * `tolerance` is the share by which request units may grow.
+ * `tolerance` is the share by which request units may grow. Charges and scans of another cost model are not
+ * comparable, so the requests and the items read stand in for them.
  * @throws CommandError if the file is no report.
  */
 export function baselineGate(file: Json, tolerance: number): Gate {
@@ -98,12 +104,16 @@ export function baselineGate(file: Json, tolerance: number): Gate {
   const over = (figure: string, subject: string, actual: number, limit: number): Regression[] =>
     actual > limit ? [{ figure, subject, actual, limit, source: 'baseline' }] : [];
   const allowing = (units: number) => roundedUnits(units * (1 + tolerance));
-  return ({ totals, operations, strictRefusals }) => [
-    ...over('requestUnits', '', totals.requestUnits, allowing(baseline.totals.requestUnits)),
+  return ({ totals, operations, strictRefusals, costModel }) => [
+    ...(costModel === baseline.costModel
+      ? over('requestUnits', '', totals.requestUnits, allowing(baseline.totals.requestUnits))
+      : over('requests', '', served(totals), allowing(served(baseline.totals)))),
     ...INCIDENTS.flatMap((name) => (baseline.totals[name] > 0 ? [] : over(name, '', totals[name], 0))),
     ...operations.flatMap((row) => {
       const subject = subjectOf(row);
       const before = earlier.get(subject);
+      if (before !== undefined && costModel !== baseline.costModel)
+        return over('itemsReadEach', subject, readEach(row), allowing(readEach(before) + READS_OF_A_PAGE));
       return [
         ...(before
           ? over('requestUnitsEach', subject, unitsPerRequest(row), allowing(unitsPerRequest(before)))
@@ -115,6 +125,14 @@ export function baselineGate(file: Json, tolerance: number): Gate {
       .filter((refusal) => !known.has(refusalOf(refusal)))
       .flatMap((refusal) => over('strictRefusals', refusalOf(refusal), refusal.requests, 0)),
   ];
+}
+
+function served({ requests, throttled }: Pick<OperationCosts, 'requests' | 'throttled'>): number {
+  return requests - throttled;
+}
+
+function readEach(row: OperationCosts): number {
+  return roundedUnits(row.itemsRead / Math.max(1, served(row)));
 }
 
 function isReport(file: Json): boolean {

@@ -48,6 +48,15 @@ test.each([
   expect(figuresOf(baselineGate(report, 0), report)).toEqual([]);
 });
 
+test.each([
+  [{ requestUnits: 700, scans: 10 }, []],
+  [{ itemsRead: 2000 }, ['itemsReadEach']],
+  [{ requests: 20 }, ['requests']],
+])('against a baseline of an earlier cost model, %j gives %j', (figures, expected) => {
+  const report = reportWith({ itemsRead: 10, ...figures }, { costModel: 2 });
+  expect(figuresOf(baselineGate(reportWith({ itemsRead: 10 }), 0.1), report)).toEqual(expected);
+});
+
 test('a budget is no baseline', () => {
   expect(() => baselineGate({ scans: 0 }, 0)).toThrow('the output of orrery report');
 });

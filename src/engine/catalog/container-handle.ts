@@ -1,8 +1,8 @@
 import type { ContainerRecord, DatabaseRecord, PartitionRecord } from '../../account/index.ts';
 import { isJsonObject, isSharedDouble, type Json, parseWithLongs } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { compileIndexingPolicy, type Indexer, TermCounter } from '../../index/index.ts';
-import { withDerivedTokens } from '../../partition/index.ts';
+import { compileIndexingPolicy, type Indexer, parseIndexPath, TermCounter } from '../../index/index.ts';
+import { withComputed, withDerivedTokens } from '../../partition/index.ts';
 import {
   type ContainerDefinition,
   derivedTokenColumns,
@@ -35,6 +35,7 @@ import {
   compileComputedProperties,
 } from '../../sql/index.ts';
 import { imitatesAzure, refusesStrictly, type StrictContext } from '../strict-refusals.ts';
+import { IndexUse } from './index-use.ts';
 import { hasDefaultPolicy } from './merge-policy.ts';
 
 /** A container prepared for requests: caches what each request would otherwise derive from the definition. */
@@ -71,6 +72,8 @@ export interface ContainerHandle {
   /** The stored procedure that resolves conflicts, as the policy names it; undefined if there is none. */
   readonly mergeProcedure: string | undefined;
   readonly indexer: Indexer;
+  /** Set for a NoSQL container under `--report`. */
+  readonly indexUse: IndexUse | undefined;
   readonly termCounter: TermCounter | undefined;
   /** Set for a Cassandra table whose rows are indexed with a `_token` that they do not store. */
   readonly addToken: ((text: Buffer) => Buffer) | undefined;
@@ -92,21 +95,32 @@ export interface ContainerHandle {
 const indexers = new Map<string, Indexer>();
 const INDEXERS_MAX = 1000;
 
-function indexerFor(record: ContainerRecord, key: readonly KeyColumn[] | undefined): Indexer {
+function indexerFor(
+  record: ContainerRecord,
+  key: readonly KeyColumn[] | undefined,
+  computed: readonly string[] = [],
+): Indexer {
   const search = searchPolicies(record.definition);
   const sorted = record.definition.model?.sortedIndexes;
-  const text = JSON.stringify([record.definition.indexingPolicy, search, sorted, key]);
+  const text = JSON.stringify([record.definition.indexingPolicy, search, sorted, key, computed]);
   let indexer = indexers.get(text);
   if (indexer === undefined) {
     if (indexers.size >= INDEXERS_MAX) indexers.clear();
     const { indexingPolicy } = record.definition;
     indexer =
       key === undefined
-        ? compileIndexingPolicy(indexingPolicy, search, sorted)
+        ? withComputed(compileIndexingPolicy(withNames(indexingPolicy, computed), search, sorted), computed)
         : withDerivedTokens(compileIndexingPolicy(withTablePaths(indexingPolicy), search), key);
     indexers.set(text, indexer);
   }
   return indexer;
+}
+
+function withNames(policy: IndexingPolicy, names: readonly string[]): IndexingPolicy {
+  const added = names
+    .map((name) => `/"${name.replaceAll(/["\\]/g, '\\$&')}"`)
+    .flatMap((path) => [`${path}/?`, `${path}/[]/?`]);
+  return { ...policy, includedPaths: [...policy.includedPaths, ...added.map((path) => ({ path }))] };
 }
 
 /** Adds the paths that a Cassandra table's own policy has from cluster version 2 on. */
@@ -142,6 +156,9 @@ export function prepareContainer(
           database.model?.schema as unknown as KeyspaceTypes | undefined,
         )
       : undefined;
+  const isPlain = definition.model === undefined && definition.indexingPolicy.indexingMode !== 'none';
+  const computed = computedPropertiesOf(definition, isPlain && version >= 3);
+  const costs = isPlain ? strictness?.slowLog?.costs : undefined;
   return {
     record,
     database,
@@ -169,12 +186,13 @@ export function prepareContainer(
     mayReplay: !hasOneWriter && !hasOneRegion && hasDefaultPolicy(definition),
     hasAddresses: version >= RULES_VERSION,
     mergeProcedure: procedure === '' ? undefined : procedure,
-    indexer: indexerFor(record, tokenColumns),
+    indexer: indexerFor(record, tokenColumns, computed?.indexed),
+    indexUse: costs && new IndexUse(costs, { database: database.id, container: definition.id }, keyPaths),
     termCounter: TermCounter.of(definition.indexingPolicy),
     addToken: tokenColumns && tokenAdder(tokenColumns),
     indexing: indexingOf(definition),
     search: searchPolicies(definition),
-    computed: computedPropertiesOf(definition),
+    computed,
     impliesOrder: version >= 3,
     isStrict: strictness !== undefined && imitatesAzure(strictness),
     geospatialType: definition.geospatialConfig.type === 'Geometry' ? 'Geometry' : 'Geography',
@@ -190,7 +208,10 @@ function indexingOf({ indexingPolicy }: ContainerDefinition): ContainerHandle['i
  * The properties that the container computes from its items; undefined when there are none.
  * @throws DatabaseError `BadRequest` for a definition that is not valid, or has the name of a partition key.
  */
-export function computedPropertiesOf(definition: ContainerDefinition): ComputedProperties | undefined {
+export function computedPropertiesOf(
+  definition: ContainerDefinition,
+  mayIndex = false,
+): ComputedProperties | undefined {
   const { computedProperties = [] } = definition.others;
   if (!Array.isArray(computedProperties) || computedProperties.length === 0) return undefined;
   const properties = computedProperties as unknown as readonly ComputedProperty[];
@@ -200,7 +221,11 @@ export function computedPropertiesOf(definition: ContainerDefinition): ComputedP
     const message = `The computed property '${taken.name}' has the name of a property of the partition key.`;
     throw new DatabaseError('BadRequest', message);
   }
-  return compileComputedProperties(properties);
+  const included = mayIndex ? definition.indexingPolicy.includedPaths : [];
+  return compileComputedProperties(
+    properties,
+    included.map(({ path }) => parseIndexPath(path).segments[0]),
+  );
 }
 
 /** The number, which may be a long, that ranks this item among concurrent writes; undefined for none. */

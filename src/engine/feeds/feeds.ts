@@ -41,6 +41,7 @@ import {
 import type { ForwardedCall } from '../forwarding/forwarder.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import type { FeedResult, FeedScope, QueryMetrics, QueryRequest, ResultHead } from '../messages.ts';
+import { atLeast } from '../requests/charge.ts';
 import { beginPace, type Pace } from '../requests/pace.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import { imitatesAzure, refusesStrictly, runsStrictChecks, type StrictContext } from '../strict-refusals.ts';
@@ -89,6 +90,8 @@ interface Page {
   readonly tokens: string[];
   bytes: number;
   charge: number;
+  surcharge: number;
+  scan: FeedResult['scan'];
   chargedElsewhere: number;
   retrievedCount: number;
   retrievedBytes: number;
@@ -186,7 +189,7 @@ export class Feeds {
       const next = part.page.continuation;
       const left = steps.slice(place + 1);
       if (next !== undefined) left.unshift({ ...step, inner: next });
-      const charge = Math.max(page.charge, Math.floor(pace.compute(0)));
+      const charge = atLeast(Math.floor(pace.compute(0)), page);
       const heads = parts.map(({ record, partition }) =>
         headOf(directory.state, handle, record, partition, charge),
       );
@@ -199,6 +202,7 @@ export class Feeds {
         sessionToken: page.tokens.join(','),
         chargedElsewhere: page.chargedElsewhere,
         rows: page.rows,
+        scan: page.scan,
         examinedCount: page.retrievedCount,
         continuation: left.length === 0 ? undefined : encodeFeedToken(seal, identity, rest),
         metrics: request.metrics === undefined ? undefined : measure(page, times),
@@ -350,14 +354,16 @@ function withoutScope(request: QueryRequest): QueryRequest {
 }
 
 function addPart(page: Page, part: RangePage): void {
-  const { rows, bytes, retrievedCount, retrievedBytes, charge, indexHits } = part.page;
+  const { rows, bytes, retrievedCount, retrievedBytes, indexHits } = part.page;
   if (page.rows.length === 0) page.rows = rows;
   else for (const row of rows) page.rows.push(row);
   page.tokens.push(...part.remoteTokens);
   page.bytes += bytes;
   page.retrievedCount += retrievedCount;
   page.retrievedBytes += retrievedBytes;
-  page.charge += charge;
+  page.charge += part.price.charge;
+  page.surcharge += part.price.surcharge ?? 0;
+  page.scan ??= part.price.scan;
   page.chargedElsewhere += part.chargedElsewhere;
   page.hits += indexHits;
   page.functionMs += part.functionMs;
@@ -380,7 +386,7 @@ function resumedPart(
 function emptyPage(): Page {
   const counts = { bytes: 0, charge: 0, chargedElsewhere: 0, retrievedCount: 0, retrievedBytes: 0, hits: 0 };
   const times = { functionMs: 0, indexLookupMs: 0, documentLoadMs: 0 };
-  return { rows: [], tokens: [], explanations: [], ...counts, ...times };
+  return { rows: [], tokens: [], explanations: [], surcharge: 0, scan: undefined, ...counts, ...times };
 }
 
 /** The bytes left for further rows and the commas between them. */

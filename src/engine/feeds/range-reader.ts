@@ -7,6 +7,7 @@
  * with its snapshots, and the client gets an empty page. Its next request resumes the work, which it finds by
  * a name in the continuation token.
  */
+
 import { createHash } from 'node:crypto';
 import type { Directory, PartitionRecord } from '../../account/index.ts';
 import { stringifyWithLongs } from '../../base/index.ts';
@@ -40,6 +41,7 @@ import { narrower } from './feed-scope.ts';
 import { billOtherShards, type OpenParts, openParts, type Part } from './feed-sources.ts';
 import type { FeedStep } from './feed-token.ts';
 import { cellViewOf, openLiveCells } from './live-cell-source.ts';
+import { type PricedPage, pricePage } from './page-price.ts';
 import { partitionGrouper } from './partition-groups.ts';
 import type { SuspendedQueries } from './suspended-queries.ts';
 
@@ -77,6 +79,7 @@ export interface RangePage extends TracedPage {
   /** The session token of each partition that another shard holds. */
   readonly remoteTokens: readonly string[];
   readonly chargedElsewhere: number;
+  readonly price: PricedPage;
   readonly functionMs: number;
 }
 
@@ -114,7 +117,7 @@ export class RangeReader {
     }
     const counts = { bytes: 0, retrievedCount: 0, retrievedBytes: 0, indexHits: 0, charge: LOOKUP_CHARGE };
     const page = { rows: [], continuation: inner, ...counts };
-    return { page, remoteTokens: [], chargedElsewhere: 0, functionMs: 0, ...UNTRACED };
+    return { page, price: page, remoteTokens: [], chargedElsewhere: 0, functionMs: 0, ...UNTRACED };
   }
 
   #name(run: RangeRead['run']): string {
@@ -174,7 +177,17 @@ export class RangeReader {
           : await tracedPage(compiled, options, { nowMs: () => runtime.monotonicMs(), detail });
       const chargedElsewhere = billOtherShards(opened, page);
       const functionMs = waited.ms;
-      return { page, indexLookupMs, documentLoadMs, explanation, remoteTokens, chargedElsewhere, functionMs };
+      const price = await pricePage({ handle, compiled, isListing: withUnindexed }, options, page);
+      return {
+        page,
+        price,
+        indexLookupMs,
+        documentLoadMs,
+        explanation,
+        remoteTokens,
+        chargedElsewhere,
+        functionMs,
+      };
     } catch (error) {
       const [first] = parts;
       if (first === undefined) throw error;

@@ -3,9 +3,8 @@ import { asBuffer } from '../../base/index.ts';
 import { type ChargedTerms, changedTerms } from '../../index/index.ts';
 import type { StoredPut } from '../../partition/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
-import { baseWriteCharge, type Charged, charged, sizeCharge } from '../requests/charge.ts';
+import { baseWriteCharge, type Charged, charged, sizeCharge, TERM_CHARGE } from '../requests/charge.ts';
 
-const TERM_CHARGE = 4 / 21;
 const PATCH_OPERATION_CHARGE = 0.4;
 const NO_TERMS: ChargedTerms = [];
 
@@ -36,7 +35,7 @@ function ifIndexed(put: StoredPut | undefined): StoredPut | undefined {
 }
 
 function termCount(
-  { termCounter: counter, record }: ContainerHandle,
+  { termCounter: counter, record, indexUse, computed }: ContainerHandle,
   old: StoredPut | undefined,
   now: StoredPut | undefined,
   known: ChargedTerms | undefined,
@@ -46,6 +45,12 @@ function termCount(
   // The other APIs make their items without a validating pass. A few named paths are not worth one.
   if (record.definition.model !== undefined && counter.namedPaths !== undefined)
     return timestamps === 1 ? 1 + 2 * counter.namedPaths : timestamps;
+  indexUse?.written(counter, old && asBuffer(old.body), now && asBuffer(now.body));
+  const ofComputed = timestamps === 1 ? 2 * (computed?.indexed.length ?? 0) : 0;
   const before = old ? counter.termsOf(asBuffer(old.body)) : NO_TERMS;
-  return timestamps + changedTerms(before, now ? (known ?? counter.termsOf(asBuffer(now.body))) : NO_TERMS);
+  return (
+    timestamps +
+    ofComputed +
+    changedTerms(before, now ? (known ?? counter.termsOf(asBuffer(now.body))) : NO_TERMS)
+  );
 }

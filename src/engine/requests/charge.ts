@@ -33,6 +33,8 @@ export function atLeast(units: number, { charge, surcharge = 0 }: Charged): Char
 /** The prices of items of 1, 2, 4 and so on to 2,048 KB. Those of writes are without indexing. */
 const READS = [1, 1.05, 1.14, 1.33, 1.67, 2.19, 4.76, 9.95, 20.28, 40.95, 145.9, 291.8];
 const WRITES = [4.95, 6.29, 6.67, 7.05, 9.52, 11.24, 22.67, 48.19, 98.29, 184.57, 625, 1250];
+/** The price of an index term; see index/charged-terms.ts. */
+export const TERM_CHARGE = 4 / 21;
 const BASE_READS = READS.with(1, 1.04);
 const BASE_WRITES = WRITES.with(3, 7.04).with(5, 11.23);
 

@@ -21,7 +21,9 @@ import { parsePatch, type ReadItem } from '../../resource/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import type { QuerySource } from '../../scan/index.ts';
 import { type HostRequest, type HostResult, outOfTime, ThreadWaits } from '../../script/index.ts';
+import type { ExecuteOptions } from '../../sql/index.ts';
 import { beginEnvironment, compileQuery, executePage } from '../../sql/index.ts';
+import { pricePage } from '../feeds/page-price.ts';
 import {
   decideCreate,
   decideDelete,
@@ -314,7 +316,7 @@ export class ScriptTransaction {
     });
     const terms = { endMs, waits: this.waits, onWork: this.compute };
     try {
-      const page = await executePage(compiled, {
+      const options: ExecuteOptions = {
         parameters: spec.parameters,
         source,
         indexer: source.indexer,
@@ -329,8 +331,12 @@ export class ScriptTransaction {
         onWork: this.compute,
         epkRange,
         ...(place === NO_PLACE ? {} : { continuation: place.toString('base64url') }),
-      });
-      this.#pay(page, LOOKUP);
+      };
+      const page = await executePage(compiled, options);
+      this.#pay(
+        await pricePage({ handle, compiled, isListing: request.op === 'list' }, options, page),
+        LOOKUP,
+      );
       for (const row of page.rows) this.#readBytes += row.length;
       const feed = page.rows.map((row) => JSON.parse(row.toString()) as Json);
       const next = page.continuation && seal.seal(purpose, Buffer.from(page.continuation, 'base64url'));

@@ -1,8 +1,17 @@
 /** Makes one report of the ledgers of all processes. Equal requests give an equal report, in any order. */
+
 import { OTHER_SHAPES, type RecordedCosts, SHAPES_MAX } from './cost-ledger.ts';
-import { type CostReport, type Finding, type OperationCosts, roundedUnits } from './cost-report.ts';
+import {
+  type CostReport,
+  type Finding,
+  type OperationCosts,
+  roundedUnits,
+  type UnusedIndex,
+} from './cost-report.ts';
+import { ANY_NAME } from './path-tally.ts';
 
 const HOT_KEYS_MAX = 20;
+const UNUSED_INDEXES_MAX = 100;
 
 type Located = Pick<Finding, 'api' | 'container'>;
 
@@ -45,7 +54,23 @@ export function costReportOf(
         ? [`A process has seen over ${SHAPES_MAX} shapes, and checked no further one for scans.`]
         : []),
     ],
+    unusedIndexes: unusedIndexesOf(parts),
+    costModel: 2,
   };
+}
+
+function unusedIndexesOf(parts: readonly RecordedCosts[]): UnusedIndex[] {
+  const rows = merged(
+    parts.flatMap((part) => part.paths ?? []),
+    ({ name }) => [name],
+  );
+  const unknown = new Set(rows.filter(({ name }) => name === ANY_NAME).map(({ container }) => container));
+  return dearestFirst(rows.filter(({ container, searches }) => searches === 0 && !unknown.has(container)))
+    .slice(0, UNUSED_INDEXES_MAX)
+    .map(({ api, container, name, requestUnits }) => {
+      const segment = /^[A-Za-z_]\w*$/.test(name) ? name : `"${name.replaceAll(/["\\]/g, '\\$&')}"`;
+      return { api, container, path: `/${segment}/*`, requestUnits };
+    });
 }
 
 /** The most expensive keys among those that several requests have named. */

@@ -1,7 +1,9 @@
 /** Adds up the requests of one process by shape and by partition key, in bounded memory. */
+
 import { cut, NAME_LENGTH_MAX, type OperationReport, SHAPE_LENGTH_MAX } from '../operation-report.ts';
 import type { CostApi, Finding, KeyCosts, OperationCosts } from './cost-report.ts';
 import { type ContainerKeys, KeyTally } from './key-tally.ts';
+import { type PathCosts, PathTally } from './path-tally.ts';
 
 export interface CostPlace {
   readonly database: string;
@@ -19,6 +21,8 @@ export interface CostFacts {
   readonly keys: readonly (readonly unknown[])[];
   /** The account's revision. While it stays the same, so do the indexes that a shape lacks. */
   readonly revision: number;
+  /** Set if the request has scanned, or would in Azure, even if no index would help. */
+  readonly scan?: 'here' | 'azure' | undefined;
   /** Whether the request has used some index, so that these further ones would only narrow its reads. */
   readonly isIndexed?: (missing: readonly string[]) => boolean;
 }
@@ -29,6 +33,17 @@ export interface RecordedCosts {
   readonly keys: readonly KeyCosts[];
   readonly refusals: readonly Finding[];
   readonly faults: readonly Finding[];
+  /** Older nodes omit them. */
+  readonly paths?: readonly PathCosts[];
+}
+
+export type LedgerMode = 'read' | 'reset' | 'pause' | 'resume';
+
+/**
+ * `CostFacts.scan` of a request that has loaded far more items than it kept. Reading ahead explains a few.
+ */
+export function scanByReads(read: number, kept: number): 'here' | undefined {
+  return read > 2 * kept + 100 ? 'here' : undefined;
 }
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -57,17 +72,20 @@ export const OTHER_SHAPES = '(other shapes)';
 /** The keys of a request with more items than this are not counted. */
 export const KEYS_PER_REQUEST_MAX = 100;
 const FINDINGS_MAX = 500;
-const INDEXES_MAX = 4;
+const INDEXES_MAX = 8;
 
 export class CostLedger {
   readonly #tree: Branch = { children: new Map() };
   readonly #rows: Row[] = [];
   #keys = new KeyTally();
+  #paths = new PathTally();
+  #isPaused = false;
   readonly #refusals = new Map<string, Mutable<Finding>>();
   readonly #faults = new Map<string, Mutable<Finding>>();
 
   /** Calls `describe(true)`, which may plan a query, only once for each shape and revision. */
   note(describe: (isAdvised: boolean) => OperationReport, facts: CostFacts): void {
+    if (this.#isPaused) return;
     const report = describe(false);
     const { outcome, keys } = facts;
     const row = this.#findRow(report) ?? this.#addRow(report);
@@ -89,7 +107,7 @@ export class CostLedger {
 
   /** Counts a request that `--strict` would refuse. */
   noteRefusal(api: CostApi, place: CostPlace | undefined, reason: string): void {
-    count(this.#refusals, api, place, reason);
+    if (!this.#isPaused) count(this.#refusals, api, place, reason);
   }
 
   /** Counts a request that an injected fault has struck. */
@@ -97,15 +115,27 @@ export class CostLedger {
     count(this.#faults, api, place, text);
   }
 
+  /** Adds what a write has paid for the index of a top-level property. */
+  noteIndexed(place: CostPlace, name: string, requestUnits: number): void {
+    if (!this.#isPaused) this.#paths.noteWritten(nameOf(place), name, requestUnits);
+  }
+
+  noteSearched(place: CostPlace, name: string): void {
+    this.#paths.noteSearched(nameOf(place), name);
+  }
+
   /** The costs so far. With `reset`, the ledger then starts again. */
-  take(mode: 'read' | 'reset'): RecordedCosts {
+  take(mode: LedgerMode): RecordedCosts {
     const recorded = {
       operations: this.#rows.map(({ costs }) => ({ ...costs })),
       keys: this.#keys.hottest(),
       refusals: [...this.#refusals.values()].map((finding) => ({ ...finding })),
       faults: [...this.#faults.values()].map((finding) => ({ ...finding })),
+      paths: this.#paths.all(),
     };
+    if (mode !== 'read') this.#isPaused = mode === 'pause';
     if (mode === 'reset') {
+      this.#paths = new PathTally();
       for (const map of [this.#tree.children, this.#refusals, this.#faults]) map.clear();
       this.#rows.length = 0;
       this.#keys = new KeyTally();
@@ -142,6 +172,7 @@ export class CostLedger {
         itemsRead: 0,
         itemsReturned: 0,
         scans: 0,
+        azureScans: 0,
         indexes: [],
       },
       keys: ofContainer.keys,
@@ -169,7 +200,7 @@ function noteScan(
   row: Row,
   { itemsRead, itemsReturned }: OperationReport,
   describe: (isAdvised: boolean) => OperationReport,
-  { revision, isIndexed }: CostFacts,
+  { revision, isIndexed, scan }: CostFacts,
 ): void {
   if (itemsRead === null) return;
   if (row.revision !== revision) Object.assign(row, { revision, advice: [] });
@@ -181,9 +212,10 @@ function noteScan(
     indexes = isWasteful || !isIndexed?.(missing) ? missing.map((index) => cut(index, SHAPE_LENGTH_MAX)) : [];
     row.advice[Number(isWasteful)] = indexes;
   }
-  if (indexes.length === 0) return;
+  if (indexes.length === 0 && scan === undefined) return;
   row.costs.scans++;
-  row.costs.indexes = indexes;
+  if (scan === 'azure') row.costs.azureScans++;
+  if (indexes.length > 0) row.costs.indexes = indexes;
 }
 
 function nameOf({ database, container }: CostPlace): string {

@@ -25,8 +25,10 @@ export interface OperationCosts extends Located, CostFigures {
   readonly shape: string;
   readonly itemsRead: number;
   readonly itemsReturned: number;
-  /** The requests that ran while one of `indexes` was missing. */
+  /** The requests that scanned, that would in Azure, or that ran while one of `indexes` was missing. */
   readonly scans: number;
+  /** Those of `scans` that an index served here. */
+  readonly azureScans: number;
   /** The indexes that would avoid the scans, each in its API's own syntax. */
   readonly indexes: readonly string[];
 }
@@ -50,7 +52,20 @@ export interface CostTotals extends CostFigures {
   readonly strictRefusals: number;
 }
 
+/**
+ * An indexed path that no query has searched. `requestUnits` is what the writes would have saved without
+ * it.
+ */
+export interface UnusedIndex extends Located {
+  readonly path: string;
+  readonly requestUnits: number;
+}
+
 export interface CostReport {
+  /** Rises when charges or scans are counted in another way. Absent for 1. */
+  readonly costModel?: number;
+  /** The most expensive first. Reports of earlier releases lack them. */
+  readonly unusedIndexes?: readonly UnusedIndex[];
   readonly totals: CostTotals;
   /** The most expensive first; the same holds for `hotKeys`. */
   readonly operations: readonly OperationCosts[];

@@ -69,6 +69,27 @@ export function reportTables(report: CostReport): ReportTable[] {
         command === undefined ? 'It has a home now' : code(command),
       ]),
     },
+    {
+      title: 'Scans in Azure that an index serves here',
+      head: ['Container', 'Shape', 'Scans', 'Cure'],
+      rows: operations
+        .filter(({ azureScans }) => azureScans > 0)
+        .map((row) => [
+          code(row.container),
+          code(row.shape),
+          row.azureScans,
+          'Filter by an indexed computed property',
+        ]),
+    },
+    {
+      title: 'Indexed paths that no query used',
+      head: ['Container', 'Exclude', 'RU saved'],
+      rows: (report.unusedIndexes ?? []).map((row) => [
+        code(row.container),
+        code(row.path),
+        row.requestUnits,
+      ]),
+    },
   ];
   return tables.filter(({ rows }) => rows.length > 0);
 }

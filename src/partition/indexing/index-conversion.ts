@@ -11,9 +11,9 @@ import type { Store, StoreBatch } from '../../store/index.ts';
 import { decodeDocument } from '../codec/record.ts';
 import { documentKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
 import type { PartitionReader } from '../partition-reader.ts';
+import { compileRules } from './derived-indexers.ts';
 import type { IndexRules, Manifest } from './index-runs.ts';
 import { deleteCodes, deleteLeftoverCodes, rulesLacking, writeCodes, writeGraph } from './stored-vectors.ts';
-import { compileRules } from './token-indexer.ts';
 
 /** Items converted with one batch. */
 const ITEMS_PER_BATCH = 1_024;

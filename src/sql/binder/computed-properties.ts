@@ -4,24 +4,29 @@
  * what is stored, including any stored property of the same name.
  *
  * So conditions, groups, joins and client plans need no knowledge of computed properties, and a definition
- * that is only a path uses that path's index. Other computed values are not indexed. A container with such
- * properties has its own cache of compiled queries. A definition must be deterministic, and read only one
- * item.
+ * that is only a path uses that path's index. Others can have their own (computed-index.ts). A container with
+ * such properties has its own cache of compiled queries. A definition must be deterministic, and read only
+ * one item.
  *
  * Adding the values to each item that is read would parse and serialize every item again.
  */
+
 import { finish, finishInTurns, type Steps, WeightedCache } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import { DERIVED_NAME } from '../../index/index.ts';
 import { isAggregateName } from '../eval/aggregates.ts';
 import { impliedName } from '../eval/projection.ts';
 import { findFunction } from '../functions/function-table.ts';
 import type { QuerySpec } from '../query-spec.ts';
+import { indexedExpressions } from '../syntax/indexed-expressions.ts';
 import { cacheKeyOf, nameParametersOf } from '../syntax/name-parameters.ts';
 import { type ItemFilter, parseInTurns, parseQuery } from '../syntax/parser.ts';
+import { printExpression, printQuery } from '../syntax/printer.ts';
 import {
   type Collection,
   type Expression,
   forEachNode,
+  forEachPart,
   type OrderItem,
   type Query,
   type Selection,
@@ -39,6 +44,8 @@ export interface ComputedProperty {
 
 /** The computed properties of one container. */
 export interface ComputedProperties {
+  /** The derived names of those that have an index. */
+  readonly indexed: readonly string[];
   /** Like `compileQuery`, with the properties inlined. @throws DatabaseError `BadRequest` */
   compile(text: string, parameters?: QuerySpec['parameters']): CompiledQuery;
   /** As `prepareQuery`. */
@@ -57,19 +64,33 @@ interface Definition {
   readonly alias: string;
   /** The length of the definition's text. */
   readonly length: number;
+  /** Set if it has an index. */
+  readonly derivedName: string | undefined;
 }
 
+/** These depend on the container's other policies. */
+const UNINDEXED_FUNCTION = /^(ST_|FULLTEXT|VECTOR)/i;
+/** Marks a query that a client's plan has rewritten. The plan has inlined the definitions already. */
+const PLAN_PART = /orderByItems|groupByItems|\{"item":| OFFSET 0 LIMIT /;
+const MATCHED_LENGTH_MAX = 8192;
 const CACHE_WEIGHT_MAX = 600_000;
 /** The total length of the definitions inlined into one query. Every mention counts, since each is a copy. */
 const INSERTED_LENGTH_MAX = 1_048_576;
 
 /** @throws DatabaseError `BadRequest` for an invalid definition; the message names the property. */
-export function compileComputedProperties(properties: readonly ComputedProperty[]): ComputedProperties {
-  const definitions = new Map(properties.map((property) => [property.name, define(property)]));
+export function compileComputedProperties(
+  properties: readonly ComputedProperty[],
+  includedNames: readonly unknown[] = [],
+): ComputedProperties {
+  const definitions = new Map(
+    properties.map((property) => [property.name, define(property, includedNames.includes(property.name))]),
+  );
   const cache = new WeightedCache<string, CompiledQuery>(CACHE_WEIGHT_MAX);
   const compileParsed = function* (key: string, text: string, tree: Query): Steps<CompiledQuery> {
     const rewriter = new Rewriter(definitions);
     const rewritten = rewriter.query(tree);
+    if (text.length < MATCHED_LENGTH_MAX && PLAN_PART.test(text))
+      findIndexed(rewritten, definitions.values());
     yield;
     const compiled = yield* compileSteps(text, rewritten);
     // `prepare` compiles a long text ahead of time and relies on finding it here, so the weight is capped.
@@ -77,6 +98,7 @@ export function compileComputedProperties(properties: readonly ComputedProperty[
     return compiled;
   };
   return {
+    indexed: [...new Set([...definitions.values()].flatMap(({ derivedName }) => derivedName ?? []))],
     compile(text, parameters = []) {
       const names = nameParametersOf(text, parameters);
       const key = cacheKeyOf(text, names);
@@ -98,7 +120,7 @@ export function compileComputedProperties(properties: readonly ComputedProperty[
   };
 }
 
-function define({ name, query: text }: ComputedProperty): Definition {
+function define({ name, query: text }: ComputedProperty, isIncluded: boolean): Definition {
   const refuse = (why: string): DatabaseError =>
     new DatabaseError('BadRequest', `The query of the computed property '${name}' ${why}.`);
   let query: Query;
@@ -115,14 +137,37 @@ function define({ name, query: text }: ComputedProperty): Definition {
   const clauses = [query.where, query.groupBy, query.orderBy, query.top, query.offset];
   if (query.isDistinct || clauses.some((clause) => clause !== undefined))
     throw refuse('must have no clause but SELECT VALUE and FROM');
+  let isIndexed = isIncluded;
   forEachNode(query, (node) => {
     if (node.kind === 'subquery') throw refuse('must have no subquery');
     if (node.kind === 'parameter') throw refuse('must have no parameter');
     if (node.kind !== 'call') return;
+    isIndexed &&= !UNINDEXED_FUNCTION.test(node.name);
     const isAllowed = !node.isUserDefined && findFunction(node.name)?.volatility === 'immutable';
     if (isAggregateName(node.name) || !isAllowed) throw refuse(`must not call ${node.name.toUpperCase()}`);
   });
-  return { expression: query.selection.expression, alias: aliasOf(source) ?? '', length: text.length };
+  const derivedName = isIndexed ? DERIVED_NAME + printQuery(query) : undefined;
+  return {
+    expression: query.selection.expression,
+    alias: aliasOf(source) ?? '',
+    length: text.length,
+    derivedName,
+  };
+}
+
+/** Notes the parts of the query's condition that equal an indexed definition. */
+function findIndexed(query: Query, definitions: Iterable<Definition>): void {
+  for (const definition of definitions) {
+    const { derivedName: name, expression } = definition;
+    if (name === undefined || query.where === undefined) continue;
+    for (const alias of itemAliases(query)) {
+      const text = printExpression(renamed(definition, alias, { start: 0, end: 0 }));
+      forEachPart(query.where, (node) => {
+        if (node.kind === expression.kind && printExpression(node as Expression) === text)
+          indexedExpressions.set(node, { alias, name });
+      });
+    }
+  }
 }
 
 function isItem({ collection, iterates }: Source): boolean {
@@ -231,7 +276,12 @@ class Rewriter {
 
   #inserted(definition: Definition, name: string, location: Collection['location']): Expression {
     this.insertedLength += definition.length;
-    if (this.insertedLength <= INSERTED_LENGTH_MAX) return renamed(definition, name, location);
+    if (this.insertedLength <= INSERTED_LENGTH_MAX) {
+      const inlined = renamed(definition, name, location);
+      if (definition.derivedName !== undefined)
+        indexedExpressions.set(inlined, { alias: name, name: definition.derivedName });
+      return inlined;
+    }
     const message =
       'The query names computed properties too often: written out, they have more than ' +
       `${INSERTED_LENGTH_MAX} characters.`;

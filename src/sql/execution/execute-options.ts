@@ -77,7 +77,9 @@ export interface QueryPage {
   readonly retrievedBytes: number;
   /** Loaded items that satisfied the condition. */
   readonly indexHits: number;
-  /** Request units. */
+  /** The index entries read. */
+  readonly postings?: number;
+  /** The base charge; query-charge.ts gives the one that clients see. */
   readonly charge: number;
 }
 

@@ -28,7 +28,7 @@ import { DONE, Pacing } from './pacing.ts';
 import { PageRows } from './page-rows.ts';
 import { QueryMemory } from './query-memory.ts';
 
-/** Request units: the published minimum of a query, and prices of the service's order of magnitude. */
+/** The prices of the base charge, by which requests are rate limited without `--strict`. */
 const CHARGE_BASE = 2.3;
 const CHARGE_PER_ITEM = 0.02;
 const CHARGE_PER_KB = 0.02;
@@ -248,6 +248,7 @@ export class Execution {
       retrievedCount: this.pacing.retrievedCount,
       retrievedBytes: this.pacing.retrievedBytes,
       indexHits: this.rows.hits,
+      postings: this.meter.postings,
       charge:
         CHARGE_BASE +
         CHARGE_PER_ITEM * this.pacing.retrievedCount +

@@ -1,4 +1,4 @@
-import { type CompositeIndex, compositeIndex } from '../../index/index.ts';
+import { type CompositeIndex, compositeIndex, DERIVED_NAME } from '../../index/index.ts';
 import { type Access, type IndexCoverage, indexedPath, type ScanAccess } from '../../scan/index.ts';
 import type { DocumentPath } from '../binder/document-path.ts';
 import { compositePart } from '../planner/composite-access.ts';
@@ -50,6 +50,7 @@ function* propertiesOf(condition: Condition): Generator<DocumentPath> {
     case 'prefix':
     case 'type': {
       const { segments } = condition.path;
+      if (String(segments[0]).startsWith(DERIVED_NAME)) return;
       if (segments.every((segment) => typeof segment === 'string')) yield segments;
     }
   }

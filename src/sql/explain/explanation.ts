@@ -2,11 +2,13 @@
  * Explains a query to its author: the planner's view of the condition, and the reads that the execution made.
  * This file only reports decisions and measurements; it influences none.
  */
+
 import { compareBytes } from '../../base/index.ts';
 import {
   ARRAY_ELEMENT,
   type CompositeIndex,
   compositeIndex,
+  DERIVED_NAME,
   decodeIndexValue,
   GEOMETRY_CELLS,
   isExact,
@@ -34,6 +36,7 @@ import { type CompiledQuery, frameFor } from '../binder/compiled-query.ts';
 import { type DocumentPath, pathOf } from '../binder/document-path.ts';
 import { orderPaths } from '../binder/order-key.ts';
 import type { ExecuteOptions } from '../execution/execute-options.ts';
+import { azureCondition } from '../planner/azure-access.ts';
 import { withComposites } from '../planner/composite-access.ts';
 import type { Condition } from '../planner/condition.ts';
 import { planAccess } from '../planner/plan.ts';
@@ -163,7 +166,11 @@ export function missingIndexesOf(
   const { parameters, environment, indexer } = options;
   const planned = planAccess(compiled, indexer, frameFor(compiled, parameters, environment));
   return {
-    paths: unindexedPaths([...pathsOf(compiled)], indexer),
+    // An index that Azure could not use would not lower the charge.
+    paths: unindexedPaths(
+      [...pathsOf({ ...compiled, condition: compiled.condition && azureCondition(compiled.condition) })],
+      indexer,
+    ),
     composites: [
       ...missingForOrder(compiled, indexer),
       ...missingComposites(compiled.condition, planned, indexer),
@@ -185,7 +192,9 @@ function missingForOrder({ order: keys }: CompiledQuery, { composites }: IndexCo
 
 /** The paths that have no index, as policies write them. */
 export function unindexedPaths(paths: readonly (readonly PathSegment[])[], indexer: IndexCoverage): string[] {
-  const missing = paths.filter((segments) => !indexer.coverage(segments).indexed);
+  const missing = paths.filter(
+    (segments) => !indexer.coverage(segments).indexed && !String(segments[0]).startsWith(DERIVED_NAME),
+  );
   return [...new Set(missing.map((segments) => policyPath(pathText(segments))))].sort();
 }
 
@@ -338,6 +347,7 @@ function pathText(segments: readonly PathSegment[]): string {
     if (segment === TEXT_REPEATS) return '(repeats)';
     if (segment === GEOMETRY_CELLS) return '(cells)';
     if (typeof segment === 'symbol') return '(sort keys)';
+    if (segment.startsWith(DERIVED_NAME)) return `(${segment.slice(DERIVED_NAME.length)})`;
     return PLAIN_NAME.test(segment) ? segment : `"${segment.replaceAll(/["\\]/g, '\\$&')}"`;
   });
   return `/${[...parts, '?'].join('/')}`;

@@ -11,7 +11,13 @@
  */
 
 import { finish, type Steps } from '../../base/index.ts';
-import { ARRAY_ELEMENT, GEOMETRY_CELLS, type PathSegment, TEXT_WORDS } from '../../index/index.ts';
+import {
+  ARRAY_ELEMENT,
+  DERIVED_NAME,
+  GEOMETRY_CELLS,
+  type PathSegment,
+  TEXT_WORDS,
+} from '../../index/index.ts';
 import { type IndexedPath, indexedPath } from '../../scan/index.ts';
 import type { Binder, Evaluator, Frame } from '../binder/binder.ts';
 import { onlyPathIn } from '../binder/column-paths.ts';
@@ -19,7 +25,9 @@ import { type DocumentPath, pathOf } from '../binder/document-path.ts';
 import { isFalse, isLiteral } from '../binder/literal.ts';
 import { compileExpression, compilePredicate } from '../eval/evaluate.ts';
 import { likePrefix } from '../eval/like-pattern.ts';
+import { indexedExpressions } from '../syntax/indexed-expressions.ts';
 import { type CallNode, type Expression, forEachPart, type LikeNode } from '../syntax/syntax.ts';
+import { needsItemInAzure } from './azure-access.ts';
 import { findCaseless } from './caseless-condition.ts';
 import type { Comparison, Condition, PrefixCondition, TypeCheck, ValuesCondition } from './condition.ts';
 import { existsSteps, type PathNames } from './element-condition.ts';
@@ -44,6 +52,8 @@ const OPAQUE: Condition = { kind: 'opaque' };
 
 /** The indexed path of a property or array element. Undefined for the whole item, which has no index. */
 function propertyPath(expression: Expression, names: PathNames): IndexedPath | undefined {
+  const computed = indexedExpressions.get(expression);
+  if (computed !== undefined && names.get(computed.alias)?.length === 0) return indexedPath([computed.name]);
   const members: string[] = [];
   let node = expression;
   for (; node.kind === 'member'; node = node.object) members.push(node.name);
@@ -107,9 +117,17 @@ export function* conditionSteps(expression: Expression, names: PathNames, binder
 function findOne(expression: Expression, names: PathNames, binder: Binder): Condition {
   const lookUp = findLookUp(expression, names, binder);
   const isKnown = lookUp.kind !== 'opaque' || lookUp.narrowed !== undefined;
-  const found = isKnown ? lookUp : findTested(expression, names, binder);
+  let found = isKnown ? lookUp : findTested(expression, names, binder);
+  if (!isKnown && needsItemInAzure(expression)) found = { ...found, needsItemInAzure: true };
+  else if (isKnown && isOfComputed(found)) found = { kind: 'opaque', narrowed: found };
   // Long queries have no `LastAccess`, the only user of `isOfText`.
   return binder.isPiecemeal || hasParameters(expression) ? found : { ...found, isOfText: true };
+}
+
+/** The index of a computed property gives only candidates: see computed-index.ts. */
+function isOfComputed(condition: Condition): boolean {
+  if ('terms' in condition) return condition.terms.some(isOfComputed);
+  return 'path' in condition && String(condition.path.segments[0]).startsWith(DERIVED_NAME);
 }
 
 /** For an expression that no index range answers: a test of each indexed value, or a caseless lookup. */

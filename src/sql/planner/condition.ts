@@ -33,6 +33,8 @@ export type Condition = (
 ) & {
   /** Set on a leaf condition that follows from the query's text alone: its expression has no parameters. */
   readonly isOfText?: true;
+  /** See azure-access.ts. */
+  readonly needsItemInAzure?: true;
 };
 
 /** A type check. When negated, it also holds for a missing property. */

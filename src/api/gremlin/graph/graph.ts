@@ -59,6 +59,8 @@ export class Graph {
   readonly reads = new ReadSet();
   /** Request units so far. */
   charge = 0;
+  /** The items that scans have loaded without a filter, or in vain. */
+  scanned = 0;
   /** For the log of slow operations: the number of items loaded, and the filters of the first scans. */
   examined = 0;
   readonly filters: Filter[] = [];
@@ -317,11 +319,14 @@ export class Graph {
       ...(partitionKey && { partitionKey }),
     };
     if (this.filters.length < FILTERS_KEPT) this.filters.push({ kind: 'and', terms });
+    const isOfAll =
+      partitionKey === undefined && terms.every((term) => 'path' in term && term.path[0] === '_isEdge');
     const nextSize = (size = wanted): number =>
       options.countOnly ? wanted : Math.min(GROWTH * size, PAGE_ITEMS);
     let startMs = this.#budget.elapsedMs;
     const scan = (one: ScanRequest) => this.steps.read(() => this.#scans.scan(one));
     for await (const page of scanPages({ scan }, request, { nextSize })) {
+      this.scanned += Math.max(0, page.examinedCount - (isOfAll ? 0 : page.count));
       await this.#account(page, startMs, partitionKey === undefined);
       yield page;
       startMs = this.#budget.elapsedMs;

@@ -1,6 +1,7 @@
 /** Runs the traversals of one request. */
 
 import type { ContainerPath } from '../../../engine/index.ts';
+import { scanByReads } from '../../../monitor/index.ts';
 import {
   Admission,
   type ApiContext,
@@ -178,6 +179,10 @@ export class Execution {
     slowLog.costs?.note(describe, {
       outcome: outcomeOfError(error),
       keys: keysOf(allCalls(this.#statements), this.#graphs[0]?.layout.keyNames ?? []),
+      scan: scanByReads(
+        this.#graphs.reduce((sum, { scanned }) => sum + scanned, 0),
+        this.returned,
+      ),
       revision: engine.account.revision,
     });
     if (slowLog.wants(durationMs)) slowLog.report(durationMs, describe);

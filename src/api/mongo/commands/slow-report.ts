@@ -1,5 +1,10 @@
 /** Reports a slow command, with the indexes that its queries lacked. */
-import { type CostOutcome, KEYS_PER_REQUEST_MAX, type OperationReport } from '../../../monitor/index.ts';
+import {
+  type CostOutcome,
+  KEYS_PER_REQUEST_MAX,
+  type OperationReport,
+  scanByReads,
+} from '../../../monitor/index.ts';
 import { outcomeOfError } from '../../protocol/index.ts';
 import { CODES, type Doc, isDoc, MongoError } from '../bson/index.ts';
 import { fieldPaths } from '../catalog/field-paths.ts';
@@ -46,12 +51,13 @@ export function noteIfSlow(operation: Operation, reply: Doc | undefined, error?:
     itemsRead: queries.length === 0 ? null : examined,
     itemsReturned: reply === undefined ? 0 : returnedCount(reply),
     failed: reply === undefined || reply.has('writeErrors'),
-    suggestedIndexes: isSlow ? queries.flatMap((query) => suggestedIndex(query) ?? []) : [],
+    suggestedIndexes: isSlow ? [...new Set(queries.flatMap(suggestedIndexes))] : [],
   });
   slowLog.costs?.note(describe, {
     ...outcomesOf(reply, error),
     keys: keysOf(operation.continued ?? operation, KEYS_PER_REQUEST_MAX),
     revision: operation.services.engine.account.revision,
+    scan: scanOf(operation.continued ?? operation, reply === undefined ? 0 : returnedCount(reply)),
     isIndexed: () => !queries.some(isCollectionScan),
   });
   if (!slowLog.wants(durationMs)) return;
@@ -82,10 +88,53 @@ export function returnedCount(reply: Doc): number {
   return Array.isArray(batch) ? batch.length : Number((reply.get('value') ?? null) !== null);
 }
 
-/** A shell command that indexes the query's unindexed fields, in this order: equalities, the sort, ranges. */
-function suggestedIndex({ collection, plan, options, stats }: QueryRecord): string | undefined {
-  if (collection === undefined || plan?.key !== undefined) return undefined;
-  const conditions = indexableFields(options.filter, options.context.collation !== undefined);
+function scanOf({ name, work: { queries, examined } }: Operation, returned: number): 'here' | undefined {
+  const unindexed = queries.filter(
+    (query) =>
+      isCollectionScan(query) &&
+      query.stats.examined > 0 &&
+      !(query.collection?.shardKey && query.plan?.partitionKey),
+  );
+  if (unindexed.some(({ options }) => options.filter.size > 0)) return 'here';
+  return name === 'find' || (name === 'aggregate' && unindexed.length > 0)
+    ? scanByReads(examined, returned)
+    : undefined;
+}
+
+interface IndexableField {
+  readonly field: string;
+  readonly isEquality: boolean;
+}
+
+function suggestedIndexes(query: QueryRecord): string[] {
+  if (query.plan?.key !== undefined) return [];
+  const branches = branchesOf(query.options.filter, query.options.context.collation !== undefined);
+  return branches.flatMap((conditions) => suggestedIndex(query, conditions) ?? []);
+}
+
+/**
+ * The filter's own indexable fields, or else those of each branch of an `$or`, which needs an index for
+ * all.
+ */
+function branchesOf(filter: Doc, isCollated: boolean): IndexableField[][] {
+  const own = indexableFields(filter, isCollated);
+  for (const [field, operators] of own.length > 0 ? [] : conjunctsOf(filter)) {
+    for (const [, operand] of field === '$or' ? operators : []) {
+      const branches = (Array.isArray(operand) ? operand : [])
+        .filter(isDoc)
+        .flatMap((one) => branchesOf(one, isCollated));
+      if (branches.every((branch) => branch.length > 0)) return branches;
+    }
+  }
+  return [own];
+}
+
+/** A shell command that indexes the unindexed fields, in this order: equalities, the sort, ranges. */
+function suggestedIndex(
+  { collection, stats }: QueryRecord,
+  conditions: readonly IndexableField[],
+): string | undefined {
+  if (collection === undefined) return undefined;
   const fields = new Set([
     ...conditions.filter(({ isEquality }) => isEquality).map(({ field }) => field),
     ...(stats.sortField === undefined ? [] : [stats.sortField]),
@@ -104,12 +153,8 @@ function suggestedIndex({ collection, plan, options, stats }: QueryRecord): stri
   return `db.getCollection(${JSON.stringify(collection.name)}).createIndex({${key.join(', ')}})`;
 }
 
-function indexableFields(filter: Doc, isCollated: boolean): { field: string; isEquality: boolean }[] {
+function indexableFields(filter: Doc, isCollated: boolean): IndexableField[] {
   return [...conjunctsOf(filter)].flatMap(([field, operators]) => {
-    if (field === '$or') {
-      const branches = operators.flatMap(([, operand]) => (Array.isArray(operand) ? operand : []));
-      return branches.filter(isDoc).flatMap((branch) => indexableFields(branch, isCollated));
-    }
     const paths = field.startsWith('$') ? undefined : fieldPaths(field);
     if (paths === undefined || lowerField(paths, operators, isCollated) === undefined) return [];
     return { field, isEquality: operators.some(([name]) => name === '$eq' || name === '$in') };

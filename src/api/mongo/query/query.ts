@@ -40,6 +40,13 @@ type Keep<T> = (document: Doc, row: Buffer) => T;
 
 const itself: Keep<Doc> = (document) => document;
 
+const FILTERS_KEPT = 8;
+
+function hasSameFields(a: Doc, b: Doc): boolean {
+  for (const field of a.keys()) if (!b.has(field)) return false;
+  return a.size === b.size;
+}
+
 /** Reads the documents that match a filter. A missing collection has none. */
 export class Query {
   readonly operation: Operation;
@@ -65,7 +72,9 @@ export class Query {
       : matcher;
     if (collection && this.plan?.key) noteUse(this, collection.indexes[0] as Index);
     const { queries } = operation.work;
-    if (!queries.some((one) => one.collection?.record.rid === collection?.record.rid)) queries.push(this);
+    const own = queries.filter((one) => one.collection?.record.rid === collection?.record.rid);
+    if (own.length < FILTERS_KEPT && !own.some((one) => hasSameFields(one.options.filter, filter)))
+      queries.push(this);
   }
 
   /** The matching documents. `expected` is the number that the caller will probably take. */

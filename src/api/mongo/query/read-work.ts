@@ -38,7 +38,7 @@ export class ReadWork {
   matchedBytes = 0;
   /** Whether the command runs only to be explained. */
   isExplained = false;
-  /** The first query on each collection. */
+  /** The first query on each collection, and a few more that filter by other fields. */
   readonly queries: QueryRecord[] = [];
 }
 

@@ -27,7 +27,7 @@ export function queryPage(exchange: Exchange, query: QueryRequest): Promise<Feed
     if (runtime.monotonicMs() > endMs) throw rankedTooLong();
     return engine.items
       .query({ ...query, continuation })
-      .then((next) => adapted({ ...next, charge: next.charge + page.charge }));
+      .then((next) => adapted({ ...next, scan: next.scan ?? page.scan, charge: next.charge + page.charge }));
   };
   return answering.then(adapted);
 }

@@ -42,6 +42,7 @@ export interface Exchange {
   /** Handlers set these for the report of a slow operation. */
   query?: QuerySpec | undefined;
   itemsRead?: number | undefined;
+  scan?: 'here' | 'azure' | undefined;
   /** Of a bulk request: its operations. Of any batch: the statuses of those that failed. */
   batch?: readonly BatchOperation[];
   failedStatuses?: readonly number[];

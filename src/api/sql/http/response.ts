@@ -95,6 +95,7 @@ export function itemResponse(exchange: Exchange, answer: ItemResult, isMinimal =
 export function feedResponse(exchange: Exchange, answer: FeedResult, extra: readonly string[] = []): Reply {
   const { rows, continuation, containerRid } = answer;
   exchange.itemsRead = answer.examinedCount;
+  exchange.scan = answer.scan;
   const respond = ({ body, release }: PooledBody): HttpResponse => {
     const headers = dataHeaders(exchange, answer);
     headers.push('x-ms-item-count', String(rows.length));

@@ -59,6 +59,7 @@ function noteCosts(exchange: Exchange, operation: string, response: HttpResponse
     furtherOutcomes: exchange.failedStatuses?.slice(1).map(outcomeOfStatus),
     keys: validKeysOf(exchange, operation),
     revision: engine.account.revision,
+    scan: exchange.scan,
     isIndexed: lacksOnlyComposites,
   });
 }

@@ -1,0 +1,222 @@
+/** The report counts what was read, and each piece of its advice lowers the charge. */
+import { TableClient } from '@azure/data-tables';
+import fc from 'fast-check';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { clientsOf } from '../fixtures/five-apis.ts';
+import { processLayouts } from '../harness/deployment.ts';
+import { connect, createGraph, GRAPHSON_2, submit } from '../harness/gremlin.mjs';
+import { TestedServer } from '../harness/tested-server.ts';
+
+const ITEMS = Array.from({ length: 300 }, (_, n) => ({
+  id: `${n}`,
+  pk: n % 2,
+  a: n,
+  b: n % 50,
+  c: (7 * n) % 60,
+  name: `Name ${n}`,
+}));
+const POLL = { timeout: 30_000, interval: 100 };
+
+/** Seeded filters: an OR of ANDs of selective comparisons, each of which some item satisfies. */
+const branch = fc
+  .tuple(fc.shuffledSubarray(['a', 'b', 'c'], { minLength: 1, maxLength: 2 }), fc.nat(5), fc.boolean())
+  .map(([fields, n, isRange]) =>
+    fields.map((field) => [field, isRange && field === 'a' ? '<=' : '=', ITEMS[n][field]]),
+  );
+const FILTERS = fc.sample(fc.array(branch, { minLength: 1, maxLength: 3 }), { seed: 99, numRuns: 8 });
+const sqlOf = (filter, prefix) =>
+  filter.map((terms) => terms.map((term) => prefix + term.join(' ')).join(' AND ')).join(' OR ');
+
+describe.each(processLayouts(['one process', []], ['workers', ['--workers', '2']]))('%s', (_, flags) => {
+  const server = TestedServer.during({ flags: ['--regions', 'West US', '--report', ...flags] });
+  const filters = FILTERS.slice(0, flags.length > 0 ? 1 : undefined).map((filter) => [
+    sqlOf(filter, ''),
+    filter,
+  ]);
+  let clients: ReturnType<typeof clientsOf>;
+  let made = 0;
+  beforeAll(async () => {
+    clients = clientsOf(server);
+    await clients.cosmos.databases.create({ id: 'd' });
+  });
+  afterAll(() => clients.close());
+
+  async function costsOf(work) {
+    await fetch(`${server.management}/report`, { method: 'DELETE' });
+    const result = await work();
+    const { totals, operations, unusedIndexes } = await (await fetch(`${server.management}/report`)).json();
+    const advice = operations.flatMap(({ indexes }) => indexes);
+    return { ...totals, result, advice, unusedIndexes, azureScans: operations[0].azureScans };
+  }
+
+  async function expectAdviceToPay(work, apply) {
+    const before = await costsOf(work);
+    expect([before.scans, before.advice.length]).not.toContain(0);
+    for (const piece of before.advice) await apply(piece);
+    await expect
+      .poll(async () => (await costsOf(work)).requestUnits, POLL)
+      .toBeLessThan(0.8 * before.requestUnits);
+    expect((await costsOf(work)).result).toEqual(before.result);
+  }
+
+  async function filled(definition = {}) {
+    const { container } = await clients.cosmos
+      .database('d')
+      .containers.create({ id: `c${made++}`, partitionKey: '/pk', ...definition });
+    await container.items.executeBulkOperations(
+      ITEMS.map((item) => ({ operationType: 'Create', partitionKey: item.pk, resourceBody: item })),
+    );
+    const ids = async (where, options = {}) =>
+      (
+        await container.items
+          .query(`SELECT * FROM c WHERE ${where}`, { maxItemCount: 100, ...options })
+          .fetchAll()
+      ).resources.map(({ id }) => id);
+    const change = async (edit) => {
+      const { resource } = await container.read();
+      edit(resource);
+      await container.replace(resource);
+    };
+    return { container, ids, change };
+  }
+
+  async function collection() {
+    const documents = clients.db.collection(`c${made++}`);
+    await documents.insertMany(ITEMS.map(({ id, ...fields }) => ({ _id: id, ...fields })));
+    const apply = (command) =>
+      documents.createIndex(Object.fromEntries(command.match(/\w+(?=: 1)/g).map((field) => [field, 1])));
+    return { documents, apply };
+  }
+
+  test.each(filters)('NoSQL: the advice for %s pays', async (_, filter) => {
+    const { ids, change } = await filled({
+      indexingPolicy: { includedPaths: [], excludedPaths: [{ path: '/*' }] },
+    });
+    await expectAdviceToPay(
+      () => ids(sqlOf(filter, 'c.')),
+      (piece) =>
+        change(({ indexingPolicy }) => indexingPolicy.includedPaths.push(...JSON.parse(piece).includedPaths)),
+    );
+  });
+
+  test.each(filters)('MongoDB: the advice for %s pays', async (_, filter) => {
+    const { documents, apply } = await collection();
+    const $or = filter.map((terms) =>
+      Object.fromEntries(
+        terms.map(([field, operator, value]) => [field, operator === '=' ? value : { $lte: value }]),
+      ),
+    );
+    await expectAdviceToPay(
+      async () => (await documents.find({ $or }).toArray()).map(({ _id }) => _id).sort(),
+      apply,
+    );
+  });
+
+  test('MongoDB: a $lookup in the same collection and an $expr count as scans, and an indexed sum does not', async () => {
+    const { documents, apply } = await collection();
+    const $lookup = { from: documents.collectionName, localField: 'b', foreignField: 'a', as: 'others' };
+    await expectAdviceToPay(
+      () => documents.aggregate([{ $match: { _id: '7' } }, { $lookup }]).toArray(),
+      apply,
+    );
+    const $expr = { $eq: [{ $toLower: '$name' }, 'name 7'] };
+    expect(await costsOf(() => documents.find({ $expr }).toArray())).toMatchObject({ scans: 1, advice: [] });
+    const sum = [{ $match: { a: { $lt: 140 } } }, { $group: { _id: 0, sum: { $sum: '$b' } } }];
+    expect((await costsOf(() => documents.aggregate(sum).toArray())).scans).toBe(0);
+  });
+
+  test('Cassandra: the advice pays, and a sum of the table is a scan', async () => {
+    const { cql } = clients;
+    await cql("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
+    await cql('CREATE TABLE k.t (a int PRIMARY KEY, b int)');
+    await Promise.all(ITEMS.map(({ a, b }) => cql(`INSERT INTO k.t (a, b) VALUES (${a}, ${b})`)));
+    expect((await costsOf(() => cql('SELECT sum(b) FROM k.t'))).scans).toBe(1);
+    await expectAdviceToPay(
+      async () => void (await cql('SELECT * FROM k.t WHERE b = 3 ALLOW FILTERING')),
+      cql,
+    );
+  });
+
+  test('Table: the advice to name a partition pays', async () => {
+    const table = TableClient.fromConnectionString(server.apis.table, 'advised', {
+      allowInsecureConnection: true,
+    });
+    await table.createTable();
+    await Promise.all(
+      ITEMS.map(({ id, b }) => table.createEntity({ partitionKey: `${b}`, rowKey: id, isUsual: id !== '7' })),
+    );
+    let filter = 'not (isUsual eq true)';
+    await expectAdviceToPay(
+      async () => [...(await table.listEntities({ queryOptions: { filter } }).byPage().next()).value],
+      (piece) => {
+        filter += ` and ${piece.replace('?', "'7'")}`;
+      },
+    );
+  });
+
+  test('Gremlin: a traversal that tests every vertex is a scan', async () => {
+    await createGraph(server.endpoint, 'people');
+    const graph = connect(server.apis.gremlin, 'people', { mimeType: GRAPHSON_2 });
+    for (let n = 0; n < 120; n++) await submit(graph, `g.addV('v').property('pk', 'p').property('a', ${n})`);
+    const scansOf = async (text) => (await costsOf(() => submit(graph, text))).scans;
+    expect([
+      await scansOf("g.V().has('a', 7)"),
+      await scansOf("g.V().where(values('a').math('_ + 1').is(7))"),
+    ]).toEqual([0, 1]);
+    await graph.close();
+  });
+
+  test('NoSQL: scans count by what was read, here or in Azure', async () => {
+    const { ids } = await filled();
+    for (const [where, scans, azureScans] of [
+      ['c.a = 7', 0, 0],
+      ["STRINGEQUALS(c.name, 'name 7', true)", 0, 0],
+      ["c.name = UPPER('x')", 0, 0],
+      ["c.b = 7 AND LOWER(c.name) = 'name 7'", 0, 0],
+      ['c.a = c.b + 500', 1, 0],
+      ['c.pk = 1 AND c.a = c.b + 500', 1, 0],
+      ["LOWER(c.name) = 'name 7'", 1, 1],
+    ])
+      expect.soft(await costsOf(() => ids(where)), where).toMatchObject({ scans, azureScans });
+  });
+
+  test('an indexed computed property cures a scan, and follows writes and its definition', async () => {
+    const computed = (name) => [
+      { name: 'cased', query: `SELECT VALUE ${name}(CONCAT(c.name, "/", c.id)) FROM c` },
+    ];
+    const { container, ids, change } = await filled({ computedProperties: computed('LOWER') });
+    const expectIndexed = (where, result, options) =>
+      expect
+        .poll(() => costsOf(() => ids(where, options)), POLL)
+        .toMatchObject({ result, scans: 0, requestUnits: expect.closeTo(3, 0) });
+    expect(await costsOf(() => ids("c.cased = 'name 7/7'"))).toMatchObject({ scans: 1, result: ['7'] });
+    await change(({ indexingPolicy }) => indexingPolicy.includedPaths.push({ path: '/cased/?' }));
+    expect(await ids("c.cased = 'name 7/7'")).toEqual(['7']);
+    await expectIndexed("c.cased = 'name 7/7'", ['7']);
+    await expectIndexed("c.cased = 'name 7/7' ORDER BY c.a", ['7'], { forceQueryPlan: true });
+    await container.items.upsert({ ...ITEMS[7], name: 'Other', cased: 'stored' });
+    await expectIndexed("c.cased IN ('name 7/7', 'stored')", []);
+    await change((definition) => Object.assign(definition, { computedProperties: computed('UPPER') }));
+    expect(await ids("c.cased = 'OTHER/7'")).toEqual(['7']);
+    await expectIndexed("STARTSWITH(c.cased, 'OTH')", ['7']);
+  });
+
+  test('excluding the unused paths saves what the report says', async () => {
+    const work = (excluded) => async () => {
+      const { container, ids } = await filled({
+        indexingPolicy: {
+          includedPaths: [{ path: '/*' }],
+          excludedPaths: excluded.map(({ path }) => ({ path })),
+        },
+      });
+      await container.items.upsert({ ...ITEMS[0], name: 'Other', 'odd name': { list: [1, 2] } });
+      return ids('c.b = 7 ORDER BY c.a');
+    };
+    const before = await costsOf(work([]));
+    expect(before.unusedIndexes.map(({ path }) => path)).toEqual(['/name/*', '/c/*', '/"odd name"/*']);
+    const after = await costsOf(work(before.unusedIndexes));
+    expect(after).toMatchObject({ result: before.result, scans: 0, unusedIndexes: [] });
+    const promised = before.unusedIndexes.reduce((sum, { requestUnits }) => sum + requestUnits, 0);
+    expect((before.requestUnits - after.requestUnits) / promised).toBeCloseTo(1, 1);
+  });
+});
