@@ -120,7 +120,7 @@ const BANNED: readonly Ban[] = [
   },
   {
     text: /\.strict\b(?!\.ts)|(?:const|\() ?\{[^{}]*\bstrict\b[^{}]*\}(?: =|:)/,
-    only: ['config', 'region/region-apis.ts', 'engine/strict-refusals.ts', 'api/management'],
+    only: ['config', 'region/region-apis.ts', 'engine/strict-refusals.ts', 'api/management', 'api/provider'],
     use: 'refusesStrictly, which also tells orrery report, or imitatesAzure',
   },
   { text: /\bprocess\.env\b/, only: ['config'], use: 'an option of src/config' },

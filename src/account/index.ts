@@ -41,6 +41,7 @@ export {
   secondaryIndexFields,
   sourceOf,
 } from './commands/secondary-indexes.ts';
+export { demandProvisioned, SERVERLESS_RATE } from './commands/serverless.ts';
 export { demandWithinThroughputLimit, NO_THROUGHPUT_LIMIT } from './commands/throughput-limit.ts';
 export { regionsTrimmedPast, type TrimCommand } from './commands/trims.ts';
 export {

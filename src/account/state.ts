@@ -382,6 +382,8 @@ export interface AccountState {
   readonly automaticFailover: boolean;
   /** Whether provisioned throughput is enforced; undefined leaves that to `--rate-limit`. */
   readonly rateLimit?: boolean;
+  /** See commands/serverless.ts. */
+  readonly serverless?: boolean;
   /** Whether a range may spend throughput that it left unused. */
   readonly burstCapacity?: boolean;
   /** The most RU/s of all offers in all regions together; -1 or undefined for no limit. */

@@ -32,6 +32,9 @@ export interface Settings {
   readonly cassandraPeers?: boolean | undefined;
   /** A template's resources of other providers are skipped with a warning. */
   readonly skipForeignResources?: boolean | undefined;
+  readonly recordNetworkRules?: boolean | undefined;
+  /** Sets `AccountState.serverless` of the default account, and lets the capability set that of others. */
+  readonly serverless?: boolean | undefined;
   /** The only address that MongoDB drivers are told of. */
   readonly mongoAddress?: { readonly host: string; readonly port: number } | undefined;
   /** Origins of the web pages that may be clients; `*` allows every origin. */

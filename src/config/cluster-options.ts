@@ -190,7 +190,7 @@ export const NODE_OPTIONS = {
     variable: false,
     help: "Refill an empty account directory from this node's copy of the account.",
   },
-  ...shared('publicUrl', 'requireTls', 'cassandraPeers', 'skipForeignResources'),
+  ...shared('publicUrl', 'requireTls', 'cassandraPeers', 'skipForeignResources', 'recordNetworkRules'),
   ...shared('apis', 'mongoPort', 'cassandraPort', 'gremlinPort', 'tablePort', 'operationTimeout'),
   ...shared('rateLimit', 'probeSeconds', 'slowMs', 'oidcIssuer', 'oidcAudience', 'cacheSize', 'httpFastPath'),
   ...shared('changeHistory', 'vectorMemory'),

@@ -102,6 +102,12 @@ export const OPTIONS = {
     see: 'apis/management.md#templates',
     help: "Skip a template's resources of other providers with a warning; off unless given.",
   },
+  recordNetworkRules: {
+    type: 'switch',
+    default: undefined,
+    see: 'apis/management.md#network-rules',
+    help: 'Accept virtual network filters and private endpoints without enforcing them; off unless given.',
+  },
   gremlinPort: {
     ...API_PORT,
     help: 'Global Gremlin port: 8901, or a free one with --port or if that is taken.',
@@ -255,6 +261,12 @@ export const OPTIONS = {
     type: 'switch',
     default: false,
     help: 'Refuse what Orrery can do and Azure cannot.',
+  },
+  serverless: {
+    type: 'switch',
+    default: undefined,
+    see: 'concepts/request-units.md#serverless',
+    help: 'Make the account serverless: one region, and no provisioned throughput; off unless given.',
   },
   cors: {
     type: 'text',

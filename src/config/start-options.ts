@@ -103,7 +103,12 @@ export function readOptions(
   const { values } = reading;
   const problems = [...reading.problems];
   for (const word of reading.positionals) problems.push(`unexpected argument '${word}'`);
-  const { regions, regionSpellings } = readRegions(values, problems);
+  const isOneRegion = values.serverless && !reading.sources.has('regions');
+  const { regions, regionSpellings } = readRegions(
+    isOneRegion ? { ...values, regions: values.regions.replace(/,.*/, '') } : values,
+    problems,
+  );
+  if (values.serverless && regions.length > 1) problems.push('--serverless allows one region');
   const data = readData(reading, problems);
   const isStored = (name: keyof typeof OPTIONS) =>
     data !== undefined && !reading.sources.has(name) && hasAccount(data);
@@ -170,6 +175,8 @@ function readSettings(values: Reading<typeof OPTIONS>['values'], problems: strin
     encryptionKeyFile: values.encryptionKeyFile,
     cassandraPeers: values.cassandraPeers,
     skipForeignResources: values.skipForeignResources,
+    recordNetworkRules: values.recordNetworkRules,
+    serverless: values.serverless,
     mongoAddress: readMongoAddress(values.mongoAddress, problems),
     probeSeconds: values.probeSeconds,
     slowMs: values.slowMs,

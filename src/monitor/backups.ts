@@ -1,4 +1,5 @@
 /** How old an account's backup is, how old it may be, and which containers were dropped. */
+
 import { type AccountChange, type AccountState, type ContainerDrop, dropsBy } from '../account/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import { parseAlertRule } from './alert-rule.ts';
@@ -6,6 +7,7 @@ import type { Alerts } from './alerts.ts';
 import type { AccountEvent } from './events.ts';
 import type { Documents } from './files.ts';
 import { DAY_MS, HOUR_MS, MINUTE_MS } from './history.ts';
+import { type Lifetime, lifetimesOf, type NotedLifetimes, withChange } from './lifetimes.ts';
 import { summaryOf } from './summary.ts';
 import type { Samples } from './tier.ts';
 
@@ -34,6 +36,7 @@ interface Stored {
   readonly hasRule?: true;
   /** Newest first. */
   readonly drops: readonly RecordedDrop[];
+  readonly lifetimes?: NotedLifetimes;
 }
 
 const FILE = 'backups';
@@ -77,6 +80,15 @@ export class Backups {
     };
   }
 
+  /** Whether the account has a continuous backup, or a policy that asks for one. */
+  get isContinuous(): boolean {
+    return this.#stored.policy?.intervalMs === 0 || this.#stored.newest?.isContinuous === true;
+  }
+
+  lifetimes(state: AccountState): Lifetime[] {
+    return lifetimesOf(state, this.#stored.lifetimes ?? {});
+  }
+
   get policy(): BackupPolicy | undefined {
     return this.#stored.policy;
   }
@@ -113,6 +125,9 @@ export class Backups {
 
   noteChange(before: AccountState, change: AccountChange): void {
     const atMs = Math.floor(change.atMs ?? this.#runtime.nowMs());
+    const { lifetimes: noted = {} } = this.#stored;
+    const lifetimes = this.isContinuous ? withChange(noted, before, change, atMs) : noted;
+    if (lifetimes !== noted) this.#stored = { ...this.#stored, lifetimes };
     const added = dropsBy(before, change).map(({ rid: _, ...drop }) => ({ ...drop, atMs }));
     if (added.length > 0)
       this.#stored = { ...this.#stored, drops: [...added, ...this.drops].slice(0, DROPS_MAX) };

@@ -50,6 +50,7 @@ import { createTenantHost, tenantLogger } from './service/tenants.ts';
 import {
   applyAllowedRegions,
   applyAllVersionsFeed,
+  applyServerless,
   applyWorkers,
   checkNewRegions,
   checkSameAccount,
@@ -460,6 +461,7 @@ class Server {
     else if (!tenant.isKeyPublic) await rememberOwnKey(directory);
     await applyAllowedRegions(directory, this.#options);
     await applyAllVersionsFeed(directory, this.#options);
+    await applyServerless(directory, this.#options);
     for (const line of ignoredFlags(directory.state, this.#options)) this.#around.terminal.logger.warn(line);
     await applyWorkers(directory, this.#options);
     // Restored regions need new origins before any of them opens its log and numbers a write.

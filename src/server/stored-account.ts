@@ -160,3 +160,10 @@ export async function applyAllVersionsFeed(directory: Directory, options: StartO
     return;
   await directory.execute({ kind: 'changeHistory', minutes: options.allVersionsFeed ? HISTORY_MINUTES : 0 });
 }
+
+/** Applies `--serverless`. A start without the flag leaves the account as it is. */
+export async function applyServerless(directory: Directory, { settings }: StartOptions): Promise<void> {
+  const isOn = settings.serverless;
+  if (isOn !== undefined && isOn !== (directory.state.serverless ?? false))
+    await directory.execute({ kind: 'changeRateLimiting', setting: 'serverless', isOn });
+}

@@ -48,6 +48,7 @@ import { renameContainer } from './rename-container.ts';
 import { decideRestore, type RestoreCommand, staging, withStaged } from './restores.ts';
 import { createScript, deleteScript, replaceScript } from './scripts.ts';
 import { reportOnIndex, withoutIndex, withSource } from './secondary-indexes.ts';
+import { checkServerless } from './serverless.ts';
 import { beginSplit, finishSplit, holdSplit, reportSplit } from './splits.ts';
 import { checkThroughputLimit } from './throughput-limit.ts';
 import { decideTrim } from './trims.ts';
@@ -66,6 +67,7 @@ export function decide<C extends Command>(view: AccountView, command: C): Decisi
   const decision =
     view.state.shards === undefined ? decideAny(view, command) : decideInAllShards(view, command, decideAny);
   checkThroughputLimit(view.state, decision.change);
+  checkServerless(view.state, decision.change);
   const whole = withTerms(view.state, abortingOvertakenMoves(view.state, decision));
   return withShardEdits(view.state, whole) as Decision<CommandResult<C>>;
 }
@@ -277,7 +279,7 @@ function createContainer(view: AccountView, command: Of<'createContainer'>): Dec
   if (view.findContainer(database.id, definition.id)?.definition.id === definition.id) throw nameTaken();
   const isShared = command.throughput === undefined && view.offerFor(database.rid) !== undefined;
   if (isShared) checkShared(view, database.rid);
-  const throughput = isShared ? undefined : (command.throughput ?? DEFAULT_THROUGHPUT);
+  const throughput = command.throughput ?? (isShared || state.serverless ? undefined : DEFAULT_THROUGHPUT);
   const containersMade = allot(database.containersMade + 1, RID_NUMBER_MAX);
   const rid = containerRid(database.rid, containersMade);
   const ranges = initialRanges(definition.partitionKey, throughput && checkThroughput(throughput));

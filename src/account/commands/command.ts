@@ -210,7 +210,7 @@ export type Command =
   | { readonly kind: 'createProbeContainer'; readonly timeMs: number; readonly shard?: number }
   | {
       readonly kind: 'changeRateLimiting';
-      readonly setting: 'rateLimit' | 'burstCapacity';
+      readonly setting: 'rateLimit' | 'burstCapacity' | 'serverless';
       readonly isOn: boolean;
     }
   | ({ readonly kind: 'reportMerge'; readonly containerRid: string } & MergeReport)

@@ -37,6 +37,7 @@ export interface AccountChange {
       | 'consistency'
       | 'topology'
       | 'rateLimit'
+      | 'serverless'
       | 'burstCapacity'
       | 'totalThroughputLimit'
       | 'historyMinutes'

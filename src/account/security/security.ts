@@ -17,6 +17,8 @@ export interface RoleDefinition {
   /** Scopes are relative to the account: empty, `/dbs/D` or `/dbs/D/colls/C`. */
   readonly assignableScopes: readonly string[];
   readonly dataActions: readonly string[];
+  /** The same actions as they were grouped, if there were several groups. */
+  readonly permissions?: readonly (readonly string[])[];
 }
 
 export interface RoleAssignment {

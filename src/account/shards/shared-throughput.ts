@@ -20,7 +20,7 @@ export function sharingShards(account: Account): ReadonlyMap<string, readonly nu
   if (known !== undefined) return known;
   const shards = new Map<string, number[]>();
   for (const container of userContainers(state)) {
-    if (account.offerFor(container.rid) !== undefined) continue;
+    if (state.serverless || account.offerFor(container.rid) !== undefined) continue;
     const all = new Set([...(shards.get(container.databaseRid) ?? []), ...shardsOf(container)]);
     shards.set(
       container.databaseRid,

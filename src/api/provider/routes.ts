@@ -1,6 +1,8 @@
 import { ACCOUNT_ROUTES } from './accounts/account-routes.ts';
 import { KEY_ROUTES } from './accounts/key-routes.ts';
+import { NETWORK_ROUTES } from './accounts/network-rules.ts';
 import { OPERATION_ROUTES } from './accounts/operation-routes.ts';
+import { RESTORABLE_ROUTES } from './accounts/restorable-routes.ts';
 import { ROLE_ROUTES } from './accounts/role-routes.ts';
 import { DATABASE_ROUTES } from './databases/database-routes.ts';
 import { SCRIPT_ROUTES } from './databases/script-routes.ts';
@@ -23,6 +25,8 @@ export const ROUTES: readonly Route[] = [
   ...OPERATION_ROUTES,
   ...KEY_ROUTES,
   ...ROLE_ROUTES,
+  ...NETWORK_ROUTES,
+  ...RESTORABLE_ROUTES,
   ...DATABASE_ROUTES,
   ...SCRIPT_ROUTES,
   ...PROVIDER_METRIC_ROUTES,

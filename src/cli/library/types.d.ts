@@ -9,6 +9,7 @@ export interface StartOptions {
   /** A file or folder of databases, containers and items. */
   seed?: string;
   strict?: boolean;
+  serverless?: boolean;
   rateLimit?: boolean;
   /** Count the requests for `orrery report`. */
   report?: boolean;

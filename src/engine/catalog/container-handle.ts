@@ -1,4 +1,5 @@
 import type { ContainerRecord, DatabaseRecord, PartitionRecord } from '../../account/index.ts';
+import { isHiddenDatabase } from '../../account/index.ts';
 import { isJsonObject, isSharedDouble, type Json, parseWithLongs } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { compileIndexingPolicy, type Indexer, parseIndexPath, TermCounter } from '../../index/index.ts';
@@ -158,7 +159,7 @@ export function prepareContainer(
       : undefined;
   const isPlain = definition.model === undefined && definition.indexingPolicy.indexingMode !== 'none';
   const computed = computedPropertiesOf(definition, isPlain && version >= 3);
-  const costs = isPlain ? strictness?.slowLog?.costs : undefined;
+  const costs = isPlain && !isHiddenDatabase(database.rid) ? strictness?.slowLog?.costs : undefined;
   return {
     record,
     database,

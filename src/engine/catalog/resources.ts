@@ -8,6 +8,7 @@ import {
   type ContainerRecord,
   type DatabaseRecord,
   type Directory,
+  demandProvisioned,
   demandWriteRole,
   isHiddenDatabase,
   rangeById,
@@ -309,10 +310,12 @@ class AccountResources implements Resources {
   // --- offers ------------------------------------------------------------------------------------------
 
   listOffers(): JsonObject[] {
+    demandProvisioned(this.#state);
     return Object.values(this.#state.offers).map((offer) => offerBody(this.#state, offer));
   }
 
   readOffer(rid: string): JsonObject {
+    demandProvisioned(this.#state);
     return offerBody(this.#state, findOffer(this.#state, rid));
   }
 
@@ -322,6 +325,7 @@ class AccountResources implements Resources {
     ifMatch?: string,
     migrateTo?: Throughput['kind'],
   ): Promise<JsonObject> {
+    demandProvisioned(this.#state);
     const offer = findOffer(this.#state, rid);
     if (body._rid !== undefined && body._rid !== offer.rid) {
       throw new DatabaseError(

@@ -19,6 +19,7 @@ import {
   isRateLimited,
   type ListedRange,
   rangesOf,
+  SERVERLESS_RATE,
   userContainers,
 } from '../../account/index.ts';
 import { Histogram, type Settings } from '../../base/index.ts';
@@ -222,7 +223,9 @@ export class Governor {
   /** Applies the current offer and ranges. A budget that remains keeps its consumption. */
   #provision(record: ContainerRecord, nowMs: number): Budget[] {
     const { directory, settings, sharedBudgets } = this.#options;
-    const owner = directory.offerFor(record.rid) === undefined ? record.databaseRid : record.rid;
+    const { serverless } = directory.state;
+    const owner =
+      !serverless && directory.offerFor(record.rid) === undefined ? record.databaseRid : record.rid;
     const rate = throughputRate(directory.offerFor(owner)?.throughput ?? DEFAULT_THROUGHPUT);
     const ids = owner === record.rid ? rangesOf(record).map(({ id }) => id) : ['shared'];
     const shared = owner === record.rid ? undefined : sharedBudgets?.budgetOf(owner);
@@ -231,7 +234,7 @@ export class Governor {
     );
     for (const budget of budgets.values()) {
       budget.provision(nowMs, {
-        rate: rate / ids.length,
+        rate: serverless ? SERVERLESS_RATE : rate / ids.length,
         isEnforced: isRateLimited(directory.state, settings),
         allowsBurst: directory.state.burstCapacity === true,
       });

@@ -137,14 +137,21 @@ function parseComposites(body: JsonObject): JsonObject[][] | undefined {
 function parseSpatials(body: JsonObject, type: IndexingContext['geospatialType']): JsonObject[] | undefined {
   return objectsAt(body, 'spatialIndexes')?.map((given) => {
     const path = indexPath(given.path);
-    // As in Azure, an index covers all types, whichever of them the policy lists.
-    for (const each of listAt(given, 'types') ?? []) wordAt({ types: each }, 'types', SPATIAL_TYPES);
+    // As in Azure, an index covers all types, whichever of them the policy lists. Templates compare their
+    // order.
+    const listed = (listAt(given, 'types') ?? []).map((each) =>
+      wordAt({ types: each }, 'types', SPATIAL_TYPES),
+    );
     const box = objectAt(given, 'boundingBox');
     if (type === 'Geography' && box !== undefined) {
       throw refuse(`The spatial index on '${path}' has a bounding box, which only Geometry containers take.`);
     }
     if (type === 'Geometry') checkBox(path, box);
-    return { path, types: [...SPATIAL_TYPES], ...(box === undefined ? {} : { boundingBox: box }) };
+    return {
+      path,
+      types: [...new Set([...listed, ...SPATIAL_TYPES])],
+      ...(box === undefined ? {} : { boundingBox: box }),
+    };
   });
 }
 

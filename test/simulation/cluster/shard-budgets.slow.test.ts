@@ -130,7 +130,8 @@ test('each shard pays for its own part of a read across shards', () => {
       });
     for (const read of reads) {
       await cluster.sleep(13_000);
-      const { charge } = await read();
+      const result = await read();
+      const charge = result.charge - (result.surcharge ?? 0);
       await cluster.sleep(1_500);
       const paid = peaks();
       // The coordinator's estimate may lie in an earlier window than its refund.

@@ -25,6 +25,8 @@ export interface AccountRequest {
   readonly multipleWriteRegions: boolean;
   readonly automaticFailover: boolean;
   readonly burstCapacity: boolean | undefined;
+  /** Only a new account can become serverless. */
+  readonly serverless?: boolean;
   readonly totalThroughputLimit: number | undefined;
   /** See `AccountState.historyMinutes`. */
   readonly historyMinutes: number | undefined;
@@ -51,8 +53,11 @@ const NEW_ACCOUNT: Current = {
 };
 const REGIONS_MAX = 8;
 const IP_RULES_MAX = 1000;
-/** Refused, because accepting one of these would promise a protection that the server does not give. */
-const UNSUPPORTED = ['isVirtualNetworkFilterEnabled', 'keyVaultKeyUri'];
+/** Azure's default for the Table API. */
+export const NEW_TABLE_ACCOUNT: Current = {
+  ...NEW_ACCOUNT,
+  consistency: { level: 'BoundedStaleness', stalenessOperations: 1_000_000, stalenessSeconds: 86_400 },
+};
 
 export function readAccountRequest(
   body: JsonObject,
@@ -60,8 +65,8 @@ export function readAccountRequest(
   settings?: JsonObject,
 ): AccountRequest {
   const properties = object(body, 'properties') ?? {};
-  const unsupported = UNSUPPORTED.find((name) => properties[name]);
-  if (unsupported !== undefined) throw badRequest(`'${unsupported}' is not supported.`);
+  // Accepting it would promise a protection that the server does not give.
+  if (properties.keyVaultKeyUri) throw badRequest("'keyVaultKeyUri' is not supported.");
   if (objects(properties, 'cors')?.length) throw badRequest("'cors' is set for the whole server, by --cors.");
   const locations = objects(properties, 'locations');
   const regions = locations && readPriorities(locations, current);

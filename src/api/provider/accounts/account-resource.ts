@@ -1,8 +1,10 @@
 /** Renders an account as the JSON resource of Azure's resource-provider API. */
+
 import { foldedRegionName, readRegions, securityOf, writeRegions } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import { accountResourceId } from '../../protocol/index.ts';
 import type { HostedAccount } from '../hosted-account.ts';
+import { object } from '../http/fields.ts';
 import type { Call } from '../http/route.ts';
 import type { AccountRecord } from '../store.ts';
 import { showIdentity, showSettings } from './recorded-settings.ts';
@@ -25,6 +27,10 @@ export function accountResource(call: Call, record: AccountRecord): JsonObject {
   const { name, group, location, kind, tags, capabilities, phase, plan, createdAt } = record;
   const hosted = call.provider.accounts.hostedOf(record);
   const running = call.provider.operations.isLocked(name) ? 'Updating' : 'Succeeded';
+  const shown = new Set(capabilities);
+  const version = object(record.settings, 'apiProperties')?.serverVersion;
+  if (kind === 'MongoDB' && shown.size === 0 && version !== '3.2') shown.add('EnableMongo');
+  if (hosted?.directory.state.serverless) shown.add('EnableServerless');
   return {
     id: accountResourceId(name, group),
     name,
@@ -38,9 +44,9 @@ export function accountResource(call: Call, record: AccountRecord): JsonObject {
       ...showSettings(record),
       provisioningState: phase ?? (hosted ? running : 'Failed'),
       databaseAccountOfferType: 'Standard',
-      capabilities: capabilities.map((capability) => ({ name: capability })),
+      capabilities: [...shown].map((capability) => ({ name: capability })),
       ...(plan && { instanceId: plan.instanceId }),
-      ...(hosted && { ...distribution(call, record, hosted), ...access(call, hosted) }),
+      ...(hosted && { ...distribution(call, record, hosted), ...access(call, record, hosted) }),
     },
   };
 }
@@ -86,13 +92,13 @@ function distribution({ url }: Call, record: AccountRecord, hosted: HostedAccoun
   };
 }
 
-function access({ query }: Call, hosted: HostedAccount): JsonObject {
+function access({ query }: Call, { createdAt }: AccountRecord, hosted: HostedAccount): JsonObject {
   const security = securityOf(hosted.directory.state);
   const { ipRules, isPublic, disableLocalAuth, keys } = security;
-  const generations = Object.entries(keys).map(([kind, { atMs }]) => [
-    KEY_NAMES[kind as keyof typeof keys],
-    { generationTime: new Date(atMs).toISOString() },
-  ]);
+  const generations = Object.entries(KEY_NAMES).flatMap(([kind, name]) => {
+    const time = keys[kind as keyof typeof keys]?.atMs ?? createdAt;
+    return time === undefined ? [] : [[name, { generationTime: new Date(time).toISOString() }]];
+  });
   return {
     ...(String(query.get('api-version')) < IP_RULES_VERSION
       ? { ipRangeFilter: ipRules.join(',') }

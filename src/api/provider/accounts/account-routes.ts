@@ -1,4 +1,5 @@
 /** Accounts and their regions. Each route validates its request before it starts an operation. */
+
 import {
   applyCommand,
   demandWithinThroughputLimit,
@@ -15,9 +16,16 @@ import type { Call, Route } from '../http/route.ts';
 import type { AccountRecord } from '../store.ts';
 import { LOCATIONS, locationNamed } from '../subscription/locations.ts';
 import { demandAllowed } from '../subscription/policies.ts';
-import { type AccountRequest, readAccountRequest, readPriorities, regionNamed } from './account-request.ts';
+import {
+  type AccountRequest,
+  NEW_TABLE_ACCOUNT,
+  readAccountRequest,
+  readPriorities,
+  regionNamed,
+} from './account-request.ts';
 import { accountResource } from './account-resource.ts';
 import { applyPriorities, untilJoined, updateAccount } from './account-update.ts';
+import { admitUnenforced } from './network-rules.ts';
 
 /** The official client ignores the regions of an account called `localhost`. */
 const ACCOUNT_NAME = /^(?!localhost$)(?=.{3,44}$)[a-z\d]+(-[a-z\d]+)*$/;
@@ -73,13 +81,38 @@ function checkPut(call: Call): void {
   else if (call.provider.accounts.hostedOf(record)) readUpdate(call);
 }
 
+function checkNetwork(call: Call): void {
+  const name = 'isVirtualNetworkFilterEnabled';
+  if (object(call.body(), 'properties')?.[name]) admitUnenforced(call, name);
+}
+
+/** Capabilities take effect only under a flag, because programs have sent them to no effect. */
+function readNewAccount({ body, provider, param }: Call): AccountRequest {
+  const { settings, logger } = provider.options;
+  const plain = readAccountRequest(body());
+  const has = (capability: string) => plain.labels.capabilities?.includes(capability);
+  const wanted =
+    settings?.strict && has('EnableTable') ? readAccountRequest(body(), NEW_TABLE_ACCOUNT) : plain;
+  if (!has('EnableServerless')) return wanted;
+  if (!settings?.strict && !settings?.serverless) {
+    logger.warn(
+      `account ${param('account')}: EnableServerless takes effect only under --strict or --serverless`,
+    );
+    return wanted;
+  }
+  if ((wanted.regions?.length ?? 0) > 1)
+    throw badRequest('More than one region is not supported for serverless accounts.');
+  return { ...wanted, serverless: true };
+}
+
 function readCreation(call: Call) {
   const { accounts, options } = call.provider;
   const name = call.param('account');
   if (!ACCOUNT_NAME.test(name))
     throw badRequest("An account's name has 3 to 44 lower-case letters, digits and single inner hyphens.");
   const body = call.body();
-  const wanted = readAccountRequest(body);
+  checkNetwork(call);
+  const wanted = readNewAccount(call);
   const { regions, multipleWriteRegions, consistency } = wanted;
   if (regions === undefined) throw badRequest("'locations' is required.");
   const kind = text(body, 'kind') ?? 'GlobalDocumentDB';
@@ -146,6 +179,7 @@ function readUpdate(call: Call): AccountRequest {
   const body = call.body();
   if ((text(body, 'kind') ?? record.kind) !== record.kind)
     throw badRequest("An account's kind cannot change.");
+  checkNetwork(call);
   const wanted = readAccountRequest(body, state, record.settings);
   const { regions, totalThroughputLimit } = wanted;
   const limited = totalThroughputLimit === undefined ? state : { ...state, totalThroughputLimit };

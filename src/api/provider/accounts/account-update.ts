@@ -15,12 +15,11 @@ export async function updateAccount(
   const old = securityOf(directory.state);
   if (!isDeepStrictEqual({ ...old, ...security }, old))
     await directory.execute({ kind: 'changeSecurity', security });
-  if (wanted.burstCapacity !== undefined && wanted.burstCapacity !== (directory.state.burstCapacity ?? false))
-    await directory.execute({
-      kind: 'changeRateLimiting',
-      setting: 'burstCapacity',
-      isOn: wanted.burstCapacity,
-    });
+  for (const setting of ['burstCapacity', 'serverless'] as const) {
+    const isOn = wanted[setting];
+    if (isOn !== undefined && isOn !== (directory.state[setting] ?? false))
+      await directory.execute({ kind: 'changeRateLimiting', setting, isOn });
+  }
   if (wanted.backupPolicy !== undefined) await hosted.monitor.backups.setPolicy(wanted.backupPolicy);
   const { historyMinutes: minutes } = wanted;
   if (minutes !== undefined && minutes !== (directory.state.historyMinutes ?? 0))

@@ -25,7 +25,8 @@ const DEFAULTS: JsonObject = {
   disableKeyBasedMetadataWriteAccess: false,
   cors: [],
 };
-const MONGO_DEFAULTS: JsonObject = { apiProperties: { serverVersion: '7.0' } };
+const SERVER_VERSION = '7.0';
+const MONGO_DEFAULTS: JsonObject = { apiProperties: {} };
 /**
  * Properties not to record: they take effect elsewhere, or the provider computes them and clients send them
  * back.
@@ -37,17 +38,13 @@ const UNRECORDED = new Set([
   'disableKeyBasedMetadataWriteAccess',
   ...['capabilities', 'databaseAccountOfferType', 'provisioningState', 'instanceId', 'EnabledApiTypes'],
 ]);
-const API_OF_CAPABILITY = new Map([
-  ['EnableCassandra', 'Cassandra'],
-  ['EnableGremlin', 'Gremlin, Sql'],
-  ['EnableTable', 'Table, Sql'],
-]);
 const CHARACTERS_MAX = 16_384;
 
 /** The recorded properties after a request. A property that the request omits keeps its old value. */
 export function readSettings(properties: JsonObject, old: JsonObject = {}): JsonObject {
   const given = Object.entries(properties).filter(
-    ([name, value]) => value !== null && !UNRECORDED.has(name) && !name.endsWith('Endpoint'),
+    ([name, value]) =>
+      value !== null && !isEmptyObject(value) && !UNRECORDED.has(name) && !name.endsWith('Endpoint'),
   );
   for (const [name, value] of given) {
     const usual = [DEFAULTS, MONGO_DEFAULTS].find((defaults) => Object.hasOwn(defaults, name))?.[name];
@@ -103,10 +100,31 @@ export function readIdentity(body: JsonObject): JsonObject | undefined {
   return bounded({ type, ...(userAssignedIdentities && { userAssignedIdentities }) });
 }
 
-export function showSettings({ kind, settings, capabilities }: AccountRecord): JsonObject {
-  const api = capabilities.flatMap((name) => API_OF_CAPABILITY.get(name) ?? [])[0] ?? 'Sql';
-  const ofKind = kind === 'MongoDB' ? { ...MONGO_DEFAULTS, EnabledApiTypes: kind } : { EnabledApiTypes: api };
-  return { ...DEFAULTS, ...ofKind, ...settings };
+/** The one API that the account would have in Azure. */
+export function apiOf({ kind, capabilities }: Pick<AccountRecord, 'kind' | 'capabilities'>): string {
+  if (kind === 'MongoDB') return kind;
+  return (
+    capabilities.flatMap((name) => /^Enable(Cassandra|Gremlin|Table)$/.exec(name)?.[1] ?? [])[0] ?? 'Sql'
+  );
+}
+
+export function showSettings(record: AccountRecord): JsonObject {
+  const { settings } = record;
+  const api = apiOf(record);
+  const EnabledApiTypes = api === 'Gremlin' || api === 'Table' ? `${api}, Sql` : api;
+  const schemaType =
+    text(object(settings, 'analyticalStorageConfiguration'), 'schemaType') ??
+    (api === 'MongoDB' ? 'FullFidelity' : 'WellDefined');
+  const ofMongo = api === 'MongoDB' && {
+    apiProperties: { serverVersion: SERVER_VERSION, ...object(settings, 'apiProperties') },
+  };
+  return {
+    ...DEFAULTS,
+    EnabledApiTypes,
+    ...settings,
+    analyticalStorageConfiguration: { schemaType },
+    ...ofMongo,
+  };
 }
 
 export function showIdentity({ identity = { type: 'None' }, plan, name }: AccountRecord): JsonObject {
@@ -121,6 +139,11 @@ function readBackup(policy: JsonObject): JsonObject {
   if (!/^Continuous$/i.test(type)) throw badRequest("A backup policy's type is Periodic or Continuous.");
   const tier = text(object(policy, 'continuousModeProperties'), 'tier') ?? 'Continuous30Days';
   return { type, continuousModeProperties: { tier } };
+}
+
+/** The Azure CLI sends one for a group of settings that its user has left out. */
+function isEmptyObject(value: Json): boolean {
+  return isJsonObject(value) && Object.keys(value).length === 0;
 }
 
 function bounded(settings: JsonObject): JsonObject {

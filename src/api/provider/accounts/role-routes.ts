@@ -42,13 +42,16 @@ const DEFINITIONS: Collection<RoleDefinition> = {
     assignableScopes: required(texts, properties, 'assignableScopes').map((scope) =>
       readScope(scope, account),
     ),
-    dataActions: required(objects, properties, 'permissions').flatMap(readActions),
+    ...grouped(required(objects, properties, 'permissions').map(readActions)),
   }),
   show: (role, account) => ({
     roleName: role.roleName,
     type: BUILT_IN_ROLES.includes(role) ? 'BuiltInRole' : 'CustomRole',
     assignableScopes: role.assignableScopes.map((scope) => account + scope),
-    permissions: [{ dataActions: [...role.dataActions], notDataActions: [] }],
+    permissions: (role.permissions ?? [role.dataActions]).map((actions) => ({
+      dataActions: [...actions],
+      notDataActions: [],
+    })),
   }),
 };
 
@@ -152,6 +155,10 @@ function readScope(given: string, account: string): string {
   const scope = given.slice(isFull ? account.length : 0).replace(/\/$/, '');
   if (given !== '' && /^(\/dbs\/[^/]+(\/colls\/[^/]+)?)?$/.test(scope)) return scope;
   throw badRequest(`The scope '${given}' must be this account, or its /dbs/D or /dbs/D/colls/C.`);
+}
+
+function grouped(permissions: string[][]): Pick<RoleDefinition, 'dataActions' | 'permissions'> {
+  return { dataActions: permissions.flat(), ...(permissions.length > 1 && { permissions }) };
 }
 
 function readActions(permission: JsonObject): string[] {

@@ -1,11 +1,15 @@
 /** The databases and containers of all five APIs. All changes but a restore complete before the response. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { type ContainerRecord, type DatabaseRecord, isHiddenDatabase } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
+import { selfLink } from '../../../resource/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
+import { apiOf } from '../accounts/recorded-settings.ts';
+import { latestRestorable } from '../accounts/restorable-routes.ts';
 import { badRequest, found, ProviderError } from '../http/errors.ts';
 import { empty, list, ok } from '../http/exchange.ts';
-import { object } from '../http/fields.ts';
+import { integer, object } from '../http/fields.ts';
 import { ACCOUNT } from '../http/paths.ts';
 import type { Call, Route } from '../http/route.ts';
 import { CASSANDRA } from './cassandra-family.ts';
@@ -40,6 +44,12 @@ export const DATABASE_ROUTES: readonly Route[] = [SQL, MONGO, CASSANDRA, GREMLIN
     route('GET', container, (catalog) => catalog.readContainer()),
     route('PUT', container, (catalog) => catalog.putContainer()),
     route('DELETE', container, (catalog) => catalog.delete('deleteContainer', catalog.container)),
+    {
+      ...route('POST', `${container}/retrieveContinuousBackupInformation`, (catalog) =>
+        catalog.backupInformation(),
+      ),
+      right: 'read' as const,
+    },
     ...throughputRoutes(container, (call) => found(new Catalog(family, call).container, call.id).rid),
   ];
   if (family.databases === undefined) return ofContainers;
@@ -53,6 +63,22 @@ export const DATABASE_ROUTES: readonly Route[] = [SQL, MONGO, CASSANDRA, GREMLIN
   ];
 });
 
+/**
+ * Under `--strict`, an account that was created with one API manages only that one, and NoSQL where Azure
+ * does.
+ */
+function demandApi(call: Call, { api }: Family): void {
+  const { record } = call.account();
+  if (!call.provider.options.settings?.strict || record.plan === undefined) return;
+  const [own, asked] = [apiOf(record).toLowerCase(), api === 'mongo' ? 'mongodb' : (api ?? 'sql')];
+  if (own === asked || (asked === 'sql' && (own === 'gremlin' || own === 'table'))) return;
+  throw new ProviderError(
+    405,
+    'MethodNotAllowed',
+    `Requests for API ${asked} are not supported for this account.`,
+  );
+}
+
 /** One API's part of an account's catalog, as one request addresses it. */
 class Catalog {
   readonly #family: Family;
@@ -60,6 +86,7 @@ class Catalog {
   readonly #target: Target;
 
   constructor(family: Family, call: Call) {
+    demandApi(call, family);
     this.#family = family;
     this.#call = call;
     const database = family.fixedDatabase ?? call.param('database');
@@ -110,6 +137,11 @@ class Catalog {
     return ok(await this.#showContainer(this.#call.id, found(this.container, this.#call.id)));
   }
 
+  backupInformation(): HttpResponse {
+    found(this.container, this.#call.id);
+    return latestRestorable(this.#call);
+  }
+
   async putContainer(): Promise<HttpResponse> {
     const family = this.#family;
     const definition = this.#definition(this.#target.container);
@@ -127,23 +159,30 @@ class Catalog {
         if (this.database === undefined) throw error;
       });
     }
+    const analyticalStorageTtl =
+      family.api === 'mongo' || family.api === 'cassandra'
+        ? integer(resource, 'analyticalStorageTtl')
+        : undefined;
     const existing = this.container;
     if (existing === undefined) await family.createContainer(definition, this.#existingDatabase().rid);
     else {
       await family.updateContainer?.(definition, existing);
       if (definition.throughput) await setThroughput(this.#call, existing.rid, definition.throughput);
     }
-    await this.#keepSpelling(family.spellingOf?.(definition));
+    await this.#keepSpelling({
+      ...family.spellingOf?.(definition),
+      ...(analyticalStorageTtl !== undefined && { analyticalStorageTtl }),
+    });
     return this.readContainer();
   }
 
-  async #keepSpelling(spelling: JsonObject | undefined): Promise<void> {
+  async #keepSpelling(spelling: JsonObject): Promise<void> {
     const { record, hosted } = this.#call.account();
     const { rid } = found(this.container, this.#call.id);
-    if (isDeepStrictEqual(spelling, record.spellings?.[rid])) return;
+    if (isDeepStrictEqual(spelling, record.spellings?.[rid] ?? {})) return;
     await this.#call.provider.store.update(({ accounts }) => {
       const draft = accounts.find(({ name }) => name === record.name);
-      if (draft === undefined || spelling === undefined) return;
+      if (draft === undefined) return;
       const rids = new Set(Object.values(hosted.directory.state.containers).map((one) => one.rid));
       const kept = Object.entries(draft.spellings ?? {}).filter(([other]) => rids.has(other));
       draft.spellings = { ...Object.fromEntries(kept), [rid]: spelling };
@@ -192,12 +231,20 @@ class Catalog {
     const spelling = this.#call.account().record.spellings?.[record.rid];
     const timeMs = this.#call.provider.options.runtime.nowMs();
     const members = await this.#family.describe?.({ ...this.#target, container, timeMs }, record, spelling);
-    return this.#show(id, record, { id: container, ...members });
+    const { analyticalStorageTtl } = spelling ?? {};
+    return this.#show(id, record, {
+      id: container,
+      ...members,
+      ...(analyticalStorageTtl !== undefined && { analyticalStorageTtl }),
+    });
   }
 
   #show(id: string, record: DatabaseRecord | ContainerRecord, members: JsonObject): JsonObject {
     const offer = findOffer(this.#call, record.rid);
     const options = offer === undefined ? {} : showThroughput(offer.throughput);
-    return childResource(id, { resource: { ...members, ...systemProperties(record) }, options });
+    return childResource(id, {
+      resource: { ...members, ...systemProperties(record), _self: selfLink(record.rid) },
+      options,
+    });
   }
 }

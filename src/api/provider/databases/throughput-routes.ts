@@ -1,5 +1,7 @@
 /** The throughput of a database or container, for every API. */
+
 import type { OfferRecord } from '../../../account/index.ts';
+import { demandProvisioned } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import {
   migratedThroughput,
@@ -58,7 +60,10 @@ function minimumOf(offer: OfferRecord, kind: Throughput['kind']): number {
 /** The routes below the database or container at `owner`. */
 export function throughputRoutes(owner: string, ridOf: (call: Call) => string): Route[] {
   const path = `${owner}/throughputSettings/default`;
-  const offerOf = (call: Call) => found(findOffer(call, ridOf(call)), "The resource's own throughput");
+  const offerOf = (call: Call) => {
+    demandProvisioned(call.account().hosted.directory.state);
+    return found(findOffer(call, ridOf(call)), "The resource's own throughput");
+  };
   const read = (call: Call) => showSettings(call, offerOf(call));
   const put = async (call: Call) => {
     const throughput = readThroughput(object(object(call.body(), 'properties'), 'resource'));

@@ -108,7 +108,9 @@ function ownerHeaders({ route, service }: Exchange, container: JsonObject): stri
   const hasOffer = Object.values(service.engine.account.offers).some(
     ({ resourceRid }) => resourceRid === container._rid,
   );
-  return hasOffer ? headers : [...headers, 'x-ms-share-throughput', 'true'];
+  return hasOffer || service.engine.account.serverless
+    ? headers
+    : [...headers, 'x-ms-share-throughput', 'true'];
 }
 
 async function quotaHeaders(

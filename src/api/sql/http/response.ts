@@ -18,7 +18,7 @@ const SERVICE_VERSION = 'version=2.14.0.0';
 const SCHEMA_VERSION = '1.18';
 
 /** Request units of operations on metadata, which draw on no container's throughput. */
-export const METADATA_CHARGE = { read: 1, feed: 2, write: 2 } as const;
+export const METADATA_CHARGE = { read: 1, feed: 2, write: 4.95, replace: 9.9 } as const;
 
 /** The headers of every answer, failures included. */
 export function commonHeaders(exchange: Pick<Exchange, 'activityId'>, charge: number): string[] {
@@ -120,7 +120,8 @@ export function resourceResponse(
   resource: JsonObject,
   extra: readonly string[] = [],
 ): HttpResponse {
-  const charge = exchange.request.method === 'GET' ? METADATA_CHARGE.read : METADATA_CHARGE.write;
+  const charge =
+    METADATA_CHARGE[exchange.request.method === 'GET' ? 'read' : status === 201 ? 'write' : 'replace'];
   const headers = [...commonHeaders(exchange, charge), 'etag', String(resource._etag), ...extra];
   headers.push('x-ms-request-duration-ms', durationText(exchange));
   return { status, headers, body: JSON.stringify(resource) };

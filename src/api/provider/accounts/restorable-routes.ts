@@ -1,0 +1,167 @@
+/**
+ * What an account with a continuous backup policy offers to restore: its databases and containers, also
+ * dropped ones.
+ */
+import { foldedRegionName } from '../../../account/index.ts';
+import type { JsonObject } from '../../../base/index.ts';
+import type { Lifetime } from '../../../monitor/index.ts';
+import { containerBody, selfLink } from '../../../resource/index.ts';
+import type { HttpResponse } from '../../../runtime/index.ts';
+import { parseRestoreTime, SUBSCRIPTION_ID } from '../../protocol/index.ts';
+import type { HostedAccount } from '../hosted-account.ts';
+import { badRequest, found } from '../http/errors.ts';
+import { list, ok } from '../http/exchange.ts';
+import { NAMESPACE, SUBSCRIPTION, sameName, typeOfId } from '../http/paths.ts';
+import type { Call, Route } from '../http/route.ts';
+import type { AccountRecord } from '../store.ts';
+import { apiOf } from './recorded-settings.ts';
+
+const ACCOUNTS = `${SUBSCRIPTION}${NAMESPACE}/locations/{location}/restorableDatabaseAccounts`;
+const INSTANCE = `${ACCOUNTS}/{instance}`;
+
+/** An API, its name in the routes, that of its containers there, and the member that lists them. */
+const FAMILIES = [
+  [undefined, 'Sql', 'SqlContainers', 'collectionNames'],
+  ['mongo', 'Mongodb', 'MongodbCollections', 'collectionNames'],
+  ['gremlin', 'Gremlin', 'Graphs', 'graphNames'],
+] as const;
+
+const get = (path: string, run: Route['run']): Route => ({ method: 'GET', path, run });
+
+export const RESTORABLE_ROUTES: readonly Route[] = [
+  get(`${SUBSCRIPTION}${NAMESPACE}/restorableDatabaseAccounts`, (call) => list(restorables(call).map(show))),
+  get(ACCOUNTS, (call) => list(restorables(call).map(show))),
+  get(INSTANCE, (call) => ok(show(instanceOf(call)))),
+  ...FAMILIES.flatMap(([api, name, containers, member]) => [
+    get(`${INSTANCE}/restorable${name}Databases`, (call) =>
+      events(call, api, ({ databaseRid }) => databaseRid === undefined),
+    ),
+    get(`${INSTANCE}/restorable${containers}`, (call) => {
+      const rid = call.query.get(`restorable${name}DatabaseRid`);
+      return events(
+        call,
+        api,
+        ({ databaseRid }) => databaseRid !== undefined && databaseRid === (rid ?? databaseRid),
+      );
+    }),
+    get(`${INSTANCE}/restorable${name}Resources`, (call) => {
+      const all = existing(call, api);
+      const namesIn = (rid: string) => all.filter((one) => one.databaseRid === rid).map(({ id }) => id);
+      const databases = all.filter(({ databaseRid }) => databaseRid === undefined);
+      return list(
+        databases.map(({ id, rid }) => ({ ...named(call, id), databaseName: id, [member]: namesIn(rid) })),
+      );
+    }),
+  ]),
+  get(`${INSTANCE}/restorableTables`, (call) => events(call, 'table', isContainer)),
+  get(`${INSTANCE}/restorableTableResources`, (call) =>
+    list(
+      existing(call, 'table')
+        .filter(isContainer)
+        .map(({ id }) => named(call, id)),
+    ),
+  ),
+];
+
+interface Restorable {
+  readonly record: AccountRecord;
+  readonly hosted: HostedAccount;
+}
+
+/** Until `orrery backup` has run, only the empty account at its creation could be restored. */
+export function latestRestorable(call: Call): HttpResponse {
+  const { record, hosted } = call.account();
+  if (!hosted.monitor.backups.isContinuous) throw badRequest('The account has no continuous backup policy.');
+  const coveredMs = hosted.monitor.backups.status?.coveredMs;
+  if (coveredMs === undefined)
+    call.provider.options.logger.warn(
+      `account ${record.name} has no backup yet: run orrery backup --continuous`,
+    );
+  const time = new Date(coveredMs ?? record.createdAt ?? 0).toLocaleString('en-US', { timeZone: 'UTC' });
+  return ok({ continuousBackupInformation: { latestRestorableTimestamp: time.replaceAll(/,?\s/g, ' ') } });
+}
+
+function restorables({ provider, caller, param }: Call): Restorable[] {
+  const location = foldedRegionName(param('location'));
+  return provider.store.state.accounts.flatMap((record) => {
+    const hosted = provider.accounts.hostedOf(record);
+    if (!hosted?.monitor.backups.isContinuous || (record.plan && caller.isConfined)) return [];
+    const places = ['', record.location, ...hosted.directory.state.regions.map(({ name }) => name)];
+    return places.map(foldedRegionName).includes(location) ? [{ record, hosted }] : [];
+  });
+}
+
+const instanceIdOf = ({ plan, name }: AccountRecord): string => plan?.instanceId ?? name;
+const timeText = (time: number | string): string => new Date(time).toISOString().replace(/\.\d+/, '');
+
+function instanceOf(call: Call): Restorable {
+  return found(
+    restorables(call).find(({ record }) => sameName(instanceIdOf(record), call.param('instance'))),
+    call.id,
+  );
+}
+
+function show({ record, hosted }: Restorable): JsonObject {
+  const [name, creationTime] = [instanceIdOf(record), timeText(record.createdAt ?? 0)];
+  const place = `${NAMESPACE}/locations/${foldedRegionName(record.location)}`;
+  const id = `/subscriptions/${SUBSCRIPTION_ID}${place}/restorableDatabaseAccounts/${name}`;
+  const restorableLocations = hosted.directory.state.regions.map((region) => ({
+    locationName: region.name,
+    regionalDatabaseAccountInstanceId: name,
+    creationTime,
+  }));
+  const properties = { accountName: record.name, apiType: apiOf(record), creationTime, restorableLocations };
+  return { id, name, type: typeOfId(id), location: record.location, properties };
+}
+
+function isContainer({ databaseRid }: Lifetime): boolean {
+  return databaseRid !== undefined;
+}
+
+function named(call: Call, name: string): JsonObject {
+  return { id: `${call.id}/${name}`, type: typeOfId(`${call.id}/-`), name };
+}
+
+function lifetimes(call: Call, api: Lifetime['api']): Lifetime[] {
+  const { monitor, directory } = instanceOf(call).hosted;
+  return monitor.backups.lifetimes(directory.state).filter((one) => one.api === api);
+}
+
+function timeIn({ query }: Call, name: string): number | undefined {
+  const text = query
+    .get(name)
+    ?.replace(' ', 'T')
+    .replace(/T[\d:.]+$/, '$&Z');
+  const ms = text === undefined ? undefined : parseRestoreTime(text);
+  if (Number.isNaN(ms)) throw badRequest(`'${name}' must be a time like 2027-01-05T10:00:00Z.`);
+  return ms;
+}
+
+function existing(call: Call, api: Lifetime['api']): Lifetime[] {
+  const atMs = timeIn(call, 'restoreTimestampInUtc') ?? call.provider.options.runtime.nowMs();
+  return lifetimes(call, api).filter(({ fromMs, toMs = Infinity }) => fromMs <= atMs && atMs < toMs);
+}
+
+function events(call: Call, api: Lifetime['api'], isWanted: (one: Lifetime) => boolean): HttpResponse {
+  const { containers } = instanceOf(call).hosted.directory.state;
+  const [startMs, endMs] = [timeIn(call, 'startTime') ?? 0, timeIn(call, 'endTime') ?? Infinity];
+  const eventsOf = (one: Lifetime): JsonObject[] => {
+    const { id, rid, fromMs, toMs } = one;
+    const definition = containers[rid]?.definition;
+    const body = { ...(definition && containerBody(definition)), id, _rid: rid, _self: selfLink(rid) };
+    const shown = api === undefined && { [isContainer(one) ? 'container' : 'database']: body };
+    return Object.entries({ Create: fromMs, Delete: toMs }).flatMap(([operationType, ms]) => {
+      if (ms === undefined || ms < startMs || ms > endMs) return [];
+      const resource = {
+        _rid: rid,
+        eventTimestamp: timeText(ms),
+        ownerId: id,
+        ownerResourceId: rid,
+        operationType,
+        ...shown,
+      };
+      return { ...named(call, `${operationType}-${rid}`), properties: { resource } };
+    });
+  };
+  return list(lifetimes(call, api).filter(isWanted).flatMap(eventsOf));
+}
