@@ -29,7 +29,7 @@ export function accountResource(call: Call, record: AccountRecord): JsonObject {
   const running = call.provider.operations.isLocked(name) ? 'Updating' : 'Succeeded';
   const shown = new Set(capabilities);
   const version = object(record.settings, 'apiProperties')?.serverVersion;
-  if (kind === 'MongoDB' && shown.size === 0 && version !== '3.2') shown.add('EnableMongo');
+  if (kind === 'MongoDB' && version !== '3.2') shown.add('EnableMongo');
   if (hosted?.directory.state.serverless) shown.add('EnableServerless');
   return {
     id: accountResourceId(name, group),
