@@ -22,7 +22,7 @@ const DEPLOYMENTS = {
   workers: { options: { workers: 2 }, scenarios: ['priorities', 'loss', 'home'] },
   'strong-workers': { options: { ...STRONG, workers: 2 }, scenarios: ['forced'] },
   cluster: { clusterFlags: [], scenarios: ['priorities', 'loss'] },
-  'three-region-cluster': { clusterFlags: [`--regions=${[A, B, C]}`], scenarios: ['home'] },
+  'three-region-cluster': { clusterFlags: [], regions: [A, B, C], scenarios: ['home'] },
   'strong-cluster': { clusterFlags: ['--write=single', '--consistency=Strong'], scenarios: ['forced'] },
 };
 
@@ -169,11 +169,11 @@ runStep(module, 'go', 'mod', 'download');
 if (install) process.exit();
 const program = join(cacheFolder('porcupine'), 'load');
 runStep(module, 'go', 'build', '-o', program, '.');
-for (const [name, { options, clusterFlags, scenarios }] of Object.entries(DEPLOYMENTS)) {
+for (const [name, { options, clusterFlags, regions, scenarios }] of Object.entries(DEPLOYMENTS)) {
   for (const scenario of on === undefined || on === name ? scenarios.filter(isSelected) : []) {
     console.log(`${scenario}: ${SCENARIOS[scenario].title}`);
     const server = await (clusterFlags
-      ? startLocalCluster(clusterFlags)
+      ? startLocalCluster(clusterFlags, regions)
       : start({ ...options, regions: [A, B, C] }));
     try {
       console.log(`passed ${scenario} on ${name}: ${await play(scenario, server, program)}`);
