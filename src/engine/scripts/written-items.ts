@@ -3,7 +3,7 @@ import { type Json, type JsonObject, stringifyJson } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { etagOf, type ItemKey, itemKey, type Transaction } from '../../partition/index.ts';
 import { matchPartitionKey, type ReadItem } from '../../resource/index.ts';
-import { readFor, idOf } from '../items/item-decision.ts';
+import { idOf, readFor } from '../items/item-decision.ts';
 import { hasLongNumber, signZeros, withDigits } from './script-items.ts';
 import type { ScriptScope } from './script-links.ts';
 
