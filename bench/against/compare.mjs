@@ -10,6 +10,9 @@ import { WORKLOADS } from './workloads.mjs';
 
 /** One client process can keep this many pairs busy. */
 const PAIRS_AT_ONCE = 2;
+const REPEATS = { least: 2, usual: 4 };
+/** Without `--repeats`, a third or fourth pair starts only if it should end by then. */
+const SECONDS_MAX = 560;
 
 /** @returns {number[]} */
 function allowedCores() {
@@ -28,19 +31,25 @@ function workloadsWith(text) {
   })).filter(({ rows }) => rows.some(({ name }) => name));
 }
 
-/** @param {string} other @param {import('./workloads.mjs').Workload[]} workloads @param {number} repeats */
+/** @param {string} other @param {import('./workloads.mjs').Workload[]} workloads @param {number} [repeats] */
 async function measure(other, workloads, repeats) {
   const names = workloads.flatMap(({ rows }) => rows.flatMap(({ name }) => name ?? []));
   const costs = new Map(names.map((name) => [name, []]));
-  const pairs = workloads.flatMap((workload) => Array(repeats).fill(workload));
+  const rounds = [REPEATS.least, (repeats ?? REPEATS.usual) - REPEATS.least];
+  const pairs = rounds.flatMap((count) => workloads.flatMap((workload) => Array(count).fill(workload)));
+  const secondsOf = new Map();
   const queue = pairs.entries();
   const runOn = async (core) => {
     for (const [at, workload] of queue) {
+      const start = process.uptime();
+      const isOptional = repeats === undefined && at >= REPEATS.least * workloads.length;
+      if (isOptional && start + (secondsOf.get(workload) ?? 0) > SECONDS_MAX) continue;
       process.stderr.write(`pair ${at + 1} of ${pairs.length}, after ${number(process.uptime(), 0)} s\n`);
       // Each build starts first in half of the pairs.
       const inOrder = (two) => (at % 2 === 0 ? two : two.toReversed());
       for (const [name, cpuUs] of await measurePair(inOrder([CHECKOUT, other]), workload, core))
         costs.get(name).push(inOrder(cpuUs));
+      secondsOf.set(workload, process.uptime() - start);
     }
   };
   await Promise.all(allowedCores().slice(-PAIRS_AT_ONCE).map(runOn));
@@ -52,9 +61,10 @@ async function measure(other, workloads, repeats) {
  *
  * @param {{ against: string, repeats?: number, rows?: string }} flags
  */
-export async function compare({ against, repeats = 4, rows = '', ...others }) {
+export async function compare({ against, repeats, rows = '', ...others }) {
   for (const flag of Object.keys(others)) quit(`--${flag} does not go with --against`);
-  if (!Number.isInteger(repeats) || repeats < 2) quit(`--repeats must be 2 or more, not ${repeats}`);
+  if (repeats !== undefined && (!Number.isInteger(repeats) || repeats < REPEATS.least))
+    quit(`--repeats must be 2 or more, not ${repeats}`);
   const workloads = workloadsWith(rows);
   if (workloads.length === 0) quit(`--rows: no row has "${rows}" in its name`);
   requireProgram('taskset', 'it is part of util-linux');
