@@ -11,13 +11,7 @@
  */
 
 import { finish, type Steps } from '../../base/index.ts';
-import {
-  ARRAY_ELEMENT,
-  DERIVED_NAME,
-  GEOMETRY_CELLS,
-  type PathSegment,
-  TEXT_WORDS,
-} from '../../index/index.ts';
+import { ARRAY_ELEMENT, GEOMETRY_CELLS, type PathSegment, TEXT_WORDS } from '../../index/index.ts';
 import { type IndexedPath, indexedPath } from '../../scan/index.ts';
 import type { Binder, Evaluator, Frame } from '../binder/binder.ts';
 import { onlyPathIn } from '../binder/column-paths.ts';
@@ -29,6 +23,7 @@ import { indexedExpressions } from '../syntax/indexed-expressions.ts';
 import { type CallNode, type Expression, forEachPart, type LikeNode } from '../syntax/syntax.ts';
 import { needsItemInAzure } from './azure-access.ts';
 import { findCaseless } from './caseless-condition.ts';
+import { candidatesOf, isOfComputed } from './computed-condition.ts';
 import type { Comparison, Condition, PrefixCondition, TypeCheck, ValuesCondition } from './condition.ts';
 import { existsSteps, type PathNames } from './element-condition.ts';
 
@@ -119,15 +114,9 @@ function findOne(expression: Expression, names: PathNames, binder: Binder): Cond
   const isKnown = lookUp.kind !== 'opaque' || lookUp.narrowed !== undefined;
   let found = isKnown ? lookUp : findTested(expression, names, binder);
   if (!isKnown && needsItemInAzure(expression)) found = { ...found, needsItemInAzure: true };
-  else if (isKnown && isOfComputed(found)) found = { kind: 'opaque', narrowed: found };
+  else if (isKnown && isOfComputed(found)) found = candidatesOf(found);
   // Long queries have no `LastAccess`, the only user of `isOfText`.
   return binder.isPiecemeal || hasParameters(expression) ? found : { ...found, isOfText: true };
-}
-
-/** The index of a computed property gives only candidates: see computed-index.ts. */
-function isOfComputed(condition: Condition): boolean {
-  if ('terms' in condition) return condition.terms.some(isOfComputed);
-  return 'path' in condition && String(condition.path.segments[0]).startsWith(DERIVED_NAME);
 }
 
 /** For an expression that no index range answers: a test of each indexed value, or a caseless lookup. */
@@ -154,7 +143,8 @@ function findValues(
   within: ValuesCondition['within'],
 ): ValuesCondition | undefined {
   const property = onlyPathIn(expression, itemsAmong(names));
-  if (property === undefined) return undefined;
+  // A range of computed values says nothing about the values of the property that they derive from.
+  if (property === undefined || (within !== undefined && isOfComputed(within))) return undefined;
   const holds = compilePredicate(expression, binder);
   return { kind: 'values', path: indexedPath(property), property, holds, within };
 }
@@ -163,11 +153,9 @@ function findValues(
 function findLookUp(expression: Expression, names: PathNames, binder: Binder): Condition {
   if (isLiteral(expression, 'execution'))
     return { kind: 'fixed', value: compileExpression(expression, binder) };
+  const flag = expression.kind === 'name' ? undefined : propertyPath(expression, names);
+  if (flag !== undefined) return { kind: 'compare', path: flag, operator: '=', value: () => true };
   switch (expression.kind) {
-    case 'member': {
-      const path = propertyPath(expression, names);
-      return path === undefined ? OPAQUE : { kind: 'compare', path, operator: '=', value: () => true };
-    }
     case 'unary': {
       if (expression.operator !== 'NOT') return OPAQUE;
       const { operand } = expression;
