@@ -176,8 +176,57 @@ describe.each(processLayouts(['one process', []], ['workers', ['--workers', '2']
       ['c.a = c.b + 500', 1, 0],
       ['c.pk = 1 AND c.a = c.b + 500', 1, 0],
       ["LOWER(c.name) = 'name 7'", 1, 1],
+      ['ABS(c.a) = 7', 1, 1],
+      ['floor(c.a / 2) = 7', 1, 1],
+      ['c.a = ABS(-7)', 0, 0],
     ])
       expect.soft(await costsOf(() => ids(where)), where).toMatchObject({ scans, azureScans });
+  });
+
+  test('NoSQL: a count that tests every item is a scan', async () => {
+    const { container } = await filled();
+    const count = () => container.items.query('SELECT VALUE COUNT(1) FROM c WHERE c.b = c.c').fetchAll();
+    expect((await costsOf(count)).scans).toBe(1);
+  });
+
+  test('NoSQL: the pages of a scan in Azure pay for each item once', async () => {
+    const { ids } = await filled();
+    const beyondPages = async (maxItemCount) => {
+      const { requestUnits, requests } = await costsOf(() => ids('ABS(c.a) > 9', { maxItemCount }));
+      return requestUnits - 2.8 * requests;
+    };
+    expect(await beyondPages(50)).toBeCloseTo(await beyondPages(1000), 0);
+  });
+
+  test('NoSQL: no index is advised for an OR that scans anyway', async () => {
+    const { ids } = await filled({ indexingPolicy: { includedPaths: [], excludedPaths: [{ path: '/*' }] } });
+    for (const other of ['c.b = c.c', "UPPER(c.name) = 'X'"])
+      expect(await costsOf(() => ids(`c.a = 7 OR ${other}`))).toMatchObject({ scans: 1, advice: [] });
+  });
+
+  test('NoSQL: no index is advised beside an id', async () => {
+    const { ids } = await filled({ indexingPolicy: { includedPaths: [], excludedPaths: [{ path: '/*' }] } });
+    expect(await costsOf(() => ids("c.id = '7' AND c.a = 7"))).toMatchObject({ scans: 0, advice: [] });
+  });
+
+  test('NoSQL: a composite index is advised only where it pays', async () => {
+    const { ids, change } = await filled();
+    expect(
+      (await costsOf(() => ids('c.pk = 1 AND c.b = 7 ORDER BY c.a DESC OFFSET 0 LIMIT 1'))).advice,
+    ).toEqual([]);
+    const work = () => ids('c.pk = 1 AND c.a > 9 AND c.b = c.c');
+    const { advice, requestUnits } = await costsOf(work);
+    await change(({ indexingPolicy }) => Object.assign(indexingPolicy, JSON.parse(advice[0])));
+    await expect.poll(async () => (await costsOf(work)).requestUnits, POLL).toBeLessThan(requestUnits);
+  });
+
+  test('MongoDB: the advice for an $or beside a wide range pays, and a distinct is a scan', async () => {
+    const { documents, apply } = await collection();
+    expect((await costsOf(() => documents.distinct('pk'))).scans).toBe(1);
+    await expectAdviceToPay(
+      () => documents.countDocuments({ c: { $gte: 0 }, $or: [{ a: 7 }, { b: 9 }] }),
+      apply,
+    );
   });
 
   test('an indexed computed property cures a scan, and follows writes and its definition', async () => {

@@ -91,7 +91,8 @@ function checked(
 
 /**
  * `tolerance` is the share by which request units may grow. Charges and scans of another cost model are not
- * comparable, so the requests and the items read stand in for them.
+ * comparable, so the requests and the items read stand in for them. Nor has such a baseline met all of
+ * the NoSQL API's strict checks.
  * @throws CommandError if the file is no report.
  */
 export function baselineGate(file: Json, tolerance: number): Gate {
@@ -112,8 +113,13 @@ export function baselineGate(file: Json, tolerance: number): Gate {
     ...operations.flatMap((row) => {
       const subject = subjectOf(row);
       const before = earlier.get(subject);
+      // DISTINCT had another order then, and so read other items.
+      if (before !== undefined && costModel !== baseline.costModel && /^SELECT DISTINCT/i.test(row.shape))
+        return [];
       if (before !== undefined && costModel !== baseline.costModel)
         return over('itemsReadEach', subject, readEach(row), allowing(readEach(before) + READS_OF_A_PAGE));
+      // The first model counted a scan only if it could advise an index.
+      if (costModel !== baseline.costModel && row.indexes.length === 0) return [];
       return [
         ...(before
           ? over('requestUnitsEach', subject, unitsPerRequest(row), allowing(unitsPerRequest(before)))
@@ -122,6 +128,7 @@ export function baselineGate(file: Json, tolerance: number): Gate {
       ];
     }),
     ...strictRefusals
+      .filter(({ api }) => api !== 'nosql' || costModel === baseline.costModel)
       .filter((refusal) => !known.has(refusalOf(refusal)))
       .flatMap((refusal) => over('strictRefusals', refusalOf(refusal), refusal.requests, 0)),
   ];

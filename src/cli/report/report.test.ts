@@ -57,6 +57,17 @@ test.each([
   expect(figuresOf(baselineGate(reportWith({ itemsRead: 10 }), 0.1), report)).toEqual(expected);
 });
 
+test('a baseline of an earlier cost model passes what its release could not see', () => {
+  const found = (indexes, api) => {
+    const strictRefusals = [{ api, container: '', text: 'new', requests: 1 }];
+    const report = reportWith({ container: 'd/new', scans: 1, indexes }, { costModel: 2, strictRefusals });
+    return figuresOf(baselineGate(reportWith(), 0.1), report);
+  };
+  expect([found([], 'nosql'), found(['index'], 'mongo')]).toEqual([[], ['scans', 'strictRefusals']]);
+  const distinct = (itemsRead, more?) => reportWith({ shape: 'SELECT DISTINCT TOP ?', itemsRead }, more);
+  expect(figuresOf(baselineGate(distinct(10), 0.1), distinct(2000, { costModel: 2 }))).toEqual([]);
+});
+
 test('a budget is no baseline', () => {
   expect(() => baselineGate({ scans: 0 }, 0)).toThrow('the output of orrery report');
 });

@@ -1,7 +1,7 @@
 /** What Azure would charge for a page that has run, by a formula that fits its published figures. */
 import type { Access, QuerySource } from '../../scan/index.ts';
 import { type CompiledQuery, frameFor } from '../binder/compiled-query.ts';
-import { azureCondition, comparisonsIn, isNarrowed } from '../planner/azure-access.ts';
+import { azureCondition, comparisonsIn, isNarrowed, testsValues } from '../planner/azure-access.ts';
 import type { Condition } from '../planner/condition.ts';
 import { bindCondition } from '../planner/plan.ts';
 import type { ExecuteOptions, QueryPage } from './execute-options.ts';
@@ -50,8 +50,33 @@ function filterOf(compiled: CompiledQuery): Filter {
   return filter;
 }
 
-/** The source must still be open. The first page pays for all the items that only Azure would load. */
+/** The source must still be open. The first page pays for all the items of a scan in Azure. */
 export async function priceOf(
+  compiled: CompiledQuery,
+  options: ExecuteOptions,
+  page: QueryPage,
+): Promise<PagePrice> {
+  const { condition } = compiled;
+  const { retrievedCount, indexHits, postings = 0 } = page;
+  if (retrievedCount <= indexHits || condition === undefined || !testsValues(condition, options.indexer))
+    return priceOfReads(compiled, options, page);
+  // How many items a page samples before it turns to the index depends on the store's layout. They are free.
+  const count = await countInScope(options);
+  const price = await priceOfReads(compiled, options, {
+    ...page,
+    retrievedCount: indexHits,
+    retrievedBytes: (page.retrievedBytes * indexHits) / retrievedCount,
+    postings: Math.min(postings, count * filterOf(compiled).comparisons),
+  });
+  const hasScanned = retrievedCount >= count && isWasteful(retrievedCount, indexHits);
+  return hasScanned ? { ...price, scan: 'here' } : price;
+}
+
+function isWasteful(loaded: number, kept: number): boolean {
+  return loaded > 2 * kept + SURPLUS_MAX;
+}
+
+async function priceOfReads(
   compiled: CompiledQuery,
   options: ExecuteOptions,
   page: QueryPage,
@@ -62,15 +87,21 @@ export async function priceOf(
   const { source, indexer, epkRange } = options;
   const isOfKey = epkRange !== undefined && epkRange.min !== '' && epkRange.max.startsWith(epkRange.min);
   const isIndexed = (one: Condition | undefined) => one !== undefined && isNarrowed(one, indexer);
-  const isWasteful = (loaded: number, kept: number) => loaded > 2 * kept + SURPLUS_MAX;
+  // An aggregate may test every item by its index entries, and load none.
+  const hasRead = retrievedCount > 0 || postings > 0;
   let scan: ScanKind | undefined;
   if (isWasteful(retrievedCount, indexHits)) scan = 'here';
-  else if (!isOfKey && retrievedCount > 0 && (comparisons > 0 || isWasteful(retrievedCount, rows.length)))
+  else if (!isOfKey && hasRead && (comparisons > 0 || isWasteful(retrievedCount, rows.length)))
     scan =
       isIndexed(condition) || compiled.ranking !== undefined || compiled.tree.isRanked ? undefined : 'here';
   let loaded = retrievedCount;
-  const isFirst = options.continuation === undefined && comparisons <= REBOUND_COMPARISONS_MAX;
-  if (inAzure !== undefined && inAzure !== condition && isFirst && isIndexed(condition)) {
+  const isPrepaid =
+    inAzure !== undefined &&
+    inAzure !== condition &&
+    comparisons <= REBOUND_COMPARISONS_MAX &&
+    (compiled.isGathering || isIndexed(condition));
+  if (isPrepaid && options.continuation !== undefined) loaded = 0;
+  else if (isPrepaid) {
     const access = bindCondition(
       inAzure,
       indexer,
@@ -79,13 +110,14 @@ export async function priceOf(
     loaded = Math.max(loaded, Math.min(await countOf(source, access), await countInScope(options)));
     if (isWasteful(loaded, indexHits) || !(isOfKey || isIndexed(inAzure))) scan ??= 'azure';
   }
-  const loadedBytes = retrievedBytes + (loaded - retrievedCount) * (source.meanItemBytes ?? 0);
+  const loadedBytes =
+    loaded === 0 ? 0 : retrievedBytes + (loaded - retrievedCount) * (source.meanItemBytes ?? 0);
   const charge =
     PAGE_CHARGE +
     (comparisons > 0 ? CHARGE.filter + CHARGE.furtherComparison * (comparisons - 1) : 0) +
     CHARGE.item * loaded +
     (CHARGE.loadedKb * loadedBytes + CHARGE.returnedKb * page.bytes) / 1024 +
-    (loaded > retrievedCount ? 0 : CHARGE.posting * postings);
+    (isPrepaid ? 0 : CHARGE.posting * postings);
   return { charge, scan };
 }
 

@@ -36,7 +36,7 @@ import { type CompiledQuery, frameFor } from '../binder/compiled-query.ts';
 import { type DocumentPath, pathOf } from '../binder/document-path.ts';
 import { orderPaths } from '../binder/order-key.ts';
 import type { ExecuteOptions } from '../execution/execute-options.ts';
-import { azureCondition } from '../planner/azure-access.ts';
+import { azureCondition, indexablePart } from '../planner/azure-access.ts';
 import { withComposites } from '../planner/composite-access.ts';
 import type { Condition } from '../planner/condition.ts';
 import { planAccess } from '../planner/plan.ts';
@@ -165,15 +165,16 @@ export function missingIndexesOf(
 ): MissingIndexes {
   const { parameters, environment, indexer } = options;
   const planned = planAccess(compiled, indexer, frameFor(compiled, parameters, environment));
+  // An index that Azure could not use would not lower the charge.
+  const condition = compiled.condition && indexablePart(azureCondition(compiled.condition));
+  // A walk along one property's index uses no composite index for its filter.
+  const isWalk =
+    !compiled.isGathering && compiled.order.length === 1 && compiled.order[0]?.path !== undefined;
   return {
-    // An index that Azure could not use would not lower the charge.
-    paths: unindexedPaths(
-      [...pathsOf({ ...compiled, condition: compiled.condition && azureCondition(compiled.condition) })],
-      indexer,
-    ),
+    paths: unindexedPaths([...pathsOf({ ...compiled, condition })], indexer),
     composites: [
       ...missingForOrder(compiled, indexer),
-      ...missingComposites(compiled.condition, planned, indexer),
+      ...(isWalk ? [] : missingComposites(compiled.condition, planned, indexer)),
     ].map(specsOf),
   };
 }

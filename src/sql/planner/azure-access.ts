@@ -3,6 +3,7 @@
  * mathematical function.
  */
 import type { IndexCoverage } from '../../scan/index.ts';
+import { isSamePath } from '../binder/document-path.ts';
 import { isLiteral } from '../binder/literal.ts';
 import { MATH_FUNCTIONS } from '../functions/math-functions.ts';
 import { indexedExpressions } from '../syntax/indexed-expressions.ts';
@@ -12,7 +13,7 @@ import type { Condition } from './condition.ts';
 const UNINDEXED_FUNCTIONS = new Set([
   'UPPER',
   'LOWER',
-  ...Object.keys(MATH_FUNCTIONS).map((name) => name.toUpperCase()),
+  ...MATH_FUNCTIONS.functions.map(({ name }) => name.toUpperCase()),
 ]);
 
 /** Whether Azure has to load an item to test this comparison or call. */
@@ -36,8 +37,8 @@ export function azureCondition(condition: Condition): Condition {
     : { kind: condition.kind, terms };
 }
 
-/** Whether an index rules out some items. */
-export function isNarrowed(condition: Condition, indexes: IndexCoverage): boolean {
+/** Whether an index rules out some items. Without `indexes`: whether one could. */
+export function isNarrowed(condition: Condition, indexes?: IndexCoverage): boolean {
   switch (condition.kind) {
     case 'and':
       return condition.terms.some((term) => isNarrowed(term, indexes));
@@ -46,8 +47,28 @@ export function isNarrowed(condition: Condition, indexes: IndexCoverage): boolea
     case 'opaque':
       return condition.narrowed !== undefined && isNarrowed(condition.narrowed, indexes);
     default:
-      return condition.kind !== 'fixed' && indexes.coverage(condition.path.segments).indexed;
+      return condition.kind !== 'fixed' && (indexes?.coverage(condition.path.segments).indexed ?? true);
   }
+}
+
+/** Whether the condition can be answered by testing the values of indexes, and only so. */
+export function testsValues(condition: Condition, indexes: IndexCoverage): boolean {
+  if ('terms' in condition) return condition.terms.every((term) => testsValues(term, indexes));
+  return condition.kind === 'values' && isNarrowed(condition, indexes);
+}
+
+function isLookupOfId(term: Condition): boolean {
+  return term.kind === 'compare' && term.operator === '=' && isSamePath(term.path.segments, ['id']);
+}
+
+/** Drops the terms whose indexes would save nothing: beside a branch that has to scan, or beside an id. */
+export function indexablePart(condition: Condition): Condition {
+  if (!isNarrowed(condition)) return { kind: 'opaque' };
+  const byId = condition.kind === 'and' && condition.terms.find(isLookupOfId);
+  if (byId) return byId;
+  return 'terms' in condition
+    ? { kind: condition.kind, terms: condition.terms.map(indexablePart) }
+    : condition;
 }
 
 /** Each value of `IN` counts. */

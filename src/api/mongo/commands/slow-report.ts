@@ -96,7 +96,7 @@ function scanOf({ name, work: { queries, examined } }: Operation, returned: numb
       !(query.collection?.shardKey && query.plan?.partitionKey),
   );
   if (unindexed.some(({ options }) => options.filter.size > 0)) return 'here';
-  return name === 'find' || (name === 'aggregate' && unindexed.length > 0)
+  return name === 'find' || ((name === 'aggregate' || name === 'distinct') && unindexed.length > 0)
     ? scanByReads(examined, returned)
     : undefined;
 }
@@ -113,12 +113,12 @@ function suggestedIndexes(query: QueryRecord): string[] {
 }
 
 /**
- * The filter's own indexable fields, or else those of each branch of an `$or`, which needs an index for
- * all.
+ * The filter's own indexable fields, or if none is an equality, those of each branch of an `$or`, which needs
+ * an index for all.
  */
 function branchesOf(filter: Doc, isCollated: boolean): IndexableField[][] {
   const own = indexableFields(filter, isCollated);
-  for (const [field, operators] of own.length > 0 ? [] : conjunctsOf(filter)) {
+  for (const [field, operators] of own.some(({ isEquality }) => isEquality) ? [] : conjunctsOf(filter)) {
     for (const [, operand] of field === '$or' ? operators : []) {
       const branches = (Array.isArray(operand) ? operand : [])
         .filter(isDoc)
