@@ -106,6 +106,11 @@ test('an account with a continuous policy lists what it had, and claims no backu
   expect(await list(`${account.id}/restorableSqlResources`)).toMatchObject([
     { databaseName: 'd', collectionNames: ['kept'] },
   ]);
+  const at = (time) => list(`${account.id}/restorableSqlResources?restoreTimestampInUtc=${time}`);
+  expect([await at('2001-01-05T10:00:00%2B0000'), await at('2101-01-05T10:00:00-0130')]).toMatchObject([
+    [],
+    [{ databaseName: 'd' }],
+  ]);
   const { continuousBackupInformation: latest } = (
     await ask(`POST ${id}/sqlDatabases/d/containers/kept/retrieveContinuousBackupInformation`)
   ).json();

@@ -44,7 +44,7 @@ export async function serve(...flags) {
     const [method, path] = line.split(' ');
     const response = await server.manage({
       method,
-      target: `${path}?api-version=2025-10-15`,
+      target: `${path}${path.includes('?') ? '&' : '?'}api-version=2025-10-15`,
       headers: { host: '127.0.0.1', ...(token && { authorization: `Bearer ${token}` }), ...headers },
       body: Buffer.from(typeof body === 'string' ? body : JSON.stringify(body)),
       secure: false,

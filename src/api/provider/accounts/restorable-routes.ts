@@ -131,7 +131,8 @@ function timeIn({ query }: Call, name: string): number | undefined {
   const text = query
     .get(name)
     ?.replace(' ', 'T')
-    .replace(/T[\d:.]+$/, '$&Z');
+    .replace(/T[\d:.]+$/, '$&Z')
+    .replace(/([+-]\d\d)(\d\d)$/, '$1:$2');
   const ms = text === undefined ? undefined : parseRestoreTime(text);
   if (Number.isNaN(ms)) throw badRequest(`'${name}' must be a time like 2027-01-05T10:00:00Z.`);
   return ms;
