@@ -47,6 +47,7 @@ export interface Fault {
 }
 
 export interface Account {
+  serverless?: boolean;
   id: string;
   /** The serving regions by failover priority. */
   regions: string[];

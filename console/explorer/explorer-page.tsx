@@ -51,7 +51,7 @@ export function ExplorerPage({ topology, overview }: { topology: Topology; overv
           <Heading title={database} text="Database">
             <Button onClick={() => askToDeleteDatabase(regions.writer, database)}>Delete database</Button>
           </Heading>
-          <Throughput region={regions.writer} path={['dbs', database]} />
+          <Throughput topology={topology} region={regions.writer} path={['dbs', database]} />
           <HomeCard topology={topology} owner={{ database }} />
         </>
       );

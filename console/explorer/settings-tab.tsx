@@ -29,7 +29,7 @@ export function SettingsTab({ scope, topology }: { scope: Scope; topology: Topol
   return (
     <>
       <div class="panes">
-        <Throughput region={scope.writer} path={pathOf(scope)} />
+        <Throughput topology={topology} region={scope.writer} path={pathOf(scope)} />
         <TimeToLive scope={scope} />
       </div>
       <HomeCard topology={topology} owner={scope} />
@@ -112,8 +112,10 @@ function askForThroughput(region: string, offer: Offer): void {
 }
 
 /** The provisioned throughput of a database or container. */
-export function Throughput({ region, path }: { region: string; path: Path }) {
+export function Throughput({ topology, region, path }: { topology: Topology; region: string; path: Path }) {
+  const { serverless } = topology.account;
   const offers = useLoad(async () => {
+    if (serverless) return { rows: [] };
     const { body } = await sql(region, 'GET', path);
     return readPage<Offer>(region, ['offers'], {
       query: `SELECT * FROM o WHERE o.offerResourceId = ${JSON.stringify(body._rid)}`,
@@ -134,7 +136,9 @@ export function Throughput({ region, path }: { region: string; path: Path }) {
               {formatNumber(maximum ?? offer.content.offerThroughput, 'RU/s')}
             </p>
           ) : (
-            <p class="muted">No throughput is provisioned at this level.</p>
+            <p class="muted">
+              No throughput is provisioned {serverless ? 'in a serverless account' : 'at this level'}.
+            </p>
           )
         }
       </Loaded>

@@ -398,3 +398,15 @@ test('25 regions have names on a map that zooms, a matrix, and one card for equa
   expect(await page.getByRole('columnheader', { name: regions[24], exact: true }).count()).toBe(1);
   await inspectWidths('many-staleness');
 });
+
+test('the settings of a serverless container show no throughput', async () => {
+  const serverless = await start({ serverless: true, apis: 'sql' });
+  onTestFinished(() => page.goto('about:blank').then(() => serverless.stop()));
+  await visit('data', {}, serverless);
+  await click('New container');
+  await fill({ Database: 'shop', Name: 'orders' });
+  expect(await submit()).toBeUndefined();
+  await see('No items yet');
+  await click('Settings');
+  await see('No throughput is provisioned in a serverless account.');
+});

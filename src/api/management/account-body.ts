@@ -25,6 +25,7 @@ export function accountBody(state: AccountState): JsonObject {
     quorum: { epoch: quorum.epoch, regions: quorum.origins.map((origin) => nameOfOrigin(state, origin)) },
     topology: { ...topology },
     ...(state.balancing !== undefined && { balancing: state.balancing }),
+    ...(state.serverless && { serverless: true }),
     ...(state.rateLimit !== undefined && { rateLimit: state.rateLimit }),
     ...(state.burstCapacity !== undefined && { burstCapacity: state.burstCapacity }),
   };
