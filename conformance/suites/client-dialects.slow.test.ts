@@ -147,7 +147,7 @@ describe('items', () => {
     ['{"n":NaN}', "at byte 5, near 'NaN}'"],
     ['', 'empty'],
   ])('the refusal of %j names the cause', async (body, cause) => {
-    for (const path of [DOCS, '/dbs']) expect((await ask(`POST ${path}`, body)).text).toContain(cause);
+    for (const path of [DOCS, '/dbs']) expect((await ask(`POST ${path}`, body, KEY_A)).text).toContain(cause);
   });
 
   test('a trigger keeps its spelling, and scripts run in UTC', async () => {

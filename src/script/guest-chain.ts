@@ -14,6 +14,7 @@ var STEPS = {
       .map(function (row) { return row[name]; });
   },
   flatten: function (rows, isShallow) {
+    if (input.isStrict && isShallow === undefined) return rows;
     function flat(list) {
       return list.reduce(function (all, each) {
         return all.concat(Array.isArray(each) && isShallow !== true ? flat(each) : each);

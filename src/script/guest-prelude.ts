@@ -228,6 +228,7 @@ var context = {
   abort: function (error) { fail(error); throw error; }
 };
 function expose() {
+  if (input.isStrict) global.console = { log: write };
   if (input.kind === 'function') return;
   if (input.kind === 'trigger' && input.isStrict) restrictTrigger();
   global.getContext = function () { return context; };

@@ -84,7 +84,7 @@ export interface ScriptRun {
   /** The response of a post-trigger. */
   readonly responseBody?: Json | undefined;
   readonly responseValues?: Readonly<Record<string, string>>;
-  /** Whether a trigger throws on a call that can have no effect, as in Azure. */
+  /** Whether `console`, `flatten()` and a trigger's calls without effect behave as in Azure. */
   readonly isStrict?: boolean;
   /** Whether to capture `console.log` output. */
   readonly isLogging?: boolean;

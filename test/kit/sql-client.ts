@@ -31,7 +31,11 @@ export function sqlClient(
   /** `line` is a method and a path. A string body is sent as it is. */
   async function send(line: string, body: unknown = '', headers: Record<string, string | undefined> = {}) {
     const [method, target] = line.split(' ');
-    const parts = target.replace('/operations/partitionkeydelete', '').split('/').slice(1);
+    const parts = target
+      .replace('/operations/partitionkeydelete', '')
+      .split('/')
+      .slice(1)
+      .map(decodeURIComponent);
     const type = parts.length % 2 === 1 ? parts.pop() : parts.at(-2);
     const date = new Date(runtime.nowMs()).toUTCString();
     const signature = createHmac('sha256', Buffer.from(KEYS.primary, 'base64'))

@@ -165,6 +165,8 @@ function callIn(
 export function userCallOf(name: string, operands: readonly Evaluator[], site: number): Evaluator {
   return (frame) => {
     const values = operands.map((operand) => operand(frame));
+    // Azure skips such a call. Released programs may rely on it to supply a default.
+    if (frame.environment.isStrict && values.includes(undefined)) return undefined;
     return frame.functions.valueOf(name, values, textOfOperands(values, site, frame));
   };
 }

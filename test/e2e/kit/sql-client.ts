@@ -41,7 +41,12 @@ export class SqlClient {
     const secret = Buffer.from(asked.key ?? KEY, 'base64');
     const signature = createHmac('sha256', secret).update(payload).digest('base64');
     const authorization = encodeURIComponent(`type=master&ver=1.0&sig=${signature}`);
-    return this.#send(method, path, { authorization, 'x-ms-date': date, ...asked.headers }, asked);
+    return this.#send(
+      method,
+      path,
+      { authorization, 'x-ms-date': date, 'x-ms-version': '2020-07-15', ...asked.headers },
+      asked,
+    );
   }
 
   #send(method: string, path: string, headers: Record<string, string>, asked: Asked): Promise<Answer> {

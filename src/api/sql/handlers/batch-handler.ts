@@ -3,6 +3,7 @@ import { joinSessionTokens } from '../../../causality/index.ts';
 import {
   type BatchOperationResult,
   checkIntendedContainer,
+  imitatesAzure,
   type ResultHead,
   refusalCharge,
 } from '../../../engine/index.ts';
@@ -88,11 +89,12 @@ function bulkResponse(
     if (head !== undefined) tokens.add(head.sessionToken);
     if (head !== undefined && head.lsn >= (heads.get(head.rangeId)?.lsn ?? 0)) heads.set(head.rangeId, head);
   }
+  const status = exchange.failedStatuses?.length && imitatesAzure(exchange.service) ? 207 : 200;
   const [first] = heads.values();
-  if (first === undefined) return { status: 200, headers: commonHeaders(exchange, charge), body };
+  if (first === undefined) return { status, headers: commonHeaders(exchange, charge), body };
   const sessionToken = joinSessionTokens(tokens);
   const headers = dataHeaders(exchange, { ...first, charge, sessionToken });
-  return { status: 200, headers, body };
+  return { status, headers, body };
 }
 
 function positionOf(outcome: Outcome): ResultHead | undefined {

@@ -19,7 +19,7 @@ export function handleRanges(exchange: Exchange): Reply {
   const etag = etagOf(ranges);
   const known = headerOf(request, 'if-none-match');
   if (known === etag && headerOf(request, 'a-im') !== undefined) {
-    const headers = [...commonHeaders(exchange, METADATA_CHARGE.read), 'etag', etag];
+    const headers = [...commonHeaders(exchange, METADATA_CHARGE.read), 'etag', etag, 'x-ms-item-count', '0'];
     return { status: 304, headers, body: undefined };
   }
   const ownerRid = service.engine.resources.containerOf(path).rid;

@@ -7,6 +7,7 @@ import { checkContainerStrictly } from '../../../resource/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { isQuery, isQueryPlan } from '../http/query-request.ts';
+import { REPLICA_HEADER } from '../http/replica-path.ts';
 import {
   consistencyLevel,
   containerPath,
@@ -18,6 +19,7 @@ import {
   rangeIdOf,
 } from '../http/request-headers.ts';
 import { placeOf } from '../http/request-subject.ts';
+import { isBatch } from './batch-handler.ts';
 import { unnamedMigration } from './offer-handlers.ts';
 import { MAY_LOSE_ROWS, mayLoseRows, queryControlTokenOf } from './query-control-tokens.ts';
 
@@ -40,7 +42,8 @@ function checkRequest(exchange: Exchange): void {
   const { request, route } = exchange;
   checkHttp(request);
   checkCommonHeaders(exchange);
-  if (route.kind === 'databases' || route.kind === 'containers') checkNameLength(request);
+  if (NAMED_FEEDS.includes(route.kind)) checkNameLength(request);
+  if (route.kind === 'item' && !isDirect(request)) checkAddressable(route.id);
   if (isQuery(request) || isQueryPlan(request)) {
     if (route.kind === 'items' && !isQueryPlan(request)) checkEmptyKey(exchange);
     if (route.kind === 'items' && isQueryPlan(request)) checkQueryControlToken(exchange);
@@ -54,6 +57,8 @@ function checkRequest(exchange: Exchange): void {
     const body = objectBody(request);
     checkContainerStrictly(route.kind === 'container' ? { ...body, partitionKey: {} } : body);
     if (route.kind === 'container') checkEncryptionKept(exchange);
+  } else if (route.kind === 'items' && request.method === 'POST') {
+    if (!isBatch(request)) checkKeyNamed(exchange);
   } else if (route.kind === 'offer' && request.method === 'PUT') {
     const reason = unnamedMigration(exchange);
     if (reason !== undefined) throw new DatabaseError('BadRequest', reason);
@@ -62,6 +67,26 @@ function checkRequest(exchange: Exchange): void {
       throw new DatabaseError('BadRequest', 'The arguments of a stored procedure must be a JSON array.');
   }
 }
+
+function isDirect(request: HttpRequest): boolean {
+  return request.headers[REPLICA_HEADER] !== undefined;
+}
+
+/** Azure's gateway reads another path than the client has signed. Queries and batches reach such an item. */
+function checkAddressable(id: string): void {
+  if (!/[#/\\]|%[\da-f]{2}| $/i.test(id)) return;
+  const reason = 'A path cannot name an id with #, a slash, a backslash, a percent escape or a final space.';
+  throw new DatabaseError('Unauthorized', `The input authorization token can't serve the request. ${reason}`);
+}
+
+/** Without `--strict`, a create takes its key from the item. */
+function checkKeyNamed({ request, route, service }: Exchange): void {
+  if (headerOf(request, 'x-ms-documentdb-partitionkey') !== undefined) return;
+  if (service.engine.resources.containerOf(containerPath(route)).definition.partitionKey.systemKey) return;
+  throw new DatabaseError('PartitionKeyMismatch', 'A create needs the header x-ms-documentdb-partitionkey.');
+}
+
+const NAMED_FEEDS = ['databases', 'containers', 'scripts', 'access-feed'];
 
 /** Azure's documentation allows 255 characters, but the service allows 254. */
 function checkNameLength(request: HttpRequest): void {
@@ -101,11 +126,15 @@ const FIRST_VERSION = '2014-08-21';
 
 /** Azure checks these headers also on requests for which they have no meaning. */
 function checkCommonHeaders({ request, route, service }: Exchange): void {
-  const version = String(request.headers['x-ms-version'] ?? FIRST_VERSION);
+  const mayOmit = ['account', 'addresses', 'statement'].includes(route.kind) || isDirect(request);
+  const version = String(request.headers['x-ms-version'] ?? (mayOmit ? FIRST_VERSION : ''));
   if (!/^\d{4}-\d\d-\d\d/.test(version) || version < FIRST_VERSION) {
     const message = 'Invalid API version. Ensure a valid x-ms-version header value is passed.';
     throw new DatabaseError('BadRequest', message);
   }
+  const size = headerOf(request, 'x-ms-max-item-count');
+  if (size !== undefined && route.kind !== 'ranges' && !(/^(-1|\d+)$/.test(size) && Number(size) < 2 ** 31))
+    throw new DatabaseError('BadRequest', `The input PageSize ${size.slice(0, 20)} is invalid.`);
   const text = headerOf(request, 'x-ms-consistency-level');
   if (text !== undefined && route.kind !== 'account')
     checkConsistency(service.engine.account, consistencyLevel(text, true));

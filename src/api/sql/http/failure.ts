@@ -81,19 +81,25 @@ const RESOURCE_PHRASES: Phrases = {
   OwnerNotFound: [NOT_FOUND],
   Conflict: ['Resource with specified id, name, or unique index already exists.'],
 };
-const BODY_PHRASES = [
-  'One of the specified inputs is invalid',
-  'The request payload is invalid. Ensure to provide a valid request payload.',
-];
+/** By the beginning of the error's own message. */
+const REQUEST_PHRASES = Object.entries({
+  'The input content is invalid': [
+    'One of the specified inputs is invalid',
+    'The request payload is invalid. Ensure to provide a valid request payload.',
+  ],
+  'Invalid Continuation Token': ['The continuation token specified in the request is malformed.'],
+  'Id contains illegal chars': ['The input name presented contains invalid character.'],
+});
 
 /** Wraps the message as the hosted service does for most failures, since client code looks for that form. */
 function messageOf(failure: DatabaseError, { activityId, target }: FailedRequest): string {
   const { kind, message } = failure;
   // Programs tell a missing item from a missing container by this type.
   const isOfItem = failure.code in ITEM_PHRASES && headOfFailure(failure) !== undefined;
-  const phrases = message.startsWith('The input content is invalid')
-    ? BODY_PHRASES
-    : ((isOfItem ? ITEM_PHRASES : RESOURCE_PHRASES)[failure.code] ?? []);
+  const phrases =
+    REQUEST_PHRASES.find(([start]) => message.startsWith(start))?.[1] ??
+    (isOfItem ? ITEM_PHRASES : RESOURCE_PHRASES)[failure.code] ??
+    [];
   const type = isOfItem ? ', ResourceType: Document' : '';
   const end = `\r\nActivityId: ${activityId}, Request URI: ${target}${type}`;
   if (kind.status === CATALOGUE.Unauthorized.status || kind.status === CATALOGUE.Forbidden.status)
