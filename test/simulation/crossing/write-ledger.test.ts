@@ -43,3 +43,17 @@ test.each([
 ])('judges %s', async (_name, claims, visible, expected) => {
   expect(await verdicts(claims, visible)).toEqual(expected);
 });
+
+test('an unanswered removal excuses only its own row, and a refused one none', async () => {
+  const ledger = new WriteLedger({ isPassedOn: true });
+  const record = (claim, send) => ledger.record({ feature: 'f', atMs: 0, ...claim }, send);
+  for (let row = 0; row < 3; row++) await record({}, async () => true);
+  const unanswered = record({ removes: 'mark0x', unmarked: 'put' }, () =>
+    Promise.reject(new Error('timeout')),
+  );
+  await expect(unanswered).rejects.toThrow('timeout');
+  await record({ removes: 'mark1x', unmarked: 'put' }, async () => false);
+  expect(ledger.judge('f', [])).toEqual(
+    [/^lost: .*mark1x/, /^lost: .*mark2x/].map((line) => expect.stringMatching(line)),
+  );
+});
