@@ -25,6 +25,12 @@ interface Replica {
   readonly leader: Member | undefined;
 }
 
+interface Nodes {
+  readonly runtime: Runtime;
+  readonly members: LiveMembers;
+  readonly peers: Peers;
+}
+
 function replicasOf(state: AccountState, members: LiveMembers, container?: ContainerRecord): Replica[] {
   return (container === undefined ? [] : shardsOf(container)).flatMap((shard) =>
     servingRegions(shardState(state, shard)).map(({ name, origin }) => ({
@@ -51,20 +57,28 @@ export function admitTruncation(state: AccountState, members: LiveMembers, comma
  * Resolves when every leader of the truncated container has applied `state`.
  * @throws DatabaseError `RequestTimeout` if one does not confirm that in time.
  */
-export async function confirmTruncation(
-  {
-    runtime,
-    members,
-    peers,
-  }: { readonly runtime: Runtime; readonly members: LiveMembers; readonly peers: Peers },
+export function confirmTruncation(
+  nodes: Nodes,
   state: AccountState,
   container: ContainerRecord | undefined,
 ): Promise<void> {
-  const hasApplied = async ({ leader }: Replica) =>
+  return confirm(nodes, state, () => replicasOf(state, nodes.members, container).map(({ leader }) => leader));
+}
+
+/** As `confirmTruncation`, for the processes of one server. One that is down starts with the new state. */
+export function confirmOnMachine(nodes: Nodes, state: AccountState): Promise<void> {
+  return confirm(nodes, state, () => nodes.members.live());
+}
+
+async function confirm(
+  { runtime, peers }: Nodes,
+  state: AccountState,
+  leaders: () => readonly (Member | undefined)[],
+): Promise<void> {
+  const hasApplied = async (leader: Member | undefined) =>
     leader !== undefined &&
     peers.call(leader.address, 'hasRevision', state.revision, CONFIRMATION_MS).catch(() => false);
-  const isConfirmed = async () =>
-    (await Promise.all(replicasOf(state, members, container).map(hasApplied))).every(Boolean);
+  const isConfirmed = async () => (await Promise.all(leaders().map(hasApplied))).every(Boolean);
   const times = { pollMs: POLL_MS, timeoutMs: CONFIRMATION_MS, skipsLateCheck: true };
   if (await waitUntil(runtime, isConfirmed, times)) return;
   throw new DatabaseError(

@@ -16,6 +16,7 @@ import { shardPaths } from '../../region/index.ts';
 import { type NetworkListener, startChild } from '../../runtime/index.ts';
 import type { SupervisedRegionsOptions } from '../../server/index.ts';
 import { ClusterFaults } from '../control/cluster-faults.ts';
+import { confirmOnMachine } from '../control/truncation-gate.ts';
 import { DIRECTORY_SERVICE } from '../coordinator-link.ts';
 import type { LiveMembers } from '../members.ts';
 import type { Member } from '../membership/member.ts';
@@ -81,7 +82,10 @@ export class Supervisor implements LiveMembers {
       serveCalls(runtime, channel, { report, claimFault: (id) => this.faults.claim(id) });
     });
     await this.#network.listen(`${address}/${DIRECTORY_SERVICE}`, (channel) => {
-      serveDirectory(directory, channel);
+      serveDirectory(directory, channel, async (_, { kind }) => {
+        if (kind === 'truncateContainer')
+          await confirmOnMachine({ runtime, members: this, peers: this.peers }, directory.state);
+      });
     });
   }
 
