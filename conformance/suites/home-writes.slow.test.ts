@@ -346,6 +346,16 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
       expect((await sides[2].execute('SELECT v FROM k.t WHERE k = 1', [], serial)).first().v).toBe(7);
     });
 
+    test('a row has one first writer right after a TRUNCATE in another region', async () => {
+      const sides = await keyspaces('emptied', 't (k int PRIMARY KEY)');
+      const insert = async (side) =>
+        (await side.execute('INSERT INTO emptied.t (k) VALUES (1) IF NOT EXISTS')).wasApplied();
+      for (let round = 0; round < 10; round++) {
+        await sides[0].execute('TRUNCATE emptied.t');
+        expect([await insert(sides[1]), await insert(sides[0])]).toEqual([true, false]);
+      }
+    });
+
     test('a home moves, ends and begins under the load of five APIs, without an error or a lost write', async () => {
       const items = await containers({ n: 0 });
       const documents = await collections(
@@ -412,6 +422,17 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
       expect(await codeOf(item.patch([incr(1)]))).toBe(503);
       await heal();
       expect((await item.patch([incr(1)])).resource.n).toBe(2);
+    });
+
+    // This test comes last, because it takes a region from the shared server.
+    test('a home that is removed completes the requests of other regions', async () => {
+      const [first, , last] = await collections('leaving', [{ _id: 1, n: 0 }]);
+      const updates = times(20, () => ({ updateMany: { filter: {}, update: { $inc: { n: 1 } } } }));
+      const counts = await underLoad(
+        [first, last].map((side) => () => side.bulkWrite(updates)),
+        [() => manage(server, 'regions/remove', { region: B })],
+      );
+      await expectEverywhere([first, last], (side) => side.distinct('n'), [20 * (counts[0] + counts[1])]);
     });
   },
 );

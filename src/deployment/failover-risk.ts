@@ -5,7 +5,7 @@
  * from the other regions' last contact with it (their `exposure`), and records what the successor had
  * (`replicated`). When the lost region answers again, it counts the writes in its later entries.
  */
-import { type Directory, type FailoverReport, type NamedHome, servingRegions } from '../account/index.ts';
+import { type Directory, type FailoverReport, servingRegions } from '../account/index.ts';
 import type { Deployment, PartitionStatus, RegionStatus } from '../api/management/index.ts';
 import type { Logger } from '../base/index.ts';
 import { type Origin, VersionVector } from '../causality/index.ts';
@@ -20,50 +20,55 @@ export interface FailoverRiskOptions {
   readonly shard?: number | undefined;
 }
 
-/** Records the writes at risk in a forced failover. Call it once `region` can no longer write. */
+/**
+ * Records the writes at risk in a forced failover. Call it once `region` can no longer write. With an `id`,
+ * the report replaces the one that has it.
+ */
 export async function reportRisk(
   options: FailoverRiskOptions,
   region: string,
-  homes: readonly NamedHome[] = [],
+  known: Partial<Pick<FailoverReport, 'id' | 'homes'>> = {},
 ): Promise<void> {
-  const { runtime, logger, directory, observer, shard } = options;
-  if (observer === undefined) return;
-  const { regions, revision: id, consistency } = directory.state;
-  const origin = regions.find(({ name }) => name === region)?.origin ?? 0;
-  const successor = regions[0]?.name ?? '';
-  let report: FailoverReport = {
-    id,
-    atMs: runtime.nowMs(),
-    region,
-    origin,
-    successor,
-    shard,
-    writes: 0,
-    windowMs: 0,
-    ...(homes.length > 0 && { homes }),
-  };
-  // At Strong a successor has every acknowledged write.
-  if (consistency.level !== 'Strong') {
-    const [lost, successorStatus, ...metrics] = await Promise.all([
-      observer.status(region),
-      observer.status(successor),
-      ...servingRegions(directory.state).map(({ name }) => observer.metrics(name)),
-    ]);
-    // A successor without a link of its own to the lost region got its writes through a neighbour.
-    const exposure = metrics
-      .map((one) => one?.exposure?.filter((peer) => peer.region === region) ?? [])
-      .find(({ length }) => length > 0);
-    const writes = exposure?.reduce((sum, one) => sum + one.writes, 0) ?? 0;
-    const windowMs = exposure === undefined ? null : Math.max(...exposure.map((one) => one.windowMs));
-    const positions = successorStatus?.partitions.map((one) => [
-      `${one.container} ${one.pkRangeId}`,
-      entriesOf(origin, one),
-    ]);
-    const replicated = Object.fromEntries(positions ?? []);
-    report = await counted(options, { ...report, writes, windowMs, replicated }, lost);
-  }
+  const { logger, directory, observer } = options;
+  const isStrong = directory.state.consistency.level === 'Strong';
+  const [lost, estimate] = await Promise.all([
+    isStrong ? undefined : observer?.status(region),
+    estimateRisk(options, region),
+  ]);
+  if (estimate === undefined) return;
+  const report = await counted(options, { ...estimate, ...known }, lost);
   logger.warn(describe(report));
   await directory.execute({ kind: 'reportFailover', report });
+}
+
+/** What the other regions know of the writes that the loss of `region` puts at risk. */
+export async function estimateRisk(
+  { runtime, directory, observer, shard }: FailoverRiskOptions,
+  region: string,
+): Promise<FailoverReport | undefined> {
+  if (observer === undefined) return undefined;
+  const { regions, revision: id, consistency } = directory.state;
+  const origin = regions.find(({ name }) => name === region)?.origin ?? 0;
+  const others = servingRegions(directory.state).filter(({ name }) => name !== region);
+  const successor = regions.find(({ name }) => name !== region)?.name ?? '';
+  const report = { id, atMs: runtime.nowMs(), region, origin, successor, shard, writes: 0, windowMs: 0 };
+  // At Strong a successor has every acknowledged write.
+  if (consistency.level === 'Strong') return report;
+  const [successorStatus, ...metrics] = await Promise.all([
+    observer.status(successor),
+    ...others.map(({ name }) => observer.metrics(name)),
+  ]);
+  // A successor without a link of its own to the lost region got its writes through a neighbour.
+  const exposure = metrics
+    .map((one) => one?.exposure?.filter((peer) => peer.region === region) ?? [])
+    .find(({ length }) => length > 0);
+  const writes = exposure?.reduce((sum, one) => sum + one.writes, 0) ?? 0;
+  const windowMs = exposure === undefined ? null : Math.max(...exposure.map((one) => one.windowMs));
+  const positions = successorStatus?.partitions.map((one) => [
+    `${one.container} ${one.pkRangeId}`,
+    entriesOf(origin, one),
+  ]);
+  return { ...report, writes, windowMs, replicated: Object.fromEntries(positions ?? []) };
 }
 
 /**

@@ -17,6 +17,7 @@ import {
   type RegionRecord,
   type RegionRole,
   regionNameProblem,
+  regionsWithHomes,
   roleOf,
   servingRegions,
   writeRegions,
@@ -25,9 +26,9 @@ import type { RegionStatus } from '../api/management/index.ts';
 import { assert, type Logger, SerialQueue } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { hasAllOf, lacksRangesOf } from '../region/index.ts';
-import { type Runtime, sleep } from '../runtime/index.ts';
+import { type Runtime, sleep, waitUntil } from '../runtime/index.ts';
 import { Handovers, type HandoversOptions } from './deciders/handovers.ts';
-import { completeReports, type FailoverRiskOptions, reportRisk } from './failover-risk.ts';
+import { completeReports, estimateRisk, type FailoverRiskOptions, reportRisk } from './failover-risk.ts';
 import { changeRole } from './role-change.ts';
 import { Succession } from './succession.ts';
 
@@ -155,9 +156,17 @@ export class RegionChanges {
       );
     }
     const homes = isDrained ? [] : movedHomes(state, directory.state, region);
-    if (homes.length > 0) await reportRisk(this.#options, region, homes);
+    if (homes.length > 0) await reportRisk(this.#options, region, { homes });
+    if (isDrained && state.multipleWriteRegions) await this.#awaitAnswers(region);
     await this.#dismiss(region);
     return { isDrained };
+  }
+
+  /** Lets a former home complete the requests of other regions' clients. */
+  async #awaitAnswers(region: string): Promise<void> {
+    const { runtime, hosts } = this.#options;
+    const isDone = async () => this.#isStopped || (await hosts.status(region))?.isAnswering !== true;
+    await waitUntil(runtime, isDone, { pollMs: POLL_MS, timeoutMs: REMOVAL_MS });
   }
 
   /**
@@ -248,13 +257,20 @@ export class RegionChanges {
     return this.#turns.take(async () => {
       if (!(await isMeant())) throw new DatabaseError('Conflict', `The region '${region}' is healthy again.`);
       if (this.#isOnlyWriter(region)) return this.#replace(region, directory);
+      const isHome = regionsWithHomes(directory.state).has(region);
+      const estimate = isHome ? await estimateRisk(this.#options, region) : undefined;
       const { state } = directory;
-      if (this.#needsPromotion(region))
-        await new Succession({ ...this.#options, ...this.#polling, lost: region, scope: directory }).run();
+      const succession = { ...this.#options, ...this.#polling, lost: region, scope: directory, estimate };
+      if (this.#needsPromotion(region)) await new Succession(succession).run();
+      else if (isHome) await directory.execute({ kind: 'takeOffline', region, estimate });
       else await this.#takeOfflineWithShards(region);
       const homes = movedHomes(state, directory.state, region);
+      const first = directory.state.failovers?.find(
+        (one) => one.id > state.revision && one.region === region && one.shard === this.#options.shard,
+      );
+      const known = { ...(first && { id: first.id }), ...(homes.length > 0 && { homes }) };
       await hosts.fence(region);
-      if (directory.state.multipleWriteRegions) await reportRisk(this.#options, region, homes);
+      if (directory.state.multipleWriteRegions) await reportRisk(this.#options, region, known);
       if (homes.length > 0) await this.#handovers?.awaitHomesOf(region);
     });
   }

@@ -8,6 +8,7 @@
  */
 import {
   type Directory,
+  type FailoverReport,
   findRegion,
   hasAllAnswered,
   holdAllCommits,
@@ -26,6 +27,8 @@ export interface SuccessionOptions {
   readonly scope: Pick<Directory, 'execute'>;
   /** The write region. */
   readonly lost: string;
+  /** See the command `takeOffline`. */
+  readonly estimate?: FailoverReport | undefined;
   /** The statuses of those of the regions that answer, in the same order. */
   readonly ask: (regions: readonly string[]) => Promise<RegionStatus[]>;
   /** Waits between two polls; rejects when the server stops. */
@@ -100,14 +103,14 @@ export class Succession {
 
   /** False if the region is outside the quorum set, which the write region can change at any moment. */
   async #appoint(successor: string): Promise<boolean> {
-    const { directory, scope, lost } = this.#options;
+    const { directory, scope, lost, estimate } = this.#options;
     const isEligible = (): boolean => {
       const record = findRegion(directory.state, successor);
       return record !== undefined && hasAllAnswered(directory.state, record);
     };
     if (!isEligible()) return false;
     try {
-      await scope.execute({ kind: 'takeOffline', region: lost, successor });
+      await scope.execute({ kind: 'takeOffline', region: lost, successor, estimate });
       return true;
     } catch (error) {
       if (isEligible()) throw error;

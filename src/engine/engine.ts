@@ -48,8 +48,11 @@ export interface Resources {
   ): Promise<JsonObject>;
   /** From now on, the time to live of the container's items counts from their `_ts`; see `isRestored`. */
   acceptCopies(path: ContainerPath): Promise<void>;
-  /** Gives a container another id, and deletes the containers `deletedRids` in the same step. */
-  renameContainer(rid: string, id: string, deletedRids: readonly string[]): Promise<void>;
+  /**
+   * Gives a container another id, and deletes the containers `deletedRids` in the same step. For a copy,
+   * `filledBy` is the only region that has written to it.
+   */
+  renameContainer(rid: string, id: string, deletedRids: readonly string[], filledBy?: string): Promise<void>;
   /** Replaces a container by an empty one with a new rid. */
   truncateContainer(path: ContainerPath): Promise<void>;
   /** A MongoDB collection is kept a while for its change streams, unless it `isUnwatched`. */

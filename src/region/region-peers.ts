@@ -132,6 +132,10 @@ export class RegionPeers {
     return this.#exposure.sample(this.replication);
   }
 
+  get isAnswering(): boolean {
+    return this.#forwardListener?.isAnswering() === true;
+  }
+
   async drain(): Promise<void> {
     await this.#forwardListener?.drain(this.#options.runtime);
   }

@@ -220,6 +220,7 @@ class RegionNode implements Region {
       role: shownRole(directory.state, this.name),
       revision: directory.state.revision,
       isSettled: !isWriting(this.#host, this.origin),
+      ...(this.#peers.isAnswering && { isAnswering: true }),
       isIdle: this.#peers.replication?.isIdle() === true && !this.#parts.isDeciding() && !isOwing,
       sources: directory.state.regions.flatMap(({ name }) =>
         this.#peers.replication?.isConnected(name) ? name : [],

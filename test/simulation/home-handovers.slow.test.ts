@@ -3,8 +3,8 @@ import { namedHomes } from '../../src/account/index.ts';
 import { openApiDeployment } from '../kit/api-deployment.ts';
 import { CONNECT } from './crossing/clients.ts';
 
-async function open() {
-  const { regions, endpoint } = await openApiDeployment('table');
+async function open(options = {}) {
+  const { regions, endpoint } = await openApiDeployment('table', options);
   const { directory } = regions;
   const client = (region, container) => CONNECT.sql(endpoint(region, 'sql'), container);
   const ridOf = (container) => directory.findContainer('d', container).rid;
@@ -59,3 +59,36 @@ test('the successor of a lost home waits for the writes of an earlier home', asy
   await regions.until(play());
   await regions.close();
 });
+
+test('a write that a stuck handover holds succeeds once the change is cancelled', async () => {
+  const { regions, directory, client, ridOf } = await open();
+  const play = async () => {
+    await client('A', 'seats').create();
+    await regions.changes.setHome(ridOf('seats'), 'B');
+    regions.isolate('C');
+    await client('B', 'seats').insert('last');
+    await directory.execute({ kind: 'setHome', rid: ridOf('seats'), region: 'C' });
+    const held = ['A', 'B'].map((region) => client(region, 'seats').insert(region));
+    expect(await Promise.all([...held, regions.changes.resume()])).toEqual([true, true, undefined]);
+  };
+  await regions.until(play());
+  await regions.close();
+});
+
+test.each([[[]], [['A', 'C']]])(
+  'a forced move is never stored without its report (readers: %j)',
+  async (readers) => {
+    const { regions, directory, client, ridOf } = await open({ reportsFailovers: true });
+    await regions.until(client('A', 'seats').create());
+    await regions.until(regions.changes.setHome(ridOf('seats'), 'B'));
+    for (const region of readers) await regions.until(regions.changes.changeRole(region, 'read'));
+    const states = [];
+    directory.onChange((state) => states.push(state));
+    await regions.until(regions.changes.takeOffline('B'));
+    const moved = states.filter((state) => namedHomes(state)[0].region !== 'B');
+    expect(moved.length).toBeGreaterThan(1);
+    for (const state of moved)
+      expect(state.failovers).toMatchObject([{ region: 'B', homes: namedHomes(state) }]);
+    await regions.close();
+  },
+);

@@ -39,7 +39,7 @@ import { accessRemovedWith, deleteAccess, putAccess } from './access.ts';
 import { inheriting } from './account-history.ts';
 import type { Command, CommandResult, RegionCommand } from './command.ts';
 import { allot, checkMatch, type Decision, find, nameTaken, stamp, step } from './decision.ts';
-import { reportFailover } from './failover-reports.ts';
+import { reportFailover, withMovedHomes } from './failover-reports.ts';
 import { decideFormerName, endDatabase, endNames, type FormerNameCommand, findLive } from './former-names.ts';
 import { beginMerge, reportMerge } from './merges.ts';
 import { decidePolicy } from './policies.ts';
@@ -69,7 +69,7 @@ export function decide<C extends Command>(view: AccountView, command: C): Decisi
   checkThroughputLimit(view.state, decision.change);
   checkServerless(view.state, decision.change);
   const whole = withTerms(view.state, abortingOvertakenMoves(view.state, decision));
-  return withShardEdits(view.state, whole) as Decision<CommandResult<C>>;
+  return withMovedHomes(view.state, command, withShardEdits(view.state, whole)) as Decision<CommandResult<C>>;
 }
 
 function decideAny(view: AccountView, command: Command): Decision {

@@ -109,6 +109,8 @@ export type Command =
       readonly id: string;
       /** Must include the container that has the id now, if there is one. */
       readonly deletedRids: readonly string[];
+      /** For a copy: the only region that has written to it. */
+      readonly filledBy?: string | undefined;
       readonly timeMs: number;
     }
   | { readonly kind: 'truncateContainer'; readonly rid: string; readonly timeMs: number }
@@ -287,6 +289,8 @@ export type RegionCommand =
       readonly successor?: string | undefined;
       /** After a forced `beginHandover`: the origins whose writes the successor has, its own included. */
       readonly caughtUpWith?: readonly Origin[];
+      /** An estimate of the writes at risk, which the account keeps if the command moves a home. */
+      readonly estimate?: FailoverReport | undefined;
     }
   | {
       /** Makes an offline or leaving region rejoin. */

@@ -2,6 +2,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import { checkResourceId } from '../../resource/index.ts';
 import type { AccountView } from '../account-view.ts';
 import type { ContainerRecord } from '../state.ts';
+import { takesWrites } from '../topology/region-roles.ts';
 import type { Command } from './command.ts';
 import { type Decision, nameTaken, stamp, step } from './decision.ts';
 import { endNames, findLive } from './former-names.ts';
@@ -22,8 +23,17 @@ export function renameContainer(
   // A copy takes the home of what it replaces: its original, or else the former holder of the name.
   const replaced = deleted.filter((rid) => rid !== holder?.rid).map((rid) => findLive(state, rid));
   const home = [old, ...replaced, holder].find((one) => one?.home !== undefined)?.home;
+  // The region that has filled a copy has in effect been its home, so the handover needs no other.
+  const { filledBy } = command;
+  const hasOneWriter = home !== undefined && filledBy !== undefined && takesWrites(state, filledBy);
+  const term = old.term ?? (hasOneWriter && { region: filledBy, ...step(state), predecessors: [] });
   // Keep `ts`: a MongoDB collection that was never altered uses it as its creation time.
-  const record = { ...old, etag: stamp(state, command).etag, ...(home !== undefined && { home }) };
+  const record = {
+    ...old,
+    etag: stamp(state, command).etag,
+    ...(home !== undefined && { home }),
+    ...(term && { term }),
+  };
   const change = { ...step(state), ...endNames(view, deleted, command.timeMs, { record, id }) };
   return { change, result: change.containers?.put?.at(-1) as ContainerRecord };
 }

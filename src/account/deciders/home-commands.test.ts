@@ -133,3 +133,23 @@ test('a home is refused in a read region, beside an offline write region, and be
   it.state = { ...it.state, features: namesOfVersion(2) };
   expect(() => it.home('c', 'A')).toThrow('cluster version 3');
 });
+
+test.each([
+  ['B', 'home B'],
+  ['C', 'home B after C'],
+])('a copy that %s has filled waits for no other region', (filledBy, decider) => {
+  const it = account().home('c', 'B').open();
+  it.run('renameContainer', {
+    rid: it.record('other').rid,
+    id: 'c',
+    deletedRids: [it.record('c').rid],
+    filledBy,
+  });
+  expect(it.decider()).toBe(decider);
+});
+
+test('the command that takes a shard of the home offline reports its stand-in', () => {
+  const it = account({ shards: 2 }).home('c', 'B').open();
+  it.run('inShard', { shard: 1, command: { kind: 'takeOffline', region: 'B', estimate: { writes: 3 } } });
+  expect(it.state.failovers).toMatchObject([{ writes: 3, homes: [{ container: 'c', region: 'A' }] }]);
+});

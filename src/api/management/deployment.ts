@@ -136,6 +136,8 @@ export interface RegionStatus {
   readonly revision: number;
   /** Whether every write that the region accepted is in its log, and therefore reflected in `partitions`. */
   readonly isSettled: boolean;
+  /** Set while the region runs a write that another region has forwarded. */
+  readonly isAnswering?: boolean;
   /** Whether nothing waits to be sent, received or applied. */
   readonly isIdle: boolean;
   /** The regions from which it pulls now. */

@@ -108,6 +108,8 @@ export interface SessionTable {
   readonly snapshots: { run(operation: Operation, command: Command): Promise<Doc> };
   run(operation: Operation, command: Command): Promise<Doc>;
   knows(id: string, txnNumber: number): boolean;
+  /** The session's command runs in a home. Its client uses this region all the same. */
+  noteForwarded(services: Services, id: string): void;
   holds(id: string, txnNumber: number): boolean;
   end(lsids?: readonly Doc[]): void;
   expire(nowMs: number): void;

@@ -16,8 +16,10 @@ export interface HandoversOptions extends DrainOptions {
 
 const POLL_MS = 10;
 const RETRY_MS = 200;
-/** The limit of a rehearsal, and then of the pause of the container's writes. */
+/** The limit of a rehearsal, and of the wait for a handover that cannot be cancelled. */
 const HANDOVER_MS = 5_000;
+/** The longest pause of a container's writes. They wait 4 s by default, and so outlast it. */
+const PAUSE_MS = 3_000;
 
 export class Handovers {
   readonly #options: HandoversOptions;
@@ -83,6 +85,7 @@ export class Handovers {
       rid === homeChange.rid || directory.state.containers[rid]?.databaseRid === homeChange.rid;
     const obstacles = await this.#await(
       ({ term, rids = [] }) => term.revision >= homeChange.revision && rids.some(isAffected),
+      PAUSE_MS,
     );
     await directory.execute({ kind: 'endHomeChange', isCancelled: obstacles.length > 0 });
     return obstacles;
@@ -91,13 +94,13 @@ export class Handovers {
   /** Waits until the region has handed over its homes. Returns false on timeout. */
   async awaitHomesOf(region: string): Promise<boolean> {
     const isOwed = ({ term, rids }: PendingTerm) => rids !== undefined && term.predecessors.includes(region);
-    return (await this.#await(isOwed)).length === 0;
+    return (await this.#await(isOwed, HANDOVER_MS)).length === 0;
   }
 
   /** Waits until the terms are open, or time is up and some have obstacles. Returns those. */
-  async #await(isAwaited: (pending: PendingTerm) => boolean): Promise<string[]> {
+  async #await(isAwaited: (pending: PendingTerm) => boolean, timeoutMs: number): Promise<string[]> {
     const { runtime } = this.#options;
-    const deadlineMs = runtime.monotonicMs() + HANDOVER_MS;
+    const deadlineMs = runtime.monotonicMs() + timeoutMs;
     const awaited = () => [...this.#running.values()].filter(isAwaited);
     const obstacles = () => awaited().flatMap(({ drain }) => drain.obstacles);
     const isOver = () =>

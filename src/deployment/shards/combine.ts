@@ -21,6 +21,7 @@ function addStatus(a: RegionStatus, b: RegionStatus): RegionStatus {
     revision: Math.min(a.revision, b.revision),
     isServing: a.isServing && b.isServing,
     isSettled: a.isSettled && b.isSettled,
+    ...(b.isAnswering && { isAnswering: true }),
     isIdle: a.isIdle && b.isIdle,
     partitions: [...a.partitions, ...b.partitions],
     clockSkews: [...(a.clockSkews ?? []), ...(b.clockSkews ?? [])],

@@ -245,9 +245,14 @@ class AccountResources implements Resources {
     });
   }
 
-  async renameContainer(rid: string, id: string, deletedRids: readonly string[]): Promise<void> {
+  async renameContainer(
+    rid: string,
+    id: string,
+    deletedRids: readonly string[],
+    filledBy?: string,
+  ): Promise<void> {
     const timeMs = this.#runtime.nowMs();
-    await this.#execute({ kind: 'renameContainer', rid, id, deletedRids, timeMs });
+    await this.#execute({ kind: 'renameContainer', rid, id, deletedRids, filledBy, timeMs });
   }
 
   async truncateContainer(path: ContainerPath): Promise<void> {

@@ -24,6 +24,8 @@ export type ServeForwarded = (question: DeciderQuestion | KeyRequest) => Promise
 type Question = ForwardedCall | DeciderQuestion | KeyRequest;
 
 export interface ForwardingListener extends NetworkListener {
+  /** Whether a write of another region is still running here. */
+  isAnswering(): boolean;
   /** Asks the other regions to send no more writes, and waits briefly until theirs have their answers. */
   drain(runtime: Runtime): Promise<void>;
 }
@@ -44,11 +46,19 @@ export async function serveForwarding(
   const channels = new Set<Channel>();
   const writers = new Set<Channel>();
   let isStopping = false;
+  let running = 0;
+  const end = (): void => void running--;
+  const counted: ServeForwarded = (question) => {
+    const serving = serve(question);
+    running++;
+    serving.then(end, end);
+    return serving;
+  };
   const listener = await network.listen(address, (channel) => {
     channels.add(channel);
     const respond = (question: unknown): Promise<Outcome> => {
       if ((question as typeof HEARTBEAT | undefined)?.kind !== 'heartbeat')
-        return answer(items, serve, question as Question).catch((error: unknown) => ({
+        return answer(items, counted, question as Question).catch((error: unknown) => ({
           error: describeError(error),
         }));
       if (!isStopping) writers.add(channel);
@@ -62,6 +72,7 @@ export async function serveForwarding(
   });
   return {
     address: listener.address,
+    isAnswering: () => running > 0,
     async drain(runtime) {
       isStopping = true;
       await waitUntil(runtime, () => writers.size === 0, DRAIN);

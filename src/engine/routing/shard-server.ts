@@ -8,7 +8,14 @@
  * While a partition moves to another shard, it is *sealed* for a moment: it takes no requests. A call that
  * this refuses becomes `unreached`, so the client notices only a delay.
  */
-import { type AccountState, type Directory, isGone, movesOf, sealingMove } from '../../account/index.ts';
+import {
+  type AccountState,
+  type Directory,
+  findRegion,
+  isGone,
+  movesOf,
+  sealingMove,
+} from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, waitUntil } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
@@ -107,10 +114,17 @@ export class ShardServer {
   #accepts({ name, request: { path }, revision }: ShardCall): boolean {
     const { directory, engine, isServing } = this.#options;
     if (name === 'parts') return !this.#isDraining;
-    if (this.#isDraining || !isServing() || isGone(directory.state, engine.region)) return false;
+    if (this.#isDraining || !isServing() || hasLeft(directory.state, engine.region)) return false;
     return (
       directory.state.revision >= revision ||
       directory.findContainer(path.database, path.container) !== undefined
     );
   }
+}
+
+/** A write region that is being removed still completes the requests that it has begun as a home. */
+function hasLeft(state: AccountState, region: string): boolean {
+  return (
+    isGone(state, region) && !(state.multipleWriteRegions && findRegion(state, region)?.phase === 'leaving')
+  );
 }

@@ -306,3 +306,67 @@ test('unacknowledged writes hold up only the commands on their own collection', 
   expect(await regions.until(inserted.then(() => other.find('c')))).toMatchObject([{ n: 0 }]);
   expect(await regions.until(find('c'))).toMatchObject([{ n: 3 }]);
 });
+
+describe('a collection with a home of its own', () => {
+  async function homed() {
+    const { regions, endpoint, setHomes } = await open();
+    const setHome = (container, region) =>
+      regions.until(regions.changes.setHome(regions.directory.findContainer('mongo', container).rid, region));
+    await regions.until(setHomes(null));
+    await setHome('c', 'B');
+    const [a, c] = await regions.until(Promise.all(['A', 'C'].map((name) => connectMongo(endpoint(name)))));
+    await regions.until(a.run({ insert: 'source', documents: [{ _id: 2, n: 0 }] }));
+    await regions.run(1_000);
+    return { regions, setHome, a, c };
+  }
+
+  test('takes writes after $out while a third region is cut off', async () => {
+    const { regions, a } = await homed();
+    regions.isolate('C');
+    await regions.until(a.run({ aggregate: 'source', pipeline: [{ $out: 'c' }], cursor: {} }));
+    await regions.until(a.run(UPDATE));
+    expect(await regions.until(a.find('c'))).toEqual([{ _id: 2, n: 1 }]);
+  });
+
+  test('gets by $merge what the client has just written through another home', async () => {
+    const { regions, setHome, a } = await homed();
+    await setHome('source', 'C');
+    regions.network.setLink('C', 'B', { ...LINK, delayMs: 800 });
+    await regions.until(a.run({ insert: 'source', documents: [{ _id: 3 }] }));
+    await regions.until(a.run({ aggregate: 'source', pipeline: [{ $merge: 'c' }], cursor: {} }));
+    expect(await regions.until(a.find('c'))).toHaveLength(3);
+  });
+
+  test('runs a transaction in the home that begins while shardCollection has parked it', async () => {
+    const { regions, a, c } = await homed();
+    const sharding = a.run({ shardCollection: 'mongo.c', key: { _id: 'hashed' }, $db: 'admin' });
+    while (regions.directory.findContainer('mongo', 'c') !== undefined) await regions.run(5);
+    const within = { lsid: { id: 's' }, txnNumber: 1, autocommit: false };
+    await regions.until(Promise.all([sharding, c.run({ ...UPDATE, ...within, startTransaction: true })]));
+    await regions.until(c.run({ commitTransaction: 1, ...within, $db: 'admin' }));
+    expect(await regions.until(c.find('c'))).toEqual([{ _id: 1, n: 1 }]);
+  });
+});
+
+test('a session of a lost home writes to other collections without asking it', async () => {
+  const { regions, endpoint } = await open();
+  const { run } = await regions.until(connectMongo(endpoint('C')));
+  const insert = { insert: 'c', documents: [{}], $db: 'free' };
+  await regions.until(run(insert));
+  await regions.until(run({ ...UPDATE, lsid: { id: 's' }, txnNumber: 1 }));
+  regions.isolate('B');
+  const roundTrip = regions.runtime.sleep(2 * DELAY_MS, 'round trip');
+  const write = run({ ...insert, lsid: { id: 's' }, txnNumber: 2 });
+  expect(await regions.until(Promise.race([write, roundTrip]))).toMatchObject({ n: 1 });
+});
+
+test('a home that is removed completes a long request of another region', async () => {
+  const { regions, endpoint } = await open();
+  const { run, find } = await regions.until(connectMongo(endpoint('C')));
+  const running = run({ update: 'c', updates: Array(60).fill(UPDATE.updates[0]) });
+  while ((await regions.until(connectMongo(endpoint('B')).then((home) => home.find('c'))))[0].n === 0)
+    await regions.run(5);
+  await regions.until(Promise.all([running, regions.changes.remove('B', { isForced: false })]));
+  await regions.run(1_000);
+  expect(await regions.until(find('c'))).toMatchObject([{ n: 60 }]);
+});

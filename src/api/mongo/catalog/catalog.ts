@@ -25,6 +25,13 @@ import { withUniqueTables } from './unique-tables.ts';
 
 const ALTER_ATTEMPTS_MAX = 64;
 
+interface Renaming {
+  readonly dropsTarget: boolean;
+  readonly replaced?: Collection | undefined;
+  /** For a temporary collection: the region that has filled it. */
+  readonly filledBy?: string;
+}
+
 export interface CatalogParts {
   readonly engine: Engine;
   readonly runtime: Runtime;
@@ -264,7 +271,7 @@ export class Catalog {
   async rename(
     { path: { database }, record }: Collection,
     name: string,
-    { dropsTarget, replaced }: { readonly dropsTarget: boolean; readonly replaced?: Collection },
+    { dropsTarget, replaced, filledBy }: Renaming,
   ): Promise<void> {
     const to = { database, container: name };
     const id = checkNewName(to);
@@ -289,7 +296,10 @@ export class Catalog {
           this.#nowMs,
         ),
       }));
-      if (await succeeds(resources.renameContainer(record.rid, id, deleted), 'Conflict', 'NotFound')) return;
+      if (
+        await succeeds(resources.renameContainer(record.rid, id, deleted, filledBy), 'Conflict', 'NotFound')
+      )
+        return;
       if (this.#holder(to) === undefined) refuseOtherApi(this.#engine, database, id);
     }
     throw changedConcurrently(to);

@@ -67,7 +67,7 @@ export async function moveCollection(request: Operation, source: Collection, mov
       await copyChanges(operation, changes, parked, copy);
       await awaitReplicas(operation);
     }
-    await catalog.rename(copy, to.container, { dropsTarget, ...(parked && { replaced: parked }) });
+    await catalog.rename(copy, to.container, { dropsTarget, replaced: parked, filledBy: engine.region });
   } catch (error) {
     await undo(request, source, temporary);
     throw error;

@@ -7,6 +7,7 @@
 import { isGone } from '../../../account/index.ts';
 import type { HybridTime } from '../../../causality/index.ts';
 import type { ContainerPath, Place, RequestForwarder, Served } from '../../../engine/index.ts';
+import { waitUntil } from '../../../runtime/index.ts';
 import { type Doc, decodeDocument, doc, encodeDocument, MongoError, toNumber } from '../bson/index.ts';
 import { namedPath, writtenPath } from '../catalog/written-path.ts';
 import type { Client } from '../client.ts';
@@ -41,17 +42,19 @@ const ROLE_ERRORS: readonly unknown[] = [
   'ShutdownInProgress',
 ];
 const SESSION_ENDS = ['endSessions', 'killSessions', 'killAllSessions'];
+const PARKED_POLL_MS = 20;
 
 /** Never rejects: an error becomes the reply. */
 export function runInItsRegion(request: Request): Promise<Reply> {
   const { services, client, command } = request;
   const { forwarder, forwardedTransactions } = services;
   const mayLeave = forwarder !== undefined && (forwarder.hasHomes || forwardedTransactions.size > 0);
-  const sending = mayLeave && isSignedIn(services, client) ? forward(forwarder, request) : undefined;
-  if (sending === undefined) return dispatch(services, client, command);
+  if (!mayLeave || !isSignedIn(services, client)) return dispatch(services, client, command);
+  const sending = forward(forwarder, request);
+  if (sending === undefined) return runUnlessParked(request);
   return sending.then<Reply, Reply>(
     (answer) => {
-      if (answer === undefined) return dispatch(services, client, command);
+      if (answer === undefined) return runUnlessParked(request);
       services.clock.observe(answer.time);
       if (answer.lastRequest !== undefined) client.lastRequest = answer.lastRequest;
       const reply = answer.isError ? decodeDocument(answer.reply) : answer.reply;
@@ -64,6 +67,21 @@ export function runInItsRegion(request: Request): Promise<Reply> {
       const failure = isRetryable ? new MongoError('HostUnreachable', (error as Error).message) : error;
       return errorReply(failure, services, command);
     },
+  );
+}
+
+/** The name of a parked collection leads to no home, so a command finds its region once the name is back. */
+function runUnlessParked(request: Request): Promise<Reply> {
+  const { services, client, command } = request;
+  const { catalog, runtime } = services;
+  const mayHideHome = catalog.parked.some(({ collection }) => collection.record.home !== undefined);
+  const path = mayHideHome ? (writtenPath(command) ?? namedPath(command)) : undefined;
+  if (path === undefined || !catalog.isParked(path)) return dispatch(services, client, command);
+  const polling = { pollMs: PARKED_POLL_MS, timeoutMs: toNumber(command.get('maxTimeMS')) || Infinity };
+  return waitUntil(runtime, () => !catalog.isParked(path), polling).then<Reply>((isBack) =>
+    isBack
+      ? runInItsRegion(request)
+      : errorReply(new MongoError('MaxTimeMSExpired', 'operation exceeded time limit'), services, command),
   );
 }
 
@@ -87,6 +105,8 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
   if ((isTransaction && !isStart) || isSecondary(services)) return undefined;
   const path = isStart ? namedPath(command) : writtenPath(command);
   if (path === undefined || !forwarder.isNeeded({ path })) return undefined;
+  if (command.has('txnNumber'))
+    services.sessions.noteForwarded(services, sessionOf(command.get('lsid')) ?? '');
   if (!isStart && !command.has('pipeline')) return forwarder.send('mongo', { path }, messageOf(request));
   const begun = {
     txnNumber,
@@ -95,7 +115,7 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
     isOpen: true,
   };
   const sending = forwarder.send<Answer>('mongo', { path }, messageOf(request), {
-    after: locallyWritten(services, command),
+    after: possibleSources(services, command),
     onSend: (to) => isStart && transactions.set(session, { ...begun, to }),
   });
   return sending.then((answer) => {
@@ -108,11 +128,14 @@ function messageOf({ services, client, payload }: Request): ForwardedCommand {
   return { payload, client: { region: services.engine.region, ...vouchedFor(client) } };
 }
 
-/** A pipeline or transaction may read these in the home, and must find what its client has just written. */
-function locallyWritten({ catalog, forwarder }: Services, command: Doc): Place[] {
-  const isLocal = (path: ContainerPath): boolean =>
-    path.database === command.get('$db') && forwarder?.isNeeded({ path }) === false;
-  return catalog.list().flatMap(({ path }) => (isLocal(path) ? { path } : []));
+/**
+ * A pipeline or transaction may read these in the home, and must find what its client has just written. A
+ * transaction leaves out the collections of other homes, so that it never waits for one of those.
+ */
+function possibleSources({ catalog, forwarder }: Services, command: Doc): Place[] {
+  const isSource = (path: ContainerPath): boolean =>
+    !command.has('autocommit') || forwarder?.isNeeded({ path }) === false;
+  return catalog.list(String(command.get('$db'))).flatMap(({ path }) => (isSource(path) ? { path } : []));
 }
 
 function endedSessions({ services, client, command }: Request): string[] {

@@ -5,7 +5,7 @@
  * regions for earlier attempts. Other writes do not pay that cost.
  */
 import { servingRegions } from '../../../account/index.ts';
-import type { Operation } from '../operation.ts';
+import type { Operation, Services } from '../operation.ts';
 import { isDown } from '../wire/primary.ts';
 import { ask, endEarlierAttempts } from './earlier-attempts.ts';
 
@@ -22,6 +22,8 @@ export class MovedSessions {
    * wait for them on every write.
    */
   readonly #silent = new Set<string | undefined>();
+  /** The sessions whose commands this region has forwarded to a home since `#sinceMs`. */
+  readonly #forwarded = new Set<string>();
 
   /**
    * Whether the command may be a retry from another region. `lastMs` is when the session's previous command
@@ -30,17 +32,29 @@ export class MovedSessions {
   mayHaveMoved({ services, startedMs, retry }: Operation, lastMs: number | undefined): boolean {
     const { account } = services.engine;
     if (!account.multipleWriteRegions || account.regions.length === 1 || retry === undefined) return false;
-    const first = account.regions.find(({ name }) => !isDown(services, name))?.name;
+    if (!this.#isInWindow(services, startedMs) || this.#forwarded.has(retry.session)) return false;
+    if (lastMs !== undefined && lastMs >= this.#sinceMs) return false;
+    // After this region starts, nearly every session with `txnNumber` 1 is new, so skip those.
+    return this.#hasChanged || retry.sequence > 1;
+  }
+
+  noteForwarded(services: Services, session: string): void {
+    if (this.#isInWindow(services, services.runtime.nowMs())) this.#forwarded.add(session);
+  }
+
+  /** Also begins a new window if the first region has changed. */
+  #isInWindow(services: Services, nowMs: number): boolean {
+    const first = services.engine.account.regions.find(({ name }) => !isDown(services, name))?.name;
     if (first !== this.#first) {
       this.#hasChanged = this.#first !== undefined;
       this.#first = first;
-      this.#sinceMs = startedMs;
+      this.#sinceMs = nowMs;
       this.#silent.clear();
+      this.#forwarded.clear();
     }
-    if (startedMs - this.#sinceMs > WINDOW_MS || (lastMs !== undefined && lastMs >= this.#sinceMs))
-      return false;
-    // After this region starts, nearly every session with `txnNumber` 1 is new, so skip those.
-    return this.#hasChanged || retry.sequence > 1;
+    if (nowMs - this.#sinceMs <= WINDOW_MS) return true;
+    if (this.#forwarded.size > 0) this.#forwarded.clear();
+    return false;
   }
 
   /**

@@ -11,7 +11,7 @@ import { refusesStrictly } from '../../protocol/index.ts';
 import { type Doc, keyOf, MongoError } from '../bson/index.ts';
 import { nameOf } from '../catalog/namespace.ts';
 import { isEngineError } from '../error-reply.ts';
-import type { Command, Operation, SessionTable } from '../operation.ts';
+import type { Command, Operation, Services, SessionTable } from '../operation.ts';
 import { isCommitted, settleCommit } from './commit-outcome.ts';
 import { MovedSessions } from './moved-sessions.ts';
 import { SnapshotReads } from './snapshot-reads.ts';
@@ -74,6 +74,10 @@ export class Sessions implements SessionTable {
     };
     session.attempt = session.attempt?.then(attempt, attempt) ?? attempt();
     return session.attempt;
+  }
+
+  noteForwarded(services: Services, id: string): void {
+    if (id.length <= ID_LENGTH_MAX) this.#moved.noteForwarded(services, id);
   }
 
   /** Whether this node has seen the session reach this `txnNumber`. */

@@ -111,7 +111,7 @@ async function replaceByRename(
         125,
         `The options or indexes of ${nameOf(namespace)} changed while $out was running`,
       );
-    await catalog.rename(temporary, namespace.container, { dropsTarget: true });
+    await catalog.rename(temporary, namespace.container, { dropsTarget: true, filledBy: engine.region });
     // Update the paths, because the write concern looks for the documents under the new name.
     const { path: renamed } = catalog.require(namespace);
     for (const [key, { scope, head }] of operation.written)

@@ -5,6 +5,7 @@
  */
 import { deciderOf, regionServing, servingRegions, shardsOf, takesWrites } from '../../../account/index.ts';
 import { decidesNow } from '../../../engine/index.ts';
+import { TEMPORARY_COLLECTION } from '../../protocol/index.ts';
 import { DateTime, type Doc, doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { toMongoError } from '../error-reply.ts';
@@ -42,6 +43,8 @@ export async function deleteExpired(services: Services): Promise<void> {
   const first = servingRegions(account)[0]?.name ?? region;
   if (!takesWrites(account, region)) return;
   for (const collection of catalog.list()) {
+    // Only the region that fills a copy writes to it.
+    if (TEMPORARY_COLLECTION.test(collection.path.container)) continue;
     const decider = deciderOf(engine.account, { region: first, container: collection.record });
     if (!decidesNow(decider, region) || !isSweeper(services, collection)) continue;
     if (collection.cap !== undefined) await services.capped.trim(services, collection);
