@@ -129,6 +129,17 @@ test.each([
   expectNear(admitted / 30, perSecond);
 });
 
+test('the implied order of DISTINCT uses no budget', async () => {
+  const { world, write } = await open();
+  for (let n = 0; n < 50; n++)
+    await world.until(write({ body: Buffer.from(JSON.stringify({ id: `${n}`, pk: 'p', n: -n })) }));
+  const spec = { query: 'SELECT DISTINCT TOP 1 VALUE c.n FROM c', parameters: [] };
+  const { rows, charge, surcharge } = await world.until(
+    world.items('A').query({ path: PATH, partitionKey: ['p'], spec }),
+  );
+  expect([String(rows), charge - surcharge]).toEqual(['-49', expect.closeTo(2.3)]);
+});
+
 test('burst capacity spends unused throughput at up to 3,000 RU/s', async () => {
   const { world, write, load, set } = await open();
   await set('burstCapacity', true);

@@ -239,7 +239,6 @@ export class Execution {
   }
 
   finish(continuation: string | undefined): QueryPage {
-    const kilobytes = this.pacing.retrievedBytes / 1024;
     this.pacing.reportWork();
     return {
       rows: this.page.rows,
@@ -249,11 +248,20 @@ export class Execution {
       retrievedBytes: this.pacing.retrievedBytes,
       indexHits: this.rows.hits,
       postings: this.meter.postings,
-      charge:
-        CHARGE_BASE +
-        CHARGE_PER_ITEM * this.pacing.retrievedCount +
-        CHARGE_PER_KB * kilobytes +
-        CHARGE_PER_POSTING * this.meter.postings,
+      charge: CHARGE_BASE + this.#readCharge(),
     };
+  }
+
+  /** The reads for an order that the query has not asked for (implied-order.ts) must not get it throttled. */
+  #readCharge(): number {
+    const { tree, order, isGathering } = this.compiled;
+    const { retrievedCount, retrievedBytes } = this.pacing;
+    if (order.length > 0 && tree.orderBy === undefined && !isGathering)
+      return CHARGE_PER_POSTING * this.page.rows.length;
+    return (
+      CHARGE_PER_ITEM * retrievedCount +
+      (CHARGE_PER_KB * retrievedBytes) / 1024 +
+      CHARGE_PER_POSTING * this.meter.postings
+    );
   }
 }
