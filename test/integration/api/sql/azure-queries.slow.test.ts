@@ -274,7 +274,7 @@ describe('the implied order', () => {
         }
     });
     await fc.assert(property, { numRuns: runs(40) });
-  }, 60_000);
+  });
 
   test('loads one item for each distinct value', async () => {
     const client = await openForTest({
