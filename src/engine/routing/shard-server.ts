@@ -8,6 +8,7 @@
  * While a partition moves to another shard, it is *sealed* for a moment: it takes no requests. A call that
  * this refuses becomes `unreached`, so the client notices only a delay.
  */
+
 import {
   type AccountState,
   type Directory,
@@ -20,6 +21,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, waitUntil } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import type { Engine } from '../engine.ts';
+import { overloaded } from '../requests/overload.ts';
 import { redirectionOf } from './redirect.ts';
 import { type ShardCall, type ShardOperations, type ShardOutcome, shardOperations } from './shard-calls.ts';
 import { encodeError } from './wire-error.ts';
@@ -77,6 +79,9 @@ export class ShardServer {
       return { result, revision: directory.state.revision };
     } catch (error) {
       if (error instanceof DatabaseError && this.#hasMetMove(error, before)) {
+        // While a prepare waited, the other shards' parts would hold back commits that the move needs.
+        if (call.name === 'prepareTransaction')
+          return { error: encodeError(overloaded('contention', SEALED_POLL_MS)) };
         await this.#awaitUnsealed();
         return 'unreached';
       }

@@ -8,11 +8,13 @@
  * is the highest proposal. At Strong, a failover can still cancel (*fence*) a vote that the quorum of regions
  * does not hold yet, so only *final* votes decide.
  */
+
 import { type AccountState, isSealed, mustTakeOver, shardState, takesWrites } from '../../account/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import { type Participant, type PartitionReader, preparerOf, type Vote } from '../../partition/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
 import type { EngineOptions } from '../engine-options.ts';
+import type { FinishRequest } from '../transaction-operations.ts';
 import { decisionOf } from './cross-shard-commit.ts';
 import type { OpenTransactions } from './open-transactions.ts';
 import { partitionsOfPart, shardsOfPart } from './part-places.ts';
@@ -94,6 +96,29 @@ export class CommitRecovery {
     if (vote === undefined) transactions.end(id);
     await partition.settled(lsn);
     return vote === undefined ? 'never' : { vote, isFinal: this.#isFinal(vote, participant, partition) };
+  }
+
+  /**
+   * For a coordinator whose decision comes late, as after a move: the partition may have forgotten the commit.
+   * With all votes final, only a forced failover or a deletion could have aborted a finished part.
+   */
+  hasCommitted(
+    partition: PartitionReader,
+    { transaction: id, outcome, isTentative }: FinishRequest,
+  ): boolean {
+    if (partition.applied.twoPhase.committed.some((one) => one.id === id)) return true;
+    if (typeof outcome !== 'object' || isTentative) return false;
+    const { directory, host, origin, shardLinks } = this.#options;
+    const { state } = shardLinks?.account ?? directory;
+    if (state.shards?.some(({ phases }) => phases[origin] !== undefined)) return false;
+    if (outcome.parts.some((part) => part.origin !== origin || !shardsOfPart(state, part)?.length))
+      return false;
+    return outcome.parts.some(
+      (part) =>
+        partitionsOfPart(directory.state, host, part)?.includes(partition.number) &&
+        !partition.prepared.isFenced(part) &&
+        partition.prepared.hasFinished({ ...part, id }),
+    );
   }
 
   /** Whether the partition has every prepare entry of the origin that will ever take effect. */

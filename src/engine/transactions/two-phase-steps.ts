@@ -105,7 +105,7 @@ export async function finishTransaction(
       throughSplits(async () => {
         const { partition, head } = await settledPlace(options, scope);
         // The shard has finished the transaction by itself, or a failover has given it to another region.
-        if (!isProven && !partition.applied.twoPhase.committed.some((one) => one.id === id))
+        if (!isProven && !recovery.hasCommitted(partition, request))
           throw new DatabaseError('RequestTimeout', 'The shard no longer has the prepared transaction.');
         return { scope, head: { ...head, time: finished?.time } };
       }),

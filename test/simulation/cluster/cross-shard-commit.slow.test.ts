@@ -68,6 +68,21 @@ test('a prepare that arrives after the other shard has aborted is refused', () =
     expect(await balances()).toEqual([100, 100]);
   }));
 
+test('a commit succeeds although its shard has finished and forgotten it before the decision comes', () =>
+  playTransfers(ONE_REGION, async ({ cluster, stage, balances }) => {
+    const statement = await stage();
+    const cure = intercept((call, send) =>
+      call.name === 'finishTransaction' && call.shard === 1 ? cluster.sleep(3_500).then(send) : send(),
+    );
+    const committing = outcomeOf(statement(COMMIT));
+    await cluster.sleep(1_800);
+    cure();
+    const { run } = await connectTo(cluster, 'A1');
+    for (const id of ['second', 'third']) await (await stage(run, { lsid: { id } }))(COMMIT);
+    expect(await committing).toMatchObject({ ok: 1 });
+    expect(await balances()).toEqual([70, 130]);
+  }));
+
 test('a snapshot waits for the part of a commit that one shard already shows', () =>
   playTransfers(ONE_REGION, async ({ cluster, stage, balances, snapshot }) => {
     const statement = await stage();
