@@ -373,7 +373,12 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
         },
         (at) => documents[at].updateMany({ n: { $gte: 0 } }, { $inc: { n: 1 } }),
         (at, id) => documents[at].insertMany(times(5, (n) => ({ _id: `${id} ${n}` }))),
-        (at, _id) => transact(documents[at], (within) => documents[at].insertOne({ _id }, within)),
+        (at, _id) =>
+          documents[at].client.withSession(async (session) => {
+            session.startTransaction();
+            await documents[at].insertOne({ _id }, { session });
+            await session.commitTransaction();
+          }),
         (at, id) => entities[at].createEntity({ partitionKey: id, rowKey: id }),
         (at, id) => submit(vertices[at], "g.addV().property('pk', k).addV().property('pk', 'p')", { k: id }),
         (at, id) =>

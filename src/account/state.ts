@@ -351,6 +351,12 @@ export interface AccountState {
     readonly former: string | null;
     readonly revision: number;
   } | null;
+  /** The containers whose home is about to move, and whether new long requests on them wait for that. */
+  readonly homeNotice?: {
+    readonly paths: readonly { readonly database: string; readonly container: string }[];
+    readonly isHolding: boolean;
+    readonly revision: number;
+  } | null;
   /** Undefined until a setting is changed; read it through `securityOf`. */
   readonly security?: Security;
   /** A region can be added only if every fence allows it. */

@@ -137,7 +137,8 @@ export class RegionChanges {
     }
     if (!isForced && before !== undefined) await this.#demandWayBack(before);
     const { state } = directory;
-    await directory.execute({ kind: 'beginRemoval', region });
+    const removal = { kind: 'beginRemoval', region } as const;
+    await (isForced ? directory.execute(removal) : this.#executePlanned(removal));
     const others = () => servingRegions(directory.state).map(({ name }) => name);
     const isDrained =
       isThere &&
@@ -160,6 +161,10 @@ export class RegionChanges {
     if (isDrained && state.multipleWriteRegions) await this.#awaitAnswers(region);
     await this.#dismiss(region);
     return { isDrained };
+  }
+
+  #executePlanned(command: Command): Promise<unknown> {
+    return this.#handovers?.executePlanned(command) ?? this.#options.directory.execute(command);
   }
 
   /** Lets a former home complete the requests of other regions' clients. */
@@ -337,7 +342,8 @@ export class RegionChanges {
         if (present === role) return;
         if (present === 'read') await this.#allowSeveralWriters({ kind: 'beginRoleChange', region, role });
       }
-      await changeRole({ ...this.#options, ...this.#polling, region, role });
+      const executePlanned = (command: Command): Promise<unknown> => this.#executePlanned(command);
+      await changeRole({ ...this.#options, ...this.#polling, region, role, executePlanned });
       await this.#handovers?.awaitHomesOf(region);
     });
   }

@@ -1,5 +1,11 @@
 /** Changes the role of one region, and waits between the steps for what makes the change safe. */
-import { type Directory, type RegionRole, servingRegions, writeRegions } from '../account/index.ts';
+import {
+  type Command,
+  type Directory,
+  type RegionRole,
+  servingRegions,
+  writeRegions,
+} from '../account/index.ts';
 import type { RegionStatus } from '../api/management/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { hasAllOf, lacksRangesOf } from '../region/index.ts';
@@ -10,6 +16,8 @@ export interface RoleChangeOptions {
   readonly directory: Pick<Directory, 'state' | 'execute'>;
   readonly region: string;
   readonly role: RegionRole;
+  /** See `Handovers.executePlanned`. */
+  readonly executePlanned: (command: Command) => Promise<unknown>;
   /** The statuses of those of the regions that answer, in the same order. */
   readonly ask: (regions: readonly string[]) => Promise<RegionStatus[]>;
   /** Waits between two polls; rejects when the server stops. */
@@ -23,7 +31,7 @@ const WAIT_MS = 5_000;
 export async function changeRole(options: RoleChangeOptions): Promise<void> {
   const { directory, region, role } = options;
   const wasWriter = writeRegions(directory.state).some(({ name }) => name === region);
-  await directory.execute({ kind: 'beginRoleChange', region, role });
+  await options.executePlanned({ kind: 'beginRoleChange', region, role });
   try {
     if (wasWriter && role === 'read') await drain(options);
     else if (!wasWriter && role !== 'read') await announce(options);

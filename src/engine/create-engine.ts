@@ -21,6 +21,7 @@ import { SuspendedQueries } from './feeds/suspended-queries.ts';
 import { serveAsDecider } from './forwarding/decider-server.ts';
 import { ForwardedOperations } from './forwarding/forwarded-operations.ts';
 import type { ServeForwarded } from './forwarding/forwarding-listener.ts';
+import { LongRequests } from './forwarding/long-requests.ts';
 import { PartitionHolds } from './forwarding/partition-holds.ts';
 import { positionsOf, reachPositions } from './forwarding/positions.ts';
 import type { DeciderQuestion, Place, RequestHandlers } from './forwarding/questions.ts';
@@ -197,7 +198,7 @@ function createDecidedOperations(options: EngineOptions, shared: SharedParts) {
     execute: forwarded.whole('execute', operations.execute),
     conflicts,
     forwarding,
-    inbox: { handlers, operationTimeoutMs },
+    inbox: { handlers, longRequests: new LongRequests(options.runtime, directory), operationTimeoutMs },
     serve: (question: DeciderQuestion) => serveAsDecider(context, question),
   };
 }

@@ -3,6 +3,7 @@
  * calls and encode the results; the engine is independent of wire formats.
  * Every operation rejects with DatabaseError for errors that the caller caused or must handle.
  */
+
 import type { AccountState, ContainerRecord, DatabaseRecord } from '../account/index.ts';
 import type { Json, JsonObject } from '../base/index.ts';
 import type { ContainerModel, Filter, Model, PartitionKey, Throughput } from '../resource/index.ts';
@@ -11,6 +12,7 @@ import type { AccessResources } from './catalog/access-resources.ts';
 import type { ScriptResources } from './catalog/script-resources.ts';
 import type { KeyProposals } from './catalog/unique-key-proposal.ts';
 import type { Conflicts } from './conflicts/conflict-feed.ts';
+import type { LongRequests } from './forwarding/long-requests.ts';
 import type { ForwardedRequest, Outcome, Place, Position, RequestHandlers } from './forwarding/questions.ts';
 import type { Items } from './items-interface.ts';
 import type { ContainerPath, ContainerUsage, RequestContext, ResultHead } from './messages.ts';
@@ -137,7 +139,11 @@ export interface Engine {
   readonly keyProposals?: KeyProposals;
   readonly forwarding: ShardForwarding;
   /** Where other regions' requests arrive. Absent from an engine that routes to shards. */
-  readonly inbox?: { readonly handlers: RequestHandlers; readonly operationTimeoutMs: number };
+  readonly inbox?: {
+    readonly handlers: RequestHandlers;
+    readonly longRequests: LongRequests;
+    readonly operationTimeoutMs: number;
+  };
   readonly scripts: Scripts;
   readonly access: AccessResources;
   readonly conflicts: Conflicts;

@@ -42,6 +42,7 @@ export {
   unreached,
 } from './forwarding/forwarder.ts';
 export { type ForwardingListener, serveForwarding } from './forwarding/forwarding-listener.ts';
+export type { LongRequest } from './forwarding/long-requests.ts';
 export type { Place, Subject } from './forwarding/questions.ts';
 export {
   type Destination,

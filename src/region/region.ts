@@ -221,6 +221,7 @@ class RegionNode implements Region {
       revision: directory.state.revision,
       isSettled: !isWriting(this.#host, this.origin),
       ...(this.#peers.isAnswering && { isAnswering: true }),
+      ...(this.engine.inbox?.longRequests.delaysMove && { hasLongRequests: true }),
       isIdle: this.#peers.replication?.isIdle() === true && !this.#parts.isDeciding() && !isOwing,
       sources: directory.state.regions.flatMap(({ name }) =>
         this.#peers.replication?.isConnected(name) ? name : [],

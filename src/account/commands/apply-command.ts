@@ -166,6 +166,7 @@ function decideUpkeep(
     case 'changeBalancing':
       return { change: { ...step(view.state), fields: { balancing: command.isOn } }, result: undefined };
     case 'setHome':
+    case 'setHomeNotice':
     case 'endHomeChange':
     case 'openTerm':
       return decideHome(view.state, command);

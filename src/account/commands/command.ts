@@ -307,6 +307,7 @@ export interface CommandResults {
   readonly inShard: unknown;
   readonly reportFailover: undefined;
   readonly setHome: undefined;
+  readonly setHomeNotice: undefined;
   readonly endHomeChange: undefined;
   readonly openTerm: undefined;
   readonly createDatabase: DatabaseRecord;

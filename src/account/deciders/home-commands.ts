@@ -2,7 +2,7 @@
 import { DatabaseError } from '../../errors/index.ts';
 import { own } from '../account-view.ts';
 import { clusterVersionOf } from '../cluster-version.ts';
-import { type Decision, step } from '../commands/decision.ts';
+import { type Decision, find, step } from '../commands/decision.ts';
 import { findLive } from '../commands/former-names.ts';
 import type { AccountChange } from '../directory/account-change.ts';
 import { shardsOf } from '../shards/shard-state.ts';
@@ -14,6 +14,8 @@ import { withTerm } from './terms.ts';
 export type HomeCommand =
   /** Sets, moves or removes the home of a database or container, which begins a handover. */
   | { readonly kind: 'setHome'; readonly rid: string; readonly region: string | null }
+  /** Announces a planned move of these containers' home; without any, withdraws the notice. */
+  | { readonly kind: 'setHomeNotice'; readonly rids: readonly string[]; readonly isHolding: boolean }
   /** Makes the last `setHome` final, or takes it back. */
   | { readonly kind: 'endHomeChange'; readonly isCancelled: boolean }
   /** Lets the regions of the term that began at `revision` decide. For `rids`, see `PendingTerm`. */
@@ -22,13 +24,32 @@ export type HomeCommand =
 type Edits = Omit<AccountChange, 'revision'>;
 
 export function decideHome(state: AccountState, command: HomeCommand): Decision<undefined> {
-  const edits =
-    command.kind === 'setHome'
-      ? setHome(state, command.rid, command.region)
-      : command.kind === 'openTerm'
-        ? openTerm(state, command.revision, command.rids)
-        : endHomeChange(state, command.isCancelled);
-  return { change: { ...step(state), ...edits }, result: undefined };
+  return { change: { ...step(state), ...editsOf(state, command) }, result: undefined };
+}
+
+function editsOf(state: AccountState, command: HomeCommand): Edits {
+  switch (command.kind) {
+    case 'setHomeNotice':
+      return setHomeNotice(state, command.rids, command.isHolding);
+    case 'setHome':
+      return setHome(state, command.rid, command.region);
+    case 'openTerm':
+      return openTerm(state, command.revision, command.rids);
+    case 'endHomeChange':
+      return endHomeChange(state, command.isCancelled);
+  }
+}
+
+function setHomeNotice(state: AccountState, rids: readonly string[], isHolding: boolean): Edits {
+  const paths = rids
+    .flatMap((rid) => own(state.containers, rid) ?? [])
+    .map(({ databaseRid, definition }) => ({
+      database: find(state.databases, databaseRid).id,
+      container: definition.id,
+    }));
+  return {
+    fields: { homeNotice: paths.length === 0 ? null : { paths, isHolding, revision: state.revision + 1 } },
+  };
 }
 
 function setHome(state: AccountState, rid: string, region: string | null): Edits {

@@ -5,6 +5,8 @@ import type { AccountState, ContainerRecord } from '../state.ts';
 
 /** The cluster version that introduced homes. */
 export const HOMES_VERSION = 3;
+/** How long a planned move waits for long requests, in each of its two notices. */
+export const HOME_NOTICE_MS = 20_000;
 
 /** Clients write neither to a hidden container nor to a global secondary index. */
 export function mayHaveHome({ databaseRid, definition }: ContainerRecord): boolean {

@@ -46,6 +46,7 @@ export interface AccountChange {
       | 'fencing'
       | 'serial'
       | 'homeChange'
+      | 'homeNotice'
       | 'security'
       | 'geoFences'
       | 'wiped'

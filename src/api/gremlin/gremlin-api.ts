@@ -41,7 +41,11 @@ async function runStatement(
   const grant = { path: { database, container }, isReadOnly: isReadOnly || offset > 0 };
   let forwarded: StatementResult | undefined;
   const results = await execution.start({ gremlin: text }, grant, async () => {
-    forwarded = await forwardStatement(context, { api: 'gremlin', statement, subject: { path: grant.path } });
+    forwarded = await forwardStatement(context, {
+      api: 'gremlin',
+      statement,
+      subject: { path: grant.path, isLong: true },
+    });
     return forwarded !== undefined;
   });
   if (results === undefined) return forwarded as StatementResult;

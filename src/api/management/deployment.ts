@@ -138,6 +138,8 @@ export interface RegionStatus {
   readonly isSettled: boolean;
   /** Set while the region runs a write that another region has forwarded. */
   readonly isAnswering?: boolean;
+  /** Set while a planned move of a home has to wait for a request in this region. */
+  readonly hasLongRequests?: boolean;
   /** Whether nothing waits to be sent, received or applied. */
   readonly isIdle: boolean;
   /** The regions from which it pulls now. */

@@ -3,11 +3,19 @@
  * transactions. Whatever command has begun a term, this file drains its predecessors and then opens it. Each
  * term has a drain of its own, so one that waits for a lost region delays no other.
  */
-import { applyCommand, type Directory, type PendingTerm, pendingTerms } from '../../account/index.ts';
+
+import {
+  applyCommand,
+  type Command,
+  type Directory,
+  type PendingTerm,
+  pendingTerms,
+} from '../../account/index.ts';
 import type { Logger } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { sleep, waitUntil } from '../../runtime/index.ts';
 import { Drain, type DrainOptions, REHEARSAL } from './drain.ts';
+import { afterNotice, withdrawNotice } from './home-notice.ts';
 
 export interface HandoversOptions extends DrainOptions {
   readonly directory: Pick<Directory, 'state' | 'execute'> & Partial<Pick<Directory, 'onChange'>>;
@@ -52,23 +60,20 @@ export class Handovers {
 
   /** @throws DatabaseError `ServiceUnavailable` if a region is down or lags. The home then stays. */
   async setHome(rid: string, region: string | null): Promise<void> {
-    const { runtime, directory } = this.#options;
+    const { runtime } = this.#options;
     const command = { kind: 'setHome', rid, region } as const;
     // The rehearsal finds an absent region, and lets a lagging one catch up, before any write has to pause.
-    const { state } = applyCommand(directory.state, command);
     const deadlineMs = runtime.monotonicMs() + HANDOVER_MS;
     const isWanted = () => !this.#isStopped && runtime.monotonicMs() < deadlineMs;
-    const rehearsals = pendingTerms(state)
-      .filter(({ term }) => term.revision === state.revision)
-      .map(
-        ({ term, rids }) =>
-          new Drain(this.#options, { rids, term: { ...term, revision: REHEARSAL } }, isWanted),
-      );
+    const rehearsals = this.#termsOf(command).map(
+      ({ term, rids }) =>
+        new Drain(this.#options, { rids, term: { ...term, revision: REHEARSAL } }, isWanted),
+    );
     await Promise.all(rehearsals.map((drain) => drain.run()));
     this.#demandRunning();
     let obstacles = rehearsals.flatMap((drain) => drain.obstacles);
     if (obstacles.length === 0) {
-      await directory.execute(command);
+      await this.executePlanned(command);
       obstacles = await this.endHomeChange();
     }
     if (obstacles.length === 0) return;
@@ -76,9 +81,23 @@ export class Handovers {
     throw new DatabaseError('ServiceUnavailable', `The home was not changed: ${reasons}.`);
   }
 
+  /** Executes a command once the homes that it moves have ended their long requests. */
+  async executePlanned(command: Command): Promise<void> {
+    const options = { ...this.#options, demandRunning: () => this.#demandRunning() };
+    await afterNotice(options, this.#termsOf(command), () => options.directory.execute(command));
+  }
+
+  /** The terms that the command would begin. */
+  #termsOf(command: Command): PendingTerm[] {
+    const { state } = applyCommand(this.#options.directory.state, command);
+    return pendingTerms(state).filter(({ term }) => term.revision === state.revision);
+  }
+
   /** Waits for the change of a home that is in progress. Cancels it if obstacles remain, and returns them. */
   async endHomeChange(): Promise<string[]> {
     const { directory } = this.#options;
+    // A crash may have left one.
+    await withdrawNotice(directory);
     const { homeChange } = directory.state;
     if (!homeChange) return [];
     const isAffected = (rid: string) =>

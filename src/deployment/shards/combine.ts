@@ -22,6 +22,7 @@ function addStatus(a: RegionStatus, b: RegionStatus): RegionStatus {
     isServing: a.isServing && b.isServing,
     isSettled: a.isSettled && b.isSettled,
     ...(b.isAnswering && { isAnswering: true }),
+    ...(b.hasLongRequests && { hasLongRequests: true }),
     isIdle: a.isIdle && b.isIdle,
     partitions: [...a.partitions, ...b.partitions],
     clockSkews: [...(a.clockSkews ?? []), ...(b.clockSkews ?? [])],

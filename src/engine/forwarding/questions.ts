@@ -17,6 +17,8 @@ export interface Place {
 export interface Subject extends Place, Pick<RequestContext, 'isSerial' | 'isForwardable'> {
   /** The further logical partitions of a `transactMany`. */
   readonly others?: readonly Place[];
+  /** See long-requests.ts. */
+  readonly isLong?: boolean;
 }
 
 /** The writes that a region has in one partition. `rangeId` names the partition, never a merged range. */

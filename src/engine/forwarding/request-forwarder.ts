@@ -6,6 +6,7 @@
  * The sender has authenticated the client. The answer names the positions of the partitions that the request
  * has used, and the sender replies once replication has brought it there.
  */
+
 import {
   type AccountState,
   type ContainerRecord,
@@ -28,6 +29,7 @@ import type { UnservedRequests } from '../requests/unserved.ts';
 import { shardFor } from '../routing/shard-router.ts';
 import { decidesNow, homedPartitions, homeMoved, untilDecided } from './deciders.ts';
 import { answerOf } from './forwarder.ts';
+import type { LongRequests } from './long-requests.ts';
 import { notApplied, partitionsAt } from './positions.ts';
 import type { ForwardedRequest, Outcome, Place, Position, RequestHandlers, Subject } from './questions.ts';
 
@@ -62,8 +64,10 @@ interface Sending {
 /** Bounds the memory of the requests that wait for a silent region. */
 const WAITING_MAX = 16_384;
 const NO_PATH: ContainerPath = { database: '', container: '' };
+const HELD = Symbol('held');
 
 export class RequestForwarder {
+  readonly longRequests: LongRequests;
   readonly #engine: Engine;
   readonly #own: Engine;
   readonly #timing: { readonly runtime: Runtime; readonly operationTimeoutMs: number };
@@ -77,10 +81,11 @@ export class RequestForwarder {
     this.#own = own;
     this.#unserved = unserved;
     this.#timing = { runtime, operationTimeoutMs: own.inbox.operationTimeoutMs };
+    this.longRequests = own.inbox.longRequests;
     this.#handlers = own.inbox.handlers;
   }
 
-  /** Whether any database or container has a home. */
+  /** Whether any database or container has a home, or is about to get one. */
   get hasHomes(): boolean {
     return hasHomes(this.#engine.account);
   }
@@ -96,6 +101,7 @@ export class RequestForwarder {
   isNeeded(subject: Subject): boolean {
     const { account, region } = this.#engine;
     if (subject.isSerial !== true && subject.isForwardable !== true && !hasHomes(account)) return false;
+    if (this.#isHeld(subject)) return true;
     return !decidesNow(this.#deciderFor(subject), region) && clusterVersionOf(account) >= 3;
   }
 
@@ -118,7 +124,8 @@ export class RequestForwarder {
       return this.#deciderFor(subject);
     };
     let attempts = 0;
-    const attempt = async ({ region, kind }: Decider): Promise<A | undefined> => {
+    const attempt = async ({ region, kind }: Decider): Promise<A | typeof HELD | undefined> => {
+      if (this.#isHeld(subject)) return HELD;
       const shard = this.#shardTowards(region, subject, attempts++);
       // Where every shard has failed over, each operation finds its own way.
       if (region === engine.region || shard === undefined) return undefined;
@@ -136,7 +143,15 @@ export class RequestForwarder {
     };
     this.#waiting++;
     try {
-      return await untilDecided(this.#timing, { sinceMs: this.#timing.runtime.monotonicMs(), find, attempt });
+      for (;;) {
+        const answer = await untilDecided(this.#timing, {
+          sinceMs: this.#timing.runtime.monotonicMs(),
+          find,
+          attempt,
+        });
+        if (answer !== HELD) return answer;
+        await this.longRequests.awaitRelease(subject.path);
+      }
     } catch (error) {
       if (error instanceof DatabaseError && error.kind.status !== 403) this.#unserved?.count('write');
       throw error;
@@ -167,7 +182,7 @@ export class RequestForwarder {
         );
       if (subject !== undefined) {
         demandWriteRole(this.#engine.account, region);
-        if (!decidesNow(this.#deciderFor(subject), region)) throw homeMoved(region);
+        if (this.#isHeld(subject) || !decidesNow(this.#deciderFor(subject), region)) throw homeMoved(region);
       }
       const { answer, places } = await serve(message as M);
       return { answer, positions: await this.#positionsOf(places) };
@@ -192,6 +207,10 @@ export class RequestForwarder {
     }
     if (!(await this.#reach(positions)) && to.kind === 'home') throw notApplied(to.region);
     return answerOf(outcome) as A;
+  }
+
+  #isHeld({ path, isLong }: Subject): boolean {
+    return isLong === true && this.longRequests.holds(path);
   }
 
   #shard(shard: number): Engine['forwarding'] {
@@ -281,7 +300,7 @@ function hasHomes(account: AccountState): boolean {
     known = Object.values(databases).some(({ home }) => home !== undefined);
     databaseHomes.set(databases, known);
   }
-  return known || homedPartitions(account).size > 0;
+  return known || Boolean(account.homeNotice) || homedPartitions(account).size > 0;
 }
 
 function unlessMissing<T>(find: () => T): T | undefined {

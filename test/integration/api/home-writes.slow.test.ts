@@ -15,6 +15,8 @@ const BULK = { 'x-ms-cosmos-is-batch-request': 'true', 'x-ms-cosmos-batch-contin
 const increments = (length) =>
   Array(length).fill({ operationType: 'Patch', id: 'a', partitionKey: '["p"]', resourceBody: INCREMENT });
 const UPDATE = { update: 'c', updates: [{ q: { n: { $gte: 0 } }, u: { $inc: { n: 1 } } }] };
+const inTransaction = (id, txnNumber = 1) => ({ lsid: { id }, txnNumber, autocommit: false });
+const commitOf = (...session) => ({ commitTransaction: 1, ...inTransaction(...session), $db: 'admin' });
 const statusOf = ({ status }) => (status < 300 ? 'ok' : status);
 
 async function open(options = {}) {
@@ -337,6 +339,33 @@ describe('a collection with a home of its own', () => {
     expect(await regions.until(a.find('c'))).toHaveLength(3);
   });
 
+  test.each([
+    ['through another home', 'mongo', 'C'],
+    ['to another database', 'other', undefined],
+  ])('shows a transaction what its client has just written %s', async (_, $db, home) => {
+    const { regions, setHome, a, c } = await homed();
+    if (home) await setHome('source', home);
+    regions.network.setLink('C', 'B', { ...LINK, delayMs: 800 });
+    await regions.until((home ? a : c).run({ insert: 'source', documents: [{ _id: 3 }], $db }));
+    await regions.run(2 * DELAY_MS);
+    await regions.until(a.run({ ...UPDATE, ...inTransaction('s'), startTransaction: true }));
+    const found = await regions.until(
+      a.run({ find: 'source', filter: { _id: 3 }, ...inTransaction('s'), $db }),
+    );
+    expect(found.cursor.firstBatch).toEqual([{ _id: 3 }]);
+  });
+
+  test('commits transactions while the home of another collection is cut off', async () => {
+    const { regions, setHome, a } = await homed();
+    await setHome('source', 'C');
+    regions.network.setLink('C', 'B', { ...LINK, loss: 1 });
+    await regions.until(a.run({ insert: 'source', documents: [{ _id: 3 }] }));
+    regions.network.setLink('C', 'A', { ...LINK, loss: 1 });
+    await regions.until(a.run({ ...UPDATE, ...inTransaction('s'), startTransaction: true }));
+    await regions.until(a.run(commitOf('s')));
+    expect(await regions.until(a.find('c'))).toMatchObject([{ n: 1 }]);
+  });
+
   test('runs a transaction in the home that begins while shardCollection has parked it', async () => {
     const { regions, a, c } = await homed();
     const sharding = a.run({ shardCollection: 'mongo.c', key: { _id: 'hashed' }, $db: 'admin' });
@@ -369,4 +398,74 @@ test('a home that is removed completes a long request of another region', async 
   await regions.until(Promise.all([running, regions.changes.remove('B', { isForced: false })]));
   await regions.run(1_000);
   expect(await regions.until(find('c'))).toMatchObject([{ n: 60 }]);
+});
+
+describe('a planned move', () => {
+  /** Runs `write` in a loop for each region, through every kind of planned move. Returns the counts. */
+  async function throughMoves({ regions, setHomes }, writers, isAlwaysHomed = false) {
+    let isOver = false;
+    const loops = writers.map(async (write) => {
+      let count = 0;
+      while (!isOver) await write(++count);
+      return count;
+    });
+    const move = async () => {
+      for (const home of isAlwaysHomed ? ['C', 'A', 'B'] : ['C', null, 'B']) await setHomes(home);
+      for (const role of ['read', 'read-write']) await regions.changes.changeRole('B', role);
+      await setHomes('B');
+      await regions.changes.remove('B', { isForced: false });
+      isOver = true;
+    };
+    return (await regions.until(Promise.all([move(), ...loops]))).slice(1);
+  }
+
+  test('aborts no transaction, also of clients that never retry', async () => {
+    const world = await open();
+    const { regions, endpoint } = world;
+    const clients = await regions.until(
+      Promise.all(['A', 'C', 'C'].map((one) => connectMongo(endpoint(one)))),
+    );
+    const writers = clients.map(({ run }, id) => async (n) => {
+      const insert = (part) => ({
+        insert: 'c',
+        documents: [{ _id: `${id} ${n} ${part}` }],
+        ...inTransaction(id, n),
+      });
+      await run({ ...insert(1), startTransaction: true });
+      await regions.runtime.sleep([10, 700, 5_000][id], 'think time');
+      await run(insert(2));
+      await run(commitOf(id, n));
+    });
+    const counts = await throughMoves(world, writers);
+    await regions.run(1_000);
+    const { n } = await regions.until(clients[0].run({ count: 'c' }));
+    expect(n).toBe(1 + 2 * (counts[0] + counts[1] + counts[2]));
+  });
+
+  test('lets no mergeV() without an id create a duplicate', async () => {
+    const world = await open();
+    const clients = ['A', 'C'].map((region) => gremlinClient(world.endpoint(region, 'gremlin')));
+    let round = 0;
+    const writers = clients.map(({ submit }) => async () => {
+      const own = round;
+      await submit(`g${[0, 1, 2, 3].map((at) => `.mergeV([pk: 'p', name: ${4 * own + at}])`).join('')}.id()`);
+      round = Math.max(round, own + 1);
+    });
+    await throughMoves(world, writers, true);
+    await world.regions.run(1_000);
+    expect(await world.regions.until(clients[0].submit("g.V().values('name')"))).toHaveLength(4 * round);
+  });
+
+  test('is refused while a transaction stays open, and holds up no other client', async () => {
+    const { regions, endpoint } = await open();
+    const { run } = await regions.until(connectMongo(endpoint('C')));
+    const move = () => regions.changes.setHome(regions.directory.findContainer('mongo', 'c').rid, 'A');
+    await regions.until(run({ ...UPDATE, ...inTransaction('s'), startTransaction: true }));
+    const refused = move().catch(({ message }) => message);
+    await regions.run(2_000);
+    const other = run({ insert: 'c', documents: [{ _id: 2 }, { _id: 3 }] });
+    expect(await regions.until(Promise.race([other, refused]))).toMatchObject({ n: 2 });
+    expect(await regions.until(refused)).toContain("is still running in 'B'");
+    await regions.until(run(commitOf('s')).then(move));
+  });
 });

@@ -1,6 +1,6 @@
 /** Runs the traversals of one request. */
 
-import type { ContainerPath } from '../../../engine/index.ts';
+import type { ContainerPath, LongRequest } from '../../../engine/index.ts';
 import { scanByReads } from '../../../monitor/index.ts';
 import {
   Admission,
@@ -99,6 +99,7 @@ export class Execution {
   readonly #queuedMs: number;
   /** The request units of earlier attempts. */
   #earlierCharge = 0;
+  #running: LongRequest | undefined;
 
   constructor(context: ApiContext, { pool, scans, locks, hops }: Shared) {
     this.#hops = hops;
@@ -154,6 +155,7 @@ export class Execution {
   /** Pays for the finished request's computation, and reports its latency. */
   finish(failed: boolean, error?: unknown): void {
     const { slowLog, engine } = this.#context;
+    this.#running?.end();
     const durationMs = this.budget.elapsedMs;
     const path = this.#graphs[0]?.path;
     if (path === undefined || this.#statements.length === 0) return;
@@ -237,11 +239,15 @@ export class Execution {
     checkStrictly(this.#context, 'gremlin', grant.path, () => calls.forEach(checkServiceSupport));
     if (this.takesFaults && this.#context.faults?.isActive) await this.#strike(statements, grant);
     const { path } = grant;
-    if (this.writes && !grant.isReadOnly && context.forwarder?.isNeeded({ path }) && (await forward?.())) {
+    const mayWrite = this.writes && !grant.isReadOnly;
+    // A move waits for a request that starts over, so that one is not held.
+    const isLong = this.#running === undefined;
+    if (mayWrite && context.forwarder?.isNeeded({ path, isLong }) && (await forward?.())) {
       // The home has reported the request.
       this.#statements = [];
       return undefined;
     }
+    if (mayWrite) this.#running ??= context.forwarder?.longRequests.begin(path);
     if (script === undefined && references.length > 0) await this.#attach(references, this.#open(grant));
     const compiled = statements.map((statement) => this.#compile(statement.calls, grant, script));
     this.#statements = statements;

@@ -187,7 +187,11 @@ export class Session implements ConnectionHandler {
 
   async #forward(message: Message, grant: Grant, execution: Execution): Promise<boolean> {
     const sent: ForwardedTraversal = { grant, userAgent: this.#connection.userAgent, ...message };
-    const responses = await this.#context.forwarder?.send<Responses>('gremlin', { path: grant.path }, sent);
+    const responses = await this.#context.forwarder?.send<Responses>(
+      'gremlin',
+      { path: grant.path, isLong: true },
+      sent,
+    );
     if (!execution.isReplyLost) for (const response of responses ?? []) this.#connection.write(response);
     return responses !== undefined;
   }

@@ -24,6 +24,15 @@ export function writtenPath(command: Doc): ContainerPath | undefined {
     : pathOf(command.get('$db'), target);
 }
 
+/** For a command that writes: whether it may change more than one document. */
+export function mayWriteMany(command: Doc): boolean {
+  const statements = command.get('updates') ?? command.get('deletes') ?? command.get('documents');
+  if (!Array.isArray(statements)) return command.has('pipeline');
+  const [first] = statements;
+  if (statements.length > 1 || command.has('documents') || !isDoc(first)) return statements.length > 1;
+  return first.get('multi') === true || first.get('limit') === 0;
+}
+
 function pathOf(database: MaybeValue, collection: MaybeValue): ContainerPath | undefined {
   if (typeof database !== 'string' || typeof collection !== 'string') return undefined;
   return { database, container: containerIdOf(collection) };

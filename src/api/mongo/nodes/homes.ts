@@ -6,10 +6,10 @@
  */
 import { isGone } from '../../../account/index.ts';
 import type { HybridTime } from '../../../causality/index.ts';
-import type { ContainerPath, Place, RequestForwarder, Served } from '../../../engine/index.ts';
+import type { Place, RequestForwarder, Served } from '../../../engine/index.ts';
 import { waitUntil } from '../../../runtime/index.ts';
 import { type Doc, decodeDocument, doc, encodeDocument, MongoError, toNumber } from '../bson/index.ts';
-import { namedPath, writtenPath } from '../catalog/written-path.ts';
+import { mayWriteMany, namedPath, writtenPath } from '../catalog/written-path.ts';
 import type { Client } from '../client.ts';
 import { dispatch, isSecondary, isSignedIn } from '../commands/dispatch.ts';
 import { errorReply, isEngineError, toMongoError } from '../error-reply.ts';
@@ -49,7 +49,7 @@ export function runInItsRegion(request: Request): Promise<Reply> {
   const { services, client, command } = request;
   const { forwarder, forwardedTransactions } = services;
   const mayLeave = forwarder !== undefined && (forwarder.hasHomes || forwardedTransactions.size > 0);
-  if (!mayLeave || !isSignedIn(services, client)) return dispatch(services, client, command);
+  if (!mayLeave || !isSignedIn(services, client)) return runHere(request);
   const sending = forward(forwarder, request);
   if (sending === undefined) return runUnlessParked(request);
   return sending.then<Reply, Reply>(
@@ -70,13 +70,20 @@ export function runInItsRegion(request: Request): Promise<Reply> {
   );
 }
 
+function runHere({ services, client, command }: Request, onBegin?: (begun: Operation) => void): Promise<Doc> {
+  const path = mayWriteMany(command) ? writtenPath(command) : undefined;
+  const running = path && services.forwarder?.longRequests.begin(path);
+  const reply = dispatch(services, client, command, onBegin);
+  return running === undefined ? reply : reply.finally(running.end);
+}
+
 /** The name of a parked collection leads to no home, so a command finds its region once the name is back. */
 function runUnlessParked(request: Request): Promise<Reply> {
-  const { services, client, command } = request;
+  const { services, command } = request;
   const { catalog, runtime } = services;
   const mayHideHome = catalog.parked.some(({ collection }) => collection.record.home !== undefined);
   const path = mayHideHome ? (writtenPath(command) ?? namedPath(command)) : undefined;
-  if (path === undefined || !catalog.isParked(path)) return dispatch(services, client, command);
+  if (path === undefined || !catalog.isParked(path)) return runHere(request);
   const polling = { pollMs: PARKED_POLL_MS, timeoutMs: toNumber(command.get('maxTimeMS')) || Infinity };
   return waitUntil(runtime, () => !catalog.isParked(path), polling).then<Reply>((isBack) =>
     isBack
@@ -104,18 +111,22 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
   const isStart = isTransaction && command.has('startTransaction');
   if ((isTransaction && !isStart) || isSecondary(services)) return undefined;
   const path = isStart ? namedPath(command) : writtenPath(command);
-  if (path === undefined || !forwarder.isNeeded({ path })) return undefined;
+  const subject = path && { path, isLong: isStart || mayWriteMany(command) };
+  if (subject === undefined || !forwarder.isNeeded(subject)) return undefined;
   if (command.has('txnNumber'))
     services.sessions.noteForwarded(services, sessionOf(command.get('lsid')) ?? '');
-  if (!isStart && !command.has('pipeline')) return forwarder.send('mongo', { path }, messageOf(request));
+  if (!isStart && !command.has('pipeline')) return forwarder.send('mongo', subject, messageOf(request));
   const begun = {
     txnNumber,
     lsid: command.get('lsid') ?? null,
     startedMs: services.runtime.nowMs(),
     isOpen: true,
   };
-  const sending = forwarder.send<Answer>('mongo', { path }, messageOf(request), {
-    after: possibleSources(services, command),
+  const sending = forwarder.send<Answer>('mongo', subject, messageOf(request), {
+    // A pipeline or transaction may read any collection, and must find what its client has just written.
+    after: services.catalog
+      .list(isStart ? undefined : String(command.get('$db')))
+      .map((one) => ({ path: one.path })),
     onSend: (to) => isStart && transactions.set(session, { ...begun, to }),
   });
   return sending.then((answer) => {
@@ -126,16 +137,6 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
 
 function messageOf({ services, client, payload }: Request): ForwardedCommand {
   return { payload, client: { region: services.engine.region, ...vouchedFor(client) } };
-}
-
-/**
- * A pipeline or transaction may read these in the home, and must find what its client has just written. A
- * transaction leaves out the collections of other homes, so that it never waits for one of those.
- */
-function possibleSources({ catalog, forwarder }: Services, command: Doc): Place[] {
-  const isSource = (path: ContainerPath): boolean =>
-    !command.has('autocommit') || forwarder?.isNeeded({ path }) === false;
-  return catalog.list(String(command.get('$db'))).flatMap(({ path }) => (isSource(path) ? { path } : []));
 }
 
 function endedSessions({ services, client, command }: Request): string[] {
@@ -165,7 +166,7 @@ export async function serveForwarded(
 ): Promise<Served> {
   const command = await readCommandInTurns({ payload, isLegacy: false }, services.scheduler);
   let operation: Operation | undefined;
-  let reply = await dispatch(services, client, command, (begun) => {
+  let reply = await runHere({ services, client, command, payload }, (begun) => {
     operation = begun;
   });
   if (ROLE_ERRORS.includes(reply.get('codeName')))

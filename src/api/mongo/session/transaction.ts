@@ -5,12 +5,12 @@
  * See commit-writes.ts for the ways in which it commits.
  */
 
-import { type ContainerPath, decidesNow, otherHome } from '../../../engine/index.ts';
+import { type ContainerPath, decidesNow, type LongRequest, otherHome } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Admission } from '../../protocol/index.ts';
 import { doc, fromItemText, MongoError } from '../bson/index.ts';
 import type { Collection, Creation } from '../catalog/collection.ts';
-import { writtenPath } from '../catalog/written-path.ts';
+import { namedPath, writtenPath } from '../catalog/written-path.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Modification, OpenTransaction, Operation } from '../operation.ts';
 import { admissionOf, admitted } from '../patient-operation.ts';
@@ -64,6 +64,7 @@ export class Transaction implements OpenTransaction {
   /** Under rate limiting, only the transaction's first read can be refused. All else waits for its budget. */
   readonly #admission: Admission | undefined;
   #statement: Operation | undefined;
+  readonly #running: LongRequest | undefined;
 
   constructor(
     operation: Operation,
@@ -87,6 +88,8 @@ export class Transaction implements OpenTransaction {
       isExact: operation.nested('readConcern')?.value('level') === 'snapshot',
       lost: snapshotLost,
     });
+    const path = namedPath(operation.body);
+    this.#running = path && services.forwarder?.longRequests.begin(path);
   }
 
   /** Gives a statement, or the commit, the services of this transaction. */
@@ -100,7 +103,10 @@ export class Transaction implements OpenTransaction {
   /** Makes a statement read from this transaction's snapshot. */
   enter(operation: Operation): Promise<void> {
     const path = writtenPath(operation.body);
-    if (path !== undefined) this.#requireHome(operation, path);
+    if (path !== undefined) {
+      this.#requireHome(operation, path);
+      this.#running?.add(path);
+    }
     return this.#snapshot.enter(operation);
   }
 
@@ -270,6 +276,7 @@ export class Transaction implements OpenTransaction {
 
   #release(): void {
     this.#statement = undefined;
+    this.#running?.end();
     this.#snapshot.end();
     this.#footprint.clear();
   }
