@@ -55,20 +55,22 @@ function* mergeSteps<T>(
 }
 
 /** Sorts numbers, awaiting `turn` between slices. The result is the input array or a new one. */
-export async function sortNumbersInTurns(
-  numbers: Float64Array,
-  turn: () => Promise<void>,
-): Promise<Float64Array> {
+export function sortNumbersInTurns(numbers: Float64Array, turn: () => Promise<void>): Promise<Float64Array> {
+  return finishInTurns(sortNumberSteps(numbers), turn);
+}
+
+/** The same sort as a generator of steps. No number may be NaN. */
+export function* sortNumberSteps(numbers: Float64Array): Steps<Float64Array> {
   if (numbers.length <= NUMBERS_SLICE) return numbers.sort();
   let from = numbers;
   for (let at = 0; at < from.length; at += NUMBERS_SLICE) {
     from.subarray(at, at + NUMBERS_SLICE).sort();
-    await turn();
+    yield;
   }
   let to: Float64Array = new Float64Array(from.length);
   for (let width = NUMBERS_SLICE; width < from.length; width *= 2) {
     for (let at = 0; at < from.length; at += 2 * width) {
-      await mergeNumbers(from, to, { at, width }, turn);
+      yield* mergeNumbers(from, to, at, width);
     }
     [from, to] = [to, from];
   }
@@ -76,21 +78,16 @@ export async function sortNumbersInTurns(
 }
 
 /** Merges the sorted halves of `[at, at + 2 * width)` of `from` into the same range of `to`. */
-async function mergeNumbers(
-  from: Float64Array,
-  to: Float64Array,
-  { at, width }: { readonly at: number; readonly width: number },
-  turn: () => Promise<void>,
-): Promise<void> {
+function* mergeNumbers(from: Float64Array, to: Float64Array, at: number, width: number): Steps<void> {
   const middle = Math.min(from.length, at + width);
   const end = Math.min(from.length, at + 2 * width);
   let [i, j] = [at, middle];
   for (let place = at; place < end; ) {
-    const stop = Math.min(end, place + 4 * NUMBERS_SLICE);
+    const stop = Math.min(end, place + NUMBERS_SLICE);
     for (; place < stop; place++) {
       const takesFirst = j >= end || (i < middle && (from[i] as number) <= (from[j] as number));
       to[place] = (takesFirst ? from[i++] : from[j++]) as number;
     }
-    await turn();
+    yield;
   }
 }

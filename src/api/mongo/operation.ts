@@ -3,6 +3,7 @@
  * themselves run operations are declared here as interfaces, and implemented in the folders above.
  */
 import { findRegion } from '../../account/index.ts';
+import { WorkBudget } from '../../base/index.ts';
 import type { HybridTime } from '../../causality/index.ts';
 import type {
   Change,
@@ -183,13 +184,14 @@ export class Operation extends Fields {
   written = new Map<string, WritePosition>();
   /** An internal operation that works for a client's command shares that command's `Interruption`. */
   interruption = new Interruption();
+  readonly budget: WorkBudget;
   #deadlineMs = 0;
-  #yield: (() => Promise<void>) | undefined;
 
   constructor(services: Services, client: Client, body: Doc) {
     super(body.keys().next().value ?? '', body);
     this.services = services;
     this.client = client;
+    this.budget = new WorkBudget(services.scheduler, () => this.#checkRunning());
     this.database = this.string('$db') ?? this.missing('$db');
     this.startedMs = services.runtime.nowMs();
     this.arrivedMs = services.runtime.monotonicMs();
@@ -274,9 +276,11 @@ export class Operation extends Fields {
   }
 
   /** Yields to other clients if due, and enforces the timeout and `killOp`. */
-  async pause(): Promise<void> {
-    this.#yield ??= this.services.scheduler.begin();
-    await this.#yield();
+  pause(): Promise<void> {
+    return this.budget.turn();
+  }
+
+  #checkRunning(): void {
     if (this.interruption.isRequested) throw interrupted();
     if (this.services.runtime.monotonicMs() > this.#deadlineMs)
       throw new MongoError('MaxTimeMSExpired', 'operation exceeded time limit');

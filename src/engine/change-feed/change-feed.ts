@@ -231,7 +231,7 @@ export class ChangeFeed {
   #begin(request: ChangeRequest, confine: Page['confine']): Page {
     const { itemCountMax = -1 } = request;
     return {
-      ...beginPace(this.#options, this.#turns.begin()),
+      ...beginPace(this.#options, this.#turns),
       request,
       confine,
       itemCountMax: itemCountMax < 1 ? ITEM_COUNT_DEFAULT : itemCountMax,

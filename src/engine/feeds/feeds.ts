@@ -140,7 +140,7 @@ export class Feeds {
     const handle = containers.owner(request.path);
     checkConsistency(directory.state, request.consistency);
     checkIntendedContainer(handle, request);
-    const pace = beginPace(this.#options, this.#turns.begin());
+    const pace = beginPace(this.#options, this.#turns);
     const compiled = await compiledFor(request.spec, handle, pace.turn);
     const compiledMs = runtime.monotonicMs();
     // Yield after compiling: cold code is slow, so even a small first query would block the event loop.

@@ -6,7 +6,7 @@
  * not block the event loop. It therefore aborts the step with `ConditionPostponed`. `YieldingWrites.decide`
  * catches that, finishes the evaluation with yields, and repeats the step.
  */
-import { finishInTurns, type JsonObject, type Steps } from '../../base/index.ts';
+import { finishInTurns, type JsonObject, type Steps, WorkBudget } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import { beginEnvironment, matchesCondition } from '../../sql/index.ts';
@@ -89,11 +89,10 @@ export class YieldingWrites {
    */
   begin(requestedAtMs = this.#runtime.monotonicMs()): () => Promise<void> {
     const endMs = requestedAtMs + this.#timeoutMs;
-    const turn = this.#turns.begin();
-    return async () => {
-      await turn();
+    const budget = new WorkBudget(this.#turns, () => {
       if (this.#runtime.monotonicMs() > endMs) throw tooLate(this.#timeoutMs);
-    };
+    });
+    return () => budget.turn();
   }
 
   /**
@@ -101,16 +100,13 @@ export class YieldingWrites {
    * @throws DatabaseError `RequestTimeout` at the deadline, and whatever `step` throws.
    */
   async decide<T>(step: () => Promise<T>): Promise<T> {
-    const endMs = this.#runtime.monotonicMs() + this.#timeoutMs;
+    const startMs = this.#runtime.monotonicMs();
     for (;;) {
       try {
         return await step();
       } catch (error) {
         if (!(error instanceof ConditionPostponed)) throw error;
-        const turn = this.#turns.begin();
-        await error.settle(() =>
-          this.#runtime.monotonicMs() > endMs ? Promise.reject(tooLate(this.#timeoutMs)) : turn(),
-        );
+        await error.settle(this.begin(startMs));
       }
     }
   }

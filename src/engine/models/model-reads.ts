@@ -116,7 +116,7 @@ export class ModelReads {
   async readMany(request: ReadManyRequest): Promise<ReadManyResult> {
     if (request.version !== undefined) return this.#readVersion(request);
     const handle = this.#options.items.owner(request.path, request);
-    const pace = beginPace(this.#options, this.#turns.begin());
+    const pace = beginPace(this.#options, this.#turns);
     let epk = '';
     const targets = request.keys.map(({ partitionKey, id }, index, keys) => {
       if (index === 0 || partitionKey !== keys[index - 1]?.partitionKey)
@@ -206,7 +206,7 @@ export class ModelReads {
     const { directory, items, seal } = this.#options;
     const { order = [] } = request;
     const handle = items.owner(request.path, request);
-    const page = new ScanPage(request, beginPace(this.#options, this.#turns.begin()));
+    const page = new ScanPage(request, beginPace(this.#options, this.#turns));
     const { records: all, confine } = scopeOf(handle, request);
     const whole = wholeWindow(all, this.#startOf(handle, request));
     const window = request.sorted === undefined ? windowOf(handle, order, whole) : whole;

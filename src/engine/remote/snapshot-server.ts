@@ -167,7 +167,7 @@ export class SnapshotServer {
     const { runtime } = this.#options;
     const { handle, source } = held;
     const begin = (pace: Pace) => groupPartition({ runtime, handle, pace }, source, read.task);
-    const pace = beginPace(this.#options, this.#turns.begin());
+    const pace = beginPace(this.#options, this.#turns);
     if (read.isResumable !== true) return begin(pace);
     const work = held.grouping ?? new ResumableWork<GroupingOutcome>(pace, GROUPING_SLICE_SHARE, begin);
     held.grouping = undefined;

@@ -3,7 +3,9 @@
  * fails at the operation's timeout. Two earlier marks let it end well before that: at `isLate` it gives up
  * index lookups that are only an optimization, and at `isOverdue` it returns the rows that it has.
  */
-import type { Runtime } from '../../runtime/index.ts';
+
+import { WORK_PER_UNIT, WorkBudget } from '../../base/index.ts';
+import type { CooperativeScheduler, Runtime } from '../../runtime/index.ts';
 import { readTooLate } from './deadlines.ts';
 
 /** A scan that finds little returns what it has, and a continuation, after this share of its time. */
@@ -30,22 +32,22 @@ export interface Pace {
 /** Starts a page's time budget now. */
 export function beginPace(
   { runtime, operationTimeoutMs }: { readonly runtime: Runtime; readonly operationTimeoutMs: number },
-  turn: () => Promise<void>,
+  scheduler: CooperativeScheduler,
 ): Pace {
   const startMs = runtime.monotonicMs();
   const endMs = startMs + operationTimeoutMs;
   let fromMs = startMs;
-  let computed = 0;
+  const budget = new WorkBudget(scheduler);
   const hasUsed = (share: number) => runtime.monotonicMs() > fromMs + share * (endMs - fromMs);
   return {
     startMs: () => startMs,
     hasUsed,
-    turn: () => (hasUsed(1) ? Promise.reject(readTooLate(operationTimeoutMs)) : turn()),
+    turn: () => (hasUsed(1) ? Promise.reject(readTooLate(operationTimeoutMs)) : budget.turn()),
     isOverdue: () => hasUsed(PAGE_TIME_SHARE),
     isLate: () => hasUsed(GATHERING_TIME_SHARE),
     compute: (units) => {
-      computed += units;
-      return computed;
+      budget.add(units * WORK_PER_UNIT);
+      return budget.units;
     },
     resume: () => {
       fromMs = runtime.monotonicMs();

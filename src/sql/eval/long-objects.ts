@@ -3,8 +3,10 @@
  * all keys each time it lists them: a pause of 15 ms or more for 100,000. So code that builds such an object
  * in steps records its key list here.
  */
-import type { JsonObject, Steps } from '../../base/index.ts';
-import { PIECE, sortedNumbers } from './long-sort.ts';
+import { type JsonObject, type Steps, sortNumberSteps } from '../../base/index.ts';
+
+/** The elements processed between two yields; about ten times as many characters cost the same. */
+export const PIECE = 4_096;
 
 /** Listing up to this many keys takes less than a millisecond. */
 const LONG = 4_096;
@@ -45,7 +47,7 @@ export class NameList {
 
   *#allSteps(): Steps<string[]> {
     const all: string[] = [];
-    for (const place of yield* sortedNumbers(this.#places)) {
+    for (const place of yield* sortNumberSteps(Float64Array.from(this.#places))) {
       all.push(String(place));
       if (all.length % PIECE === 0) yield;
     }

@@ -9,13 +9,13 @@ import {
   type JsonObject,
   StepCounter,
   type Steps,
+  sortSteps,
   stringifyWithLongs,
 } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { canonicalText, deepEqual, VALUE_DEPTH_MAX, type Value } from '../../scan/index.ts';
 import { MEMBER_BYTES, PLACE_BYTES, SHELL_BYTES, sizeOf } from '../execution/query-memory.ts';
-import { namesAtHand, namesOf } from './long-objects.ts';
-import { PIECE, sortedTexts } from './long-sort.ts';
+import { namesAtHand, namesOf, PIECE } from './long-objects.ts';
 import { EFFORT_AT_ONCE } from './long-work.ts';
 
 /** Strings are processed natively, so this many characters cost as much as one element. */
@@ -199,7 +199,9 @@ function* textOf(value: Json, isCanonical: boolean, meter: TextMeter): Steps<str
     yield;
     return `[${elements}]`;
   }
-  const names = isCanonical ? yield* sortedTexts(namesOf(value)) : namesOf(value);
+  const names = isCanonical
+    ? yield* sortSteps([...namesOf(value)], (a, b) => (a < b ? -1 : 1), PIECE)
+    : namesOf(value);
   yield;
   for (const name of names) {
     const member = value[name] as Json;

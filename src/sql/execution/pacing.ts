@@ -1,12 +1,12 @@
 /**
- * Counts the work of one page of a query, to decide how many items to load at once and when to yield to other
- * requests.
+ * The cost model of one page of a query: how many items to load at once, and what each step adds to the
+ * page's `WorkBudget`.
  *
- * It reads no clock. It converts all work into one unit, the cost of evaluating a *typical item*, and offers
- * to yield after `ITEMS_PER_PAUSE` of those. Expressions report their work as *effort*, of which
- * `EFFORT_AT_ONCE` is about a millisecond. That also gives the request units of the page's computation.
+ * Costs are multiples of that of evaluating a *typical item*. Expressions report their work as *effort*, of
+ * which `EFFORT_AT_ONCE` is about a millisecond. That also gives the request units of the page's computation.
  */
 
+import { WORK_PER_TURN, WorkBudget } from '../../base/index.ts';
 import type { QuerySource } from '../../scan/index.ts';
 import type { Frame } from '../binder/binder.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
@@ -25,6 +25,7 @@ const CHUNK_FILTERED_MIN = 4;
 const CHUNK_BYTES_MAX = 4 * 1024 * 1024;
 /** The work between two pauses, in items of typical size: a fraction of a millisecond. */
 const ITEMS_PER_PAUSE = 32;
+const ITEM_WORK = WORK_PER_TURN / ITEMS_PER_PAUSE;
 /** The items evaluated in one chunk, if each has the typical cost. */
 const ITEMS_PER_CHUNK = 512;
 const BYTES_LIKE_AN_ITEM = 4_096;
@@ -50,7 +51,7 @@ export class Pacing {
   readonly #compiled: CompiledQuery;
   readonly #frame: Frame;
   readonly #options: ExecuteOptions;
-  #sincePause = 0;
+  readonly #budget: WorkBudget;
   #computedElsewhere = 0;
   #reported = 0;
   #chunk: number;
@@ -59,6 +60,7 @@ export class Pacing {
     this.#compiled = compiled;
     this.#frame = frame;
     this.#options = options;
+    this.#budget = new WorkBudget({ begin: () => () => options.pause?.() ?? DONE });
     const window = compiled.isGathering ? CHUNK_FILTERED_FIRST : 2 * (start.skip + start.take);
     this.#chunk = Math.max(CHUNK_FILTERED_MIN, Math.min(CHUNK_FILTERED_FIRST, window));
     let operandBytes = compiled.text.length;
@@ -99,11 +101,10 @@ export class Pacing {
 
   /** Counts the work of `count` typical items, and yields when a pause is due. */
   worked(count: number): Promise<void> {
-    this.#sincePause += count;
-    if (this.#sincePause < ITEMS_PER_PAUSE) return DONE;
-    this.#sincePause = 0;
+    this.#budget.add(count * ITEM_WORK);
+    if (!this.#budget.isDue) return DONE;
     this.reportWork();
-    return this.#options.pause?.() ?? DONE;
+    return this.#budget.turn();
   }
 
   /** The request units of the computation so far: about one for each millisecond. */
@@ -132,13 +133,13 @@ export class Pacing {
   /** Whether enough work has been done that the caller should `pause`. */
   get isPauseDue(): boolean {
     const { work } = this.#frame;
-    if (work.effort > 0) this.#sincePause += (work.takeEffort() / EFFORT_AT_ONCE) * ITEMS_PER_PAUSE;
-    return this.#sincePause >= ITEMS_PER_PAUSE;
+    if (work.effort > 0) this.#budget.add((work.takeEffort() / EFFORT_AT_ONCE) * WORK_PER_TURN);
+    return this.#budget.isDue;
   }
 
   /** Counts the work of producing rows, in addition to that of their items. */
   noteRows(count = 1): void {
-    this.#sincePause += (count * this.itemWeight * ITEMS_PER_PAUSE) / ROWS_PER_PAUSE;
+    this.#budget.add((count * this.itemWeight * WORK_PER_TURN) / ROWS_PER_PAUSE);
   }
 
   /** The array elements that a cursor may visit between two pauses. */
@@ -159,7 +160,7 @@ export class Pacing {
 
   /** Counts the work of evaluating one loaded item. */
   noteItem(bytes: number): void {
-    this.#sincePause += this.itemWeight + bytes / BYTES_LIKE_AN_ITEM;
+    this.#budget.add((this.itemWeight + bytes / BYTES_LIKE_AN_ITEM) * ITEM_WORK);
   }
 
   /** Offers to yield now. */

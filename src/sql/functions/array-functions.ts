@@ -6,11 +6,11 @@ import {
   type Json,
   type JsonObject,
   type Steps,
+  sortNumberSteps,
 } from '../../base/index.ts';
 import { compareForOrder, deepEqual, isPrimitive, type Value } from '../../scan/index.ts';
 import { ExactSum } from '../eval/exact-sum.ts';
-import { namesOf } from '../eval/long-objects.ts';
-import { PIECE, sortedNumbers } from '../eval/long-sort.ts';
+import { namesOf, PIECE } from '../eval/long-objects.ts';
 import { effortOf, equalSteps, identitySteps } from '../eval/long-values.ts';
 import {
   ARRAY_LENGTH_MAX,
@@ -174,7 +174,7 @@ function* average(numbers: readonly number[]): Steps<Value> {
 
 function* median(numbers: readonly number[]): Steps<Value> {
   if (numbers.length === 0) return undefined;
-  const sorted = yield* sortedNumbers(numbers);
+  const sorted = yield* sortNumberSteps(Float64Array.from(numbers));
   const upper = Math.floor(sorted.length / 2);
   const lower = Math.floor((sorted.length - 1) / 2);
   return finite(((sorted[lower] as number) + (sorted[upper] as number)) / 2);

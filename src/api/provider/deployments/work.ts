@@ -2,36 +2,34 @@
  * Limits the work of one pass over a template and its nested ones, and tracks whether the value being
  * computed depends on a secret.
  */
-import type { Json } from '../../../base/index.ts';
-import { type Runtime, sleep } from '../../../runtime/index.ts';
+import { type Json, WorkBudget } from '../../../base/index.ts';
+import { CooperativeScheduler, type Runtime } from '../../../runtime/index.ts';
 import { ProviderError } from '../http/errors.ts';
 import { invalid, measure, SECRECY, type Tracked } from './values.ts';
 
 const STEPS_MAX = 500_000;
-const STEPS_PER_TURN = 2000;
+const STEP_WORK = 512;
 const CHARACTERS_PER_STEP = 50;
 
 /** Not safe for concurrent use: a pass evaluates one value at a time. */
 export class Work {
   /** A dry run changes nothing, and sees no secret. */
   readonly isDry: boolean;
-  readonly #runtime: Runtime;
+  readonly #budget: WorkBudget;
   #steps = 0;
-  #turnEnd = STEPS_PER_TURN;
   #secrecy: number = SECRECY.none;
 
   constructor(runtime: Runtime, isDry: boolean) {
-    this.#runtime = runtime;
+    this.#budget = new WorkBudget(new CooperativeScheduler(runtime));
     this.isDry = isDry;
   }
 
   /** Charges one step that reads `characters` characters, and periodically yields to other requests. */
   async step(characters = 0): Promise<void> {
-    this.#steps += 1 + characters / CHARACTERS_PER_STEP;
+    const steps = 1 + characters / CHARACTERS_PER_STEP;
+    this.#steps += steps;
     if (this.#steps > STEPS_MAX) throw invalid(`The template needs over ${STEPS_MAX} steps to evaluate.`);
-    if (this.#steps < this.#turnEnd) return;
-    this.#turnEnd = this.#steps + STEPS_PER_TURN;
-    await sleep(this.#runtime, 0);
+    await this.#budget.spend(steps * STEP_WORK);
   }
 
   /** Notes that the value being computed depends on a secret. */
