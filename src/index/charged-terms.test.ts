@@ -34,3 +34,9 @@ test('only the id and the paths of the policy count', () => {
   expect(changed(undefined, item, ['/a/c/[]/?'], ['/*'])).toBe(5);
   expect(changed(undefined, item, ['/*'], ['/a/*'])).toBe(4);
 });
+
+test('a value that moves or repeats within an array counts once, or not at all', () => {
+  expect(changed({ a: [1, 2] }, { a: [2, 1] })).toBe(0);
+  expect(changed({ a: [1, 1] }, { a: [2, 2] })).toBe(4);
+  expect(changed({ a: [1, 1] }, { a: [1, 2] })).toBe(3);
+});

@@ -24,12 +24,14 @@ interface Rule {
   readonly isIndexed: boolean;
   /** By the hash of the quoted name. */
   readonly children: ReadonlyMap<number, Rule> | undefined;
+  /** A bit for the five lowest bits of each child's hash, which spares most lookups. */
+  readonly childBits: number;
   /** Whether the paths below it that the policy does not name are indexed. */
   readonly inherits: boolean;
 }
 
-const ALL: Rule = { isIndexed: true, children: undefined, inherits: true };
-const NONE: Rule = { isIndexed: false, children: undefined, inherits: false };
+const ALL: Rule = { isIndexed: true, children: undefined, childBits: 0, inherits: true };
+const NONE: Rule = { isIndexed: false, children: undefined, childBits: 0, inherits: false };
 const ELEMENT = 1;
 /** A hash takes this many bytes from the end of a token, and about as many from the rest. */
 const SAMPLE_BYTES = 16;
@@ -55,7 +57,7 @@ export class TermCounter implements JsonListener {
     const root = ruleOf(given, false);
     const children = new Map(root.children).set(hashOfName('id'), ALL);
     for (const name of SYSTEM_PROPERTIES) children.set(hashOfName(name), NONE);
-    this.#root = { isIndexed: false, children, inherits: root.inherits };
+    this.#root = { isIndexed: false, children, childBits: bitsOf(children), inherits: root.inherits };
     const named = [...children.values()].filter((rule) => rule !== NONE).length;
     this.namedPaths = root.inherits ? undefined : Math.min(named, includedPaths.length + 1);
   }
@@ -110,7 +112,8 @@ export class TermCounter implements JsonListener {
   enter(text: Buffer, nameFrom: number, nameTo: number): boolean {
     const parent = rules[this.#depth] as Rule;
     const name = nameFrom === nameTo ? ELEMENT : hashOf(text, nameFrom, nameTo);
-    const rule = parent.children?.get(name) ?? (parent.inherits ? ALL : NONE);
+    const named = (parent.childBits >>> name) & 1 ? parent.children?.get(name) : undefined;
+    const rule = named ?? (parent.inherits ? ALL : NONE);
     if (rule === NONE) return false;
     const depth = ++this.#depth;
     rules[depth] = rule;
@@ -138,7 +141,13 @@ function ruleOf(given: PathRules, inherited: boolean): Rule {
     [...given.children].map(([name, child]) => [hashOfName(name), ruleOf(child, inherits)]),
   );
   if (given.element !== undefined) children.set(ELEMENT, ruleOf(given.element, inherits));
-  return isIndexed || inherits || children.size > 0 ? { isIndexed, children, inherits } : NONE;
+  return isIndexed || inherits || children.size > 0
+    ? { isIndexed, children, childBits: bitsOf(children), inherits }
+    : NONE;
+}
+
+function bitsOf(children: ReadonlyMap<number, Rule>): number {
+  return [...children.keys()].reduce((bits, name) => bits | (1 << name), 0);
 }
 
 function hashOfName(name: string): number {
@@ -147,9 +156,9 @@ function hashOfName(name: string): number {
 }
 
 function hashOf(text: Buffer, from: number, to: number): number {
+  let hash = to - from;
   const tail = Math.max(from, to - SAMPLE_BYTES);
   const step = 1 + (((tail - from) / SAMPLE_BYTES) | 0);
-  let hash = to - from;
   for (let at = from; at < tail; at += step) hash = Math.imul(hash ^ (text[at] as number), 0x0100_0193);
   for (let at = tail; at < to; at++) hash = Math.imul(hash ^ (text[at] as number), 0x0100_0193);
   return hash & HASH_MASK;
@@ -162,19 +171,37 @@ function mix(a: number, b: number): number {
 
 /** Serves the usual items; a larger one gets a table of its own. */
 const TABLE = new Int32Array(4096);
+const CHANGED_IN_PLACE_MAX = 3;
 const [IN_OLD, IN_NEW] = [1, 2];
 
 /** How many distinct terms only one of two versions has. */
 export function changedTerms(old: ChargedTerms, now: ChargedTerms): number {
+  const aligned = old.length === now.length ? changedInPlace(old, now) : undefined;
+  if (aligned !== undefined) return aligned;
   const size = 2 << (32 - Math.clz32(old.length + now.length));
   const table = size > TABLE.length ? new Int32Array(size) : TABLE.fill(0, 0, size);
   return addTerms(table, size - 1, old, IN_OLD) + addTerms(table, size - 1, now, IN_NEW);
 }
 
+/** Most updates keep an item's shape and change a few values, which need no table. Undefined for more. */
+function changedInPlace(old: ChargedTerms, now: ChargedTerms): number | undefined {
+  let [count, places] = [0, 0];
+  for (let at = 0; at < old.length; at++) {
+    const gone = old[at] as number;
+    const come = now[at] as number;
+    if (gone === come) continue;
+    if (++places > CHANGED_IN_PLACE_MAX) return undefined;
+    if (old.indexOf(gone) === at && !now.includes(gone)) count++;
+    if (now.indexOf(come) === at && !old.includes(come)) count++;
+  }
+  return count;
+}
+
 /** A slot holds a term and, in two bits, the versions that have it. Returns the change of the count. */
 function addTerms(table: Int32Array, mask: number, terms: ChargedTerms, version: number): number {
   let change = 0;
-  for (const term of terms) {
+  for (let place = 0; place < terms.length; place++) {
+    const term = terms[place] as number;
     let at = term & mask;
     while (table[at] !== 0 && (table[at] as number) >>> 2 !== term) at = (at + 1) & mask;
     const slot = table[at] as number;
