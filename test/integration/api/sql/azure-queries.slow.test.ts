@@ -113,6 +113,38 @@ test.each([
   [of('[c.UDF, c.all, c.count, c.union, c["select"], @absent, c.xs[-1], c.xs["0"], c.xs[1.0]]'), [[1]]],
   ['SELECT VALUE 7--2', [7]],
   [
+    'sElEcT r.no, null AS k, r.n * 2, {z: r["z"]} o FrOm root r WHERE r.id = "a"',
+    [{ k: null, $1: 10, o: { z: 0 } }],
+  ],
+  ['SELECT c.no FROM c WHERE c.n > 0', [{}, {}]],
+  ['SELECT VALUE c.rows[1].xs[0] FROM c', [7]],
+  ['SELECT TOP 0 * FROM c', []],
+  [
+    of('[c.n - 1, c.n / 2, c.n % 3, -c.n, c.id || c.city, c.no ?? 0, IIF(c.n > 1, 1, 2), c.xs[3]]'),
+    [[4, 2.5, 2, -5, 'aOslo', 0, 1]],
+  ],
+  [
+    given(
+      of('[@o.k, @b, @z, ARRAY_CONTAINS(@l, c.id)]'),
+      ['@o', { k: 1 }],
+      ['@b', true],
+      ['@z', null],
+      ['@l', ['a']],
+    ),
+    [[1, true, null, true]],
+  ],
+  ...Object.entries({
+    'c.n = 2.0 OR c.n <> 2 AND c.city >= "M"': 'ab',
+    'NOT (c.n < 2)': 'ab',
+    'c.CITY = "Oslo" OR c.no != 1 OR c.no = null': '',
+    'c.n BETWEEN 0 AND 2': 'bc',
+    'c.n NOT BETWEEN 0 AND 2': 'ad',
+    'c.city NOT IN ("Bern", "Rome")': 'ac',
+    'c.city LIKE "_e%"': 'bd',
+    'c.city NOT LIKE "%a"': 'abd',
+    'c._ts > 0': 'abcd',
+  }).map(([where, found]) => [ids(`WHERE ${where}`), [...found]]),
+  [
     of('[(SELECT VALUE 1), (SELECT VALUE p.type FROM c.at p), (SELECT VALUE v FROM (SELECT VALUE 2) v)]'),
     [[1, 'Point', 2]],
   ],

@@ -161,7 +161,7 @@ describe('only --strict', () => {
 
   test.each([
     ['GET /dbs', '', { 'x-ms-version': '2010-01-01' }, '400'],
-    ['GET /dbs', '', { 'x-ms-version': 'new' }, '400'],
+    ...['new', '', '2.1', '2019-3-11'].map((version) => ['GET /dbs', '', { 'x-ms-version': version }, '400']),
     ['POST /dbs', { id: 'n'.repeat(255) }, {}, '400'],
     ['POST /dbs/d/colls', { ...CONTAINER, id: 'n'.repeat(255) }, {}, '400'],
     ['GET /dbs', '', { 'x-ms-consistency-level': 'Strong' }, '400'],
@@ -231,6 +231,23 @@ test.each([
   [`POST ${DOCS}`, 'text', {}, '400', 'The request payload is invalid.'],
   [`POST ${DOCS}`, '[]', {}, '400', 'One of the specified inputs is invalid'],
   [`PUT ${DOCS}/i`, ITEM, { 'x-ms-documentdb-pre-trigger-include': 't' }, '400', "The input trigger 't'"],
+  [`POST ${DOCS}`, '', {}, '400', 'One of the specified inputs is invalid'],
+  ['GET /dbs/absent', '', {}, '404', 'Resource Not Found'],
+  ['GET /dbs/d/users/absent', '', {}, '404', 'Resource Not Found'],
+  ['POST /dbs/d/colls', { ...CONTAINER, id: 'c' }, {}, '409', 'id, name, or unique index already exists.'],
+  ...[`POST ${DOCS}`, `PUT ${DOCS}/i`].flatMap((line) =>
+    ['q', undefined].map((pk) => [line, { id: 'i', pk }, {}, '400/1001', "doesn't match the one specified"]),
+  ),
+  ...['DELETE', 'PATCH'].map((verb) => [
+    `${verb} ${DOCS}/i`,
+    [SET],
+    { 'x-ms-documentdb-partitionkey': undefined },
+    '400/1001',
+    'has fewer components',
+  ]),
+  patch([{ op: 'remove', path: '/id' }], "Cannot patch system property 'id'."),
+  patch([{ op: 'move', from: '/x', path: '/y' }], /Path\(from 'x'\) .* is absent/),
+  patch([{ ...SET, op: 'add', path: '/x/y' }], /Add Operation can only create .* beyond: 'x'/),
   patch('text', 'check syntax of patch spec'),
   patch({}, "The required property 'operations'"),
   ...['op', 'path', 'value'].map((name) =>

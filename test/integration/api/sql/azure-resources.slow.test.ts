@@ -7,6 +7,9 @@ import { DOCS, KEY_P, sqlClient } from '../../../kit/sql-client.ts';
 const COLL = '/dbs/d/colls/c';
 const GRANTS = '/dbs/d/users/ada/permissions';
 const [KEY, SIZE] = ['x-ms-documentdb-partitionkey', 'x-ms-max-item-count'];
+const [TOKEN, VERSION] = ['x-ms-session-token', 'x-ms-version'];
+const QUERY = { 'x-ms-documentdb-isquery': 'true' };
+const ALL = { query: 'SELECT * FROM c' };
 const FEED = { 'a-im': 'Incremental Feed' };
 const BULK = { 'x-ms-cosmos-is-batch-request': 'true', 'x-ms-cosmos-batch-continue-on-error': 'true' };
 const BATCH = { 'x-ms-cosmos-is-batch-request': 'true', 'x-ms-cosmos-batch-atomic': 'true' };
@@ -36,7 +39,7 @@ async function open(strict = true) {
     await send(`POST ${COLL}/sprocs`, { id: 's', body: `function () { ${statements} }` });
     return send(`POST ${COLL}/sprocs/s`, [], { 'x-ms-documentdb-script-enable-logging': 'true' });
   };
-  return { ...client, send, run };
+  return { ...client, send, run, deployment };
 }
 
 const bothWays = async (ask) => [await ask(await open(false)), await ask(await open())];
@@ -131,11 +134,127 @@ test.each([
   ["a permission's spelling", `GET ${GRANTS}/g`, '', {}, 200, '"rEAD"'],
   ['an unknown mode', `PUT ${GRANTS}/g`, { ...GRANT, permissionMode: 'Write' }, {}, 400],
   ['a second permission on a resource', `POST ${GRANTS}`, { ...GRANT, id: 'h' }, {}, 409],
+  ['a second user of a name', 'POST /dbs/d/users', { id: 'ada' }, {}, 409, 'unique index already exists'],
+  ['a rename of a missing item', `PUT ${DOCS}/x`, item('y'), {}, 404],
+  ['an id in a second partition', `POST ${DOCS}`, { id: 'i', pk: 'q' }, { [KEY]: '["q"]' }, 201],
+  ...['GET', 'PUT', 'DELETE'].map((verb) => [
+    `${verb} in another partition`,
+    `${verb} ${DOCS}/i`,
+    { id: 'i', pk: 'q' },
+    { [KEY]: '["q"]' },
+    404,
+    '"NotFound"',
+  ]),
+  ['an item of 1 MB', `POST ${DOCS}`, item('k', { text: 'w'.repeat(1 << 20) }), {}, 201],
+  ['an item of over 2 MB', `POST ${DOCS}`, item('k', { text: 'w'.repeat(2_200_000) }), {}, 413],
+  [
+    'a condition that holds',
+    `PATCH ${DOCS}/i`,
+    { operations: set('/n', 0), condition: 'from x where x.n = 4' },
+    {},
+    200,
+  ],
+  ...['2018-12-31', '2020-11-05'].map((date) => [
+    `the version ${date}`,
+    'GET /dbs',
+    '',
+    { [VERSION]: date },
+    200,
+  ]),
+  [
+    'a word as version',
+    `GET ${DOCS}/i`,
+    '',
+    { [VERSION]: 'next' },
+    400,
+    'Invalid API version. Ensure a valid',
+  ],
+  ...[COLL, `${DOCS}/i`].flatMap((path) =>
+    [
+      ['BoundedStaleness', 400, 'is invalid when service is configured with consistency level Session'],
+      ['SESSION', 400, "Value 'SESSION' specified for the header 'x-ms-consistency-level' is invalid."],
+      ['ConsistentPrefix', 200],
+      ['', 200],
+    ].map(([level, ...answer]) => [
+      `the level "${level}" on ${path}`,
+      `GET ${path}`,
+      '',
+      { 'x-ms-consistency-level': level },
+      ...answer,
+    ]),
+  ),
+  ...['word', '3', '-2', '0:y#1', '0:-1#y'].flatMap((token) => [
+    ...[`GET ${DOCS}/i`, `GET ${DOCS}`, `POST ${DOCS}`, `PUT ${DOCS}/i`].map((line) => [
+      `the session token ${token} in ${line}`,
+      line,
+      item('k'),
+      { [TOKEN]: token },
+      400,
+      `The session token provided '${token.replace('0:', '')}' is invalid.`,
+    ]),
+    [`the session token ${token} on a container`, `GET ${COLL}`, '', { [TOKEN]: token }, 200],
+  ]),
+  ['a query with a malformed token', `POST ${DOCS}`, ALL, { ...QUERY, [TOKEN]: 'word' }, 400],
+  [
+    'a query with a token ahead',
+    `POST ${DOCS}`,
+    ALL,
+    { ...QUERY, [TOKEN]: '0:-1#800' },
+    404,
+    'The read session is not available for the input session token.',
+  ],
+  ['a container with a token ahead', `GET ${COLL}`, '', { [TOKEN]: '0:-1#800' }, 200],
+  [
+    'a query without a key or leave to cross partitions',
+    `POST ${DOCS}`,
+    ALL,
+    { ...QUERY, [KEY]: undefined },
+    400,
+  ],
+  ['a query of a missing container', 'POST /dbs/d/colls/x/docs', ALL, QUERY, 404],
+  ['a query of an unused key', `POST ${DOCS}`, ALL, { ...QUERY, [KEY]: '[0]' }, 200, '"_count":0'],
   ["a user's new name", 'PUT /dbs/d/users/ada', { id: 'eve' }, {}, 200, '"eve"'],
 ])('%s', async (_, line, body, headers, status, phrase = '') => {
   const answer = await (await open()).send(line, body, headers);
   expect(answer.status, answer.text).toBe(status);
   expect(answer.text).toMatch(phrase);
+});
+
+test('a replace keeps only the identity of an item, and each write obeys its ETag', async () => {
+  const { send } = await open();
+  const { json: old, headers } = await send(`GET ${DOCS}/i`);
+  const { _rid, _self, _etag } = old;
+  expect(headers).toMatchObject({ etag: _etag, 'x-ms-activity-id': expect.any(String) });
+  expect([/^".+"$/.test(_etag), Number.isInteger(old._ts)]).toEqual([true, true]);
+  const read = () => send(`GET ${DOCS}/i`, '', { 'if-none-match': _etag });
+  expect(await read()).toMatchObject({ status: 304, text: '' });
+  const { json } = await send(`PUT ${DOCS}/i`, item('i'), { 'if-match': _etag });
+  expect(json).toEqual(
+    item('i', { _rid, _self, _etag: json._etag, _ts: json._ts, _attachments: 'attachments/' }),
+  );
+  for (const line of [`PUT ${DOCS}/i`, `POST ${DOCS}`, `DELETE ${DOCS}/i`]) {
+    const stale = { 'if-match': _etag, 'x-ms-documentdb-is-upsert': 'true' };
+    expect((await send(line, item('i'), stale)).json.code).toBe('PreconditionFailed');
+  }
+  expect((await read()).json).toEqual(json);
+  expect((await send(`DELETE ${DOCS}/i`, '', { 'if-match': json._etag })).status).toBe(204);
+  expect((await read()).status).toBe(404);
+});
+
+test("the account and a new container have Azure's properties", async () => {
+  const { send } = await open();
+  const account = Object.keys((await send('GET /')).json);
+  const expected = `_dbs _rid _self id media addresses readPolicy readableLocations writableLocations
+    userConsistencyPolicy userReplicationPolicy systemReplicationPolicy queryEngineConfiguration
+    enableMultipleWriteLocations continuousBackupEnabled disableCrossRegionalHedging
+    enableNRegionSynchronousCommit enablePerPartitionFailoverBehavior`.split(/\s+/);
+  expect.soft(expected.filter((name) => !account.includes(name))).toEqual([]);
+  expect.soft(account).not.toContain('consistencyPolicy');
+  const { json } = await send(`GET ${COLL}`);
+  expect(json).toMatchObject({ indexingPolicy: {}, conflictResolutionPolicy: {}, geospatialConfig: {} });
+  expect(json).not.toHaveProperty('uniqueKeyPolicy');
+  const unique = { uniqueKeyPolicy: { uniqueKeys: [{ paths: ['/n'] }] } };
+  expect((await send('POST /dbs/d/colls', container(unique))).json).toMatchObject(unique);
 });
 
 test('a renamed item keeps its link', async () => {
@@ -292,10 +411,49 @@ describe('only --strict', () => {
 test.each([
   ['a name with # or ?', 'POST /dbs', { id: 'x#y?' }, {}],
   ['an id of over 1,023 bytes', `POST ${DOCS}`, item('語'.repeat(400)), {}],
+  ['a name with a final space', 'POST /dbs', { id: 'x ' }, {}],
+  ["a user's name with a slash", 'POST /dbs/d/users', { id: 'x/y' }, {}],
+  ["a script's name with a slash", `POST ${COLL}/triggers`, { ...TRIGGER, id: 'x/y' }, {}],
+  ['a patch that nests too deeply', `PATCH ${DOCS}/i`, set('/n', nested(131)), {}],
   ['a negative feed position', `GET ${DOCS}`, '', { ...FEED, 'if-none-match': '"-1"' }],
   ['a feed position ahead', `GET ${DOCS}`, '', { ...FEED, 'if-none-match': '"7000"' }],
   ['a page size of 0', `GET ${DOCS}`, '', { [SIZE]: '0' }],
   ['a start that is no date', `GET ${DOCS}`, '', { ...FEED, 'if-modified-since': 'noon' }],
 ])('unlike in Azure, %s gets 400', async (_, line, body, headers) => {
   expect((await (await open()).send(line, body, headers)).status).toBe(400);
+});
+
+describe('unlike in Azure', () => {
+  test("a deleted container's session token reads its successor", async () => {
+    const { send, upsert, deployment } = await open();
+    const token = (await upsert({ id: 'i' })).headers[TOKEN];
+    await send('DELETE /dbs/d');
+    await deployment.makeContainer();
+    await upsert({ id: 'i', n: 0 });
+    expect((await send(`GET ${DOCS}/i`, '', { [TOKEN]: token })).json.n).toBe(0);
+  });
+
+  test('any recent date is a version, and the account needs none', async () => {
+    const { send } = await open();
+    expect((await send('GET /dbs', '', { [VERSION]: '2021-02-03' })).status).toBe(200);
+    expect((await send('GET /', '', { [VERSION]: undefined })).status).toBe(200);
+  });
+
+  test('console.log writes a line with all its arguments', async () => {
+    const { headers } = await (await open()).run('console.log("a", 1); console.log("b")');
+    expect(decodeURIComponent(headers['x-ms-documentdb-script-log-results'])).toMatch(/^a 1\nb/);
+  });
+
+  test('the list of ranges has a charge, and takes any ETag', async () => {
+    const { status, headers } = await (await open()).send(`GET ${COLL}/pkranges`, '', {
+      ...FEED,
+      'if-none-match': 'x',
+    });
+    expect([status, headers['x-ms-request-charge'] > 0, typeof headers.etag]).toEqual([200, true, 'string']);
+  });
+
+  test("an item's error has the same envelope as any other", async () => {
+    const { json } = await (await open()).send(`POST ${DOCS}`, item('i'));
+    expect(json).toMatchObject({ code: 'Conflict', message: expect.stringMatching(/^Message: \{"Errors"/) });
+  });
 });
