@@ -15,6 +15,7 @@ const ITEMS = Array.from({ length: 300 }, (_, n) => ({
   c: (7 * n) % 60,
   name: `Name ${n}`,
 }));
+const NESTED = ITEMS.map((item) => ({ ...item, o: { x: item.b }, list: [item.c] }));
 const POLL = { timeout: 30_000, interval: 100 };
 
 /** Seeded filters: an OR of ANDs of selective comparisons, each of which some item satisfies. */
@@ -26,6 +27,24 @@ const branch = fc
 const FILTERS = fc.sample(fc.array(branch, { minLength: 1, maxLength: 3 }), { seed: 99, numRuns: 8 });
 const sqlOf = (filter, prefix) =>
   filter.map((terms) => terms.map((term) => prefix + term.join(' ')).join(' AND ')).join(' OR ');
+
+/** Selective or not, and with or without a use for an index. */
+const anyTerm = fc.constantFrom(
+  ...['c.b = 7', 'c.o = {"x": 7}', 'c.list = [49]', 'c.o IN ({"x": 7}, {"x": 8})', "CONTAINS(c.name, '7')"],
+  ...['ARRAY_CONTAINS(c.list, 49)', 'c.a >= 0', 'c.c != 1', 'IS_DEFINED(c.o)', "STARTSWITH(c.name, 'N')"],
+  ...['c.b = c.c', "LOWER(c.name) = 'name 7'"],
+);
+const ANY_FILTERS = fc
+  .sample(
+    fc.tuple(
+      anyTerm,
+      fc.constantFrom('AND', 'AND', 'OR'),
+      anyTerm,
+      fc.constantFrom('', '', 'OFFSET 0 LIMIT 2'),
+    ),
+    { seed: 99, numRuns: 24 },
+  )
+  .map((parts) => parts.join(' '));
 
 describe.each(processLayouts(['one process', []], ['workers', ['--workers', '2']]))('%s', (_, flags) => {
   const server = TestedServer.during({ flags: ['--regions', 'West US', '--report', ...flags] });
@@ -59,12 +78,12 @@ describe.each(processLayouts(['one process', []], ['workers', ['--workers', '2']
     expect((await costsOf(work)).result).toEqual(before.result);
   }
 
-  async function filled(definition = {}) {
+  async function filled(definition = {}, items = ITEMS) {
     const { container } = await clients.cosmos
       .database('d')
       .containers.create({ id: `c${made++}`, partitionKey: '/pk', ...definition });
     await container.items.executeBulkOperations(
-      ITEMS.map((item) => ({ operationType: 'Create', partitionKey: item.pk, resourceBody: item })),
+      items.map((item) => ({ operationType: 'Create', partitionKey: item.pk, resourceBody: item })),
     );
     const ids = async (where, options = {}) =>
       (
@@ -99,6 +118,39 @@ describe.each(processLayouts(['one process', []], ['workers', ['--workers', '2']
     );
   });
 
+  test.each([
+    ['c.o = {"x": 1}', true],
+    ['c.b = 7 AND c.b = c.c', true],
+    ['c.a >= 0', false],
+    ['c.a >= 0 AND c.b = c.c', false],
+    ...(flags.length > 0 ? [] : ANY_FILTERS.map((where) => [where, expect.any(Boolean)])),
+  ])('NoSQL: %s is a scan, and any advice for it pays', async (where, isAdvised) => {
+    const costsWith = async (includedPaths) => {
+      const { ids } = await filled(
+        { indexingPolicy: { includedPaths, excludedPaths: [{ path: '/*' }] } },
+        NESTED,
+      );
+      return costsOf(() => ids(where, { maxItemCount: 1000 }));
+    };
+    const { scans, advice, requestUnits } = await costsWith([]);
+    expect([scans, advice.length > 0]).toEqual([1, isAdvised]);
+    for (const piece of advice) {
+      const after = await costsWith(JSON.parse(piece).includedPaths);
+      expect(after.requestUnits - 2.8).toBeLessThan(0.75 * (requestUnits - 2.8));
+    }
+  });
+
+  test('MongoDB: no index is advised for a field that most documents match', async () => {
+    const { documents } = await collection();
+    const wide = { a: { $gte: 3 } };
+    for (const work of [
+      () => documents.find(wide).toArray(),
+      () => documents.countDocuments(wide),
+      () => documents.find({ ...wide, $expr: { $eq: ['$b', '$c'] } }).toArray(),
+    ])
+      expect((await costsOf(work)).advice).toEqual([]);
+  });
+
   test.each(filters)('MongoDB: the advice for %s pays', async (_, filter) => {
     const { documents, apply } = await collection();
     const $or = filter.map((terms) =>
@@ -131,6 +183,8 @@ describe.each(processLayouts(['one process', []], ['workers', ['--workers', '2']
     await cql('CREATE TABLE k.t (a int PRIMARY KEY, b int)');
     await Promise.all(ITEMS.map(({ a, b }) => cql(`INSERT INTO k.t (a, b) VALUES (${a}, ${b})`)));
     expect((await costsOf(() => cql('SELECT sum(b) FROM k.t'))).scans).toBe(1);
+    const wide = await costsOf(() => cql('SELECT count(*) FROM k.t WHERE b > 0 ALLOW FILTERING'));
+    expect(wide).toMatchObject({ scans: 1, advice: [] });
     await expectAdviceToPay(
       async () => void (await cql('SELECT * FROM k.t WHERE b = 3 ALLOW FILTERING')),
       cql,

@@ -91,6 +91,8 @@ export interface FeedResult extends ResultHead {
   readonly examinedCount?: number;
   /** Set if the page of a query has scanned, or would in Azure. */
   readonly scan?: 'here' | 'azure' | undefined;
+  /** For the report: the indexes that the filter lacks would spare few items. */
+  readonly isUnselective?: boolean;
   /**
    * Set on an empty page of a query with `maySuspend`: whether a client that follows a query plan groups or
    * ranks the query's rows.

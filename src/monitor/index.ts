@@ -36,6 +36,7 @@ export { costReportOf } from './costs/combine.ts';
 export {
   type CostOutcome,
   KEYS_PER_REQUEST_MAX,
+  keepsMost,
   type LedgerMode,
   type RecordedCosts,
   scanByReads,

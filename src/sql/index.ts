@@ -61,6 +61,7 @@ export {
   unindexedPaths,
 } from './explain/explanation.ts';
 export { sumExplanations } from './explain/explanation-sum.ts';
+export { isUnselective } from './explain/index-benefit.ts';
 export { queryAdvice } from './explain/query-advice.ts';
 export { searchedNames } from './explain/searched-names.ts';
 export { type TraceDetail, type TracedPage, tracedPage } from './explain/traced-page.ts';

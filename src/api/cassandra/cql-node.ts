@@ -146,6 +146,7 @@ export class CqlNode implements Node {
       steps: new RequestSteps(this.context.runtime, Admission.of(this.context)),
       charge: 0,
       examined: 0,
+      spared: 0,
       arrivedMs: this.context.runtime.monotonicMs(),
       queuedMs: this.context.slowLog?.latencies.queuedMs() ?? 0,
     };

@@ -82,6 +82,8 @@ export interface Request {
   charge: number;
   /** The items that were loaded so far. */
   examined: number;
+  /** Those that the suggested index would have spared. */
+  spared: number;
   /** The partitions that the statement names, once it has been bound. */
   partitions?: readonly PartitionName[] | undefined;
   /** When the request arrived, by the monotonic clock. */

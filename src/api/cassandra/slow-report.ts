@@ -1,6 +1,6 @@
 /** Adds slow statements to the log of slow operations, with `?` in place of their constants. */
 
-import { KEYS_PER_REQUEST_MAX, scanByReads } from '../../monitor/index.ts';
+import { KEYS_PER_REQUEST_MAX, keepsMost, scanByReads } from '../../monitor/index.ts';
 import { listShape, outcomeOfError, withShortLists } from '../protocol/index.ts';
 import { type Token, Tokens } from './cql/tokens.ts';
 import type { Plan } from './plan/plan.ts';
@@ -47,6 +47,7 @@ export function noteIfSlow(
       partitions.length === 0 && result?.kind === 'rows'
         ? scanByReads(request.examined, result.rows.length)
         : undefined,
+    isUnselective: keepsMost(request.examined, request.examined - request.spared),
     revision: request.node.context.engine.account.revision,
   });
   if (slowLog.wants(durationMs)) slowLog.report(durationMs, describe, request.trace);

@@ -9,6 +9,7 @@ export {
 } from '../../engine/index.ts';
 export { type AccessControl, type Caller, firewallMessage, type Right } from './access.ts';
 export { Admission, payComputation } from './admission.ts';
+export { clientNamed, clientOf } from './client-traits.ts';
 export { withCors } from './cors.ts';
 export { CQL_SETUP_MS } from './cql-setup.ts';
 export { type ForwardedStatement, forwardStatement, serveStatement } from './forwarded-statements.ts';

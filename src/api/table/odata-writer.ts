@@ -1,5 +1,6 @@
 /** Response bodies at the metadata level that the client asks for. */
 import type { HttpResponse } from '../../runtime/index.ts';
+import { clientNamed } from '../protocol/index.ts';
 import { type Annotations, annotationOf, type EdmValue, edmJson, isEdmValue } from './edm.ts';
 import { Entity, type EntityKey, propertyName } from './entity.ts';
 import { type EntityFormat, selectedProperty, transcodeEntity } from './entity-transcoder.ts';
@@ -57,8 +58,8 @@ export class ODataWriter {
     const origin = `${outer.http.secure ? 'https' : 'http'}://${header(outer.http, 'host') ?? 'localhost'}`;
     this.#request = request;
     this.#level = /odata=(no|full)metadata/.exec(format)?.[1] ?? 'minimal';
-    const agent = header(outer.http, 'x-ms-useragent') ?? header(outer.http, 'user-agent') ?? '';
-    const annotations = agent.includes('azsdk-js-') ? 'strings and whole doubles' : 'strings';
+    const agent = header(outer.http, 'x-ms-useragent') ?? header(outer.http, 'user-agent');
+    const annotations = clientNamed(agent).losesWholeDoubles ? 'strings and whole doubles' : 'strings';
     this.#annotations = this.#level === 'no' ? 'none' : annotations;
     this.#account = account;
     this.#base = outer.account === undefined ? origin : `${origin}/${outer.account}`;

@@ -1,5 +1,5 @@
 /** Reports a slow request on entities. */
-import { type OperationReport, SHAPE_LENGTH_MAX, scanByReads } from '../../monitor/index.ts';
+import { keepsMost, type OperationReport, SHAPE_LENGTH_MAX, scanByReads } from '../../monitor/index.ts';
 import { type ApiContext, outcomeOfStatus, policyAdditions, TABLE_LAYOUT } from '../protocol/index.ts';
 import type { Meter } from './exchange.ts';
 import type { Condition } from './filter.ts';
@@ -36,6 +36,7 @@ export function noteIfSlow(context: ApiContext, request: Reported, meter: Meter,
       outcome: outcomeOfStatus(meter.failedStatus ?? 200),
       keys: key === undefined ? [] : [[key]],
       scan: scanByReads(meter.examined ?? 0, meter.returned ?? 0),
+      isUnselective: keepsMost(meter.examined ?? 0, meter.returned ?? 0),
       revision: context.engine.account.revision,
     });
   }

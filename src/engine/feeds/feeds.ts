@@ -92,6 +92,7 @@ interface Page {
   charge: number;
   surcharge: number;
   scan: FeedResult['scan'];
+  isUnselective: boolean;
   chargedElsewhere: number;
   retrievedCount: number;
   retrievedBytes: number;
@@ -203,6 +204,7 @@ export class Feeds {
         chargedElsewhere: page.chargedElsewhere,
         rows: page.rows,
         scan: page.scan,
+        isUnselective: page.isUnselective,
         examinedCount: page.retrievedCount,
         continuation: left.length === 0 ? undefined : encodeFeedToken(seal, identity, rest),
         metrics: request.metrics === undefined ? undefined : measure(page, times),
@@ -364,6 +366,7 @@ function addPart(page: Page, part: RangePage): void {
   page.charge += part.price.charge;
   page.surcharge += part.price.surcharge ?? 0;
   page.scan ??= part.price.scan;
+  page.isUnselective &&= part.price.isUnselective !== false;
   page.chargedElsewhere += part.chargedElsewhere;
   page.hits += indexHits;
   page.functionMs += part.functionMs;
@@ -386,7 +389,16 @@ function resumedPart(
 function emptyPage(): Page {
   const counts = { bytes: 0, charge: 0, chargedElsewhere: 0, retrievedCount: 0, retrievedBytes: 0, hits: 0 };
   const times = { functionMs: 0, indexLookupMs: 0, documentLoadMs: 0 };
-  return { rows: [], tokens: [], explanations: [], surcharge: 0, scan: undefined, ...counts, ...times };
+  return {
+    rows: [],
+    tokens: [],
+    explanations: [],
+    surcharge: 0,
+    scan: undefined,
+    isUnselective: true,
+    ...counts,
+    ...times,
+  };
 }
 
 /** The bytes left for further rows and the commas between them. */

@@ -1,6 +1,7 @@
 import {
   type CompiledQuery,
   type ExecuteOptions,
+  isUnselective,
   PAGE_CHARGE,
   priceOf,
   type QueryPage,
@@ -12,6 +13,7 @@ import { type Charged, charged, LOOKUP_CHARGE } from '../requests/charge.ts';
 
 export interface PricedPage extends Charged {
   readonly scan?: ScanKind | undefined;
+  readonly isUnselective?: boolean;
 }
 
 /** The charge of a page of a query, or of a listing, from a client or a script. Notes it for the report. */
@@ -21,10 +23,11 @@ export async function pricePage(
   page: QueryPage,
 ): Promise<PricedPage> {
   handle.indexUse?.searched(searchedNames(compiled));
-  const { charge: units, scan } = await priceOf(compiled, options, page);
+  const { charge: units, scan, loaded } = await priceOf(compiled, options, page);
   const { charge, surcharge } = charged(
     isListing ? Math.max(LOOKUP_CHARGE, units - PAGE_CHARGE) : units,
     page.charge,
   );
-  return { charge, surcharge, scan };
+  const isInVain = handle.indexUse !== undefined && (await isUnselective(compiled, options, page, loaded));
+  return { charge, surcharge, scan, isUnselective: isInVain };
 }

@@ -23,6 +23,8 @@ export interface CostFacts {
   readonly revision: number;
   /** Set if the request has scanned, or would in Azure, even if no index would help. */
   readonly scan?: 'here' | 'azure' | undefined;
+  /** Set if the missing indexes would spare too few items to be advised. */
+  readonly isUnselective?: boolean | undefined;
   /** Whether the request has used some index, so that these further ones would only narrow its reads. */
   readonly isIndexed?: (missing: readonly string[]) => boolean;
 }
@@ -44,6 +46,12 @@ export type LedgerMode = 'read' | 'reset' | 'pause' | 'resume';
  */
 export function scanByReads(read: number, kept: number): 'here' | undefined {
   return read > 2 * kept + 100 ? 'here' : undefined;
+}
+
+/** `CostFacts.isUnselective`, from the items that were read and that the indexable terms matched. */
+export function keepsMost(read: number, matched: number): boolean {
+  // Fewer items say nothing of the data that a program will meet.
+  return read >= 10 && 2 * matched > read;
 }
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -200,7 +208,7 @@ function noteScan(
   row: Row,
   { itemsRead, itemsReturned }: OperationReport,
   describe: (isAdvised: boolean) => OperationReport,
-  { revision, isIndexed, scan }: CostFacts,
+  { revision, isIndexed, isUnselective, scan }: CostFacts,
 ): void {
   if (itemsRead === null) return;
   if (row.revision !== revision) Object.assign(row, { revision, advice: [] });
@@ -215,7 +223,7 @@ function noteScan(
   if (indexes.length === 0 && scan === undefined) return;
   row.costs.scans++;
   if (scan === 'azure') row.costs.azureScans++;
-  if (indexes.length > 0) row.costs.indexes = indexes;
+  if (indexes.length > 0 && !isUnselective) row.costs.indexes = indexes;
 }
 
 function nameOf({ database, container }: CostPlace): string {

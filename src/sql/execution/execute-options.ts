@@ -1,7 +1,7 @@
 /** The inputs of an execution, and the page that it returns. */
 
 import type { EpkRange } from '../../resource/index.ts';
-import type { IndexCoverage, QuerySource } from '../../scan/index.ts';
+import type { Access, IndexCoverage, QuerySource, SourceItem } from '../../scan/index.ts';
 import type { QueryEnvironment } from '../eval/environment.ts';
 import type { PartialGroup } from '../eval/grouping.ts';
 import type { FunctionCaller } from '../eval/user-functions.ts';
@@ -81,6 +81,22 @@ export interface QueryPage {
   readonly postings?: number;
   /** The base charge; query-charge.ts gives the one that clients see. */
   readonly charge: number;
+  /** Undefined for a fused ranking, and for a query that reads no items. */
+  readonly matches?: PageMatches | undefined;
+}
+
+/** What a page has found, whichever strategy it took. */
+export interface PageMatches {
+  readonly access: Access;
+  /** The matching items, with those that OFFSET has skipped. */
+  readonly count: number;
+  /** The items behind the offset: their number, their size, the first and the last. */
+  readonly returned: number;
+  readonly returnedBytes: number;
+  readonly first: SourceItem | undefined;
+  readonly last: SourceItem | undefined;
+  /** Whether TOP or LIMIT has ended the query. */
+  readonly isLimited: boolean;
 }
 
 /** The groups of one partition, and the cost of finding them. */

@@ -137,6 +137,7 @@ async function fillFrom(
   const first = binding.next();
   const bound = first.done === true ? first.value : await finishInTurns(binding, execution.meter.turn);
   const planned = trusted(bound, execution.options);
+  execution.access = planned;
   const access = withComposites(planned, indexer);
   if (compiled.isGathering) return executeGathering(execution, access, start);
   if (compiled.order.length === 0) return executePlain(execution, access, start);
@@ -311,7 +312,11 @@ async function consumeChunk(
       await execution.pause();
       outcome = execution.goOn();
     }
-    if (outcome === 'refused') return false;
+    if (outcome === 'refused') {
+      // Every strategy ends the page at the same position, on which the charge depends.
+      position.after = (numbers[i] as ItemNumber) - 1;
+      return false;
+    }
     if (outcome === 'kept') kept++;
     position.after = numbers[i] as ItemNumber;
     if (execution.pacing.isPauseDue) await execution.pause();

@@ -12,7 +12,13 @@
 
 import { finishInTurns, type JsonObject, type Steps } from '../../base/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
-import { type ItemNumber, PostingMeter, type QuerySource, type SourceItem } from '../../scan/index.ts';
+import {
+  type Access,
+  type ItemNumber,
+  PostingMeter,
+  type QuerySource,
+  type SourceItem,
+} from '../../scan/index.ts';
 import type { Frame } from '../binder/binder.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
 import { ITEM_SLOT } from '../binder/frame-layout.ts';
@@ -56,6 +62,9 @@ export class Execution {
   readonly neededCalls: NeededCalls | undefined;
   readonly options: ExecuteOptions;
   readonly carried: Carried;
+  /** The plan, before composite indexes. */
+  access: Access | undefined;
+  readonly #offset: number;
   #chunksAhead = 0;
 
   constructor(
@@ -70,6 +79,7 @@ export class Execution {
     this.source = options.source;
     this.epkRange = options.epkRange;
     this.page = page;
+    this.#offset = page.skip;
     this.options = options;
     this.pacing = new Pacing(compiled, frame, start, options);
     const { block, isGathering } = compiled;
@@ -240,6 +250,9 @@ export class Execution {
 
   finish(continuation: string | undefined): QueryPage {
     this.pacing.reportWork();
+    const { access, page } = this;
+    const { returned, returnedBytes, first, last, hasCursor, hits } = this.rows;
+    const count = hasCursor ? hits : returned + this.#offset - page.skip;
     return {
       rows: this.page.rows,
       bytes: this.page.bytes,
@@ -249,6 +262,7 @@ export class Execution {
       indexHits: this.rows.hits,
       postings: this.meter.postings,
       charge: CHARGE_BASE + this.#readCharge(),
+      matches: access && { access, count, returned, returnedBytes, first, last, isLimited: page.take <= 0 },
     };
   }
 

@@ -51,6 +51,11 @@ export class ItemRows {
   readonly #resumed: ReadonlyMap<ItemNumber, number>;
   #item: { readonly number: ItemNumber; readonly text: Buffer | undefined } | undefined;
   #hits = 0;
+  /** See `PageMatches`. */
+  returned = 0;
+  returnedBytes = 0;
+  first: SourceItem | undefined;
+  last: SourceItem | undefined;
   #rowsOfItem = 0;
   /** Whether the cursor is at a row that has not been added to the page yet. */
   #hasRow = false;
@@ -113,8 +118,18 @@ export class ItemRows {
   }
 
   /** Adds the loaded item that is in the frame. */
-  addItem({ number, text }: SourceItem): Outcome | 'begun' {
-    return this.hasCursor ? this.#begin(number, text) : this.#addOnlyRow(text);
+  addItem(item: SourceItem): Outcome | 'begun' {
+    const { number, text } = item;
+    const isSkipped = this.#page.skip > 0 && !this.hasCursor;
+    const outcome = this.hasCursor ? this.#begin(number, text) : this.#addOnlyRow(text);
+    if (outcome === 'refused' || isSkipped) return outcome;
+    this.first ??= item;
+    this.last = item;
+    // Which items without a joined row come here depends on the strategy.
+    if (this.hasCursor) return outcome;
+    this.returned++;
+    this.returnedBytes += text.length;
+    return outcome;
   }
 
   /** Adds the frame's item, which was built from indexes and has one row. */

@@ -1,9 +1,17 @@
-/** What Azure would charge for a page that has run, by a formula that fits its published figures. */
-import type { Access, QuerySource } from '../../scan/index.ts';
+/**
+ * What Azure would charge for a page that has run, by a formula that fits its published figures.
+ *
+ * What an execution reads depends on caches and on the store's layout. So the charge follows from the query,
+ * the indexes and the data instead: a page pays for its matches if Azure's indexes prove the filter, and
+ * otherwise for its candidates (charged-candidates.ts).
+ */
+import { type Access, UNKNOWN } from '../../scan/index.ts';
 import { type CompiledQuery, frameFor } from '../binder/compiled-query.ts';
-import { azureCondition, comparisonsIn, isNarrowed, testsValues } from '../planner/azure-access.ts';
+import { azureCondition, comparisonsIn, isNarrowed } from '../planner/azure-access.ts';
+import { withComposites } from '../planner/composite-access.ts';
 import type { Condition } from '../planner/condition.ts';
-import { bindCondition } from '../planner/plan.ts';
+import { bindInTurns } from '../planner/plan.ts';
+import { chargedCandidates, countInScope, testedValues, testsValues } from './charged-candidates.ts';
 import type { ExecuteOptions, QueryPage } from './execute-options.ts';
 
 export const PAGE_CHARGE = 2.25;
@@ -15,10 +23,6 @@ const CHARGE = {
   returnedKb: 0.01,
   posting: 0.0005,
 };
-/** The items of a key range are counted up to here, and estimated beyond. */
-const COUNTED_MAX = 4096;
-/** Binding a longer condition again would block other requests. */
-const REBOUND_COMPARISONS_MAX = 256;
 /** A page loads items in chunks, so it may load this many in vain without scanning. */
 const SURPLUS_MAX = 100;
 
@@ -28,6 +32,14 @@ export type ScanKind = 'here' | 'azure';
 export interface PagePrice {
   readonly charge: number;
   readonly scan: ScanKind | undefined;
+  /** The items that the page pays for. */
+  readonly loaded: number;
+}
+
+interface Reads {
+  readonly items: number;
+  readonly bytes: number;
+  readonly postings: number;
 }
 
 interface Filter {
@@ -50,94 +62,90 @@ function filterOf(compiled: CompiledQuery): Filter {
   return filter;
 }
 
-/** The source must still be open. The first page pays for all the items of a scan in Azure. */
+/** The source must still be open. */
 export async function priceOf(
   compiled: CompiledQuery,
   options: ExecuteOptions,
   page: QueryPage,
 ): Promise<PagePrice> {
-  const { condition } = compiled;
-  const { retrievedCount, indexHits, postings = 0 } = page;
-  if (retrievedCount <= indexHits || condition === undefined || !testsValues(condition, options.indexer))
-    return priceOfReads(compiled, options, page);
-  // How many items a page samples before it turns to the index depends on the store's layout. They are free.
-  const count = await countInScope(options);
-  const price = await priceOfReads(compiled, options, {
-    ...page,
-    retrievedCount: indexHits,
-    retrievedBytes: (page.retrievedBytes * indexHits) / retrievedCount,
-    postings: Math.min(postings, count * filterOf(compiled).comparisons),
-  });
-  const hasScanned = retrievedCount >= count && isWasteful(retrievedCount, indexHits);
-  return hasScanned ? { ...price, scan: 'here' } : price;
+  const { comparisons, inAzure } = filterOf(compiled);
+  const { indexer, parameters, environment } = options;
+  const own = page.matches?.access ?? UNKNOWN;
+  const planned =
+    inAzure === undefined || inAzure === compiled.condition
+      ? own
+      : await bindInTurns(inAzure, options, frameFor(compiled, parameters, environment));
+  const access = withComposites(planned, indexer);
+  const { items, bytes, postings } = await readsOf(compiled, options, page, access);
+  // The comparisons that one composite index answers count as one.
+  const lookups = comparisons - (termCount(planned) - termCount(access));
+  const charge =
+    PAGE_CHARGE +
+    (comparisons > 0 ? CHARGE.filter + CHARGE.furtherComparison * Math.max(0, lookups - 1) : 0) +
+    CHARGE.item * items +
+    (CHARGE.loadedKb * bytes + CHARGE.returnedKb * page.bytes) / 1024 +
+    CHARGE.posting * postings;
+  const { retrievedCount, indexHits } = page;
+  // A page may sample some items before it turns to an index that proves its filter.
+  const hasScanned =
+    isWasteful(retrievedCount, indexHits) &&
+    (!own.isExact || retrievedCount >= (await countInScope(options, retrievedCount + 1)));
+  return { charge, loaded: items, scan: hasScanned ? 'here' : scanOf(compiled, options, page, items) };
+}
+
+function termCount(access: Access): number {
+  return access.kind === 'and' ? access.terms.length : 1;
+}
+
+async function readsOf(
+  compiled: CompiledQuery,
+  options: ExecuteOptions,
+  page: QueryPage,
+  access: Access,
+): Promise<Reads> {
+  const { matches } = page;
+  if (matches === undefined || isRanked(compiled))
+    return { items: page.retrievedCount, bytes: page.retrievedBytes, postings: page.postings ?? 0 };
+  const meanBytes = options.source.meanItemBytes ?? 0;
+  const isPrepaid = compiled.isGathering || compiled.tree.isDistinct;
+  if (isPrepaid && options.continuation !== undefined) return { items: 0, bytes: 0, postings: 0 };
+  const asked = { compiled, options, access, page: isPrepaid ? undefined : page };
+  let postings = testsValues(access) ? await testedValues(asked) : 0;
+  if (!isPrepaid) {
+    const items = Math.max(matches.count, access.isExact ? 0 : await chargedCandidates(asked));
+    return { items, bytes: matches.returnedBytes + (items - matches.returned) * meanBytes, postings };
+  }
+  let items = 0;
+  if (access.isExact && compiled.columns()?.all.every((path) => options.indexer.coverage(path).indexed))
+    postings += compiled.isGathering ? page.indexHits : 0;
+  else items = access.isExact && compiled.isGathering ? page.indexHits : await chargedCandidates(asked);
+  return { items, bytes: items * meanBytes, postings };
+}
+
+function isRanked({ ranking, tree }: CompiledQuery): boolean {
+  return ranking !== undefined || tree.isRanked === true;
 }
 
 function isWasteful(loaded: number, kept: number): boolean {
   return loaded > 2 * kept + SURPLUS_MAX;
 }
 
-async function priceOfReads(
+/** For a page that has loaded few items in vain. */
+function scanOf(
   compiled: CompiledQuery,
-  options: ExecuteOptions,
-  page: QueryPage,
-): Promise<PagePrice> {
+  { indexer, epkRange, continuation }: ExecuteOptions,
+  { retrievedCount, indexHits, rows, postings = 0 }: QueryPage,
+  loadedInAzure: number,
+): ScanKind | undefined {
   const { comparisons, inAzure } = filterOf(compiled);
-  const { retrievedCount, retrievedBytes, indexHits, rows, postings = 0 } = page;
   const { condition } = compiled;
-  const { source, indexer, epkRange } = options;
   const isOfKey = epkRange !== undefined && epkRange.min !== '' && epkRange.max.startsWith(epkRange.min);
   const isIndexed = (one: Condition | undefined) => one !== undefined && isNarrowed(one, indexer);
   // An aggregate may test every item by its index entries, and load none.
   const hasRead = retrievedCount > 0 || postings > 0;
-  let scan: ScanKind | undefined;
-  if (isWasteful(retrievedCount, indexHits)) scan = 'here';
-  else if (!isOfKey && hasRead && (comparisons > 0 || isWasteful(retrievedCount, rows.length)))
-    scan =
-      isIndexed(condition) || compiled.ranking !== undefined || compiled.tree.isRanked ? undefined : 'here';
-  let loaded = retrievedCount;
-  const isPrepaid =
-    inAzure !== undefined &&
-    inAzure !== condition &&
-    comparisons <= REBOUND_COMPARISONS_MAX &&
-    (compiled.isGathering || isIndexed(condition));
-  if (isPrepaid && options.continuation !== undefined) loaded = 0;
-  else if (isPrepaid) {
-    const access = bindCondition(
-      inAzure,
-      indexer,
-      frameFor(compiled, options.parameters, options.environment),
-    );
-    loaded = Math.max(loaded, Math.min(await countOf(source, access), await countInScope(options)));
-    if (isWasteful(loaded, indexHits) || !(isOfKey || isIndexed(inAzure))) scan ??= 'azure';
-  }
-  const loadedBytes =
-    loaded === 0 ? 0 : retrievedBytes + (loaded - retrievedCount) * (source.meanItemBytes ?? 0);
-  const charge =
-    PAGE_CHARGE +
-    (comparisons > 0 ? CHARGE.filter + CHARGE.furtherComparison * (comparisons - 1) : 0) +
-    CHARGE.item * loaded +
-    (CHARGE.loadedKb * loadedBytes + CHARGE.returnedKb * page.bytes) / 1024 +
-    (isPrepaid ? 0 : CHARGE.posting * postings);
-  return { charge, scan };
-}
-
-/** An upper bound of the candidates. */
-async function countOf(source: QuerySource, access: Access): Promise<number> {
-  if (access.kind === 'nothing') return 0;
-  if (access.kind === 'everything' || access.kind === 'except') return Number.POSITIVE_INFINITY;
-  if (!('terms' in access)) return source.count(access);
-  const counts: number[] = [];
-  for (const term of access.terms) counts.push(await countOf(source, term));
-  return counts.reduce((a, b) => (access.kind === 'and' ? Math.min(a, b) : a + b));
-}
-
-async function countInScope({ source, epkRange }: ExecuteOptions): Promise<number> {
-  if (epkRange === undefined) return source.count();
-  const cursor = source.scanNumbers({ epkRange, isBare: true });
-  try {
-    const { length } = await cursor.next(COUNTED_MAX);
-    return length < COUNTED_MAX ? length : Math.max(length, source.estimate({ epkRange }).atLeast);
-  } finally {
-    await cursor.close();
-  }
+  const isFiltered = comparisons > 0 || isWasteful(retrievedCount, rows.length);
+  if (!isOfKey && hasRead && isFiltered && !isIndexed(condition) && !isRanked(compiled)) return 'here';
+  if (inAzure === condition || continuation !== undefined) return undefined;
+  if (!compiled.isGathering && !isIndexed(condition)) return undefined;
+  return isWasteful(loadedInAzure, indexHits) || !(isOfKey || isIndexed(inAzure)) ? 'azure' : undefined;
 }

@@ -39,9 +39,10 @@ import type { ExecuteOptions } from '../execution/execute-options.ts';
 import { azureCondition, indexablePart } from '../planner/azure-access.ts';
 import { withComposites } from '../planner/composite-access.ts';
 import type { Condition } from '../planner/condition.ts';
-import { planAccess } from '../planner/plan.ts';
+import { bindCondition, planAccess } from '../planner/plan.ts';
 import type { MemberNode } from '../syntax/syntax.ts';
 import { missingComposites } from './composite-advice.ts';
+import { withAllIndexes } from './index-benefit.ts';
 import type { OperatorTime } from './operator-times.ts';
 import type { QueryTrace, Read } from './query-trace.ts';
 
@@ -167,11 +168,14 @@ export function missingIndexesOf(
   const planned = planAccess(compiled, indexer, frameFor(compiled, parameters, environment));
   // An index that Azure could not use would not lower the charge.
   const condition = compiled.condition && indexablePart(azureCondition(compiled.condition));
+  // An object or array is looked up by its parts.
+  const ideal = withAllIndexes(indexer);
+  if (condition) bindCondition(condition, ideal.indexer, frameFor(compiled, parameters, environment));
   // A walk along one property's index uses no composite index for its filter.
   const isWalk =
     !compiled.isGathering && compiled.order.length === 1 && compiled.order[0]?.path !== undefined;
   return {
-    paths: unindexedPaths([...pathsOf({ ...compiled, condition })], indexer),
+    paths: unindexedPaths([...pathsOf({ ...compiled, condition }), ...ideal.asked], indexer),
     composites: [
       ...missingForOrder(compiled, indexer),
       ...(isWalk ? [] : missingComposites(compiled.condition, planned, indexer)),

@@ -51,12 +51,6 @@ export function isNarrowed(condition: Condition, indexes?: IndexCoverage): boole
   }
 }
 
-/** Whether the condition can be answered by testing the values of indexes, and only so. */
-export function testsValues(condition: Condition, indexes: IndexCoverage): boolean {
-  if ('terms' in condition) return condition.terms.every((term) => testsValues(term, indexes));
-  return condition.kind === 'values' && isNarrowed(condition, indexes);
-}
-
 function isLookupOfId(term: Condition): boolean {
   return term.kind === 'compare' && term.operator === '=' && isSamePath(term.path.segments, ['id']);
 }

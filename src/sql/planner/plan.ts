@@ -16,6 +16,7 @@ import {
   assert,
   compareBytes,
   finish,
+  finishInTurns,
   type Json,
   type JsonObject,
   StepCounter,
@@ -144,6 +145,18 @@ function bindAgain(
 /** Like `planAccess`, for a single condition and without the cache. */
 export function bindCondition(condition: Condition, indexes: IndexCoverage, frame: Frame): Access {
   return finish(bindSteps(condition, bindingTo(indexes, frame)));
+}
+
+/** Like `bindCondition`, but yields within a long condition. */
+export async function bindInTurns(
+  condition: Condition,
+  {
+    indexer,
+    pause = async () => {},
+  }: { readonly indexer: IndexCoverage; readonly pause?: () => Promise<void> },
+  frame: Frame,
+): Promise<Access> {
+  return finishInTurns(bindSteps(condition, bindingTo(indexer, frame)), pause);
 }
 
 /** The conditions bound between two yields: a fraction of a millisecond. */

@@ -133,13 +133,21 @@ function rangeFilter(bounds: readonly Restriction[], request: Request): Filter[]
   return [{ kind: 'or', terms: [range, { kind: 'range', path, from: { value: '', isInclusive: true } }] }];
 }
 
+/** The restrictions that an index could serve, equalities first. */
+function indexableOf(all: readonly Restriction[]): Restriction[] {
+  return [
+    ...all.filter((one) => indexPartOf(one) !== undefined && isIndexable(one)),
+    ...all.filter((one) => isBound(one) && isIndexOrdered(one)),
+  ];
+}
+
 /** For a query that scans the whole table, the CREATE INDEX statement that would help it, if any. */
 export function suggestedIndex(table: Table, { all, partition }: Where): string | undefined {
   if (partition || table.hasCounters) return undefined;
-  const candidates = [
-    ...all.filter((one) => indexPartOf(one) !== undefined && isIndexable(one)),
-    ...all.filter((one) => isBound(one) && isIndexOrdered(one)),
-  ].map((one) => ({ column: one.columns[0].name, part: indexPartOf(one) ?? '' }));
+  const candidates = indexableOf(all).map((one) => ({
+    column: one.columns[0].name,
+    part: indexPartOf(one) ?? '',
+  }));
   const isIndexed = candidates.some(({ column, part }) =>
     table.stored.indexes.some((index) => index.column === column && index.part === part),
   );
@@ -176,7 +184,10 @@ export function compileAccess(
   const indexed = unserved.filter(
     (each) => !isBound(each) && isIndexable(each) && indexOf(table, each) && !analyzers.get(each),
   );
-  const tested = table.keyspace.isSystem ? all : unserved;
+  // The column of `suggestedIndex` is tested first, to count the rows that its index would spare.
+  const advised = indexableOf(all)[0]?.columns[0];
+  const rank = ({ columns }: Restriction) => Number(columns[0] !== advised);
+  const tested = (table.keyspace.isSystem ? all : unserved).toSorted((a, b) => rank(a) - rank(b));
   const withStaticRows = all.every(
     ({ columns: [{ kind }] }) => kind === 'partition_key' || kind === 'static',
   );
@@ -208,7 +219,11 @@ export function compileAccess(
       narrowing: allOf(ranged.flatMap((each) => rangeFilter(each, request))),
       withStaticRows,
       tested: testedColumns,
-      matches: (row) => tests.every((test) => test(row)),
+      matches: (row) => {
+        const failed = tests.findIndex((test) => !test(row));
+        if (failed >= 0 && tested[failed]?.columns[0] === advised) request.spared++;
+        return failed < 0;
+      },
     };
   };
 }

@@ -186,6 +186,7 @@ async function mergePartitions(
   });
   request.charge = unpaged.charge;
   request.examined = unpaged.examined;
+  request.spared = unpaged.spared;
   const sorted = (result.rows as readonly Json[][]).toSorted(
     ([a], [b]) => (isReversed ? -1 : 1) * compareText(a as string, b as string),
   );

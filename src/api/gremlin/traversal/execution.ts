@@ -1,7 +1,7 @@
 /** Runs the traversals of one request. */
 
 import type { ContainerPath, LongRequest } from '../../../engine/index.ts';
-import { scanByReads } from '../../../monitor/index.ts';
+import { keepsMost, scanByReads } from '../../../monitor/index.ts';
 import {
   Admission,
   type ApiContext,
@@ -165,13 +165,15 @@ export class Execution {
       slowLog?.latencies.note(this.writes ? 'write' : 'query', this.#queuedMs + durationMs, charge);
     if (slowLog === undefined || (slowLog.costs === undefined && !slowLog.wants(durationMs))) return;
     const terms = this.#graphs.flatMap(({ filters }) => filters);
+    const itemsRead = this.#graphs.reduce((sum, { examined }) => sum + examined, 0);
+    const inVain = this.#graphs.reduce((sum, { scanned }) => sum + scanned, 0);
     const describe: Parameters<typeof slowLog.report>[1] = (isSlow) => ({
       api: 'gremlin',
       ...path,
       operation: 'traversal',
       shape: this.#statements.map((statement) => traversalShape(statement)).join('; '),
       charge,
-      itemsRead: this.#graphs.reduce((sum, { examined }) => sum + examined, 0),
+      itemsRead,
       itemsReturned: this.returned,
       failed,
       suggestedIndexes: isSlow
@@ -181,10 +183,8 @@ export class Execution {
     slowLog.costs?.note(describe, {
       outcome: outcomeOfError(error),
       keys: keysOf(allCalls(this.#statements), this.#graphs[0]?.layout.keyNames ?? []),
-      scan: scanByReads(
-        this.#graphs.reduce((sum, { scanned }) => sum + scanned, 0),
-        this.returned,
-      ),
+      scan: scanByReads(inVain, this.returned),
+      isUnselective: keepsMost(itemsRead, itemsRead - inVain),
       revision: engine.account.revision,
     });
     if (slowLog.wants(durationMs)) slowLog.report(durationMs, describe);

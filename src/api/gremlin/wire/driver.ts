@@ -2,6 +2,7 @@
  * Which result types a client's driver can read. A driver fails on any other type, and the Node.js driver
  * then ends its process.
  */
+import { clientNamed } from '../../protocol/index.ts';
 import { isTimeType, type NumberType } from '../language/typed-number.ts';
 
 export interface Driver {
@@ -11,17 +12,10 @@ export interface Driver {
   reads(type: NumberType): boolean;
 }
 
-const JAVA: Driver = { readsTrees: true, reads: () => true };
-const JAVASCRIPT: Driver = { readsTrees: false, reads: () => false };
-/** Python, .NET and Go. */
-const OTHER: Driver = { readsTrees: false, reads: (type) => !isTimeType(type) || type === 'Duration' };
-const UNNAMED: Driver = { readsTrees: false, reads: () => true };
-
-/**
- * Identifies the driver by its User-Agent. The JavaScript driver sends that of its platform, if there is one.
- */
-export function driverOf(userAgent = ''): Driver {
-  if (userAgent.includes('Gremlin-Java.')) return JAVA;
-  if (/Gremlin-Javascript\.|^(Mozilla|Node\.js|Deno|Bun)\//.test(userAgent)) return JAVASCRIPT;
-  return /Gremlin[-.]/.test(userAgent) ? OTHER : UNNAMED;
+export function driverOf(userAgent?: string): Driver {
+  const { readsTrees, lacksExtendedTypes, lacksTimeTypes } = clientNamed(userAgent);
+  return {
+    readsTrees,
+    reads: (type) => !lacksExtendedTypes && !(lacksTimeTypes && isTimeType(type) && type !== 'Duration'),
+  };
 }

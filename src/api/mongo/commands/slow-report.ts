@@ -2,14 +2,16 @@
 import {
   type CostOutcome,
   KEYS_PER_REQUEST_MAX,
+  keepsMost,
   type OperationReport,
   scanByReads,
 } from '../../../monitor/index.ts';
 import { outcomeOfError } from '../../protocol/index.ts';
-import { CODES, type Doc, isDoc, MongoError } from '../bson/index.ts';
+import { CODES, type Doc, fromItemText, isDoc, MongoError, type Value } from '../bson/index.ts';
 import { fieldPaths } from '../catalog/field-paths.ts';
 import { covers } from '../catalog/index-definition.ts';
 import { isSorted } from '../catalog/sorted-definition.ts';
+import { compileFilter } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import { conjunctsOf, lowerField } from '../query/lowering.ts';
 import { isCollectionScan, type QueryRecord } from '../query/read-work.ts';
@@ -58,6 +60,8 @@ export function noteIfSlow(operation: Operation, reply: Doc | undefined, error?:
     keys: keysOf(operation.continued ?? operation, KEYS_PER_REQUEST_MAX),
     revision: operation.services.engine.account.revision,
     scan: scanOf(operation.continued ?? operation, reply === undefined ? 0 : returnedCount(reply)),
+    isUnselective:
+      reply !== undefined && (keepsMost(examined, returnedCount(reply)) || queries.every(isUnselective)),
     isIndexed: () => !queries.some(isCollectionScan),
   });
   if (!slowLog.wants(durationMs)) return;
@@ -99,6 +103,20 @@ function scanOf({ name, work: { queries, examined } }: Operation, returned: numb
   return name === 'find' || ((name === 'aggregate' || name === 'distinct') && unindexed.length > 0)
     ? scanByReads(examined, returned)
     : undefined;
+}
+
+/** Whether an index would spare few of the documents that the query has read. */
+function isUnselective({ options: { filter, context }, stats }: QueryRecord): boolean {
+  // An index saves the sort, and what lies beyond its limit.
+  if (stats.sortField !== undefined) return false;
+  if (keepsMost(stats.examined, stats.matched)) return true;
+  const { sample = [] } = stats;
+  const isIndexable = (term: [string, Value]) =>
+    !term[0].startsWith('$') && indexableFields(new Map([term]), context.collation !== undefined).length > 0;
+  const indexable = new Map([...filter].filter(isIndexable));
+  if (indexable.size === filter.size || filter.has('$or') || filter.has('$and')) return false;
+  const matcher = compileFilter(indexable, context);
+  return keepsMost(sample.length, sample.filter((row) => matcher.test(fromItemText(row.toString()))).length);
 }
 
 interface IndexableField {

@@ -42,6 +42,8 @@ const itself: Keep<Doc> = (document) => document;
 
 const FILTERS_KEPT = 8;
 
+const SAMPLED_ROWS = 16;
+
 function hasSameFields(a: Doc, b: Doc): boolean {
   for (const field of a.keys()) if (!b.has(field)) return false;
   return a.size === b.size;
@@ -376,6 +378,8 @@ export class Query {
       operation.work.matchedBytes += row.length;
       kept.push(keep(this.options.isOnlySent ? withItem(document, row) : document, row));
     });
+    this.stats.matched += kept.length;
+    if (operation.services.slowLog?.costs) this.stats.sample ??= rows.slice(0, SAMPLED_ROWS);
     return kept;
   }
 }

@@ -6,6 +6,10 @@ import type { Plan, QueryOptions } from './plan.ts';
 /** What the engine did for one query. */
 export class QueryStats {
   examined = 0;
+  /** The examined documents that passed the filter. */
+  matched = 0;
+  /** For the report: the first rows that were tested. */
+  sample: readonly Buffer[] | undefined;
   examinedKeys = 0;
   /** Set if sorted indexes found the documents. */
   access: IndexAccess | undefined;

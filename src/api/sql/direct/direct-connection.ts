@@ -27,8 +27,8 @@ import type {
   Runtime,
   SecondProtocol,
 } from '../../../runtime/index.ts';
+import { clientNamed } from '../../protocol/index.ts';
 import { ActivityIds } from '../http/activity-ids.ts';
-import { clientOf } from '../http/client-traits.ts';
 import { failureResponse } from '../http/failure.ts';
 import {
   ByteQueue,
@@ -241,7 +241,7 @@ class DirectConnection implements ConnectionHandler {
     const { host, port } = this.#connection;
     const userAgent = readGreeting(head);
     this.#client = { host: `${host}:${port}`, userAgent };
-    this.#output.greet(head, clientOf({ headers: { 'user-agent': userAgent } }).needsSeparateFrames);
+    this.#output.greet(head, clientNamed(userAgent).needsSeparateFrames);
   }
 
   #readBody(head: Buffer, request: DirectRequest, length: number): boolean {

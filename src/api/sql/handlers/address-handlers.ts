@@ -4,7 +4,7 @@ import { withoutEarlierGenerations } from '../../../causality/index.ts';
 import { generationOf } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
-import { clientOf } from '../http/client-traits.ts';
+import { clientOf } from '../../protocol/index.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { METADATA_PATH, REPLICA_HEADER, replicaOf, replicaPath } from '../http/replica-path.ts';

@@ -2,9 +2,9 @@ import type { BatchRequest, BatchOperation as EngineOperation } from '../../../e
 import { DatabaseError } from '../../../errors/index.ts';
 import { parsePartitionKeyHeader, samePartitionKey } from '../../../resource/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
+import { clientOf } from '../../protocol/index.ts';
 import { type BatchOperation, optionsOf, parseBatch } from '../http/batch-body.ts';
 import { failedStatusesOf, resultsBody } from '../http/batch-results.ts';
-import { clientOf } from '../http/client-traits.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { addContext, containerPath, type Mutable, partitionKeyOf } from '../http/request-headers.ts';
 import { dataHeaders } from '../http/response.ts';

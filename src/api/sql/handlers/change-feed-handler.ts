@@ -1,6 +1,6 @@
 import type { ChangeRequest, ChangeStart } from '../../../engine/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
-import { clientOf } from '../http/client-traits.ts';
+import { clientOf } from '../../protocol/index.ts';
 import type { Exchange, Reply } from '../http/exchange.ts';
 import { feedScope, headerOf, invalidHeader } from '../http/request-headers.ts';
 import { dataHeaders, feedResponse } from '../http/response.ts';

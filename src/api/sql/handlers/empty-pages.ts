@@ -5,7 +5,7 @@
  */
 import type { FeedResult, QueryRequest } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { clientOf } from '../http/client-traits.ts';
+import { clientOf } from '../../protocol/index.ts';
 import type { Exchange } from '../http/exchange.ts';
 
 /** How long a request is held while its query has no rows. The client's own timeout is 60 s. */

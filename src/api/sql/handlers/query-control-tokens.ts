@@ -6,7 +6,7 @@
 import { type ContainerRecord, rangesOf } from '../../../account/index.ts';
 import { isJsonObject, type Json } from '../../../base/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
-import { clientOf } from '../http/client-traits.ts';
+import { clientOf } from '../../protocol/index.ts';
 import { headerOf } from '../http/request-headers.ts';
 
 interface Entry {

@@ -14,8 +14,7 @@ import {
   type QuerySpec,
   queryAdvice,
 } from '../../../sql/index.ts';
-import { policyAdditions } from '../../protocol/index.ts';
-import { clientOf } from '../http/client-traits.ts';
+import { clientOf, policyAdditions } from '../../protocol/index.ts';
 import type { Exchange, Reply } from '../http/exchange.ts';
 import { explanationText } from '../http/explanation-text.ts';
 import { headerJson } from '../http/header-text.ts';

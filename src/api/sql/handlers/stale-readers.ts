@@ -1,6 +1,6 @@
 /** Keeps the readers of a deleted container's change feed from missing its successor's changes in silence. */
 import { DatabaseError } from '../../../errors/index.ts';
-import { clientOf } from '../http/client-traits.ts';
+import { clientOf } from '../../protocol/index.ts';
 import type { Exchange, Service } from '../http/exchange.ts';
 import { REPLICA_HEADER, replicaOf } from '../http/replica-path.ts';
 import { containerPath, headerOf, rangeIdOf } from '../http/request-headers.ts';

@@ -43,6 +43,7 @@ export interface Exchange {
   query?: QuerySpec | undefined;
   itemsRead?: number | undefined;
   scan?: 'here' | 'azure' | undefined;
+  isUnselective?: boolean | undefined;
   /** Of a bulk request: its operations. Of any batch: the statuses of those that failed. */
   batch?: readonly BatchOperation[];
   failedStatuses?: readonly number[];

@@ -16,7 +16,7 @@ import {
   type Throughput,
 } from '../../../resource/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
-import { clientOf } from './client-traits.ts';
+import { clientOf } from '../../protocol/index.ts';
 import { REPLICA_HEADER } from './replica-path.ts';
 import type { Route } from './route.ts';
 

@@ -2,8 +2,8 @@
 import { namesOf } from '../../../monitor/index.ts';
 import { type PartitionKey, parsePartitionKeyHeader, partitionKeyRange } from '../../../resource/index.ts';
 import type { FaultOperation, FaultTarget } from '../../protocol/index.ts';
+import { clientOf } from '../../protocol/index.ts';
 import { parseBatch } from './batch-body.ts';
-import { clientOf } from './client-traits.ts';
 import type { Exchange } from './exchange.ts';
 import { isQuery, isQueryPlan } from './query-request.ts';
 import { feedScope, headerOf, isSet, partitionKeyOf, rangeIdOf } from './request-headers.ts';

@@ -2,8 +2,8 @@ import { finish, finishInTurns, type JsonObject } from '../../../base/index.ts';
 import type { FeedResult, ItemResult, ResultHead } from '../../../engine/index.ts';
 import { ITEM_QUOTA, itemUsage } from '../../../engine/index.ts';
 import { CooperativeScheduler, type HttpResponse } from '../../../runtime/index.ts';
+import { clientOf } from '../../protocol/index.ts';
 import type { PooledBody } from './body-pool.ts';
-import { clientOf } from './client-traits.ts';
 import type { Exchange, Reply } from './exchange.ts';
 import { feedBody, isLongBody } from './feed.ts';
 import { readsOneRange } from './request-headers.ts';
@@ -96,6 +96,7 @@ export function feedResponse(exchange: Exchange, answer: FeedResult, extra: read
   const { rows, continuation, containerRid } = answer;
   exchange.itemsRead = answer.examinedCount;
   exchange.scan = answer.scan;
+  exchange.isUnselective = answer.isUnselective;
   const respond = ({ body, release }: PooledBody): HttpResponse => {
     const headers = dataHeaders(exchange, answer);
     headers.push('x-ms-item-count', String(rows.length));

@@ -60,6 +60,7 @@ function noteCosts(exchange: Exchange, operation: string, response: HttpResponse
     keys: validKeysOf(exchange, operation),
     revision: engine.account.revision,
     scan: exchange.scan,
+    isUnselective: exchange.isUnselective,
     isIndexed: lacksOnlyComposites,
   });
 }

@@ -2,8 +2,8 @@
  * The one table of what particular clients need. Handlers ask for a trait, and never read the user agent.
  * When you add a trait for one client, check whether the others have it too.
  */
-import { WeightedCache } from '../../../base/index.ts';
-import type { HttpRequest } from '../../../runtime/index.ts';
+import { WeightedCache } from '../../base/index.ts';
+import type { HttpRequest } from '../../runtime/index.ts';
 
 const DOTNET = /cosmos-netstandard-sdk\//;
 const GO = /azsdk-go-azcosmos\//;
@@ -17,6 +17,12 @@ const JAVASCRIPT_BEFORE_4_10_1 = /azure-cosmos-js\/(?:[0-3]\.|4\.\d\.|4\.10\.0)/
 const PYTHON = /azsdk-python-cosmos/;
 const RUST = /azsdk-rust-cosmos/;
 const RUST_BEFORE_1 = /azsdk-rust-(?:data_)?cosmos\/0\./;
+const TABLES_JAVASCRIPT = /azsdk-js-/;
+const GREMLIN_JAVA = /Gremlin-Java\./;
+/** This driver sends the user agent of its platform, if there is one. */
+const GREMLIN_JAVASCRIPT = /Gremlin-Javascript\.|^(?:Mozilla|Node\.js|Deno|Bun)\//;
+/** Python, .NET and Go. */
+const GREMLIN_OTHERS = /Gremlin(?!-Java)[-.]/;
 
 const TRAITS = {
   // Responses
@@ -74,6 +80,20 @@ const TRAITS = {
   endsAtEmptyRanking: [JAVASCRIPT_BEFORE_4_10_1],
   /** Asks for pages of 0 rows for `TOP 0`, and discards any rows that come. */
   asksForEmptyPages: [JAVA],
+
+  // Table
+
+  /** Cannot tell `1.0` from `1` in JSON, so a whole double needs its type annotation. */
+  losesWholeDoubles: [TABLES_JAVASCRIPT],
+
+  // Gremlin, whose drivers fail on a type that they do not know
+
+  /** Reads the type of trees. The others get nested maps. */
+  readsTrees: [GREMLIN_JAVA],
+  /** Reads none of the extended types of numbers and times. */
+  lacksExtendedTypes: [GREMLIN_JAVASCRIPT],
+  /** Of the extended types of times, reads only `Duration`. */
+  lacksTimeTypes: [GREMLIN_OTHERS],
 } as const satisfies Record<string, readonly RegExp[]>;
 
 export type ClientTraits = Readonly<Record<keyof typeof TRAITS, boolean>>;
@@ -83,7 +103,10 @@ const byUserAgent = new WeightedCache<string, ClientTraits>(1 << 18);
 let last = { userAgent: '', traits: matchTraits('') };
 
 export function clientOf({ headers }: Pick<HttpRequest, 'headers'>): ClientTraits {
-  const userAgent = String(headers['user-agent'] ?? '');
+  return clientNamed(String(headers['user-agent'] ?? ''));
+}
+
+export function clientNamed(userAgent = ''): ClientTraits {
   if (userAgent !== last.userAgent)
     last = { userAgent, traits: byUserAgent.get(userAgent) ?? matchTraits(userAgent) };
   return last.traits;
