@@ -20,6 +20,7 @@ import { measureHalfLoad } from './parts/half-load.mjs';
 import { measureHomes } from './parts/homes.mjs';
 import { measureImport } from './parts/import.mjs';
 import { measureIndexes } from './parts/indexes.mjs';
+import { measureLargeItems } from './parts/large-items.mjs';
 import { measureMembers } from './parts/members.mjs';
 import { measureMerging } from './parts/merging.mjs';
 import { measureMillion } from './parts/million.mjs';
@@ -97,6 +98,7 @@ export const TRIALS = {
   mixedTurns: part(measureMixedTurns, 'minutes', 'checkout'),
   storage: part(measureStorage, 'scale', 'checkout'),
   homes: timed(measureHomes, 'scale'),
+  largeItems: part(measureLargeItems, 'scale', 'baseline'),
   merging: part(measureMerging, 'scale', 'baseline'),
   transactions: part(measureTransactions, 'scale'),
   workers: part(measureWorkers, 'long-seconds', 'rows'),

@@ -82,3 +82,4 @@ export {
 export { loadLogEngine } from './remote/open-engine.ts';
 export type { Durability } from './remote/postgres-durability.ts';
 export { StandbyLog } from './remote/standby-log.ts';
+export { ChunkIndex, readEntries } from './shared-chunks.ts';

@@ -6,12 +6,14 @@
 import {
   type AccountChange,
   type AccountState,
+  clusterVersionOf,
   type ReplicatedEntries,
   shownRole,
 } from '../account/index.ts';
 import type { WriteCount } from '../api/management/index.ts';
 import type { Dot, Origin } from '../causality/index.ts';
 import { createEngine, type Engine, type EngineParts, type PartitionLoad } from '../engine/index.ts';
+import { ChunkIndex } from '../log/index.ts';
 import { PartitionHost, type PartitionReader, type PartitionTable } from '../partition/index.ts';
 import { Levels, WritePacer } from '../replication/index.ts';
 import type { Runtime } from '../runtime/index.ts';
@@ -128,7 +130,9 @@ class RegionNode implements Region {
 
   #createHost(): PartitionHost {
     const { log, store, directory, onFailed, memory = MEMORY_DEFAULT } = this.#options;
+    const chunkIndex = new ChunkIndex();
     return new PartitionHost({
+      chunkIndex: () => (clusterVersionOf(directory.state) >= 3 ? chunkIndex : undefined),
       runtime: this.runtime,
       log,
       store,

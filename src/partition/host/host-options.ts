@@ -1,6 +1,6 @@
 import type { HybridClock, Origin } from '../../causality/index.ts';
 import type { Indexer } from '../../index/index.ts';
-import type { Log, PartitionNumber } from '../../log/index.ts';
+import type { ChunkIndex, Log, PartitionNumber } from '../../log/index.ts';
 import type { Interpreters, ModelUniqueKey, UniqueKeys } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { Store } from '../../store/index.ts';
@@ -33,6 +33,8 @@ export interface PartitionHostOptions
   readonly awaitTrim?: () => Promise<void> | undefined;
   /** Called with the size of each append to a partition's log. */
   readonly onAppend?: (bytes: number) => void;
+  /** See `ChunkSharing`. */
+  readonly chunkIndex?: () => ChunkIndex | undefined;
   /** Called with the changes of each local write; throws to refuse it. */
   readonly admitEntry?: (partition: PartitionNumber, changes: readonly Change[]) => void;
   readonly clock: HybridClock;

@@ -86,7 +86,7 @@ export async function loadPartition(
   const { options } = shared;
   const { descent, uniqueKeys, keepsHistory = false, replaysUpdates = () => false } = rules;
   const { store, clock, runtime } = options;
-  const log = new PartitionLog(options.log, number, descent?.ancestors, options.onAppend);
+  const log = new PartitionLog(options.log, number, descent?.ancestors, options.onAppend, options.chunkIndex);
   const history = new PartitionHistory(log, options.checkpoints);
   const { turn } = shared.dependencies;
   await run(() => recoverViews(history, { store, number, range: descent?.range, indexer, turn }));

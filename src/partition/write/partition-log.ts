@@ -1,8 +1,9 @@
 import { assert } from '../../base/index.ts';
-import type { Log, Lsn, PartitionNumber } from '../../log/index.ts';
+import { type ChunkIndex, type Log, type Lsn, type PartitionNumber, readEntries } from '../../log/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import { withoutOthers } from '../codec/entry.ts';
 import { holds } from '../host/split-lineage.ts';
+import { ChunkSharing } from './chunk-sharing.ts';
 
 const SCAN_BYTES = 256 << 10;
 /**
@@ -23,6 +24,7 @@ export class PartitionLog {
   readonly lineage: readonly PartitionNumber[];
   /** Bytes appended through this object. */
   appendedBytes = 0;
+  readonly chunks: ChunkSharing;
   readonly #log: Log;
   readonly #number: PartitionNumber;
   /** Oldest first. */
@@ -38,7 +40,9 @@ export class PartitionLog {
     number: PartitionNumber,
     ancestors: readonly PartitionNumber[] = [],
     onAppend?: (bytes: number) => void,
+    chunkIndex: () => ChunkIndex | undefined = () => undefined,
   ) {
+    this.chunks = new ChunkSharing(number, chunkIndex);
     this.#onAppend = onAppend;
     this.#log = log;
     this.#number = number;
@@ -103,10 +107,10 @@ export class PartitionLog {
     let before = 0;
     for (const ancestor of this.#ancestors) {
       const length = this.#log.tail(ancestor);
-      if (fromLsn <= before + length) return this.#log.read(ancestor, fromLsn - before, bytesMax);
+      if (fromLsn <= before + length) return readEntries(this.#log, ancestor, fromLsn - before, bytesMax);
       before += length;
     }
-    return this.#log.read(this.#number, fromLsn - before, bytesMax);
+    return readEntries(this.#log, this.#number, fromLsn - before, bytesMax);
   }
 
   /**
@@ -169,10 +173,12 @@ export class PartitionLog {
   append(expectedTail: Lsn, entries: readonly Uint8Array[]): Promise<unknown> {
     assert(this.#inherited !== undefined, 'a split child appends only after its ancestors are sealed');
     if (this.#marks.length === 0) this.#marks.push({ lsn: expectedTail, appendedBytes: 0 });
+    const tail = expectedTail - this.#inherited;
+    const stored = this.chunks.encode(tail, entries);
     let bytes = 0;
-    for (const entry of entries) bytes += entry.length;
+    for (const entry of stored) bytes += entry.length;
     this.appendedBytes += bytes;
     this.#onAppend?.(bytes);
-    return this.#log.append(this.#number, expectedTail - this.#inherited, entries);
+    return this.#log.append(this.#number, tail, stored);
   }
 }

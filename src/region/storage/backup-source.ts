@@ -3,11 +3,13 @@
  * piece, or has the region *stage* them: upload them to object storage itself. Each request renews the
  * backup's *hold*, which keeps the entries that it has not copied from being trimmed.
  */
+
 import { movesOf, partsOf } from '../../account/index.ts';
 import type { BackupRequest, RegionListing } from '../../api/management/index.ts';
 import { ByteWriter } from '../../base/index.ts';
 import { numbersOf } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import { readEntries } from '../../log/index.ts';
 import type { Checkpoint } from '../../partition/index.ts';
 import type { BackupHold } from './backup-hold.ts';
 import { stageCheckpoint, stageEntries } from './backup-staging.ts';
@@ -51,7 +53,7 @@ export async function answerBackup(
     return asJson(checkpoint && (await stageCheckpoint(context, checkpoint, request.offset)));
   }
   const { partition, fromLsn, toLsn } = request;
-  const entries = await context.log.read(partition, fromLsn, PIECE_BYTES);
+  const entries = await readEntries(context.log, partition, fromLsn, PIECE_BYTES);
   const writer = new ByteWriter(4096);
   for (const entry of entries.slice(0, toLsn - fromLsn + 1)) writer.bytes(entry);
   return writer.take();

@@ -3,10 +3,17 @@
  * the large parts do not pass through the process that runs the backup. That process is told where the object
  * is. See `BackupQuery`.
  */
+
 import type { BackupQuery, StagedBlocks } from '../../api/management/index.ts';
 import { ByteWriter } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { BLOCK_HEADER_BYTES, BlobDamagedError, encodeBlock, readBlock } from '../../log/index.ts';
+import {
+  BLOCK_HEADER_BYTES,
+  BlobDamagedError,
+  encodeBlock,
+  readBlock,
+  readEntries,
+} from '../../log/index.ts';
 import { type Checkpoint, peekEntry } from '../../partition/index.ts';
 import { PIECE_BYTES } from './copy-blob.ts';
 import type { StorageContext } from './storage-options.ts';
@@ -52,7 +59,10 @@ export async function stageEntries(
   for (let at = offset; at < offset + STAGED_BYTES && fromLsn + entries.count <= toLsn; ) {
     const lsn = fromLsn + entries.count;
     const writer = new ByteWriter(4096);
-    for (const entry of (await context.log.read(partition, lsn, PIECE_BYTES)).slice(0, toLsn - lsn + 1)) {
+    for (const entry of (await readEntries(context.log, partition, lsn, PIECE_BYTES)).slice(
+      0,
+      toLsn - lsn + 1,
+    )) {
       const { time } = peekEntry(entry);
       entries.timeMin = Math.min(entries.timeMin, time);
       entries.timeMax = Math.max(entries.timeMax, time);

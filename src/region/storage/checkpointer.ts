@@ -92,7 +92,7 @@ export class Checkpointer {
     if (this.#growth < checkpointBytes) return;
     const changed = partitions.filter((partition) => this.#hasChanged(partition));
     const busyBytes = this.#busyBytes();
-    const cost = this.#cost(changed) + busyBytes + this.#largeValueBytes(changed);
+    const cost = this.#cost(changed) + busyBytes + this.#largeValueBytes(changed) + copiedBytes(changed);
     if (this.#growth < cost) return;
     this.#deferredBytes = busyBytes;
     // A disk that the log has filled gets its space back only through a round.
@@ -178,8 +178,14 @@ export class Checkpointer {
         return false;
       try {
         const stable = stableIn(partition);
-        partition.history.log.markTail();
+        const { log } = partition.history;
+        const { lsn } = partition.applied;
+        log.markTail();
+        log.chunks.suspend();
         await host.flush(partition);
+        // The checkpoint takes its position in this step, so no entry shares chunks across it.
+        log.chunks.resume();
+        if (partition.stored.position.lsn < lsn) return true;
         const turn = spreadTurn(runtime, this.#scheduler.begin(), mayPause);
         await writeCheckpoint({ ...this.#context, partition, stable, turn });
       } catch (error) {
@@ -199,4 +205,12 @@ export class Checkpointer {
 /** Keys and indexes take about half as much again as the items. Compression may save nothing. */
 function sizeOf({ applied }: FlushablePartition): number {
   return 1.5 * applied.itemBytes;
+}
+
+/** After a round, each large item is logged whole once more. Those copies must not trigger the next round. */
+function copiedBytes(partitions: readonly FlushablePartition[]): number {
+  return partitions.reduce(
+    (sum, { history, applied }) => sum + Math.min(history.log.chunks.copiedBytes, 2 * applied.itemBytes),
+    0,
+  );
 }

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { afterEach, expect, test, vi } from 'vitest';
 import { compileIndexingPolicy } from '../../../src/index/index.ts';
 import { createFileBlobStore } from '../../../src/log/index.ts';
@@ -64,6 +65,64 @@ test('all versions stay for their retention, and a later delete still names its 
   ]);
   await expect(changes('A', 'all', old.next)).rejects.toThrow(/retention period/);
 });
+
+const LARGE = createHash('shake128', { outputLength: 100_000 }).digest('hex');
+const LARGE_WRITES = {
+  patches: (region, value) =>
+    deployment
+      .items(region)
+      .patch({ ...KEY, id: 'x' }, Buffer.from(JSON.stringify({ operations: [{ op: 'set', path: '/n', value }] }))),
+  replacements: (region, n) =>
+    deployment
+      .items(region)
+      .upsert({ ...KEY, body: Buffer.from(JSON.stringify({ id: 'x', pk: 'p', n, LARGE })) }),
+};
+
+test.each(Object.keys(LARGE_WRITES))(
+  'small %s of a large item log little, and every version can be read',
+  async (kind) => {
+    await open({ container: { changeFeedPolicy: { retentionDuration: 60 } } });
+    await deployment.until(LARGE_WRITES.replacements('A', 0));
+    await deployment.run(3_000);
+    const { next } = await changes('B', 'all', { kind: 'now' });
+    for (let n = 1; n <= 60; n++) {
+      await deployment.until(LARGE_WRITES[kind](n % 2 ? 'A' : 'B', n));
+      await deployment.run(1_000);
+    }
+    for (const name of deployment.names) expect(logOf(name).appendedBytes).toBeLessThan(7 * LARGE.length);
+    deployment.crash('B');
+    await deployment.until(deployment.start('B'));
+    let page = { next };
+    for (let n = 1; n <= 60; n++) {
+      page = await changes('B', 'all', page.next, 1);
+      expect(page.rows).toMatchObject([{ current: { n, LARGE } }]);
+    }
+  },
+);
+
+test('no entry shares chunks with a trimmed one, while writes race with checkpoints', async () => {
+  await open({});
+  await deployment.until(LARGE_WRITES.replacements('A', 0));
+  await deployment.run(1_000);
+  const heads = new Set();
+  const writing = deployment.names.map(async (name) => {
+    for (let n = 0; heads.size < 8; n++) {
+      await LARGE_WRITES.patches(name, n);
+      await deployment.runtime.sleep(40 * deployment.random.next(), 'think time');
+      const log = logOf(name);
+      if (heads.has(`${name} ${log.head()}`)) continue;
+      heads.add(`${name} ${log.head()}`);
+      for await (const entries of log.scan(log.head(), Math.min(log.tail(), log.head() + 10)))
+        for (const entry of entries) expect(Buffer.from(entry).includes(LARGE)).toBe(true);
+    }
+  });
+  await deployment.until(Promise.all(writing));
+});
+
+function logOf(region) {
+  const [{ number }] = deployment.directory.findContainer(PATH.database, PATH.container).partitions;
+  return deployment.region(region).partitions.get(number).history.log;
+}
 
 test('below the base, a transaction stays on one page and a start time is honoured', async () => {
   await open({});

@@ -1,0 +1,83 @@
+/**
+ * Decides which entries of a partition share chunks with earlier ones (decision 200). A log is trimmed only to
+ * a checkpoint, so no entry may refer across the position of one.
+ */
+import { WeightedCache } from '../../base/index.ts';
+import type { ChunkIndex, Lsn, PartitionNumber } from '../../log/index.ts';
+import type { Put } from '../../merge/index.ts';
+import { decodeEntry } from '../codec/entry.ts';
+
+const BODY_BYTES_MIN = 16 << 10;
+const ITEMS_MAX = 4_096;
+/** Of replacements, the first may be an insert, and only the second is hashed for others to share. */
+const COPIES_NEEDED = 2;
+const RETRY_COPIES = 16;
+
+export class ChunkSharing {
+  /** The bytes of the whole copies with which sharing has begun again since the last checkpoint. */
+  copiedBytes = 0;
+  /** For each large item, how often it was logged whole. */
+  readonly #copies = new WeightedCache<string, number>(ITEMS_MAX);
+  readonly #number: PartitionNumber;
+  readonly #index: () => ChunkIndex | undefined;
+  #firstLsn: Lsn | undefined;
+  #isSuspended = false;
+
+  /** `index` returns undefined while some node of the cluster could not read shared chunks. */
+  constructor(number: PartitionNumber, index: () => ChunkIndex | undefined) {
+    this.#number = number;
+    this.#index = index;
+  }
+
+  /** The bytes to append after `tail`, which is an LSN of the partition's own log. */
+  encode(tail: Lsn, entries: readonly Uint8Array[]): readonly Uint8Array[] {
+    const index = this.#isSuspended || !entries.some(isLong) ? undefined : this.#index();
+    if (index === undefined) return entries;
+    return entries.map((entry, at) => (isLong(entry) ? this.#encode(index, tail + 1 + at, entry) : entry));
+  }
+
+  #encode(index: ChunkIndex, lsn: Lsn, entry: Uint8Array): Uint8Array {
+    const { changes, twoPhase } = decodeEntry(entry);
+    const puts = changes.flatMap(({ itemKey, operation }) =>
+      operation.kind === 'put' && isLong(operation.body)
+        ? { itemKey, put: operation, copies: this.#copies.get(itemKey) ?? 0 }
+        : [],
+    );
+    const mayShare =
+      twoPhase?.phase === 'prepare' ||
+      puts.some(({ put, copies }) => isUpdate(put) || isWorthHashing(copies));
+    this.#firstLsn ??= lsn;
+    const stored = mayShare ? index.encode(this.#number, this.#firstLsn, lsn, entry) : entry;
+    const isWhole = 2 * stored.length > entry.length;
+    for (const { itemKey, put, copies } of puts) {
+      this.#copies.set(itemKey, isWhole ? copies + 1 : COPIES_NEEDED, 1);
+      if (mayShare && isWhole && copies < COPIES_NEEDED) this.copiedBytes += (copies + 1) * put.body.length;
+    }
+    return stored;
+  }
+
+  /** Until `resume`, entries stand alone. The log can be trimmed to its present tail, or to any of them. */
+  suspend(): void {
+    this.#isSuspended = true;
+    this.#firstLsn = undefined;
+    this.copiedBytes = 0;
+    this.#copies.clear();
+  }
+
+  resume(): void {
+    this.#isSuspended = false;
+  }
+}
+
+function isLong({ length }: Uint8Array): boolean {
+  return length >= BODY_BYTES_MIN;
+}
+
+function isUpdate(put: Put): boolean {
+  return (put.update ?? put.patch ?? put.assigned ?? put.isUpdate) !== undefined;
+}
+
+/** Replacements that have nothing in common would only waste CPU, so few of them are tried. */
+function isWorthHashing(copies: number): boolean {
+  return copies > 0 && (copies - 1) % RETRY_COPIES < COPIES_NEEDED;
+}
