@@ -387,19 +387,22 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
             { prepare: true },
           ),
       ];
+      // The APIs take turns, so that a small machine answers in time. The last element counts their kinds.
       const homed = [
-        [items[0].database.id, items[0].id],
-        ['m', 'moving'],
-        ['TablesDB', 'moving'],
-        ['graphs', 'moving'],
-        ['moving', undefined],
+        [items[0].database.id, items[0].id, 2],
+        ['m', 'moving', 3],
+        ['TablesDB', 'moving', 1],
+        ['graphs', 'moving', 1],
+        ['moving', undefined, 1],
       ];
-      const counts = await underLoad(
-        kinds.flatMap((write) => times(3, (at) => (n) => write(at, `${at}-${n}`))),
-        [C, A, null, B].map((region) => async () => {
-          for (const [database, container] of homed) await setHome(database, container, region);
-        }),
-      );
+      const [counts, left] = [[], [...kinds]];
+      for (const [database, container, length] of homed) {
+        const writes = left
+          .splice(0, length)
+          .flatMap((write) => times(3, (at) => (n) => write(at, `${at}-${n}`)));
+        const moves = [C, A, null, B].map((region) => () => setHome(database, container, region));
+        counts.push(...(await underLoad(writes, moves)));
+      }
       const [patches, bulks, updates, inserts, commits, creates, traversals, batches] = kinds.map(
         (_, kind) => counts[3 * kind] + counts[3 * kind + 1] + counts[3 * kind + 2],
       );

@@ -12,11 +12,13 @@ import {
   type ContainerRecord,
   familyOf,
   isInShard,
+  type MovePart,
   moveOf,
   type PartitionRecord,
   partsOf,
   shardOf,
 } from '../../account/index.ts';
+import { VersionVector } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { PartitionTable, PartKeys, RequiredPart } from '../../partition/index.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
@@ -34,7 +36,7 @@ export function holdsPart(record: PartitionRecord, { family, first, last }: Part
 export function partitionsOfPart(
   state: AccountState,
   table: Table,
-  part: PartKeys,
+  part: PartKeys | RequiredPart,
 ): PartitionNumber[] | undefined {
   const { family } = part;
   // The region that wrote the part may have learned sooner of a new container, or of the end of a move.
@@ -43,7 +45,9 @@ export function partitionsOfPart(
   const isOne = (record: PartitionRecord) => holdsPart(record, part);
   if (family >= next.partition) return undefined;
   const isArriving = move !== undefined && move.to === shard && move.step === 'draining';
-  if (isArriving && partsOf(move).some(({ copy }) => isOne(copy))) return undefined;
+  // The source still answers for a part that it has prepared. Waiting for the move would keep it from draining.
+  const isOfSource = ({ goal }: MovePart): boolean => 'id' in part && new VersionVector(goal).covers(part);
+  if (isArriving && partsOf(move).some((one) => isOne(one.copy) && !isOfSource(one))) return undefined;
   const container = containerOf(state, family);
   if (container === undefined) return [];
   const numbers = container.partitions
