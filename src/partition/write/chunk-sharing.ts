@@ -7,7 +7,7 @@ import type { ChunkIndex, Lsn, PartitionNumber } from '../../log/index.ts';
 import type { Put } from '../../merge/index.ts';
 import { decodeEntry } from '../codec/entry.ts';
 
-const BODY_BYTES_MIN = 16 << 10;
+const BODY_BYTES_MIN = 32 << 10;
 const ITEMS_MAX = 4_096;
 /** Of replacements, the first may be an insert, and only the second is hashed for others to share. */
 const COPIES_NEEDED = 2;
@@ -16,8 +16,8 @@ const RETRY_COPIES = 16;
 export class ChunkSharing {
   /** The bytes of the whole copies with which sharing has begun again since the last checkpoint. */
   copiedBytes = 0;
-  /** For each large item, how often it was logged whole. */
-  readonly #copies = new WeightedCache<string, number>(ITEMS_MAX);
+  /** For each large item, how often it was logged whole, and its last entry. */
+  readonly #copies = new WeightedCache<string, { readonly count: number; readonly lsn: Lsn }>(ITEMS_MAX);
   readonly #number: PartitionNumber;
   readonly #index: () => ChunkIndex | undefined;
   #firstLsn: Lsn | undefined;
@@ -40,7 +40,7 @@ export class ChunkSharing {
     const { changes, twoPhase } = decodeEntry(entry);
     const puts = changes.flatMap(({ itemKey, operation }) =>
       operation.kind === 'put' && isLong(operation.body)
-        ? { itemKey, put: operation, copies: this.#copies.get(itemKey) ?? 0 }
+        ? { itemKey, put: operation, copies: this.#copiesOf(itemKey) }
         : [],
     );
     const mayShare =
@@ -50,10 +50,16 @@ export class ChunkSharing {
     const stored = mayShare ? index.encode(this.#number, this.#firstLsn, lsn, entry) : entry;
     const isWhole = 2 * stored.length > entry.length;
     for (const { itemKey, put, copies } of puts) {
-      this.#copies.set(itemKey, isWhole ? copies + 1 : COPIES_NEEDED, 1);
-      if (mayShare && isWhole && copies < COPIES_NEEDED) this.copiedBytes += (copies + 1) * put.body.length;
+      this.#copies.set(itemKey, { count: isWhole ? copies + 1 : COPIES_NEEDED, lsn }, 1);
+      if (mayShare && isWhole && copies < COPIES_NEEDED) this.copiedBytes += put.body.length;
     }
     return stored;
+  }
+
+  /** A checkpoint takes away the copy that an item's next entry would have shared. */
+  #copiesOf(itemKey: string): number {
+    const { count = 0, lsn = 0 } = this.#copies.get(itemKey) ?? {};
+    return count === COPIES_NEEDED && lsn < (this.#firstLsn ?? Infinity) ? count - 1 : count;
   }
 
   /** Until `resume`, entries stand alone. The log can be trimmed to its present tail, or to any of them. */
@@ -61,7 +67,6 @@ export class ChunkSharing {
     this.#isSuspended = true;
     this.#firstLsn = undefined;
     this.copiedBytes = 0;
-    this.#copies.clear();
   }
 
   resume(): void {

@@ -71,7 +71,10 @@ const LARGE_WRITES = {
   patches: (region, value) =>
     deployment
       .items(region)
-      .patch({ ...KEY, id: 'x' }, Buffer.from(JSON.stringify({ operations: [{ op: 'set', path: '/n', value }] }))),
+      .patch(
+        { ...KEY, id: 'x' },
+        Buffer.from(JSON.stringify({ operations: [{ op: 'set', path: '/n', value }] })),
+      ),
   replacements: (region, n) =>
     deployment
       .items(region)
@@ -81,7 +84,7 @@ const LARGE_WRITES = {
 test.each(Object.keys(LARGE_WRITES))(
   'small %s of a large item log little, and every version can be read',
   async (kind) => {
-    await open({ container: { changeFeedPolicy: { retentionDuration: 60 } } });
+    await open({ multipleWriteRegions: true, container: { changeFeedPolicy: { retentionDuration: 60 } } });
     await deployment.until(LARGE_WRITES.replacements('A', 0));
     await deployment.run(3_000);
     const { next } = await changes('B', 'all', { kind: 'now' });
@@ -101,7 +104,7 @@ test.each(Object.keys(LARGE_WRITES))(
 );
 
 test('no entry shares chunks with a trimmed one, while writes race with checkpoints', async () => {
-  await open({});
+  await open({ multipleWriteRegions: true });
   await deployment.until(LARGE_WRITES.replacements('A', 0));
   await deployment.run(1_000);
   const heads = new Set();
