@@ -69,6 +69,7 @@ export {
   stateAfter,
 } from './directory/directory-log.ts';
 export { DirectoryReplica, logAccount, loggedAccount } from './directory/directory-replica.ts';
+export { editMongoAccess } from './directory/edit-mongo-access.ts';
 export { editedRids, RareContainers } from './directory/edited-records.ts';
 export { openEmbeddedDirectory } from './directory/embedded-directory.ts';
 export { raiseClusterVersion } from './directory/raise-version.ts';
@@ -106,6 +107,28 @@ export {
   type GeoFence,
 } from './security/geo-fence.ts';
 export { type AccountKeySet, deriveSecret, fingerprint, keysOf } from './security/keys.ts';
+export {
+  existingRoles,
+  findMongoRole,
+  inheritedRoles,
+  isSameRole,
+  type MongoAccess,
+  MongoAccessError,
+  type MongoUser,
+  mongoAccessOf,
+  withMongoRole,
+  withMongoUser,
+  withoutMongoRoles,
+} from './security/mongo-access.ts';
+export { SCRAM_DIGESTS, type ScramCredential, scramCredential } from './security/mongo-passwords.ts';
+export {
+  builtInMongoRole,
+  builtInMongoRoles,
+  type MongoPrivilege,
+  type MongoResource,
+  type MongoRole,
+  type MongoRoleName,
+} from './security/mongo-roles.ts';
 export { BUILT_IN_ROLES, DATA_ACTIONS, rolesOf, scopeCovers, scopesAllowing } from './security/roles.ts';
 export {
   KEY_KINDS,

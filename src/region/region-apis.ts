@@ -51,6 +51,7 @@ export interface RegionApisOptions
     | 'nodes'
     | 'forwarder'
     | 'isRegionDown'
+    | 'peerLagsMs'
     | 'shard'
   > {
   readonly keys: () => AccountKeys;
@@ -299,6 +300,7 @@ export class RegionApis {
       spillFolder,
       stageBytesMax,
       addresses,
+      peerLagsMs: this.#options.peerLagsMs,
       isRegionDown: this.#options.isRegionDown,
       keys: () => this.#currentKeys(),
     };

@@ -27,6 +27,8 @@ export interface Region {
   readonly addresses: RegionAddresses;
   status(): NodeStatus;
   metrics(): NodeMetrics;
+  /** See `ApiContext.peerLagsMs`. A lag of unknown length counts from 1970. */
+  peerLagsMs(): Record<string, number>;
   /** For the report of a forced failover: this region's own writes beyond `replicated`. */
   countUnreplicated(replicated: ReplicatedEntries): Promise<WriteCount>;
   /** For the balancer: the loads of the partitions since the previous call. */

@@ -163,6 +163,12 @@ class RegionNode implements Region {
     return this.#host;
   }
 
+  peerLagsMs(): Record<string, number> {
+    const peers = this.engine.account.regions.filter(({ origin }) => origin !== this.origin);
+    const lagOf = (origin: Origin) => Math.min(this.#levels.lagMs(origin), this.runtime.nowMs());
+    return Object.fromEntries(peers.map(({ name, origin }) => [name, lagOf(origin)]));
+  }
+
   get addresses(): RegionAddresses {
     return this.#peers.addresses;
   }

@@ -7,7 +7,6 @@ export const ACCEPTED = [
     /^cosmosdb_\w*restore\w* (PUT|GET) databaseAccounts status 200, ours 40[04]/,
     'The provider does not restore a whole account: orrery restore does',
   ],
-  [/ mongodb(Role|User)Definitions status \d+, ours 404/, 'The provider has no MongoDB users'],
   [/ services status 200, ours 404/, 'There is no dedicated gateway'],
   [
     /GET privateEndpointConnections status 200, ours 404/,

@@ -65,7 +65,7 @@ describe('connections', () => {
     [{ find: 'a', returnKey: true }, 115],
     [{ find: 'a', fliter: {} }, 40415],
     [{ find: 'a', filter: 1 }, 14],
-    [{ createUser: 'a', pwd: 'b', roles: [] }, 115],
+    [{ setParameter: 1 }, 115],
     [{ create: 'a$b' }, 73],
     [{ listIndexes: 'absent' }, 26],
     [{ getMore: Long.ONE, collection: 'a' }, 43],

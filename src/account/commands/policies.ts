@@ -1,8 +1,11 @@
 /** Commands that change the policies of an account: access, geo-fences, throughput, history, write mode. */
+
 import { DatabaseError } from '../../errors/index.ts';
+import { clusterVersionOf } from '../cluster-version.ts';
 import { checkConsistencyPolicy } from '../consistency-policy.ts';
 import type { AccountChange } from '../directory/account-change.ts';
 import type { GeoFence } from '../security/geo-fence.ts';
+import { type MongoAccess, mongoAccessOf } from '../security/mongo-access.ts';
 import { type Security, securityOf } from '../security/security.ts';
 import type { AccountState } from '../state.ts';
 import { roleOf, withRole } from '../topology/region-roles.ts';
@@ -26,6 +29,14 @@ export function decidePolicy(state: AccountState, command: PolicyCommand): Decis
   return { change: { ...step(state), fields: fieldsOf(state, command) }, result: undefined };
 }
 
+function checkMongoAccess(state: AccountState, { version }: MongoAccess): void {
+  // An older node would give a user's relayed command the rights of a key.
+  if (clusterVersionOf(state) < 3)
+    throw new DatabaseError('BadRequest', 'MongoDB users and roles need all nodes to be upgraded.');
+  if (version !== mongoAccessOf(state).version + 1)
+    throw new DatabaseError('PreconditionFailed', 'Another request has changed the MongoDB users or roles.');
+}
+
 function fieldsOf(
   state: AccountState,
   command: Exclude<PolicyCommand, { kind: 'changeHistory' }>,
@@ -34,6 +45,7 @@ function fieldsOf(
   if (command.kind === 'changeThroughputLimit') return { totalThroughputLimit: command.limit };
   if (command.kind === 'changeSecurity') {
     const old = securityOf(state);
+    if (command.security.mongo) checkMongoAccess(state, command.security.mongo);
     return { security: { ...old, ...command.security, keys: { ...old.keys, ...command.security.keys } } };
   }
   const { consistency, regions, handover, fencing } = state;

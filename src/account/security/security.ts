@@ -1,4 +1,5 @@
 /** An account's access settings. They are account state, so every region applies the same ones. */
+import type { MongoAccess } from './mongo-access.ts';
 
 export const KEY_KINDS = ['primary', 'secondary', 'primaryReadOnly', 'secondaryReadOnly'] as const;
 export type KeyKind = (typeof KEY_KINDS)[number];
@@ -40,6 +41,8 @@ export interface Security {
   readonly disableKeyBasedMetadataWriteAccess?: boolean;
   readonly roles: readonly RoleDefinition[];
   readonly assignments: readonly RoleAssignment[];
+  /** From cluster version 3 on. */
+  readonly mongo?: MongoAccess;
   /** A server has run the account with another key than the public one. */
   readonly hasHadOwnKey?: boolean;
 }

@@ -10,8 +10,11 @@ export interface Client {
   readonly host: string;
   readonly peer: string;
   appName?: string | undefined;
-  /** The key that the client authenticated with. */
+  /** The key that the client authenticated with. A user has an empty one, and `userId`. */
   key?: ApiKey | undefined;
+  userId?: string | undefined;
+  /** For a user's command from another node: the revision of the account that the sender had. */
+  readonly revision?: number;
   /** Set if another node or API has already authenticated the client. */
   readonly isVouchedFor?: true;
   /** The region that the client talks to, if that has forwarded its command. */

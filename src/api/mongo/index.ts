@@ -15,6 +15,7 @@
  * - `change-stream` merges the collections' change feeds by time.
  * - `views` rewrites a read of a view as a pipeline over its source. `capped` trims by natural order, which
  *   all regions share, and feeds tailable cursors from the change feed.
+ * - `users` has the commands on users and roles, and the privileges that each command needs.
  * - `profiler` keeps each node's `system.profile` in memory.
  */
 export {

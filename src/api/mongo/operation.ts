@@ -82,6 +82,7 @@ export interface Services extends Omit<ApiContext, 'nodes'> {
 /** See nodes/homes.ts. */
 interface ForwardedTransaction {
   readonly lsid: Value;
+  readonly userId: string | undefined;
   readonly txnNumber: number;
   readonly startedMs: number;
   readonly to: Destination;
@@ -99,7 +100,7 @@ export interface CursorTable {
   readonly size: number;
   open(operation: Operation, collection: string, source: CursorSource): Promise<Doc>;
   getMore(request: Operation): Promise<Doc>;
-  kill(id: bigint): boolean;
+  kill(id: bigint, by?: Operation): boolean;
   expire(nowMs: number): void;
 }
 
@@ -112,7 +113,7 @@ export interface SessionTable {
   /** The session's command runs in a home. Its client uses this region all the same. */
   noteForwarded(services: Services, id: string): void;
   holds(id: string, txnNumber: number): boolean;
-  end(lsids?: readonly Doc[]): void;
+  end(by: Operation, lsids?: readonly Doc[]): void;
   expire(nowMs: number): void;
 }
 

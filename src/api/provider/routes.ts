@@ -1,5 +1,6 @@
 import { ACCOUNT_ROUTES } from './accounts/account-routes.ts';
 import { KEY_ROUTES } from './accounts/key-routes.ts';
+import { MONGO_USER_ROUTES } from './accounts/mongo-user-routes.ts';
 import { NETWORK_ROUTES } from './accounts/network-rules.ts';
 import { OPERATION_ROUTES } from './accounts/operation-routes.ts';
 import { RESTORABLE_ROUTES } from './accounts/restorable-routes.ts';
@@ -25,6 +26,7 @@ export const ROUTES: readonly Route[] = [
   ...OPERATION_ROUTES,
   ...KEY_ROUTES,
   ...ROLE_ROUTES,
+  ...MONGO_USER_ROUTES,
   ...NETWORK_ROUTES,
   ...RESTORABLE_ROUTES,
   ...DATABASE_ROUTES,

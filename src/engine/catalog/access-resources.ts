@@ -1,6 +1,13 @@
 /** Users, permissions and client encryption keys as clients see them, and resource tokens. */
 import { createHash } from 'node:crypto';
-import { type AccessRecord, accessOf, type Directory, demandWriteRole } from '../../account/index.ts';
+import {
+  type AccessRecord,
+  accessOf,
+  type Directory,
+  demandWriteRole,
+  editMongoAccess,
+  type MongoAccess,
+} from '../../account/index.ts';
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
@@ -77,6 +84,12 @@ export class AccessResources {
       timeMs: runtime.nowMs(),
     });
     return { isNew, resource: this.#resource(record, path) };
+  }
+
+  async editMongoAccess(edit: (access: MongoAccess) => MongoAccess): Promise<void> {
+    const { directory, region } = this.#options;
+    demandWriteRole(directory.state, region);
+    await editMongoAccess(directory, edit);
   }
 
   async delete(path: AccessPath, id: string, ifMatch: string | undefined): Promise<void> {

@@ -151,6 +151,11 @@ export class Levels {
     return true;
   }
 
+  /** The age of this region's oldest write that `origin` lacks. */
+  lagMs(origin: Origin): number {
+    return this.#replicationLag.oldestMs(origin);
+  }
+
   /** See ReplicationLag. */
   lacking(origin: Origin, tell: AgeListener): void {
     this.#replicationLag.lacking(origin, tell);

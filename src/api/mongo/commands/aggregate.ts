@@ -1,5 +1,5 @@
 /** `aggregate`, and the first stages that report on the server instead of reading documents. */
-import { DateTime, type Doc, doc, firstName, MongoError } from '../bson/index.ts';
+import { DateTime, type Doc, doc, firstName, isDoc, isTruthy, MongoError } from '../bson/index.ts';
 import { nameOf } from '../catalog/collection.ts';
 import { openChangeStream } from '../change-stream/change-stream.ts';
 import { Fields } from '../fields.ts';
@@ -68,7 +68,9 @@ async function reportOf(operation: Operation, stage: Doc): Promise<Doc[] | undef
   const { services } = operation;
   const sessions = new Fields('aggregate', stage).nested('$listLocalSessions');
   if (sessions !== undefined) return localSessions(operation, sessions);
-  if (stage.has('$currentOp')) return currentOperations(services);
+  const current = stage.get('$currentOp');
+  if (current !== undefined)
+    return currentOperations(operation, isDoc(current) && isTruthy(current.get('allUsers')));
   if (stage.has('$indexStats')) return indexStats(operation, services.catalog.require(operation.namespace));
   const searchIndexes = new Fields('aggregate', stage).nested('$listSearchIndexes');
   if (searchIndexes !== undefined) return listSearchIndexes(operation, searchIndexes);

@@ -1,4 +1,5 @@
 /** Creating, changing, listing and dropping collections and databases. */
+
 import { uniqueViolationOf } from '../../../engine/index.ts';
 import {
   type Doc,
@@ -27,6 +28,7 @@ import { runPipeline } from '../pipeline/index.ts';
 import { batchesOf } from '../query/aggregation.ts';
 import { pipelineContext } from '../query/pipeline-context.ts';
 import { sourceOf } from '../session/cursors.ts';
+import { CLUSTER, may, maySee } from '../users/rights.ts';
 import { checkViewGraph } from '../views/resolve-view.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { withChangedIndex } from './indexes.ts';
@@ -169,14 +171,18 @@ function candidatesOf(operation: Operation): Collection[] {
 }
 
 function listCollections(operation: Operation): Promise<Doc> {
-  const entries = listed(operation, candidatesOf(operation).map(keptEntryOf));
+  const seen = candidatesOf(operation).filter(({ name }) => maySee(operation, operation.database, name));
+  const entries = listed(operation, seen.map(keptEntryOf));
   const encode = (entry: Doc) => encodedEntries.get(entry) ?? encodeDocument(entry);
   return operation.services.cursors.open(operation, '$cmd.listCollections', sourceOf([entries], encode));
 }
 
 async function listDatabases(operation: Operation): Promise<Doc> {
   const { catalog, engine } = operation.services;
+  const listsAll =
+    may(operation, 'listDatabases', CLUSTER) && operation.value('authorizedDatabases') !== true;
   const entries = Object.values(engine.account.databases).map(async ({ id, model }) => {
+    if (!listsAll && !maySee(operation, id)) return [];
     const collections = catalog.list(id);
     if (collections.length === 0 && (model?.api !== 'mongo' || catalog.isHiddenDatabase(id))) return [];
     const usages = await Promise.all(collections.map(({ path }) => engine.resources.usage(path)));

@@ -141,14 +141,11 @@ export const DIAGNOSTIC_COMMANDS: Commands = {
   planCacheClearFilters: onPlanCache(() => doc({})),
   planCacheListFilters: onPlanCache(() => doc({ filters: [] })),
   whatsmyuri: { access: 'open', run: ({ client }) => doc({ you: client.peer }) },
-  // These replies are nearly empty: tenants may not see the host, its options or its log, and account keys
-  // replace users and roles.
+  // These replies are nearly empty: tenants may not see the host, its options or its log.
   hostInfo: {
     access: 'read',
     run: ({ client }) => doc({ system: { hostname: client.host }, os: {}, extra: {} }),
   },
   getCmdLineOpts: { access: 'read', run: () => doc({ argv: [], parsed: {} }) },
   getLog: { access: 'read', run: getLog },
-  usersInfo: { access: 'read', fields: 'any', run: () => doc({ users: [] }) },
-  rolesInfo: { access: 'read', fields: 'any', run: () => doc({ roles: [] }) },
 };

@@ -24,6 +24,10 @@ import { admitAsWhole } from '../patient-operation.ts';
 import { PROFILE_COMMANDS, profileCommandOf } from '../profiler/profile-commands.ts';
 import { noteInProfile } from '../profiler/profile-entries.ts';
 import { regionOf, seenTimestampOf, timestampFrom } from '../session/cluster-time.ts';
+import { authorize } from '../users/authorize.ts';
+import { rightsOf } from '../users/rights.ts';
+import { ROLE_COMMANDS } from '../users/role-commands.ts';
+import { USER_COMMANDS } from '../users/user-commands.ts';
 import { SEARCH_INDEX_COMMANDS } from '../vectors/search-index-commands.ts';
 import { onceReplicated, writeConcernOf } from '../write/write-concern.ts';
 import { AGGREGATE_COMMANDS } from './aggregate.ts';
@@ -41,6 +45,7 @@ import { whileParked } from './parked-wait.ts';
 import { RANGE_COMMANDS } from './ranges.ts';
 import { READ_COMMANDS } from './reads.ts';
 import { RENAME_COMMANDS } from './rename.ts';
+import { REPLICA_STATUS_COMMANDS } from './replica-status.ts';
 import { SESSION_COMMANDS } from './sessions.ts';
 import { noteIfSlow } from './slow-report.ts';
 import { checkStableApi } from './stable-api.ts';
@@ -49,6 +54,9 @@ import { bucketCommandOf } from './time-series-buckets.ts';
 import { refuseIfStrict } from './tolerance.ts';
 import { VALIDATE_COMMANDS } from './validate.ts';
 import { WRITE_COMMANDS } from './writes.ts';
+
+/** These check their user's privileges as they read their fields. */
+const SELF_AUTHORIZING = { ...USER_COMMANDS, ...ROLE_COMMANDS };
 
 const COMMANDS: ReadonlyMap<string, Command> = new Map(
   [
@@ -67,6 +75,8 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map(
     READ_COMMANDS,
     RENAME_COMMANDS,
     RANGE_COMMANDS,
+    REPLICA_STATUS_COMMANDS,
+    SELF_AUTHORIZING,
     SEARCH_INDEX_COMMANDS,
     SESSION_COMMANDS,
     VALIDATE_COMMANDS,
@@ -77,10 +87,10 @@ const ACTIONS: ReadonlyMap<string, Command> = new Map(Object.entries(CUSTOM_ACTI
 
 /** Commands of MongoDB that this server lacks. */
 const UNSUPPORTED = new Set([
-  ...['applyOps', 'compactStructuredEncryptionData', 'createRole', 'createUser', 'dropConnections'],
-  ...['dropRole', 'dropUser', 'mapReduce', 'planCacheSetFilter', 'reIndex', 'replSetReconfig'],
+  ...['applyOps', 'compactStructuredEncryptionData', 'dropConnections'],
+  ...['mapReduce', 'planCacheSetFilter', 'reIndex', 'replSetReconfig'],
   ...['replSetStepDown', 'reshardCollection', 'setClusterParameter', 'setDefaultRWConcern', 'setParameter'],
-  ...['setUserWriteBlockMode', 'shutdown', 'updateRole', 'updateUser'],
+  ...['setUserWriteBlockMode', 'shutdown'],
 ]);
 
 const GENERIC_FIELDS = new Set([
@@ -108,6 +118,10 @@ export async function dispatch(
     const access = COMMANDS.get(name)?.access;
     if (access !== 'open' && !isSignedIn(services, client))
       throw new MongoError('Unauthorized', `Command ${name} requires authentication`);
+    if (client.userId !== undefined && access !== 'open') {
+      if (client.revision !== undefined) await services.nodes.awaitRevision(client.revision);
+      if (isCommandName(name) && !Object.hasOwn(SELF_AUTHORIZING, name)) authorize(operation);
+    }
     running = operation;
     onBegin?.(operation);
     // Keep unauthenticated commands out of `currentOp`: they include the SASL exchange, which no other client
@@ -185,7 +199,9 @@ export function needsSignIn(name: string): boolean {
 }
 
 export function isSignedIn(services: Services, client: Client): boolean {
-  return client.isVouchedFor === true || services.keys().some(({ key }) => key === client.key?.key);
+  if (client.isVouchedFor) return true;
+  if (client.userId !== undefined) return rightsOf({ services, client }) !== undefined;
+  return services.keys().some(({ key }) => key === client.key?.key);
 }
 
 /** Checks and runs the command of an authenticated client. */

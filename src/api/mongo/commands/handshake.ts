@@ -7,11 +7,13 @@ import type { Fields } from '../fields.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { timestampOf } from '../session/cluster-time.ts';
 import { SESSION_TIMEOUT_MINUTES } from '../session/sessions.ts';
+import { shownPrivileges, shownRoles } from '../users/administration.ts';
+import { rightsOf } from '../users/rights.ts';
 import { BSON_BYTES_MAX, MESSAGE_BYTES_MAX, WRITE_BATCH_MAX } from '../wire/message.ts';
 import { primaryAmong, runningWriters } from '../wire/primary.ts';
-import { authenticationFailed, SCRAM_DIGESTS } from '../wire/scram.ts';
+import { authenticationFailed } from '../wire/scram.ts';
 
-const SET_NAME = 'globaldb';
+export const SET_NAME = 'globaldb';
 
 interface Member {
   readonly region: string;
@@ -23,7 +25,7 @@ interface Member {
 }
 
 /** The regions as replica set members. There is no primary while the write role is being handed over. */
-function membersOf({ services, client }: Operation): Member[] {
+export function membersOf({ services, client }: Operation): Member[] {
   const { account, region } = services.engine;
   const addresses = services.addresses(client);
   const writers = runningWriters(services).filter((name) => addresses.some((one) => one.name === name));
@@ -79,7 +81,9 @@ async function hello(operation: Operation): Promise<Doc> {
     maxWireVersion: 21,
     readOnly: false,
     compression: operation.array('compression')?.includes('zlib') ? ['zlib'] : undefined,
-    saslSupportedMechs: operation.body.has('saslSupportedMechs') ? [...SCRAM_DIGESTS.keys()] : undefined,
+    saslSupportedMechs: operation.body.has('saslSupportedMechs')
+      ? services.scram.mechanismsOf(operation.value('saslSupportedMechs'))
+      : undefined,
     speculativeAuthenticate: speculate(operation),
   });
 }
@@ -106,7 +110,11 @@ function saslReply(payload: string, done: boolean): Doc {
 
 function saslStart(operation: Operation, request: Fields = operation): Doc {
   const mechanism = request.string('mechanism') ?? request.missing('mechanism');
-  const challenge = operation.services.scram.challenge(mechanism, payloadOf(request));
+  const challenge = operation.services.scram.challenge(
+    mechanism,
+    request.string('db') ?? operation.database,
+    payloadOf(request),
+  );
   operation.client.challenge = challenge;
   operation.client.skipsEmptyExchange = request.nested('options')?.flag('skipEmptyExchange') === true;
   return saslReply(challenge.serverFirst, false);
@@ -121,8 +129,9 @@ function saslContinue(operation: Operation): Doc {
     if (client.key !== undefined && payload === '') return saslReply('', true);
     throw authenticationFailed();
   }
-  const { key, serverFinal } = services.scram.verify(challenge, payload);
+  const { key, userId, serverFinal } = services.scram.verify(challenge, payload);
   client.key = key;
+  client.userId = userId;
   return saslReply(serverFinal, client.skipsEmptyExchange === true);
 }
 
@@ -137,6 +146,7 @@ function authenticate(operation: Operation): never {
 
 function logout({ client }: Operation): Doc {
   client.key = undefined;
+  client.userId = undefined;
   return doc({});
 }
 
@@ -172,10 +182,19 @@ function privilegesOf({ isReadOnly }: ApiKey): Doc[] {
 }
 
 function connectionStatus(operation: Operation): Doc {
-  const {
-    client: { key },
-    services,
-  } = operation;
+  const { client, services } = operation;
+  const rights = rightsOf(operation);
+  if (rights !== undefined) {
+    const authInfo = {
+      authenticatedUsers: [{ user: rights.user.user, db: rights.user.db }],
+      authenticatedUserRoles: shownRoles(rights.roles),
+      authenticatedUserPrivileges: operation.flag('showPrivileges')
+        ? shownPrivileges(rights.privileges)
+        : undefined,
+    };
+    return doc({ authInfo });
+  }
+  const key = client.userId === undefined ? client.key : undefined;
   const privileges = key ? privilegesOf(key) : [];
   const authenticatedUserPrivileges = operation.flag('showPrivileges') ? privileges : undefined;
   const authenticatedUsers = key ? [{ user: services.engine.account.id, db: 'admin' }] : [];
@@ -183,17 +202,6 @@ function connectionStatus(operation: Operation): Doc {
     ? [{ role: key.isReadOnly ? 'readAnyDatabase' : 'root', db: 'admin' }]
     : [];
   return doc({ authInfo: { authenticatedUsers, authenticatedUserRoles, authenticatedUserPrivileges } });
-}
-
-function replSetGetStatus(operation: Operation): Doc {
-  const members = membersOf(operation).map(({ address, isPrimary, isSelf }, _id) => ({
-    _id,
-    name: address,
-    state: isPrimary ? 1 : 2,
-    stateStr: isPrimary ? 'PRIMARY' : 'SECONDARY',
-    self: isSelf,
-  }));
-  return doc({ set: SET_NAME, myState: members.find(({ self }) => self)?.state, members });
 }
 
 function replSetGetConfig(operation: Operation): Doc {
@@ -216,6 +224,5 @@ export const HANDSHAKE_COMMANDS: Commands = {
   _isSelf: { access: 'open', run: ({ services }) => doc({ id: services.topology.processId }) },
   logout: { access: 'open', run: logout },
   connectionStatus: { access: 'open', fields: ['showPrivileges'], run: connectionStatus },
-  replSetGetStatus: { access: 'read', run: replSetGetStatus },
   replSetGetConfig: { access: 'read', run: replSetGetConfig },
 };

@@ -1,7 +1,9 @@
 /** The commands that show and end a region's operations. */
+
 import { type CollectionUsage, collectionOf, kindOf } from '../activity.ts';
 import {
   bsonSize,
+  compareValues,
   DateTime,
   type Doc,
   decodeDocument,
@@ -17,6 +19,7 @@ import { nameOf } from '../catalog/namespace.ts';
 import type { Fields } from '../fields.ts';
 import { compileFilter } from '../match/index.ts';
 import type { Commands, Operation, Services } from '../operation.ts';
+import { rightsOf } from '../users/rights.ts';
 import { commandShape } from './command-shape.ts';
 import { VERSION } from './diagnostics.ts';
 
@@ -40,6 +43,11 @@ export function listedCommand(body: Doc): Doc {
   return doc({ $truncated: commandShape(body) });
 }
 
+function effectiveUsersOf(operation: Operation): Doc[] | undefined {
+  const own = rightsOf(operation)?.user;
+  return own && [doc({ user: own.user, db: own.db })];
+}
+
 function describe(opid: number, operation: Operation): Doc {
   const { client, database, services, continued } = operation;
   const kind = kindOf(operation);
@@ -54,6 +62,7 @@ function describe(opid: number, operation: Operation): Doc {
     active: true,
     currentOpTime: new Date(services.runtime.nowMs()).toISOString(),
     opid,
+    effectiveUsers: effectiveUsersOf(operation),
     lsid: operation.body.get('lsid'),
     killPending: operation.interruption.isRequested || undefined,
     secs_running: long(runningMs / 1000),
@@ -72,7 +81,7 @@ export function ownOperations({ activity }: Services): Doc[] {
 }
 
 /** The commands under way in this region, and its index builds, which outlive their commands. */
-export async function currentOperations(services: Services): Promise<Doc[]> {
+async function allOperations(services: Services): Promise<Doc[]> {
   const { catalog, engine, nodes } = services;
   const builds = catalog.list().map(async ({ path, name }) => {
     const done = (await engine.resources.usage(path)).indexPercent;
@@ -94,10 +103,19 @@ export async function currentOperations(services: Services): Promise<Doc[]> {
   return [...built.flat(), ...own, ...others.flat().map((bytes) => decodeDocument(bytes))];
 }
 
+/** A client with a key always sees the operations of all users. */
+export async function currentOperations(operation: Operation, isOfAllUsers: boolean): Promise<Doc[]> {
+  const all = await allOperations(operation.services);
+  if (isOfAllUsers || operation.client.userId === undefined) return all;
+  const own = effectiveUsersOf(operation) ?? [];
+  return all.filter((one) => compareValues(one.get('effectiveUsers'), own) === 0);
+}
+
 async function currentOp(operation: Operation): Promise<Doc> {
   const filter = new Map([...operation.body].filter(([field]) => !WIRE_FIELDS.test(field)));
   const matcher = compileFilter(filter, operation.contextFor(undefined));
-  return doc({ inprog: (await currentOperations(operation.services)).filter((one) => matcher.test(one)) });
+  const listed = await currentOperations(operation, !isTruthy(operation.value('$ownOps')));
+  return doc({ inprog: listed.filter((one) => matcher.test(one)) });
 }
 
 function killOp(operation: Operation): Doc {
@@ -132,7 +150,7 @@ export function countsOf({
   };
 }
 
-async function serverStatus({ services, client, startedMs, body }: Operation): Promise<Doc> {
+export async function serverStatus({ services, client, startedMs, body }: Operation): Promise<Doc> {
   const all = [countsOf(services), ...(await services.nodes.ask<Counts>({ kind: 'counts' }))];
   const sumOf = (part: keyof Counts): Numbers => {
     const sums: Record<string, number> = {};

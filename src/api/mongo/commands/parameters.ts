@@ -1,10 +1,10 @@
 /** The server's fixed settings, under the names of MongoDB's parameters. */
+import { SCRAM_DIGESTS } from '../../../account/index.ts';
 import { type Doc, doc, fail, isTruthy, show, Timestamp, type Value, valueAtPath } from '../bson/index.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { IDLE_MS_MAX } from '../session/cursors.ts';
 import { TRANSACTION_LIFETIME_MS } from '../session/provisionals.ts';
 import { SESSION_TIMEOUT_MINUTES } from '../session/sessions.ts';
-import { SCRAM_DIGESTS } from '../wire/scram.ts';
 import { EXPIRY_INTERVAL_MS } from '../write/ttl-monitor.ts';
 import { requireAdmin } from './operations.ts';
 

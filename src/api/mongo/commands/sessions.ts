@@ -13,7 +13,7 @@ function startSession({ services }: Operation): Doc {
 function endSessions(operation: Operation): Doc {
   const { name, services } = operation;
   const lsids = name === 'killAllSessions' ? undefined : documentsIn(operation, name);
-  services.sessions.end(lsids);
+  services.sessions.end(operation, lsids);
   services.activity.sessions.end(lsids);
   return doc({});
 }
@@ -24,7 +24,7 @@ function documentsIn(fields: Fields, name: string): Doc[] {
   return given.every(isDoc) ? given : fields.wrongType(name, 'array of objects');
 }
 
-/** The results of `$listLocalSessions`. All sessions belong to one user, which has the account's name. */
+/** The results of `$listLocalSessions`. It lists all sessions under the account's name. */
 export function localSessions({ services: { activity, engine } }: Operation, options: Fields): Doc[] {
   const users = documentsIn(options.allow(['allUsers', 'users']), 'users').map((given) => {
     const one = new Fields(`${options.name}.users`, given).allow(['user', 'db']);
@@ -56,7 +56,7 @@ function killCursors(operation: Operation): Doc {
     const number = isNumeric(value) ? toNumber(value) : Number.NaN;
     const id = Number.isSafeInteger(number) ? BigInt(number) : value;
     if (typeof id !== 'bigint') return operation.wrongType('cursors', 'array of longs');
-    (operation.services.cursors.kill(id) ? cursorsKilled : cursorsNotFound).push(id);
+    (operation.services.cursors.kill(id, operation) ? cursorsKilled : cursorsNotFound).push(id);
   }
   return doc({ cursorsKilled, cursorsNotFound, cursorsAlive: [], cursorsUnknown: [] });
 }

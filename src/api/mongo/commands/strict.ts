@@ -3,6 +3,8 @@
 import { refusesStrictly, runsStrictChecks } from '../../protocol/index.ts';
 import { type Doc, firstName, isDoc, isTruthy, type MaybeValue, MongoError } from '../bson/index.ts';
 import type { Operation } from '../operation.ts';
+import { ROLE_COMMANDS } from '../users/role-commands.ts';
+import { USER_COMMANDS } from '../users/user-commands.ts';
 import { collectionOf } from './command-subject.ts';
 
 const COMMANDS = new Set([
@@ -16,6 +18,7 @@ const COMMANDS = new Set([
   'fsync',
   'fsyncUnlock',
   'getClusterParameter',
+  'getDiagnosticData',
   'invalidateUserCache',
   'killOp',
   'lockInfo',
@@ -26,6 +29,10 @@ const COMMANDS = new Set([
   'top',
   'updateSearchIndex',
   'validate',
+  // In Azure, only the resource provider changes users and roles.
+  ...Object.entries({ ...USER_COMMANDS, ...ROLE_COMMANDS }).flatMap(([name, { access }]) =>
+    access === 'write' ? name : [],
+  ),
 ]);
 const OPTIONS = new Map([
   ['create', ['viewOn', 'capped', 'timeseries', 'clusteredIndex', 'storageEngine', 'indexOptionDefaults']],

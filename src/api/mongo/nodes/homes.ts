@@ -4,6 +4,7 @@
  * A transaction runs in the home of its first statement's collection. The session's node here remembers
  * where it has begun, and sends its later commands, its cursors' included, to the same place.
  */
+
 import { isGone } from '../../../account/index.ts';
 import type { HybridTime } from '../../../causality/index.ts';
 import type { Place, RequestForwarder, Served } from '../../../engine/index.ts';
@@ -14,6 +15,7 @@ import type { Client } from '../client.ts';
 import { dispatch, isSecondary, isSignedIn } from '../commands/dispatch.ts';
 import { errorReply, isEngineError, toMongoError } from '../error-reply.ts';
 import type { Operation, Services } from '../operation.ts';
+import { mayEnd } from '../users/rights.ts';
 import { readCommandInTurns } from '../wire/message.ts';
 import {
   listOf,
@@ -100,6 +102,8 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
   const session = isTransaction || transactions.size > 0 ? (sessionOf(command.get('lsid')) ?? '') : '';
   const txnNumber = toNumber(command.get('txnNumber'));
   const known = transactions.get(session);
+  if (known !== undefined && known.userId !== request.client.userId)
+    return Promise.reject(new MongoError('Unauthorized', 'The session belongs to another user'));
   if (known !== undefined && txnNumber <= known.txnNumber && !isGone(engine.account, known.to.region)) {
     const isEnd = command.has('commitTransaction') || command.has('abortTransaction');
     if (isEnd && txnNumber === known.txnNumber) known.isOpen = false;
@@ -119,6 +123,7 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
   const begun = {
     txnNumber,
     lsid: command.get('lsid') ?? null,
+    userId: request.client.userId,
     startedMs: services.runtime.nowMs(),
     isOpen: true,
   };
@@ -135,8 +140,9 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
   });
 }
 
-function messageOf({ services, client, payload }: Request): ForwardedCommand {
-  return { payload, client: { region: services.engine.region, ...vouchedFor(client) } };
+function messageOf(request: Request): ForwardedCommand {
+  const { services, payload } = request;
+  return { payload, client: { region: services.engine.region, ...vouchedFor(request) } };
 }
 
 function endedSessions({ services, client, command }: Request): string[] {
@@ -150,6 +156,7 @@ function endedSessions({ services, client, command }: Request): string[] {
 function abort(forwarder: RequestForwarder, request: Request, session: string): void {
   const { services } = request;
   const transaction = services.forwardedTransactions.get(session);
+  if (!mayEnd(request, 'Session', transaction?.userId)) return;
   services.forwardedTransactions.delete(session);
   if (transaction?.isOpen !== true) return;
   const { lsid, txnNumber, to } = transaction;

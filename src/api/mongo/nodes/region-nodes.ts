@@ -31,7 +31,7 @@ export type NodeMessage =
    * reply.
    */
   | { readonly kind: 'announce' }
-  | { readonly kind: 'operations' | 'counts' | 'usages' }
+  | { readonly kind: 'operations' | 'counts' | 'usages' | 'lags' }
   /** Answered with the node's address if it has the session's transaction of this number. */
   | { readonly kind: 'holds'; readonly session: string; readonly txnNumber: number }
   | { readonly kind: 'profile'; readonly database: string; readonly change: ProfileChange }
@@ -49,6 +49,7 @@ const ANSWER_WAIT_MS = 2_000;
 const NONE: readonly string[] = [];
 
 interface Spread extends Pick<AccountState, 'containers' | 'databases' | 'offers'> {
+  readonly security: AccountState['security'];
   pending: Promise<unknown> | undefined;
 }
 
@@ -137,16 +138,21 @@ export class RegionNodes {
   }
 
   /**
-   * Resolves when all nodes know the collections that this node knows; undefined if they already do. A reply
+   * Resolves when all nodes know this node's collections and users; undefined if they already do. A reply
    * waits for this, because the client's next command may run on another node.
    */
   spreadCatalog(): Promise<unknown> | undefined {
     if (this.isAlone) return undefined;
-    const { containers, databases, offers, revision } = this.#context.engine.account;
+    const { containers, databases, offers, security, revision } = this.#context.engine.account;
     const last = this.#spread;
-    if (last?.containers === containers && last.databases === databases && last.offers === offers)
+    if (
+      last?.containers === containers &&
+      last.databases === databases &&
+      last.offers === offers &&
+      last.security === security
+    )
       return last.pending;
-    const spread: Spread = { containers, databases, offers, pending: undefined };
+    const spread: Spread = { containers, databases, offers, security, pending: undefined };
     this.#spread = spread;
     spread.pending = this.#spreadThroughFirst(revision).then(() => {
       spread.pending = undefined;

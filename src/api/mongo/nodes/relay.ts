@@ -29,7 +29,7 @@ import {
 } from './relayed-command.ts';
 
 /** Tools compare these counters between samples, so the same node must always answer. */
-const ON_FIRST_NODE = new Set(['serverStatus', 'top']);
+const ON_FIRST_NODE = new Set(['getDiagnosticData', 'serverStatus', 'top']);
 const ON_ALL_NODES = new Set(['killOp', 'killSessions', 'killAllSessions']);
 
 /** Never rejects: an error becomes the reply. */
@@ -83,8 +83,8 @@ function runInSession(request: Request): Promise<Reply> {
     });
 }
 
-function messageOf({ client, payload }: Request): NodeMessage {
-  return { kind: 'run', payload, client: vouchedFor(client) };
+function messageOf(request: Request): NodeMessage {
+  return { kind: 'run', payload: request.payload, client: vouchedFor(request) };
 }
 
 /** Undefined if the node was not reached, so that the command had no effect. */
@@ -190,6 +190,8 @@ export async function answerNode(services: Services, message: NodeMessage): Prom
       return ownOperations(services).map((one) => encodeDocument(one));
     case 'counts':
       return countsOf(services);
+    case 'lags':
+      return services.peerLagsMs?.();
     case 'usages':
       return activity.usages;
     case 'profile':

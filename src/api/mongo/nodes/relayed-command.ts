@@ -30,7 +30,8 @@ export function payloadOf(command: Doc): Buffer {
 }
 
 /** The client with its rights, but never the key itself. */
-export function vouchedFor({ id, host, peer, appName, key }: Client): Client {
+export function vouchedFor({ services, client }: Request): Client {
+  const { id, host, peer, appName, key, userId, revision = services.engine.account.revision } = client;
   return {
     id,
     host,
@@ -38,5 +39,6 @@ export function vouchedFor({ id, host, peer, appName, key }: Client): Client {
     appName,
     key: { key: '', isReadOnly: key?.isReadOnly !== false },
     isVouchedFor: true,
+    ...(userId !== undefined && { userId, revision }),
   };
 }

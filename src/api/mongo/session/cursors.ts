@@ -1,9 +1,12 @@
 /** Server-side cursors: batching, idle timeout and memory limits. */
+
 import { type Doc, encodeDocument, MongoError, RawDocument, type Value } from '../bson/index.ts';
 import { nameOf } from '../catalog/namespace.ts';
 import type { CursorTable, Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
 import type { ResultEncoder } from '../query/sent-items.ts';
+import { authorize, unauthorized } from '../users/authorize.ts';
+import { mayEnd } from '../users/rights.ts';
 import { BSON_BYTES_MAX, COMMAND_BYTES_MAX } from '../wire/message.ts';
 import type { CursorSource } from './cursor-source.ts';
 
@@ -23,6 +26,7 @@ const BATCH_BYTES = 4 << 20;
 
 interface Cursor {
   readonly operation: Operation;
+  readonly userId: string | undefined;
   readonly namespace: string;
   readonly source: CursorSource;
   /** Undefined once the source has ended. */
@@ -66,7 +70,16 @@ export class Cursors implements CursorTable {
     const namespace = nameOf({ database: operation.database, container: collection });
     const usedMs = operation.startedMs;
     operation.isAwaiting = isTailing(source);
-    const cursor: Cursor = { operation, namespace, source, pending: [], position: 0, usedMs, isBusy: false };
+    const cursor: Cursor = {
+      operation,
+      userId: operation.client.userId,
+      namespace,
+      source,
+      pending: [],
+      position: 0,
+      usedMs,
+      isBusy: false,
+    };
     let id = 0n;
     try {
       const { batch, token } = await takeBatch(cursor, options.count('batchSize') ?? FIRST_BATCH_DEFAULT, 0);
@@ -86,6 +99,9 @@ export class Cursors implements CursorTable {
     const cursor = this.#open.get(id)?.cursor;
     if (cursor === undefined) throw new MongoError('CursorNotFound', `cursor id ${id} not found`);
     const { operation, namespace } = cursor;
+    if (cursor.userId !== request.client.userId)
+      throw new MongoError('Unauthorized', `cursor id ${id} was not created by the authenticated user`);
+    authorize(operation, request);
     if (namespace !== `${request.database}.${request.string('collection')}`)
       throw new MongoError('Unauthorized', `cursor id ${id} belongs to the namespace ${namespace}`);
     if (cursor.isBusy) throw new MongoError('CursorInUse', `cursor id ${id} is already in use`);
@@ -115,8 +131,9 @@ export class Cursors implements CursorTable {
   }
 
   /** Returns whether the cursor existed. */
-  kill(id: bigint): boolean {
+  kill(id: bigint, by?: Operation): boolean {
     const cursor = this.#open.get(id)?.cursor;
+    if (cursor && by && !mayEnd(by, 'Cursor', cursor.userId)) throw unauthorized(by);
     if (cursor !== undefined) close(cursor);
     return this.#forget(id);
   }

@@ -12,6 +12,8 @@ import { type Doc, keyOf, MongoError } from '../bson/index.ts';
 import { nameOf } from '../catalog/namespace.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Command, Operation, Services, SessionTable } from '../operation.ts';
+import { unauthorized } from '../users/authorize.ts';
+import { mayEnd } from '../users/rights.ts';
 import { isCommitted, settleCommit } from './commit-outcome.ts';
 import { MovedSessions } from './moved-sessions.ts';
 import { SnapshotReads } from './snapshot-reads.ts';
@@ -24,6 +26,7 @@ const ID_LENGTH_MAX = 256;
 
 interface Session {
   readonly id: string;
+  readonly userId: string | undefined;
   readonly txnNumber: number;
   /** The number of the newest connection when the command arrived. */
   readonly newestConnection: number;
@@ -91,9 +94,10 @@ export class Sessions implements SessionTable {
     return session?.txnNumber === txnNumber && session.transaction !== undefined;
   }
 
-  /** Ends the given sessions, or all. */
-  end(lsids?: readonly Doc[]): void {
+  /** Ends the given sessions, or all, as far as the client may. */
+  end(by: Operation, lsids?: readonly Doc[]): void {
     for (const id of lsids?.map(idOf) ?? this.#sessions.keys()) {
+      if (!mayEnd(by, 'Session', this.#sessions.get(id)?.userId)) continue;
       this.#sessions.get(id)?.transaction?.abort();
       this.#sessions.delete(id);
     }
@@ -111,6 +115,10 @@ export class Sessions implements SessionTable {
     const id = idOf(operation.document('lsid') ?? operation.missing('lsid'));
     const txnNumber = operation.count('txnNumber') ?? operation.missing('txnNumber');
     const known = this.#sessions.get(id);
+    if (known !== undefined && known.userId !== operation.client.userId) {
+      if (operation.name !== 'abortTransaction' || !mayEnd(operation, 'Session', known.userId))
+        throw unauthorized(operation);
+    }
     if (known?.txnNumber === txnNumber) return known;
     if (known !== undefined && txnNumber < known.txnNumber)
       throw new MongoError('TransactionTooOld', `txnNumber ${txnNumber} is less than ${known.txnNumber}`);
@@ -124,6 +132,7 @@ export class Sessions implements SessionTable {
       : undefined;
     const session = {
       id,
+      userId: operation.client.userId,
       txnNumber,
       newestConnection: operation.services.connections.totalCreated,
       isConsecutive: known?.txnNumber === txnNumber - 1 && operation.client.id <= known.newestConnection,

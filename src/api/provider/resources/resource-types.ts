@@ -1,5 +1,7 @@
 /** The types of resource that a PUT creates, as the route table has them. */
+
 import { ACCOUNT_ROUTES } from '../accounts/account-routes.ts';
+import { MONGO_USER_ROUTES } from '../accounts/mongo-user-routes.ts';
 import { ROLE_ROUTES } from '../accounts/role-routes.ts';
 import { DATABASE_ROUTES } from '../databases/database-routes.ts';
 import { SCRIPT_ROUTES } from '../databases/script-routes.ts';
@@ -14,6 +16,7 @@ export const RESOURCE_PATHS: readonly string[] = [
   DATABASE_ROUTES,
   SCRIPT_ROUTES,
   ROLE_ROUTES,
+  MONGO_USER_ROUTES,
   INSIGHTS_ALERT_ROUTES,
   POLICY_ROUTES,
 ]

@@ -78,7 +78,7 @@ test('serverStatus and top count operations and bytes', async () => {
 });
 
 test.each([
-  ['createUser', { createUser: 'ann', pwd: 'secret', roles: [] }],
+  ['setParameter', { setParameter: 1 }],
   ['mapReduce', { mapReduce: 'c' }],
   ['$where', { find: 'c', filter: { $where: 'true' } }],
 ])('%s is refused by name', async (name, command) => {

@@ -40,14 +40,14 @@ test('level 2 records each command, and each statement of an update or delete', 
     { op: 'update', command: { q: { _id: 9 }, upsert: true } },
     { op: 'remove', command: { q: { a: 1 }, limit: 0 }, ndeleted: 3, planSummary: 'IXSCAN { a: 1 }' },
     { op: 'query', ok: 0, errName: 'BadValue', errCode: 2 },
-    { op: 'command', errCode: 115 },
+    { op: 'command', errCode: 40414 },
   ]);
   expect(JSON.stringify(entries)).not.toContain('secret');
   expect(await find(PROFILE, { sort: { $natural: -1 }, skip: 2, limit: 1, projection: { op: 1 } })).toEqual([
     { op: 'remove' },
   ]);
   expect(await run({ count: PROFILE, query: { op: 'update' } })).toMatchObject({ n: 3 });
-  expect((await run({ distinct: PROFILE, key: 'errCode' })).values).toEqual([2, 115]);
+  expect((await run({ distinct: PROFILE, key: 'errCode' })).values).toEqual([2, 40414]);
   expect(await (await connect('B')).find(PROFILE)).toEqual([]);
 });
 

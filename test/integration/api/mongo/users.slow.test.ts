@@ -1,0 +1,29 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { editMongoAccess } from '../../../../src/account/index.ts';
+import { KEYS } from '../../../kit/api-deployment.ts';
+import { EngineDeployment } from '../../../kit/engine-deployment.ts';
+import { connectMongo } from '../../../kit/mongo-client.ts';
+import { openMongoRegions } from '../../../kit/mongo-regions.ts';
+
+const { run, connect, regions, endpoint } = await openMongoRegions();
+const create = (createUser) => ({ createUser, pwd: 'p', roles: [] });
+
+test('concurrent changes from two regions all apply', async () => {
+  const clients = [];
+  for (const name of 'ABAB') clients.push(await connect(name));
+  await regions.until(Promise.all(clients.map(({ start }, n) => start(create(`u${n}`)))));
+  expect((await run({ usersInfo: 1 })).users).toHaveLength(4);
+});
+
+test('a read-only key neither creates a user nor sees a hash', async () => {
+  await run({ ...create('ann'), $db: 'd' });
+  const reader = await regions.until(connectMongo(endpoint('A'), KEYS.primaryReadOnly));
+  for (const command of [create('bob'), { usersInfo: 1, showCredentials: true, $db: 'd' }])
+    await expect(regions.until(reader.run(command))).rejects.toMatchObject({ code: 13 });
+});
+
+test('an account that may have older nodes has no users', async () => {
+  const deployment = await EngineDeployment.open({ regions: ['A'], clusterVersion: 2 });
+  onTestFinished(() => deployment.close());
+  await expect(editMongoAccess(deployment.directory, (access) => access)).rejects.toThrow('upgraded');
+});
