@@ -115,7 +115,7 @@ function filteredStream(scope: CandidateScope): NumberStream {
  * candidates after all; if those exceed the limit, it keeps scanning.
  */
 class SampledCandidates implements Candidates, NumberStream {
-  readonly isConfined = true;
+  readonly isConfined: boolean;
   readonly #scope: CandidateScope;
   #stream: NumberStream;
   #isExact = false;
@@ -128,6 +128,7 @@ class SampledCandidates implements Candidates, NumberStream {
 
   constructor(scope: CandidateScope) {
     this.#scope = scope;
+    this.isConfined = scope.testsKeys !== true;
     this.#last = scope.after;
     this.#stream = filteredStream(scope);
   }
@@ -167,7 +168,7 @@ class SampledCandidates implements Candidates, NumberStream {
       const found = await gatherCandidates(scope, gatherMax(this.#observed));
       this.#isDecided = found !== undefined;
       // Candidates outside the key range would violate `isConfined`.
-      return found?.isConfined === true ? found : undefined;
+      return found?.isConfined === true || !this.isConfined ? found : undefined;
     });
     if (gathered === undefined) return;
     await this.#stream.close();

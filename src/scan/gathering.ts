@@ -32,6 +32,8 @@ export interface CandidateScope {
   readonly isBare?: boolean;
   /** Set if gathering may be abandoned when time is short; the caller then scans items in order. */
   readonly isOptional?: boolean;
+  /** Set if the caller tests each item against `epkRange`, so that no candidate need be confined to it. */
+  readonly testsKeys?: boolean;
   /** Set if all matching items will be read, not just the first ones. */
   readonly isWhole?: boolean;
   /** The number of postings worth reading to avoid loading one item. */

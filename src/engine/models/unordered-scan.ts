@@ -52,6 +52,7 @@ export async function scanUnordered(
       ...scope,
       isWhole,
       isOptional: true,
+      testsKeys: !page.isCountOnly,
       isBare: page.isCountOnly && scope.access.isExact,
     },
     gathered,
