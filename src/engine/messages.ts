@@ -293,6 +293,8 @@ export interface ChangeResult extends FeedResult {
   readonly isModified: boolean;
   /** With `withDetails`: the writes that the reader has consumed so far. */
   readonly seen?: Positions;
+  /** With `seen`: the reader skips no write for its time. So all such readers of `seen` get the same next. */
+  readonly isPastStart?: boolean;
 }
 
 /** A container's storage usage in this region. */

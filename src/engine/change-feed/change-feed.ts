@@ -40,8 +40,8 @@ import {
   type ChangePosition,
   placeFinder,
   placeTest,
+  progressOf,
   regained,
-  seenOf,
   union,
   type WriteSurvival,
   withMergedParts,
@@ -178,7 +178,7 @@ export class ChangeFeed {
     const isModified = rows.length > 0 || !isCaughtUp;
     const result = { ...head, rows, continuation: undefined, metrics: undefined, etag, isModified };
     const places = reached.map(({ place }) => place);
-    return request.withDetails && rangeIds === undefined ? { ...result, seen: seenOf(places) } : result;
+    return request.withDetails && rangeIds === undefined ? { ...result, ...progressOf(places) } : result;
   }
 
   async #readWide(

@@ -140,7 +140,7 @@ export function placeTest(places: readonly ChangePosition[]): (record: Partition
 }
 
 /** See `ChangeResult.seen`. */
-export function seenOf(places: readonly ChangePosition[]): Positions {
+function seenOf(places: readonly ChangePosition[]): Positions {
   return Object.fromEntries(places.map(({ rangeId, seen }) => [rangeId, [...seen.entries()]]));
 }
 
@@ -149,4 +149,9 @@ export function union(one: VersionVector, other: VersionVector): VersionVector {
   const both = one.clone();
   both.join(other);
   return both;
+}
+
+/** See `ChangeResult.seen`. */
+export function progressOf(places: readonly ChangePosition[]): { seen: Positions; isPastStart: boolean } {
+  return { seen: seenOf(places), isPastStart: places.every(({ since }) => since === 0) };
 }

@@ -12,7 +12,7 @@ import type { ContainerHandle } from '../catalog/container-handle.ts';
 import { isGone } from '../catalog/region-partitions.ts';
 import type { ChangeRequest, ChangeResult, ChangeStart } from '../messages.ts';
 import { changesCharge, rowsCharge } from '../requests/charge.ts';
-import { type ChangePosition, placeFinder, seenOf } from './change-position.ts';
+import { type ChangePosition, placeFinder, progressOf } from './change-position.ts';
 import { type ChangeToken, decodeChangeToken, encodeWideToken } from './change-token.ts';
 import type { RemoteChangesOptions } from './remote-changes.ts';
 
@@ -157,7 +157,7 @@ export class WideFeed {
       sessionToken: results.map(({ sessionToken }) => sessionToken).join(','),
       etag: this.#etagOf({ madeMs: this.#options.runtime.nowMs(), places }),
       isModified: unread.length > 0 || results.some(({ isModified }) => isModified),
-      seen: seenOf(places),
+      ...progressOf(places),
     };
   }
 

@@ -103,14 +103,37 @@ function imageOf(option: string, image: Doc | undefined, isRecorded: () => boole
   );
 }
 
-/** The event for a write. Undefined for an update that changed nothing, which a region may log for replay. */
+interface BuiltEvent {
+  readonly collection: Collection;
+  readonly named: Subject;
+  readonly images: Shown;
+  readonly event: Doc | undefined;
+}
+
+const BUILT_EVENTS = new WeakMap<ChangeRow, BuiltEvent[]>();
+
+/**
+ * The event for a write, with an empty token. Streams with the same options share it, so it must not be
+ * changed. Undefined for an update that changed nothing, which a region may log for replay.
+ */
 export function changeEvent(
   collection: Collection,
   named: Subject,
   row: ChangeRow,
-  token: Doc,
   images: Shown,
 ): Doc | undefined {
+  const built = BUILT_EVENTS.get(row) ?? [];
+  for (const one of built) {
+    const { after, before, isExpanded } = one.images;
+    const isAlike = after === images.after && before === images.before && isExpanded === images.isExpanded;
+    if (isAlike && one.collection === collection && one.named.name === named.name) return one.event;
+  }
+  const event = buildEvent(collection, named, row, images);
+  BUILT_EVENTS.set(row, [...built, { collection, named, images, event }]);
+  return event;
+}
+
+function buildEvent(collection: Collection, named: Subject, row: ChangeRow, images: Shown): Doc | undefined {
   const { current, previous, metadata } = row;
   const before = previous && fromItem(previous);
   const after = metadata.operationType === 'delete' ? undefined : fromItem(current);
@@ -133,5 +156,5 @@ export function changeEvent(
     updateDescription: update,
     fullDocumentBeforeChange: type === 'insert' ? undefined : imageOf(images.before, before, isRecorded),
   });
-  return new Map([...eventHead(token, type, clusterTimeOf(row), named), ...details]);
+  return new Map([...eventHead(doc(), type, clusterTimeOf(row), named), ...details]);
 }

@@ -8,19 +8,21 @@
  */
 import type { FormerName } from '../../../account/index.ts';
 import type { HybridTime } from '../../../causality/index.ts';
+import { isOverload } from '../../../engine/index.ts';
 import { sleep } from '../../../runtime/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { DefinitionChange } from '../catalog/definition-change.ts';
 import { historyOf } from '../catalog/definition-history.ts';
 import { collectionNameOf } from '../catalog/namespace.ts';
+import { isEngineError } from '../error-reply.ts';
 import { Fields } from '../fields.ts';
 import type { Operation } from '../operation.ts';
 import { catalogTimestamp } from '../session/cluster-time.ts';
 import type { CursorSource } from '../session/cursor-source.ts';
 import { changeEvent, definitionEvent, eventHead, type Shown, type Subject } from './change-event.ts';
 import { type CollectionFeed, type Pending, precedes } from './collection-feed.ts';
-import type { PageTimes } from './collection-pages.ts';
+import { type PageTimes, sharedReadsOf } from './collection-pages.ts';
 import { type EventKey, eventKey, firstKeyAt, keyAfter, timestampOfKey } from './event-key.ts';
 import { type TokenHead, TokenPacker, type Watched } from './resume-token.ts';
 import { ShardMarks } from './shard-marks.ts';
@@ -53,6 +55,8 @@ const TOKENS_LENGTH_MAX = 8 << 20;
 const STEP_MS_MIN = 1_000;
 /** Once a batch has events, the stream keeps reading for at most this long to add those still pending. */
 const GATHER_MS_MAX = 100;
+/** Once no read has succeeded for this long, an error makes the driver resume, perhaps in another region. */
+const LATE_MS_MAX = 60_000;
 
 interface StreamOptions extends Watched {
   readonly shown: Shown;
@@ -110,6 +114,9 @@ class ChangeStream implements CursorSource {
   #tokenLength = 0;
   /** Counts the times that the stream has read its collections. */
   #round = 0;
+  /** The events of the current batch, with those that the first `$match` stages have rejected. */
+  #eventCount = 0;
+  #lateSinceMs: number | undefined;
   #isInvalidated = false;
   /** The first round that began after the stream knew of this drop of a database. */
   #droppedSince = { untilMs: 0, round: 0 };
@@ -129,7 +136,9 @@ class ChangeStream implements CursorSource {
   }
 
   async close(): Promise<void> {
-    this.#operation.services.catalog.streams.delete(this.#feeds.needs);
+    const { services } = this.#operation;
+    services.catalog.streams.delete(this.#feeds.needs);
+    if (services.catalog.streams.size < 2) sharedReadsOf(services).clear();
   }
 
   resumeToken(): Doc {
@@ -158,7 +167,7 @@ class ChangeStream implements CursorSource {
       const { stages } = this.#options;
       const before = stages.splits ? this.#token(this.#key, 'batch') : undefined;
       const events = this.#owesInvalidate
-        ? [this.#invalidate(this.#key)]
+        ? this.#admitted([this.#invalidate(this.#key)])
         : await this.#read(Math.max(0, endMs - runtime.monotonicMs()));
       // The writes that were in flight before a wait have been read by its end.
       if (events.length === 0 && waitMs > 0 && runtime.monotonicMs() >= endMs) this.#idleUntil(startTime);
@@ -183,6 +192,7 @@ class ChangeStream implements CursorSource {
     const endMs = runtime.monotonicMs() + Math.max(waitMs, STEP_MS_MIN);
     const hasPending = (): boolean => this.#feeds.all.some(({ next }) => next !== undefined);
     const events: Doc[] = [];
+    this.#eventCount = 0;
     let gatherUntilMs: number | undefined;
     for (let isFirst = true; ; isFirst = false) {
       this.#feeds.follow(this.#round + 1);
@@ -192,13 +202,12 @@ class ChangeStream implements CursorSource {
       const waits = isFirst && isSingle && !isWide && !hasPending() && !this.#feeds.hasEnding;
       const due = this.#feeds.all.filter(({ needsRead }) => needsRead);
       const times = { waitMs: waits ? waitMs : 0, fenceTime: this.#feeds.fenceTime };
-      if (isWide) await this.#readMarked(due, round, times);
-      else await inGroups(due, (feed) => feed.read(operation, round, times));
+      if (!(await this.#readFeeds(due, round, times))) return events;
       await operation.services.provisionals.reveal(this.#options.database);
       this.#feeds.follow(this.#round + 1);
       this.#floor.raise(this.#feeds.collections);
       const awaitsRead = this.#merge(events);
-      if (events.length > 0) {
+      if (this.#eventCount > 0) {
         gatherUntilMs ??= runtime.monotonicMs() + GATHER_MS_MAX;
         // No `pause` here: a short `maxTimeMS` would end the stream although it has events.
         if (awaitsRead && !this.#feeds.hasEnding && runtime.monotonicMs() <= gatherUntilMs) continue;
@@ -213,6 +222,24 @@ class ChangeStream implements CursorSource {
       }
       if (this.#feeds.hasEnding && runtime.monotonicMs() > endMs) return [];
       await operation.pause();
+    }
+  }
+
+  /** Returns false if a shard is too busy. The stream then lags: it keeps its position, and reads again. */
+  async #readFeeds(feeds: readonly CollectionFeed[], round: number, times: PageTimes): Promise<boolean> {
+    try {
+      if (this.#feeds.isWide) await this.#readMarked(feeds, round, times);
+      else await inGroups(feeds, (feed) => feed.read(this.#operation, round, times));
+      this.#lateSinceMs = undefined;
+      return true;
+    } catch (error) {
+      if (!isEngineError(error, 'RequestTimeout') && !isOverload(error)) throw error;
+      const { runtime } = this.#operation.services;
+      this.#lateSinceMs ??= runtime.monotonicMs();
+      if (runtime.monotonicMs() > this.#lateSinceMs + LATE_MS_MAX)
+        throw new MongoError('HostUnreachable', 'A shard has not answered for a minute');
+      await sleep(runtime, STALL_POLL_MS);
+      return false;
     }
   }
 
@@ -234,7 +261,7 @@ class ChangeStream implements CursorSource {
    */
   #merge(events: Doc[]): boolean {
     const nowMs = this.#operation.services.runtime.nowMs();
-    while (!this.#isInvalidated && events.length < EVENTS_MAX) {
+    while (!this.#isInvalidated && this.#eventCount < EVENTS_MAX) {
       if (events.length * this.#tokenLength > TOKENS_LENGTH_MAX) break;
       const feeds = this.#feeds.all;
       let first: { feed: CollectionFeed; pending: Pending } | undefined;
@@ -254,7 +281,7 @@ class ChangeStream implements CursorSource {
           this.#droppedSince = { ...dropped, round: this.#round + 1 };
         if (feeds.some(({ needsRead, emptyRound }) => needsRead && emptyRound < this.#droppedSince.round))
           return true;
-        events.push(...this.#dropDatabase(dropped));
+        events.push(...this.#admitted(this.#dropDatabase(dropped)));
         continue;
       }
       if (first === undefined) break;
@@ -262,9 +289,15 @@ class ChangeStream implements CursorSource {
       if (feeds.some(({ needsRead, emptyRound }) => needsRead && emptyRound < round)) return true;
       if (feeds.some((feed) => feed.next === undefined && (feed.ending?.untilMs ?? Infinity) <= timeMs))
         break;
-      events.push(...this.#deliver(first.feed, first.pending));
+      const delivered = this.#deliver(first.feed, first.pending);
+      events.push(...(first.pending.kind === 'write' ? delivered : this.#admitted(delivered)));
     }
     return false;
+  }
+
+  #admitted(events: Doc[]): Doc[] {
+    this.#eventCount += events.length;
+    return events.filter((event) => this.#options.stages.admits(event));
   }
 
   #deliver(feed: CollectionFeed, pending: Pending): Doc[] {
@@ -278,9 +311,11 @@ class ChangeStream implements CursorSource {
     if (pending.kind === 'write') {
       if (!isWatched) return [];
       this.#writeKey = keyAfter(this.#writeKey, pending.key);
-      const token = this.#token(this.#writeKey, 'event');
-      const event = changeEvent(collection as Collection, subject, pending.row, token, shown);
-      return event ? [event] : [];
+      if (this.#writeKey > this.#key) this.#key = this.#writeKey;
+      const event = changeEvent(collection as Collection, subject, pending.row, shown);
+      return this.#admitted(event ? [event] : []).map((shared) =>
+        new Map(shared).set('_id', this.#token(this.#writeKey, 'event')),
+      );
     }
     // A rename is dated by the end of its old name, which orders it among the other events.
     const change = { ...pending.change, timeMs: pending.timeMs };

@@ -13,7 +13,6 @@
  * the writes under the new name until the rename is due, returns to the first of them, and then passes over
  * those under the old name. The resume token has both marks.
  */
-import { createHash } from 'node:crypto';
 import {
   DROPPED_KEEP_MS_MAX,
   type FormerName,
@@ -29,9 +28,8 @@ import { creationOf, historyOf } from '../catalog/definition-history.ts';
 import { collectionNameOf } from '../catalog/namespace.ts';
 import type { Operation } from '../operation.ts';
 import type { ChangeRow } from './change-event.ts';
-import { batchFrom, type PageTimes, readPage } from './collection-pages.ts';
-import { type EventKey, firstKeyAt, unixMsOfKey } from './event-key.ts';
-import { keyCounter } from './feed-rows.ts';
+import { nextBatch, type PageTimes, type StreamBatch } from './collection-pages.ts';
+import { type EventKey, firstKeyAt } from './event-key.ts';
 import { seenText } from './resume-token.ts';
 import {
   type CollectionPosition,
@@ -42,9 +40,6 @@ import {
 
 /** An idle collection is still read this often, so that its etag stays within the change feed's retention. */
 const QUIET_MS_MAX = 30_000;
-
-const identityOf = ({ current, metadata: { id, timeMs } }: ChangeRow): string =>
-  JSON.stringify([current.id ?? id, current._etag, timeMs]);
 
 /**
  * A change that awaits delivery. `round` is the first round of reads that began after the stream knew of it.
@@ -86,8 +81,8 @@ export class CollectionFeed {
   #purged: PurgedName | undefined;
   #writes: PendingWrite[] = [];
   #definitions: PendingDefinition[] = [];
-  /** `#etag` and `#seen` give the change feed position after the last of `#writes`. */
-  #etag = '';
+  /** `#end` and `#seen` give the change feed position after the last of `#writes`. */
+  #end: Pick<StreamBatch, 'etag' | 'place' | 'seenText'> | undefined;
   #seen: Positions | undefined;
   /** Caches the last result of `#hasRead`, which is slow for many ranges. */
   #judged: { readonly name: FormerName; readonly seen: Positions; readonly isRead: boolean } | undefined;
@@ -331,24 +326,16 @@ export class CollectionFeed {
   /** Reads the next batch of writes. `mark` is the collection's `ShardMarks` value from before this read. */
   async read(operation: Operation, round: number, times: PageTimes, mark?: number): Promise<void> {
     this.#quiet = undefined;
-    const page = await readPage(this, operation, this.#own.etag, times);
-    const batch = page && (await batchFrom(this, operation, page));
-    if (page === undefined || batch === undefined) return;
+    const source = { collection: this.collection as Collection, position: this.position };
+    const batch = await nextBatch(operation, source, this.#end, times);
+    if (batch === undefined) return;
     const resumedDigest = this.#own.delivered;
     const start = this.#own.startKey ?? '';
-    const hash = createHash('sha1');
-    const keyOf = keyCounter();
-    for (const one of batch.rows) {
-      const { row } = one;
-      hash.update(identityOf(row));
-      const digest = hash.copy().digest('base64url');
-      const key = keyOf(one);
+    for (const { row, digest, key, timeMs } of batch.rows) {
       if (digest === resumedDigest) this.#writes = [];
-      else if (key >= start)
-        this.#writes.push({ kind: 'write', row, digest, key, timeMs: unixMsOfKey(key), round: round + 1 });
-      operation.work.matchedBytes += one.bytes;
+      else if (key >= start) this.#writes.push({ kind: 'write', row, digest, key, timeMs, round: round + 1 });
     }
-    this.#etag = batch.etag;
+    this.#end = { etag: batch.etag, place: batch.place, seenText: batch.seenText };
     this.#seen = batch.seen;
     if (batch.rows.length > 0) {
       if (this.#writes.length === 0) this.#endPage();
@@ -360,15 +347,18 @@ export class CollectionFeed {
     // delivered. And storing an etag would imply that a pending `create` event was delivered.
     if (resumedDigest !== undefined || this.#definitions[0]?.change.type === 'create') return;
     this.#endPage();
-    const isPastStart = !page.isModified && start <= firstKeyAt(operation.services.clock.now + 1);
+    const isPastStart = !batch.isModified && start <= firstKeyAt(operation.services.clock.now + 1);
     if (isPastStart && this.#own.rewindEtag === undefined) this.#update({ startKey: undefined });
-    if (mark !== undefined && !page.isModified && this.#definitions.length === 0)
+    if (mark !== undefined && !batch.isModified && this.#definitions.length === 0)
       this.#quiet = { mark, untilMs: operation.services.runtime.monotonicMs() + QUIET_MS_MAX };
   }
 
   #endPage(): void {
-    const seen = this.#seen === undefined ? this.#own.seen : seenText(this.#seen);
-    this.#update({ etag: this.#etag, seen, delivered: undefined });
+    this.#update({
+      etag: this.#end?.etag,
+      seen: this.#end?.seenText ?? this.#own.seen,
+      delivered: undefined,
+    });
   }
 }
 

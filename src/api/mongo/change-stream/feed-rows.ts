@@ -5,11 +5,13 @@
  * by its *turn* (a run of writes to one collection) and its number. The turns are stored in the `result` of
  * the commit's retry record. An ordered insert has such a record too, but is no transaction.
  */
+
+import { createHash } from 'node:crypto';
 import { type Doc, decodeDocument } from '../bson/index.ts';
 import { turnOf } from '../session/turns.ts';
 import { isInsertResult } from '../write/inserted-positions.ts';
 import { type ChangeRow, clusterTimeOf } from './change-event.ts';
-import { type EventKey, eventKey } from './event-key.ts';
+import { type EventKey, eventKey, unixMsOfKey } from './event-key.ts';
 
 export interface FeedRow {
   /** It has a `commit` only if a transaction made the write. */
@@ -36,7 +38,7 @@ export function parseRows(texts: readonly (Buffer | string)[]): FeedRow[] {
  * Returns a function that takes rows in the order of their delivery, and returns their keys. The keys of one
  * transaction rise, also from one range to the next.
  */
-export function keyCounter(): (row: FeedRow) => EventKey {
+function keyCounter(): (row: FeedRow) => EventKey {
   let commit = { name: '', writes: 0, turn: 0 };
   return ({ row, result }) => {
     const time = clusterTimeOf(row);
@@ -46,4 +48,23 @@ export function keyCounter(): (row: FeedRow) => EventKey {
     commit.turn = Math.max(commit.turn, turnOf(result, commit.writes));
     return eventKey(time, commit.turn, commit.writes++);
   };
+}
+
+/** A row in its batch. The streams that share the batch share this object. */
+export interface KeyedRow {
+  readonly row: ChangeRow;
+  readonly key: EventKey;
+  readonly timeMs: number;
+  /** Of the batch's rows up to this one; see `CollectionPosition.delivered`. */
+  readonly digest: string;
+}
+
+export function keyedRows(rows: readonly FeedRow[]): KeyedRow[] {
+  const hash = createHash('sha1');
+  const keyOf = keyCounter();
+  return rows.map((one) => {
+    const [{ row }, key] = [one, keyOf(one)];
+    hash.update(JSON.stringify([row.current.id ?? row.metadata.id, row.current._etag, row.metadata.timeMs]));
+    return { row, key, timeMs: unixMsOfKey(key), digest: hash.copy().digest('base64url') };
+  });
 }

@@ -22,6 +22,7 @@ export interface Batch {
   readonly rows: readonly FeedRow[];
   readonly etag: string;
   readonly seen?: Positions | undefined;
+  readonly isPastStart?: boolean | undefined;
 }
 
 /**
@@ -37,8 +38,8 @@ interface Placed extends FeedRow {
   readonly order: EventKey;
 }
 
-export function batchOf({ rows, etag, seen }: ChangeResult): Batch {
-  return { rows: parseRows(rows), etag, seen };
+export function batchOf({ rows, etag, seen, isPastStart }: ChangeResult): Batch {
+  return { rows: parseRows(rows), etag, seen, isPastStart };
 }
 
 export function rangeCountOf({ seen = {} }: Pick<Batch, 'seen'>): number {
@@ -76,7 +77,7 @@ class Pass {
   untilMs: number;
   /** Sorted. */
   rows: Placed[] = [];
-  end: Pick<Batch, 'etag' | 'seen'> | undefined;
+  end: Omit<Batch, 'rows'> | undefined;
   /** False once `end` is past rows that were left out, or a split has changed the ranges. */
   isValid = true;
   readonly #ranks: ReadonlyMap<string, number>;

@@ -1,8 +1,10 @@
 import { type Doc, firstName, isDoc, keyOf, type MaybeValue, MongoError } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
+import { compileFilter, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import { type Batches, runPipeline } from '../pipeline/index.ts';
 import { batchesOf } from '../query/aggregation.ts';
+import { filterFields } from '../query/covered-fields.ts';
 import { pipelineContext } from '../query/pipeline-context.ts';
 import { decodeFragmentToken, type FragmentPosition, splitEvent } from './large-events.ts';
 
@@ -29,6 +31,18 @@ function endsWithSplit(stages: readonly Doc[]): boolean {
   return true;
 }
 
+/** The filters of the first `$match` stages, as far as they do not read the resume token. */
+function leadingFilters(stages: readonly Doc[]): Doc[] {
+  const filters: Doc[] = [];
+  for (const stage of stages) {
+    const filter = stage.get('$match');
+    const fields = isDoc(filter) ? filterFields(filter, []) : undefined;
+    if (fields === undefined || [...fields].some((field) => /^_id(\.|$)/.test(field))) break;
+    filters.push(filter as Doc);
+  }
+  return filters;
+}
+
 export class StreamStages {
   readonly splits: boolean;
   /**
@@ -36,15 +50,21 @@ export class StreamStages {
    */
   readonly options: Fields;
   readonly #run: (events: Doc[]) => Batches;
+  readonly #matchers: readonly Matcher[];
   readonly #resumed: FragmentPosition | undefined;
   #hasEvents = false;
 
   constructor(operation: Operation, stages: readonly Doc[], options: Fields) {
     this.splits = endsWithSplit(stages);
     const others = this.splits ? stages.slice(0, -1) : stages;
-    const context = pipelineContext(operation, operation.contextFor(undefined));
-    this.#run = (events) => runPipeline(others, batchesOf(events), context);
-    this.#run([]);
+    const evaluation = operation.contextFor(undefined);
+    const context = pipelineContext(operation, evaluation);
+    // This throws for invalid stages.
+    runPipeline(others, batchesOf([]), context);
+    const filters = leadingFilters(others);
+    const rest = others.slice(filters.length);
+    this.#matchers = filters.map((filter) => compileFilter(filter, evaluation));
+    this.#run = (events) => runPipeline(rest, batchesOf(events), context);
     const refused = others.map(firstName).find((name) => !PERMITTED.includes(name ?? ''));
     if (refused)
       throw new MongoError('IllegalOperation', `${refused} is not permitted in a $changeStream pipeline`);
@@ -67,9 +87,20 @@ export class StreamStages {
     return this.#hasEvents ? undefined : this.#resumed?.token;
   }
 
-  /** `before` is the token of the position before the events. Only a stream that `splits` needs it. */
+  /**
+   * Runs the first `$match` stages. They need no resume token, which costs more than the rest of an event.
+   */
+  admits(event: Doc): boolean {
+    return this.#matchers.every((matcher) => matcher.test(event));
+  }
+
+  /**
+   * Runs the other stages on admitted events. `before` is the token of the position before the events. Only a
+   * stream that `splits` needs it.
+   */
   async apply(events: Doc[], before: MaybeValue): Promise<Doc[]> {
-    this.#hasEvents ||= events.length > 0;
+    if (events.length === 0) return events;
+    this.#hasEvents = true;
     const positions = new Map(events.map((event, at) => [keyOf(event.get('_id') ?? null), at]));
     const results: Doc[] = [];
     for await (const batch of this.#run(events))
