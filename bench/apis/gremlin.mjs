@@ -66,7 +66,6 @@ function operationsOver(vertices) {
         .count(scope.local)
         .toList(),
   };
-  // Each write empties Orrery's cache of hops, which serves the rows that only read.
   const write = (g, n) => person(g, n).property('seen', n).iterate();
   const mix = [write, vertex, twoHops, vertex, twoHops, group, vertex, twoHops, vertex, fourHops];
   const mixed = {

@@ -88,6 +88,7 @@ export type {
   NearestScan,
   PartitionScope,
   PutChange,
+  ReadManyRequest,
   ReadManyResult,
   Retried,
   RetryRequest,
@@ -97,6 +98,7 @@ export type {
 } from './model-operations.ts';
 export type { FenceCopy } from './models/attempt-fences.ts';
 export { mapScanPage } from './models/column-page.ts';
+export type { PartitionVersion } from './models/container-versions.ts';
 export { nearestRows } from './models/nearest-scan.ts';
 export type { IndexTraits, SortedBranch, SortedRequest } from './models/sorted-request.ts';
 export { defineItems, isReadOperation, operationOf } from './operations.ts';

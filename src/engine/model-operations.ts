@@ -40,6 +40,7 @@ import type {
   RequestContext,
   ResultHead,
 } from './messages.ts';
+import type { PartitionVersion } from './models/container-versions.ts';
 import type { SortedOutcome, SortedRequest } from './models/sorted-request.ts';
 
 /** One version of an item. */
@@ -202,8 +203,10 @@ interface InTransaction {
 export interface ReadManyRequest extends RequestContext, InTransaction {
   readonly path: ContainerPath;
   readonly keys: readonly { readonly partitionKey: PartitionKey; readonly id: string }[];
-  /** Asks for `ReadManyResult.version` in place of keys. A request's repeated checks are not charged. */
+  /** Asks for `ReadManyResult.versions` in place of keys. A request's repeated checks are not charged. */
   readonly version?: 'first' | 'repeated' | undefined;
+  /** With `version`: the counts of the versions that the caller has, by their names. */
+  readonly knownCounts?: Readonly<Record<string, number>> | undefined;
   /** With `version`: the keys that the router expects in this shard; see `RetryRequest.epkRanges`. */
   readonly epkRanges?: readonly EpkRange[];
 }
@@ -213,11 +216,8 @@ export interface ReadManyResult extends FeedResult {
   readonly rows: readonly Buffer[];
   /** For each row, the index of its key. */
   readonly keyIndexes: readonly number[];
-  /**
-   * If two reads give the same version, every read between them has seen the same items of the container.
-   * Undefined if the engine cannot promise that, for example because items expire.
-   */
-  readonly version?: string | undefined;
+  /** One for each partition. Undefined if they cannot tell of every change, as when items expire. */
+  readonly versions?: readonly PartitionVersion[] | undefined;
 }
 
 export interface PathOrder {

@@ -93,6 +93,7 @@ export {
   openConflicts,
 } from './read/open-conflicts.ts';
 export type { SourceView } from './read/partition-source.ts';
+export type { ItemChange } from './read/recent-changes.ts';
 export { storedItemBytes, storedItems } from './read/stored-items.ts';
 export type { PartitionTable, ReplicatedPartition } from './replicated-partition.ts';
 export {

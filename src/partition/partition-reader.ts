@@ -9,6 +9,8 @@ import type { Position } from './codec/record.ts';
 import type { KeyDeletions } from './deletion/key-deletions.ts';
 import type { StoredViews } from './flush/stored-views.ts';
 import type { PartitionIndexes } from './indexing/partition-indexes.ts';
+import type { EarlierVersions } from './read/earlier-versions.ts';
+import type { RecentChanges } from './read/recent-changes.ts';
 import type { ReplicatedPartition } from './replicated-partition.ts';
 import type { ExpiryRule } from './ttl/expiry.ts';
 import type { PreparedParts } from './two-phase/prepared-parts.ts';
@@ -44,6 +46,8 @@ export interface PartitionReader
   readonly deletions: KeyDeletions;
   readonly retries: RetryTable;
   readonly prepared: PreparedParts;
+  readonly versions: Pick<EarlierVersions, 'open'> | undefined;
+  readonly recent: Pick<RecentChanges, 'count' | 'after'>;
   readonly isEnded: boolean;
   /** @throws DatabaseError the reason why the partition has ended, if it has. */
   demandOpen(): void;

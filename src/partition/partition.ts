@@ -27,6 +27,7 @@ import { familyIn, holds } from './host/split-lineage.ts';
 import { PartitionIndexes } from './indexing/partition-indexes.ts';
 import type { FlushablePartition, PartitionListeners, PartitionWriter } from './partition-interfaces.ts';
 import type { PartitionOptions } from './partition-options.ts';
+import { RecentChanges } from './read/recent-changes.ts';
 import type { ReplicatedPartition } from './replicated-partition.ts';
 import { ExpiryRule } from './ttl/expiry.ts';
 import { PreparedParts } from './two-phase/prepared-parts.ts';
@@ -60,6 +61,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   readonly retries: RetryTable;
   readonly prepared: PreparedParts;
   readonly replay: ReplayRules;
+  readonly recent = new RecentChanges();
 
   constructor(options: PartitionOptions & PartitionListeners) {
     this.number = options.number;
@@ -79,6 +81,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       onReplaced: (key, old, now, isNew) => {
         if (now !== undefined) this.deletions.note(key, now.incarnation);
         options.versions?.note(this, key, this.deletions.ends(key, old?.incarnation) ? undefined : old, now);
+        this.recent.note(old, now);
         if (old !== now) this.indexes.vectors?.note(this.applied.lsn, old?.incarnation, now?.incarnation);
         options.onDirty(this, now?.body.length ?? 0, isNew ? (old ? 'changed' : 'created') : 'waiting');
       },
@@ -111,6 +114,10 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       if (states.size > 0) this.indexes.rebuildAfter(() => this.items.restore(states));
     });
     options.clock.resumeAfter(this.stored.position.time);
+  }
+
+  get versions(): PartitionWriter['versions'] {
+    return this.#options.versions;
   }
 
   get family(): PartitionNumber {

@@ -1,29 +1,39 @@
 /**
- * Gives the visible state of partitions a *version*: a string that changes whenever their items may have. A
- * caller that gets the same version twice knows that all its reads in between saw one state, without holding
- * a snapshot. A partition's version is built from its LSN, the position of the last entry in its log.
+ * Gives the visible state of each partition a *version*, which counts the changes of its items. A cache sends
+ * the versions that it has, and gets the changes since then.
  */
-import type { PartitionReader } from '../../partition/index.ts';
+import type { ItemChange, PartitionReader } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 
-/** An LSN means something only in one region's log, so each opened partition gets a name of its own. */
+export interface PartitionVersion {
+  /** Counts are comparable only under one name. A restart, a move, a split and a rollback change it. */
+  readonly name: string;
+  readonly count: number;
+  /** The last changes up to `count`: those that the caller lacks, or none if the partition lacks some too. */
+  readonly changes: readonly ItemChange[];
+}
+
 const names = new WeakMap<PartitionReader, string>();
 
-/** Undefined while a write is in flight, and if the visible items can change without a log entry. */
-function versionOfPartition(partition: PartitionReader, runtime: Runtime): string | undefined {
-  partition.demandOpen();
-  const { lsn, fenceGeneration } = partition.applied;
-  if (lsn !== partition.durable.lsn || partition.expiry.hides || partition.rollback.isDue) return undefined;
-  const name = names.get(partition) ?? runtime.uuid();
-  names.set(partition, name);
-  return `${name}:${fenceGeneration}:${lsn}`;
+/** Whether the visible items can change without a write to each. */
+function changesSilently({ expiry, rollback, deletions }: PartitionReader): boolean {
+  return expiry.hides || rollback.isDue || deletions.inForce.length > 0;
 }
 
-/** Undefined if any part has no version. */
-export function joinVersions(versions: readonly (string | undefined)[]): string | undefined {
-  return versions.includes(undefined) ? undefined : versions.join();
-}
-
-export function versionOf(partitions: readonly PartitionReader[], runtime: Runtime): string | undefined {
-  return joinVersions(partitions.map((partition) => versionOfPartition(partition, runtime)));
+/** Resolves once the versions are durable. `known` has the caller's counts by name. */
+export async function versionsOf(
+  partitions: readonly PartitionReader[],
+  known: Readonly<Record<string, number>>,
+  runtime: Runtime,
+): Promise<PartitionVersion[] | undefined> {
+  for (const partition of partitions) partition.demandOpen();
+  if (partitions.some(changesSilently)) return undefined;
+  const versions = partitions.map((partition) => {
+    if (!names.has(partition)) names.set(partition, runtime.uuid());
+    const name = `${names.get(partition)}:${partition.applied.fenceGeneration}`;
+    const { count } = partition.recent;
+    return { name, count, changes: partition.recent.after(known[name] ?? count) };
+  });
+  await Promise.all(partitions.map((partition) => partition.settled(partition.applied.lsn)));
+  return versions;
 }

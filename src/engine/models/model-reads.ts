@@ -49,7 +49,7 @@ import type { TokenSeal } from '../requests/token-seal.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
 import type { PreparedTransactions } from '../transactions/prepared-transactions.ts';
 import type { AttemptFences } from './attempt-fences.ts';
-import { versionOf } from './container-versions.ts';
+import { versionsOf } from './container-versions.ts';
 import { scanDistinct } from './distinct-scan.ts';
 import { compileRegex } from './filter-regex.ts';
 import { scanInKeyOrder } from './key-order-scan.ts';
@@ -162,12 +162,12 @@ export class ModelReads {
     // At this level a read between two versions may be served by another region, which can be behind.
     const isBounded = directory.state.consistency.level === 'BoundedStaleness';
     const partitions = parts.map(({ partition }) => partition);
+    const versions = isBounded ? undefined : await versionsOf(partitions, request.knownCounts ?? {}, runtime);
     const head = this.#headOf(handle, parts, request.version === 'first' ? scanCharge(0, 0, 0) : 0);
-    const version = isBounded ? undefined : versionOf(partitions, runtime);
     return Object.assign(head, {
       rows: [],
       keyIndexes: [],
-      version,
+      versions,
       continuation: undefined,
       metrics: undefined,
     });

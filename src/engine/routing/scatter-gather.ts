@@ -7,7 +7,6 @@ import type { EpkRange } from '../../resource/index.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import type { ContainerPath, ContainerUsage } from '../messages.ts';
 import type { ReadManyRequest, ReadManyResult, RetryRequest, RetryResult } from '../model-operations.ts';
-import { joinVersions } from '../models/container-versions.ts';
 import { roundCharge } from '../requests/charge.ts';
 import type { Addressed } from './shard-calls.ts';
 import { type ShardRouter, shardFor } from './shard-router.ts';
@@ -91,7 +90,9 @@ async function readVersion(router: ShardRouter, request: ReadManyRequest): Promi
   );
   return {
     ...(answers[0] as ReadManyResult),
-    version: joinVersions(answers.map(({ version }) => version)),
+    versions: answers.every(({ versions }) => versions)
+      ? answers.flatMap(({ versions = [] }) => versions)
+      : undefined,
     sessionToken: answers.map(({ sessionToken }) => sessionToken).join(','),
     charge: roundCharge(answers.reduce((sum, { charge }) => sum + charge, 0)),
   };

@@ -5,13 +5,16 @@
 import { sameDot } from '../../causality/index.ts';
 import type { Incarnation, StoredPut } from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import type { PartitionReader } from '../partition-reader.ts';
 
 const BYTES_MAX = 128 << 20;
 const VERSION_OVERHEAD_BYTES = 200;
 const SNAPSHOTS_MAX = 20_000;
 
-type Source = Pick<PartitionReader, 'applied' | 'holds'>;
+/** A partition. */
+interface Source {
+  readonly applied: { readonly lsn: number };
+  holds(key: ItemKey): boolean;
+}
 
 /** An item that has changed since a snapshot. */
 export interface ChangedItem {

@@ -4,7 +4,7 @@
  */
 import { isSharedDouble } from '../../../base/index.ts';
 import { ANY_ELEMENT, type Filter, type FilterPath, type PartitionKey } from '../../../resource/index.ts';
-import type { Predicate } from '../language/predicate.ts';
+import { Predicate } from '../language/predicate.ts';
 import {
   isRounded,
   isScalar,
@@ -20,6 +20,21 @@ import type { Layout } from './layout.ts';
 export interface Condition {
   readonly name: string;
   readonly predicate?: Predicate | undefined;
+  /** The name is that of a field of the stored item, which need not be a property. */
+  readonly isField?: true;
+  /** In place of a name: the element must meet all conditions of one of these lists. */
+  readonly anyOf?: readonly (readonly Condition[])[];
+}
+
+/** The condition that an edge, followed in the direction, leads to one of these ids. */
+export function farEndAmong(direction: 'out' | 'in', ids: Scalar[]): Condition {
+  const name = direction === 'out' ? '_sink' : '_vertexId';
+  return { name, predicate: new Predicate('within', ids), isField: true };
+}
+
+/** The fields that the conditions read. */
+export function namesIn(conditions: readonly Condition[]): string[] {
+  return conditions.flatMap(({ name, anyOf }) => (anyOf ? namesIn(anyOf.flat()) : name));
 }
 
 const TEXT_PLACES = new Map<string, 'start' | 'end' | 'anywhere'>([
@@ -80,7 +95,12 @@ function lower(path: FilterPath, predicate: Predicate): Filter | undefined {
 }
 
 export function filtersOf(conditions: readonly Condition[], isEdge: boolean): Filter[] {
-  return conditions.flatMap(({ name, predicate }): Filter | [] => {
+  return conditions.flatMap(({ name, predicate, anyOf }): Filter | [] => {
+    if (anyOf !== undefined) {
+      const branches = anyOf.map((all) => filtersOf(all, isEdge));
+      if (branches.some(({ length }) => length === 0)) return [];
+      return { kind: 'or', terms: branches.map((terms) => ({ kind: 'and', terms })) };
+    }
     // An item without a label counts as 'vertex', and the index cannot find it by that label.
     if (name === 'label' && predicate?.test('vertex') !== false) return [];
     if (predicate === undefined) return { kind: 'defined', path: [name] };
@@ -96,7 +116,11 @@ export function conditionsKey(conditions: readonly Condition[]): string {
   const textOf = ({ name, operand, terms }: Predicate): string =>
     `${name}(${terms.length > 0 ? terms.map(textOf) : keyOf(operand)})`;
   return conditions
-    .map(({ name, predicate }) => `${keyOf(name)} ${predicate ? textOf(predicate) : ''}`)
+    .map(({ name, predicate, isField, anyOf }) =>
+      anyOf
+        ? `[${anyOf.map(conditionsKey).join('|')}]`
+        : `${isField ? name : keyOf(name)} ${predicate ? textOf(predicate) : ''}`,
+    )
     .join();
 }
 
@@ -106,9 +130,16 @@ export function isLoose(condition: Condition, isEdge: boolean): boolean {
   return name === 'and' || name === 'or' || filtersOf([condition], isEdge).length === 0;
 }
 
+/** Whether the condition's index filter may find only a few of all vertices. */
+export function isSelective(condition: Condition): boolean {
+  return filtersOf([condition], false).some(({ kind }) => kind !== 'defined');
+}
+
 /** The values to which the conditions restrict a field, if they do. */
 export function pinnedValues(conditions: readonly Condition[], field: string): Scalar[] | undefined {
-  for (const { name, predicate } of conditions) {
+  for (const { name, predicate, anyOf } of conditions) {
+    const branches = anyOf?.map((all) => pinnedValues(all, field));
+    if (branches?.every((values) => values !== undefined)) return [...new Set(branches.flat())];
     const values = name === field && predicate && listedValues(predicate);
     if (values) return values;
   }

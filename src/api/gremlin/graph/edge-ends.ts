@@ -17,6 +17,8 @@ export interface EdgeSource {
   /** Takes at most `READ_ITEMS` keys. */
   readRows(keys: readonly ItemKey[]): Promise<{ readonly rows: readonly Buffer[] }>;
   isVisible(edge: Edge): boolean;
+  /** Called for each edge that is left out. */
+  onHidden(item: JsonObject): void;
 }
 
 /** Loads both ends of each edge, and skips an edge that lacks one: another region may have dropped it. */
@@ -52,7 +54,11 @@ export async function edgesOfRows(graph: EdgeSource, rows: readonly Buffer[]): P
     if (graph.isVisible(edge)) edges.push(known.keepsIdentity ? known.remember(edge, bytes) : edge);
     edge.bytes = bytes;
   }
-  return tombstones.size === 0 ? edges : withoutDropped(graph, edges, tombstones);
+  const shown = tombstones.size === 0 ? edges : await withoutDropped(graph, edges, tombstones);
+  if (shown.length === stored.length) return shown;
+  const items = new Set(shown.map(({ item }) => item));
+  for (const { item } of stored) if (!items.has(item)) graph.onHidden(item);
+  return shown;
 }
 
 /**

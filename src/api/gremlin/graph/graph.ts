@@ -21,7 +21,15 @@ import { Edge, type Element, Vertex } from '../language/values.ts';
 import type { Budget } from '../traversal/budget.ts';
 import { GROWTH } from '../traversal/demand.ts';
 import { CacheAccess } from './cache-access.ts';
-import { type Condition, filtersOf, isLoose, pinnedPartitions, pinnedValues } from './conditions.ts';
+import {
+  type Condition,
+  farEndAmong,
+  filtersOf,
+  isLoose,
+  namesIn,
+  pinnedPartitions,
+  pinnedValues,
+} from './conditions.ts';
 import { EarlyLookups } from './early-lookups.ts';
 import { type EdgeSource, edgesOfRows, READ_ITEMS } from './edge-ends.ts';
 import type { HopCache } from './hop-cache.ts';
@@ -32,11 +40,22 @@ import { ReadSet } from './read-set.ts';
 import type { ScanScheduler } from './scan-scheduler.ts';
 
 const PAGE_ITEMS = 1_000;
+/** A hop reads this many edges, and a few more for each vertex, before it searches for its `FarEnds`. */
+const PROBED_EDGES = { base: 64, perVertex: 8 };
 const FILTERS_KEPT = 8;
 const IS_EDGE: Filter = { kind: 'equals', path: ['_isEdge'], value: true };
 const IS_VERTEX: Filter = { kind: 'missing', path: ['_isEdge'] };
 
 export type Direction = 'out' | 'in';
+
+/**
+ * Conditions that the caller will test on the far vertices of some edges. If the edges prove many and such
+ * vertices few, the scan goes on with only the edges that lead to those, and sets `isNarrowed`.
+ */
+export interface FarEnds {
+  readonly conditions: readonly Condition[];
+  isNarrowed: boolean;
+}
 
 /** One engine read, as `executionProfile()` reports it. */
 export interface StoreOperation {
@@ -67,6 +86,7 @@ export class Graph {
   /** The cache of neighbours that requests share. Undefined unless `useCache` has switched it on. */
   hops: CacheAccess | undefined;
   onRead: ((operation: StoreOperation) => void) | undefined;
+  readonly #resources: Engine['resources'];
   readonly #budget: Budget;
   readonly #scans: ScanScheduler;
   readonly #early: EarlyLookups;
@@ -82,6 +102,7 @@ export class Graph {
     this.#scans = scans;
     this.layout = new Layout(engine.resources.containerOf(path).definition.partitionKey);
     this.items = engine.items;
+    this.#resources = engine.resources;
     this.path = path;
     this.#budget = budget;
     this.known = new KnownElements(budget);
@@ -94,13 +115,19 @@ export class Graph {
    */
   useCache(cache: HopCache): void {
     if (this.scope.length > 0 || this.layout.systemProperties.size > 0) return;
-    this.hops = new CacheAccess(cache, async (isRepeated) => {
-      const request = { path: this.path, keys: [], version: isRepeated ? 'repeated' : 'first' } as const;
-      const result = await this.steps.read(() => this.items.readMany(request));
-      this.charge += result.charge;
-      // Forget the elements read so far: they may be of an earlier version, and must not enter the cache.
-      if (!isRepeated) this.known.clear();
-      return result;
+    const { layout, known, path } = this;
+    this.hops = new CacheAccess({
+      cache,
+      containerRid: this.#resources.containerOf(path).rid,
+      layout,
+      known,
+      readVersions: async ({ version, knownCounts }) => {
+        const result = await this.steps.read(() =>
+          this.items.readMany({ path, keys: [], version, knownCounts }),
+        );
+        this.charge += result.charge;
+        return result;
+      },
     });
   }
 
@@ -165,11 +192,11 @@ export class Graph {
    */
   async *#matches(
     isEdge: boolean,
-    pages: AsyncIterable<ScanResult>,
+    pages: AsyncIterable<ScanResult> | Iterable<ScanResult>,
     conditions: readonly Condition[],
     isCandidate: (element: Element) => boolean,
   ): AsyncGenerator<Element[]> {
-    let isTracked = this.#tracksReads && conditions.some(({ name }) => !this.layout.isFixed(name));
+    let isTracked = this.#tracksReads && namesIn(conditions).some((name) => !this.layout.isFixed(name));
     const returned = new Set<string>();
     for await (const { rows } of pages) {
       const elements = await this.#elements(isEdge, this.#screened(isEdge, rows, conditions));
@@ -196,7 +223,7 @@ export class Graph {
     if (this.#tracksReads || this.known.keepsIdentity) return rows;
     const conditions = [...this.scope, ...own];
     if (!conditions.some((condition) => isLoose(condition, isEdge))) return rows;
-    const fields = fieldExtractor(conditions.map(({ name }) => name));
+    const fields = fieldExtractor(namesIn(conditions));
     fields.expect(rows);
     return rows.filter((row) => {
       const element = partialElement(isEdge, fields.read(row));
@@ -212,7 +239,7 @@ export class Graph {
   async *findCovered(own: readonly Condition[], names: readonly string[]): AsyncGenerator<Element[]> {
     const conditions = [...own, ...this.scope];
     if (this.#tracksReads || pinnedValues(conditions, 'id')) return yield* this.find(false, own);
-    const fields = new Set(['_isEdge', ...names, ...conditions.map(({ name }) => name)]);
+    const fields = new Set(['_isEdge', ...names, ...namesIn(conditions)]);
     const columns = { paths: [...fields].map((name) => [name]) };
     const partitions = pinnedPartitions(conditions, this.layout);
     const partitionKey = partitions?.length === 1 ? partitions[0] : undefined;
@@ -262,10 +289,11 @@ export class Graph {
     direction: Direction,
     conditions: readonly Condition[],
     wanted?: number,
+    far?: FarEnds,
   ): AsyncGenerator<Edge[]> {
     const isAdjacent = (edge: Element): boolean =>
       vertices.some(({ key }) => key === (edge as Edge)[direction === 'out' ? 'outV' : 'inV'].key);
-    const pages = this.edgeRows(vertices, direction, conditions, wanted);
+    const pages = this.edgeRows(vertices, direction, conditions, wanted, far);
     return this.#matches(true, pages, conditions, isAdjacent) as AsyncGenerator<Edge[]>;
   }
 
@@ -275,6 +303,7 @@ export class Graph {
     direction: Direction,
     conditions: readonly Condition[],
     wanted = PAGE_ITEMS,
+    far?: FarEnds,
   ): AsyncGenerator<ScanResult> {
     const values = [...new Set(vertices.map(({ id }) => id))];
     const key = vertices[0]?.partitionKey ?? [];
@@ -283,7 +312,48 @@ export class Graph {
       this.layout.isColocated &&
       vertices.every(({ partitionKey }) => samePartitionKey(partitionKey, key));
     const adjacent: Filter = { kind: 'in', path: [direction === 'out' ? '_vertexId' : '_sink'], values };
-    return this.#scan([adjacent, ...filtersOf(conditions, true)], isLocal ? key : undefined, wanted);
+    const terms = [adjacent, ...filtersOf(conditions, true)];
+    const partitionKey = isLocal ? key : undefined;
+    if (far === undefined) return this.#scan(terms, partitionKey, wanted);
+    const probed = PROBED_EDGES.base + PROBED_EDGES.perVertex * vertices.length;
+    const pages = this.#scan(terms, partitionKey, Math.min(wanted, probed));
+    return this.#narrowed(pages, far, probed, (ids, continuation) => {
+      const toIds = filtersOf([farEndAmong(direction, ids)], true);
+      return this.#scan([...terms, ...toIds], partitionKey, wanted, { continuation });
+    });
+  }
+
+  /** No search for far ends loads more vertices than the edges that `pages` has given until then. */
+  async *#narrowed(
+    pages: AsyncIterable<ScanResult>,
+    far: FarEnds,
+    probed: number,
+    continueTo: (ids: string[], continuation: string) => AsyncIterable<ScanResult>,
+  ): AsyncGenerator<ScanResult> {
+    let [count, nextSearch] = [0, probed];
+    for await (const page of pages) {
+      yield page;
+      count += page.count;
+      if (page.continuation === undefined || count < nextSearch) continue;
+      nextSearch = count < PAGE_ITEMS ? PAGE_ITEMS : Infinity;
+      const ids = await this.#fewIds(far.conditions, Math.min(count, PAGE_ITEMS));
+      if (ids === undefined) continue;
+      far.isNarrowed = true;
+      if (ids.length > 0) yield* continueTo(ids, page.continuation);
+      return;
+    }
+  }
+
+  /** The ids of all vertices that may meet the conditions. Undefined unless an index finds few enough. */
+  async #fewIds(conditions: readonly Condition[], countMax: number): Promise<string[] | undefined> {
+    const terms = [...filtersOf(conditions, false), IS_VERTEX];
+    if (this.#resources.missingIndexes(this.path, { kind: 'and', terms }).paths.length > 0) return undefined;
+    const page: ScanResult = (await this.#scan(terms, undefined, countMax).next()).value;
+    if (page.continuation !== undefined) return undefined;
+    const ids: string[] = [];
+    for await (const vertices of this.#matches(false, [page], conditions, () => true))
+      ids.push(...vertices.map(({ id }) => id));
+    return ids;
   }
 
   /** Looks an element up by id alone. Refuses an id that several partitions have. */
@@ -300,16 +370,18 @@ export class Graph {
   }
 
   meets(element: Element, conditions: readonly Condition[]): boolean {
-    return conditions.every(({ name, predicate }) =>
-      this.layout.values(element, name).some((value) => predicate?.test(value) ?? true),
-    );
+    return conditions.every(({ name, predicate, isField, anyOf }) => {
+      if (anyOf !== undefined) return anyOf.some((all) => this.meets(element, all));
+      const values = isField ? [String(element.item[name])] : this.layout.values(element, name);
+      return values.some((value) => predicate?.test(value) ?? true);
+    });
   }
 
   async *#scan(
     terms: Filter[],
     partitionKey: PartitionKey | undefined,
     wanted: number,
-    options: Pick<ScanRequest, 'countOnly' | 'columns'> = {},
+    options: Pick<ScanRequest, 'countOnly' | 'columns' | 'continuation'> = {},
   ): AsyncGenerator<ScanResult> {
     const request: ScanRequest = {
       path: this.path,
@@ -359,6 +431,7 @@ export class Graph {
         readVertices: (keys) => this.read(false, keys),
         readRows: (keys) => this.#readRows(keys),
         isVisible: (edge) => this.meets(edge, this.scope),
+        onHidden: (item) => this.hops?.noteHidden(item),
       };
       return edgesOfRows(graph, rows);
     }

@@ -36,6 +36,11 @@ export class KnownElements {
     this.#cacheBytes = 0;
   }
 
+  /** Makes the request read these elements again. */
+  discard(isOutdated: (element: Element) => boolean): void {
+    for (const [key, element] of this.#cache) if (isOutdated(element)) this.#cache.delete(key);
+  }
+
   forget(key: string): void {
     const known = this.#cache.get(key);
     if (known !== undefined) known.exists = false;

@@ -3,11 +3,12 @@
  * (decision 197) in the graph's first shard, so it ends within seconds if its node fails.
  */
 import { createHash } from 'node:crypto';
+import { WORK_PER_UNIT } from '../../../base/index.ts';
 import { type ContainerPath, isOverload } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Cancel } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
-import { type Budget, WORK_PER_UNIT } from '../traversal/budget.ts';
+import type { Budget } from '../traversal/budget.ts';
 
 const RENEW_MS = 2_000;
 const LOST = Symbol('the shard has lost the lock');

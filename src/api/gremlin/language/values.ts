@@ -226,10 +226,12 @@ export function weigh(value: Value): number {
   let depth = 1;
   for (const member of value instanceof ValueMap ? value.entries().flat() : unfold(value)) {
     bytes += weigh(member);
-    if (typeof member === 'object' && member) depth = Math.max(depth, 1 + (measured.get(member)?.depth ?? 0));
+    if (typeof member === 'object' && member)
+      depth = Math.max(depth, 1 + (measured.get(member)?.depth ?? Number(Array.isArray(member))));
   }
   checkValueSize(bytes, depth);
-  measured.set(value, { bytes, depth });
+  // A short, flat list costs less to weigh again than to remember.
+  if (depth > 1 || !Array.isArray(value) || value.length > 4) measured.set(value, { bytes, depth });
   return bytes;
 }
 

@@ -17,6 +17,7 @@ import {
   perBatch,
   projectRows,
 } from '../traversal/flow.ts';
+import { mayBeLarge } from '../traversal/large-values.ts';
 import { define, modulated, type StepTable, stringsOf } from '../traversal/step.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 import { selection } from './label.ts';
@@ -123,6 +124,7 @@ const dedup = modulated('Scope? String*', ['by'], (step, compiler) => {
     const firsts: Traverser[] = [];
     for (const [at, traverser] of batch.entries()) {
       const value = values[at];
+      if (mayBeLarge(value)) await frame.run.budget.turn();
       const key = value === undefined ? undefined : traverser.keyIn(keyOf(value));
       if (key === undefined || seen.has(key)) continue;
       seen.add(key);

@@ -1,6 +1,7 @@
 /**
  * Steps that read the graph: `V()`, `E()` and *hops*, which follow edges, such as `out()` and `inE()`. The
- * `has()` steps that follow `V()`, `E()` or a hop to edges are pushed down into its index search.
+ * `has()` steps that follow `V()`, `E()` or a hop to edges are pushed down into its index search, and so is
+ * what later filters imply (`pushdown.ts`).
  */
 
 import { rounded } from '../../../base/index.ts';
@@ -36,8 +37,10 @@ import {
 import { define, type StepDefinition, type StepTable, stringsOf } from '../traversal/step.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 import { conditionsOf } from './filter.ts';
-import { CACHED_LIST_MAX, hopOf, hopping, hoppingLazily } from './hop.ts';
+import { CACHED_LIST_MAX, hopping, hoppingLazily } from './hop.ts';
+import { hopOf } from './hop-plan.ts';
 import { growingBarrier, lazyBarrier, MERGED_MAX } from './order.ts';
+import { requirementsOf } from './pushdown.ts';
 
 /** Removes the filters that directly follow a step, and returns their conditions. */
 function takeConditions(following: Step[]): Condition[] {
@@ -138,10 +141,14 @@ async function cachedLookUp(
   const isId = typeof address === 'string';
   const read = `${isEdge ? 'E' : 'V'} by ${isId ? 'id' : 'key'} ${conditionsKey(conditions)}`;
   const key = isId ? address : elementKey(address.partitionKey, address.id);
-  const cached = (await hops.graph())?.lists(read)?.get(key);
+  await hops.catchUp();
+  const cached = hops.get(read, key);
   if (cached !== undefined) return cached;
   const found = await lookUp(run, isEdge, addresses, conditions);
-  if (found.length <= CACHED_LIST_MAX) (await hops.graph())?.put(read, key, found);
+  if (found.length > CACHED_LIST_MAX) return found;
+  await hops.catchUp();
+  const dependsOn = conditions.length > 0 ? 'item' : 'identity';
+  hops.put(read, key, { id: isId ? address : address.id, dependsOn, elements: found });
   return found;
 }
 
@@ -184,6 +191,7 @@ function source(isEdge: boolean): StepDefinition {
   return define('Value*', ({ args }, { run }, { following, isStart, wanted }) => {
     const { graph } = run;
     const conditions = takeConditions(following);
+    if (args.length === 0) conditions.push(...requirementsOf(following).conditions);
     const addresses = args.flatMap((arg) => addressesOf(literal(arg), run));
     const id = soleId(addresses, conditions, graph);
     if (id !== undefined) graph.expectId(id);
@@ -211,7 +219,7 @@ function hop(directions: Direction[], stopsAtEdge: boolean): StepDefinition {
     const conditions = stopsAtEdge ? takeConditions(following) : [];
     if (step.args.length > 0)
       conditions.push({ name: 'label', predicate: new Predicate('within', stringsOf(step)) });
-    const plan = hopOf(directions, conditions, stopsAtEdge);
+    const plan = hopOf(directions, conditions, stopsAtEdge, following);
     const operator = wanted < Infinity ? hoppingLazily(plan, wanted) : hopping(plan);
     // Merge equal traversers between hops, so that their number cannot exceed the number of vertices.
     const merges =

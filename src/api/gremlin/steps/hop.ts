@@ -5,8 +5,7 @@
  * not needed.
  */
 import { fail } from '../errors.ts';
-import { type Condition, conditionsKey } from '../graph/conditions.ts';
-import type { Direction } from '../graph/graph.ts';
+import type { Direction, FarEnds, Graph } from '../graph/graph.ts';
 import { type Edge, type Element, textOf, type Value, Vertex } from '../language/values.ts';
 import type { Holding } from '../traversal/budget.ts';
 import { GROWTH, ReadAhead } from '../traversal/demand.ts';
@@ -20,6 +19,7 @@ import {
   type Operator,
 } from '../traversal/flow.ts';
 import type { Traverser } from '../traversal/traverser.ts';
+import { type Hop, type Side, withLabelledEnds } from './hop-plan.ts';
 
 /** A scan costs about as much as loading this many edges. */
 const EDGES_PER_SCAN = 8;
@@ -30,21 +30,24 @@ export const CACHED_LIST_MAX = 1_000;
 /** The most bytes of items that `hopOne` collects for the cache while it streams a vertex's edges. */
 const CACHED_LIST_BYTES_MAX = 2 ** 20;
 
-interface Hop {
-  /** Each direction, with the name of its lists in the cache. */
-  readonly sides: readonly { readonly direction: Direction; readonly read: string }[];
-  readonly conditions: readonly Condition[];
-  readonly stopsAtEdge: boolean;
+function cachedList({ hops }: Graph, { read, far }: Side, { key }: Vertex): readonly Element[] | undefined {
+  return hops?.get(read, key) ?? (far && hops?.get(far.read, key));
 }
 
-export function hopOf(
-  directions: readonly Direction[],
-  conditions: readonly Condition[],
-  stopsAtEdge: boolean,
-): Hop {
-  const suffix = `${stopsAtEdge ? 'E' : ''} ${conditionsKey(conditions)}`;
-  const sides = directions.map((direction) => ({ direction, read: direction + suffix }));
-  return { sides, conditions, stopsAtEdge };
+const farEndsOf = ({ far }: Side): FarEnds | undefined =>
+  far && { conditions: far.conditions, isNarrowed: false };
+
+/** A list that `far` has narrowed also depends on the vertices that it lacks. */
+function cacheList(
+  { hops }: Graph,
+  side: Side,
+  far: FarEnds | undefined,
+  { id, key }: Vertex,
+  elements: readonly Element[],
+): void {
+  if (elements.length > CACHED_LIST_MAX) return;
+  if (side.far && far?.isNarrowed) hops?.put(side.far.read, key, { id, dependsOn: 'graph', elements });
+  else hops?.put(side.read, key, { id, dependsOn: side.direction, elements });
 }
 
 /** For each direction of a hop, its results by the key of the vertex at which it starts. */
@@ -58,9 +61,12 @@ function startOf(edge: Edge, direction: Direction): Vertex {
   return direction === 'out' ? edge.outV : edge.inV;
 }
 
-function targetOf(edge: Edge, direction: Direction, { stopsAtEdge }: Hop): Element {
-  if (stopsAtEdge) return edge;
+function endOf(edge: Edge, direction: Direction): Vertex {
   return direction === 'out' ? edge.inV : edge.outV;
+}
+
+function targetOf(edge: Edge, direction: Direction, { stopsAtEdge }: Hop): Element {
+  return stopsAtEdge ? edge : endOf(edge, direction);
 }
 
 function addSuccessors(
@@ -81,7 +87,13 @@ function addSuccessors(
 function successorsOf(traverser: Traverser, targets: Targets, hop: Hop): Traverser[] {
   const { key } = traverser.value as Vertex;
   const successors: Traverser[] = [];
-  for (const lists of targets) addSuccessors(successors, traverser, lists.get(key) ?? [], hop);
+  for (let at = 0; at < targets.length; at++) {
+    const { direction, ends } = hop.sides[at] as Side;
+    const [list, end] = [targets[at]?.get(key) ?? [], ends?.get(traverser)];
+    const own =
+      end && list.filter((one) => (hop.stopsAtEdge ? endOf(one as Edge, direction) : one).id === end.id);
+    addSuccessors(successors, traverser, own ?? list, hop);
+  }
   return successors;
 }
 
@@ -90,8 +102,10 @@ function successorsOf(traverser: Traverser, targets: Targets, hop: Hop): Travers
  */
 async function* hopOne(traverser: Traverser, { run: { graph } }: Frame, hop: Hop, wanted = BATCH_SIZE): Flow {
   const vertex = vertexOf(traverser.value);
-  for (const { direction, read } of hop.sides) {
-    const cached = (await graph.hops?.graph())?.lists(read)?.get(vertex.key);
+  for (const side of hop.sides) {
+    const [{ direction, conditions }, far] = [side, farEndsOf(side)];
+    await graph.hops?.catchUp();
+    const cached = cachedList(graph, side, vertex);
     if (cached !== undefined) {
       // Use the batch sizes of a scan, because they affect the order in which later steps give their results.
       for (let start = 0, size = wanted; start < cached.length; start += size, size *= GROWTH)
@@ -101,7 +115,7 @@ async function* hopOne(traverser: Traverser, { run: { graph } }: Frame, hop: Hop
     const all: Element[] = [];
     let bytes = 0;
     const isCacheable = (): boolean => all.length <= CACHED_LIST_MAX && bytes <= CACHED_LIST_BYTES_MAX;
-    for await (const edges of graph.edgesOf([vertex], direction, hop.conditions, wanted)) {
+    for await (const edges of graph.edgesOf([vertex], direction, conditions, wanted, far)) {
       const own = edges.filter((edge) => startOf(edge, direction).key === vertex.key);
       const targets = own.map((edge) => targetOf(edge, direction, hop));
       if (graph.hops !== undefined && isCacheable()) {
@@ -110,7 +124,9 @@ async function* hopOne(traverser: Traverser, { run: { graph } }: Frame, hop: Hop
       }
       yield addSuccessors([], traverser, targets, hop);
     }
-    if (isCacheable()) (await graph.hops?.graph())?.put(read, vertex.key, all);
+    if (!isCacheable()) continue;
+    await graph.hops?.catchUp();
+    cacheList(graph, side, far, vertex, all);
   }
 }
 
@@ -126,14 +142,15 @@ async function targetsOf(
 ): Promise<Targets | undefined> {
   const targets: Targets[number][] = [];
   let count = 0;
-  for (const { direction, read } of hop.sides) {
-    const cached = (await graph.hops?.graph())?.lists(read);
+  for (const side of hop.sides) {
+    const [{ direction, conditions }, far] = [side, farEndsOf(side)];
+    await graph.hops?.catchUp();
     const lists = new Map<string, readonly Element[]>();
     const missing: Vertex[] = [];
     for (const { value } of batch) {
       const vertex = vertexOf(value);
       if (lists.has(vertex.key)) continue;
-      const list = cached?.get(vertex.key);
+      const list = cachedList(graph, side, vertex);
       lists.set(vertex.key, list ?? []);
       if (list === undefined) missing.push(vertex);
       else count += list.length;
@@ -142,7 +159,7 @@ async function targetsOf(
     if (count > edgesMax) return undefined;
     if (missing.length === 0) continue;
     const filling = new Map(missing.map(({ key }) => [key, lists.get(key) as Element[]]));
-    for await (const edges of graph.edgesOf(missing, direction, hop.conditions, edgesMax - count + 1)) {
+    for await (const edges of graph.edgesOf(missing, direction, conditions, edgesMax - count + 1, far)) {
       count += edges.length;
       if (count > edgesMax) return undefined;
       for (const edge of edges) {
@@ -151,9 +168,8 @@ async function targetsOf(
         filling.get(startOf(edge, direction).key)?.push(target);
       }
     }
-    const cache = await graph.hops?.graph();
-    for (const [key, list] of cache ? filling : [])
-      if (list.length <= CACHED_LIST_MAX) cache?.put(read, key, list);
+    await graph.hops?.catchUp();
+    for (const vertex of missing) cacheList(graph, side, far, vertex, filling.get(vertex.key) ?? []);
   }
   return targets;
 }
@@ -168,9 +184,25 @@ async function* hopMany(batch: Batch, frame: Frame, hop: Hop): Flow {
   }
 }
 
-/** A hop whose results are all needed. They keep the order of the input. */
-export function hopping(hop: Hop): Operator {
+type BatchHop = (batch: Batch, frame: Frame, hop: Hop) => Flow;
+
+async function* hopToLabels(batch: Batch, frame: Frame, planned: Hop, run: BatchHop): Flow {
+  const hop = await withLabelledEnds(planned, batch, frame);
+  // One scan finds the few edges of all traversers. A lazy hop would read those of the others for each.
+  const isNarrow = batch.length > 1 && hop.sides.every(({ ends }) => ends !== undefined);
+  yield* (isNarrow ? hopMany : run)(batch, frame, hop);
+}
+
+function forEachBatch(hop: Hop, run: BatchHop): Operator {
+  const hasLabel = hop.sides.some(({ label }) => label !== undefined);
   return flatMapBatches((batch, frame) =>
+    hasLabel ? hopToLabels(batch, frame, hop, run) : run(batch, frame, hop),
+  );
+}
+
+/** A hop whose results are all needed. They keep the order of the input. */
+export function hopping(planned: Hop): Operator {
+  return forEachBatch(planned, (batch, frame, hop) =>
     batch.length === 1 ? hopOne(batch[0] as Traverser, frame, hop) : hopMany(batch, frame, hop),
   );
 }
@@ -181,7 +213,6 @@ export function hopping(hop: Hop): Operator {
  * edges or the later steps consume those edges.
  */
 class LazyHop {
-  readonly #hop: Hop;
   readonly #wanted: number;
   readonly #ahead = new ReadAhead();
   /** How many vertices the next scan takes. */
@@ -190,12 +221,11 @@ class LazyHop {
   #pause = 0;
   #nextPause = 2;
 
-  constructor(hop: Hop, wanted: number) {
-    this.#hop = hop;
+  constructor(wanted: number) {
     this.#wanted = wanted;
   }
 
-  async *run(batch: Batch, frame: Frame): Flow {
+  async *run(batch: Batch, frame: Frame, hop: Hop): Flow {
     for (let start = 0; start < batch.length; ) {
       const some: Traverser[] = [];
       let end = start;
@@ -205,7 +235,7 @@ class LazyHop {
       }
       const [first] = some;
       if (first === undefined) return;
-      if (yield* some.length === 1 ? this.#one(first, frame) : this.#several(some, frame)) {
+      if (yield* some.length === 1 ? this.#one(first, frame, hop) : this.#several(some, frame, hop)) {
         start = end;
         if (this.#pause > 0) this.#pause--;
         else if (some.length === this.#size) this.#size = Math.min(2 * this.#size, BATCH_SIZE);
@@ -217,9 +247,9 @@ class LazyHop {
     }
   }
 
-  async *#one(traverser: Traverser, frame: Frame): AsyncGenerator<Batch, true> {
+  async *#one(traverser: Traverser, frame: Frame, hop: Hop): AsyncGenerator<Batch, true> {
     const pageSize = Math.max(this.#wanted, this.#ahead.count);
-    for await (const results of hopOne(traverser, frame, this.#hop, pageSize)) {
+    for await (const results of hopOne(traverser, frame, hop, pageSize)) {
       yield results;
       this.#ahead.note(results, frame.demand);
       if (frame.demand.isMet(traverser.origin)) break;
@@ -228,15 +258,15 @@ class LazyHop {
   }
 
   /** Returns false, and gives no results, if the vertices have too many edges to read ahead. */
-  async *#several(some: Batch, frame: Frame): AsyncGenerator<Batch, boolean> {
+  async *#several(some: Batch, frame: Frame, hop: Hop): AsyncGenerator<Batch, boolean> {
     const { demand, run } = frame;
     const holding = run.budget.holding();
     try {
       const edgesMax = EDGES_PER_SCAN * some.length + this.#wanted + this.#ahead.count;
-      const targets = await targetsOf(some, frame, this.#hop, { holding, edgesMax });
+      const targets = await targetsOf(some, frame, hop, { holding, edgesMax });
       if (targets === undefined) return false;
       const successors = (one: Traverser): Batch =>
-        demand.isMet(one.origin) ? [] : successorsOf(one, targets, this.#hop);
+        demand.isMet(one.origin) ? [] : successorsOf(one, targets, hop);
       for (const results of expand(some, successors)) {
         yield results;
         this.#ahead.note(results, demand);
@@ -249,6 +279,6 @@ class LazyHop {
 }
 
 export function hoppingLazily(hop: Hop, wanted: number): Operator {
-  const lazy = new LazyHop(hop, wanted);
-  return flatMapBatches((batch, frame) => lazy.run(batch, frame));
+  const lazy = new LazyHop(wanted);
+  return forEachBatch(hop, (batch, frame, bound) => lazy.run(batch, frame, bound));
 }

@@ -14,6 +14,7 @@ import {
   ValueMap,
 } from '../language/values.ts';
 import { filterValues, mapping, mapValues, type Operator } from '../traversal/flow.ts';
+import { mayBeLarge } from '../traversal/large-values.ts';
 import { define, type StepDefinition, type StepTable } from '../traversal/step.ts';
 import { joinTexts } from './text.ts';
 
@@ -35,7 +36,12 @@ function withArgument(
     const other = compiler.value(args[0]);
     return mapping(async (batch, frame) => {
       const others = await other(batch, frame);
-      return batch.map(({ value }, at) => combine(value, others[at], name));
+      const results: Value[] = [];
+      for (const [at, { value }] of batch.entries()) {
+        if (mayBeLarge(others[at])) await frame.run.budget.turn();
+        results.push(combine(value, others[at], name));
+      }
+      return results;
     });
   });
 }

@@ -1,12 +1,11 @@
 /** Steps that order, slice and sample: all traversers, or with `local` the members of each value. */
 
-import { isNumeric, sortInTurns } from '../../../base/index.ts';
+import { isNumeric, sortInTurns, WORK_PER_UNIT } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import { compare } from '../language/compare.ts';
 import { isLocal, type Step, token } from '../language/syntax.ts';
 import { typed } from '../language/typed-number.ts';
 import { numberOf, Path, Token, unfold, type Value, ValueMap } from '../language/values.ts';
-import { WORK_PER_UNIT } from '../traversal/budget.ts';
 import { boundsOf, ReadAhead } from '../traversal/demand.ts';
 import {
   type Batch,
@@ -26,6 +25,7 @@ import {
   resultsOf,
   unbulk,
 } from '../traversal/flow.ts';
+import { mayBeLarge } from '../traversal/large-values.ts';
 import { define, modulated, modulatorsOf, type StepDefinition, type StepTable } from '../traversal/step.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 
@@ -132,6 +132,8 @@ const tail = define('Scope? Number?', (step) => {
   return (input, frame) => reversing(slicing(0, count)(reversing(input, frame), frame), frame);
 });
 
+const LARGE_KEYS_PER_TURN = 4;
+
 interface SortRow {
   readonly traverser: Traverser;
   readonly keys: (Value | undefined)[];
@@ -154,7 +156,10 @@ function sorting(columns: Projection[], signs: number[], wanted = Infinity): Ope
       for (const key of row.keys) holding.add(key ?? null);
       rows.push(row);
     };
-    const sorted = () => sortInTurns(rows, compareRows, async () => budget.spend(WORK_PER_UNIT));
+    const sorted = () =>
+      rows.some(({ keys }) => keys.some(mayBeLarge))
+        ? sortInTurns(rows, compareRows, () => budget.turn(), LARGE_KEYS_PER_TURN)
+        : sortInTurns(rows, compareRows, async () => budget.spend(WORK_PER_UNIT));
     try {
       for await (const batch of input) {
         for (const [at, keys] of (await projectRows(columns, batch, frame)).entries())

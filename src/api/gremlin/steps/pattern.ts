@@ -17,6 +17,7 @@ import {
   resultsOf,
   singles,
 } from '../traversal/flow.ts';
+import { mayBeLarge } from '../traversal/large-values.ts';
 import { type Compiler, define, modulated, type StepTable, stringsOf } from '../traversal/step.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 import { connective } from './filter.ts';
@@ -64,6 +65,12 @@ function whereTraversal(argument: Argument | undefined, compiler: Compiler): Per
     );
   const traversal = new Traversal(start === undefined ? body : [{ name: 'select', args: [start] }, ...body]);
   if (end === undefined) return compiler.test(traversal);
+  // After a hop, the comparison is a filter like any other, and so narrows the hop's search.
+  const isHopped = /^(out|in|both|(out|in|other)V)$/.test(body.at(-1)?.name ?? '');
+  if (isHopped && body.every(({ name }) => /^((out|in|both|other)[EV]?|has\w*)$/.test(name)))
+    return compiler.test(
+      new Traversal([...traversal.calls, { name: 'where', args: [new Predicate('eq', end)] }]),
+    );
   const child = compiler.child(traversal, 1);
   return async (batch, frame) => {
     const expected = await selection(end)(batch, frame);
@@ -88,8 +95,14 @@ function wherePredicate(step: Step, predicate: Predicate, compiler: Compiler): P
     });
     return bound.test(subject);
   };
-  return async (batch, frame) =>
-    (await projectRows(columns, batch, frame)).map((row) => isComplete(row) && holds(row));
+  return async (batch, frame) => {
+    const results: boolean[] = [];
+    for (const row of await projectRows(columns, batch, frame)) {
+      if (row.some(mayBeLarge)) await frame.run.budget.turn();
+      results.push(isComplete(row) && holds(row));
+    }
+    return results;
+  };
 }
 
 /** One pattern of `match()`: it can run once the variables in `needs` are bound. */

@@ -22,6 +22,7 @@ import {
   type Projection,
   perBatch,
 } from '../traversal/flow.ts';
+import { mayBeLarge } from '../traversal/large-values.ts';
 import type { Accumulator } from '../traversal/side-effects.ts';
 import {
   type Compiler,
@@ -39,8 +40,10 @@ import { pathsOf } from './label.ts';
 type CreateAccumulator = (frame: Frame, initial?: Value) => Accumulator;
 
 async function feed(add: Accumulator['add'], by: Projection, batch: Batch, frame: Frame): Promise<Batch> {
-  for (const [at, key] of (await by(batch, frame)).entries())
+  for (const [at, key] of (await by(batch, frame)).entries()) {
+    if (mayBeLarge(key)) await frame.run.budget.turn();
     if (key !== undefined) add(key, batch[at] as Traverser);
+  }
   return batch;
 }
 

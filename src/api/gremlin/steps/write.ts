@@ -4,6 +4,7 @@
  */
 import { DatabaseError } from '../../../errors/index.ts';
 import { fail } from '../errors.ts';
+import { type Condition, farEndAmong } from '../graph/conditions.ts';
 import type { Assignment } from '../graph/edits.ts';
 import { changedAfterRead } from '../graph/read-set.ts';
 import { Predicate } from '../language/predicate.ts';
@@ -234,10 +235,11 @@ async function findMatches(
   search: ValueMap,
   [source, sink]: (Vertex | undefined)[],
 ): Promise<Element[]> {
-  const conditions = propertiesIn(search).map(({ name, value }) => ({
+  const conditions: Condition[] = propertiesIn(search).map(({ name, value }) => ({
     name,
     predicate: new Predicate('eq', name === 'id' ? textOf(value) : value),
   }));
+  if (source && sink) conditions.push(farEndAmong('out', [sink.id]));
   const anchor = source ?? sink;
   const pages = anchor
     ? run.graph.edgesOf([anchor], source ? 'out' : 'in', conditions)

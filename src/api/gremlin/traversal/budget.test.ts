@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
+import { WORK_PER_TURN, WORK_PER_UNIT } from '../../../base/index.ts';
 import { createNodeRuntime, SliceQueue } from '../../../runtime/index.ts';
-import { Budget, WORK_PER_TURN, WORK_PER_UNIT } from './budget.ts';
+import { Budget } from './budget.ts';
 
 test("a traversal yields through the process's slices, and is charged by its work alone", async () => {
   let ms = 0;

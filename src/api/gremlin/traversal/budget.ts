@@ -1,13 +1,11 @@
 /** The deadline, the memory limit and the time slices of one request. */
+
+import { WORK_PER_UNIT, WorkBudget } from '../../../base/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../../runtime/index.ts';
 import { fail } from '../errors.ts';
 import { Edge, Property, plainValue, type Value, weigh } from '../language/values.ts';
 import { LIMITS } from '../limits.ts';
 
-/** Work is counted in bytes handled. This much takes about a millisecond, and costs a request unit. */
-export const WORK_PER_UNIT = 2 ** 20;
-/** The work between two chances to yield. */
-export const WORK_PER_TURN = WORK_PER_UNIT / 16;
 /** The estimated heap cost of a traverser, and the least work that one counts for. */
 export const TRAVERSER_BYTES = 200;
 
@@ -24,11 +22,8 @@ export class Budget {
   readonly #runtime: Runtime;
   readonly #pool: MemoryPool;
   readonly #startMs: number;
-  /** Begun at the first chance to yield, which most traversals do not reach. */
-  #turn: (() => Promise<void>) | undefined;
-  #work = 0;
-  #sinceTurn = 0;
-  #units = 0;
+  /** A traversal counts the bytes that it handles as work. */
+  readonly #work: WorkBudget;
   #isTimeoutRequested = false;
   #bytes = 0;
   #requestBytes = 0;
@@ -37,6 +32,8 @@ export class Budget {
   constructor(runtime: Runtime, pool: MemoryPool) {
     this.#runtime = runtime;
     this.#pool = pool;
+    const scheduler = { begin: () => new CooperativeScheduler(runtime).begin() };
+    this.#work = new WorkBudget(scheduler, () => this.#checkDeadline());
     this.#startMs = runtime.monotonicMs();
   }
 
@@ -60,27 +57,23 @@ export class Budget {
 
   /** The request units of the work so far. */
   get computed(): number {
-    return this.#units;
+    return Math.floor(this.#work.units);
   }
 
   addWork(work: number): void {
-    this.#work += work;
-    this.#sinceTurn += work;
+    this.#work.add(work);
   }
 
   /**
    * Counts work and checks the deadline. After a piece of work, returns a promise that may yield.
    */
   spend(work: number): Promise<void> | undefined {
-    this.addWork(work);
-    if (this.#work >= WORK_PER_UNIT) {
-      this.#units += Math.floor(this.#work / WORK_PER_UNIT);
-      this.#work = 0;
-    }
-    if (this.#sinceTurn < WORK_PER_TURN) return this.#checkDeadline();
-    this.#sinceTurn = 0;
-    this.#turn ??= new CooperativeScheduler(this.#runtime).begin();
-    return this.#turn().then(() => this.#checkDeadline());
+    return this.#work.spend(work) ?? this.#checkDeadline();
+  }
+
+  /** Offers to yield, and charges nothing. */
+  turn(): Promise<void> {
+    return this.#work.turn();
   }
 
   #checkDeadline(): undefined {

@@ -6,12 +6,14 @@
  * share reads. That run has its own *frame*, and each parent is one of the frame's *origins*. Every traverser
  * carries the number of its origin, and steps such as `count()` keep their state for each origin.
  */
+
+import { WORK_PER_TURN } from '../../../base/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import type { Graph } from '../graph/graph.ts';
 import type { GraphWriter } from '../graph/graph-writer.ts';
 import type { Locks } from '../graph/locks.ts';
 import { checkValueSize, type Value, weigh } from '../language/values.ts';
-import { type Budget, type Holding, TRAVERSER_BYTES, WORK_PER_TURN } from './budget.ts';
+import { type Budget, type Holding, TRAVERSER_BYTES } from './budget.ts';
 import { Demand, GROWTH } from './demand.ts';
 import type { SideEffects } from './side-effects.ts';
 import type { Traverser } from './traverser.ts';

@@ -1,11 +1,12 @@
 /** The responses to one request, with the `x-ms-…` status attributes of Azure Cosmos DB. */
 
+import { WORK_PER_UNIT } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Connection } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { ERROR_KINDS, GremlinError } from '../errors.ts';
 import { plainValue, weigh } from '../language/values.ts';
-import { TRAVERSER_BYTES, WORK_PER_UNIT } from '../traversal/budget.ts';
+import { TRAVERSER_BYTES } from '../traversal/budget.ts';
 import type { Execution, Results } from '../traversal/execution.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 import { driverOf } from './driver.ts';

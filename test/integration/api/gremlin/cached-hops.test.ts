@@ -80,3 +80,18 @@ test('a hop does not show an expired vertex', async () => {
   await regions.run(2_100);
   expect(await run(TWO_HOPS)).toEqual(['d']);
 });
+
+test('a write outdates only the hops that it changes', async () => {
+  const [a, b] = await chain('kept');
+  await a(TWO_HOPS);
+  const scan = vi.spyOn(items, 'scan');
+  const after = async (write) => {
+    await b(write);
+    await regions.run(500);
+    scan.mockClear();
+    return [await a(TWO_HOPS), scan.mock.calls.length];
+  };
+  expect(await after("g.V('a', 'b', 'c').property('name', 'x')")).toEqual([['d', 'x'], 0]);
+  expect(await after(`g.${add('e')}.${link('e', 'b')}`)).toEqual([['d', 'x'], 0]);
+  expect(await after(`g.${link('b', 'e')}`)).toEqual([['d', 'e', 'x'], 1]);
+});
