@@ -30,6 +30,7 @@ export {
   registerOf,
   type StoredPut,
 } from '../merge/index.ts';
+export { DirtyLookup, impliedValues } from './cache/dirty-lookup.ts';
 export type { HeldItem } from './cache/held-item.ts';
 export type { KeyRange } from './cache/key-list.ts';
 export type { Loss, OnLoss } from './cache/losses.ts';

@@ -303,11 +303,9 @@ export class ModelReads {
     const { handle, epkRange, page, start } = context;
     const { otherShards } = this.#options;
     const isFiltered = sorted === undefined && nearest === undefined && page.columns === undefined;
-    const opened = await openParts(
-      context,
-      (one) => this.#openSource(one, context, isFiltered, sorted),
-      otherShards,
-    );
+    const view = isFiltered ? { matching: page.filter } : requiredFilter(sorted);
+    const open = (one: PartitionReader) => this.#openSource(one, context, view);
+    const opened = await openParts(Object.assign(context, view), open, otherShards);
     const { source, remoteTokens } = opened;
     context.remoteTokens.push(...remoteTokens);
     try {
@@ -363,22 +361,16 @@ export class ModelReads {
     }
   }
 
-  /** `isFiltered`: the scan looks only at the items that match the page's filter. */
   #openSource(
     partition: PartitionReader,
     { transaction, page }: ScanContext,
-    isFiltered: boolean,
-    sorted: ScanRequest['sorted'],
+    view: Pick<PartsScope, 'matching'>,
   ): Promise<QuerySource> {
     const { host, transactions } = this.#options;
     const backpressure = () => host.scanBackpressure(partition)?.then(page.pace.resume);
-    if (transaction === undefined)
-      return host.openSource(partition, {
-        backpressure,
-        ...(isFiltered ? { matching: page.filter } : requiredFilter(sorted)),
-      });
-    const overlayNow = () => transactions.get(transaction).overlay(partition);
-    return host.openSource(partition, { backpressure, overlayNow });
+    if (transaction === undefined) return host.openSource(partition, { backpressure, ...view });
+    const overlayNow = () => transactions.get(transaction).overlay(partition, view.matching);
+    return host.openSource(partition, { backpressure, overlayNow, ...view });
   }
 
   /** The partitions, once they cover the session token; or the result from a region where they do. */

@@ -119,7 +119,9 @@ export class SnapshotServer {
     const open = () =>
       host.openSource(partition, {
         withUnindexed,
-        ...(transaction && { overlayNow: () => transactions.get(transaction).overlay(partition) }),
+        ...(transaction && {
+          overlayNow: () => transactions.get(transaction).overlay(partition, request.matching),
+        }),
       });
     const { cells } = request;
     const source = await (cells

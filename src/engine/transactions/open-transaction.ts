@@ -20,12 +20,14 @@ import {
   type Transaction,
   type TransactionOverlay,
 } from '../../partition/index.ts';
+import type { Filter } from '../../resource/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Change, ItemTransaction, ModifyTarget } from '../model-operations.ts';
 import { ModelTransaction } from '../models/model-transaction.ts';
 import type { Claimant } from '../models/reservations.ts';
 import type { LogicalPartition } from '../transaction-operations.ts';
 import type { PreparedWrite } from './prepared-writes.ts';
+import { StagedItems } from './staged-items.ts';
 
 /** A logical partition, with the physical partition that now serves it. */
 export interface Place {
@@ -48,12 +50,6 @@ interface Draft {
   };
 }
 
-interface StagedItem {
-  /** The number of the item that it replaces. */
-  readonly replaces: number | undefined;
-  readonly put: StoredPut | undefined;
-}
-
 export function transactionLost(): DatabaseError {
   return new DatabaseError('PreconditionFailed', 'The snapshot of the transaction is no longer available.');
 }
@@ -68,7 +64,7 @@ export class OpenTransaction {
   /** By container rid and effective partition key. */
   readonly #drafts = new Map<string, Draft>();
   /** By `Partition.family`, which a split does not change. */
-  readonly #staged = new Map<number, Map<ItemKey, StagedItem>>();
+  readonly #staged = new Map<number, StagedItems>();
   /** In the order of staging, which matters when one item frees a unique value that another takes. */
   readonly #writes: (Omit<PreparedWrite, 'scope'> & { readonly draft: Draft })[] = [];
 
@@ -107,20 +103,26 @@ export class OpenTransaction {
     return changed === undefined ? present : partition.expiry.shown(changed.earlier);
   }
 
-  /** What turns the partition's present state into the one that the transaction sees. */
-  overlay(partition: PartitionReader): TransactionOverlay {
+  /**
+   * What turns the partition's present state into the one that the transaction sees. With `matching`, that
+   * holds only for the items that match.
+   */
+  overlay(partition: PartitionReader, matching?: Filter): TransactionOverlay {
     this.#demandSnapshot(partition);
-    const staged = this.#staged.get(partition.family) ?? new Map<ItemKey, StagedItem>();
+    const staged = this.#staged.get(partition.family) ?? new StagedItems();
     const isShown = partition.expiry.asOfNow();
     const hidden: number[] = [];
     const shown: { key: ItemKey; put: StoredPut }[] = [];
     const lay = (key: ItemKey, number: number | undefined, put: StoredPut | undefined) => {
       if (number !== undefined) hidden.push(number);
+      // With `matching`, the source may still list an item that has been deleted since the snapshot.
+      if (put !== undefined && put.incarnation !== number) hidden.push(put.incarnation);
       if (put !== undefined) shown.push({ key, put });
     };
     for (const { key, earlier, present } of this.#snapshot.changed(partition))
-      lay(key, present, staged.has(key) ? undefined : isShown(earlier));
-    for (const [key, { replaces, put }] of staged) if (partition.holds(key)) lay(key, replaces, put);
+      lay(key, present, staged.get(key) ? undefined : isShown(earlier));
+    for (const [key, { replaces, put }] of staged.candidates(matching))
+      if (partition.holds(key)) lay(key, replaces?.incarnation, put);
     return { hidden, shown };
   }
 
@@ -145,8 +147,8 @@ export class OpenTransaction {
     }
     this.demandUnchanged(partition, key);
     const { inner, model } = this.#scratchOf(draft, place);
-    const staged = this.#staged.get(partition.family) ?? new Map<ItemKey, StagedItem>();
-    const replaces = staged.has(key) ? staged.get(key)?.replaces : inner.get(key)?.incarnation;
+    const staged = this.#staged.get(partition.family) ?? new StagedItems();
+    const { replaces } = staged.get(key) ?? { replaces: inner.get(key) };
     const hasItem = inner.get(key) !== undefined;
     try {
       model.write(id, change);
@@ -161,7 +163,8 @@ export class OpenTransaction {
       throw writeConflict();
     draft.keys.add(key);
     this.#drafts.set(name, draft);
-    this.#staged.set(partition.family, staged.set(key, { replaces, put: inner.get(key) }));
+    staged.set(key, { replaces, put: inner.get(key) });
+    this.#staged.set(partition.family, staged);
     this.#writes.push({ draft, id, hasItem, change });
     return true;
   }
@@ -212,7 +215,7 @@ export class OpenTransaction {
   /** Without a key: whether it has staged any write to the partition. */
   hasStaged({ family }: PartitionReader, key?: ItemKey): boolean {
     const staged = this.#staged.get(family);
-    return staged !== undefined && (key === undefined || staged.has(key));
+    return staged !== undefined && (key === undefined || staged.get(key) !== undefined);
   }
 
   close(): void {

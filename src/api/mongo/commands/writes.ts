@@ -9,7 +9,7 @@ import { compileUpdate, type Updater } from '../update/index.ts';
 import type { BlockRules } from '../write/blocks.ts';
 import { InsertQueue, independenceOf } from '../write/independence.ts';
 import { insert } from '../write/insert.ts';
-import { JointSearch } from '../write/joint-search.ts';
+import { JointSearch, SearchAhead } from '../write/joint-search.ts';
 import { upsert, writeMatches } from '../write/matches.ts';
 import {
   type Counts,
@@ -105,7 +105,8 @@ async function update(operation: Operation): Promise<Doc> {
     checkStatement('update.updates', body, UPDATE_FIELDS, 'u'),
   );
   const inserts = batch.isOrdered ? undefined : new InsertQueue();
-  const search = batch.isOrdered ? undefined : new JointSearch();
+  const joint = batch.isOrdered ? undefined : new JointSearch();
+  const ahead = operation.transaction && new SearchAhead(batch.statements);
   const independence = (body: Doc) => independenceOf(operation, body);
   const execute = async (body: Doc, position: number): Promise<Counts> => {
     const statement = new Fields('update.updates', body);
@@ -116,6 +117,7 @@ async function update(operation: Operation): Promise<Doc> {
       throw new MongoError('FailedToParse', 'multi update is not supported for replacement-style update');
     const write = statement.flag('upsert') ? upsert : writeMatches;
     const retry = isMulti ? undefined : RetryableStatement.of(operation, position, describeUpsert);
+    const search = joint ?? ahead?.at(position);
     const turn = write === upsert ? inserts?.join() : undefined;
     try {
       const { matched, modified, after } = await write(query, updater, { isMulti, retry, turn, search });

@@ -247,7 +247,7 @@ export class Query {
       path,
       intendedContainerRid: record.rid,
       itemCountMax,
-      sorted: { ...sorted, required: operation.snapshot === undefined ? plan?.required : undefined },
+      sorted: { ...sorted, required: plan?.required },
       countOnly: sorted.rows === 'none',
       ...(continuation && { continuation }),
       ...(plan?.partitionKey && { partitionKey: plan.partitionKey }),

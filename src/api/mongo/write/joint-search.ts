@@ -1,20 +1,22 @@
 /**
- * Lets the concurrent upserts of a batch share one search. A bulk load finds no document for any of them, and
+ * Lets the upserts of a batch share one search. A bulk load finds no document for any of them, and
  * a search for each would cost half as much as its insert.
  */
 import { DatabaseError } from '../../../errors/index.ts';
 import { type Doc, doc, keyOf, MongoError, type Value } from '../bson/index.ts';
 import { Query } from '../query/query.ts';
-import { isEquality } from './independence.ts';
+import { independenceOf, isEquality } from './independence.ts';
 
 /** Fewer statements search on their own, because a joint search that finds a document is wasted. */
 const QUERIES_MIN = 8;
+const AHEAD_MAX = 512;
 
 interface Group {
   readonly queries: Query[];
   readonly isEmpty: Promise<boolean>;
 }
 
+/** For concurrent statements. */
 export class JointSearch {
   /** The queries of the current turn of the event loop, by their fields. */
   readonly #groups = new Map<string, Group>();
@@ -32,11 +34,51 @@ export class JointSearch {
     const queries: Query[] = [];
     const isEmpty = Promise.resolve().then(() => {
       this.#groups.delete(fields);
-      return queries.length >= QUERIES_MIN && matchNothing(queries);
+      return (
+        queries.length >= QUERIES_MIN &&
+        matchNothing(
+          queries[0] as Query,
+          queries.map(({ options }) => options.filter),
+        )
+      );
     });
     const group = { queries, isEmpty };
     this.#groups.set(fields, group);
     return group;
+  }
+}
+
+/**
+ * For the statements of a transaction, which run one by one. Nobody else changes its snapshot, so one search
+ * holds for a whole run of independent upserts.
+ */
+export class SearchAhead {
+  readonly #statements: readonly Doc[];
+  /** The position after the current run. */
+  #end = 0;
+  #isEmpty = false;
+
+  constructor(statements: readonly Doc[]) {
+    this.#statements = statements;
+  }
+
+  at(position: number): Pick<JointSearch, 'findsNothing'> {
+    return { findsNothing: (query) => this.#findsNothing(query, position) };
+  }
+
+  async #findsNothing(query: Query, position: number): Promise<boolean> {
+    if (!mayJoin(query)) return false;
+    if (position < this.#end) return this.#isEmpty;
+    const kind = keyOf([...query.options.filter.keys()]);
+    const filters = new Map<string, Doc>();
+    for (const statement of this.#statements.slice(position, position + AHEAD_MAX)) {
+      const own = independenceOf(query.operation, statement);
+      if (own?.kind !== kind || own.key === undefined || filters.has(own.key)) break;
+      filters.set(own.key, statement.get('q') as Doc);
+    }
+    this.#end = position + filters.size;
+    this.#isEmpty = filters.size >= QUERIES_MIN && (await matchNothing(query, [...filters.values()]));
+    return this.#isEmpty;
   }
 }
 
@@ -46,12 +88,14 @@ function mayJoin({ collection, options: { filter, hint, context } }: Query): boo
   return hint === undefined && context.collation === undefined && !filter.has('_id') && isEquality(filter);
 }
 
-/** Searches for every combination of the queries' values, which includes all of their matches. */
-async function matchNothing(queries: readonly Query[]): Promise<boolean> {
-  const { operation, collection, options } = queries[0] as Query;
+/** Searches for every combination of the filters' values, which includes all of their matches. */
+async function matchNothing(
+  { operation, collection, options }: Query,
+  filters: readonly Doc[],
+): Promise<boolean> {
   const filter: Doc = new Map();
   for (const field of options.filter.keys()) {
-    const values = queries.map((query) => query.options.filter.get(field) as Value);
+    const values = filters.map((one) => one.get(field) as Value);
     filter.set(field, doc({ $in: [...new Map(values.map((value) => [keyOf(value), value])).values()] }));
   }
   try {

@@ -26,7 +26,7 @@ export interface Selection {
   readonly readsDeleted?: boolean;
   /** For an upsert that runs beside others of its batch. */
   readonly turn?: InsertTurn | undefined;
-  readonly search?: JointSearch | undefined;
+  readonly search?: Pick<JointSearch, 'findsNothing'> | undefined;
   /** The document that an upsert could not insert. It is tried last, even if a unique index hides it. */
   readonly duplicate?: DocumentKey | undefined;
 }
