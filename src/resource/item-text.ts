@@ -32,7 +32,7 @@ export interface ItemLimits {
 const USUAL_LIMITS: ItemLimits = { bytesMax: ITEM_BYTES_MAX, extraLevels: 0 };
 /**
  * The limits of a MongoDB document. Its JSON takes less than 18 times the 16 MiB that its BSON may have, and
- * a few more than its 180 levels.
+ * a few more than its 180 levels. A Cassandra row has the same room for its values and its tombstones.
  */
 export const LARGE_ITEM_LIMITS: ItemLimits = { bytesMax: 288 * 1024 * 1024, extraLevels: 64 };
 /** An allowance for the system properties, which clients send back with an item that they have read. */

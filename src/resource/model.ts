@@ -54,6 +54,7 @@ const TRAITS: Readonly<Record<Model['api'], ModelTraits>> = {
   },
   cassandra: {
     hasJointCommits: true,
+    hasLargeItems: true,
     hasPartitionTokens: true,
     hasSerialOperations: true,
     staysWithDatabase: true,

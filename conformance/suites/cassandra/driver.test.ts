@@ -112,7 +112,6 @@ test('errors have the codes of the protocol', async () => {
     client.execute(text, values, { prepare: false }).catch(({ code }) => code);
   expect(await codeOf('SELEC')).toBe(0x2000);
   expect(await codeOf('SELECT * FROM users WHERE id = ?', [1])).toBe(0x2200);
-  expect(await codeOf('INSERT INTO users (id, name) VALUES (9, ?)', ['x'.repeat(3 << 20)])).toBe(0x2200);
   expect(await codeOf(CREATE_KEYSPACE)).toBe(0x2400);
   await expect(connect({ ...server.apis.cassandra, password: 'no' }).connect()).rejects.toThrow('incorrect');
 });

@@ -1,12 +1,13 @@
 import { createHash } from 'node:crypto';
-import { WeightedCache } from '../../base/index.ts';
-import type { Cancel } from '../../runtime/index.ts';
+import { WeightedCache, WorkBudget } from '../../base/index.ts';
+import { type Cancel, CooperativeScheduler } from '../../runtime/index.ts';
 import { Admission, type ApiContext, checkStrictly, imitatesAzure, RequestSteps } from '../protocol/index.ts';
 import { parseCql } from './cql/parse.ts';
 import { CqlError, refuse } from './errors.ts';
 import { compilePlan, type Plan } from './plan/plan.ts';
 import { checkStrictStatement } from './plan/strict.ts';
 import type { Node, QueryOptions, Request, Session } from './request.ts';
+import { Sweeper } from './rows/sweeper.ts';
 import { Catalog, type SchemaChange } from './schema/catalog.ts';
 
 interface Prepared {
@@ -26,21 +27,35 @@ type SchemaListener = (change: SchemaChange) => void;
 
 /** Limits of the cache of prepared statements, in characters of text. Each entry also counts `plan` more. */
 const PREPARED_WEIGHT = { total: 4 << 20, plan: 400, textMax: 1 << 20 };
+/** The work for a row grows with its statement's selectors and restrictions, for which the text stands. */
+const ROW_WORK = { base: 1_000, perCharacter: 10 };
+const OWN_SESSION: Session = {
+  host: '',
+  port: 0,
+  isGlobal: false,
+  keyspace: undefined,
+  isReadOnly: false,
+  isClosed: false,
+};
 const SCHEMA_POLL_MS = 250;
 
 /** What the connections of one region share: the schema, prepared statements and the clock. */
 export class CqlNode implements Node {
   readonly context: ApiContext;
+  readonly sweeps: Sweeper;
+  readonly #scheduler: CooperativeScheduler;
   readonly #prepared = new WeightedCache<string, Prepared>(PREPARED_WEIGHT.total);
   readonly #listeners = new Set<SchemaListener>();
   #catalog: Catalog;
   readonly #clock: { lastTick: number };
   #cancelPoll: Cancel | undefined;
 
-  /** The node shares the clock of `sibling`. */
+  /** The node shares the clock and the sweeps of `sibling`. */
   constructor(context: ApiContext, sibling?: CqlNode) {
     this.#clock = sibling === undefined ? { lastTick: 0 } : sibling.#clock;
     this.context = context;
+    this.#scheduler = new CooperativeScheduler(context.runtime);
+    this.sweeps = sibling?.sweeps ?? new Sweeper(this, () => this.request({}, OWN_SESSION, {}, []));
     this.#catalog = new Catalog(context.engine.account, imitatesAzure(context));
   }
 
@@ -130,7 +145,7 @@ export class CqlNode implements Node {
 
   /** Creates the state of one request. Refuses a write on a connection with a read-only key. */
   request(
-    plan: Pick<Plan, 'isRead'>,
+    plan: Pick<Plan, 'isRead' | 'source'>,
     session: Session,
     options: QueryOptions,
     values: Request['values'],
@@ -144,6 +159,8 @@ export class CqlNode implements Node {
       values,
       nowSeconds: options.nowSeconds ?? Math.floor(this.context.runtime.nowMs() / 1000),
       steps: new RequestSteps(this.context.runtime, Admission.of(this.context)),
+      budget: new WorkBudget(this.#scheduler),
+      rowWork: ROW_WORK.base + ROW_WORK.perCharacter * (plan.source?.text.length ?? 0),
       charge: 0,
       examined: 0,
       spared: 0,

@@ -1,7 +1,8 @@
 /** The inputs of a running statement (node, session, options and bound values) and its results. */
-import type { Json } from '../../base/index.ts';
+import type { Json, WorkBudget } from '../../base/index.ts';
 import type { CellTime } from '../../resource/index.ts';
 import type { ApiContext, RequestSteps } from '../protocol/index.ts';
+import type { Slice } from './rows/keys.ts';
 import type { Catalog, SchemaChange } from './schema/catalog.ts';
 import type { Table } from './schema/table.ts';
 import type { CqlType } from './types/cql-type.ts';
@@ -21,10 +22,19 @@ export const CONSISTENCY_LEVELS = [
   'LOCAL_ONE',
 ] as const;
 
+/** Removes the rows that range tombstones cover, in slices of the partition `key`. */
+export interface Sweeps {
+  /** The request removes the first rows, and leaves the others to the background. */
+  afterDelete(request: Request, table: Table, key: string, slices: readonly Slice[]): Promise<void>;
+  /** A read calls it again and again while it passes over such rows. */
+  noteRead(table: Table, key: string, slices: () => readonly Slice[]): void;
+}
+
 /** One region's API instance. */
 export interface Node {
   readonly context: ApiContext;
   readonly catalog: Catalog;
+  readonly sweeps: Sweeps;
   /** Unix microseconds, strictly increasing. */
   tick(): number;
 }
@@ -78,6 +88,9 @@ export interface Request {
    * Runs each write, and each read that may follow one, so that no client retries a partly applied request.
    */
   readonly steps: RequestSteps;
+  readonly budget: WorkBudget;
+  /** The work of testing and projecting a row, apart from its bytes. */
+  readonly rowWork: number;
   /** The request units spent so far. */
   charge: number;
   /** The items that were loaded so far. */

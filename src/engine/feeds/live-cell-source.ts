@@ -5,7 +5,13 @@
 
 import { asBuffer, type JsonObject, sortNumbersInTurns } from '../../base/index.ts';
 import { compileIndexingPolicy, pathId } from '../../index/index.ts';
-import { coverageOfRules, itemKey, type PartitionReader } from '../../partition/index.ts';
+import {
+  coverageOfRules,
+  itemKey,
+  type PartitionReader,
+  type ShardSnapshot,
+  type SourceView,
+} from '../../partition/index.ts';
 import {
   type CellSchema,
   hasDeadCells,
@@ -62,11 +68,14 @@ export async function openLiveCells(
   { record, indexer }: ContainerHandle,
   partition: PartitionReader,
   view: CellView,
-  { open, turn }: { readonly open: () => Promise<QuerySource>; readonly turn: () => Promise<void> },
+  {
+    open,
+    turn,
+  }: { readonly open: (view: SourceView) => Promise<QuerySource>; readonly turn: () => Promise<void> },
 ): Promise<QuerySource> {
   const schema = record.definition.model?.schema as unknown as CellSchema & TokenSchema;
-  const live = liveCellsOf(schema, partition, view.nowSeconds);
-  const source = await open();
+  const { source, snapshot } = await openWithVersions(partition, open);
+  const live = liveCellsOf(schema, partition, snapshot, view.nowSeconds);
   const expirySeconds = schema.ttlDisabledAt ?? view.nowSeconds;
   try {
     if ((await expiredRows(source, expirySeconds, 1, turn)).length === 0)
@@ -90,6 +99,26 @@ export async function openLiveCells(
     return scanLiveOrder(source, scan, { rows, hasLostValue, turn });
   };
   return { ...convertedSource(source, live), scanIndex };
+}
+
+/** A source cannot read by key, so the static items of its state come from a snapshot of the shard. */
+async function openWithVersions(
+  partition: PartitionReader,
+  open: (view: SourceView) => Promise<QuerySource>,
+): Promise<{ source: QuerySource; snapshot: ShardSnapshot | undefined }> {
+  let snapshot: ShardSnapshot | undefined;
+  const onSnapshot = (): void => {
+    snapshot = partition.versions?.open();
+  };
+  const stored = await open({ onSnapshot }).catch((error: unknown) => {
+    snapshot?.close();
+    throw error;
+  });
+  const close = (): Promise<void> => {
+    snapshot?.close();
+    return stored.close();
+  };
+  return { source: { ...convertedSource(stored, (item) => item), close }, snapshot };
 }
 
 /**
@@ -123,16 +152,23 @@ async function expiredRows(
   return sortNumbersInTurns(new Float64Array(numbers), turn);
 }
 
-/** Call it before the snapshot is taken. The result converts an item of that snapshot. */
-function liveCellsOf(schema: CellSchema, partition: PartitionReader, nowSeconds: number) {
-  const { lsn } = partition.applied;
+/** The result converts an item of the snapshot. */
+function liveCellsOf(
+  schema: CellSchema,
+  partition: PartitionReader,
+  snapshot: ShardSnapshot | undefined,
+  nowSeconds: number,
+) {
   const droppedTexts = schema.droppedProperties.map((name) => Buffer.from(`${JSON.stringify(name)}:`));
   let last: { readonly epk: string; readonly ranged: JsonObject | undefined } | undefined;
   /** The static item, if it has range tombstones. A later one than the snapshot would show half a batch. */
   const rangedItemOf = (epk: string): JsonObject | undefined => {
-    const held = partition.isEnded ? undefined : partition.lookup(itemKey(epk, STATIC_ID));
-    if (held?.visible === undefined || (held.lsn || partition.stored.position.lsn) > lsn) return undefined;
-    const text = asBuffer(held.visible.body);
+    partition.demandOpen();
+    const key = itemKey(epk, STATIC_ID);
+    const changed = snapshot?.find(partition, key);
+    const put = changed === undefined ? partition.lookup(key)?.visible : changed.earlier;
+    if (put === undefined) return undefined;
+    const text = asBuffer(put.body);
     const item = text.includes('"ranges":') ? (JSON.parse(text.toString()) as JsonObject) : undefined;
     return item && metadataOf(item).ranges && item;
   };

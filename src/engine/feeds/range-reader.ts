@@ -136,7 +136,7 @@ export class RangeReader {
     const open = (one: PartitionReader) =>
       cells === undefined
         ? openSource(one, { withUnindexed })
-        : openLiveCells(handle, one, cells, { open: () => openSource(one, {}), turn: pace.turn });
+        : openLiveCells(handle, one, cells, { open: (view) => openSource(one, view), turn: pace.turn });
     const opened = await openParts(scope, open, otherShards);
     const { source, remoteTokens } = opened;
     // An explanation lists the reads of one execution.

@@ -7,7 +7,7 @@
  */
 import type { Directory } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type PartitionHost, rulesOfCoverage } from '../../partition/index.ts';
+import { type PartitionHost, rulesOfCoverage, type SourceView } from '../../partition/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import type { ItemNumber, QuerySource, SourceItem } from '../../scan/index.ts';
 import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
@@ -116,8 +116,9 @@ export class SnapshotServer {
     }
     await host.scanBackpressure(partition);
     containers.requireOpen(handle, record, partition);
-    const open = () =>
+    const open = (view?: SourceView) =>
       host.openSource(partition, {
+        ...view,
         withUnindexed,
         ...(transaction && {
           overlayNow: () => transactions.get(transaction).overlay(partition, request.matching),

@@ -61,6 +61,8 @@ export interface SourceView {
    * snapshot.
    */
   readonly overlayNow?: () => TransactionOverlay;
+  /** Called in the step that takes the snapshot. */
+  readonly onSnapshot?: () => void;
   /** Includes unindexed items, for listings of all items. Only scans of numbers return them. */
   readonly withUnindexed?: boolean;
   /** Includes items that have expired or whose key is being deleted, for callers that remove them. */
@@ -109,6 +111,7 @@ export async function openSource(
   // The views of an ended partition may be deleted at any time, and its expiry index may be incomplete.
   partition.demandOpen();
   const overlay = view.overlayNow?.() ?? view.overlay;
+  view.onSnapshot?.();
   // Capture the whole state in this synchronous step. `correct` then processes it with yields.
   const source = new PartitionSource(partition, store, dependencies, view);
   const unstored = found ?? partition.items.dirty.list();

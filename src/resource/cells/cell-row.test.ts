@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { deleteCells, deleteRange, emptyRow, groupOf, joinRows, putCell, ROW_MARKER } from './cell-row.ts';
+import { deleteCells, deleteRanges, emptyRow, groupOf, joinRows, putCell, ROW_MARKER } from './cell-row.ts';
+import { rangeDeletionOf } from './live-cells.ts';
 import { decodeRow, encodeRow } from './row-item.ts';
 
 const time = fc.constantFrom(-1, 1, 2, 3, 2n ** 60n);
@@ -31,7 +32,7 @@ const edit = fc.oneof(
       time,
       writtenAt: fc.constantFrom(undefined, 1, 2),
     })
-    .map((range) => (row) => deleteRange(row, range)),
+    .map((range) => (row) => deleteRanges(row, [range])),
 );
 const rowOf = (edits) => {
   const row = emptyRow({ id: 'r' });
@@ -57,6 +58,24 @@ test('joining two stored rows equals applying all their writes to one row', () =
   check(
     fc.property(fc.array(edit), fc.array(edit), (a, b) => {
       expect(text(joinRows(stored(a), stored(b)))).toBe(text(rowOf([...b, ...a])));
+    }),
+  );
+});
+
+test('range tombstones delete the same rows however they are added', () => {
+  const range = fc
+    .tuple(fc.nat(5), fc.nat(3), time)
+    .map(([from, width, time]) => ({ from: `${from}`, to: `${from + width + 1}`, time }));
+  check(
+    fc.property(fc.array(range), (ranges) => {
+      const together = rowOf([(row) => deleteRanges(row, ranges)]);
+      expect(text(together)).toBe(text(rowOf(ranges.map((one) => (row) => deleteRanges(row, [one])))));
+      for (const id of '0369') {
+        const times = ranges.filter(({ from, to }) => from <= id && id < to).map(({ time }) => time);
+        expect(rangeDeletionOf(encodeRow(together), id)).toBe(
+          times.reduce((a, b) => (a > b ? a : b), -Infinity),
+        );
+      }
     }),
   );
 });

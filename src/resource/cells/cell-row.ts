@@ -102,15 +102,31 @@ export function deleteCells(set: CellGroup | CellRow, time: CellTime): void {
   if ('groups' in set) for (const group of set.groups.values()) deleteCells(group, time);
 }
 
-/** Adds a range tombstone. Only those that no other covers are kept. */
-export function deleteRange(row: CellRow, range: RangeTombstone): void {
-  const isAsLate = (a: RangeTombstone, b: RangeTombstone) =>
-    a.time === b.time ? (a.writtenAt ?? 0) >= (b.writtenAt ?? 0) : a.time > b.time;
-  const covers = (a: RangeTombstone, b: RangeTombstone) => isAsLate(a, b) && a.from <= b.from && a.to >= b.to;
-  if (row.ranges.some((other) => covers(other, range))) return;
-  const kept = row.ranges.filter((other) => !covers(range, other));
-  const next = kept.findIndex(({ from, to }) => (from === range.from ? to > range.to : from > range.from));
-  row.ranges = kept.toSpliced(next < 0 ? kept.length : next, 0, range);
+const compare = <T>(a: T, b: T): number => (a < b ? -1 : Number(a > b));
+const compareTimes = (a: RangeTombstone, b: RangeTombstone): number =>
+  compare(a.time, b.time) || (a.writtenAt ?? 0) - (b.writtenAt ?? 0);
+
+/** Adds range tombstones. Only those that no other covers are kept, sorted by their bounds. */
+export function deleteRanges(row: CellRow, added: readonly RangeTombstone[]): void {
+  if (added.length === 0) return;
+  const isAdded = new Set(added);
+  // In this order, only an earlier range can cover a later one.
+  const all = [...row.ranges, ...added].sort(
+    (a, b) => compare(a.from, b.from) || compare(b.to, a.to) || compareTimes(b, a),
+  );
+  /** The kept ranges that may reach the current one. No old range covers another old one. */
+  const open = { old: [] as RangeTombstone[], added: [] as RangeTombstone[] };
+  const isCoveredBy = (kind: keyof typeof open, range: RangeTombstone): boolean => {
+    if (open[kind].length === 0) return false;
+    open[kind] = open[kind].filter(({ to }) => to >= range.from);
+    return open[kind].some((other) => other.to >= range.to && compareTimes(other, range) >= 0);
+  };
+  const kept = all.filter((range) => {
+    if (isCoveredBy('added', range) || (isAdded.has(range) && isCoveredBy('old', range))) return false;
+    open[isAdded.has(range) ? 'added' : 'old'].push(range);
+    return true;
+  });
+  row.ranges = kept.sort((a, b) => compare(a.from, b.from) || compare(a.to, b.to));
 }
 
 /** The least row that includes both. Neither is changed. */
@@ -123,7 +139,10 @@ export function joinRows(a: CellRow, b: CellRow): CellRow {
   joined.ranges = a.ranges;
   const textOf = ({ from, to, time, writtenAt }: RangeTombstone) => `${from}/${to}/${time}/${writtenAt}`;
   const known = new Set(a.ranges.map(textOf));
-  for (const range of b.ranges) if (!known.has(textOf(range))) deleteRange(joined, range);
+  deleteRanges(
+    joined,
+    b.ranges.filter((range) => !known.has(textOf(range))),
+  );
   return joined;
 }
 

@@ -7,7 +7,7 @@
  */
 import type { JsonObject } from '../../base/index.ts';
 import { type CellRow, type CellTime, deleteCells, NEVER_DELETED, purgeCells } from './cell-row.ts';
-import { cellTimeOf, decodeRow, encodeRow, metadataOf } from './row-item.ts';
+import { cellTimeOf, decodeRow, encodeRow, latestTimeOf, metadataOf, type RowMetadata } from './row-item.ts';
 
 /**
  * The id of the *static item*, with a partition's static columns and range tombstones. It sorts before rows.
@@ -21,11 +21,46 @@ export interface CellSchema {
   readonly ttlDisabledAt?: number;
 }
 
+type StoredRanges = NonNullable<RowMetadata['ranges']>;
+
+/**
+ * The ranges are sorted by their starts, so a binary search makes them an interval tree. For each range, this
+ * has the highest end in the subtree of which it is the middle.
+ */
+const HIGHEST_ENDS = new WeakMap<StoredRanges, string[]>();
+
+function highestEndsOf(ranges: StoredRanges): string[] {
+  const known = HIGHEST_ENDS.get(ranges);
+  if (known !== undefined) return known;
+  const ends = ranges.map((range) => range[1]);
+  const higher = (a: string, b: string): string => (a > b ? a : b);
+  const fill = (low: number, high: number): string => {
+    if (low >= high) return '';
+    const middle = (low + high) >>> 1;
+    ends[middle] = higher(ends[middle] as string, higher(fill(low, middle), fill(middle + 1, high)));
+    return ends[middle];
+  };
+  fill(0, ends.length);
+  HIGHEST_ENDS.set(ranges, ends);
+  return ends;
+}
+
 /** The timestamp of the latest range tombstone that covers the row `id`, or `NEVER_DELETED`. */
 export function rangeDeletionOf(staticItem: JsonObject | undefined, id: string): CellTime {
+  const ranges = staticItem && metadataOf(staticItem).ranges;
+  if (ranges === undefined) return NEVER_DELETED;
+  const ends = highestEndsOf(ranges);
   let latest: CellTime = NEVER_DELETED;
-  for (const [from, to, time] of (staticItem && metadataOf(staticItem).ranges) ?? [])
-    if (from <= id && id < to && cellTimeOf(time) > latest) latest = cellTimeOf(time);
+  const search = (low: number, high: number): void => {
+    const middle = (low + high) >>> 1;
+    if (low >= high || (ends[middle] as string) <= id) return;
+    search(low, middle);
+    const [from, to, time] = ranges[middle] as StoredRanges[number];
+    if (from > id) return;
+    if (id < to && cellTimeOf(time) > latest) latest = cellTimeOf(time);
+    search(middle + 1, high);
+  };
+  search(0, ranges.length);
   return latest;
 }
 
@@ -59,6 +94,7 @@ export function withoutDeadCells(
   nowSeconds: number,
   deletedAt: CellTime,
 ): JsonObject | undefined {
+  if (deletedAt !== NEVER_DELETED && latestTimeOf(item) <= deletedAt) return undefined;
   const row = decodeRow(item);
   deleteCells(row, deletedAt);
   purgeCells(row, schema.ttlDisabledAt ?? nowSeconds);

@@ -60,6 +60,25 @@ export function metadataOf({ _cql }: JsonObject): RowMetadata {
   return _cql as unknown as RowMetadata;
 }
 
+/**
+ * The latest timestamp of a row's cells and tombstones. A deletion at that time leaves nothing of the row.
+ */
+export function latestTimeOf(item: JsonObject): CellTime {
+  const { time, deleted, cells = [], groups = [] } = metadataOf(item);
+  let latest: CellTime = NEVER_DELETED;
+  const note = (stored: StoredTime | null | undefined): void => {
+    if (stored !== undefined && stored !== null && cellTimeOf(stored) > latest) latest = cellTimeOf(stored);
+  };
+  note(time);
+  note(deleted);
+  for (const cell of cells) note(cell[1]);
+  for (const [, , groupDeleted, elements] of groups) {
+    note(groupDeleted);
+    for (const cell of elements) note(cell[1]);
+  }
+  return latest;
+}
+
 /** Equal rows give equal JSON text. */
 export function encodeRow(row: CellRow): JsonObject {
   const item: JsonObject = {};

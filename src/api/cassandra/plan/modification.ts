@@ -1,12 +1,5 @@
 import type { Json } from '../../../base/index.ts';
-import {
-  type CellTime,
-  cellTimeOf,
-  deleteCells,
-  deleteRange,
-  putCell,
-  ROW_MARKER,
-} from '../../../resource/index.ts';
+import { type CellTime, cellTimeOf, deleteCells, putCell, ROW_MARKER } from '../../../resource/index.ts';
 import type { Modification, Relation, Term } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
 import { nowMsOf, type Request } from '../request.ts';
@@ -317,7 +310,7 @@ function rangeDeletion(
   const apply: Mutation['apply'] = (writer, time) => {
     const row = writer.edit(key);
     if (prefix.length === 0 && bounds.length === 0) deleteCells(row, time);
-    for (const { from, to } of deletedSlices) deleteRange(row, { from, to, time, writtenAt });
+    for (const { from, to } of deletedSlices) writer.deleteRange(key, { from, to, time, writtenAt });
   };
   return { table, key, timestamp, condition, deletedSlices, apply };
 }

@@ -138,18 +138,23 @@ function compileBatch(
   };
 }
 
+const BINDING_WORK = 4_000;
 const BATCH_ROWS_MAX = 65_535;
 
 /** Binds all statements, then commits them. */
-export function runBatch(
+export async function runBatch(
   request: Request,
   type: BatchType,
   statements: readonly (() => Mutation[])[],
 ): Promise<Result> {
   const mutations: Mutation[] = [];
-  for (const bind of statements)
-    if (mutations.push(...bind()) > BATCH_ROWS_MAX)
+  for (const bind of statements) {
+    if (request.budget.isDue) await request.budget.turn();
+    const bound = bind();
+    request.budget.add(BINDING_WORK * bound.length);
+    if (mutations.push(...bound) > BATCH_ROWS_MAX)
       refuse(`Batch too large: it may change ${BATCH_ROWS_MAX} rows`);
+  }
   const hasCounters = mutations.some(({ table }) => table.hasCounters);
   const hasOthers = mutations.some(({ table }) => !table.hasCounters);
   if (type === 'counter' && hasOthers) refuse('Cannot include non-counter statement in a counter batch');

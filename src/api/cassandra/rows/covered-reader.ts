@@ -2,7 +2,6 @@
 import type { JsonObject } from '../../../base/index.ts';
 import { mapScanPage, type ScanRequest } from '../../../engine/index.ts';
 import type { Filter } from '../../../resource/index.ts';
-import { CooperativeScheduler } from '../../../runtime/index.ts';
 import { scanPages } from '../../protocol/index.ts';
 import type { Request } from '../request.ts';
 import type { Column, Table } from '../schema/table.ts';
@@ -10,6 +9,7 @@ import { readContextOf } from './consistency.ts';
 import type { ItemKey } from './keys.ts';
 import type { Access } from './read-options.ts';
 import { liveItem, type Row } from './row.ts';
+import { inPieces } from './row-pieces.ts';
 
 interface CoveredAccess extends Access {
   readonly columns: readonly Column[];
@@ -27,7 +27,6 @@ export async function readCovered(
   visit: (row: Row) => void,
 ): Promise<boolean> {
   const { nowSeconds, node } = request;
-  const turn = new CooperativeScheduler(node.context.runtime).begin();
   const wholeIf: Filter = {
     kind: 'range',
     path: ['_cql', 'firstExpiry'],
@@ -48,8 +47,11 @@ export async function readCovered(
   for await (const page of scanPages(node.context.engine.items, scan, { payer: request })) {
     if (page.table === undefined) return false;
     for (const rows of mapScanPage(page, convert)) {
-      for (const row of rows) visit(row);
-      await turn();
+      await inPieces(request, rows, (piece) => {
+        for (const row of piece) visit(row);
+        return true;
+      });
+      await request.budget.turn();
     }
   }
   return true;

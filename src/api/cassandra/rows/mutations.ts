@@ -12,7 +12,6 @@ import { Conditions, type Failure, type Guarded } from './conditions.ts';
 import { checkWriteLevel } from './consistency.ts';
 import type { Slice } from './keys.ts';
 import { PartitionWriter } from './partition-writer.ts';
-import { sweepRanges } from './range-sweep.ts';
 import { SharedCommits, type SharedWrite } from './shared-commits.ts';
 import { type Group, groupBy, transact } from './transactions.ts';
 import { isDueToTruncation } from './truncation.ts';
@@ -41,7 +40,8 @@ type ListKeys = readonly (readonly string[])[];
 
 const SHARED_COMMITS = new WeakMap<Node, SharedCommits<BatchPart, boolean>>();
 const REFUSALS = [400, 404, 413];
-const CONCURRENT_PARTITIONS = 128;
+/** Partitions commit concurrently until they have this many rows. */
+const CONCURRENT_ROWS = 128;
 /**
  * In microseconds. Drivers fill the last three digits of a timestamp with a counter, so it can lag this much.
  */
@@ -101,7 +101,7 @@ export async function commitMutations(
   if (groups.length > 1) await rehearse(request, groups, request.options.timestamp ?? now);
   const isJoint = batch === 'logged' && groups.length > 1;
   if (isJoint && (await commitLogged(request, groups, request.options.timestamp ?? now))) return result;
-  await forEachPartition(groups, commit);
+  await forEachPartition(request, groups, commit);
   return result;
 }
 
@@ -112,7 +112,7 @@ function apply(writer: PartitionWriter, group: Group<Mutation>, time: CellTime):
 /** A dry run of the mutations that may be refused, so that they fail before any partition has committed. */
 async function rehearse(request: Request, groups: readonly Group<Mutation>[], time: CellTime): Promise<void> {
   const doubtful = groups.filter((group) => group.some((mutation) => mutation.mayBeRefused?.()));
-  await forEachPartition(doubtful, async (group) => {
+  await forEachPartition(request, doubtful, async (group) => {
     const body = (transaction: ItemTransaction) => {
       const writer = new PartitionWriter(group[0].table, transaction, request);
       apply(writer, group, time);
@@ -124,9 +124,21 @@ async function rehearse(request: Request, groups: readonly Group<Mutation>[], ti
   });
 }
 
-async function forEachPartition<T>(groups: readonly T[], run: (group: T) => Promise<void>): Promise<void> {
-  for (let start = 0; start < groups.length; start += CONCURRENT_PARTITIONS)
-    await Promise.all(groups.slice(start, start + CONCURRENT_PARTITIONS).map(run));
+async function forEachPartition(
+  { budget }: Request,
+  groups: readonly Group<Mutation>[],
+  run: (group: Group<Mutation>) => Promise<void>,
+): Promise<void> {
+  for (let start = 0; start < groups.length; ) {
+    if (start > 0) await budget.turn();
+    const running: Promise<void>[] = [];
+    for (let rows = 0; rows < CONCURRENT_ROWS && start < groups.length; start++) {
+      const group = groups[start] as Group<Mutation>;
+      rows += group.length;
+      running.push(run(group));
+    }
+    await Promise.all(running);
+  }
 }
 
 /**
@@ -229,5 +241,5 @@ async function commitJointly(parts: readonly BatchPart[], earlier?: ListKeys): P
 async function sweepAll(request: Request, group: Group<Mutation>): Promise<void> {
   const [{ table, key }] = group;
   const slices = group.flatMap(({ deletedSlices = [] }) => deletedSlices);
-  if (slices.length > 0) await sweepRanges(request, table, key, slices);
+  if (slices.length > 0) await request.node.sweeps.afterDelete(request, table, key._pk, slices);
 }

@@ -5,10 +5,11 @@ import {
   cellTimeOf,
   decodeRow,
   deleteCells,
+  deleteRanges,
   emptyRow,
   encodeRow,
-  ITEM_BYTES_MAX,
   jsonInteger,
+  latestTimeOf,
   purgeCells,
   type RangeTombstone,
   rangeDeletionOf,
@@ -17,16 +18,19 @@ import {
   setsOf,
   tombstoneSecondsOf,
 } from '../../../resource/index.ts';
-import { refuse } from '../errors.ts';
 import { nowMsOf, type Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
-import { liveItem, parsedRow, parseItem, type Row } from './row.ts';
+import { liveItem, parsedRow, parseItem, parseStaticItem, type Row } from './row.ts';
+import { checkRowSize } from './row-size.ts';
 
 /** Reads and edits the rows of one partition inside an engine transaction. Reads do not see the edits. */
 export class PartitionWriter {
   readonly #table: Table;
   readonly #transaction: ItemTransaction;
+  readonly #request: Request;
+  /** The new range tombstones. Adding them together takes one pass over the old ones. */
+  readonly #ranges: RangeTombstone[] = [];
   readonly #nowSeconds: number;
   /**
    * The time used to purge cells. It is never ahead of the clock, so that a client's `now_in_seconds` cannot
@@ -47,6 +51,7 @@ export class PartitionWriter {
     earlierListKeys: readonly string[] = [],
   ) {
     this.#earlierListKeys = earlierListKeys;
+    this.#request = request;
     this.#table = table;
     this.#transaction = transaction;
     const { nowSeconds } = request;
@@ -58,7 +63,7 @@ export class PartitionWriter {
     if (id === STATIC_ID && this.#table.clustering.length === 0) return undefined;
     if (!this.#stored.has(id)) {
       const body = this.#transaction.get(id)?.body;
-      this.#stored.set(id, body && parseItem(body));
+      this.#stored.set(id, body && (id === STATIC_ID ? parseStaticItem : parseItem)(body));
     }
     return this.#stored.get(id);
   }
@@ -119,25 +124,37 @@ export class PartitionWriter {
     return row;
   }
 
+  /** `key` is that of the static item. */
+  deleteRange(key: ItemKey, range: RangeTombstone): void {
+    this.edit(key);
+    this.#ranges.push(range);
+  }
+
   /**
-   * The partition's range tombstones that are older than `gc_grace_seconds`. One without `writtenAt` stays:
-   * its timestamp is the client's, and need not be a date.
+   * Applies the range tombstones to a stored row. A row of which they leave nothing is removed as if it had
+   * expired: unlike a delete, that does not win over a concurrent write of another region.
    */
-  expiredRanges(): RangeTombstone[] {
-    const item = this.#load(STATIC_ID);
-    const limit = this.#retentionSeconds - this.#table.graceSeconds;
-    const ranges = this.#edited.get(STATIC_ID)?.ranges ?? (item ? decodeRow(item).ranges : []);
-    return ranges.filter(({ writtenAt }) => writtenAt !== undefined && writtenAt <= limit);
+  sweep(id: string): void {
+    const item = this.#load(id);
+    if (item === undefined) return;
+    if (latestTimeOf(item) > this.#rangeDeletion(id)) this.edit(item);
+    else this.#transaction.write(id, { kind: 'delete', isExpiry: true });
+  }
+
+  #editedRows(): ReadonlyMap<string, CellRow> {
+    const statics = this.#edited.get(STATIC_ID);
+    if (statics !== undefined) deleteRanges(statics, this.#ranges.splice(0));
+    return this.#edited;
   }
 
   /** Throws what `flush` would throw, but writes nothing. */
   check(): void {
-    for (const row of this.#edited.values()) this.#encode(row);
+    for (const row of this.#editedRows().values()) this.#encode(row);
   }
 
   /** Writes the edited rows to the transaction. */
   flush(guard?: 'condition'): void {
-    for (const [id, row] of this.#edited) {
+    for (const [id, row] of this.#editedRows()) {
       const { graceSeconds } = this.#table;
       const { ttl: cellsTtl, isUnindexed } = retentionOf(row, this.#retentionSeconds, graceSeconds);
       const ttl =
@@ -149,12 +166,13 @@ export class PartitionWriter {
   }
 
   #encode(row: CellRow): Buffer {
-    const body = Buffer.from(JSON.stringify(encodeRow(row)));
-    if (body.length > ITEM_BYTES_MAX)
-      refuse(
-        `A row of ${this.#table.name} would take ${body.length} bytes as stored, ` +
-          `and the maximum is ${ITEM_BYTES_MAX}`,
-      );
+    const after = encodeRow(row) as ItemKey;
+    const body = Buffer.from(JSON.stringify(after));
+    checkRowSize(this.#request, this.#table, {
+      before: this.#load(after.id),
+      after,
+      storedBytes: body.length,
+    });
     return body;
   }
 }

@@ -7,7 +7,9 @@ import type { Table } from '../schema/table.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
 import type { ReadOptions } from './read-options.ts';
 import type { Placed } from './ring.ts';
-import { columnExtractor, type LoadedItem, liveItem, parseItem } from './row.ts';
+import { columnExtractor, type LoadedItem, liveItem, parseItem, parseStaticItem } from './row.ts';
+
+const STATIC_START = Buffer.from(`{"id":"${STATIC_ID}"`);
 
 type Load = (body: Buffer, sibling?: Placed) => LoadedItem;
 
@@ -47,6 +49,8 @@ export class RowDecoder {
   /** Decodes all that the visitor needs. `sibling` is an item of the same partition. */
   decode(stored: Buffer, sibling?: Placed): LoadedItem {
     const body = this.placed(stored);
+    if (STATIC_START.every((byte, at) => body[at] === byte))
+      return { kind: 'parsed', item: parseStaticItem(body) };
     const skimmed = this.#options.transcoder?.skim(body, this.#request.nowSeconds, sibling);
     return skimmed ?? { kind: 'parsed', item: parseItem(body) };
   }

@@ -9,9 +9,9 @@
  * Rows go to a visitor, without expired cells and without what range tombstones have deleted.
  */
 
-import { assert } from '../../../base/index.ts';
+import { assert, sortInTurns } from '../../../base/index.ts';
 import type { RequestContext, ScanRequest, ScanResult } from '../../../engine/index.ts';
-import { type Filter, rangeDeletionOf } from '../../../resource/index.ts';
+import { decodeRow, type Filter, NEVER_DELETED, rangeDeletionOf } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
@@ -20,8 +20,9 @@ import { readContextOf } from './consistency.ts';
 import { afterPrefix, type ItemKey, type Slice, STATIC_ID } from './keys.ts';
 import type { Access, ReadOptions, RowAddress, Verdict } from './read-options.ts';
 import { checkPosition, type Placed, positionAfter, positionOf, type RingRange, wholeRing } from './ring.ts';
-import { type LoadedItem, liveItem, parsedRow, parseItem } from './row.ts';
+import { type LoadedItem, liveItem, parsedRow, parseStaticItem } from './row.ts';
 import { RowDecoder } from './row-decoder.ts';
+import { inPieces } from './row-pieces.ts';
 import { readSlices, SNAPSHOT_ROWS_MAX } from './slice-reader.ts';
 import { systemItems } from './system-rows.ts';
 import { BATCH_MAX, firstPartitions, lookUp, scanPage, scanTable } from './table-scan.ts';
@@ -34,12 +35,16 @@ interface OpenPartition {
   /** If set, the read is of the items with this `_token`, and a scan meets the others elsewhere. */
   readonly position: string | undefined;
   hasRows: boolean;
+  /** The rows under a range tombstone that the read has passed over. */
+  deletedCount: number;
 }
 
 /** A scan takes the keys of up to this many large partitions from the token index at a time. */
 const LISTED_MAX = 32;
-/** For a page of at most this many rows, `#readFew` tries to avoid loading all matches of an index. */
+/** `#readFew` loads the matches for two pages of up to this many rows before it counts them. */
 const FEW_ROWS_MAX = 250;
+/** A read that passes over this many range-deleted rows of a partition has them swept. */
+const SWEPT_ROWS_MIN = 64;
 const FEW_MATCHES = 32;
 /** Index matches are sorted in memory. With more than this, the table is scanned instead. */
 const INDEX_MATCHES_MAX = { count: 20_000, bytes: 32 << 20 };
@@ -101,7 +106,7 @@ class RowReader {
     if (after !== undefined) checkPosition(this.#table, after);
     if (this.#table.keyspace.isSystem) {
       const items = await systemItems(this.#table, this.#request, this.#access);
-      this.#offerUnordered(
+      await this.#offerUnordered(
         items.map((item) => ({ kind: 'parsed', item })),
         new Map(),
       );
@@ -142,16 +147,20 @@ class RowReader {
   }
 
   /**
-   * Fills a small page. An index does not list its matches in token order, so all must be loaded and sorted.
+   * Fills one page. An index does not list its matches in token order, so all must be loaded and sorted.
    * If they are many and dense, a table scan finds the first ones sooner. Returns false if the caller must
    * still read the rest of the page.
    */
   async #readFew(filter: Filter): Promise<boolean> {
     const expected = this.#options.expected();
-    if (expected > FEW_ROWS_MAX || this.#access.withStaticRows) return false;
-    if (await this.#readByIndex(filter, Math.max(FEW_MATCHES, 2 * expected))) return true;
+    if (expected > INDEX_MATCHES_MAX.count || this.#access.withStaticRows) return false;
+    const probed = Math.max(FEW_MATCHES, 2 * Math.min(expected, FEW_ROWS_MAX));
+    const isLarge = expected > FEW_ROWS_MAX;
+    const followsLarge = isLarge && this.#options.after !== undefined;
+    if (!followsLarge && (await this.#readByIndex(filter, probed))) return true;
     const [matches, all] = [(await this.#count({ filter })).count, (await this.#count({})).count];
-    if (2 * expected * all >= matches * matches) return false;
+    // A short scan reads about twice the rows that it needs.
+    if ((isLarge ? 1 : 2) * expected * all >= matches * matches) return false;
     this.#rowsLeft = matches;
     await this.#readAll();
     this.#rowsLeft = Number.POSITIVE_INFINITY;
@@ -174,7 +183,7 @@ class RowReader {
     const statics = liveItem(this.#table, staticItem, this.#request.nowSeconds);
     const isElsewhere = position !== undefined && position !== staticItem?._token;
     const hasRows = isElsewhere || key === this.#options.after?._pk;
-    this.#partition = { key, staticItem, statics, position, hasRows };
+    this.#partition = { key, staticItem, statics, position, hasRows, deletedCount: 0 };
     if (!this.#isStopped) this.#verdict = 'next row';
   }
 
@@ -191,8 +200,14 @@ class RowReader {
     const partition = this.#partition as OpenPartition;
     const { statics } = partition;
     const { visit, screen } = this.#options;
-    let live = this.#decoder.live(loaded, rangeDeletionOf(partition.staticItem, loaded.item.id));
-    if (live === undefined) return true;
+    const deletedAt = rangeDeletionOf(partition.staticItem, loaded.item.id);
+    let live = this.#decoder.live(loaded, deletedAt);
+    if (live === undefined) {
+      if (deletedAt === NEVER_DELETED || ++partition.deletedCount % SWEPT_ROWS_MIN !== 0) return true;
+      const ranges = () => decodeRow(partition.staticItem as ItemKey).ranges;
+      this.#request.node.sweeps.noteRead(this.#table, partition.key, ranges);
+      return true;
+    }
     partition.hasRows = true;
     if (partition.position !== undefined && partition.position !== loaded.item._token) return true;
     if (live.kind === 'partial' && screen?.matches !== undefined) {
@@ -210,13 +225,15 @@ class RowReader {
   ): Promise<boolean> {
     const itemCountMax = Math.min(BATCH_MAX, this.#options.expected());
     const scan = { path: this.#table.path, itemCountMax, ...scope, ...this.#context };
-    return scanTable(this.#request, scan, (bodies) => {
-      const load = this.#decoder.loaderOf(bodies);
-      return bodies.every((body) => {
-        const loaded = load(body);
-        return take(loaded, body.length) && this.#spend(loaded.item);
-      });
-    });
+    return scanTable(this.#request, scan, (page) =>
+      inPieces(this.#request, page, (bodies) => {
+        const load = this.#decoder.loaderOf(bodies);
+        return bodies.every((body) => {
+          const loaded = load(body);
+          return take(loaded, body.length) && this.#spend(loaded.item);
+        });
+      }),
+    );
   }
 
   /** The slices of a partition that earlier pages have not covered, in ascending order. */
@@ -238,6 +255,8 @@ class RowReader {
     const position = hasSpelledKeys ? _token : undefined;
     const slices = this.#slicesOf(key, position);
     if (slices.every(({ isPoint }) => isPoint)) return this.#readPoints(key, slices, position);
+    const { partitions, filter, narrowing, withStaticRows } = this.#access;
+    const mayUseIndex = partitions !== undefined && !withStaticRows && this.#sliceRowsMin === 1;
     let sibling: Placed | undefined;
     const isWhole = await readSlices(this.#request, {
       table: this.#table,
@@ -245,8 +264,9 @@ class RowReader {
       key,
       slices,
       isReversed,
+      filter: mayUseIndex ? (filter ?? narrowing) : undefined,
       count: Math.max(this.#sliceRowsMin, expected()),
-      open: (body) => this.#openPartition(key, body && parseItem(this.#decoder.placed(body)), position),
+      open: (body) => this.#openPartition(key, body && parseStaticItem(this.#decoder.placed(body)), position),
       take: (bodies) => {
         const load = this.#decoder.loaderOf(bodies);
         return bodies.every((body) => {
@@ -268,9 +288,11 @@ class RowReader {
     if (this.#options.isReversed) keys.reverse();
     if (this.#table.clustering.length > 0) keys.unshift({ partitionKey, id: STATIC_ID });
     const bodies = await lookUp(this.#request, this.#table, this.#context, keys);
-    const items = bodies.map((body) => this.#decoder.decode(body));
-    this.#openPartition(key, items[0]?.item.id === STATIC_ID ? items[0].item : undefined, position);
-    for (const item of items) this.#offer(item);
+    const first = bodies[0] && this.#decoder.decode(bodies[0]);
+    this.#openPartition(key, first?.item.id === STATIC_ID ? first.item : undefined, position);
+    await inPieces(this.#request, bodies, (piece) =>
+      piece.every((body) => this.#offer(first && body === bodies[0] ? first : this.#decoder.decode(body))),
+    );
   }
 
   async #readAll(): Promise<void> {
@@ -344,7 +366,9 @@ class RowReader {
           continue;
         }
         this.#openPartition(_pk, statics.get(_pk));
-        items.every((loaded) => this.#offer(loaded) && this.#spend(loaded.item));
+        await inPieces(this.#request, items, (piece) =>
+          piece.every((loaded) => this.#offer(loaded) && this.#spend(loaded.item)),
+        );
       }
       unread = rest;
       return rest === undefined && !this.#isStopped;
@@ -384,7 +408,7 @@ class RowReader {
     });
     if (!fits()) return false;
     const keys = new Set(matches.map(({ item }) => item._pk));
-    this.#offerUnordered(matches, await this.#staticItemsOf([...keys]));
+    await this.#offerUnordered(matches, await this.#staticItemsOf([...keys]));
     return true;
   }
 
@@ -393,11 +417,11 @@ class RowReader {
     if (this.#table.clustering.length === 0 || partitions.length === 0) return new Map();
     const keys = partitions.map((key) => ({ partitionKey: [key], id: STATIC_ID }));
     const bodies = await lookUp(this.#request, this.#table, this.#context, keys);
-    const items = bodies.map((body) => parseItem(this.#decoder.placed(body)));
+    const items = bodies.map((body) => parseStaticItem(this.#decoder.placed(body)));
     return new Map(items.map((item) => [item._pk, item]));
   }
 
-  #offerUnordered(items: readonly LoadedItem[], statics: ReadonlyMap<string, ItemKey>): void {
+  async #offerUnordered(items: readonly LoadedItem[], statics: ReadonlyMap<string, ItemKey>): Promise<void> {
     const { after, isReversed } = this.#options;
     const positions = new Map<string, string>();
     const placeOf = (address: RowAddress): string => {
@@ -407,13 +431,16 @@ class RowReader {
     };
     const compare = (a: string, b: string) => (isReversed ? compareText(b, a) : compareText(a, b));
     const start = after && placeOf(after);
-    const sorted = items
+    const { budget, rowWork } = this.#request;
+    const placed = items
       .map((loaded) => ({ loaded, place: placeOf(loaded.item) }))
-      .sort((a, b) => compare(a.place, b.place));
-    for (const { loaded, place } of sorted) {
+      .filter(({ place }) => start === undefined || compare(place, start) > 0);
+    const turn = () => budget.turn();
+    for (const { loaded } of await sortInTurns(placed, (a, b) => compare(a.place, b.place), turn)) {
       const { item } = loaded;
       if (this.#isStopped) return;
-      if (start !== undefined && compare(place, start) <= 0) continue;
+      if (budget.isDue) await turn();
+      budget.add(rowWork);
       if (item._pk !== this.#partition?.key) this.#openPartition(item._pk, statics.get(item._pk));
       this.#offer(loaded);
       this.#spend(item);

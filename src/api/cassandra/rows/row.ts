@@ -1,5 +1,5 @@
 /** Stored items as CQL sees them: without expired cells, dropped columns and deleted ranges. */
-import { FieldExtractor, type Json } from '../../../base/index.ts';
+import { FieldExtractor, type Json, WeightedCache } from '../../../base/index.ts';
 import {
   type CellTime,
   hasDeadCells,
@@ -47,6 +47,25 @@ export type Row = (ParsedItem | PartialItem | SkimmedItem) & {
 export const parsedRow = (item: ItemKey, statics?: ItemKey): Row => ({ kind: 'parsed', item, statics });
 
 export const parseItem = (body: Buffer): ItemKey => JSON.parse(body.toString());
+
+const CACHED_BYTES_MIN = 4 << 10;
+/** An item starts with its key, so a new version usually replaces the old one in the cache. */
+const HEAD_BYTES = 256;
+const LARGE_STATIC_ITEMS = new WeightedCache<string, { body: Buffer; item: ItemKey }>(16 << 20);
+
+/**
+ * Like `parseItem`, but requests may share the result. Every read and write of a partition needs its static
+ * item, which grows with its range tombstones.
+ */
+export function parseStaticItem(body: Buffer): ItemKey {
+  if (body.length < CACHED_BYTES_MIN) return parseItem(body);
+  const name = body.toString('latin1', 0, HEAD_BYTES);
+  const known = LARGE_STATIC_ITEMS.get(name);
+  if (known?.body.equals(body)) return known.item;
+  const item = parseItem(body);
+  LARGE_STATIC_ITEMS.set(name, { body: Buffer.from(body), item }, body.length);
+  return item;
+}
 
 /**
  * Decodes only an item's key, these columns, and what `hasDeadCells` needs. If the item has no dead cells,

@@ -8,12 +8,14 @@ import type { Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
 import { compareText } from '../types/values.ts';
 import { readContextOf } from './consistency.ts';
-import type { ItemKey, Slice } from './keys.ts';
+import type { ItemKey } from './keys.ts';
 import { type Placed, positionOf, type RingRange } from './ring.ts';
 
 const isSamePlace = (a: Placed, b: Placed | undefined) => a._pk === b?._pk && a._token === b._token;
 
 export const BATCH_MAX = 1000;
+/** The work of a call of the engine. Calls that it answers from memory would not yield by themselves. */
+const CALL_WORK = 20_000;
 const LISTED_PARTITIONS_MAX = 10_000;
 
 /**
@@ -25,7 +27,7 @@ export async function scanTable(
   scan: ScanRequest,
   take: (bodies: readonly Buffer[], isLast: boolean) => boolean | Promise<boolean>,
 ): Promise<boolean> {
-  const nextSize = (size = BATCH_MAX): number => Math.min(BATCH_MAX, 4 * size);
+  const nextSize = (size = BATCH_MAX): number => Math.max(size, Math.min(BATCH_MAX, 4 * size));
   const reads = { scan: (one: ScanRequest) => scanPage(request, one) };
   for await (const { rows, isOrdered, continuation } of scanPages(reads, scan, { nextSize }))
     if (!isOrdered || !(await take(rows, continuation === undefined))) return isOrdered;
@@ -34,7 +36,9 @@ export async function scanTable(
 
 /** Reads one page, and adds its cost to the request. */
 export async function scanPage(request: Request, scan: ScanRequest): Promise<ScanResult> {
-  const { steps, node } = request;
+  const { steps, node, budget } = request;
+  if (budget.isDue) await budget.turn();
+  budget.add(CALL_WORK);
   const { items } = node.context.engine;
   const read = () => items.scan(scan);
   const page = await (steps.hasEffect ? steps.read(read) : steps.admit(read));
@@ -51,16 +55,14 @@ export async function lookUp(
   keys: readonly { readonly partitionKey: readonly string[]; readonly id: string }[],
 ): Promise<readonly Buffer[]> {
   const { engine, runtime } = request.node.context;
+  if (request.budget.isDue) await request.budget.turn();
+  request.budget.add(CALL_WORK);
   // With `requestedAtMs`, the engine's copy of the request keeps V8's hidden class, which is faster.
   const read = () => engine.items.readMany({ path, keys, requestedAtMs: runtime.monotonicMs(), ...context });
   const { rows, charge } = await request.steps.admit(read);
   request.charge += charge;
   request.examined += rows.length;
   return rows;
-}
-
-export function idRangeOf({ from, to }: Slice) {
-  return { from: { value: from, isInclusive: true }, to: { value: to, isInclusive: false } };
 }
 
 /**

@@ -11,7 +11,6 @@ import {
   type CellTime,
   decodeRow,
   deleteCells,
-  deleteRange,
   groupOf,
   NEVER_DELETED,
   putCell,
@@ -82,7 +81,7 @@ function mutationOf(table: Table, row: CellRow, names: ColumnNames): Mutation {
       deleteCells(own, group.deletedAt);
       for (const [element, cell] of group.cells) putCell(own, element, cell);
     }
-    for (const range of ranges) deleteRange(target, range);
+    for (const range of ranges) writer.deleteRange(key, range);
   };
   return { table, key, timestamp: undefined, deletedSlices: ranges, apply };
 }

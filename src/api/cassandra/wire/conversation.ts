@@ -10,7 +10,14 @@ import type { Request, Session } from '../request.ts';
 import { type BoundStatement, faultTargetOf } from '../statement-subject.ts';
 import type { Reader, Writer } from '../types/bytes.ts';
 import { runInItsRegion } from './forwarded-messages.ts';
-import { bindMessage, type Message, OPCODES, type Response, responseOf } from './messages.ts';
+import {
+  type BoundMessage,
+  bindMessage,
+  type Message,
+  OPCODES,
+  type Response,
+  responseOf,
+} from './messages.ts';
 import { readPreparedKeyspace, readStatement, violation } from './requests.ts';
 import { type Attempt, writePrepared } from './responses.ts';
 
@@ -151,6 +158,12 @@ export class Conversation {
 
   #execute(message: Message): Promise<Response> {
     const bound = bindMessage(this.#node, this.#session, message);
+    return bound instanceof Promise
+      ? bound.then((batch) => this.#run(message, batch))
+      : this.#run(message, bound);
+  }
+
+  #run(message: Message, bound: BoundMessage): Promise<Response> {
     const { request, statements } = bound;
     if (this.isEnding && !statements[0]?.plan.readsTopology) throw ending();
     if (!this.#node.context.faults?.isActive) return runInItsRegion(this.#node, message, bound);

@@ -48,7 +48,7 @@ export function runInItsRegion(
     if (!isHomeMoved(error) || repeats === REPEATS_MAX) throw error;
     await sleep(runtime, REPEAT_MS);
     const again = { ...message, body: new Reader(message.body.last(bound.length)) };
-    return runInItsRegion(node, again, bindMessage(node, bound.request.session, again), repeats + 1);
+    return runInItsRegion(node, again, await bindMessage(node, bound.request.session, again), repeats + 1);
   });
 }
 
@@ -85,7 +85,13 @@ export async function serveForwarded(node: CqlNode, message: ForwardedMessage): 
   try {
     for (const { id, text, keyspace } of prepared)
       if (node.sourceOf(id) === undefined) node.prepare(text, keyspace);
-    bound = bindMessage(node, session, { opcode, version, trace, attempt, body: new Reader(message.body) });
+    bound = await bindMessage(node, session, {
+      opcode,
+      version,
+      trace,
+      attempt,
+      body: new Reader(message.body),
+    });
     response = await responseOf(bound, bound.run());
   } catch (error) {
     if (isHomeMoved(error)) throw error;

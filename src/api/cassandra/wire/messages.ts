@@ -59,12 +59,17 @@ export interface BoundMessage {
   write(out: Writer, result: Result): void;
 }
 
+/** Of compiling a statement. The 16 bytes of a prepared one's id stand for binding its values. */
+const WORK_PER_CHARACTER = 250;
 const BATCH_TYPES = ['logged', 'unlogged', 'counter'] as const;
 
-export function bindMessage(node: CqlNode, session: Session, message: Message): BoundMessage {
-  const bound = (message.opcode === OPCODES.batch ? bindBatch : bindStatement)(node, session, message);
-  if (message.trace !== undefined) bound.request.trace = message.trace;
-  return bound;
+/** Returns a promise for a batch, which may have thousands of statements to compile. */
+export function bindMessage(
+  node: CqlNode,
+  session: Session,
+  message: Message,
+): BoundMessage | Promise<BoundMessage> {
+  return (message.opcode === OPCODES.batch ? bindBatch : bindStatement)(node, session, message);
 }
 
 function planOf(node: CqlNode, source: Buffer | string, keyspace: string | undefined): Plan {
@@ -74,7 +79,7 @@ function planOf(node: CqlNode, source: Buffer | string, keyspace: string | undef
 function bindStatement(
   node: CqlNode,
   session: Session,
-  { opcode, version, body, attempt }: Message,
+  { opcode, version, body, attempt, trace }: Message,
 ): BoundMessage {
   const length = body.remaining;
   const isPrepared = opcode === OPCODES.execute;
@@ -85,6 +90,7 @@ function bindStatement(
   attempt.consistency = parameters.consistency;
   attempt.writeType = plan.isRead ? undefined : 'SIMPLE';
   const request = node.request(plan, session, parameters, bindValues(plan.variables, parameters));
+  if (trace !== undefined) request.trace = trace;
   // Only results with fixed columns can skip their metadata. Those of a conditional write depend on its
   // outcome.
   const known = metadataId &&
@@ -100,7 +106,11 @@ function bindStatement(
   };
 }
 
-function bindBatch(node: CqlNode, session: Session, { version, body, attempt }: Message): BoundMessage {
+async function bindBatch(
+  node: CqlNode,
+  session: Session,
+  { version, body, attempt, trace }: Message,
+): Promise<BoundMessage> {
   const length = body.remaining;
   const type = BATCH_TYPES[body.byte()] ?? violation('Invalid BATCH message type');
   const entries = body.list(() => ({
@@ -108,15 +118,21 @@ function bindBatch(node: CqlNode, session: Session, { version, body, attempt }: 
     values: body.list(() => body.value()),
   }));
   const parameters = readParameters(body, version);
-  const statements = entries.map(({ source, values }) => {
-    const plan = planOf(node, source, parameters.keyspace ?? session.keyspace);
+  const request = node.request({}, session, parameters, []);
+  if (trace !== undefined) request.trace = trace;
+  const keyspace = parameters.keyspace ?? session.keyspace;
+  const statements = [];
+  for (const { source, values } of entries) {
+    if (request.budget.isDue) await request.budget.turn();
+    request.budget.add(WORK_PER_CHARACTER * source.length);
+    const plan = planOf(node, source, keyspace);
     const { variables, mutations } = plan;
     if (mutations === undefined)
       refuse('Invalid statement in batch: only UPDATE, INSERT and DELETE statements are allowed.');
     const bound = bindValues(variables, { values });
-    return { plan, values: bound, bind: () => mutations({ ...request, values: bound }) };
-  });
-  const request = node.request({}, session, parameters, []);
+    statements.push({ plan, values: bound, bind: () => mutations({ ...request, values: bound }) });
+  }
+  const binds = statements.map(({ bind }) => bind);
   attempt.consistency = request.options.consistency;
   attempt.writeType = 'UNLOGGED_BATCH';
   return {
@@ -125,12 +141,7 @@ function bindBatch(node: CqlNode, session: Session, { version, body, attempt }: 
     ids: entries.map(({ source }) => source).filter((source) => typeof source !== 'string'),
     length,
     isLoggedBatch: type === 'logged',
-    run: () =>
-      runBatch(
-        request,
-        type,
-        statements.map(({ bind }) => bind),
-      ),
+    run: () => runBatch(request, type, binds),
     write: (out, result) => writeResult(out, result, version),
   };
 }

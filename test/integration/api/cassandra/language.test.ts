@@ -95,7 +95,7 @@ test('result columns are named after their expressions', async () => {
   expect(Object.keys(rows[0])).toEqual(['-(k + 1) * 2', 'm[1..]', 'y', 'system.to_json(y)']);
 });
 
-test('an oversized key or row is refused in the words of CQL', async () => {
+test('an oversized key is refused in the words of CQL', async () => {
   await run('CREATE TABLE big (p text, c blob, v blob, PRIMARY KEY (p, c))');
   const blob = (size) => `0x${'ab'.repeat(size)}`;
   const insert = (p, c, v = 0) =>
@@ -107,7 +107,6 @@ test('an oversized key or row is refused in the words of CQL', async () => {
   await expect(insert(2049, 1)).rejects.toThrow(
     'partition key (p) is 2049 bytes as stored, and the maximum is 2048',
   );
-  await expect(insert(1, 1, 1 << 20)).rejects.toThrow('A row of big would take');
   expect(await run(`SELECT v FROM big WHERE p = 'p' AND c = ${blob(1100)}`)).toEqual([]);
 });
 
