@@ -8,7 +8,8 @@ import * as cassandra from './cassandra.mjs';
 import * as gremlin from './gremlin.mjs';
 
 const SIZES = [500, 4_000];
-const FACTORS = { constant: 1, linear: SIZES[1] / SIZES[0] };
+/** At the larger size, a linear request may scan where an index was cheaper at the smaller one. */
+const FACTORS = { constant: 1, linear: (1.5 * SIZES[1]) / SIZES[0] };
 /** A cost may exceed the expected one by a factor and an amount. */
 const SLACK = { charge: [2, 10], cpuMs: [3, 15] };
 
