@@ -22,6 +22,7 @@ import { measureImport } from './parts/import.mjs';
 import { measureIndexes } from './parts/indexes.mjs';
 import { measureLargeItems } from './parts/large-items.mjs';
 import { measureMembers } from './parts/members.mjs';
+import { measureMemory } from './parts/memory.mjs';
 import { measureMerging } from './parts/merging.mjs';
 import { measureMillion } from './parts/million.mjs';
 import { measurePlans } from './parts/plans.mjs';
@@ -99,6 +100,7 @@ export const TRIALS = {
   storage: part(measureStorage, 'scale', 'checkout'),
   homes: timed(measureHomes, 'scale'),
   largeItems: part(measureLargeItems, 'scale', 'baseline'),
+  memory: part(measureMemory, 'minutes', 'scale'),
   merging: part(measureMerging, 'scale', 'baseline'),
   transactions: part(measureTransactions, 'scale'),
   workers: part(measureWorkers, 'long-seconds', 'rows'),

@@ -18,6 +18,8 @@ export interface Settings {
   readonly logKeepBytes?: number | undefined;
   /** The least time for which the log of a MongoDB collection is kept, whatever its own retention. */
   readonly changeHistoryMinutes?: number | undefined;
+  /** The budget from which all memory caps follow, if not the container's limit. */
+  readonly memoryBytes?: number | undefined;
   /** The cache budget that the regions and shards of a server or node share, if not the default. */
   readonly cacheBytes?: number | undefined;
   /** Like `cacheBytes`, for the memory of vector indexes. */

@@ -1,13 +1,14 @@
-import { DIRTY_BYTES, STORE_CACHE_BYTES, type StoreMemory } from '../region/index.ts';
+import { memoryCap } from '../base/index.ts';
+import type { StoreMemory } from '../region/index.ts';
 
 const MIB = 1 << 20;
 
-/** A node's total budgets, and the most and the least of each that one shard gets. */
+/** The most and the least of a node's caps that one shard gets. */
 const BUDGETS = {
-  dirty: { total: DIRTY_BYTES, max: DIRTY_BYTES, min: MIB },
-  storeCache: { total: STORE_CACHE_BYTES, max: STORE_CACHE_BYTES / 2, min: MIB },
-  recentEntries: { total: 128 * MIB, max: 16 * MIB, min: MIB },
-  standbyCache: { total: 64 * MIB, max: 16 * MIB, min: MIB / 2 },
+  dirtyItems: { max: Infinity, min: MIB },
+  storeCache: { max: 128 * MIB, min: MIB },
+  remoteLogTails: { max: 16 * MIB, min: MIB },
+  standbyCache: { max: 16 * MIB, min: MIB / 2 },
 };
 
 /** Divides a node's memory equally among the shards that it holds, in all of its accounts. */
@@ -23,10 +24,10 @@ export class NodeMemory {
   }
 
   /** A shard's limit of unflushed items. It follows the number of shards while the shard is open. */
-  readonly dirtyBytesMax = (): number => this.#share('dirty');
+  readonly dirtyBytesMax = (): number => this.#share('dirtyItems');
 
   /** A shard's limit for the newest log entries that it keeps in memory. */
-  readonly recentBytesMax = (): number => this.#share('recentEntries');
+  readonly recentBytesMax = (): number => this.#share('remoteLogTails');
 
   /** For a standby that opens now. */
   get standbyCacheBytes(): number {
@@ -39,7 +40,7 @@ export class NodeMemory {
   }
 
   #share(use: keyof typeof BUDGETS): number {
-    const { total, max, min } = BUDGETS[use];
-    return Math.max(min, Math.min(max, Math.floor(total / Math.max(1, this.#held))));
+    const { max, min } = BUDGETS[use];
+    return Math.max(min, Math.min(max, Math.floor(memoryCap(use) / Math.max(1, this.#held))));
   }
 }

@@ -193,7 +193,7 @@ export const NODE_OPTIONS = {
   ...shared('publicUrl', 'requireTls', 'cassandraPeers', 'skipForeignResources', 'recordNetworkRules'),
   ...shared('apis', 'mongoPort', 'cassandraPort', 'gremlinPort', 'tablePort', 'operationTimeout'),
   ...shared('rateLimit', 'probeSeconds', 'slowMs', 'oidcIssuer', 'oidcAudience', 'cacheSize', 'httpFastPath'),
-  ...shared('changeHistory', 'vectorMemory'),
+  ...shared('changeHistory', 'memory', 'vectorMemory'),
   ...shared('checkpointBytes', 'logKeep', 'strict', 'cors', 'tlsCert', 'tlsKey', 'logLevel', 'json'),
 } as const satisfies OptionTable;
 

@@ -127,19 +127,26 @@ export const OPTIONS = {
     see: 'start/data.md#seed',
     help: 'File or folder of databases, containers and items; what is missing is created at the start.',
   },
+  memory: {
+    type: 'text',
+    placeholder: 'SIZE',
+    default: undefined,
+    see: 'operating/operating.md#memory',
+    help: "Memory budget of the whole server, such as 512MB; the container's limit unless given.",
+  },
   cacheSize: {
     type: 'text',
     placeholder: 'SIZE',
     default: undefined,
     see: 'operating/operating.md#memory',
-    help: 'Cache of items and index blocks for all regions and shards, 1MB to 1TB; 512MB unless given.',
+    help: 'Cache of items and index blocks for all regions and shards, 1MB to 1TB; 512MB, or by --memory.',
   },
   vectorMemory: {
     type: 'text',
     placeholder: 'SIZE',
     default: undefined,
     see: 'operating/operating.md#memory',
-    help: 'Memory of vector indexes for all regions and shards, 1MB to 1TB; 1GB unless given.',
+    help: 'Memory of vector indexes for all regions and shards, 1MB to 1TB; 1GB, or by --memory.',
   },
   checkpointBytes: {
     type: 'integer',

@@ -190,11 +190,12 @@ function readSettings(values: Reading<typeof OPTIONS>['values'], problems: strin
 }
 
 function readSizes(
-  values: Readonly<Record<'logKeep' | 'cacheSize' | 'vectorMemory', string | undefined>>,
+  values: Readonly<Record<'logKeep' | 'memory' | 'cacheSize' | 'vectorMemory', string | undefined>>,
   problems: string[],
-): Pick<Settings, 'logKeepBytes' | 'cacheBytes' | 'vectorBytes'> {
+): Pick<Settings, 'logKeepBytes' | 'memoryBytes' | 'cacheBytes' | 'vectorBytes'> {
   return {
     logKeepBytes: readSize('--log-keep', values.logKeep, problems),
+    memoryBytes: readSize('--memory', values.memory, problems),
     cacheBytes: readSize('--cache-size', values.cacheSize, problems),
     vectorBytes: readSize('--vector-memory', values.vectorMemory, problems),
   };

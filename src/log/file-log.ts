@@ -4,8 +4,9 @@
  * This file connects the parts: group commit, the writer and reader of segments, the supply of preallocated
  * files, compaction and the scrub.
  */
+
 import { join } from 'node:path';
-import { assert } from '../base/index.ts';
+import { assert, memoryCap } from '../base/index.ts';
 import type { Disk, Runtime } from '../runtime/index.ts';
 import { checkRead } from './argument-checks.ts';
 import { Compaction } from './compaction.ts';
@@ -62,7 +63,6 @@ export interface LogRetention {
 }
 
 const SEGMENT_BYTES = 64 << 20;
-const TAIL_CACHE_BYTES = 16 << 20;
 /**
  * Opens the embedded log in a folder, and recovers from any crash. All partitions of a node share one stream
  * of segment files. Everything that arrives during one sync goes out in the next write and sync: see
@@ -142,7 +142,7 @@ class SegmentLog implements FileLog {
     this.#spares = parts.spares;
     this.#files = new SegmentFiles(options.disk, options.directory);
     this.#scrub = new Scrub(this.#files, options.runtime);
-    const cache = new TailCache(options.tailCacheBytes ?? TAIL_CACHE_BYTES);
+    const cache = new TailCache(options.tailCacheBytes ?? memoryCap('logTail'));
     this.#writer = new StreamWriter({
       supply,
       cache,

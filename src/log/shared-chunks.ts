@@ -6,8 +6,9 @@
  * entry that is `distance` LSNs back, as that entry is stored, and counts `offset` from its end. Distance 0
  * is this entry. So no reference leads to a further one.
  */
+
 import { hash } from 'node:crypto';
-import { ByteReader, ByteWriter, WeightedCache } from '../base/index.ts';
+import { ByteReader, ByteWriter, memoryCap, WeightedCache } from '../base/index.ts';
 import { type Log, LogDamagedError, type Lsn, type PartitionNumber } from './log.ts';
 
 interface Span {
@@ -29,14 +30,12 @@ const CHUNKS_PER_ENTRY = 128;
 const CHUNK_BYTES = { min: 512, max: 16 << 10 };
 /** Bounds the reads that restore one entry. */
 const SOURCES_MAX = 32;
-const INDEX_BYTES = 16 << 20;
 const INDEX_BYTES_PER_CHUNK = 200;
-const SOURCE_CACHE_BYTES = 16 << 20;
 const GEAR = Int32Array.from({ length: 256 }, (_, byte) => hash('sha256', `${byte}`, 'buffer').readInt32LE());
 
 /** Where the recent chunks of a shard's partitions are stored. */
 export class ChunkIndex {
-  readonly #spans = new WeightedCache<string, Span>(INDEX_BYTES);
+  readonly #spans = new WeightedCache<string, Span>(memoryCap('sharedChunks'));
 
   /**
    * The bytes to append for `entry` at `lsn`; `entry` itself if it shares nothing. They refer to no entry
@@ -173,13 +172,13 @@ async function restore(
 }
 
 async function readSource(log: Readable, partition: PartitionNumber, lsn: Lsn): Promise<Uint8Array> {
-  const cache = sourceCaches.get(log) ?? new WeightedCache<string, Uint8Array>(SOURCE_CACHE_BYTES);
+  const cache = sourceCaches.get(log) ?? new WeightedCache<string, Uint8Array>(memoryCap('sharedChunks'));
   sourceCaches.set(log, cache);
   const key = `${partition} ${lsn}`;
   const cached = cache.get(key);
   if (cached !== undefined) return cached;
   const [read] = await log.read(partition, lsn, 1);
   if (read === undefined) throw new RangeError(`the log of partition ${partition} has been dropped`);
-  if (read.length <= SOURCE_CACHE_BYTES) cache.set(key, new Uint8Array(read), read.length);
+  if (read.length <= memoryCap('sharedChunks')) cache.set(key, new Uint8Array(read), read.length);
   return read;
 }

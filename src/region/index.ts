@@ -40,13 +40,11 @@ export {
   checkpointFolder,
   openRegionLog,
   openRegionStore,
-  STORE_CACHE_BYTES,
   type StoreMemory,
 } from './region-disk.ts';
 export { caughtUpOrigin, markCaughtUp, wipeRegion } from './region-files.ts';
 export type { Region } from './region-interface.ts';
 export type { RegionMedia } from './region-media.ts';
-export { DIRTY_BYTES } from './region-memory.ts';
 export type { RegionAddresses, RegionOptions } from './region-options.ts';
 export { loadItems } from './restore/load-items.ts';
 export { type ScratchItems, withScratchItems } from './restore/scratch-region.ts';

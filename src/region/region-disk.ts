@@ -1,5 +1,7 @@
 /** Opens what a region keeps in its folder: its log, its store and its checkpoints. */
+
 import type { Settings } from '../base/index.ts';
+import { memoryCap } from '../base/index.ts';
 import { createFileBlobStore, type FileLog, openFileLog } from '../log/index.ts';
 import { STORE_FORMAT } from '../partition/index.ts';
 import { type Disk, type Runtime, retryWhenFull } from '../runtime/index.ts';
@@ -18,8 +20,6 @@ const BUSY_LOG_BYTES = 64 << 20;
 const SEGMENT_BYTES_MAX = 64 << 20;
 /** On a disk with less room, a log frees its trimmed segments at once. */
 const SPARES_ROOM_BYTES = 1 << 30;
-/** The stores of a process share this for their index blocks. It holds those of about 20 GB of 1 KB items. */
-export const STORE_CACHE_BYTES = 256 << 20;
 
 /** What one store may keep in memory. */
 export interface StoreMemory {
@@ -110,7 +110,7 @@ export async function openRegionStore(
   const { runtime, disk, paths, logger, region } = options;
   const folder = { disk, directory: paths.store };
   const cacheBytes =
-    options.memory?.cacheBytes ?? STORE_CACHE_BYTES / Math.max(1, options.regionsInProcess());
+    options.memory?.cacheBytes ?? memoryCap('storeCache') / Math.max(1, options.regionsInProcess());
   const report = (line: string) => logger.info(`region ${region}: ${line}`, { region });
   const open = () => openStore({ ...folder, runtime, formatVersion: STORE_FORMAT, cacheBytes, report });
   try {

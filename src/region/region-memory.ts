@@ -1,11 +1,5 @@
+import { memoryCap } from '../base/index.ts';
 import type { RegionMemory, RegionOptions } from './region-options.ts';
-
-/** The default of `--cache-size`. */
-const CACHE_BYTES = 512 << 20;
-/** The default of `--vector-memory`. */
-const VECTOR_BYTES = 1 << 30;
-/** Over all regions of a process. */
-export const DIRTY_BYTES = 96 << 20;
 
 export interface MemoryShares {
   /** How many regions share this process, and so its memory. */
@@ -20,8 +14,8 @@ export interface MemoryShares {
 export function regionMemory(options: MemoryShares & Pick<RegionOptions, 'settings'>): RegionMemory {
   const { settings, regionsInProcess, cacheShares = regionsInProcess } = options;
   return {
-    cacheBytesMax: (settings?.cacheBytes ?? CACHE_BYTES) / cacheShares(),
-    vectorBytesMax: (settings?.vectorBytes ?? VECTOR_BYTES) / cacheShares(),
-    dirtyBytesMax: options.dirtyBytesMax ?? DIRTY_BYTES / regionsInProcess(),
+    cacheBytesMax: (settings?.cacheBytes ?? memoryCap('itemCache')) / cacheShares(),
+    vectorBytesMax: (settings?.vectorBytes ?? memoryCap('vectors')) / cacheShares(),
+    dirtyBytesMax: options.dirtyBytesMax ?? memoryCap('dirtyItems') / regionsInProcess(),
   };
 }

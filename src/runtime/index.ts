@@ -68,6 +68,7 @@ export { createNodeRuntime } from './node-runtime.ts';
 export { type Child, onParentGone, readFirstInputLine, startChild } from './process/child-process.ts';
 export { BLOCKING_COMPRESSION, type Compression } from './process/compression.ts';
 export { keepHeapFloor } from './process/heap-floor.ts';
+export { containerMemoryLimit, guardMemory } from './process/memory-guard.ts';
 export {
   commandLineOf,
   findUser,

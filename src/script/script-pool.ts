@@ -5,6 +5,7 @@
  * User-defined functions have a pool of their own. A procedure keeps its thread while its query calls
  * functions, so a shared pool could deadlock.
  */
+import { memoryCap } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { Cancel, Runtime, StartThread, Thread } from '../runtime/index.ts';
 import { threadStarter } from '../runtime/index.ts';
@@ -36,7 +37,9 @@ export interface ScriptPoolOptions {
   readonly startThread?: StartThread;
 }
 
-const THREADS_MAX = 4;
+/** The memory of one sandbox, from which the number of threads follows. */
+const THREAD_BYTES = 64 << 20;
+const THREADS_MIN = 2;
 /** The most queued runs for each thread: about a second's worth, with runs of a few milliseconds. */
 const WAITING_MAX = 64;
 /** How long an idle thread is kept. */
@@ -75,7 +78,7 @@ class ScriptPool implements ScriptRunner {
 
   constructor({ runtime, threadsMax, startThread }: ScriptPoolOptions) {
     this.#runtime = runtime;
-    this.#threadsMax = threadsMax ?? THREADS_MAX;
+    this.#threadsMax = threadsMax ?? Math.max(THREADS_MIN, Math.floor(memoryCap('scripts') / THREAD_BYTES));
     this.#startThread = startThread ?? threadStarter(new URL('./script-thread.js', import.meta.url), HEAP_MB);
   }
 

@@ -1,3 +1,5 @@
+import { memoryCap } from '../../base/index.ts';
+
 const MIB = 2 ** 20;
 
 /** Byte limits on values and traversals apply to estimates; see `weigh`. */
@@ -13,9 +15,13 @@ export const LIMITS = {
   requestedTimeoutMs: 600_000,
   valueBytes: 32 * MIB,
   traversalBytes: 256 * MIB,
-  regionBytes: 384 * MIB,
+  get regionBytes(): number {
+    return memoryCap('traversals');
+  },
   /** The part of `regionBytes` that the hop cache may take. */
-  cacheBytes: 64 * MIB,
+  get cacheBytes(): number {
+    return memoryCap('hopCache');
+  },
   requestsPerConnection: 128,
   /** How often a request or a step is attempted before a write conflict reaches the client. */
   attempts: 32,

@@ -23,6 +23,7 @@ export interface StartOptions {
   isolation?: 'none' | 'process';
   workers?: number;
   /** Bytes, or a size such as `'4GB'`. */
+  memory?: number | string;
   cacheSize?: number | string;
   vectorMemory?: number | string;
   logLevel?: 'debug' | 'info' | 'warn' | 'error' | 'silent';

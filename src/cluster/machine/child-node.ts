@@ -1,4 +1,5 @@
 /** The program of a node that `orrery start` runs: one shard of one region, on the server's files. */
+
 import { connectDirectory, type Directory, findRegion, servingRegions } from '../../account/index.ts';
 import { createHttpRefusal } from '../../api/sql/index.ts';
 import { assert, type Logger } from '../../base/index.ts';
@@ -19,6 +20,7 @@ import { DiskReserve, type LocalRegion, regionDamage, stackOf } from '../../regi
 import {
   createNodeDisk,
   createNodeRuntime,
+  guardMemory,
   isDiskFull,
   type Network,
   onParentGone,
@@ -235,4 +237,5 @@ process.on('SIGTERM', () => undefined);
 process.stderr.on('error', () => undefined);
 const launch = JSON.parse(await readFirstInputLine()) as NodeLaunch;
 onParentGone(() => process.exit(0));
+guardMemory(launch.memory);
 await new ChildNode(launch).open();

@@ -1,5 +1,7 @@
 /** What a supervisor and the nodes that it starts agree on before they can call each other. */
+
 import type { Settings } from '../../base/index.ts';
+import { type MemoryBudget } from '../../base/index.ts';
 import type { StartOptions } from '../../config/index.ts';
 import type { LoggingOptions } from '../../deployment/index.ts';
 import type { LocalRegionOptions, RegionPaths } from '../../region/index.ts';
@@ -11,6 +13,7 @@ import { ServiceNetwork } from '../routing/service-network.ts';
  * One line of JSON on the node's standard input. Not an argument, where every user could read the secrets.
  */
 export interface NodeLaunch extends Pick<StartOptions, 'host' | 'latency' | 'operationTimeoutMs'> {
+  readonly memory: MemoryBudget | undefined;
   /** The supervisor's address, and the number by which it knows this process. */
   readonly supervisor: string;
   readonly ticket: number;

@@ -7,9 +7,10 @@
  * node a *briefing* after every change: its peers, the regions' ports, which regions are down, and the
  * injected faults.
  */
+
 import { fileURLToPath } from 'node:url';
 import { serveDirectory, shardNumbers } from '../../account/index.ts';
-import { assert } from '../../base/index.ts';
+import { assert, processMemory } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import { waitAtMost } from '../../deployment/index.ts';
 import { shardPaths } from '../../region/index.ts';
@@ -188,6 +189,7 @@ export class Supervisor implements LiveMembers {
       paths: shardPaths(data.region(region), shard),
       keys: { primary: key },
       settings: { ...flags.settings, isBehindProxy: true },
+      memory: processMemory.budget,
       logging: { logLevel, json, key },
       faults: this.#planForNodes(),
     };

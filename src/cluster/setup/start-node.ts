@@ -1,7 +1,9 @@
 /** The composition root of `orrery node`. */
+
 import type { Logger } from '../../base/index.ts';
 import {
   type ClusterFlags,
+  chooseMemoryBudget,
   environment,
   MANAGEMENT_OFFSET,
   type NODE_OPTIONS,
@@ -11,9 +13,11 @@ import { createLogger, listenHttpApi, openTelemetry, urlHost } from '../../deplo
 import { ObjectStorage, openFileLog, openObjectStore } from '../../log/index.ts';
 import { DiskReserve } from '../../region/index.ts';
 import {
+  containerMemoryLimit,
   createNodeDisk,
   createNodeRuntime,
   createTlsNetwork,
+  guardMemory,
   keepHeapFloor,
   type MutualTls,
   unproxied,
@@ -62,6 +66,9 @@ const READY_POLL_MS = 50;
 export async function startNode(flags: NodeFlags, writeLog: (line: string) => void): Promise<RunningNode> {
   keepHeapFloor();
   const context = await readContext(flags, writeLog);
+  // The caps of a region apply to each shard that the node leads.
+  const layout = { regions: 1, hasChildren: false, containerBytes: containerMemoryLimit() };
+  guardMemory(chooseMemoryBudget(flags.start.settings, layout, context.logger.warn));
   const { runtime, disk, cluster, region, owner: address } = context;
   const { port, managementPort = port && port + MANAGEMENT_OFFSET } = flags.values;
   const source = { path: flags.values.cluster ?? '', credentials: cluster.tls };

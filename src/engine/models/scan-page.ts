@@ -3,7 +3,7 @@
  * candidate items passes each to `offer`. The page filters them, and counts the work for the request's
  * charge. Its `pace` says when to yield to the event loop, and when the page's time is up.
  */
-import { FieldExtractor, type Json } from '../../base/index.ts';
+import { FieldExtractor, type Json, memoryCap } from '../../base/index.ts';
 import type { Filter } from '../../resource/index.ts';
 import {
   type ColumnTable,
@@ -18,8 +18,6 @@ import type { Pace } from '../requests/pace.ts';
 import { compileRegex } from './filter-regex.ts';
 
 const ITEM_COUNT_DEFAULT = 100;
-/** A page ends with the row that reaches this size. */
-const PAGE_BYTES = 4 * 1024 * 1024;
 const BATCH_SIZE_MAX = 128;
 const NO_FILTER: Filter = { kind: 'and', terms: [] };
 
@@ -69,7 +67,7 @@ export class ScanPage {
 
   /** How many more items the page takes. */
   get room(): number {
-    return this.#bytes >= PAGE_BYTES ? 0 : this.#countMax - this.count;
+    return this.#bytes >= memoryCap('page') ? 0 : this.#countMax - this.count;
   }
 
   /** One more than fits, to learn whether a next page exists; grows as the filter rejects items. */
@@ -79,13 +77,13 @@ export class ScanPage {
 
   /** `batchSize`, but no more items of `source` than are likely to fill a page's bytes. */
   loadSize({ meanItemBytes = 0 }: Pick<QuerySource, 'meanItemBytes'>): number {
-    return Math.min(this.batchSize, Math.ceil(PAGE_BYTES / Math.max(1, meanItemBytes)) + 1);
+    return Math.min(this.batchSize, Math.ceil(memoryCap('page') / Math.max(1, meanItemBytes)) + 1);
   }
 
   /** The most that an empty page takes; undefined if the scan has a filter, or only counts. */
   get limits(): { readonly countMax: number; readonly bytesMax: number } | undefined {
     if (this.filter !== NO_FILTER || this.isCountOnly) return undefined;
-    return { countMax: this.#countMax, bytesMax: PAGE_BYTES };
+    return { countMax: this.#countMax, bytesMax: memoryCap('page') };
   }
 
   /** Sets `head`. That item is charged, but takes none of the page's room. */

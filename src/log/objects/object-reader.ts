@@ -1,4 +1,4 @@
-import { WeightedCache } from '../../base/index.ts';
+import { memoryCap, WeightedCache } from '../../base/index.ts';
 import { type ByteRange, getRange, type ObjectStore } from './object-store.ts';
 
 /**
@@ -7,7 +7,6 @@ import { type ByteRange, getRange, type ObjectStore } from './object-store.ts';
  */
 const WINDOW_BYTES = [8 << 20, 4 << 20, 2 << 20, 1 << 20] as const;
 const LEAST_BYTES = WINDOW_BYTES[3];
-const CACHE_BYTES = 96 << 20;
 /** The windows that one reader occupies: its current one, the next, and the end of its previous object. */
 const WINDOWS_PER_READER = 3;
 /** An object counts as abandoned after this many reads of other objects. */
@@ -21,7 +20,7 @@ interface Window extends ByteRange {
 /** Reads immutable objects through a cache. It reads ahead, in smaller windows for more readers. */
 export class ObjectReader {
   readonly #store: ObjectStore;
-  readonly #cache = new WeightedCache<string, Promise<unknown>>(CACHE_BYTES);
+  readonly #cache = new WeightedCache<string, Promise<unknown>>(memoryCap('objectCache'));
   /** The objects that are partly read, each with the number of its last read. Oldest first. */
   readonly #unfinished = new Map<string, number>();
   #reads = 0;
@@ -68,7 +67,7 @@ export class ObjectReader {
       const start = offset - (offset % size);
       return [start, Math.min(start + size, sizeBytes)];
     };
-    const share = CACHE_BYTES / WINDOWS_PER_READER / this.#unfinished.size;
+    const share = memoryCap('objectCache') / WINDOWS_PER_READER / this.#unfinished.size;
     const size =
       WINDOW_BYTES.find((one) => this.#cache.get(nameOf(key, ...rangeOf(one))) !== undefined) ??
       WINDOW_BYTES.find((one) => one <= share && offset % one < LEAST_BYTES);

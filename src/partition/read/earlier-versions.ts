@@ -2,11 +2,11 @@
  * Snapshots of all partitions of a shard (decision 133). Opening one copies nothing. While any is open, each
  * change of an item saves the previous version here, and readers overlay the current state with those.
  */
+import { memoryCap } from '../../base/index.ts';
 import { sameDot } from '../../causality/index.ts';
 import type { Incarnation, StoredPut } from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 
-const BYTES_MAX = 128 << 20;
 const VERSION_OVERHEAD_BYTES = 200;
 const SNAPSHOTS_MAX = 20_000;
 
@@ -66,7 +66,7 @@ export class EarlierVersions {
   #newest = 0;
   #bytes = 0;
 
-  constructor(bytesMax = BYTES_MAX) {
+  constructor(bytesMax = memoryCap('earlierVersions')) {
     this.#bytesMax = bytesMax;
   }
 

@@ -12,6 +12,7 @@ import {
   LARGE_REQUEST_BYTES,
   processAnonymousConnections,
 } from '../net/anonymous-connections.ts';
+import { openIntake } from '../net/large-requests.ts';
 import { behindProxies, clientAddress, inheritClient } from '../net/proxy-protocol.ts';
 import { checkCertificate, renewingTlsServer } from '../tls/listener-tls.ts';
 import { handleAnonymous } from './anonymous-requests.ts';
@@ -248,10 +249,14 @@ class NodeHttpListener {
     let chunks: Buffer[] = [];
     let bytes = 0;
     const anonymous = anonymousOf(message.socket);
+    const mayBeLarge = anonymous === undefined && (expected ?? max) > LARGE_REQUEST_BYTES;
+    const intake = mayBeLarge ? openIntake(() => message.resume()) : undefined;
+    if (intake !== undefined) response.once('close', intake.end);
     message.on('data', (chunk: Buffer) => {
       bytes += chunk.length;
       if (bytes <= max && (expected ?? 0) <= max) {
         chunks.push(chunk);
+        if (intake?.add(chunk.length) === false) message.pause();
         if (bytes <= LARGE_REQUEST_BYTES) return;
         if (anonymous?.reserve(expected ?? max, () => message.resume()) === false) message.pause();
       } else {

@@ -6,9 +6,11 @@
  * At the first sign of anything else, the connection is handed over to node:http between two requests, with
  * all unanswered bytes. So the fast path rejects nothing, and implements none of HTTP's difficult parts.
  */
+
 import type { Socket } from 'node:net';
 import { soon } from '../clock/immediates.ts';
 import { type AnonymousConnection, anonymousOf, LARGE_REQUEST_BYTES } from '../net/anonymous-connections.ts';
+import { openIntake } from '../net/large-requests.ts';
 import { clientAddress } from '../net/proxy-protocol.ts';
 import { handleAnonymous } from './anonymous-requests.ts';
 import type { HttpListenOptions, HttpRequest, HttpResponse } from './http.ts';
@@ -92,6 +94,9 @@ class PlainConnection {
   #isClosing = false;
   /** The number of sweeps since the last request began or was answered. */
   #sweeps = 0;
+  readonly #intake = openIntake(() => {
+    if (this.#partial !== undefined) this.#socket.resume();
+  });
 
   constructor(socket: Socket, commons: ListenerState) {
     this.#socket = socket;
@@ -128,6 +133,7 @@ class PlainConnection {
 
   readonly #leave = (): void => {
     this.#commons.open.delete(this);
+    this.#intake?.end();
   };
 
   /** A client that has closed its sending side still gets its response. An incomplete request gets none. */
@@ -151,7 +157,11 @@ class PlainConnection {
     }
     partial.chunks.push(chunk);
     partial.lackingBytes -= chunk.length;
-    if (partial.lackingBytes > 0) return;
+    const mustWait = this.#anonymous?.hasLeft !== false && this.#intake?.add(chunk.length) === false;
+    if (partial.lackingBytes > 0) {
+      if (mustWait) socket.pause();
+      return;
+    }
     this.#partial = undefined;
     this.#handle(partial.head, Buffer.concat(partial.chunks));
   };
@@ -201,6 +211,7 @@ class PlainConnection {
   readonly #answer = (answer: HttpResponse): void => {
     const socket = this.#socket;
     this.#isAnswering = false;
+    this.#intake?.end();
     this.#sweeps = 0;
     if (answer.isDropped === true) this.cut();
     if (!socket.writable) return;

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { type AnonymousConnection, anonymousOf, LARGE_REQUEST_BYTES } from './anonymous-connections.ts';
 import type { AcceptConnection, Connection, ConnectionHandler } from './connection.ts';
+import { openIntake } from './large-requests.ts';
 import { clientAddress } from './proxy-protocol.ts';
 
 /** How data crosses the socket: as bytes, or as WebSocket messages. */
@@ -33,6 +34,12 @@ export class SocketConnection implements Connection {
   /** Whether reading is paused because of the anonymous pool's limits. */
   #isHeld = false;
   #isClosed = false;
+  /** Whether reading is paused because other large requests fill the memory budget. */
+  #awaitsMemory = false;
+  readonly #intake = openIntake(() => {
+    this.#awaitsMemory = false;
+    if (!this.#isPaused) this.resume();
+  });
 
   constructor(socket: Socket, framing: Framing, accept: AcceptConnection) {
     const { encrypted, servername } = socket as { encrypted?: boolean; servername?: string | false };
@@ -46,9 +53,11 @@ export class SocketConnection implements Connection {
     this.#anonymous = anonymousOf(socket);
     if (this.#anonymous !== undefined && framing.anonymousBytesMax !== undefined)
       socket.on('data', this.regulate);
+    if (this.#intake !== undefined) socket.prependListener('data', (data: Buffer) => this.#count(data));
     socket.on('drain', () => this.#onDrain());
     socket.once('close', () => {
       this.#isClosed = true;
+      this.#intake?.end();
       this.#onDrain();
       this.#handler.onClose();
     });
@@ -62,6 +71,7 @@ export class SocketConnection implements Connection {
   write(data: Uint8Array | string, onSent?: () => void): boolean {
     if (this.#isClosed || !this.#socket.writable) return true;
     this.#framing.write(data, onSent);
+    this.#intake?.end();
     if (!this.#socket.writableNeedDrain) return true;
     this.#framing.pause();
     return false;
@@ -79,7 +89,7 @@ export class SocketConnection implements Connection {
 
   resume(): void {
     this.#isPaused = false;
-    if (!this.#socket.writableNeedDrain && !this.#isHeld) this.#framing.resume();
+    if (!this.#socket.writableNeedDrain && !this.#isHeld && !this.#awaitsMemory) this.#framing.resume();
   }
 
   signIn(): void {
@@ -115,8 +125,14 @@ export class SocketConnection implements Connection {
     this.#socket.once('close', () => clearTimeout(timer));
   }
 
+  #count({ length }: Buffer): void {
+    if (this.#isClosed || this.#anonymous?.hasLeft === false || this.#intake?.add(length) !== false) return;
+    this.#awaitsMemory = true;
+    this.#framing.pause();
+  }
+
   #onDrain(): void {
-    if (!this.#isPaused && !this.#isHeld) this.#framing.resume();
+    if (!this.#isPaused && !this.#isHeld && !this.#awaitsMemory) this.#framing.resume();
     for (const resolve of this.#drainWaiters.splice(0)) resolve();
   }
 }

@@ -6,8 +6,9 @@
  * carry-over is only a cache: if it is evicted, or the next request reaches another server, the page
  * recomputes it.
  */
+
 import { createHash } from 'node:crypto';
-import { stringifyWithLongs } from '../../base/index.ts';
+import { memoryCap, stringifyWithLongs } from '../../base/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import type { Gathered, QuerySource } from '../../scan/index.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
@@ -29,8 +30,6 @@ export interface CarryOver {
   readonly candidates?: Gathered | 'many';
 }
 
-/** The total size of all carry-overs. One that is evicted or lost is recomputed. */
-const BYTES_MAX = 32 * 1024 * 1024;
 /** Bounds the staleness of results that change without a write, through TTL expiry or the clock. */
 const LIFETIME_MS = 10_000;
 
@@ -60,7 +59,7 @@ export class CarryOvers {
     this.#kept.set(key, { value, bytes, untilMs: nowMs + LIFETIME_MS });
     this.#bytes += bytes;
     for (const [oldest, { untilMs }] of this.#kept) {
-      if (this.#bytes <= BYTES_MAX && nowMs <= untilMs) break;
+      if (this.#bytes <= memoryCap('carryOvers') && nowMs <= untilMs) break;
       this.#remove(oldest);
     }
   }

@@ -1,14 +1,12 @@
 /** Memory accounting for queries: a limit for each execution, and one for the whole process. */
 
-import { assert, isNested, type Json } from '../../base/index.ts';
+import { assert, isNested, type Json, memoryCap } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { namesOf } from '../eval/long-objects.ts';
 
 /** What one execution may keep besides its page: distinct rows, groups, lists, numbers, sorted rows. */
 const MEMORY_MAX = 64 * 1024 * 1024;
 
-/** The limit for all running queries of a process together: eight queries at their own limit. */
-const SHARED_MAX = 8 * MEMORY_MAX;
 /** A query that uses no more than this is never rejected because of the memory of other queries. */
 const SMALL_MAX = 1024 * 1024;
 const RETRY_AFTER_MS = 1_000;
@@ -71,7 +69,8 @@ export class QueryMemory {
     this.#left -= bytes;
     if (this.#isShared) this.#share(bytes);
     if (this.#left >= 0) {
-      if (shared <= SHARED_MAX || this.#shared <= SMALL_MAX) return;
+      // A query that runs alone would gain nothing from a retry.
+      if (this.#shared <= SMALL_MAX || shared === this.#shared || shared <= memoryCap('queries')) return;
       const message = 'The queries that run at present keep too much in memory. Try again later.';
       throw new DatabaseError('TooManyRequests', message, { retryAfterMs: RETRY_AFTER_MS });
     }

@@ -1,4 +1,5 @@
 /** One connection of the native protocol, versions 3 to 5: its frames, backpressure and closing. */
+import { memoryCap } from '../../../base/index.ts';
 import type { Cancel, Connection, ConnectionHandler } from '../../../runtime/index.ts';
 import { CQL_SETUP_MS, imitatesAzure } from '../../protocol/index.ts';
 import type { CqlNode } from '../cql-node.ts';
@@ -115,7 +116,10 @@ export class CqlConnection implements ConnectionHandler {
   }
 
   get #isFull(): boolean {
-    return this.#inFlight.count >= IN_FLIGHT_MAX.count || this.#inFlight.bytes >= IN_FLIGHT_MAX.bytes;
+    return (
+      this.#inFlight.count >= IN_FLIGHT_MAX.count ||
+      this.#inFlight.bytes >= Math.min(IN_FLIGHT_MAX.bytes, memoryCap('largeRequests'))
+    );
   }
 
   get #bodyBytesMax(): number {

@@ -1,6 +1,7 @@
 /** Discovery and authentication. The regions appear as the members of one replica set. */
 
 import { givenRegionName, readRegions, takesWrites } from '../../../account/index.ts';
+import { memoryCap } from '../../../base/index.ts';
 import type { ApiKey } from '../../protocol/index.ts';
 import { Binary, DateTime, type Doc, doc, MongoError, ObjectId } from '../bson/index.ts';
 import type { Fields } from '../fields.ts';
@@ -72,7 +73,8 @@ async function hello(operation: Operation): Promise<Doc> {
       lastWriteDate: now,
     },
     maxBsonObjectSize: BSON_BYTES_MAX,
-    maxMessageSizeBytes: MESSAGE_BYTES_MAX,
+    // Under a small memory budget, drivers split a bulk write into messages that just hold any document.
+    maxMessageSizeBytes: Math.min(MESSAGE_BYTES_MAX, BSON_BYTES_MAX + memoryCap('largeRequests')),
     maxWriteBatchSize: WRITE_BATCH_MAX,
     localTime: now,
     logicalSessionTimeoutMinutes: SESSION_TIMEOUT_MINUTES,

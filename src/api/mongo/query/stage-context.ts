@@ -1,4 +1,4 @@
-import { assert } from '../../../base/index.ts';
+import { assert, memoryCap } from '../../../base/index.ts';
 import type { Context } from '../expression/index.ts';
 import type { Operation } from '../operation.ts';
 import type { PipelineContext } from '../pipeline/index.ts';
@@ -9,6 +9,7 @@ const CHARGE_PER_PAUSE = 0.125;
 /** The context of stages that touch no collection, such as the sort of a query. */
 export function stageContext(operation: Operation, context: Context): PipelineContext {
   const { spillFolder, stageBytesMax } = operation.services;
+  const allowsDiskUse = operation.flag('allowDiskUse', true);
   return {
     ...context,
     pause(batches = 1) {
@@ -17,8 +18,9 @@ export function stageContext(operation: Operation, context: Context): PipelineCo
     },
     noteProgress: () => operation.noteProgress(),
     spillFolder,
-    stageBytesMax,
-    allowsDiskUse: operation.flag('allowDiskUse', true),
+    // Only a stage that can spill follows the memory budget: another would fail.
+    stageBytesMax: stageBytesMax ?? (allowsDiskUse && spillFolder ? memoryCap('stage') : undefined),
+    allowsDiskUse,
     read: () => assert(false, 'these stages read no collection') as never,
   };
 }

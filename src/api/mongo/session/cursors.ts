@@ -1,5 +1,6 @@
 /** Server-side cursors: batching, idle timeout and memory limits. */
 
+import { memoryCap } from '../../../base/index.ts';
 import { type Doc, encodeDocument, MongoError, RawDocument, type Value } from '../bson/index.ts';
 import { nameOf } from '../catalog/namespace.ts';
 import type { CursorTable, Operation } from '../operation.ts';
@@ -16,13 +17,6 @@ export const IDLE_MS_MAX = 10 * 60_000;
 /** With `noCursorTimeout`, a cursor lives as long as an idle session. */
 const PINNED_IDLE_MS_MAX = 30 * 60_000;
 const CURSORS_MAX = 10_000;
-/**
- * The cap on one cursor's memory estimate: a sort or group holds no more than this, however much it has read.
- */
-const CURSOR_BYTES_MAX = 100 << 20;
-const REGION_BYTES_MAX = 512 << 20;
-/** A batch ends with the document that reaches this size. */
-const BATCH_BYTES = 4 << 20;
 
 interface Cursor {
   readonly operation: Operation;
@@ -151,8 +145,9 @@ export class Cursors implements CursorTable {
   }
 
   #keep(id: bigint, cursor: Cursor, readBytes: number): void {
-    const bytes = Math.min(readBytes, CURSOR_BYTES_MAX);
-    if (this.#open.size >= CURSORS_MAX || this.#bytes + bytes > REGION_BYTES_MAX)
+    // A sort or group holds no more than its cap, however much it has read.
+    const bytes = Math.min(readBytes, memoryCap('stage'));
+    if (this.#open.size >= CURSORS_MAX || this.#bytes + bytes > memoryCap('cursors'))
       throw new MongoError(
         'ExceededMemoryLimit',
         `A region holds at most ${CURSORS_MAX} cursors and 512 MiB in them`,
@@ -190,7 +185,7 @@ async function takeBatch(
       hasRead = true;
       continue;
     }
-    if (batch.length >= size || bytes >= BATCH_BYTES) break;
+    if (batch.length >= size || bytes >= memoryCap('page')) break;
     const encoded = source.encode?.(document) ?? encodeDocument(document);
     if (encoded.length > COMMAND_BYTES_MAX)
       throw new MongoError('BSONObjectTooLarge', 'A result exceeds 16 MiB');

@@ -5,6 +5,7 @@
  * See commit-writes.ts for the ways in which it commits.
  */
 
+import { memoryCap } from '../../../base/index.ts';
 import { type ContainerPath, decidesNow, type LongRequest, otherHome } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Admission } from '../../protocol/index.ts';
@@ -35,7 +36,6 @@ import {
 import { Turns } from './turns.ts';
 
 const BYTES_MAX = 128 << 20;
-const REGION_BYTES_MAX = 256 << 20;
 
 export class Transaction implements OpenTransaction {
   readonly creations: Creations;
@@ -225,10 +225,10 @@ export class Transaction implements OpenTransaction {
     this.requireActive();
     this.#bytes += bytes;
     this.#memory.bytes += bytes;
-    if (this.#bytes > BYTES_MAX || this.#memory.bytes > REGION_BYTES_MAX)
+    if (this.#bytes > BYTES_MAX || this.#memory.bytes > memoryCap('transactions'))
       throw new MongoError(
         'TransactionTooLarge',
-        `A transaction may hold ${BYTES_MAX >> 20} MiB, and all of a region 256 MiB.`,
+        `A transaction may hold ${BYTES_MAX >> 20} MiB, and all of a region ${memoryCap('transactions') >> 20} MiB.`,
       );
   }
 

@@ -17,6 +17,7 @@
  * Rejected: a port of its own would need a second mapping in every container and firewall. The address of
  * each shard's leader would save a hop, but clients would have to reach every node, and follow each move.
  */
+import { memoryCap } from '../../../base/index.ts';
 import { DatabaseError, type ErrorCode } from '../../../errors/index.ts';
 import type {
   Cancel,
@@ -188,7 +189,7 @@ class DirectConnection implements ConnectionHandler {
       !this.#isClosed &&
       !this.#output.isFull &&
       this.#inFlight < IN_FLIGHT_MAX &&
-      this.#inFlightBytes < IN_FLIGHT_BYTES_MAX
+      this.#inFlightBytes < Math.min(IN_FLIGHT_BYTES_MAX, memoryCap('largeRequests'))
     );
   }
 

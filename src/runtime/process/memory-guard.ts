@@ -1,0 +1,65 @@
+/**
+ * Keeps this process within its memory budget. The caps bound what is live, but V8 knows nothing of the budget,
+ * and would let garbage grow to several times that. So the guard measures the process, and collects in time.
+ */
+import { openSync, readSync } from 'node:fs';
+import { totalmem } from 'node:os';
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { type MemoryBudget, processMemory } from '../../base/index.ts';
+
+const SAMPLE_MS = 20;
+/** Beyond this share of the budget the process is under pressure. The rest is for bursts between samples. */
+const PRESSURE_SHARE = 0.7;
+/** Under pressure, a collection is due once the heap and its buffers have grown by this share of the budget. */
+const GARBAGE_SHARE = 0.06;
+/** The young generation stops doubling at this share. */
+const YOUNG_SHARE = 1 / 40;
+
+/** The memory limit of the container or service; undefined if it has none. */
+export function containerMemoryLimit(): number | undefined {
+  const bytes = process.constrainedMemory();
+  return bytes > 0 && bytes < totalmem() ? bytes : undefined;
+}
+
+/** Call it once, before the regions open. */
+export function guardMemory(budget: MemoryBudget | undefined): void {
+  if (budget === undefined) return;
+  processMemory.budget = budget;
+  const limit = budget.bytes / budget.processes;
+  const usedBytes = anonymousMeter();
+  setFlagsFromString('--expose-gc');
+  const collect = runInNewContext('gc') as () => void;
+  let leastHeld = 0;
+  let youngFactor = 2;
+  const sample = (): void => {
+    const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')?.space_size ?? 0;
+    const factor = young < limit * YOUNG_SHARE ? 2 : 1;
+    if (factor !== youngFactor) setFlagsFromString(`--semi-space-growth-factor=${factor}`);
+    youngFactor = factor;
+    processMemory.isUnderPressure = usedBytes() > limit * PRESSURE_SHARE;
+    if (!processMemory.isUnderPressure) return;
+    const held = heldBytes();
+    leastHeld = Math.min(leastHeld, held);
+    if (held - leastHeld < limit * GARBAGE_SHARE) return;
+    collect();
+    leastHeld = heldBytes();
+  };
+  setInterval(sample, SAMPLE_MS).unref();
+}
+
+function heldBytes(): number {
+  const heap = getHeapStatistics();
+  return heap.used_heap_size + heap.external_memory;
+}
+
+/** Only Linux tells anonymous memory from mapped files, which the system can evict. */
+function anonymousMeter(): () => number {
+  if (process.platform !== 'linux') return () => process.memoryUsage.rss();
+  // The file stays open, so that a sample needs no free descriptor.
+  const [file, buffer] = [openSync('/proc/self/status', 'r'), Buffer.alloc(4096)];
+  return () => {
+    const text = buffer.toString('latin1', 0, readSync(file, buffer, 0, buffer.length, 0));
+    return 1024 * Number(/^RssAnon:\s*(\d+)/m.exec(text)?.[1]) || process.memoryUsage.rss();
+  };
+}
