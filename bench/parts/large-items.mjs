@@ -1,12 +1,15 @@
 // What a small update of a large MongoDB document costs in three regions.
+
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { MongoClient } from '../../conformance/harness/mongo-servers.mjs';
-import { cpuMeter, settled } from '../lib/process-figures.mjs';
+import { cpuMeter } from '../lib/process-figures.mjs';
 import { number, printTable } from '../lib/report.mjs';
 import { disposeAll, startBuilds } from '../lib/servers.mjs';
 import { manage } from './merging.mjs';
 
+const FLUSH_MS = 2_000;
 const elementOf = (n) => ({
   n,
   name: `element ${n}`,
@@ -29,7 +32,7 @@ export async function measureLargeItems({ sized }) {
       for (const server of servers) {
         const client = new MongoClient(server.regions[0].apis.mongo);
         const collection = client.db('large').collection(`c${rows.length}`);
-        const settle = () => manage({ server }, 'faults/quiesce', {}).then(() => settled(server.pid, 1));
+        const settle = () => manage({ server }, 'faults/quiesce', {}).then(() => sleep(FLUSH_MS));
         await collection.insertOne({ _id: 1, n: 0, list }).then(settle);
         const [cpuUs, before] = [cpuMeter(server.pid), writtenBytes(server)];
         cpuUs();

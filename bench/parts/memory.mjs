@@ -58,15 +58,17 @@ export async function measureMemory({ sized, minutes = 10 }) {
     const loads = collections.flatMap((collection, at) =>
       loadsOf(new SqlClient(server.port + 1 + at, link), collection, count),
     );
-    let requests = 0;
+    let [requests, refused] = [0, 0];
+    const statusOf = (error) => (error.codeName === 'MaxTimeMSExpired' ? 408 : Promise.reject(error));
     await Promise.all(
       loads.map(async (send) => {
-        for (; performance.now() < endMs; requests++) await send();
+        for (; performance.now() < endMs; requests++)
+          if (OVERLOAD.includes(await send().catch(statusOf))) refused++;
       }),
     );
     const phases = [
       `Loading ${(count * ITEM_BYTES) / 1e6} MB`,
-      `${requests} mixed requests in ${minutes} minutes`,
+      `${requests} mixed requests in ${minutes} minutes, ${refused} refused or timed out`,
     ];
     printTable(
       `Three regions with --memory ${BUDGET_MB}MB`,

@@ -11,7 +11,8 @@ import { type MemoryBudget, processMemory } from '../../base/index.ts';
 const SAMPLE_MS = 20;
 /** Beyond this share of the budget the process is under pressure. The rest is for bursts between samples. */
 const PRESSURE_SHARE = 0.7;
-/** Under pressure, a collection is due once the heap and its buffers have grown by this share of the budget. */
+/** Under pressure, garbage may take the room up to this share, and at least the next share. */
+const FULL_SHARE = 0.9;
 const GARBAGE_SHARE = 0.06;
 /** The young generation stops doubling at this share. */
 const YOUNG_SHARE = 1 / 40;
@@ -37,11 +38,12 @@ export function guardMemory(budget: MemoryBudget | undefined): void {
     const factor = young < limit * YOUNG_SHARE ? 2 : 1;
     if (factor !== youngFactor) setFlagsFromString(`--semi-space-growth-factor=${factor}`);
     youngFactor = factor;
-    processMemory.isUnderPressure = usedBytes() > limit * PRESSURE_SHARE;
+    const used = usedBytes();
+    processMemory.isUnderPressure = used > limit * PRESSURE_SHARE;
     if (!processMemory.isUnderPressure) return;
     const held = heldBytes();
     leastHeld = Math.min(leastHeld, held);
-    if (held - leastHeld < limit * GARBAGE_SHARE) return;
+    if (held - leastHeld < Math.max(limit * GARBAGE_SHARE, limit * FULL_SHARE - used)) return;
     collect();
     leastHeld = heldBytes();
   };
