@@ -10,6 +10,8 @@ export interface TelemetryOptions {
   readonly metrics: Protocol | undefined;
   readonly metricIntervalMs: number;
   readonly metricTimeoutMs: number;
+  /** Counters and histograms are exported as increases. */
+  readonly isDelta?: boolean;
   /** Other programs share these variables, so a value that Orrery cannot use does not fail a start. */
   readonly warnings: readonly string[];
 }
@@ -28,7 +30,12 @@ export function readTelemetryOptions(env: Environment): TelemetryOptions {
   };
   const metricIntervalMs = readMs('OTEL_METRIC_EXPORT_INTERVAL', 60_000);
   const metricTimeoutMs = readMs('OTEL_METRIC_EXPORT_TIMEOUT', 30_000);
-  return { traces, metrics, metricIntervalMs, metricTimeoutMs, warnings };
+  const preference = 'OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE';
+  const temporality = (metrics && env[preference]?.trim().toLowerCase()) || 'cumulative';
+  const isDelta = temporality === 'delta' || temporality === 'lowmemory';
+  if (!isDelta && temporality !== 'cumulative')
+    warnings.push(`${preference} must be cumulative, delta or lowmemory; using cumulative`);
+  return { traces, metrics, metricIntervalMs, metricTimeoutMs, ...(isDelta && { isDelta }), warnings };
 }
 
 /** No warning echoes an endpoint, which may hold a password. */

@@ -4,7 +4,8 @@
  * The regions already keep their own counters and histograms, so this file creates none of the SDK's
  * instruments. At each export it reads every account's totals, and converts them to the SDK's data points.
  */
-import { type HrTime, ValueType } from '@opentelemetry/api';
+
+import { ValueType } from '@opentelemetry/api';
 import { millisToHrTime } from '@opentelemetry/core';
 import { OTLPMetricExporter as JsonExporter } from '@opentelemetry/exporter-metrics-otlp-http';
 import { OTLPMetricExporter as ProtobufExporter } from '@opentelemetry/exporter-metrics-otlp-proto';
@@ -19,25 +20,29 @@ import {
   type ScopeMetrics,
 } from '@opentelemetry/sdk-metrics';
 import type { Runtime } from '../../runtime/index.ts';
+import { SeriesIntervals } from './series-intervals.ts';
 import type { MetricFamily, Telemetry, TelemetrySettings } from './telemetry.ts';
 
 interface Source {
   readonly account: string;
   readonly read: () => Promise<readonly MetricFamily[]>;
-  readonly startTime: HrTime;
+  readonly isDelta: boolean;
+  readonly intervals: SeriesIntervals;
 }
 
 /** Starts the periodic export. `add` includes an account, and returns the function that removes it again. */
 export function openMetrics(
   runtime: Runtime,
   resource: Resource,
-  { metrics: protocol, metricIntervalMs, metricTimeoutMs }: TelemetrySettings,
+  { metrics: protocol, metricIntervalMs, metricTimeoutMs, isDelta = false }: TelemetrySettings,
 ): { readonly add: Telemetry['addMetrics']; close(): Promise<void> } {
   const sources = new Set<Source>();
   const scopeOf = async (source: Source): Promise<ScopeMetrics> => {
     const families = (await source.read()).filter(({ samples }) => samples.length > 0);
-    const endTime = millisToHrTime(runtime.nowMs());
-    return { scope: { name: 'orrery' }, metrics: families.map((family) => dataOf(family, source, endTime)) };
+    const endMs = runtime.nowMs();
+    const metrics = families.map((family) => dataOf(family, source, endMs));
+    source.intervals.end(endMs);
+    return { scope: { name: 'orrery' }, metrics };
   };
   const producer: MetricProducer = {
     async collect() {
@@ -56,7 +61,7 @@ export function openMetrics(
   const provider = new MeterProvider({ resource, readers: [reader] });
   return {
     add(account, read) {
-      const source = { account, read, startTime: millisToHrTime(runtime.nowMs()) };
+      const source = { account, read, isDelta, intervals: new SeriesIntervals(isDelta, runtime.nowMs()) };
       sources.add(source);
       return () => void sources.delete(source);
     },
@@ -64,19 +69,21 @@ export function openMetrics(
   };
 }
 
-function dataOf({ name, type, help, samples }: MetricFamily, source: Source, endTime: HrTime): MetricData {
-  const { account, startTime } = source;
+function dataOf({ name, type, help, samples }: MetricFamily, source: Source, endMs: number): MetricData {
+  const { account, isDelta, intervals } = source;
   const common = {
     // The name has the unit already, and a receiver would append it again.
     descriptor: { name, description: help, unit: '', valueType: ValueType.DOUBLE },
-    aggregationTemporality: AggregationTemporality.CUMULATIVE,
+    aggregationTemporality: isDelta ? AggregationTemporality.DELTA : AggregationTemporality.CUMULATIVE,
   };
-  const points = samples.map(({ labels, value }) => ({
-    startTime,
-    endTime,
-    attributes: { account, ...labels },
-    value,
-  }));
+  const endTime = millisToHrTime(endMs);
+  const points = samples.map(({ labels, value: total }) => {
+    const { startMs, value } =
+      type === 'gauge'
+        ? { startMs: endMs, value: total }
+        : intervals.next(name + JSON.stringify(labels), total, endMs);
+    return { startTime: millisToHrTime(startMs), endTime, attributes: { account, ...labels }, value };
+  });
   if (type === 'histogram') {
     const dataPoints = points.flatMap(({ value, ...point }) => {
       if (typeof value === 'number') return [];

@@ -9,6 +9,8 @@ export interface TelemetrySettings {
   readonly metrics: OtlpProtocol | undefined;
   readonly metricIntervalMs: number;
   readonly metricTimeoutMs: number;
+  /** Counters and histograms are exported as increases. */
+  readonly isDelta?: boolean;
 }
 
 export type Labels = Readonly<Record<string, string | number>>;
