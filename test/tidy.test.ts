@@ -87,6 +87,7 @@ const CLIENTS = [
   'cli/library',
   'cli/report',
   'cli/start-command.ts',
+  'cli/stop-signals.ts',
   'cli/emulator-command.ts',
   'cli/seeding-status.ts',
 ];

@@ -157,12 +157,12 @@ describe('an orderly stop', () => {
     await again.dispose();
   });
 
-  oneMachine('signals to one process').test('a second signal ends the process at once', async () => {
+  oneMachine('signals to one process').test('a signal that is repeated at once counts as one', async () => {
     const server = await ServerProcess.start();
     process.kill(server.pid, 'SIGINT');
     process.kill(server.pid, 'SIGINT');
     const { code } = await server.exited;
-    expect([0, 1]).toContain(code);
+    expect(code).toBe(0);
     await server.dispose();
   });
 });

@@ -21,6 +21,7 @@ import {
   type Values,
 } from '../config/index.ts';
 import { fetchManagement, ManagementError } from './management-client.ts';
+import { onStopSignal } from './stop-signals.ts';
 import { megabytes } from './storage-status.ts';
 import { messageOf, printable, refuse, type Terminal } from './terminal.ts';
 
@@ -99,7 +100,7 @@ export function backup(argv: readonly string[], terminal: Terminal): Promise<num
   const stop = () => {
     goesOn = false;
   };
-  if (goesOn) process.once('SIGINT', stop).once('SIGTERM', stop);
+  if (goesOn) onStopSignal(stop);
   let reportedMs = 0;
   let reportedKeyId: string | undefined;
   const onPass = (

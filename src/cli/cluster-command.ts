@@ -12,7 +12,7 @@ import {
   UP_OPTIONS,
 } from '../config/index.ts';
 import { createLogger } from '../deployment/index.ts';
-import { firstStopSignal } from './start-command.ts';
+import { firstStopSignal } from './stop-signals.ts';
 import { messageOf, refuse, type Terminal } from './terminal.ts';
 
 type Command = (argv: readonly string[], terminal: Terminal) => Promise<number>;

@@ -5,6 +5,8 @@ const { spawn }: typeof import('node:child_process') = require('node:child_proce
 
 /** The same as in `npm start`; docs/operating/operating.md gives the reasons. */
 const V8_FLAGS = ['--v8-pool-size=1', '--initial-old-space-size=128', '--max-semi-space-size=32'];
+/** As in stop-signals.ts, which this file cannot import. */
+const ECHO_MS = 500;
 
 /**
  * The command is `start` or `emulator`. The child stops when its standard input closes, so it never
@@ -35,8 +37,13 @@ function spawnServer(
 /** A server in a child process. The first signal stops it gracefully, the second kills it. */
 function supervise(argv: readonly string[]): void {
   const child = spawnServer(argv, process.env, 'inherit', process.execArgv);
-  const stop = () => (child.stdin?.writableEnded ? child.kill('SIGKILL') : child.stdin?.end());
-  process.on('SIGINT', stop).on('SIGTERM', stop);
+  let firstMs: number | undefined;
+  const stop = (signal: string): void => {
+    firstMs ??= 1000 * process.uptime();
+    if (signal !== 'SIGHUP' && 1000 * process.uptime() - firstMs > ECHO_MS) child.kill('SIGKILL');
+    else child.stdin?.end();
+  };
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGBREAK', 'SIGHUP']) process.on(signal, stop);
   child.once('exit', (code, signal) => {
     if (signal !== null) process.stderr.write(`orrery: the server was ended by ${signal}\n`);
     process.exit(code ?? 1);

@@ -3,6 +3,7 @@ import type { Readable } from 'node:stream';
 import { AssertionError, type Logger } from '../base/index.ts';
 import { environment, readOptions, type StartOptions } from '../config/index.ts';
 import type { RunningServer, ServerConsole } from '../server/index.ts';
+import { firstStopSignal } from './stop-signals.ts';
 import { messageOf, refuse, type Terminal } from './terminal.ts';
 import { welcomeLines } from './welcome.ts';
 
@@ -120,21 +121,6 @@ function announce(server: RunningServer, options: StartOptions, terminal: Termin
   );
 }
 
-/** Resolves at the first SIGTERM or SIGINT; the second ends the process at once. */
-export function firstStopSignal(supervisor?: Readable): Promise<void> {
-  return new Promise((resolve) => {
-    let isStopping = false;
-    const stop = (): void => {
-      if (isStopping) process.exit(1);
-      isStopping = true;
-      resolve();
-    };
-    supervisor?.once('close', resolve).resume();
-    process.on('SIGTERM', stop);
-    process.on('SIGINT', stop);
-  });
-}
-
 function describeFailure(error: unknown, options: StartOptions): string {
   // An error from a region's child process carries the system's error as its cause.
   const { code, port } = (Object(error).cause ?? error) as { code?: unknown; port?: unknown };
@@ -144,6 +130,8 @@ function describeFailure(error: unknown, options: StartOptions): string {
   if (code === 'EADDRINUSE' && options.emulator !== undefined && port !== options.emulator.port)
     return `port ${port} is taken; choose another with --health-port`;
   if (code === 'EADDRINUSE') return `port ${port ?? options.port} is taken; choose another with --port`;
+  if (code === 'EACCES' && Number(port) >= 1024)
+    return `port ${port} is reserved, on Windows usually by Hyper-V; choose another with --${api ? `${api}-` : ''}port`;
   if (code === 'EACCES' && port !== undefined)
     return `port ${port} may not be opened by this user; choose one from 1024 on`;
   if (code === 'EADDRNOTAVAIL') return `this machine has no address ${options.host}; see --host`;

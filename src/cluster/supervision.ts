@@ -25,7 +25,10 @@ export interface Supervision {
   readonly link: AccountLink;
   /** One-way, between two regions. */
   readonly latencyMs: (from: string, to: string) => number;
-  readonly shared: Pick<LocalRegionOptions, 'endpoints' | 'apiAddressOf' | 'isRegionDown' | 'cacheShares'>;
+  readonly shared: Pick<
+    LocalRegionOptions,
+    'endpoints' | 'apiAddressOf' | 'isRegionDown' | 'cacheShares' | 'sharedClockMs'
+  >;
   /** The shard is open, and waits for admission. */
   readonly onTerm: (region: LocalRegion) => void;
   /**

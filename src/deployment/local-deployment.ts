@@ -139,6 +139,7 @@ export class LocalDeployment implements Deployment {
       ...this.#options,
       ...this.#surroundings.place(region),
       paths: this.#options.pathsOf(region),
+      sharedClockMs: () => this.#options.runtime.nowMs(),
       regionsInProcess: () => this.#members.size,
       isRegionDown: (name) => this.#members.get(name)?.isServing === false,
     });

@@ -1,4 +1,4 @@
-import type { Disk, DiskFile } from '../runtime/index.ts';
+import { cachedFilesMax, type Disk, type DiskFile } from '../runtime/index.ts';
 import { segmentPath } from './segment-header.ts';
 
 const OPEN_MAX = 16;
@@ -60,7 +60,7 @@ export class SegmentFiles {
 
   #closeIdle(segment: number, entry: OpenFile): void {
     if (entry.users === 0 && entry.isDoomed) this.#release(segment, entry);
-    if (this.#open.size <= OPEN_MAX) return;
+    if (this.#open.size <= cachedFilesMax(OPEN_MAX)) return;
     for (const [number, idle] of this.#open) {
       if (idle.users > 0) continue;
       this.#release(number, idle);

@@ -14,8 +14,10 @@ export class RegionClock {
   #checking: Promise<void> | undefined;
   #endCheck: (() => void) | undefined;
 
-  constructor(base: Runtime, onAhead?: OnClockAhead) {
-    const peers = new PeerClocks(base, () => this.endCheck(), onAhead);
+  constructor(base: Runtime, onAhead?: OnClockAhead, sharedClockMs?: () => number) {
+    // The monotonic clock stops while a machine sleeps, whereas the clocks of its regions jump together.
+    const clocks = sharedClockMs ? { nowMs: () => base.nowMs(), monotonicMs: sharedClockMs } : base;
+    const peers = new PeerClocks(clocks, () => this.endCheck(), onAhead);
     this.peers = peers;
     this.runtime = {
       nowMs: () => peers.nowMs(),

@@ -12,6 +12,8 @@ import type { ShardLinks } from './part-arrivals.ts';
 import type { StorageOptions } from './storage/storage-options.ts';
 
 export interface RegionOptions {
+  /** The machine's wall clock, without injected faults, if all regions run on this machine. */
+  readonly sharedClockMs?: (() => number) | undefined;
   /** All three are absent in an account with one shard. */
   readonly shardLinks?: ShardLinks;
   readonly otherShards?: OtherShards;

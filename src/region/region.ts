@@ -73,7 +73,7 @@ class RegionNode implements Region {
   constructor(options: RegionOptions, storage: RegionStorage | undefined) {
     const { log, directory, region, onFailed } = options;
     this.#options = options;
-    this.#clock = new RegionClock(options.runtime, storage?.skews.note);
+    this.#clock = new RegionClock(options.runtime, storage?.skews.note, options.sharedClockMs);
     this.runtime = this.#clock.runtime;
     const { runtime } = this;
     this.name = region;

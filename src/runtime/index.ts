@@ -69,6 +69,7 @@ export { type Child, onParentGone, readFirstInputLine, startChild } from './proc
 export { BLOCKING_COMPRESSION, type Compression } from './process/compression.ts';
 export { keepHeapFloor } from './process/heap-floor.ts';
 export { containerMemoryLimit, guardMemory } from './process/memory-guard.ts';
+export { cachedFilesMax } from './process/open-files.ts';
 export {
   commandLineOf,
   findUser,

@@ -1,8 +1,10 @@
 /** `orrery copy`: between any two accounts. NoSQL containers need only the public REST API. */
+
 import { createHash } from 'node:crypto';
 import { COPY_OPTIONS, environment, readFlags, type Values } from '../../config/index.ts';
 import { Limiter } from '../data/limiter.ts';
 import { SqlClient } from '../data/sql-client.ts';
+import { onStopSignal } from '../stop-signals.ts';
 import { CommandError, messageOf, printable, refuse, type Terminal } from '../terminal.ts';
 import { AccountCopy } from './account-copy.ts';
 import { type Connection, parseConnection } from './connection.ts';
@@ -77,9 +79,7 @@ async function run({ from, to, scope, values }: Job, report: CopyReport): Promis
     scope,
     { ...values, isContinued: values.follow || values.state !== undefined },
   );
-  const signalled = new Promise<'stopped'>((resolve) => {
-    for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => resolve('stopped'));
-  });
+  const signalled = new Promise<'stopped'>((resolve) => onStopSignal(() => resolve('stopped')));
   const timer = setInterval(() => report.progress(), PROGRESS_MS);
   let isStopped: boolean;
   try {

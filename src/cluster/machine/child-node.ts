@@ -142,6 +142,7 @@ class ChildNode {
         endpoints: (origin) => endpointsFor(ports(), origin, host),
         apiAddressOf: (api, region) => ({ port: ports().find(({ name }) => name === region)?.apiPorts[api] }),
         isRegionDown: (region) => this.#briefing?.down.includes(region) === true,
+        sharedClockMs: () => this.#runtime.nowMs(),
         cacheShares: () => account.state.regions.length * (account.state.shards?.length ?? 1),
       },
       onTerm: (region) => this.#onTerm(region),
@@ -231,8 +232,7 @@ class ChildNode {
 }
 
 // A terminal signals the whole process group. The supervisor stops its nodes in order.
-process.on('SIGINT', () => undefined);
-process.on('SIGTERM', () => undefined);
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK']) process.on(signal, () => undefined);
 // A closed terminal or pipe must not end a node.
 process.stderr.on('error', () => undefined);
 const launch = JSON.parse(await readFirstInputLine()) as NodeLaunch;

@@ -112,8 +112,7 @@ class NodeHttpListener {
     const { tls, proxies, anonymous = processAnonymousConnections() } = options;
     const greet = behindProxies(proxies, (socket) => this.#greet(socket));
     this.#server.on('connection', (socket) => {
-      anonymous.admit(socket).watch(socket);
-      greet(socket);
+      if (anonymous.accept(socket)) greet(socket);
     });
     const onSecure = (socket: TLSSocket) => this.#serveSecured(socket);
     this.#tls = tls && {

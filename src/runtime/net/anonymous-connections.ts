@@ -2,8 +2,9 @@
  * The budget of the connections that have not signed in. All listeners of a process share one pool, so a
  * client without a key can hold only a bounded amount of memory, sockets and time (decision 186).
  */
-import { readFileSync } from 'node:fs';
+
 import type { Socket } from 'node:net';
+import { hasDescriptorForClient, openFilesMax } from '../process/open-files.ts';
 import { clientAddress } from './proxy-protocol.ts';
 
 export interface AnonymousLimits {
@@ -53,17 +54,6 @@ export function processAnonymousConnections(): AnonymousConnections {
   return processPool;
 }
 
-/** The process's limit of file descriptors. Infinite except on Linux, which alone reports it cheaply. */
-function openFilesMax(): number {
-  try {
-    return Number(
-      /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? Infinity,
-    );
-  } catch {
-    return Infinity;
-  }
-}
-
 export class AnonymousConnections {
   readonly limits: AnonymousLimits;
   /** Ordered by the time of the last response, oldest first. */
@@ -75,6 +65,20 @@ export class AnonymousConnections {
 
   constructor(limits: AnonymousLimits) {
     this.limits = limits;
+  }
+
+  /** Admits and watches a socket that was just accepted, or closes it for lack of file descriptors. */
+  accept(socket: Socket): boolean {
+    if (!hasDescriptorForClient()) {
+      // A flood without a key must not keep other clients out.
+      if (this.#open.size <= this.limits.connections / 2) {
+        socket.destroy();
+        return false;
+      }
+      this.#shed(() => 1, 1);
+    }
+    this.admit(socket).watch(socket);
+    return true;
   }
 
   /** Counts a socket that was just accepted. */

@@ -48,8 +48,7 @@ export function listenConnections(options: ConnectionListenOptions): Promise<Tcp
     }),
   );
   return listenTcp(options, (socket) => {
-    anonymous.admit(socket).watch(socket);
-    greet(socket);
+    if (anonymous.accept(socket)) greet(socket);
   });
 }
 

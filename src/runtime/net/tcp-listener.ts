@@ -1,5 +1,7 @@
 /** TCP listeners that track their sockets. */
+
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { hasDescriptorForClient } from '../process/open-files.ts';
 
 export interface ListenAddress {
   readonly host: string;
@@ -84,7 +86,7 @@ export async function listenTcpProxy(
     const peer = client.remoteAddress ?? '';
     const port = targetPort(peer);
     const host = client.localAddress;
-    if (port === undefined || host === undefined) {
+    if (port === undefined || host === undefined || !hasDescriptorForClient()) {
       onRefused?.(peer);
       dropSocket(client, address.resets);
       return;

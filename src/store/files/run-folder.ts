@@ -1,6 +1,6 @@
 /** The folder of a store: its open files and cached index blocks, both bounded. */
 import { WeightedCache } from '../../base/index.ts';
-import type { BlockingFile, Disk, Runtime } from '../../runtime/index.ts';
+import { type BlockingFile, cachedFilesMax, type Disk, type Runtime } from '../../runtime/index.ts';
 import { StoreDamagedError, StoreFailedError } from '../store.ts';
 import type { Block, BlockHandle } from './block.ts';
 
@@ -94,7 +94,7 @@ export class RunFolder {
 
   #openFile(name: string): BlockingFile {
     if (this.#isClosed) throw new StoreFailedError('the store is closed');
-    if (this.#open.size >= OPEN_FILES_MAX) this.#closeOldest();
+    if (this.#open.size >= cachedFilesMax(OPEN_FILES_MAX)) this.#closeOldest();
     for (;;) {
       try {
         const file = this.disk.openBlocking(this.pathOf(name));

@@ -1,0 +1,28 @@
+import type { Readable } from 'node:stream';
+
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGBREAK'];
+/** npm forwards the Ctrl-C that the terminal has already sent to all its processes. */
+const ECHO_MS = 500;
+
+/** Calls `stop` at the first signal. A later one calls `force`, or else has its default effect. */
+export function onStopSignal(stop: () => void, force?: () => void): void {
+  let timer: NodeJS.Timeout | undefined;
+  const endEcho = (): void => {
+    for (const signal of SIGNALS) (force ? process.on(signal, force) : process).off(signal, onSignal);
+  };
+  const onSignal = (): void => {
+    // The immediate runs after the signals that have arrived while the event loop was blocked.
+    timer ??= setTimeout(() => setImmediate(endEcho), ECHO_MS).unref();
+    stop();
+  };
+  // A closed terminal may send SIGHUP twice, so that never forces.
+  for (const signal of [...SIGNALS, 'SIGHUP']) process.on(signal, onSignal);
+}
+
+/** For servers. Also resolves when `supervisor`, a pipe from the parent process, closes. */
+export function firstStopSignal(supervisor?: Readable): Promise<void> {
+  return new Promise((resolve) => {
+    supervisor?.once('close', resolve).resume();
+    onStopSignal(resolve, () => process.exit(1));
+  });
+}
