@@ -131,7 +131,11 @@ const BANNED: readonly Ban[] = [
     use: 'an error that reaches the composition root',
   },
   { text: /\bnew Error\(/, only: ['base', 'errors'], use: 'DatabaseError, assert, or a named class' },
-  { text: /(?<![.\w])eval\(|\bnew Function\(|'node:vm'/, only: [], use: 'the sandbox of src/script' },
+  {
+    text: /(?<![.\w])eval\(|\bnew Function\(|'node:vm'/, // The guard takes V8's `gc` from a new context, and runs no user's text.
+    only: ['runtime/process/memory-guard.ts'],
+    use: 'the sandbox of src/script',
+  },
   { text: /\bconsole\.\w+\(/, only: [], use: "the cli's Terminal, or a log function that is passed in" },
 ];
 

@@ -131,7 +131,10 @@ function describeFailure(error: unknown, options: StartOptions): string {
     return `port ${port} is taken; choose another with --health-port`;
   if (code === 'EADDRINUSE') return `port ${port ?? options.port} is taken; choose another with --port`;
   if (code === 'EACCES' && Number(port) >= 1024)
-    return `port ${port} is reserved, on Windows usually by Hyper-V; choose another with --${api ? `${api}-` : ''}port`;
+    return (
+      `port ${port} is reserved, on Windows usually by Hyper-V; ` +
+      `choose another with --${api ? `${api}-` : ''}port`
+    );
   if (code === 'EACCES' && port !== undefined)
     return `port ${port} may not be opened by this user; choose one from 1024 on`;
   if (code === 'EADDRNOTAVAIL') return `this machine has no address ${options.host}; see --host`;

@@ -4,6 +4,10 @@ const MIB = 2 ** 20;
 /** What a region or shard needs to flush, compact and replicate under load. */
 const REGION_BYTES_MIN = 64 * MIB;
 
+class SmallBudgetError extends Error {
+  override name = 'SmallBudgetError';
+}
+
 interface Layout {
   /** All copies of all shards. */
   readonly regions: number;
@@ -12,7 +16,7 @@ interface Layout {
   readonly containerBytes: number | undefined;
 }
 
-/** `--memory`, or else the container's limit. @throws Error if `--memory` is too small. */
+/** `--memory`, or else the container's limit. @throws SmallBudgetError if `--memory` is too small. */
 export function chooseMemoryBudget(
   { memoryBytes, cacheBytes = 0, vectorBytes = 0 }: Partial<Settings>,
   { regions, hasChildren, containerBytes }: Layout,
@@ -27,7 +31,7 @@ export function chooseMemoryBudget(
   if (bytes < least) {
     const users = hasChildren ? `${processes} processes` : regions === 1 ? 'a region' : `${regions} regions`;
     const problem = `${name} is too small for ${users}; give at least ${megabytes(least)}`;
-    if (isExplicit) throw new Error(problem);
+    if (isExplicit) throw new SmallBudgetError(problem);
     warn(problem);
   } else if (bytes < least + cacheBytes + vectorBytes)
     warn(`--cache-size and --vector-memory can take the server beyond ${name}`);

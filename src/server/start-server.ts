@@ -16,7 +16,7 @@ import type { ConsoleBackend } from '../api/management/index.ts';
 import { awaitConvergence, changeHome, type Deployment, lacksHome } from '../api/management/index.ts';
 import { accountResourceId } from '../api/protocol/index.ts';
 import { assert, type Logger } from '../base/index.ts';
-import { chooseMemoryBudget, MANAGEMENT_OFFSET, type StartOptions } from '../config/index.ts';
+import { MANAGEMENT_OFFSET, type StartOptions } from '../config/index.ts';
 import { endpointsFor, LocalDeployment, latencyOf, listenHttpApi, urlHost } from '../deployment/index.ts';
 import { type Log, readKeyFile } from '../log/index.ts';
 import {
@@ -27,16 +27,15 @@ import {
   DiskReserve,
 } from '../region/index.ts';
 import {
-  containerMemoryLimit,
   createNodeDisk,
   createNodeRuntime,
   type Disk,
-  guardMemory,
   type HttpHandler,
   type HttpListener,
   type Runtime,
 } from '../runtime/index.ts';
 import { AccountLifetime } from './account-lifetime.ts';
+import { limitMemory } from './limit-memory.ts';
 import { ApiEndpoints } from './listeners/api-endpoints.ts';
 import { loadTls, type ServerCertificate, watchServerCertificate } from './listeners/certificates.ts';
 import { withEmulatorFront } from './listeners/emulator-front.ts';
@@ -166,16 +165,6 @@ class Server {
     this.#http = new HttpPorts({ runtime, logger: terminal.logger, flags: options, tenant: tenant?.name });
   }
 
-  #limitMemory({ state: { regions, shards } }: Directory): void {
-    const { settings, isolation } = this.#options;
-    const layout = {
-      regions: regions.length * (shards?.length ?? 1),
-      hasChildren: isolation === 'process' || shards !== undefined,
-      containerBytes: containerMemoryLimit(),
-    };
-    guardMemory(chooseMemoryBudget(settings, layout, this.#around.terminal.logger.warn));
-  }
-
   /** Starts the account's regions and data-plane listeners. */
   async #openAccount(): Promise<OpenAccount> {
     const { runtime, disk, data, tenant } = this.#around;
@@ -183,7 +172,7 @@ class Server {
     const accountLog = await data.openAccount(runtime, this.#space.disk);
     const directory = await this.#openDirectory(accountLog);
     this.#directory = directory;
-    if (tenant === undefined) this.#limitMemory(directory);
+    if (tenant === undefined) limitMemory(this.#options, directory.state, this.#around.terminal.logger);
     if (this.#options.data !== undefined)
       this.#lifetime.onClose(new DiskReserve(disk, data.path).keep(runtime));
     const access = new AccountAccess({ ...this.#options, runtime, directory, keys: { primary: key } });

@@ -99,8 +99,8 @@ export class CommitRecovery {
   }
 
   /**
-   * For a coordinator whose decision comes late, as after a move: the partition may have forgotten the commit.
-   * With all votes final, only a forced failover or a deletion could have aborted a finished part.
+   * For a coordinator whose decision comes late, as after a move: the partition may have forgotten the
+   * commit. With all votes final, only a forced failover or a deletion could have aborted a finished part.
    */
   hasCommitted(
     partition: PartitionReader,

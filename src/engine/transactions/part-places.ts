@@ -45,7 +45,8 @@ export function partitionsOfPart(
   const isOne = (record: PartitionRecord) => holdsPart(record, part);
   if (family >= next.partition) return undefined;
   const isArriving = move !== undefined && move.to === shard && move.step === 'draining';
-  // The source still answers for a part that it has prepared. Waiting for the move would keep it from draining.
+  // The source still answers for a part that it has prepared. Waiting for the move would keep it from
+  // draining.
   const isOfSource = ({ goal }: MovePart): boolean => 'id' in part && new VersionVector(goal).covers(part);
   if (isArriving && partsOf(move).some((one) => isOne(one.copy) && !isOfSource(one))) return undefined;
   const container = containerOf(state, family);

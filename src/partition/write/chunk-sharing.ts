@@ -1,6 +1,6 @@
 /**
- * Decides which entries of a partition share chunks with earlier ones (decision 200). A log is trimmed only to
- * a checkpoint, so no entry may refer across the position of one.
+ * Decides which entries of a partition share chunks with earlier ones (decision 200). A log is trimmed only
+ * to a checkpoint, so no entry may refer across the position of one.
  */
 import { WeightedCache } from '../../base/index.ts';
 import type { ChunkIndex, Lsn, PartitionNumber } from '../../log/index.ts';

@@ -1,6 +1,7 @@
 /**
- * Keeps this process within its memory budget. The caps bound what is live, but V8 knows nothing of the budget,
- * and would let garbage grow to several times that. So the guard measures the process, and collects in time.
+ * Keeps this process within its memory budget. The caps bound what is live, but V8 knows nothing of the
+ * budget, and would let garbage grow to several times that. So the guard measures the process, and collects
+ * in time.
  */
 import { openSync, readSync } from 'node:fs';
 import { totalmem } from 'node:os';

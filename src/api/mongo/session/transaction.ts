@@ -228,7 +228,8 @@ export class Transaction implements OpenTransaction {
     if (this.#bytes > BYTES_MAX || this.#memory.bytes > memoryCap('transactions'))
       throw new MongoError(
         'TransactionTooLarge',
-        `A transaction may hold ${BYTES_MAX >> 20} MiB, and all of a region ${memoryCap('transactions') >> 20} MiB.`,
+        `A transaction may hold ${BYTES_MAX >> 20} MiB, ` +
+          `and all of a region ${memoryCap('transactions') >> 20} MiB.`,
       );
   }
 
