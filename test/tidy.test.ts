@@ -132,7 +132,8 @@ const BANNED: readonly Ban[] = [
   },
   { text: /\bnew Error\(/, only: ['base', 'errors'], use: 'DatabaseError, assert, or a named class' },
   {
-    text: /(?<![.\w])eval\(|\bnew Function\(|'node:vm'/, // The guard takes V8's `gc` from a new context, and runs no user's text.
+    text: /(?<![.\w])eval\(|\bnew Function\(|'node:vm'/,
+    // The guard takes V8's `gc` from a new context, and runs no user's text.
     only: ['runtime/process/memory-guard.ts'],
     use: 'the sandbox of src/script',
   },
