@@ -99,7 +99,7 @@ export const TRIALS = {
   mixedTurns: part(measureMixedTurns, 'minutes', 'checkout'),
   storage: part(measureStorage, 'scale', 'checkout'),
   homes: timed(measureHomes, 'scale'),
-  largeItems: part(measureLargeItems, 'scale', 'baseline'),
+  largeItems: part(measureLargeItems, 'scale', 'rows', 'baseline'),
   memory: part(measureMemory, 'minutes', 'scale'),
   merging: part(measureMerging, 'scale', 'baseline'),
   transactions: part(measureTransactions, 'scale'),

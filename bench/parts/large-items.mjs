@@ -9,7 +9,7 @@ import { number, printTable } from '../lib/report.mjs';
 import { disposeAll, startBuilds } from '../lib/servers.mjs';
 import { manage } from './merging.mjs';
 
-const FLUSH_MS = 2_000;
+const FLUSH_MS = 11_000;
 const elementOf = (n) => ({
   n,
   name: `element ${n}`,
@@ -19,16 +19,16 @@ const writtenBytes = ({ pid }) =>
   Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))[1]);
 
 /** @param {import('../parts.mjs').Settings} settings */
-export async function measureLargeItems({ sized }) {
+export async function measureLargeItems({ sized, wants }) {
   const list = Array.from({ length: 10_000 }, (_, n) => elementOf(n));
   const writes = {
     $inc: (collection) => collection.updateOne({ _id: 1 }, { $inc: { n: 1 } }),
     $push: (collection, n) => collection.updateOne({ _id: 1 }, { $push: { list: elementOf(-n) } }),
     replaceOne: (collection, n) => collection.replaceOne({ _id: 1 }, { n, list }),
   };
-  const [servers, count, rows] = [await startBuilds({ regions: 3 }), sized(30), []];
+  const [servers, count, rows] = [await startBuilds({ regions: 3 }), sized(30, 1), []];
   try {
-    for (const [name, write] of Object.entries(writes))
+    for (const [name, write] of Object.entries(writes).filter(([one]) => wants(one)))
       for (const server of servers) {
         const client = new MongoClient(server.regions[0].apis.mongo);
         const collection = client.db('large').collection(`c${rows.length}`);

@@ -21,6 +21,8 @@ import { ScanBackpressure } from './scan-backpressure.ts';
 
 /** A flush starts when the first dirty item has waited this long. Rewrites in that time are flushed once. */
 const BATCH_DELAY_MS = 2_000;
+/** Each flush writes an item whole, so a backlog of large, updated items waits this much longer. */
+const LARGE_UPDATES = { meanBytesMin: 256 << 10, delayMs: 8_000 };
 /** A flush also starts at this many bytes. The allocator would retain the memory of a much larger batch. */
 const BATCH_BYTES = 6 << 20;
 /** The bytes that a dirty item costs in addition to its body, mostly for its index terms. */
@@ -137,7 +139,13 @@ export class Flusher {
     const isConverting = this.#converting.size > 0;
     if (this.#waiting.size === 0 && !isConverting) return;
     if (isConverting || this.#backpressureWaiters.length > 0 || this.#isWorthABatch()) this.#start();
-    else this.#cancelTimer ??= this.#options.runtime.after(BATCH_DELAY_MS, () => this.#start());
+    else this.#cancelTimer ??= this.#options.runtime.after(BATCH_DELAY_MS, () => this.#onDelay());
+  }
+
+  #onDelay(): void {
+    const { meanBytesMin, delayMs } = LARGE_UPDATES;
+    if (this.#createdItems > 0 || this.#waitingBytes <= this.#waitingItems * meanBytesMin) this.#start();
+    else this.#cancelTimer = this.#options.runtime.after(delayMs, () => this.#start());
   }
 
   #isWorthABatch(): boolean {
