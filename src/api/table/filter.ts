@@ -42,6 +42,12 @@ export function namesIn(condition: Condition, names = new Set<string>()): Set<st
   return names;
 }
 
+export function comparisonsIn(condition: Condition): number {
+  if (condition.kind === 'compare') return 1;
+  if (condition.kind === 'not') return comparisonsIn(condition.term);
+  return condition.terms.reduce((sum, term) => sum + comparisonsIn(term), 0);
+}
+
 /** The value of an Int32, Int64 or Double; undefined for the other types. */
 export function numberOf({ $t, $v }: EdmValue): number | bigint | undefined {
   if ($t === EDM.Int64) return decodeInt64(String($v));

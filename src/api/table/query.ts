@@ -1,11 +1,13 @@
 /** One page of a query, in key order. A page starts at a key, so paging survives splits and failovers. */
 
+import { WorkBudget } from '../../base/index.ts';
 import type { Engine, IdRange, ScanRequest } from '../../engine/index.ts';
 import type { Bound, Filter } from '../../resource/index.ts';
-import { scanPages } from '../protocol/index.ts';
+import { CooperativeScheduler } from '../../runtime/index.ts';
+import { type ApiContext, scanPages } from '../protocol/index.ts';
 import { Entity, type EntityKey, idOf, propertyExtractor } from './entity.ts';
 import { TableError } from './errors.ts';
-import { type Condition, matches, namesIn } from './filter.ts';
+import { type Condition, comparisonsIn, matches, namesIn } from './filter.ts';
 import { indexFilter } from './index-filter.ts';
 import { pathOf } from './tables.ts';
 
@@ -35,13 +37,19 @@ type Scan = Pick<ScanRequest, 'partitionKey' | 'filter' | 'order'>;
 const PAGE_LENGTH_MAX = 8 << 20;
 const EXAMINED_MAX = 20_000;
 const SCAN_SIZE_MAX = 1001;
+const WORK = { comparison: 64, byte: 4 };
 const KEY_ORDER = [{ path: ['$pk'] }, { path: ['id'] }];
 
-export async function queryPage<Row extends Sized>(engine: Engine, query: Query<Row>): Promise<Page<Row>> {
+export async function queryPage<Row extends Sized>(
+  { engine, runtime }: Pick<ApiContext, 'engine' | 'runtime'>,
+  query: Query<Row>,
+): Promise<Page<Row>> {
   const page: Page<Row> = { rows: [], next: undefined, charge: 0, examined: 0 };
   const { rows } = page;
   let examined = 0;
   let length = 0;
+  const budget = new WorkBudget(new CooperativeScheduler(runtime));
+  const testWork = WORK.comparison * comparisonsIn(query.condition);
   const tested = propertyExtractor(namesIn(query.condition));
   // One more than fits shows whether a next page exists. Scans grow as the condition rejects entities.
   const scanSize = () => Math.min(SCAN_SIZE_MAX, query.top - rows.length + 1 + (examined - rows.length));
@@ -50,6 +58,8 @@ export async function queryPage<Row extends Sized>(engine: Engine, query: Query<
     page.examined += examinedCount;
     tested.expect(items);
     for (const item of items) {
+      budget.add(testWork + WORK.byte * item.length);
+      if (budget.isDue) await budget.turn();
       const entity = new Entity(item, tested);
       // The SQL API can write items without a PartitionKey.
       if (typeof entity.partitionKey !== 'string') continue;

@@ -39,7 +39,7 @@ async function readEntity(
 async function queryEntities({ context, request, grant, writer, meter }: Exchange): Promise<HttpResponse> {
   const { table, query } = request;
   meter.condition = parseFilter(query.get('$filter') ?? '');
-  const { rows, next, charge, examined } = await queryPage(context.engine, {
+  const { rows, next, charge, examined } = await queryPage(context, {
     table,
     condition: { kind: 'and', terms: [meter.condition, grant.range] },
     top: readTop(request),

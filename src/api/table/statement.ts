@@ -74,7 +74,7 @@ async function runFilter(context: ApiContext, statement: Statement): Promise<Sta
   try {
     const [partition, row] = statement.continuation?.split(' ', 2) ?? [];
     meter.condition = parseFilter(statement.text);
-    const { rows, next, charge, examined } = await queryPage(context.engine, {
+    const { rows, next, charge, examined } = await queryPage(context, {
       table: statement.container,
       condition: meter.condition,
       top: PAGE_SIZE,

@@ -55,7 +55,7 @@ export class EntityTransfer implements ItemTransfer {
 
   async read() {
     const [partition, row] = this.#statement.continuation?.split(' ', 2) ?? [];
-    const { rows, next, charge } = await queryPage(this.#context.engine, {
+    const { rows, next, charge } = await queryPage(this.#context, {
       table: this.#statement.container,
       condition: parseFilter(''),
       top: PAGE_SIZE,
