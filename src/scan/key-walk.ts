@@ -38,7 +38,14 @@ const RANGES_MAX = 1_024;
  * first.
  */
 const SEEKS_PER_STEP = 16;
+/** Many ranges tend to lie close together, and a seek costs more than reading this many entries. */
+const LONG_STEP = { rangesMin: 64, entries: 16 };
 const BATCH_MAX = 1_024;
+/**
+ * In a walk of at least `min` ranges, a cursor spans up to `max` of them. The first entry in a gap then shows
+ * where to seek to, so neither empty nor adjacent ranges need a cursor of their own.
+ */
+const SPANNED_RANGES = { min: 8, max: 1_024 };
 
 /** The ranges of a section within `bounds`, which lists the sort keys of each part, or null for all. */
 export function keyRangesOf(
@@ -55,8 +62,12 @@ export function keyRangesOf(
   for (let intervals = bounds[0]; intervals; intervals = bounds[part]) {
     if (prefixes.length > 1 && prefixes.length * intervals.length > RANGES_MAX) break;
     const own = stored[part] as KeyIntervals;
-    ranges = prefixes.flatMap((prefix) => own.map(([from, to]): KeyInterval => [prefix + from, prefix + to]));
-    const points = intervals.every(isPoint) ? intervals.map(([key]) => index.stored(key, part)).sort() : [];
+    ranges = [];
+    for (const prefix of prefixes) for (const [from, to] of own) ranges.push([prefix + from, prefix + to]);
+    const points =
+      bounds[part + 1] && intervals.every(isPoint)
+        ? intervals.map(([key]) => index.stored(key, part)).sort()
+        : [];
     stored[part++] = undefined;
     if (points.length === 0) break;
     prefixes = prefixes.flatMap((prefix) => points.map((point) => prefix + point));
@@ -96,11 +107,14 @@ export class KeyWalk {
   #place = 0;
   #batch: number;
   #seeksBeforeStep = 0;
+  /** How many further ranges a cursor covers. */
+  readonly #span: number;
 
   constructor(options: WalkOptions) {
     this.#options = options;
     this.position = options.start;
-    this.#batch = (options.check ?? options.skips) ? 1 : options.firstBatch;
+    this.#span = options.ranges.length < SPANNED_RANGES.min ? 0 : SPANNED_RANGES.max;
+    this.#batch = (options.check ?? options.skips ?? this.#span > 0) ? 1 : options.firstBatch;
   }
 
   get isDone(): boolean {
@@ -116,7 +130,8 @@ export class KeyWalk {
     const { position } = this;
     this.#cursor ??= this.#open();
     if (this.#cursor === undefined) return;
-    const count = Math.max(1, Math.min(wanted, this.#batch));
+    const isLongStep = steps && this.#options.ranges.length >= LONG_STEP.rangesMin;
+    const count = isLongStep ? LONG_STEP.entries : Math.max(1, Math.min(wanted, this.#batch));
     this.#batch = Math.min(BATCH_MAX, 2 * this.#batch);
     this.#postings = await this.#cursor.next(count);
     this.#place = 0;
@@ -142,11 +157,12 @@ export class KeyWalk {
   #open(): PostingCursor | undefined {
     const { source, pathId, reverse } = this.#options;
     const { position } = this;
-    const range = this.#rangeAhead();
-    if (range === undefined) {
+    const first = this.#rangeAhead();
+    if (first === undefined) {
       this.position = null;
       return undefined;
     }
+    const range = this.#span > 0 ? this.#spanFrom(first) : first;
     this.#end = range[reverse ? 0 : 1];
     const isInside =
       typeof position === 'object' && position && position.key >= range[0] && position.key < range[1];
@@ -154,6 +170,23 @@ export class KeyWalk {
       after: { value: Buffer.from(position.key, 'latin1'), number: position.number },
     };
     return source.scanIndex({ reverse, ...scopeOfRange(pathId, range), ...after });
+  }
+
+  #spanFrom([from, to]: KeyInterval): KeyInterval {
+    const { ranges, reverse } = this.#options;
+    const place = placeOfKey(ranges, from) + (reverse ? -this.#span : this.#span);
+    const last = ranges[Math.max(0, Math.min(ranges.length - 1, place))] as KeyInterval;
+    return reverse ? [last[0], to] : [from, last[1]];
+  }
+
+  /** Where the next range begins, if the entry lies in a gap between two. */
+  #edgeOfGap(key: string): string | undefined {
+    const { ranges, reverse } = this.#options;
+    if (this.#span === 0) return undefined;
+    const place = placeOfKey(ranges, key);
+    const [from] = ranges[place] as KeyInterval;
+    if (key >= from) return undefined;
+    return reverse ? ranges[place - 1]?.[1] : from;
   }
 
   /** The unread part of the range in which the walk continues. */
@@ -182,7 +215,7 @@ export class KeyWalk {
       const { value, number } = this.#postings[this.#place++] as Posting;
       const key = value.toString('latin1');
       if (typeof this.position === 'string' && key < this.position !== reverse) continue;
-      const edge = this.#edgeBeyond(key) ?? skips?.(key);
+      const edge = this.#edgeOfGap(key) ?? this.#edgeBeyond(key) ?? skips?.(key);
       if (edge !== undefined) this.#seek(edge);
       else if (accepts?.(key) === false) this.position = { key, number };
       else {

@@ -68,6 +68,9 @@ interface Found {
 }
 
 const LOAD_BATCH_SIZE = 128;
+/** Each page of a scan in this process has the same branches, so those of a long list keep their ranges. */
+const longRanges = new WeakMap<SortedBranch, KeyRanges>();
+const KEPT_RANGES_MIN = 256;
 const NO_TEXT = Buffer.alloc(0);
 
 export class SortedScan {
@@ -136,7 +139,13 @@ export class SortedScan {
     }
   }
 
-  #rangesOf({ index: name, isIrregular, bounds, within }: SortedBranch): KeyRanges {
+  #rangesOf(branch: SortedBranch): KeyRanges {
+    const ranges = longRanges.get(branch) ?? this.#computeRanges(branch);
+    if (ranges.ranges.length >= KEPT_RANGES_MIN) longRanges.set(branch, ranges);
+    return ranges;
+  }
+
+  #computeRanges({ index: name, isIrregular, bounds, within }: SortedBranch): KeyRanges {
     const index = this.#indexOf(name);
     if (index === undefined) return { pathId: ALL_ITEMS_PATH_ID, ranges: [['', '\0']] };
     const section = isIrregular ? SECTIONS.irregular : SECTIONS.regular;

@@ -18,7 +18,7 @@ export function textAfter(prefix: string): string {
 
 export function unionOf(intervals: KeyIntervals): KeyIntervals {
   const merged: KeyInterval[] = [];
-  for (const [from, to] of intervals.toSorted(([a], [b]) => (a < b ? -1 : Number(a > b)))) {
+  for (const [from, to] of intervals.toSorted((a, b) => (a[0] < b[0] ? -1 : Number(a[0] !== b[0])))) {
     const last = merged.at(-1);
     if (from >= to || (last !== undefined && to <= last[1])) continue;
     if (last !== undefined && from <= last[1]) merged[merged.length - 1] = [last[0], to];
