@@ -61,9 +61,11 @@ export { numberIn } from './postings/signed-numbers.ts';
 export { collationKeys } from './sorted/collation-keys.ts';
 export {
   defineFilterLanguage,
+  defineKeyDerivation,
   type FilterLanguage,
   filterLanguageOf,
   type ItemTest,
+  type KeyDerivation,
 } from './sorted/item-filters.ts';
 export {
   ALL_KEYS,
@@ -85,7 +87,14 @@ export {
   SortKeyEncoder,
   TRAITS,
 } from './sorted/sort-key.ts';
-export { IRREGULAR, memberReader, SECTIONS, type SortedIndex, sortedIndex } from './sorted/sorted-index.ts';
+export {
+  DERIVED_MEMBER,
+  IRREGULAR,
+  memberReader,
+  SECTIONS,
+  type SortedIndex,
+  sortedIndex,
+} from './sorted/sorted-index.ts';
 export { byteLengthOf, bytesOfText, hasStrays, textWithStrays } from './sorted/stray-bytes.ts';
 export { searchCells } from './spatial/cells.ts';
 export { EARTH } from './spatial/earth.ts';

@@ -63,6 +63,7 @@ export class PathIndexer {
   readonly vectors: readonly VectorRule[];
   readonly composites: readonly CompositeIndex[];
   readonly sorted: readonly SortedIndex[];
+  readonly #readsAllMembers: boolean;
   readonly #readMembers: (text: Buffer) => JsonObject;
   /** The top-level properties that the sorted indexes read, and their values in the walk's item. */
   readonly #memberNames: NameTable<string> | undefined;
@@ -89,6 +90,7 @@ export class PathIndexer {
     this.composites = parts.composites;
     this.sorted = parts.sorted;
     this.#readMembers = memberReader(parts.sorted);
+    this.#readsAllMembers = parts.sorted.some((index) => index.readsAllMembers);
     const paths = parts.composites.flatMap((index) => index.parts.map(({ path }) => path));
     this.#compositeFields = paths.length > 0 ? new FieldExtractor(paths) : undefined;
     this.#pathRules = parts.rules;
@@ -116,7 +118,7 @@ export class PathIndexer {
       // Among duplicate names only the last one counts. Re-serializing the item removes the others.
       this.#walk(Buffer.from(JSON.stringify(JSON.parse(text.toString()))), false);
       this.#members = this.#readMembers(text);
-    }
+    } else if (this.#readsAllMembers) this.#members = this.#readMembers(text);
     if (this.#compositeFields) addComposites(this.composites, this.#compositeFields.read(text));
     if (this.sorted.length > 0) addSorted(this.sorted, this.#members);
     if (this.#tree.hasTwins) dropRepeatedTerms();
@@ -125,7 +127,10 @@ export class PathIndexer {
 
   touchedTerms(old: Buffer, now: Buffer): (text: Buffer) => TermList {
     const node = this.#tree.root.children.get(TIMESTAMP);
-    const places = this.#tree.hasTwins ? undefined : this.#indexedMembers.timestampsIfUntouched(old, now);
+    const places =
+      this.#tree.hasTwins || this.#readsAllMembers
+        ? undefined
+        : this.#indexedMembers.timestampsIfUntouched(old, now);
     if (node === undefined || places === undefined) return (text) => this.termsOf(text);
     return (text) => {
       terms.clear();

@@ -1,5 +1,5 @@
 /**
- * Runs a regular expression to its end in one call, at a bounded cost. A search whose worst case is short
+ * Runs a regular expression at a bounded cost. A search whose worst case is short
  * goes to the library `re2js`. Any other runs on a matcher that is a generator, and yields after each *piece*
  * of work. This file counts those pieces, and refuses the search once they exceed its budget.
  */
@@ -27,13 +27,19 @@ const STEPS_PER_CHARACTER = 16;
 const STEPS_PER_PIECE = 1_024;
 
 /**
- * A PCRE pattern for the query languages other than SQL. A search is synchronous, and is limited by the steps
+ * A PCRE pattern for the query languages other than SQL. A search is limited by the steps
  * that it takes, not by an estimate of its worst case.
  */
 export interface CompiledPattern {
-  test(text: string): boolean;
-  /** Yields each match: its start, and the texts of its groups, with the whole match first. */
-  matches(text: string): Generator<{ start: number; groups: (string | undefined)[] }>;
+  /** The answer, or the steps of a search that may be long. */
+  test(text: string): boolean | Steps<boolean>;
+  /**
+   * Yields each match: its start, and the texts of its groups, with the whole match first. It yields
+   * undefined after each piece of a long search.
+   */
+  matches(
+    text: string,
+  ): Generator<{ start: number; groups: (string | undefined)[] } | undefined, void, undefined>;
 }
 
 /** A search's budget: enough to run each instruction once at each offset, up to a cap. */
@@ -59,12 +65,13 @@ export function compilePattern(
   const begin = (text: string, groups: number) => {
     const stepsMax = stepsFor(regex, text);
     let pieces = stepsMax / STEPS_PER_PIECE;
-    const run = <T>(steps: Steps<T>): T => {
+    function* run<T>(steps: Steps<T>): Steps<T> {
       for (let step = steps.next(); ; step = steps.next()) {
         if (step.done) return step.value;
         if (--pieces < 0) throw refusePattern(pattern, 'it takes too long on this text');
+        yield;
       }
-    };
+    }
     return { search: searchFor(regex, text, groups, stepsMax), run };
   };
   return {
@@ -80,7 +87,11 @@ export function compilePattern(
         return;
       }
       const { search, run } = begin(text, groupCount);
-      for (let match = run(search.find(0)); match; match = run(search.find(search.behind(match)))) {
+      for (
+        let match = yield* run(search.find(0));
+        match;
+        match = yield* run(search.find(search.behind(match)))
+      ) {
         yield { start: match[0], groups: numbers.map((group) => search.group(group)) };
       }
     },

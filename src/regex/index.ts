@@ -14,7 +14,7 @@
  * In all three, the library decides which characters a class such as `\w` contains.
  *
  * SQL drives the matchers' generators (`Steps`) itself. The other languages use `compiled-pattern.ts`, which
- * runs them to their end under a budget. `substring-search.ts` is an `indexOf` that yields.
+ * limits their steps. `substring-search.ts` is an `indexOf` that yields.
  *
  * Rejected:
  * - A worker thread for long searches: expressions, filters and index scans are synchronous, each long text

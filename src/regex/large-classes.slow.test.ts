@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { afterEach, expect, test, vi } from 'vitest';
+import { finish } from '../base/index.ts';
 import { compilePattern } from './compiled-pattern.ts';
 import { testsOf } from './large-classes.ts';
 import { workOfClasses } from './pattern-size.ts';
@@ -49,7 +50,8 @@ test.each([
 ])('the library never builds the large classes of a pattern: %#', (source, modifiers, match, other) => {
   const compile = vi.spyOn(RE2JS, 'compile');
   const pattern = compilePattern(source, modifiers, true);
-  expect([pattern.test(match), pattern.test(other)]).toEqual([true, false]);
+  const searches = [pattern.test(match), pattern.test(other)];
+  expect(searches.map((one) => (typeof one === 'boolean' ? one : finish(one)))).toEqual([true, false]);
   const works = compile.mock.calls.map(([text, flags]) =>
     workOfClasses(text, flags & RE2JS.CASE_INSENSITIVE ? 'i' : ''),
   );
@@ -58,7 +60,7 @@ test.each([
 
 test('a pattern with large classes keeps its groups and its errors', () => {
   const large = '[B-\u{1e900}]';
-  const matches = [...compilePattern(`(${large}+)(\\pN)`, 'i', false).matches('1 aB2')];
+  const matches = [...compilePattern(`(${large}+)(\\pN)`, 'i', false).matches('1 aB2')].filter(Boolean);
   expect(matches).toEqual([{ start: 2, groups: ['aB2', 'aB', '2'] }]);
   for (const fault of ['\\p{Nothing}', '[z-a]', '(', '[a-\\pL]', '\\p', '(?i-:a)'])
     expect(compilePattern(large + fault, 'i', true), fault).toBeUndefined();

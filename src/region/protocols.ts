@@ -1,12 +1,13 @@
 /** The table of protocols: every API besides SQL. An API's code is loaded at its first use. */
-import { compileStoredFilter, openMongoWorkspace } from '../api/mongo/update/index.ts';
+import { compileSearchKeys, compileStoredFilter, openMongoWorkspace } from '../api/mongo/update/index.ts';
 import type { ApiFactory, ApiName } from '../api/protocol/index.ts';
-import { defineFilterLanguage } from '../index/index.ts';
+import { defineFilterLanguage, defineKeyDerivation } from '../index/index.ts';
 import type { Interpreters } from '../resource/index.ts';
 
 /** Loaded from the start, because a partition replays updates in the step in which it applies them. */
 export const INTERPRETERS: Interpreters = { mongo: openMongoWorkspace };
 defineFilterLanguage('mongo', compileStoredFilter);
+defineKeyDerivation('mongo', compileSearchKeys);
 
 export const API_LOADERS: Partial<Record<ApiName, () => Promise<ApiFactory>>> = {
   // Wire protocol over TCP.

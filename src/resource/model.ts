@@ -108,6 +108,15 @@ export interface SortedIndexDefinition {
   /** Leaves out the items that do not match. */
   readonly where?: KeyCondition;
   readonly collation?: CollationTable;
+  /**
+   * Since cluster version 3: the first part has the strings that an API derives from an item by this rule. It
+   * reads the top-level `members`, or else all. An item without such a string is left out.
+   */
+  readonly derived?: {
+    readonly api: Model['api'];
+    readonly rule: string;
+    readonly members?: readonly string[];
+  };
 }
 
 /** Sort keys from the first (inclusive) to the second (exclusive), one character for each byte. */

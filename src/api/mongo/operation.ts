@@ -30,7 +30,7 @@ import type { Collection, Namespace } from './catalog/collection.ts';
 import { namespaceOf } from './catalog/namespace.ts';
 import type { Temporaries } from './catalog/temporaries.ts';
 import type { Client } from './client.ts';
-import { type Context, evaluateLet } from './expression/index.ts';
+import { type Context, Evaluator, evaluateLet } from './expression/index.ts';
 import { Fields } from './fields.ts';
 import { Interruption, interrupted } from './interruption.ts';
 import type { RegionNodes } from './nodes/region-nodes.ts';
@@ -186,13 +186,16 @@ export class Operation extends Fields {
   /** An internal operation that works for a client's command shares that command's `Interruption`. */
   interruption = new Interruption();
   readonly budget: WorkBudget;
+  readonly evaluator: Evaluator;
   #deadlineMs = 0;
+  #let: { readonly collation: string | undefined; readonly variables: Doc } | undefined;
 
   constructor(services: Services, client: Client, body: Doc) {
     super(body.keys().next().value ?? '', body);
     this.services = services;
     this.client = client;
     this.budget = new WorkBudget(services.scheduler, () => this.#checkRunning());
+    this.evaluator = new Evaluator(this.budget);
     this.database = this.string('$db') ?? this.missing('$db');
     this.startedMs = services.runtime.nowMs();
     this.arrivedMs = services.runtime.monotonicMs();
@@ -297,6 +300,7 @@ export class Operation extends Fields {
     const context: Context = {
       nowMs: this.startedMs,
       tally: this.work,
+      evaluator: this.evaluator,
       random: () => this.services.runtime.random(),
       clusterTime: timestampOf(this.services.clock.now, 0),
       newTimestamp: this.newTimestamp,
@@ -305,7 +309,25 @@ export class Operation extends Fields {
       textLanguage: collection?.textIndex?.spec.get('default_language'),
       textOverride: collection?.textIndex?.spec.get('language_override'),
     };
-    const variables = this.document('let');
-    return variables === undefined ? context : { ...context, variables: evaluateLet(variables, context) };
+    if (this.document('let') === undefined) return context;
+    const collation = context.collation?.name;
+    const isKnown = this.#let !== undefined && this.#let.collation === collation;
+    if (!isKnown) this.#let = { collation, variables: evaluateLet(this.document('let'), context) };
+    return { ...context, variables: this.#let?.variables };
+  }
+
+  /** Evaluates `let` in slices, so that `contextFor` need not. An error is left to that. */
+  async prepareVariables(): Promise<void> {
+    const collection = this.services.catalog.findAny({
+      database: this.database,
+      container: String(this.value(this.name)),
+    });
+    await this.evaluator.run((own) => {
+      try {
+        this.contextFor(own);
+      } catch (error) {
+        if (!(error instanceof MongoError)) throw error;
+      }
+    }, collection);
   }
 }

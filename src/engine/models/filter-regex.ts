@@ -6,6 +6,19 @@ import { DatabaseError } from '../../errors/index.ts';
 import { type CompiledPattern, compilePattern } from '../../regex/index.ts';
 import type { RegexCompiler } from '../../scan/index.ts';
 
+/** A scan cannot yield within a test, so it leaves a longer search to the API. */
+const PIECES_MAX = 8;
+
+function mayMatch(pattern: CompiledPattern, text: string): boolean {
+  const search = pattern.test(text);
+  if (typeof search === 'boolean') return search;
+  for (let pieces = 0; pieces < PIECES_MAX; pieces++) {
+    const step = search.next();
+    if (step.done) return step.value;
+  }
+  return true;
+}
+
 /**
  * Compiles on first use. If the pattern is rejected, every string matches, so that the API reports the error.
  */
@@ -16,7 +29,7 @@ export const compileRegex: RegexCompiler = (source, flags) => {
     if (isRefused) return true;
     try {
       pattern ??= compilePattern(source, flags, true);
-      if (pattern !== undefined) return pattern.test(text);
+      if (pattern !== undefined) return mayMatch(pattern, text);
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error;
     }

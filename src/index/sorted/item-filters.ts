@@ -1,6 +1,6 @@
 /**
- * The filters of partial indexes are in the language of their API, which this module cannot import. So each
- * process that hosts partitions defines the languages at its start.
+ * The filters of partial indexes, and the rules of derived keys, are in the language of their API, which this
+ * module cannot import. So each process that hosts partitions defines the languages at its start.
  */
 import { assert, type JsonObject } from '../../base/index.ts';
 import type { Model } from '../../resource/index.ts';
@@ -23,4 +23,24 @@ export function filterLanguageOf(api: Model['api']): FilterLanguage {
   const language = languages.get(api);
   assert(language !== undefined, 'every host of partitions has the languages of its partial indexes');
   return language;
+}
+
+export type ItemKeys = (item: JsonObject) => string[];
+
+/**
+ * Compiles a stored rule. Like a filter's test, it must never throw, and must give the same keys
+ * everywhere.
+ */
+export type KeyDerivation = (rule: string) => ItemKeys;
+
+const derivations = new Map<Model['api'], KeyDerivation>();
+
+export function defineKeyDerivation(api: Model['api'], derivation: KeyDerivation): void {
+  derivations.set(api, derivation);
+}
+
+export function keyDerivationOf(api: Model['api']): KeyDerivation {
+  const derivation = derivations.get(api);
+  assert(derivation !== undefined, 'every host of partitions can derive the keys of its indexes');
+  return derivation;
 }

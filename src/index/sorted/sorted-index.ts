@@ -16,7 +16,7 @@ import { NameTable } from '../name-table.ts';
 import { pathId, SORT_KEYS } from '../path-id.ts';
 import { type CollationKeys, collationKeys } from './collation-keys.ts';
 import { EqualityKeys } from './equality-keys.ts';
-import { filterLanguageOf, type ItemTest } from './item-filters.ts';
+import { filterLanguageOf, type ItemKeys, type ItemTest, keyDerivationOf } from './item-filters.ts';
 import { holdsKey, type KeyIntervals, textAfter } from './key-intervals.ts';
 import { keyTuplesOf } from './key-tuples.ts';
 import { type Annotated, flipped, KEY_TAGS, SortKeyEncoder, TRAITS } from './sort-key.ts';
@@ -32,6 +32,9 @@ export const SECTIONS = {
 
 /** An item with one of these traits is out of order, so it is kept apart from the others. */
 export const IRREGULAR = TRAITS.unordered | TRAITS.unknown;
+
+/** The path of a part whose values are derived. No field of a document has this name. */
+export const DERIVED_MEMBER = '~derived~';
 
 /** The parts share this many bytes of an entry. */
 const KEY_BYTES_MAX = 960;
@@ -53,6 +56,7 @@ export class SortedIndex {
   /** For each part that is a top-level property: its name and that of its annotation. */
   readonly #topNames: readonly (readonly [string, string] | undefined)[];
   #filter: ItemTest | undefined;
+  #derive: ItemKeys | undefined;
 
   constructor(text: string) {
     this.text = text;
@@ -70,19 +74,43 @@ export class SortedIndex {
     );
   }
 
-  /** The top-level properties that decide an item's entries. */
+  get readsAllMembers(): boolean {
+    const { derived } = this.definition;
+    return derived !== undefined && derived.members === undefined;
+  }
+
+  /** The top-level properties that decide an item's entries, unless `readsAllMembers`. */
   get members(): string[] {
     const namesIn = (where: KeyCondition): readonly string[] => {
       if ('terms' in where) return where.terms.flatMap(namesIn);
       return where.kind === 'filter' ? where.members : where.path.slice(0, 1);
     };
-    const { where } = this.definition;
+    const { where, derived } = this.definition;
     const names = [...this.#paths.map(([name]) => name as string), ...(where ? namesIn(where) : [])];
-    return names.flatMap((name) => [name, name + ANNOTATION, ...(name === '_id' ? ['id'] : [])]);
+    return [...names, ...(derived?.members ?? [])].flatMap((name) => [
+      name,
+      name + ANNOTATION,
+      ...(name === '_id' ? ['id'] : []),
+    ]);
   }
 
   /** The item's entries, each once; none if the index leaves the item out. */
   entriesOf(item: JsonObject): string[] {
+    const { derived, parts } = this.definition;
+    if (derived === undefined) return this.#entriesOfValues(item);
+    this.#derive ??= keyDerivationOf(derived.api)(derived.rule);
+    const values = this.#derive(item);
+    if (values.length === 0) return [];
+    if (parts.length > 1) return this.#entriesOfValues({ ...item, [DERIVED_MEMBER]: values });
+    const encoder = new SortKeyEncoder();
+    const entries = new Set(
+      values.map((value) => SECTIONS.regular + this.stored(encoder.keyOf({ value }), 0)),
+    );
+    if (entries.size > 1) entries.add(SECTIONS.traits + String.fromCharCode(0, TRAITS.array));
+    return [...entries];
+  }
+
+  #entriesOfValues(item: JsonObject): string[] {
     const { isSparse, where } = this.definition;
     if (where !== undefined && !this.#satisfies(item, where)) return [];
     const plain = this.#plainEntry(item);
@@ -206,6 +234,7 @@ export function memberNamesOf(indexes: readonly SortedIndex[]): ReadonlyMap<stri
 
 /** Parses only those top-level properties of an item that the indexes read. */
 export function memberReader(indexes: readonly SortedIndex[]): (text: Buffer) => JsonObject {
+  if (indexes.some((index) => index.readsAllMembers)) return (text) => JSON.parse(text.toString());
   const names = memberNamesOf(indexes);
   const table = new NameTable(names);
   const readsSystem = SYSTEM_PROPERTIES.some((name) => names.has(name));

@@ -15,7 +15,7 @@ export {
   STEP_BYTES,
 } from './decode.ts';
 export { receiveDocument } from './document-transcoder.ts';
-export { bsonSize, encodeDocument, heapSize } from './encode.ts';
+export { bsonSize, encodeDocument, heapSize, noteHeapSize } from './encode.ts';
 export { parseExtendedJson, show, toExtendedJson, toFileText, toTypedText } from './extended-json.ts';
 export {
   ANNOTATION,

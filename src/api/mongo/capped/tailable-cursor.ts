@@ -89,13 +89,13 @@ class Tail implements CursorSource {
         this.#scan = undefined;
         break;
       }
-      const results = this.#select(step.value);
+      const results = await this.#select(step.value);
       if (results.length > 0) return results;
     }
     while (this.#limit > 0) {
       const changes = await this.#inserts.next(operation, this.#collection, leftMs());
       const inserted = changes.flatMap(({ isInsert, document }) => (isInsert && document ? [document] : []));
-      const results = this.#select(inserted);
+      const results = await this.#select(inserted);
       if (results.length > 0 || (this.#inserts.isCaughtUp && leftMs() === 0)) return results;
       // Waiting does not count toward `maxTimeMS`.
       if (this.#inserts.isCaughtUp) operation.restartTimeout();
@@ -124,12 +124,13 @@ class Tail implements CursorSource {
     return lastId !== undefined;
   }
 
-  #select(documents: readonly Doc[]): Doc[] {
-    const matching = documents.filter((document) => this.#query.matcher.test(document));
+  async #select(documents: readonly Doc[]): Promise<Doc[]> {
+    const { operation, matcher } = this.#query;
+    const matching = await operation.evaluator.filter(matcher.test, documents);
     const selected = matching.slice(this.#skip, this.#skip + this.#limit);
     this.#skip = Math.max(0, this.#skip - matching.length);
     this.#limit -= selected.length;
-    return selected.map((document) => this.#project(document));
+    return operation.evaluator.map(this.#project, selected);
   }
 }
 

@@ -19,6 +19,7 @@ import { type Collection, encodeSchema, type Schema } from './collection.ts';
 import { fieldPaths, languagePaths } from './field-paths.ts';
 import { cannotCreateIndex, ID_INDEX, type Index } from './index-definition.ts';
 import { checkPartialFilter, lowerPartialFilter } from './partial-filter.ts';
+import { searchDefinitionsOf } from './search-definition.ts';
 import {
   collationOf,
   isSorted,
@@ -119,6 +120,8 @@ export interface ModelOptions {
   readonly current?: Collection | undefined;
   /** Makes `_id` unique under the collation of a collection that an earlier release created. */
   readonly collatesIds?: boolean | undefined;
+  /** Whether text and geospatial indexes get sorted indexes of their own. */
+  readonly hasSearchKeys?: boolean;
 }
 
 export function containerModelOf(schema: Schema, options: ModelOptions, nowMs: number): ContainerModel {
@@ -140,7 +143,10 @@ export function containerModelOf(schema: Schema, options: ModelOptions, nowMs: n
     // An existing unique key keeps its original collation table: under a new one, stored documents could be
     // duplicates.
     uniqueKeys: uniqueKeys.map((key) => present?.find((old) => isSameKey(old, key)) ?? key),
-    sortedIndexes: indexes.filter(isSorted).map(sortedOf),
+    sortedIndexes: [
+      ...indexes.filter(isSorted).map(sortedOf),
+      ...(options.hasSearchKeys ? indexes.flatMap(searchDefinitionsOf) : []),
+    ],
     ...(schema.options.has('size') && { numberedFromMs }),
   };
 }

@@ -28,7 +28,8 @@ export interface SortedView {
 }
 
 /**
- * Whether a sorted index implements this index. Wildcard, text and geospatial ones use the inverted index.
+ * Whether a sorted index holds the values of this index's fields. A wildcard index uses the inverted index;
+ * for text and geospatial ones see search-definition.ts.
  */
 export function isSorted({ fields, key }: Index): boolean {
   return fields.length === key.size && !fields.some((field) => field.endsWith('$**'));

@@ -6,6 +6,7 @@ import { type Batches, runPipeline } from '../pipeline/index.ts';
 import { batchesOf } from '../query/aggregation.ts';
 import { filterFields } from '../query/covered-fields.ts';
 import { pipelineContext } from '../query/pipeline-context.ts';
+import { ifQuick } from '../write/slow-decision.ts';
 import { decodeFragmentToken, type FragmentPosition, splitEvent } from './large-events.ts';
 
 const PERMITTED = [
@@ -50,7 +51,7 @@ export class StreamStages {
    */
   readonly options: Fields;
   readonly #run: (events: Doc[]) => Batches;
-  readonly #matchers: readonly Matcher[];
+  readonly #tests: readonly Matcher['test'][];
   readonly #resumed: FragmentPosition | undefined;
   #hasEvents = false;
 
@@ -61,9 +62,16 @@ export class StreamStages {
     const context = pipelineContext(operation, evaluation);
     // This throws for invalid stages.
     runPipeline(others, batchesOf([]), context);
-    const filters = leadingFilters(others);
-    const rest = others.slice(filters.length);
-    this.#matchers = filters.map((filter) => compileFilter(filter, evaluation));
+    const matchers = leadingFilters(others).map((filter) => compileFilter(filter, evaluation));
+    // `admits` cannot yield, so it only tries a filter that may be slow, and the pipeline decides.
+    const slow = matchers.findIndex(({ mayBeSlow }) => mayBeSlow);
+    const rest = others.slice(slow < 0 ? matchers.length : slow);
+    const { evaluator } = operation;
+    this.#tests = matchers
+      .slice(0, slow < 0 ? undefined : slow + 1)
+      .map(({ test, mayBeSlow }) =>
+        mayBeSlow ? (event) => ifQuick(evaluator, test, event) !== false : test,
+      );
     this.#run = (events) => runPipeline(rest, batchesOf(events), context);
     const refused = others.map(firstName).find((name) => !PERMITTED.includes(name ?? ''));
     if (refused)
@@ -91,7 +99,7 @@ export class StreamStages {
    * Runs the first `$match` stages. They need no resume token, which costs more than the rest of an event.
    */
   admits(event: Doc): boolean {
-    return this.#matchers.every((matcher) => matcher.test(event));
+    return this.#tests.every((test) => test(event));
   }
 
   /**

@@ -24,8 +24,7 @@ import { checkIdIndex, ID_INDEX, type Index, isOnId, parseIndex } from '../catal
 import { initialIndexes, listedSpec, withFullCollation } from '../catalog/option-indexes.ts';
 import { compileFilter } from '../match/index.ts';
 import type { Commands, Operation } from '../operation.ts';
-import { runPipeline } from '../pipeline/index.ts';
-import { batchesOf } from '../query/aggregation.ts';
+import { checkPipeline, type PipelineContext } from '../pipeline/index.ts';
 import { pipelineContext } from '../query/pipeline-context.ts';
 import { sourceOf } from '../session/cursors.ts';
 import { CLUSTER, may, maySee } from '../users/rights.ts';
@@ -46,9 +45,13 @@ function withViewChecked(operation: Operation, options: Doc): Doc {
     throw new MongoError('OptionNotSupportedOnView', `${refused} cannot be used in a view definition`);
   checkViewGraph(services.catalog, namespace, view, options.get('collation') as Doc | undefined);
   // Check the pipeline as if text and geospatial indexes existed: the source collection may get them later.
-  const context = { ...operation.contextFor(undefined), textFields: new Map() };
-  const anywhere = { geoField: 'any', geoFieldOf: () => 'any' };
-  runPipeline(view.pipeline, batchesOf([]), { ...pipelineContext(operation, context), ...anywhere });
+  const own = pipelineContext(operation, operation.contextFor(undefined));
+  const open: PipelineContext['open'] = (target, outer) => {
+    const source = own.open(target, outer);
+    return { ...source, context: { ...source.context, ...indexed } };
+  };
+  const indexed = { textFields: new Map(), geoField: 'any', open };
+  checkPipeline(view.pipeline, { ...own, ...indexed });
   return options;
 }
 
@@ -132,12 +135,12 @@ async function dropDatabase({ services, database }: Operation): Promise<Doc> {
 }
 
 /** Applies the `nameOnly` and `filter` of a list command. The filter sees only the fields of the reply. */
-function listed(operation: Operation, entries: Doc[]): Doc[] {
+function listed(operation: Operation, entries: Doc[]): Promise<Doc[]> {
   const matcher = compileFilter(operation.document('filter') ?? new Map(), operation.contextFor(undefined));
   const shown = operation.flag('nameOnly')
     ? entries.map((entry) => doc({ name: entry.get('name'), type: entry.get('type') }))
     : entries;
-  return shown.filter((entry) => matcher.test(entry));
+  return operation.evaluator.filter(matcher.test, shown);
 }
 
 function entryOf({ name, options: stored, uuid, view, timeSeries }: Collection): Doc {
@@ -170,9 +173,9 @@ function candidatesOf(operation: Operation): Collection[] {
   return named === undefined ? [] : [named];
 }
 
-function listCollections(operation: Operation): Promise<Doc> {
+async function listCollections(operation: Operation): Promise<Doc> {
   const seen = candidatesOf(operation).filter(({ name }) => maySee(operation, operation.database, name));
-  const entries = listed(operation, seen.map(keptEntryOf));
+  const entries = await listed(operation, seen.map(keptEntryOf));
   const encode = (entry: Doc) => encodedEntries.get(entry) ?? encodeDocument(entry);
   return operation.services.cursors.open(operation, '$cmd.listCollections', sourceOf([entries], encode));
 }
@@ -189,7 +192,7 @@ async function listDatabases(operation: Operation): Promise<Doc> {
     const bytes = usages.reduce((sum, { itemBytes }) => sum + itemBytes, 0);
     return doc({ name: id, sizeOnDisk: BigInt(bytes), empty: collections.length === 0 });
   });
-  const databases = listed(operation, (await Promise.all(entries)).flat());
+  const databases = await listed(operation, (await Promise.all(entries)).flat());
   if (operation.flag('nameOnly')) return doc({ databases });
   const totalSize = databases.reduce((sum, entry) => sum + (entry.get('sizeOnDisk') as bigint), 0n);
   return doc({ databases, totalSize, totalSizeMb: totalSize >> 20n });

@@ -224,7 +224,7 @@ function executeNow(operation: Operation): Doc | Promise<Doc> {
     throw new MongoError('CommandNotFound', `no such command: '${action ?? name}'`);
   }
   checkStrict(operation);
-  const command = forNamespace(operation, listed);
+  const command = forNamespace(operation, body.has('let') ? withVariables(listed) : listed);
   if (command.fields !== 'any') operation.allow(command.fields ?? [], GENERIC_FIELDS);
   checkStableApi(operation, command);
   if (command.access === 'write') operation.requireWriteAccess();
@@ -236,6 +236,10 @@ function executeNow(operation: Operation): Doc | Promise<Doc> {
   const hasSessionState = command.access !== 'open' && (body.has('txnNumber') || body.has('autocommit'));
   const reply = hasSessionState ? services.sessions.run(operation, command) : command.run(operation);
   return concern === undefined ? reply : onceReplicated(operation, concern, reply);
+}
+
+function withVariables(command: Command): Command {
+  return { ...command, run: (operation) => operation.prepareVariables().then(() => command.run(operation)) };
 }
 
 /** The command as it runs on `system.profile`, on the buckets of a time series, or on a capped collection. */

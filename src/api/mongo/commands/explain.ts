@@ -6,9 +6,10 @@ import type { SortedView } from '../catalog/sorted-definition.ts';
 import { Fields } from '../fields.ts';
 import { type Commands, Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
-import { type Aggregation, planAggregation } from '../query/aggregation.ts';
+import { planAggregation } from '../query/aggregation.ts';
 import type { IndexAccess } from '../query/index-access.ts';
 import { ordered, sliced } from '../query/ordering.ts';
+import type { Aggregation } from '../query/pipeline-plan.ts';
 import { type Query, queryOf } from '../query/query.ts';
 import { planOnView, viewOf } from '../views/view-reads.ts';
 import { VERSION } from './diagnostics.ts';
@@ -80,22 +81,24 @@ function sortedStage({ views, branches, unordered, orderedFields }: IndexAccess)
     : doc({ stage: orderedFields > 0 ? 'SORT_MERGE' : 'OR', inputStages: scans });
 }
 
-function accessStage({ plan, stats, options: { filter } }: Query): Doc {
+function accessStage({ plan, stats, matcher, options: { filter } }: Query): Doc {
   if (plan === undefined) return doc({ stage: 'EOF' });
   if (stats.vectorIndex) return doc({ stage: 'VECTOR_SEARCH', indexName: stats.vectorIndex, filter });
   if (plan.key !== undefined) return doc({ stage: 'IDHACK' });
+  const searching = (inputStage: Doc): Doc => {
+    if (filter.has('$text')) return doc({ stage: 'TEXT_MATCH', inputStage });
+    return matcher.near ? doc({ stage: 'GEO_NEAR_2DSPHERE', inputStage }) : inputStage;
+  };
   if (stats.access !== undefined) {
     const stage = stats.isCovered && stats.examined === 0 ? 'PROJECTION_COVERED' : 'FETCH';
-    return doc({ stage, filter, inputStage: sortedStage(stats.access) });
+    return searching(doc({ stage, filter, inputStage: sortedStage(stats.access) }));
   }
   if (!stats.usesIndex)
     return doc({ stage: 'COLLSCAN', filter, direction: stats.isBackward ? 'backward' : 'forward' });
   const scans = plan.used.map((index) => indexStage(index));
   const inputStage =
     scans.length === 1 ? scans[0] : { stage: filter.has('$or') ? 'OR' : 'AND_SORTED', inputStages: scans };
-  const fetch = doc({ stage: 'FETCH', filter, inputStage });
-  if (filter.has('$text')) return doc({ stage: 'TEXT_MATCH', inputStage: fetch });
-  return plan.near ? doc({ stage: 'GEO_NEAR_2DSPHERE', inputStage: fetch }) : fetch;
+  return searching(doc({ stage: 'FETCH', filter, inputStage }));
 }
 
 function projectionStage(transformBy: Doc | undefined, inputStage: Doc): Doc {

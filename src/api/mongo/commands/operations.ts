@@ -115,7 +115,7 @@ async function currentOp(operation: Operation): Promise<Doc> {
   const filter = new Map([...operation.body].filter(([field]) => !WIRE_FIELDS.test(field)));
   const matcher = compileFilter(filter, operation.contextFor(undefined));
   const listed = await currentOperations(operation, !isTruthy(operation.value('$ownOps')));
-  return doc({ inprog: listed.filter((one) => matcher.test(one)) });
+  return doc({ inprog: await operation.evaluator.filter(matcher.test, listed) });
 }
 
 function killOp(operation: Operation): Doc {

@@ -18,7 +18,7 @@ import type { Command, Commands, Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
 import { compileProjection } from '../projection/index.ts';
 import { projectedFields } from '../query/covered-fields.ts';
-import { ordered, sliced } from '../query/ordering.ts';
+import { ordered, projected, sliced } from '../query/ordering.ts';
 import { type Query, queryOf } from '../query/query.ts';
 import type { QueryRecord } from '../query/read-work.ts';
 import { itemEncoder } from '../query/sent-items.ts';
@@ -46,7 +46,7 @@ export function findResults(query: Query): Batches {
     fields: projectedFields(projection),
     skip,
   });
-  return sliced(input, skip, limit, project);
+  return projected(sliced(input, skip, limit), operation, project);
 }
 
 async function find(operation: Operation): Promise<Doc> {

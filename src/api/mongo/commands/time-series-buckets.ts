@@ -63,7 +63,10 @@ function bucketsOf(operation: Operation, collection: Collection, series: TimeSer
   const matcher = compileFilter(filter, operation.contextFor(collection));
   async function* buckets(): Batches {
     for await (const batch of wholeCollection(operation, collection).batches())
-      yield batch.map((document) => bucketOf(series, document)).filter((bucket) => matcher.test(bucket));
+      yield operation.evaluator.filter(
+        matcher.test,
+        batch.map((document) => bucketOf(series, document)),
+      );
   }
   return sliced(buckets(), operation.count('skip') ?? 0, operation.count('limit') || Infinity);
 }

@@ -57,7 +57,8 @@ async function checkDocuments(
       const [item, document] = [JSON.parse(text) as JsonObject, fromItemText(text)];
       counts.nrecords++;
       if (!isFoundById(collection, item, document)) counts.nInvalidDocuments++;
-      if (matcher?.test(document) === false) counts.nNonCompliantDocuments++;
+      if (matcher && !(await query.operation.evaluator.run(matcher.test, document)))
+        counts.nNonCompliantDocuments++;
       for (const [view, tally] of expected) for (const entry of entriesOf(view, item)) tally.add(item, entry);
     }
   }

@@ -193,7 +193,8 @@ async function findAndModify(operation: Operation): Promise<Doc> {
     ? writeMatches(query, 'delete', selection)
     : (isUpsert ? upsert : writeMatches)(query, updaterOf(operation, 'update', query), selection);
   const reply = await writing.then(
-    ({ before, after }) => replyOf(before, after),
+    ({ before, after }) =>
+      project ? operation.evaluator.run((old) => replyOf(old, after), before) : replyOf(before, after),
     (error: unknown) => earlierAttempt(error).result,
   );
   operation.completed?.set(0, reply);

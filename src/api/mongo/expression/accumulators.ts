@@ -14,7 +14,7 @@ import {
   toNumber,
   type Value,
 } from '../bson/index.ts';
-import { divide, Sum } from './arithmetic.ts';
+import { Sum } from './arithmetic.ts';
 import { sliceOf } from './array-operators.ts';
 import {
   listed,
@@ -133,7 +133,7 @@ const FOLDS: Accumulators<[]> = {
     const sum = new Sum();
     return {
       add: (value) => sum.add(value),
-      result: () => (sum.count === 0 ? null : divide(sum.result(), sum.count)),
+      result: () => sum.mean(),
     };
   },
   $min: extreme(-1),
@@ -180,21 +180,25 @@ export const needCount = (value: MaybeValue, name: string): number =>
   needInteger(value, `'n' of ${name}`, 5787908, 1, Infinity);
 
 /** `$percentile`, or `$median` if there is no `p`. The result is exact: the value of the nearest rank. */
-export function percentiles(setting: Accumulation, { p, method }: Named): Accumulator {
+export function percentilePicker({ p, method }: Named): (sorted: ArrayLike<Value>) => Value {
   if (method !== 'approximate') fail('BadValue', "Only 'approximate' can be used as percentile 'method'");
   const shares = p === undefined ? [0.5] : needArray(p, '$percentile', 7750301).map(toNumber);
   if (shares.length === 0 || !shares.every((share) => share >= 0 && share <= 1))
     fail(7750303, "'p' must be an array of numbers from 0 to 1");
+  return (sorted) => {
+    const found = shares
+      .map((share) => sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)])
+      .map((number) => (number === undefined ? null : double(toNumber(number))));
+    return p === undefined ? (found[0] ?? null) : found;
+  };
+}
+
+export function percentiles(setting: Accumulation, options: Named): Accumulator {
+  const pick = percentilePicker(options);
   const numbers = collecting(setting, (value) => !Number.isNaN(toNumber(value)));
   return {
     ...numbers,
-    result() {
-      const sorted = Float64Array.from(numbers.result() as Value[], toNumber).sort();
-      const found = shares
-        .map((share) => sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)])
-        .map((number) => (number === undefined ? null : double(number)));
-      return p === undefined ? (found[0] ?? null) : found;
-    },
+    result: () => pick(new Float64Array((numbers.result() as Value[]).map(toNumber)).sort()),
   };
 }
 
@@ -213,7 +217,7 @@ export const FOLD_OPERATORS: Operators = {
     Object.entries(FOLDS).map(([name, start]) => [
       name,
       listed(0, Infinity, (values, _, scope) =>
-        fold(start(settingOf(scope)), values.length === 1 ? values.flat() : values),
+        fold(start(settingOf(scope)), values.length === 1 && Array.isArray(values[0]) ? values[0] : values),
       ),
     ]),
   ),

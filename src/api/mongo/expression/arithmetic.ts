@@ -100,16 +100,44 @@ export class Sum {
     if (typeof value === 'bigint') this.#longs = (this.#longs ?? 0n) + value;
     else if (isDecimal(value)) this.#decimals = this.#decimals?.plus(value) ?? value;
     else {
-      const number = toNumber(value);
-      const sum = this.#sum + number;
-      this.#compensation +=
-        Math.abs(this.#sum) >= Math.abs(number) ? this.#sum - sum + number : number - sum + this.#sum;
-      this.#sum = sum;
+      this.#addNumber(toNumber(value));
       this.#hasDouble ||= !isInt32(value);
     }
   }
 
+  #addNumber(number: number): void {
+    const sum = this.#sum + number;
+    this.#compensation +=
+      Math.abs(this.#sum) >= Math.abs(number) ? this.#sum - sum + number : number - sum + this.#sum;
+    this.#sum = sum;
+  }
+
+  /** A new sum of the values of both. */
+  plus(other: Sum): Sum {
+    const both = new Sum();
+    for (const part of [this, other]) {
+      both.add(part.#longs);
+      both.add(part.#decimals);
+      both.#addNumber(part.#sum);
+      both.#compensation += part.#compensation;
+      both.#hasDouble ||= part.#hasDouble;
+    }
+    both.count = this.count + other.count;
+    return both;
+  }
+
+  mean(): Numeric | null {
+    return this.count === 0 ? null : divide(this.result(), this.count);
+  }
+
   result(): Numeric {
+    if (
+      this.#longs === undefined &&
+      !this.#decimals &&
+      !this.#hasDouble &&
+      isInt32(this.#sum + this.#compensation)
+    )
+      return this.#sum + this.#compensation;
     const longs = this.#longs ?? 0n;
     const compensation = Number.isFinite(this.#sum) ? this.#compensation : 0;
     if (this.#decimals)

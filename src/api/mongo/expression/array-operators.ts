@@ -1,4 +1,6 @@
-/** The array and set operators of aggregation expressions. */
+/** The array operators of aggregation expressions. */
+
+import { type Steps, sortSteps } from '../../../base/index.ts';
 import {
   type Collation,
   compareValues,
@@ -9,8 +11,8 @@ import {
   isIndex,
   isNullish,
   isTruthy,
-  keyOf,
   type MaybeValue,
+  noteHeapSize,
   toNumber,
   type Value,
 } from '../bson/index.ts';
@@ -89,35 +91,29 @@ function iterating(
   };
 }
 
-function setOf(values: Value[], scope: Scope): Map<string, Value> {
-  scope.charge(values);
-  const members = new Map<string, Value>();
-  for (const value of values) {
-    const key = keyOf(value, scope.context.collation);
-    if (!members.has(key)) members.set(key, value);
-  }
-  return members;
+/** More arrays than this do not fit the arguments of one call. */
+const SPREAD_MAX = 1_024;
+
+/** `concat` copies blocks of memory, whereas `flat` visits each element. */
+export const concatenated = (arrays: Value[][]): Value[] =>
+  arrays.length > SPREAD_MAX ? arrays.flat() : ([] as Value[]).concat(...arrays);
+
+function* sortedCopy(array: Value[], order: (a: Value, b: Value) => number): Steps<Value[]> {
+  return yield* sortSteps([...array], order);
 }
 
-function filterSet(values: Value[], others: Value[], isShared: boolean, scope: Scope): Value[] {
-  const members = setOf(others, scope);
-  return [...setOf(values, scope)].filter(([key]) => members.has(key) === isShared).map(([, value]) => value);
-}
-
-const isSubset = (a: Value[], b: Value[], scope: Scope): boolean =>
-  filterSet(a, b, false, scope).length === 0;
-const ascending = (values: Value[], scope: Scope): Value[] =>
-  values.sort((a, b) => compareValues(a, b, scope.context.collation));
-
-function ofArrays(code: number, evaluate: (arrays: Value[][], scope: Scope) => Value): Operator {
+/** An operator on arrays, which together take `bytes` of memory. */
+export function ofArrays(
+  code: number,
+  evaluate: (arrays: Value[][], scope: Scope, bytes: number) => Value,
+): Operator {
   return listed(0, Infinity, (values, name, scope) => {
     const arrays: Value[][] = [];
     for (const value of values) {
       if (isNullish(value)) return null;
       arrays.push(needArray(value, name, code));
     }
-    scope.charge(arrays);
-    return evaluate(arrays, scope);
+    return evaluate(arrays, scope, scope.charge(arrays) - arrays.length * heapSize([]));
   });
 }
 
@@ -155,7 +151,7 @@ export const ARRAY_OPERATORS: Operators = {
   ),
   $first: nullable(1, 1, ([array], name) => needArray(array, name, 28689)[0]),
   $last: nullable(1, 1, ([array], name) => needArray(array, name, 28689).at(-1)),
-  $concatArrays: ofArrays(28664, (arrays) => arrays.flat()),
+  $concatArrays: ofArrays(28664, (arrays, _, bytes) => noteHeapSize(concatenated(arrays), bytes)),
   $reverseArray: nullable(1, 1, ([array], name) => needArray(array, name, 34435).toReversed()),
   $in: listed(2, 2, ([value, array], name, { context }) =>
     needArray(array, name, 40081).some((element) => compareValues(element, value, context.collation) === 0),
@@ -183,35 +179,39 @@ export const ARRAY_OPERATORS: Operators = {
     checkValueSize(length * heapSize(0));
     const numbers: number[] = [];
     for (let at = 0; at < length; at++) numbers.push(start + at * step);
-    scope.charge(numbers);
+    scope.charge(noteHeapSize(numbers, length * heapSize(0)));
     return numbers;
   }),
   $zip: zip,
   $sortArray: iterating('input sortBy', 2942504, ({ sortBy }, scope) => {
     const order = compileElementOrder(sortBy, scope.context.collation);
-    return (array) => array.toSorted(order);
+    return (array) => scope.evaluation.finish(sortedCopy(array, order));
   }),
   $map: iterating('input as? in', 16883, (options, scope, cell) => {
     const body = scope.compile(options.in);
     return (array, root) => {
-      let bytes = 0;
-      return array.map((element) => {
-        cell.value = element;
-        const result = body(root) ?? null;
-        bytes = checkValueSize(bytes + scope.charge(result));
-        return result;
-      });
+      const loop = scope.evaluation.loop<Value[]>([]);
+      for (; loop.at < array.length; loop.at++) {
+        cell.value = array[loop.at];
+        const result = scope.evaluation.iterate(loop, body, root) ?? null;
+        loop.bytes = checkValueSize(loop.bytes + scope.charge(result));
+        loop.result.push(result);
+      }
+      return noteHeapSize(loop.result, loop.bytes);
     };
   }),
   $filter: iterating('input as? cond limit?', 28651, (options, scope, cell, outer) => {
     const [condition, limit] = [scope.compile(options.cond), outer.compile(options.limit)];
     return (array, root) => {
-      let room = needInteger(limit(root) ?? array.length + 1, '$filter: limit', 327392, 1);
-      return array.filter((element) => {
+      const room = needInteger(limit(root) ?? array.length + 1, '$filter: limit', 327392, 1);
+      const loop = scope.evaluation.loop<Value[]>([]);
+      for (; loop.at < array.length && loop.result.length < room; loop.at++) {
+        const element = array[loop.at] as Value;
         cell.value = element;
+        if (isTruthy(scope.evaluation.iterate(loop, condition, root))) loop.result.push(element);
         scope.charge(null);
-        return room > 0 && isTruthy(condition(root)) && room-- > 0;
-      });
+      }
+      return loop.result;
     };
   }),
   $reduce: iterating('input initialValue in', 40080, (options, scope, cell, outer) => {
@@ -221,30 +221,15 @@ export const ARRAY_OPERATORS: Operators = {
       scope.bind('value', total).compile(options.in),
     ];
     return (array, root) => {
-      total.value = initial(root);
-      for (cell.value of array) {
+      const loop = scope.evaluation.loop(initial(root));
+      for (; loop.at < array.length; loop.at++) {
+        cell.value = array[loop.at];
+        total.value = loop.result;
+        loop.result = scope.evaluation.iterate(loop, body, root);
         scope.charge(null);
-        total.value = body(root);
       }
-      return total.value;
+      return loop.result;
     };
-  }),
-  $setUnion: ofArrays(17043, (arrays, scope) => ascending([...setOf(arrays.flat(), scope).values()], scope)),
-  $setIntersection: ofArrays(17047, (arrays, scope) =>
-    ascending(
-      arrays.reduce((a, b) => filterSet(a, b, true, scope), arrays[0] ?? []),
-      scope,
-    ),
-  ),
-  $setDifference: nullable(2, 2, ([a, b], name, scope) =>
-    filterSet(needArray(a, name, 17048), needArray(b, name, 17049), false, scope),
-  ),
-  $setIsSubset: listed(2, 2, ([a, b], name, scope) =>
-    isSubset(needArray(a, name, 17046), needArray(b, name, 17042), scope),
-  ),
-  $setEquals: listed(2, Infinity, (values, name, scope) => {
-    const [first = [], ...others] = values.map((value) => needArray(value, name, 17044));
-    return others.every((other) => isSubset(first, other, scope) && isSubset(other, first, scope));
   }),
   $anyElementTrue: listed(1, 1, ([array], name) => needArray(array, name, 17041).some(isTruthy)),
   $allElementsTrue: listed(1, 1, ([array], name) => needArray(array, name, 17040).every(isTruthy)),

@@ -1,4 +1,6 @@
 /** Compiles an aggregation expression to a closure, resolving its field paths, variables and operators. */
+
+import { WORK_PER_UNIT } from '../../../base/index.ts';
 import {
   DateTime,
   type Doc,
@@ -16,6 +18,7 @@ import { FOLD_OPERATORS } from './accumulators.ts';
 import { ARRAY_OPERATORS } from './array-operators.ts';
 import { TYPE_OPERATORS } from './conversion.ts';
 import { DATE_OPERATORS } from './date-operators.ts';
+import { Evaluation, type Program } from './evaluation.ts';
 import { LOGIC_OPERATORS } from './logic-operators.ts';
 import { MATH_OPERATORS } from './math-operators.ts';
 import { OBJECT_OPERATORS } from './object-operators.ts';
@@ -31,6 +34,7 @@ import {
   type Scope,
 } from './operator.ts';
 import { REGEX_OPERATORS } from './regex.ts';
+import { SET_OPERATORS } from './set-operators.ts';
 import { STRING_OPERATORS } from './string-operators.ts';
 
 const OPERATORS: Operators = {
@@ -39,6 +43,7 @@ const OPERATORS: Operators = {
   ...STRING_OPERATORS,
   ...REGEX_OPERATORS,
   ...ARRAY_OPERATORS,
+  ...SET_OPERATORS,
   ...OBJECT_OPERATORS,
   ...DATE_OPERATORS,
   ...TYPE_OPERATORS,
@@ -46,27 +51,25 @@ const OPERATORS: Operators = {
 };
 const REFUSED = new Set(['$function', '$accumulator', '$toHashedIndexKey']);
 
-/**
- * An evaluation cannot yield to other requests, so its work is bounded. Work is counted in bytes computed,
- * plus `STEP_WORK` for each step of a loop, which allows about four million steps.
- */
-const WORK_MAX = 512 * 1024 * 1024;
-const STEP_WORK = 112;
-/** The work that costs one request unit: about a millisecond. */
-const WORK_PER_UNIT = 2 * 1024 * 1024;
+const WORK_PER_BYTE = 0.5;
+const ELEMENT_WORK = 8;
+/** A computed value costs as much work as this many more bytes. */
+const VALUE_BYTES = 112;
 
 /** Compiles an aggregation expression. Field paths start at `current` if it is given. */
 export function compileExpression(spec: MaybeValue, context: Context, current?: Cell): Expression {
-  const budget = { work: 0 };
+  const program: Program = { expression: () => undefined, evaluation: undefined };
   const cells = new Map<string, Cell>(
     [...(context.variables ?? [])].map(([name, value]) => [name, { value }]),
   );
   if (current) cells.set('CURRENT', current);
-  const expression = new Compiler(context, cells, budget).compile(spec);
-  if (typeof spec !== 'object') return expression;
+  const compiler = new Compiler(context, cells, program);
+  if (!isDoc(spec) && !Array.isArray(spec)) return compiler.build(spec);
+  program.expression = compiler.compile(spec);
+  const { evaluator } = context;
   return (root) => {
-    budget.work = 0;
-    return expression(root);
+    const evaluation = new Evaluation(program, root);
+    return evaluator ? evaluator.resultOf(spec, evaluation) : (evaluation.resume(Infinity) as MaybeValue);
   };
 }
 
@@ -112,32 +115,51 @@ function follow(value: MaybeValue, parts: readonly string[], at: number): MaybeV
 class Compiler implements Scope {
   readonly context: Context;
   readonly #cells: ReadonlyMap<string, Cell>;
-  readonly #budget: { work: number };
+  readonly #program: Program;
 
-  constructor(context: Context, cells: ReadonlyMap<string, Cell>, budget: { work: number }) {
+  constructor(context: Context, cells: ReadonlyMap<string, Cell>, program: Program) {
     this.context = context;
     this.#cells = cells;
-    this.#budget = budget;
+    this.#program = program;
+  }
+
+  get evaluation(): Evaluation {
+    return this.#program.evaluation as Evaluation;
   }
 
   bind(name: MaybeValue, cell: Cell): Scope {
-    return new Compiler(this.context, new Map(this.#cells).set(variableName(name), cell), this.#budget);
+    return new Compiler(this.context, new Map(this.#cells).set(variableName(name), cell), this.#program);
   }
 
   charge(value: MaybeValue): number {
+    if (this.evaluation.isResuming) return 0;
     const bytes = checkValueSize(heapSize(value, MEMORY_BYTES_MAX));
-    this.spend(STEP_WORK + bytes);
+    this.spend(VALUE_BYTES + bytes);
     return bytes;
   }
 
-  spend(work: number): void {
-    this.#budget.work += work;
-    if (this.context.tally !== undefined) this.context.tally.computed += work / WORK_PER_UNIT;
-    if (this.#budget.work > WORK_MAX)
-      fail('ExceededMemoryLimit', 'An expression does too much work for one document');
+  spend(bytes: number): void {
+    const { evaluation, context } = this;
+    if (bytes === 0 || evaluation.isResuming) return;
+    if (context.tally !== undefined) context.tally.computed += (bytes * WORK_PER_BYTE) / WORK_PER_UNIT;
+    evaluation.spend(bytes * WORK_PER_BYTE);
   }
 
   compile(spec: MaybeValue): Expression {
+    const built = this.build(spec);
+    if (isDoc(spec) || Array.isArray(spec)) return (root) => this.evaluation.call(built, root);
+    if (typeof spec !== 'string' || !/^\$.*\./.test(spec)) return built;
+    // A dotted path may be mapped over an array.
+    const mapped: Expression = (root) => {
+      const value = built(root);
+      if (Array.isArray(value)) this.evaluation.work += ELEMENT_WORK * value.length;
+      return value;
+    };
+    return (root) => this.evaluation.call(mapped, root);
+  }
+
+  /** Like `compile`, but the evaluation does not keep the value. */
+  build(spec: MaybeValue): Expression {
     if (typeof spec === 'string' && spec.startsWith('$')) return this.#path(spec);
     if (Array.isArray(spec)) {
       const elements = spec.map((element) => this.compile(element));

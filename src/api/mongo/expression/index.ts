@@ -6,6 +6,7 @@ export {
   COUNTED_ACCUMULATORS,
   keepingBest,
   needCount,
+  percentilePicker,
   percentiles,
 } from './accumulators.ts';
 export {
@@ -16,6 +17,7 @@ export {
   isInteger,
   multiply,
   remainder,
+  Sum,
   subtract,
   toDecimal,
   toInt64,
@@ -23,6 +25,8 @@ export {
 export { childOf, compileElementOrder, sliceOf } from './array-operators.ts';
 export { addUnits, UTC, unitOf } from './calendar.ts';
 export { compileExpression, compileLet, evaluateLet, isOperatorName } from './compile-expression.ts';
+export { isRandom, readsVariable } from './dependencies.ts';
+export { Deferred, Evaluator, type Journal, keptAcrossAttempts, SLICE_WORK } from './evaluator.ts';
 export {
   type Cell,
   type Context,

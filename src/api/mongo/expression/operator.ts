@@ -18,6 +18,8 @@ import {
   type Value,
   wholeNumber,
 } from '../bson/index.ts';
+import type { Evaluation, Expression } from './evaluation.ts';
+import type { Evaluator } from './evaluator.ts';
 import { operandCost } from './operator-cost.ts';
 import { missingOptionCode, notObjectCode, unknownOptionCode } from './option-codes.ts';
 
@@ -25,8 +27,10 @@ import { missingOptionCode, notObjectCode, unknownOptionCode } from './option-co
 export interface Context {
   readonly nowMs: number;
   random(): number;
-  /** Counts the request units of the expressions' work. */
-  readonly tally?: { computed: number };
+  /** Counts the request units of the expressions' work, and the documents that queries have read. */
+  readonly tally?: { computed: number; readonly examined: number };
+  /** Without it, expressions cannot yield. */
+  readonly evaluator?: Evaluator | undefined;
   readonly clusterTime?: Timestamp | undefined;
   /** Returns another timestamp each time. */
   readonly newTimestamp?: (() => Timestamp) | undefined;
@@ -43,9 +47,9 @@ export interface Context {
   readonly textOverride?: Value | undefined;
 }
 
-export type Expression = (root: Doc) => MaybeValue;
+export type { Expression };
 
-/** Holds a variable. Evaluation is synchronous, so one cell for each declaration is enough. */
+/** Holds a variable. A resumed evaluation sets it again, so one cell for each declaration is enough. */
 export interface Cell {
   value: MaybeValue;
 }
@@ -53,13 +57,15 @@ export interface Cell {
 /** What an operator compiles its operands with. */
 export interface Scope {
   readonly context: Context;
+  /** The evaluation that is running. */
+  readonly evaluation: Evaluation;
   compile(spec: MaybeValue): Expression;
   /** An inner scope with one more variable. */
   bind(name: MaybeValue, cell: Cell): Scope;
   /** Counts a computed value against the limits of memory and work, and returns its size. */
   charge(value: MaybeValue): number;
-  /** Counts work against its limit. */
-  spend(work: number): void;
+  /** Counts the work of handling this many bytes. */
+  spend(bytes: number): void;
 }
 
 export type Operator = (spec: Value, scope: Scope, name: string) => Expression;

@@ -1,3 +1,4 @@
+import type { Steps } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { type CompiledPattern, compilePattern } from '../../../regex/index.ts';
 import {
@@ -11,6 +12,7 @@ import {
   show,
   type Value,
 } from '../bson/index.ts';
+import { finishDeferrably } from './evaluator.ts';
 import { checkValueSize, type Named, named, needString, type Operator, type Operators } from './operator.ts';
 
 /** Runs `search`, and converts the engine's error for a pattern that is too costly into a `MongoError`. */
@@ -42,7 +44,11 @@ function prepare({ pattern, flags }: Regex, isTest: boolean, code: number): Comp
 /** Compiles a test whose running time is bounded. */
 export function compileRegexTest(regex: Regex): (text: string) => boolean {
   const pattern = prepare(regex, true, 51091);
-  return (text) => bounded(() => pattern.test(text));
+  return (text) =>
+    bounded(() => {
+      const search = pattern.test(text);
+      return typeof search === 'boolean' ? search : finishDeferrably(regex.pattern, search);
+    });
 }
 
 function regexOf({ regex, options }: Named, name: string): Regex | undefined {
@@ -53,7 +59,10 @@ function regexOf({ regex, options }: Named, name: string): Regex | undefined {
   return new Regex(regex.pattern, flags ?? regex.flags);
 }
 
-function searching(withoutInput: Value, search: (pattern: CompiledPattern, text: string) => Value): Operator {
+function searching(
+  withoutInput: Value,
+  search: (pattern: CompiledPattern, text: string) => Steps<Value>,
+): Operator {
   return (spec, scope, name) => {
     let last: { regex: Regex; pattern: CompiledPattern } | undefined;
     return named('input regex options?', (values) => {
@@ -63,15 +72,20 @@ function searching(withoutInput: Value, search: (pattern: CompiledPattern, text:
       if (isNullish(values.input)) return withoutInput;
       const text = needString(values.input, name, 51104);
       const pattern = regex && last?.pattern;
-      return pattern ? bounded(() => search(pattern, text)) : withoutInput;
+      return pattern ? bounded(() => scope.evaluation.finish(search(pattern, text))) : withoutInput;
     })(spec, scope, name);
   };
 }
 
-function findMatches(pattern: CompiledPattern, text: string, most: number): Doc[] {
+const MATCHES_PER_STEP = 64;
+
+function* findMatches(pattern: CompiledPattern, text: string, most: number): Steps<Doc[]> {
   const found: Doc[] = [];
   let [idx, counted, bytes] = [0, 0, 0];
-  for (const { start, groups } of pattern.matches(text)) {
+  for (const next of pattern.matches(text)) {
+    if (next === undefined || (found.length + 1) % MATCHES_PER_STEP === 0) yield;
+    if (next === undefined) continue;
+    const { start, groups } = next;
     if (start === text.length && found.length > 0) break;
     idx += [...text.slice(counted, start)].length;
     counted = start;
@@ -83,7 +97,12 @@ function findMatches(pattern: CompiledPattern, text: string, most: number): Doc[
 }
 
 export const REGEX_OPERATORS: Operators = {
-  $regexMatch: searching(false, (pattern, text) => pattern.test(text)),
-  $regexFind: searching(null, (pattern, text) => findMatches(pattern, text, 1)[0] ?? null),
+  $regexMatch: searching(false, function* (pattern, text) {
+    const search = pattern.test(text);
+    return typeof search === 'boolean' ? search : yield* search;
+  }),
+  $regexFind: searching(null, function* (pattern, text) {
+    return (yield* findMatches(pattern, text, 1))[0] ?? null;
+  }),
   $regexFindAll: searching([], (pattern, text) => findMatches(pattern, text, Infinity)),
 };

@@ -5,7 +5,9 @@ import {
   fail,
   firstName,
   isDoc,
+  isNullish,
   isTruthy,
+  keyOf,
   Regex,
   toNumber,
   unsupported,
@@ -24,7 +26,14 @@ import {
 } from '../expression/index.ts';
 import { geoTest, type Nearness, nearOperator } from './geo-tests.ts';
 import { compileSchema } from './json-schema.ts';
-import { alongPath, type Predicate, someElement, type Trace, type ValueTest } from './path-walk.ts';
+import {
+  alongPath,
+  comparedValues,
+  type Predicate,
+  someElement,
+  type Trace,
+  type ValueTest,
+} from './path-walk.ts';
 import { textTest } from './text-search.ts';
 import { implicitTest, isOperatorDoc, VALUE_TESTS } from './value-tests.ts';
 
@@ -47,6 +56,8 @@ export interface Matcher {
   position(root: Doc): number | undefined;
   /** Set if the filter has `$near`: results are to be sorted by distance. */
   readonly near?: Nearness | undefined;
+  /** Whether one test may take long. A caller that can wait then runs each as a step of its `Evaluator`. */
+  readonly mayBeSlow?: boolean;
 }
 
 const PATHLESS = new Set([
@@ -62,14 +73,33 @@ const PATHLESS = new Set([
   '$alwaysTrue',
   '$alwaysFalse',
 ]);
+/** The work of testing one condition on a field, and one that searches text or geometry. */
+const CONDITION_WORK = 64;
+const SEARCH_WORK = 16_384;
+const QUICK_WORK_MAX = 32 * CONDITION_WORK;
+/** `$all` searches an array once for each of this many members, and hashes it for more. */
+const SEARCHED_MEMBERS_MAX = 16;
 const NEAR = ['$near', '$nearSphere', '$geoNear'];
+
+/** Whether a part of a filter has an expression or a pattern, whose cost depends on the document. */
+function hasOpenCost(part: Value): boolean {
+  if (!isDoc(part)) return part instanceof Regex || (Array.isArray(part) && part.some(hasOpenCost));
+  for (const [name, operand] of part)
+    if (name === '$expr' || name === '$regex' || name === '$jsonSchema' || hasOpenCost(operand)) return true;
+  return false;
+}
 
 /** Compiles a query filter. With `isNested`, operators that need a whole document are refused. */
 export function compileFilter(filter: Doc, context: Context, isNested = false): Matcher {
   const compiler = new FilterCompiler(context, isNested);
   const predicate = compiler.filter(filter);
+  const { work } = compiler;
   return {
-    test: (root) => predicate(root),
+    test(root) {
+      context.evaluator?.budget.add(work);
+      return predicate(root);
+    },
+    mayBeSlow: hasOpenCost(filter) || work > QUICK_WORK_MAX,
     position(root) {
       const trace: Trace = {};
       return predicate(root, trace) ? trace.position : undefined;
@@ -113,6 +143,8 @@ function regexOperand(operators: Doc): Regex {
 
 class FilterCompiler {
   near: Nearness | undefined;
+  /** The work of one test, without that of expressions. */
+  work = 0;
   readonly #context: Context;
   readonly #isNested: boolean;
 
@@ -143,6 +175,7 @@ class FilterCompiler {
   }
 
   #field(parts: string[], operand: Value): Predicate {
+    this.work += CONDITION_WORK;
     return isOperatorDoc(operand)
       ? this.operators(parts, operand as Doc)
       : alongPath(parts, implicitTest(operand, this.#context.collation), true);
@@ -172,6 +205,7 @@ class FilterCompiler {
         return (root) => isTruthy(expression(root as Doc));
       }
       case '$text':
+        this.work += SEARCH_WORK;
         return textTest(operand, this.#context);
       case '$jsonSchema':
         return compileSchema(operand);
@@ -191,6 +225,30 @@ class FilterCompiler {
       default:
         return fail('BadValue', `unknown top level operator: ${name}`);
     }
+  }
+
+  #all(parts: string[], members: Value[]): Predicate {
+    if (members.some(isCondition) && !members.every((one) => isDoc(one) && firstName(one) === '$elemMatch'))
+      fail('BadValue', '$all takes only values, or only $elemMatch conditions');
+    if (members.length === 0) return () => false;
+    const testOf = (one: Value) =>
+      this.#field(parts, isDoc(one) && !isCondition(one) ? doc({ $eq: one }) : one);
+    const isPlain = (one: Value) => !isCondition(one) && !isNullish(one) && !(one instanceof Regex);
+    if (members.length <= SEARCHED_MEMBERS_MAX) return allOf(members.map(testOf));
+    const { collation } = this.#context;
+    const [keys, valuesOf] = [
+      members.filter(isPlain).map((one) => keyOf(one, collation)),
+      comparedValues(parts),
+    ];
+    const hasAll: Predicate = (root) => {
+      const present = new Set(valuesOf(root as Doc).map((value) => keyOf(value, collation)));
+      return keys.every((key) => present.has(key));
+    };
+    // The last member gives the position for `$`.
+    return allOf([
+      hasAll,
+      ...members.filter((one, at) => !isPlain(one) || at === members.length - 1).map(testOf),
+    ]);
   }
 
   #operator(parts: string[], name: string, operand: Value, siblings: Doc): Predicate {
@@ -224,24 +282,12 @@ class FilterCompiler {
           false,
         );
       }
-      case '$all': {
-        const members = needArray(operand, name, 2);
-        if (
-          members.some(isCondition) &&
-          !members.every((member) => isDoc(member) && firstName(member) === '$elemMatch')
-        )
-          fail('BadValue', '$all takes only values, or only $elemMatch conditions');
-        return members.length === 0
-          ? () => false
-          : allOf(
-              members.map((member) =>
-                this.#field(parts, isDoc(member) && !isCondition(member) ? doc({ $eq: member }) : member),
-              ),
-            );
-      }
+      case '$all':
+        return this.#all(parts, needArray(operand, name, 2));
       case '$geoWithin':
       case '$within':
       case '$geoIntersects':
+        this.work += SEARCH_WORK;
         return alongPath(parts, geoTest(name, operand), true);
     }
     const build = entryOf(VALUE_TESTS, name) ?? fail('BadValue', `unknown operator: ${name}`);

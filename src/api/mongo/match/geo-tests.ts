@@ -12,6 +12,7 @@ import {
   valueAtPath,
 } from '../bson/index.ts';
 import { mismatch, type Named, needDoc, optionsOf } from '../expression/index.ts';
+import { type Ball, ballsOf, type Plane, planeDisc, sphereCap } from './geo-cells.ts';
 import {
   angleBetween,
   angleTo,
@@ -32,6 +33,15 @@ export interface Nearness {
   /** The nearest geometry of a document, if it is within the bounds. */
   nearest(root: Doc): { distance: number; location: Value } | undefined;
   distance(root: Doc): number;
+  readonly field: string;
+  /** The bounds of the distance. */
+  readonly least: number;
+  readonly most: number;
+  /**
+   * The places within a distance, and the widest distance in an index. Undefined if that lacks a needed
+   * plane.
+   */
+  spaceOf(plane: Plane | undefined): { ballOf(distance: number): Ball; distanceMax: number } | undefined;
 }
 
 const flatDistance = (a: Pair, b: Pair | undefined): number =>
@@ -109,6 +119,27 @@ export function geoTest(name: string, operand: Value): ValueTest {
   };
 }
 
+/** Balls that every match of a valid operator touches; undefined if an index cannot narrow it down. */
+export function regionOf(name: string, operand: Value, plane: Plane | undefined): Ball[] | undefined {
+  if (name !== '$geoWithin' && name !== '$within' && name !== '$geoIntersects') return undefined;
+  const [kind, region] = [...(operand as Doc)].findLast(([field]) => field !== '$uniqueDocs') ?? [];
+  if (kind === '$geometry') return ballsOf(region);
+  const members = membersOf(region);
+  if (kind === '$centerSphere') return [sphereCap(needPair(members[0]), toNumber(members[1]))];
+  if (plane === undefined) return undefined;
+  if (kind === '$center') return [planeDisc(needPair(members[0]), toNumber(members[1]), plane)];
+  const corners = (kind === '$box' ? members.slice(0, 2) : members).map(needPair);
+  const meanOf = (axis: 0 | 1): number => corners.reduce((sum, at) => sum + at[axis] / corners.length, 0);
+  const centre: Pair = [meanOf(0), meanOf(1)];
+  return [
+    planeDisc(
+      centre,
+      corners.reduce((most, at) => Math.max(most, flatDistance(centre, at)), 0),
+      plane,
+    ),
+  ];
+}
+
 /** Distances are metres from a GeoJSON point; from a legacy pair, radians or units of the plane. */
 export function compileNearness(
   parts: readonly string[],
@@ -130,7 +161,15 @@ export function compileNearness(
     }
     return best.location !== null && best.distance >= least && best.distance <= most ? best : undefined;
   };
-  return { nearest, distance: (root) => nearest(root)?.distance ?? Infinity };
+  const spaceOf: Nearness['spaceOf'] = (plane) =>
+    isSpherical
+      ? { ballOf: (distance) => sphereCap(centre, distance / scale), distanceMax: Math.PI * scale }
+      : plane && {
+          ballOf: (distance) => planeDisc(centre, distance, plane),
+          distanceMax: plane.max - plane.min,
+        };
+  const distance = (root: Doc): number => nearest(root)?.distance ?? Infinity;
+  return { nearest, distance, field: parts.join('.'), least, most, spaceOf };
 }
 
 /**

@@ -108,7 +108,7 @@ export function angleTo(centre: Pair, value: MaybeValue): number {
 }
 
 /** The corners of each line and ring of a valid geometry. A point is a chain of its own. */
-function chainsOf(geometry: MaybeValue): Pair[][] {
+export function chainsOf(geometry: MaybeValue): Pair[][] {
   const type = String(valueAtPath(geometry, ['type']));
   if (type === 'GeometryCollection')
     return membersOf(valueAtPath(geometry, ['geometries'])).flatMap(chainsOf);
@@ -123,7 +123,7 @@ function chainsOf(geometry: MaybeValue): Pair[][] {
 
 type Vector = readonly [number, number, number];
 
-function directionOf([longitude, latitude]: Pair): Vector {
+export function directionOf([longitude, latitude]: Pair): Vector {
   const [x, y] = [longitude * RADIANS, latitude * RADIANS];
   return [Math.cos(y) * Math.cos(x), Math.cos(y) * Math.sin(x), Math.sin(y)];
 }

@@ -49,18 +49,34 @@ export function alongPath(parts: readonly string[], test: Predicate, isExpanding
   return (value, trace) => walk(value, 0, trace);
 }
 
-/** All values at a path; arrays at its end stay whole. */
-export function valuesAlong(root: Doc, parts: readonly string[]): Value[] {
-  const values: Value[] = [];
-  const collect: ValueTest = (value) => {
-    if (value !== undefined) values.push(value);
-    return false;
+function collector(parts: readonly string[], isExpanding: boolean): (root: Doc) => MaybeValue[] {
+  let values: MaybeValue[] = [];
+  const walk = alongPath(parts, (value) => values.push(value) < 0, isExpanding);
+  return (root) => {
+    values = [];
+    walk(root);
+    return values;
   };
-  alongPath(parts, collect, false)(root);
-  return values;
 }
 
-/** What a document gives to `distinct`: the values at a path, with arrays replaced by their elements. */
-export function distinctValues(root: Doc, path: string): Value[] {
-  return valuesAlong(root, splitPath(path)).flat();
+/** Reads all that a condition on a path is tested with: missing values, arrays, and their elements. */
+export const comparedValues = (parts: readonly string[]): ((root: Doc) => MaybeValue[]) =>
+  collector(parts, true);
+
+/** All values at a path; arrays at its end stay whole. */
+export function valuesAlong(root: Doc, parts: readonly string[]): Value[] {
+  return collector(parts, false)(root).filter((value) => value !== undefined);
 }
+
+/**
+ * Reads what a document gives to `distinct`: the values at a path, with arrays replaced by their elements.
+ */
+export function distinctValuesAt(path: string): (root: Doc) => Value[] {
+  const collect = collector(splitPath(path), false);
+  return (root) => {
+    const values = collect(root).filter((value) => value !== undefined);
+    return values.some(Array.isArray) ? values.flat() : values;
+  };
+}
+
+export const distinctValues = (root: Doc, path: string): Value[] => distinctValuesAt(path)(root);

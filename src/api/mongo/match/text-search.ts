@@ -4,7 +4,7 @@
 import { type Doc, fail, isDoc, type MaybeValue, type Value } from '../bson/index.ts';
 import { type Context, needBoolean, needString, optionsOf, TEXT_SCORES } from '../expression/index.ts';
 import type { ValueTest } from './path-walk.ts';
-import { folded, isTextLanguage, termsIn } from './text-terms.ts';
+import { folded, INSENSITIVE, isTextLanguage, termsIn } from './text-terms.ts';
 
 type Weights = ReadonlyMap<string, number>;
 
@@ -44,6 +44,29 @@ export function* ownLanguagesOf(root: Doc, weights: Weights, override: string): 
     if (isDoc(value) && value.has(override)) yield value.get(override);
 }
 
+/** The terms under which a text index holds a document. */
+export function indexedTermsOf(
+  root: Doc,
+  weights: Weights,
+  index: { readonly language: string; readonly override: string },
+): string[] {
+  const terms = new Set<string>();
+  for (const { value, language = index.language } of partsOf(root, weights, index.override))
+    if (typeof value === 'string') for (const term of termsIn(language, INSENSITIVE)(value)) terms.add(term);
+  return [...terms];
+}
+
+/** A word or a quoted phrase of a search, which a minus sign may negate. */
+const CLAUSE = /(-?)(?:"([^"]*)"|([^\s"]+))/g;
+
+/** The indexed terms of which every match of a valid `$text` has one. */
+export function searchedTermsOf(operand: Doc, language: string): string[] {
+  const termsOf = termsIn(operand.get('$language') ?? language, INSENSITIVE);
+  return [...(operand.get('$search') as string).matchAll(CLAUSE)].flatMap(([, minus, phrase, word = '']) =>
+    minus ? [] : termsOf(phrase ?? word),
+  );
+}
+
 /** MongoDB's score: each repeat of a term counts half as much, and short fields count more. */
 function scoreOf(text: string, terms: string[], wanted: ReadonlySet<string>): number {
   const counts = new Map<string, number>();
@@ -70,9 +93,7 @@ export function textTest(operand: Value, context: Context): ValueTest {
   const termsOf = termsIn($language, sensitivity);
   const [wanted, banned] = [new Set<string>(), new Set<string>()];
   const phrases: { phrase: string; isWanted: boolean }[] = [];
-  for (const [, minus, phrase, word = ''] of needString($search, '$search', 14).matchAll(
-    /(-?)(?:"([^"]*)"|([^\s"]+))/g,
-  )) {
+  for (const [, minus, phrase, word = ''] of needString($search, '$search', 14).matchAll(CLAUSE)) {
     if (phrase) phrases.push({ phrase: folded(phrase, sensitivity), isWanted: !minus });
     for (const term of termsOf(minus ? word : (phrase ?? word))) (minus ? banned : wanted).add(term);
   }

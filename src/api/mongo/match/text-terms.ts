@@ -55,7 +55,8 @@ export interface Sensitivity {
   readonly keepsMarks: boolean;
 }
 
-const withoutMarks = (text: string): string => text.normalize('NFD').replace(/\p{M}/gu, '');
+const withoutMarks = (text: string): string =>
+  /^[ -~]*$/.test(text) ? text : text.normalize('NFD').replace(/\p{M}/gu, '');
 
 class Language {
   readonly #code: Code;
@@ -121,7 +122,7 @@ export function folded(text: string, { keepsCase, keepsMarks }: Sensitivity): st
   return keepsMarks ? cased : withoutMarks(cased);
 }
 
-const INSENSITIVE: Sensitivity = { keepsCase: false, keepsMarks: false };
+export const INSENSITIVE: Sensitivity = { keepsCase: false, keepsMarks: false };
 let unindexedStems: ReadonlySet<string> | undefined;
 
 /**

@@ -9,6 +9,7 @@ import {
   isDoc,
   isNullish,
   isNumeric,
+  keyOf,
   MAX_KEY,
   type MaybeValue,
   MIN_KEY,
@@ -60,8 +61,19 @@ export function implicitTest(operand: Value, collation?: Collation): ValueTest {
   };
 }
 
-/** Whether a value equals one of a list, by binary search. */
+const SORTED_MEMBERS_MAX = 64;
+
+/** Like `keyOf`, but a number that a double holds stands for itself. */
+function hashKeyOf(value: Value): string | number {
+  return isNumeric(value) && compareValues(value, toNumber(value)) === 0 ? toNumber(value) : keyOf(value);
+}
+
+/** Whether a value equals one of a list: by hashing, or under a collation by binary search. */
 export function memberOf(values: Value[], collation?: Collation): ValueTest {
+  if (collation === undefined && values.length > SORTED_MEMBERS_MAX) {
+    const [ranks, keys] = [new Set(values.map(rankOf)), new Set(values.map(hashKeyOf))];
+    return (value) => value !== undefined && ranks.has(rankOf(value)) && keys.has(hashKeyOf(value));
+  }
   const sorted = values.toSorted((a, b) => compareValues(a, b, collation));
   return (value) => {
     const found = sorted[countWhile(sorted, (member) => compareValues(member, value, collation) < 0)];

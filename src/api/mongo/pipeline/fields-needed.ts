@@ -1,6 +1,7 @@
 /** Finds the top-level fields that a pipeline reads, so that a query need not decode the others. */
-import { isDoc, type Value } from '../bson/index.ts';
+import { type Doc, isDoc, type Value } from '../bson/index.ts';
 import { stageParts } from '../projection/index.ts';
+import { isExcluding } from './field-origins.ts';
 
 /** Operators that read the document without naming a path. */
 const OPAQUE = new Set(['$text', '$jsonSchema', '$getField']);
@@ -24,6 +25,11 @@ const PASSING = new Set([
   '$set',
   '$project',
   '$unset',
+  '$sample',
+  '$lookup',
+  '$graphLookup',
+  '$unionWith',
+  '$setWindowFields',
 ]);
 
 /**
@@ -40,12 +46,16 @@ function noteNames(spec: Value, names: Set<string>): boolean {
   return first !== '$$ROOT' && first !== '$$CURRENT';
 }
 
+const isInclusion = (spec: Doc): boolean =>
+  [...spec].some(([name, rule]) => name !== '_id' && !isExcluding(rule));
+
 /** A superset of the top-level fields that a pipeline reads; undefined if it may need them all. */
 export function fieldsNeeded(stages: readonly Value[]): Set<string> | undefined {
   const names = new Set<string>();
   for (const [name, spec] of stages.map(stageParts)) {
     if (!noteNames(name === '$group' && isDoc(spec) ? [...spec.values()] : spec, names)) break;
     if (CLOSING.has(name)) return names;
+    if (name === '$project' && isInclusion(spec as Doc)) return names.add('_id');
     if (!PASSING.has(name)) break;
   }
   return undefined;

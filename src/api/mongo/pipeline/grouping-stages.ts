@@ -114,7 +114,7 @@ const bucketAuto: StageBuilder = (spec, context, { name }) => {
           open = { group: grouping.start(doc({ min: boundary }), setting), length: 0 };
           made++;
         }
-        grouping.add(open.group, root);
+        grouping.add(open.group, await context.evaluator.run(grouping.inputsOf, root));
         open.length++;
         last = key;
       }
@@ -138,7 +138,7 @@ export const GROUPING_STAGES: StageBuilders = {
     if (id === undefined) fail(15955, 'a group specification must include an _id');
     const grouping = new Grouping(withPath(spec, ['_id'], undefined), context);
     const idOf = compileExpression(id, context);
-    return (input) => grouping.run(input, idOf);
+    return (input) => grouping.run(input, idOf, isDoc(id) || Array.isArray(id));
   },
   $count: (spec, context, { name }) => {
     const field = needString(spec, name, 40156) || fail(40157, 'the count field must be a non-empty string');

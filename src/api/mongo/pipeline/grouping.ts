@@ -27,6 +27,7 @@ export class Grouping {
   readonly #names: string[];
   readonly #fields: GroupField[];
   readonly #context: PipelineContext;
+  #hasExpressions = false;
 
   constructor(spec: Doc, context: PipelineContext) {
     this.#context = context;
@@ -39,6 +40,7 @@ export class Grouping {
       if (field.size > 1) fail(40238, `The field '${name}' must specify one accumulator`);
       const [operator, operand] = stageParts(field);
       if (Array.isArray(operand)) fail(40237, `The ${operator} accumulator is a unary operator`);
+      this.#hasExpressions ||= isDoc(operand);
       return compileGroupField(operator, operand, context);
     });
   }
@@ -47,9 +49,11 @@ export class Grouping {
     return { id, accumulators: this.#fields.map((field) => field.start(setting, id)) };
   }
 
-  add({ accumulators }: Group, root: Doc): void {
-    const fields = this.#fields;
-    for (let at = 0; at < fields.length; at++) accumulators[at]?.add(fields[at]?.input(root));
+  /** What each accumulator takes from a document. */
+  readonly inputsOf = (root: Doc): MaybeValue[] => this.#fields.map((field) => field.input(root));
+
+  add({ accumulators }: Group, inputs: readonly MaybeValue[]): void {
+    for (let at = 0; at < inputs.length; at++) accumulators[at]?.add(inputs[at]);
   }
 
   resultOf({ id, accumulators }: Group): Doc {
@@ -64,7 +68,9 @@ export class Grouping {
    * by key on disk, and the groups are finished one at a time. Each group still sees its documents in input
    * order.
    */
-  async *run(input: Batches, idOf: Expression): Batches {
+  async *run(input: Batches, idOf: Expression, isIdComputed = true): Batches {
+    // Paths and constants need no evaluator, which would cost as much as they do.
+    const mayBeSlow = isIdComputed || this.#hasExpressions;
     const context = this.#context;
     const { collation } = context;
     const held = { bytes: 0 };
@@ -75,14 +81,16 @@ export class Grouping {
     const groups = new Map<string, Group>();
     const bytesMax = stageBytesMax(context);
     const rest = new Sorter('$group', byText, context);
+    const read = (root: Doc) => ({ id: idOf(root) ?? null, inputs: this.inputsOf(root) });
     try {
       for await (const batch of input) {
         for (const root of batch) {
-          const id = idOf(root) ?? null;
+          const row = mayBeSlow ? context.evaluator.run(read, root) : read(root);
+          const { id, inputs } = row instanceof Promise ? await row : row;
           const key = keyOf(id, collation);
           if (held.bytes > bytesMax) {
             requireDiskUse(context, '$group');
-            await rest.add([[key, id], this.#inputsOf(root)]);
+            await rest.add([[key, id], this.#byName(inputs)]);
             continue;
           }
           let group = groups.get(key);
@@ -91,7 +99,7 @@ export class Grouping {
             group = this.start(id, setting);
             groups.set(key, group);
           }
-          this.add(group, root);
+          this.add(group, inputs);
         }
       }
       yield* batched(this.#finished(groups, rest, setting, held), context);
@@ -100,12 +108,9 @@ export class Grouping {
     }
   }
 
-  /** What each accumulator takes from a document, by its name. A missing value is left out. */
-  #inputsOf(root: Doc): Doc {
-    const inputs = this.#fields.map((field, at): [string, MaybeValue] => [
-      this.#names[at] as string,
-      field.input(root),
-    ]);
+  /** The inputs by the names of their accumulators. A missing value is left out. */
+  #byName(values: readonly MaybeValue[]): Doc {
+    const inputs = this.#names.map((name, at): [string, MaybeValue] => [name, values[at]]);
     return new Map(inputs.filter((entry): entry is [string, Value] => entry[1] !== undefined));
   }
 

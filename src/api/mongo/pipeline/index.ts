@@ -1,7 +1,10 @@
-/** Aggregation pipelines over asynchronous batches. */
-export { conditionsOf, withEarlyMatch } from './early-match.ts';
+/** Aggregation pipelines over asynchronous batches. Read `run-pipeline.ts` first, then `optimizer.ts`. */
 export { fieldsNeeded } from './fields-needed.ts';
-export { firstOfEach, limitOf, skipOf, takeLeading } from './leading-stages.ts';
-export { runPipeline } from './run-pipeline.ts';
+export { edgeOfEach, expectedOf, limitOf, skipOf, takeLeading, windowInputOf } from './leading-stages.ts';
+export { optimize } from './optimizer.ts';
+export type { Keyed } from './row-file.ts';
+export { checkPipeline, runPipeline, runPlanned } from './run-pipeline.ts';
 export { isSearchStage } from './search-stages.ts';
-export type { Batches, PipelineContext } from './stage.ts';
+export { Sorter } from './sorter.ts';
+export { Spool } from './spool.ts';
+export { type Batches, batchesOf, type PipelineContext, type Source, type Target } from './stage.ts';

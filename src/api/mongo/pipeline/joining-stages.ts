@@ -1,153 +1,33 @@
-/**
- * The stages that run nested pipelines or read other collections: `$lookup`, `$graphLookup`, `$unionWith`,
- * `$facet`.
- */
-import {
-  type Doc,
-  doc,
-  fail,
-  isDoc,
-  keyOf,
-  type MaybeValue,
-  Regex,
-  type Value,
-  valueAtPath,
-  withPath,
-} from '../bson/index.ts';
+/** The stages that run nested pipelines or read other collections. */
+import { type Doc, doc, fail, isDoc, keyOf, type Value, withPath } from '../bson/index.ts';
 import {
   compileExpression,
-  compileLet,
   fieldPath,
   needArray,
   needDoc,
   needInteger,
-  needString,
   optionsOf,
 } from '../expression/index.ts';
-import { distinctValues, isOperatorDoc } from '../match/index.ts';
-import { withEarlyMatch } from './early-match.ts';
-import { limitOf, takeLeading } from './leading-stages.ts';
+import { distinctValuesAt } from '../match/index.ts';
+import { EqualityJoin } from './equality-join.ts';
+import { expectedOf } from './leading-stages.ts';
+import { lookup } from './lookup.ts';
+import { nestedSource, pathOption } from './nested-source.ts';
 import {
   type Batches,
   blocking,
-  expanding,
   gather,
-  inBatches,
   MemoryMeter,
-  matching,
-  type Narrowing,
-  type PipelineContext,
-  readMatching,
+  Output,
   type StageBuilder,
   type StageBuilders,
   targetOf,
 } from './stage.ts';
 
-/** A filter for documents that have one of the values at a path. A regular expression is a value here. */
-function equalToAny(path: string, values: Value[]): Doc {
-  const equal = (value: MaybeValue): Doc => doc().set(path, doc({ $eq: value }));
-  if (values.length <= 1) return equal(values[0] ?? null);
-  return values.some((value) => value instanceof Regex || isOperatorDoc(value))
-    ? doc({ $or: values.map(equal) })
-    : doc().set(path, doc({ $in: values }));
-}
+/** The values that one query of `$graphLookup` follows. */
+const PROBES_AT_ONCE = 1_024;
 
-const pathOption = (value: MaybeValue, name: string): string =>
-  fieldPath(needString(value, name, 9)).join('.');
-
-/** The input of a nested pipeline: a collection, or nothing if the pipeline starts with `$documents`. */
-function sourceOf(
-  from: MaybeValue,
-  pipeline: Value,
-  name: string,
-): (context: PipelineContext, filter?: Doc) => Batches {
-  const [first] = needArray(pipeline, name, 14);
-  if (from === undefined && isDoc(first) && first.has('$documents'))
-    return (context) => inBatches([], context);
-  const target = targetOf(from, name);
-  const leading = valueAtPath(first, ['$match']);
-  // A view cannot see this stage's variables, so pass down only the conditions on fields.
-  const hint = new Map(isDoc(leading) ? [...leading].filter(([path]) => !path.startsWith('$')) : []);
-  // The pipeline is known to be valid only once it runs.
-  let early: Doc[] | undefined;
-  return (context, filter) => {
-    early ??= withEarlyMatch(pipeline as Doc[]);
-    const narrowing = narrowingOf([...early], filter, context);
-    const input = context.read(target.collection, filter ?? hint, target.database, narrowing);
-    return filter ? matching(filter, context)(input) : input;
-  };
-}
-
-/** Whether a filter or sort may safely run twice: first in the query, then again in the pipeline. */
-function isRepeatable(value: MaybeValue): boolean {
-  if (Array.isArray(value)) return value.every(isRepeatable);
-  if (!isDoc(value)) return true;
-  return [...value].every(
-    ([name, field]) => !/^\$(text|sampleRate|rand|meta)$/.test(name) && isRepeatable(field),
-  );
-}
-
-function narrowingOf(
-  stages: Doc[],
-  joined: Doc | undefined,
-  { variables }: PipelineContext,
-): Narrowing | undefined {
-  const { filter, sort } = takeLeading(stages);
-  if (!isRepeatable(filter) || !isRepeatable(sort)) return undefined;
-  const both = joined && filter ? doc({ $and: [joined, filter] }) : (joined ?? filter ?? doc());
-  return { filter: both, variables, sort, limit: limitOf(stages) };
-}
-
-const foreignContext = (context: PipelineContext, variables = context.variables): PipelineContext => ({
-  ...context,
-  variables,
-  textFields: undefined,
-  geoField: undefined,
-  hasSearchScore: false,
-  search: undefined,
-});
-
-/** Lets a nested pipeline that reads all of the collection `from` start with a vector search. */
-function searching(context: PipelineContext, from: MaybeValue, name: string): PipelineContext {
-  const { searchIn } = context;
-  if (searchIn === undefined || from === undefined) return context;
-  return { ...context, search: (stage) => searchIn(targetOf(from, name), stage) };
-}
-
-/** Lets a nested pipeline over the collection `from` start with `$geoNear`. */
-function located(context: PipelineContext, from: MaybeValue, name: string): PipelineContext {
-  const geoField = from === undefined ? undefined : context.geoFieldOf?.(targetOf(from, name));
-  return geoField === undefined ? context : { ...context, geoField };
-}
-
-const lookup: StageBuilder = (spec, context, { name, nested }) => {
-  const options = optionsOf(spec, name, 'from? as localField? foreignField? let? pipeline?');
-  const { localField, foreignField, pipeline = [] } = options;
-  const into = pathOption(options.as, name).split('.');
-  const hasFields =
-    options.pipeline === undefined ||
-    [localField, foreignField].some((field) => field !== undefined && field !== '');
-  const [local, foreign] = hasFields
-    ? [pathOption(localField, 'localField'), pathOption(foreignField, 'foreignField')]
-    : [];
-  const source = sourceOf(options.from, pipeline, name);
-  const variablesOf = compileLet(options.let, context);
-  // Compile now, so that an invalid pipeline fails before any input arrives. The variables' specifications
-  // stand in for their values.
-  const declared = new Map([...(context.variables ?? []), ...((options.let ?? doc()) as Doc)]);
-  const compile = (inner: PipelineContext) =>
-    nested(pipeline, located(hasFields ? inner : searching(inner, options.from, name), options.from, name));
-  const constant = compile(foreignContext(context, declared));
-  return expanding(context, async (root) => {
-    await context.pause();
-    const inner = options.let ? foreignContext(context, variablesOf(root)) : context;
-    const run = options.let ? compile(inner) : constant;
-    const filter = local && foreign ? equalToAny(foreign, distinctValues(root, local)) : undefined;
-    return [withPath(root, into, await gather(run(source(inner, filter)), new MemoryMeter(name)))];
-  });
-};
-
-const graphLookup: StageBuilder = (spec, context, { name }) => {
+const graphLookup: StageBuilder = (spec, context, { name, following, check }) => {
   const options = optionsOf(
     spec,
     name,
@@ -161,28 +41,55 @@ const graphLookup: StageBuilder = (spec, context, { name }) => {
   const maxDepth =
     options.maxDepth === undefined ? Infinity : needInteger(options.maxDepth, 'maxDepth', 40101, 0, Infinity);
   const start = compileExpression(options.startWith, context);
-  const restrict = matching(options.restrictSearchWithMatch ?? doc(), context);
-  return expanding(context, async (root) => {
+  const filters = [doc({ $match: options.restrictSearchWithMatch ?? doc() })];
+  check(filters, context);
+  const linksOf = distinctValuesAt(from);
+  const startsOf = (root: Doc): Value[] => [start(root) ?? null].flat();
+  const search = async (starts: Value[], join: EqualityJoin): Promise<Doc[]> => {
     const meter = new MemoryMeter(name);
     const visited = new Map<string, Doc>();
-    let frontier = [start(root) ?? null].flat();
+    const followed = new Set<string>();
+    const isNew = (value: Value): boolean => followed.size < followed.add(keyOf(value)).size;
+    let frontier = starts.filter(isNew);
     for (let depth = 0; depth <= maxDepth && frontier.length > 0; depth++) {
-      await context.pause();
-      const reached = await gather(
-        restrict(readMatching(target, equalToAny(to, frontier), context)),
-        new MemoryMeter(name),
-      );
-      const fresh = reached.filter((document) => !visited.has(keyOf(document.get('_id'))));
-      meter.hold(fresh);
-      for (const document of fresh)
-        visited.set(
-          keyOf(document.get('_id')),
-          depthParts ? withPath(document, depthParts, BigInt(depth)) : document,
-        );
-      frontier = fresh.flatMap((document) => distinctValues(document, from));
+      const next: Value[] = [];
+      const visit = (document: Doc): void => {
+        const id = keyOf(document.get('_id'));
+        if (visited.has(id)) return;
+        meter.hold(document);
+        visited.set(id, depthParts ? withPath(document, depthParts, BigInt(depth)) : document);
+        for (const value of linksOf(document)) if (isNew(value)) next.push(value);
+      };
+      for (let at = 0; at < frontier.length; at += PROBES_AT_ONCE) {
+        const values = frontier.slice(at, at + PROBES_AT_ONCE);
+        const matches = await join.matchesOf(values.map((value) => [value]));
+        for await (const batch of matches ? [matches.flat()] : join.stream(values))
+          await context.evaluator.map(visit, batch);
+      }
+      frontier = next;
     }
-    return [withPath(root, into, [...visited.values()])];
-  });
+    return [...visited.values()];
+  };
+  return async function* (input) {
+    const join = new EqualityJoin(context.open(target, context), to, filters, context);
+    const expected = expectedOf(following as Doc[]);
+    const output = new Output(context, expected);
+    for await (const batch of input) {
+      const starts = await context.evaluator.map(startsOf, batch);
+      // One query fills the cache for the first step of every search.
+      if (expected === undefined)
+        await join.matchesOf(
+          starts
+            .flat()
+            .slice(0, PROBES_AT_ONCE)
+            .map((value) => [value]),
+        );
+      for (const [at, root] of batch.entries())
+        if (output.add(root, withPath(root, into, await search(starts[at] as Value[], join))))
+          yield* output.flush();
+      yield* output.flush();
+    }
+  };
 };
 
 /** Reads an input once for several readers. A batch is read when all remaining readers have asked for it. */
@@ -216,17 +123,19 @@ async function broadcast<T>(input: Batches, readers: ((input: Batches) => Promis
 export const JOINING_STAGES: StageBuilders = {
   $lookup: lookup,
   $graphLookup: graphLookup,
-  $unionWith: (spec, context, { name, nested }) => {
+  $unionWith: (spec, context, surroundings) => {
+    const { name, following, check } = surroundings;
     const { coll, pipeline = [] } = optionsOf(
       isDoc(spec) ? spec : doc({ coll: spec }),
       name,
       'coll? pipeline?',
     );
-    const source = sourceOf(coll, pipeline, name);
-    const run = nested(pipeline, located(searching(foreignContext(context), coll, name), coll, name));
+    const source = nestedSource(coll, pipeline, context, surroundings);
+    check(pipeline, source.context);
     return async function* (input) {
       yield* input;
-      yield* run(source(context));
+      const stages = [...source.stages, ...(pipeline as Doc[])];
+      yield* source.run(stages, context.variables, expectedOf(following as Doc[]));
     };
   },
   $facet: (spec, context, { name, nested }) => {

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
+import { WorkBudget } from '../../../base/index.ts';
 import { DateTime, Decimal128, doc, double, fromItem, parseCollation, toItem } from '../bson/index.ts';
+import { Evaluator } from '../expression/index.ts';
 import { fieldsNeeded, runPipeline } from './index.ts';
 
 const ITEMS = [
@@ -28,7 +30,8 @@ async function aggregate(literals, extra = {}) {
     nowMs: 0,
     random: () => 0,
     pause: async () => {},
-    read: () => read(),
+    evaluator: new Evaluator(new WorkBudget({ begin: () => async () => {} })),
+    open: () => ({ stages: [], context, run: (inner) => runPipeline(inner, read(), context) }),
     textFields: new Map([['text', 1]]),
     ...extra,
   };
@@ -50,6 +53,9 @@ test.each([
   [{ 'tags.x': 1, 'tags.y': 1 }, [1]],
   [{ tags: { $elemMatch: { x: 1, y: 1 } } }, []],
   [{ 'tags.x': null }, [3]],
+  [{ at: { $all: [...Array(20).fill(double(5)), [5, 5]] } }, [2]],
+  [{ 'tags.x': { $all: [3, ...Array(20).fill(1)] } }, []],
+  [{ n: { $in: [...Array(70).fill('1'), double(5), null] } }, [1, 2]],
   [{ n: { $lt: 5 } }, [3]],
   [{ n: { $nin: [null, 1] } }, [1]],
   [{ n: { $bitsAllSet: [0, 2] } }, [1]],
@@ -179,11 +185,7 @@ test.each([
     [{ $set: { x: { $regexMatch: { input: `${'a'.repeat(60)}!`, regex: '^(a+)+\\1$' } } } }],
     51156,
   ],
-  [
-    'a loop with too much work',
-    [...manyLarge, { $set: { x: { $map: { input: { $range: [0, 1e4] }, in: { $eq: ['$large', ''] } } } } }],
-    146,
-  ],
+  ['too many large operands', [...manyLarge, { $set: { x: { $max: Array(600).fill('$large') } } }], 146],
   [
     'a quadratic search',
     [{ $set: { x: { $regexFindAll: { input: 'a'.repeat(1e5), regex: 'a*b|a' } } } }],

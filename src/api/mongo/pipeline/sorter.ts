@@ -7,8 +7,6 @@ import { type Batches, type PipelineContext, requireDiskUse, stageBytesMax } fro
 
 /** Rows between two pauses. */
 const SLICE_ROWS = 128;
-/** Rows that get their keys between two pauses. */
-const KEYED_ROWS = 32;
 /** Sorting or merging `SLICE_ROWS` is charged as this share of a batch. */
 const SORTED_BATCHES = 1 / 8;
 
@@ -51,7 +49,9 @@ export class Sorter {
   add(row: Keyed): Promise<void> | undefined {
     this.count++;
     if (this.#cutoff && this.#compare(row[0], this.#cutoff) >= 0) return undefined;
-    this.#bytes += heapSize(row);
+    const bytes = heapSize(row);
+    this.#bytes += bytes;
+    this.#context.evaluator.budget.add(bytes);
     const isFull = this.#rows.push(row) >= 2 * this.#limit || this.#bytes > stageBytesMax(this.#context);
     return isFull ? this.#makeRoom() : undefined;
   }
@@ -59,9 +59,9 @@ export class Sorter {
   async addAll(input: Batches, keyOf: SortOrder['keyOf']): Promise<void> {
     for await (const batch of input) {
       for (const document of batch) {
-        const adding = this.add([keyOf(document), document]);
+        const key = this.#context.evaluator.run(keyOf, document);
+        const adding = this.add([key instanceof Promise ? await key : key, document]);
         if (adding !== undefined) await adding;
-        if (this.count % KEYED_ROWS === 0) await this.#context.pause(0);
       }
     }
   }

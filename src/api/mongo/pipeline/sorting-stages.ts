@@ -1,11 +1,11 @@
 import {
   compareValues,
+  type Doc,
   doc,
   double,
   fail,
   type MaybeValue,
   toNumber,
-  type Value,
   valueAtPath,
   withPath,
 } from '../bson/index.ts';
@@ -13,7 +13,6 @@ import {
   type Context,
   compileExpression,
   type Expression,
-  entryOf,
   fieldPath,
   needDoc,
   needInteger,
@@ -22,7 +21,7 @@ import {
   optionsOf,
 } from '../expression/index.ts';
 import { compileNearness, compileSort, type SortOrder } from '../match/index.ts';
-import { RESHAPES, stageParts } from '../projection/index.ts';
+import { limitOf } from './leading-stages.ts';
 import { sortKeyed } from './sorter.ts';
 import {
   expanding,
@@ -39,17 +38,6 @@ export function orderBy(evaluate: Expression, context: Context): SortOrder {
     keyOf: (root) => [evaluate(root) ?? null],
     compare: (a, b) => compareValues(a[0], b[0], context.collation),
   };
-}
-
-/** How many documents the following stages read at most. */
-function demandOf(following: readonly Value[]): number {
-  let skipped = 0;
-  for (const [name, spec] of following.map(stageParts)) {
-    if (name === '$limit') return skipped + toNumber(spec);
-    if (name === '$skip') skipped += toNumber(spec);
-    else if (!entryOf(RESHAPES, name)) break;
-  }
-  return Infinity;
 }
 
 /** A stage that sorts stably. Only its first `limit` documents are guaranteed; later ones may be dropped. */
@@ -88,13 +76,13 @@ const geoNear: StageBuilder = (spec, context, { name, following }) => {
   const sort = sorting(
     orderBy((root) => valueAtPath(root, distanceParts), context),
     context,
-    demandOf(following),
+    limitOf(following as Doc[]),
   );
   return (input) => {
     // Evaluate only now: `$lookup` first compiles its pipeline without the values of its variables.
     const [near, minDistance, maxDistance] = bounds.map((bound) => bound(doc()));
     const nearness = compileNearness(pathOf(key), { ...options, near, minDistance, maxDistance });
-    return sort(measure(nearness)(filter(input)));
+    return context.isByDistance ? measure(nearness)(input) : sort(measure(nearness)(filter(input)));
   };
 };
 
@@ -102,7 +90,7 @@ export const SORTING_STAGES: StageBuilders = {
   $sort: (spec, context, { name, following }) => {
     const keys = needDoc(spec, name, 15973);
     if (keys.size === 0) fail(15976, '$sort stage must have at least one sort key');
-    return sorting(compileSort(keys, context), context, demandOf(following));
+    return sorting(compileSort(keys, context), context, limitOf(following as Doc[]));
   },
   $sample: (spec, context, { name }) => {
     const given = needNumber(optionsOf(spec, name, 'size').size, name, 28746);

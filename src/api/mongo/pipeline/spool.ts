@@ -54,8 +54,12 @@ export class Spool {
 
   /** All rows in order. */
   async *rows(): AsyncGenerator<Keyed> {
-    for (const { block } of this.#pages) yield* await this.#file.read(block);
-    yield* this.#tail;
+    for await (const rows of this.pages()) yield* rows;
+  }
+
+  async *pages(): AsyncGenerator<Keyed[]> {
+    for (const { block } of this.#pages) yield await this.#file.read(block);
+    yield this.#tail;
   }
 
   close(): Promise<void> {

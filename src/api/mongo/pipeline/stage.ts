@@ -3,6 +3,7 @@ import { type Doc, doc, fail, heapSize, isDoc, type MaybeValue, type Value } fro
 import {
   type Context,
   checkValueSize,
+  type Evaluator,
   inheritScore,
   MEMORY_BYTES_MAX,
   needDoc,
@@ -26,11 +27,10 @@ export interface PipelineContext extends Context {
    * charged as this many `batches` of documents, by default one.
    */
   pause(batches?: number): Promise<void>;
-  /** Reads a superset of the collection's documents that match `filter`. The caller filters them again. */
-  read(collection: string, filter: Doc, database?: string, narrowing?: Narrowing): Batches;
-  /** Runs a `$vectorSearch` or `$search` on a collection. */
-  searchIn?(target: Target, stage: Doc): Batches;
-  /** The same for the pipeline's own collection; absent if the pipeline has another input. */
+  readonly evaluator: Evaluator;
+  /** Opens another collection or a view, for a stage that has the context `outer`. */
+  open(target: Target, outer: PipelineContext): Source;
+  /** Runs a `$vectorSearch` or `$search` on the pipeline's collection; absent if it has another input. */
   readonly search?: ((stage: Doc) => Batches) | undefined;
   /** For `$out`. `timeseries` is its option of that name. */
   replaceAll?(target: Target, input: Batches, timeseries?: Doc): Promise<void>;
@@ -47,16 +47,21 @@ export interface PipelineContext extends Context {
   noteProgress?(): void;
   /** The path of the collection's geospatial index, for `$geoNear`. */
   readonly geoField?: string | undefined;
-  /** The `geoField` of another collection, for a nested pipeline. */
-  geoFieldOf?(target: Target): string | undefined;
+  /** Whether a query has filtered and ordered the input as the leading `$geoNear` asks. */
+  readonly isByDistance?: boolean;
 }
 
-/** The first stages of a nested pipeline. A reader may leave out the documents that they would drop. */
-export interface Narrowing {
-  readonly filter: Doc;
-  readonly variables: Context['variables'];
-  readonly sort: Doc | undefined;
-  readonly limit: number | undefined;
+/** A collection or a view that a stage reads. */
+export interface Source {
+  /** The pipeline of a view; empty for a collection. */
+  readonly stages: readonly Doc[];
+  /** The context of stages that read it. */
+  readonly context: PipelineContext;
+  /**
+   * Optimizes valid stages, and runs them on the underlying collection. The caller will probably take
+   * `expected` results.
+   */
+  run(stages: readonly Doc[], variables: Context['variables'], expected?: number): Batches;
 }
 
 export type Stage = (input: Batches) => Batches;
@@ -65,7 +70,11 @@ export type Stage = (input: Batches) => Batches;
 export interface Surroundings {
   readonly name: string;
   readonly following: readonly Value[];
-  /** Compiles a pipeline nested in the stage. */
+  /** Throws if a pipeline nested in the stage is invalid. */
+  check(stages: MaybeValue, context: PipelineContext): void;
+  /** Compiles stages that are valid and optimized. */
+  planned(stages: readonly Doc[], context: PipelineContext): Stage;
+  /** Checks, optimizes and compiles a pipeline nested in the stage. */
   nested(stages: MaybeValue, context: PipelineContext): Stage;
 }
 
@@ -121,6 +130,10 @@ export async function* batched(documents: AsyncIterable<Doc>, context: PipelineC
   if (batch.length > 0) yield batch;
 }
 
+export async function* batchesOf(documents: Doc[]): Batches {
+  yield documents;
+}
+
 /** A list as batches, with a pause before each. */
 export async function* inBatches(documents: Doc[], context: PipelineContext): Batches {
   for (let from = 0; from < documents.length; from += BATCH_LENGTH) {
@@ -146,38 +159,65 @@ export function blocking(context: PipelineContext, run: (input: Batches) => Prom
   };
 }
 
-/** A stage that makes any number of documents from each one. */
-export function expanding(
-  context: PipelineContext,
-  expand: (root: Doc) => Iterable<Doc> | Promise<Iterable<Doc>>,
-): Stage {
+/** Collects the documents that a stage makes into batches of a bounded size. */
+export class Output {
+  readonly #context: PipelineContext;
+  #batch: Doc[] = [];
+  #bytes = 0;
+  #lengthMax: number;
+
+  /** The reader will probably take `expected` documents, so the first batch has no more. */
+  constructor(context: PipelineContext, expected = BATCH_LENGTH) {
+    this.#context = context;
+    this.#lengthMax = Math.min(expected, BATCH_LENGTH);
+  }
+
+  get #isFull(): boolean {
+    return this.#batch.length >= this.#lengthMax || this.#bytes >= BATCH_BYTES;
+  }
+
+  /** Adds a document that was made from `root`. Returns whether the caller must `flush` now. */
+  add(root: Doc, document: Doc): boolean {
+    const { textFields, hasSearchScore, evaluator } = this.#context;
+    const bytes = checkValueSize(heapSize(document, MEMORY_BYTES_MAX));
+    this.#batch.push(textFields || hasSearchScore ? inheritScore(root, document) : document);
+    this.#bytes += bytes;
+    evaluator.budget.add(bytes);
+    return this.#isFull;
+  }
+
+  async *flush(): Batches {
+    const [batch, wasFull] = [this.#batch, this.#isFull];
+    [this.#batch, this.#bytes] = [[], 0];
+    if (batch.length > 0) yield batch;
+    if (!wasFull) return;
+    this.#lengthMax = Math.min(2 * this.#lengthMax, BATCH_LENGTH);
+    await this.#context.pause();
+  }
+}
+
+/** A stage that makes any number of documents from each one. `expand` is a step of the `Evaluator`. */
+export function expanding(context: PipelineContext, expand: (root: Doc) => Iterable<Doc>): Stage {
   return async function* (input) {
+    const output = new Output(context);
     for await (const batch of input) {
-      let output: Doc[] = [];
-      let bytes = 0;
       for (const root of batch) {
-        const made = expand(root);
-        for (const document of made instanceof Promise ? await made : made) {
-          output.push(context.textFields || context.hasSearchScore ? inheritScore(root, document) : document);
-          bytes += checkValueSize(heapSize(document, MEMORY_BYTES_MAX));
-          if (output.length < BATCH_LENGTH && bytes < BATCH_BYTES) continue;
-          yield output;
-          [output, bytes] = [[], 0];
-          await context.pause();
-        }
+        const made = context.evaluator.run(expand, root);
+        for (const document of made instanceof Promise ? await made : made)
+          if (output.add(root, document)) yield* output.flush();
       }
-      if (output.length > 0) yield output;
+      yield* output.flush();
     }
   };
 }
 
 /** A stage that keeps the documents that match a filter. */
-export function matching(filter: MaybeValue, context: Context): Stage {
-  const { test, near } = compileFilter(needDoc(filter, '$match', 15959), context);
+export function matching(filter: MaybeValue, context: PipelineContext): Stage {
+  const { test, near, mayBeSlow } = compileFilter(needDoc(filter, '$match', 15959), context);
   if (near) fail(5626500, '$geoNear, $near, and $nearSphere are not allowed in this context');
   return async function* (input) {
     for await (const batch of input) {
-      const kept = batch.filter(test);
+      const kept = mayBeSlow ? await context.evaluator.filter(test, batch) : batch.filter(test);
       if (kept.length > 0) yield kept;
     }
   };
@@ -193,5 +233,6 @@ export function targetOf(spec: MaybeValue, name: string): Target {
 
 /** Exactly the documents of a collection that match a filter. */
 export function readMatching(target: Target, filter: Doc, context: PipelineContext): Batches {
-  return matching(filter, context)(context.read(target.collection, filter, target.database));
+  const source = context.open(target, context);
+  return source.run([...source.stages, doc({ $match: filter })], context.variables);
 }

@@ -3,46 +3,27 @@ import {
   type Cell,
   type Context,
   compileExpression,
-  fieldPath,
   needArray,
-  needBoolean,
   needDoc,
   needInteger,
-  needString,
   optionsOf,
 } from '../expression/index.ts';
 import { RESHAPES, type Reshape } from '../projection/index.ts';
 import { blocking, expanding, inBatches, matching, type StageBuilder, type StageBuilders } from './stage.ts';
+import { numbered, unwindingOf } from './unwinding.ts';
 
 const VERDICTS = doc({ KEEP: 'keep', PRUNE: 'prune', DESCEND: 'descend' });
 
-const unwind: StageBuilder = (spec, context, { name }) => {
-  const {
-    path,
-    includeArrayIndex,
-    preserveNullAndEmptyArrays = false,
-  } = optionsOf(
-    isDoc(spec) ? spec : doc({ path: spec }),
-    name,
-    'path includeArrayIndex? preserveNullAndEmptyArrays?',
-  );
-  const text = needString(path, name, 28808);
-  if (!text.startsWith('$'))
-    fail(28818, `path option to $unwind stage should be prefixed with a '$': ${text}`);
-  const parts = fieldPath(text.slice(1));
-  const isPreserving = needBoolean(preserveNullAndEmptyArrays, name, 28809);
-  if (typeof includeArrayIndex === 'string' && includeArrayIndex.startsWith('$'))
-    fail(28822, `includeArrayIndex of $unwind should not be prefixed with a '$': ${includeArrayIndex}`);
-  const indexParts =
-    includeArrayIndex === undefined ? undefined : fieldPath(needString(includeArrayIndex, name, 28810));
-  const numbered = (root: Doc, index?: number): Doc =>
-    indexParts ? withPath(root, indexParts, index === undefined ? null : BigInt(index)) : root;
+const unwind: StageBuilder = (spec, context) => {
+  const unwinding = unwindingOf(spec);
+  const { parts, isPreserving } = unwinding;
   return expanding(context, function* (root) {
     const value = valueAtPath(root, parts);
     if (Array.isArray(value)) {
-      for (const [index, element] of value.entries()) yield numbered(withPath(root, parts, element), index);
-      if (isPreserving && value.length === 0) yield numbered(withPath(root, parts, undefined));
-    } else if (isPreserving || !isNullish(value)) yield numbered(root);
+      for (const [index, element] of value.entries())
+        yield numbered(unwinding, withPath(root, parts, element), index);
+      if (isPreserving && value.length === 0) yield numbered(unwinding, withPath(root, parts, undefined));
+    } else if (isPreserving || !isNullish(value)) yield numbered(unwinding, root);
   });
 };
 
@@ -107,7 +88,9 @@ export const STREAMING_STAGES: StageBuilders = {
   $documents: (spec, context, { name }) => {
     const expression = compileExpression(spec, context);
     return blocking(context, async () =>
-      needArray(expression(doc()), name, 5858203).map((element) => needDoc(element, name, 40228)),
+      needArray(await context.evaluator.run(expression, doc()), name, 5858203).map((element) =>
+        needDoc(element, name, 40228),
+      ),
     );
   },
 };

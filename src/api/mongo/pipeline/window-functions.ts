@@ -1,13 +1,12 @@
 /**
  * The window functions of `$setWindowFields`. A partition may have spilled to disk, so each function is a
- * generator that yields a promise whenever it must wait for a read.
+ * generator that yields a promise whenever it must wait for a read, or for other requests.
  */
 import {
   compareValues,
   DateTime,
   type Doc,
   doc,
-  double,
   fail,
   isNullish,
   isNumeric,
@@ -15,13 +14,12 @@ import {
   type Numeric,
   toNumber,
   type Value,
+  valueAtPath,
   withPath,
 } from '../bson/index.ts';
 import {
-  type Accumulator,
   add,
   addUnits,
-  type Context,
   compileExpression,
   divide,
   entryOf,
@@ -37,8 +35,18 @@ import {
   unitOf,
 } from '../expression/index.ts';
 import { compileGroupField } from './group-fields.ts';
+import type { Keyed } from './row-file.ts';
+import {
+  type Curve,
+  covariance,
+  curve,
+  type Point,
+  ranked,
+  SLIDING,
+  type Sliding,
+} from './sliding-windows.ts';
 import type { Paged, Spool } from './spool.ts';
-import { MemoryMeter } from './stage.ts';
+import { MemoryMeter, type PipelineContext } from './stage.ts';
 
 /** The documents of one partition in order. The key of each is the value of its first sort field. */
 export type Partition = Pick<Spool, 'length' | 'row'>;
@@ -50,14 +58,35 @@ function* keyAt(partition: Partition, at: number): Paged<MaybeValue> {
   return (yield* partition.row(at))[0][0];
 }
 
-function* documentAt(partition: Partition, at: number): Paged<Doc> {
-  return (yield* partition.row(at))[1];
+/** Runs a step of the `Evaluator` on a row. */
+function* inputAt<T>(
+  partition: Partition,
+  at: number,
+  step: (row: Keyed) => T,
+  context: PipelineContext,
+): Paged<T> {
+  let result = context.evaluator.run(step, yield* partition.row(at));
+  if (result instanceof Promise)
+    yield result.then((value) => {
+      result = value;
+    });
+  return result as T;
+}
+
+/** Compiles an expression to a function that evaluates it for a row. */
+function compileInput(
+  spec: MaybeValue,
+  context: PipelineContext,
+): (partition: Partition, at: number) => Paged<MaybeValue> {
+  const expression = compileExpression(spec, context);
+  const step = (row: Keyed): MaybeValue => expression(row[1]);
+  return (partition, at) => inputAt(partition, at, step, context);
 }
 
 /** What a window function is compiled with. */
 interface Setting {
   readonly name: string;
-  readonly context: Context;
+  readonly context: PipelineContext;
   readonly sortBy: Doc;
   readonly window: MaybeValue;
 }
@@ -68,11 +97,6 @@ type Bounds = readonly [from: number, end: number];
  * Computes the window of the document at `at`. The search starts from `last`, the previous document's window.
  */
 type Frame = (partition: Partition, at: number, last: Bounds) => Bounds | Paged<Bounds>;
-
-function* boundsOf(frame: Frame, partition: Partition, at: number, last: Bounds): Paged<Bounds> {
-  const found = frame(partition, at, last);
-  return 'next' in found ? yield* found : found;
-}
 
 function needOneSortKey({ name, sortBy }: Setting): void {
   if (sortBy.size !== 1) fail(5371602, `${name} requires a sortBy with exactly one field`);
@@ -130,82 +154,66 @@ function compileFrame(setting: Setting): Frame {
   };
 }
 
-/** An accumulator of `$group`. It starts again only when the lower bound of the window moves. */
-const accumulating: Builder = (spec, setting) => {
-  const field = compileGroupField(setting.name, spec, setting.context);
-  const frame = compileFrame(setting);
-  const start = (): Accumulator =>
-    field.start({ collation: setting.context.collation, hold: new MemoryMeter(setting.name).hold }, null);
-  return function* (partition) {
-    let [accumulator, first, next] = [start(), 0, 0];
-    let bounds: Bounds = [0, 0];
-    for (let at = 0; at < partition.length; at++) {
-      bounds = yield* boundsOf(frame, partition, at, bounds);
-      const [from, end] = bounds;
-      if (from !== first) [accumulator, first, next] = [start(), from, from];
-      while (next < end) accumulator.add(field.input(yield* documentAt(partition, next++)));
-      yield accumulator.result();
-    }
-  };
-};
-
-type Point = readonly [x: Numeric, y: Numeric];
-
-function overPoints(
+/** Moves an aggregate along a partition. With `edge`, it gets only a window's first or last rows. */
+function sliding<Input>(
   setting: Setting,
-  pointOf: (root: Doc, key: MaybeValue) => Point | undefined,
-  fold: (points: Point[]) => Value,
+  inputOf: (row: Keyed) => Input,
+  start: () => Sliding<Input>,
+  edge?: () => number,
 ): WindowFunction {
   const frame = compileFrame(setting);
   return function* (partition) {
+    const taken = edge?.() ?? Infinity;
+    let [aggregate, first, next] = [start(), 0, 0];
     let bounds: Bounds = [0, 0];
-    let first = 0;
-    /** The points of the previous window, starting at row `first`. */
-    const points: (Point | undefined)[] = [];
+    let result: MaybeValue;
     for (let at = 0; at < partition.length; at++) {
-      bounds = yield* boundsOf(frame, partition, at, bounds);
-      const [from, end] = bounds;
-      points.splice(0, from < first ? Infinity : from - first);
-      points.splice(Math.max(0, end - from));
-      first = from;
-      while (first + points.length < end) {
-        const [[key], root] = yield* partition.row(first + points.length);
-        points.push(pointOf(root, key));
-      }
-      yield fold(points.filter((point) => point !== undefined));
+      const found = frame(partition, at, bounds);
+      bounds = 'next' in found ? yield* found : found;
+      const from = taken < 0 ? Math.max(bounds[0], bounds[1] + taken) : bounds[0];
+      const end = Math.max(from, Math.min(bounds[1], from + Math.abs(taken)));
+      if (from !== first || end !== next) result = undefined;
+      // A range of months can move backwards at the end of a month.
+      if (from < first || end < next || (from > first && (from >= next || !aggregate.remove)))
+        [aggregate, first, next] = [start(), from, from];
+      for (; first < from; first++) aggregate.remove?.();
+      while (next < end) aggregate.add(yield* inputAt(partition, next++, inputOf, setting.context));
+      if (result === undefined) result = aggregate.result();
+      yield result;
     }
   };
 }
 
-const isFiniteNumber = (value: Numeric): boolean =>
-  compareValues(value, double(-Infinity)) > 0 && compareValues(value, double(Infinity)) < 0;
+/** An accumulator of `$group`. */
+const accumulating: Builder = (spec, setting) => {
+  const { name, context, window } = setting;
+  const field = compileGroupField(name, spec, context);
+  const [low = 'unbounded'] = [valueAtPath(window, ['documents']) ?? valueAtPath(window, ['range'])].flat();
+  // A window that only grows need not keep its inputs. A percentile keeps them anyway.
+  const slides = low !== 'unbounded' || name === '$median' || name === '$percentile';
+  const start = (): Sliding => {
+    const own = { collation: context.collation, hold: new MemoryMeter(name).hold };
+    if (slides && field.ranking) return ranked(field.ranking(), own.hold);
+    return (slides && entryOf(SLIDING, name)?.(own)) || field.start(own, null);
+  };
+  return sliding(setting, (row) => field.input(row[1]), start, field.edge);
+};
 
-const covariance =
+const covarying =
   (lostDegrees: number): Builder =>
   (spec, setting) => {
     const input = compileExpression(spec, setting.context);
-    const pointOf = (root: Doc): Point | undefined => {
-      const [x, y] = [input(root)].flat();
+    const pointOf = ([, root]: Keyed): Point | undefined => {
+      const pair = input(root);
+      const [x, y] = Array.isArray(pair) ? pair : [];
       return isNumeric(x) && isNumeric(y) ? [x, y] : undefined;
     };
-    return overPoints(setting, pointOf, (points) => {
-      // As in MongoDB, a point that is not finite spoils the result only beside two that are.
-      const finite = points.filter((point) => point.every(isFiniteNumber)).length;
-      if (finite <= lostDegrees) return null;
-      if (finite === 1 && points.length > 1) return double(0);
-      const [meanX = 0, meanY = 0] = ([0, 1] as const).map((axis) =>
-        divide(points.map((point) => point[axis]).reduce(add), points.length),
-      );
-      return divide(
-        points.map(([x, y]) => multiply(subtract(x, meanX), subtract(y, meanY))).reduce(add),
-        points.length - lostDegrees,
-      );
-    });
+    return sliding(setting, pointOf, () => covariance(lostDegrees));
   };
 
 /** A function of `input` over the sort key; `scale` is the length of its `unit`. */
 const calculus =
-  (fold: (points: Point[], scale: number) => Value): Builder =>
+  (fold: (curve: Curve, scale: number) => Value): Builder =>
   (spec, setting) => {
     const { name, context } = setting;
     const { input, unit } = optionsOf(spec, name, 'input unit?');
@@ -213,28 +221,25 @@ const calculus =
     const scale = unit === undefined ? 1 : addUnits(0, unitOf(unit), 1, UTC);
     if (scale > addUnits(0, 'week', 1, UTC)) fail(5490710, "unit must be 'week' or smaller");
     const evaluate = compileExpression(input, context);
-    return overPoints(
+    return sliding(
       setting,
-      (root, key) => [coordinateOf(key, unit !== undefined, name), needNumber(evaluate(root), name, 14)],
-      (points) => (points.length === 0 ? null : fold(points, scale)),
+      ([[key], root]): Point => [
+        coordinateOf(key, unit !== undefined, name),
+        needNumber(evaluate(root), name, 14),
+      ],
+      () => curve(scale, (whole) => fold(whole, scale)),
     );
   };
 
 const slopeOf = (a: Point, b: Point): Numeric => divide(subtract(b[1], a[1]), subtract(b[0], a[0]));
 
 const FRAMED: Readonly<Record<string, Builder>> = {
-  $covariancePop: covariance(0),
-  $covarianceSamp: covariance(1),
-  $derivative: calculus((points, scale) => {
-    const [first, last] = [points[0], points.at(-1)] as [Point, Point];
-    return compareValues(first[0], last[0]) === 0 ? null : multiply(slopeOf(first, last), scale);
-  }),
-  $integral: calculus((points, scale) =>
-    points.slice(1).reduce<Numeric>((area, [x, y], at) => {
-      const before = points[at] as Point;
-      return add(area, divide(multiply(subtract(x, before[0]), add(y, before[1])), 2 * scale));
-    }, 0),
+  $covariancePop: covarying(0),
+  $covarianceSamp: covarying(1),
+  $derivative: calculus(({ first, last }, scale) =>
+    compareValues(first[0], last[0]) === 0 ? null : multiply(slopeOf(first, last), scale),
   ),
+  $integral: calculus(({ area }) => area),
 };
 
 const ranking =
@@ -256,15 +261,15 @@ const ranking =
 
 const linearFill: Builder = (spec, setting) => {
   needOneSortKey(setting);
-  const evaluate = compileExpression(spec, setting.context);
+  const evaluate = compileInput(spec, setting.context);
   return function* (partition) {
     const isDate = (yield* keyAt(partition, 0)) instanceof DateTime;
     let known: Point | undefined;
     let last: MaybeValue;
     const gap: Numeric[] = [];
     for (let at = 0; at < partition.length; at++) {
-      const [[key], root] = yield* partition.row(at);
-      const [x, value] = [coordinateOf(key, isDate, setting.name), evaluate(root)];
+      const key = yield* keyAt(partition, at);
+      const [x, value] = [coordinateOf(key, isDate, setting.name), yield* evaluate(partition, at)];
       if (compareValues(last, key) === 0) fail(6050106, 'There can be no repeated values in the sort field');
       last = key;
       if (isNullish(value)) {
@@ -289,22 +294,22 @@ const UNFRAMED: Readonly<Record<string, Builder>> = {
   $shift: (spec, { name, context, sortBy }) => {
     const options = optionsOf(spec, name, 'output by default?');
     if (sortBy.size === 0) fail('FailedToParse', '$shift requires a sortBy');
-    const [evaluate, by] = [compileExpression(options.output, context), needInteger(options.by, name, 9)];
+    const [evaluate, by] = [compileInput(options.output, context), needInteger(options.by, name, 9)];
     const fallback = compileExpression(options.default, context)(doc());
     return function* (partition) {
       for (let at = by; at < partition.length + by; at++) {
         const isInside = at >= 0 && at < partition.length;
-        const value = isInside ? evaluate(yield* documentAt(partition, at)) : undefined;
+        const value = isInside ? yield* evaluate(partition, at) : undefined;
         yield value === undefined ? (fallback ?? null) : value;
       }
     };
   },
   $locf: (spec, { context }) => {
-    const evaluate = compileExpression(spec, context);
+    const evaluate = compileInput(spec, context);
     return function* (partition) {
       let last: Value = null;
       for (let at = 0; at < partition.length; at++) {
-        last = evaluate(yield* documentAt(partition, at)) ?? last;
+        last = (yield* evaluate(partition, at)) ?? last;
         yield last;
       }
     };
@@ -315,11 +320,11 @@ const UNFRAMED: Readonly<Record<string, Builder>> = {
     if (!isValid || sortBy.size === 0)
       fail('FailedToParse', `${name} requires a sortBy, and either 'N' or an 'alpha' between 0 and 1`);
     const weight = N === undefined ? toNumber(alpha) : 2 / (needInteger(N, name, 9, 1, Infinity) + 1);
-    const evaluate = compileExpression(input, context);
+    const evaluate = compileInput(input, context);
     return function* (partition) {
       let average: Numeric | null = null;
       for (let at = 0; at < partition.length; at++) {
-        const value = evaluate(yield* documentAt(partition, at));
+        const value = yield* evaluate(partition, at);
         if (isNumeric(value)) average = add(multiply(value, weight), multiply(average ?? value, 1 - weight));
         yield isNumeric(value) ? average : null;
       }
@@ -328,7 +333,7 @@ const UNFRAMED: Readonly<Record<string, Builder>> = {
 };
 
 /** Compiles one field of the `output` of `$setWindowFields`. */
-export function compileWindowFunction(field: Value, sortBy: Doc, context: Context): WindowFunction {
+export function compileWindowFunction(field: Value, sortBy: Doc, context: PipelineContext): WindowFunction {
   const window = needDoc(field, 'A window function', 9).get('window');
   const [only, extra] = withPath(field, ['window'], undefined);
   if (!only || extra)

@@ -36,6 +36,7 @@ import { Spool } from './spool.ts';
 import {
   type Batches,
   batched,
+  Output,
   type PipelineContext,
   type StageBuilder,
   type StageBuilders,
@@ -73,7 +74,8 @@ function compilePartitioning(
             await partition.close();
             partition = new Spool(name, context);
           }
-          await partition.add([[(key[1] as Value[])[0] ?? null], root]);
+          const adding = partition.add([[(key[1] as Value[])[0] ?? null], root]);
+          if (adding !== undefined) await adding;
           previous = key;
         }
       }
@@ -93,18 +95,21 @@ const setWindowFields: StageBuilder = (spec, context, { name }) => {
     run: compileWindowFunction(field, sortBy, context),
   }));
   return async function* (input) {
+    const output = new Output(context);
     for await (const partition of split(input)) {
       const columns = outputs.map(({ parts, run }) => ({ parts, values: run(partition) }));
-      for await (let [, result] of partition.rows()) {
-        await context.pause();
-        for (const { parts, values } of columns) {
-          let { value } = values.next();
-          for (; value instanceof Promise; { value } = values.next()) await value;
-          result = withPath(result, parts, value as Value);
+      for await (const rows of partition.pages())
+        for (const [, root] of rows) {
+          let result = root;
+          for (const { parts, values } of columns) {
+            let { value } = values.next();
+            for (; value instanceof Promise; { value } = values.next()) await value;
+            result = withPath(result, parts, value as Value);
+          }
+          if (output.add(root, result)) yield* output.flush();
         }
-        yield [result];
-      }
     }
+    yield* output.flush();
   };
 };
 

@@ -122,7 +122,8 @@ const merge: StageBuilder = (spec, context, { name }) => {
     if (!stored && whenNotMatched === 'fail')
       fail(13113, '$merge could not find a matching document in the target collection');
     if (!stored && whenNotMatched === 'insert') await context.save?.(target, result, true);
-    const resolved = stored && resolve(stored, result);
+    const made = stored && context.evaluator.runAtOnce((old) => resolve(old, result), stored);
+    const resolved = made instanceof Promise ? await made : made;
     if (!stored || !resolved) return;
     const id = stored.get('_id') as Value;
     if (resolved.has('_id') && compareValues(resolved.get('_id'), id) !== 0)

@@ -17,7 +17,7 @@ import type { Command, Commands, Operation } from '../operation.ts';
 import { type Batches, runPipeline } from '../pipeline/index.ts';
 import { compileProjection } from '../projection/index.ts';
 import { batchesOf } from '../query/aggregation.ts';
-import { sliced } from '../query/ordering.ts';
+import { projected, sliced } from '../query/ordering.ts';
 import { pipelineContext } from '../query/pipeline-context.ts';
 import { sourceOf } from '../session/cursors.ts';
 import { filterOf, type ProfileChange, type ProfileSettings } from './profiler.ts';
@@ -109,7 +109,8 @@ async function matching(operation: Operation, field: string): Promise<Batches> {
   const project = projection?.size
     ? compileProjection(projection, operation.contextFor(undefined))
     : undefined;
-  return sliced(input, operation.count('skip') ?? 0, operation.count('limit') || Infinity, project);
+  const page = sliced(input, operation.count('skip') ?? 0, operation.count('limit') || Infinity);
+  return projected(page, operation, project);
 }
 
 async function find(operation: Operation): Promise<Doc> {

@@ -1,4 +1,6 @@
 /** Takes a filter apart into the conditions that an index can narrow down. */
+
+import { WORK_PER_UNIT } from '../../../base/index.ts';
 import {
   type Doc,
   doc,
@@ -10,7 +12,7 @@ import {
   UNDEFINED,
   type Value,
 } from '../bson/index.ts';
-import { type Context, compileExpression } from '../expression/index.ts';
+import { type Context, compileExpression, Deferred } from '../expression/index.ts';
 import { isValueCondition } from '../match/index.ts';
 import type { KeyOperator } from './key-bounds.ts';
 import { operatorsOf } from './lowering.ts';
@@ -130,14 +132,20 @@ function isFieldPath(value: Value): value is string {
   return typeof value === 'string' && /^\$[^$]/.test(value);
 }
 
+/** The planner cannot yield, so it leaves a longer computation to the filter. */
+const CONSTANT_WORK_MAX = 8 * WORK_PER_UNIT;
+
 /** The value of an expression that reads no document; undefined for any other, or if it fails. */
 function constantOf(expression: Value, context: Context): Value | undefined {
   if (!isConstant(expression)) return undefined;
   try {
-    return compileExpression(expression, context)(new Map());
+    const evaluate = compileExpression(expression, context);
+    return context.evaluator
+      ? context.evaluator.attempt(evaluate, doc(), [], CONSTANT_WORK_MAX)
+      : evaluate(doc());
   } catch (error) {
     // The filter reports the error if a document gets that far.
-    if (error instanceof MongoError) return undefined;
+    if (error instanceof MongoError || error instanceof Deferred) return undefined;
     throw error;
   }
 }

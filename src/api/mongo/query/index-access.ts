@@ -88,6 +88,8 @@ export function accessOf(
   const isNamed = (field: string) => conditions.some((one) => one.field === field);
   if (!isHinted && !where && !isNamed(index.fields[0] as string) && !sort?.has(index.fields[0] as string))
     return undefined;
+  // An index of derived keys lacks the documents that have none.
+  if (sorted.definition.derived && !isNamed(index.fields[0] as string)) return undefined;
   const target = {
     index: sorted,
     comparesStrings: view.collationName === request.collationName,

@@ -9,16 +9,20 @@ import type { IndexTraits, ScanResult, SortedBranch, SortedRequest } from '../..
 import { TRAITS } from '../../../index/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
 import type { SortedView } from '../catalog/sorted-definition.ts';
+import type { Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
+import { conjunctionOf } from './conditions.ts';
 import { filterFields } from './covered-fields.ts';
 import type { IndexAccess } from './index-access.ts';
 import { candidatesOf, isNarrow, type Planning, type Ranked, ranked } from './index-choice.ts';
 import { noteUse } from './index-usage.ts';
 import type { QueryRecord } from './read-work.ts';
+import { filterOfNear } from './search-bounds.ts';
 
 /** What a scan needs of its `Query`. */
 interface ScannedQuery extends QueryRecord {
   readonly operation: Operation;
+  readonly matcher: Matcher;
   sortedPage(sorted: SortedRequest, itemCountMax: number, continuation?: string): Promise<ScanResult>;
 }
 
@@ -31,11 +35,15 @@ export interface Wanted {
   readonly fields?: Iterable<string> | undefined;
   /** The caller drops this many results unread, so they may be empty documents. */
   readonly skip?: number | undefined;
-  /** The caller reads only the first document for each value of this dotted path. */
-  readonly firstOfEach?: string | undefined;
+  /** Without a `limit`: a weaker guess, which only sizes the pages. */
+  readonly expected?: number | undefined;
+  /** The caller reads only the first or the last document for each value of this dotted path. */
+  readonly edgeOfEach?: { readonly path: string; readonly isLast: boolean } | undefined;
   readonly isCount?: boolean;
   /** The caller needs one document for each value of the sort's only field, in any order. */
   readonly isDistinct?: boolean;
+  /** For a ring of a `$near`: its index, and the condition on its keys. */
+  readonly ring?: { readonly view: SortedView; readonly filter: Doc };
   /** Replaces the planner's choice. */
   readonly access?: IndexAccess | undefined;
 }
@@ -53,6 +61,8 @@ export interface IndexScan {
   readonly access: IndexAccess;
   /** If set, the pages have no rows, and count only matches. */
   readonly isCounted: boolean;
+  /** If set, the pages run against the sort, to find the last document of each group first. */
+  readonly isReversed: boolean;
   readonly pages: AsyncIterable<IndexPage>;
   /** The pages of the access's `unordered` branches. */
   readonly unorderedPages: () => AsyncIterable<IndexPage>;
@@ -81,8 +91,16 @@ const traitsOf = (view: SortedView): IndexTraits => knownTraits.get(view) ?? [];
 /** Undefined if no complete sorted index helps, or another kind of index helps more. */
 export async function openIndexScan(query: ScannedQuery, wanted: Wanted): Promise<IndexScan | undefined> {
   const { plan } = query;
-  if (plan === undefined || plan.key !== undefined || plan.isSearch) return undefined;
-  const planning = { views: plan.sortedViews, sort: wanted.sort, traitsOf, ...plan.request };
+  if (plan === undefined || plan.key !== undefined) return undefined;
+  const { ring } = wanted;
+  const planning = {
+    views: ring ? [ring.view] : plan.sortedViews,
+    sort: wanted.sort,
+    traitsOf,
+    ...plan.request,
+  };
+  const { near } = query.matcher;
+  if (near) conjunctionOf(ring?.filter ?? filterOfNear(plan.searchViews, near), planning.conjunction);
   // Each retry has learned of another trait, or of an index that is still being built.
   for (let round = 0; round < 8; round++) {
     const choice = await choose(query, planning, round === 0 ? wanted : { ...wanted, access: undefined });
@@ -109,6 +127,8 @@ async function choose(
   const mayReadAll = plan?.filter === undefined && !(isDistinct && query.options.filter.size > 0);
   const helps = (access: IndexAccess) => planning.isHinted || isNarrow(access) || mayReadAll;
   const accesses = candidatesOf(planning).filter(helps);
+  const searches = ({ views }: IndexAccess) => views.some(({ sorted }) => sorted.definition.derived);
+  if (plan?.isSearch && !accesses.some(searches)) return undefined;
   const [first] = accesses;
   if (first === undefined) return refreshTraits(query, planning);
   const shardKey = plan?.partitionKey && !planning.isHinted ? collection?.shardKey : undefined;
@@ -174,7 +194,7 @@ function shortcutsOf(query: ScannedQuery, access: IndexAccess, wanted: Wanted): 
   // A transaction has to learn which documents it has read.
   if (view === undefined || query.operation.transaction !== undefined) return {};
   if (wanted.isCount && isExact) return { rows: 'none' };
-  if (wanted.firstOfEach !== undefined) return { distinctParts: groupPartsOf(query, access, wanted) };
+  if (wanted.edgeOfEach !== undefined) return { distinctParts: groupPartsOf(query, access, wanted) };
   if (wanted.fields === undefined || views.length > 1 || query.plan?.confinesTo !== undefined) return {};
   const fields = filterFields(query.options.filter, wanted.fields);
   const parts = [...(fields ?? [''])].map((field) => view.index.fields.indexOf(field)).sort((a, b) => a - b);
@@ -203,10 +223,19 @@ function isLiteral(
 function groupPartsOf(query: ScannedQuery, access: IndexAccess, wanted: Wanted): number | undefined {
   const [view, other] = access.views;
   if (view === undefined || other !== undefined || !isLiteral(query, access, wanted)) return undefined;
-  const part = view.index.fields.indexOf(wanted.firstOfEach ?? '');
+  if (wanted.edgeOfEach?.isLast && access.orderedFields === 0) return undefined;
+  const part = view.index.fields.indexOf(wanted.edgeOfEach?.path ?? '');
   const isCollatedAlike = ['', query.options.context.collation?.name].includes(view.collationName ?? 'other');
   const hasWholeKeys = !traitsOf(view).some((bits) => bits & (TRAITS.cut | TRAITS.array));
   return part >= 0 && isCollatedAlike && hasWholeKeys ? part + 1 : undefined;
+}
+
+function backwards({ reverse, order = [], ...branch }: SortedBranch): SortedBranch {
+  return {
+    reverse: !reverse,
+    order: order.map(({ part, isFlipped }) => ({ part, isFlipped: !isFlipped })),
+    ...branch,
+  };
 }
 
 async function open(
@@ -217,8 +246,9 @@ async function open(
 ): Promise<IndexScan | ScanResult> {
   const shortcuts = shortcutsOf(query, access, wanted);
   const isCounted = shortcuts.rows === 'none';
+  const isReversed = wanted.edgeOfEach?.isLast === true && shortcuts.distinctParts !== undefined;
   const sorted: SortedRequest = {
-    branches: access.branches,
+    branches: isReversed ? access.branches.map(backwards) : access.branches,
     isMerged: access.orderedFields > 0 && access.branches.length > 1,
     assumed: assumedOf(access.views),
     skipped: access.mayRepeat ? [] : undefined,
@@ -227,7 +257,8 @@ async function open(
   const hasRuns =
     access.orderedFields > 0 && (access.orderedFields < (wanted.sort?.size ?? 0) || access.cutAt);
   const stopsEarly = wanted.sort === undefined || access.orderedFields > 0;
-  const expected = stopsEarly && wanted.limit !== undefined ? wanted.limit + (hasRuns ? 1 : 0) : undefined;
+  const taken = wanted.limit ?? wanted.expected;
+  const expected = stopsEarly && taken !== undefined ? taken + (hasRuns ? 1 : 0) : undefined;
   const maySkip = fallback === undefined && isLiteral(query, access, wanted);
   const skip = maySkip && (wanted.skip ?? 0) >= SKIP_MIN ? (wanted.skip as number) : 0;
   const sizes = pageSizes(expected && expected - skip, isCounted);
@@ -246,6 +277,7 @@ async function open(
   return {
     access,
     isCounted,
+    isReversed,
     fallback,
     pages: wanted.isDistinct && access.unordered.length > 0 ? chained(pages, unorderedPages()) : pages,
     unorderedPages,

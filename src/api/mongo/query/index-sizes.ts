@@ -2,6 +2,7 @@
 import { compileIndexingPolicy } from '../../../index/index.ts';
 import { normalizeContainer, searchPolicies } from '../../../resource/index.ts';
 import { containerBodyOf } from '../catalog/container-definition.ts';
+import { searchDefinitionsOf } from '../catalog/search-definition.ts';
 import { sortedViewsOf } from '../catalog/sorted-definition.ts';
 import type { Query } from './query.ts';
 
@@ -35,7 +36,7 @@ export async function indexSizes(all: Query, count: number): Promise<Map<string,
     const view = sortedViewsOf(collection).get(index);
     const body = containerBodyOf('sample', { ...collection, indexes: view ? [] : [index] });
     const definition = normalizeContainer({ ...body, partitionKey: { paths: ['/id'] } });
-    const sorted = view ? [view.sorted.definition] : [];
+    const sorted = view ? [view.sorted.definition] : searchDefinitionsOf(index);
     const indexer = compileIndexingPolicy(definition.indexingPolicy, searchPolicies(definition), sorted);
     let bytes = 0;
     for (const text of sample) {

@@ -2,7 +2,7 @@
 import { SortKeyEncoder } from '../../../index/index.ts';
 import { Binary, type Doc, doc, isDoc } from '../bson/index.ts';
 import { compileSort, type SortOrder } from '../match/index.ts';
-import { type Batches, runPipeline } from '../pipeline/index.ts';
+import { type Batches, runPlanned } from '../pipeline/index.ts';
 import { type IndexPage, type IndexScan, openIndexScan, type Wanted } from './index-scan.ts';
 import { sortKeyOf } from './key-bounds.ts';
 import type { Query } from './query.ts';
@@ -24,7 +24,7 @@ export function sortInMemory(
   limit?: number,
 ): Batches {
   const stages = [doc({ $sort: sort }), ...(limit === undefined ? [] : [doc({ $limit: limit })])];
-  return runPipeline(stages, input, stageContext(operation, options.context));
+  return runPlanned(stages, input, stageContext(operation, options.context));
 }
 
 /**

@@ -49,6 +49,9 @@ export interface KeyOperator {
   readonly operand: Value;
 }
 
+/** The planner's own operator, whose operand is intervals of sort keys. No filter of a client has it. */
+export const WITHIN_KEYS = '$_keys';
+
 /** Null, a missing value and an empty array. */
 export const NULL_KEYS: KeyIntervals = [pointOf(KEY_TAGS.undefined), pointOf(KEY_TAGS.null)];
 export const bracketOf = (tag: string): KeyInterval => [tag, textAfter(tag)];
@@ -68,6 +71,8 @@ export function sortKeyOf(value: Value, encoder: SortKeyEncoder): string {
 /** Undefined if the index cannot narrow the condition down. */
 export function keysOfCondition({ name, operand }: KeyOperator, target: KeyTarget): KeyBounds | undefined {
   switch (name) {
+    case WITHIN_KEYS:
+      return { intervals: operand as [string, string][], isExact: false };
     case '$eq':
       return equalTo(operand, target);
     case '$in':
@@ -126,7 +131,9 @@ function implicitly(value: Value, target: KeyTarget): KeyBounds | undefined {
 
 function anyOf(terms: readonly (KeyBounds | undefined)[]): KeyBounds | undefined {
   if (!terms.every((term) => term !== undefined)) return undefined;
-  const intervals = unionOf(terms.flatMap((term) => term.intervals));
+  const all: KeyInterval[] = [];
+  for (const term of terms) for (const interval of term.intervals) all.push(interval);
+  const intervals = unionOf(all);
   return { intervals, isExact: terms.every((term) => term.isExact) };
 }
 

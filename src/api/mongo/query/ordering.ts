@@ -1,5 +1,3 @@
-/** Orders a query's documents: by an index where its order equals BSON order, else by sorting. */
-import type { Filter } from '../../../resource/index.ts';
 import {
   type Doc,
   doc,
@@ -15,20 +13,18 @@ import {
 import { fieldPaths } from '../catalog/field-paths.ts';
 import { covers } from '../catalog/index-definition.ts';
 import { compileSort } from '../match/index.ts';
+import type { Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
+import type { Reshape } from '../projection/index.ts';
 import { firstEntryOf } from './hinted-range.ts';
 import { hasBsonOrder } from './index-order.ts';
 import { openIndexScan, pagesBackwards, type Wanted } from './index-scan.ts';
 import { sortedByIndex, sortInMemory, sortMatches, sortRuns } from './index-sort.ts';
-import { allOf } from './lowering.ts';
+import { nearestFirst } from './nearest-first.ts';
 import type { Query } from './query.ts';
-import { lowerCircle, RADIUS_METERS_MAX } from './search-lowering.ts';
-
-const FIRST_RING_METERS = 500;
-const RING_GROWTH = 8;
 
 /** What the caller does not read of the results. */
-type Use = Pick<Wanted, 'fields' | 'skip' | 'firstOfEach'>;
+type Use = Pick<Wanted, 'fields' | 'skip' | 'edgeOfEach' | 'expected'>;
 
 /**
  * The query's documents in order. Only the first `limit` are guaranteed, so the caller must stop there.
@@ -39,7 +35,8 @@ export function ordered(query: Query, sort: Doc | undefined, limit?: number, use
     compileSort(sort, context);
     return bySort(query, sort, limit, { ...use, fields: use.fields && [...use.fields, ...sort.keys()] });
   }
-  if (query.matcher.near !== undefined) return byDistance(query, query.matcher.near, limit);
+  if (query.matcher.near !== undefined)
+    return nearestFirst(query, query.matcher.near, limit, limit ?? use.expected);
   const natural = sort?.get('$natural') ?? (isDoc(hint) ? hint.get('$natural') : undefined);
   const { options, indexes = [] } = query.collection ?? {};
   // The natural order of a clustered collection is that of `_id`.
@@ -50,8 +47,12 @@ export function ordered(query: Query, sort: Doc | undefined, limit?: number, use
   if (!isDescending(natural)) return query.byPaths(limit);
   if (query.collection && query.plan?.key === undefined)
     return query.documentsOf(pagesBackwards(query, limit));
+  return reversed(query, query.byPaths(), limit);
+}
+
+function reversed(query: Query, input: Batches, limit?: number): Batches {
   let position = 0;
-  return byRank(query, query.byPaths(), () => position--, limit);
+  return byRank(query, input, () => position--, limit);
 }
 
 /**
@@ -91,31 +92,6 @@ async function* byRank(
     yield batch.map((pair) => pair.get('document') as Doc);
 }
 
-/** Searches in growing rings, so that the nearest few cost the same in a collection of any size. */
-async function* byDistance(
-  query: Query,
-  measure: { distance(document: Doc): number },
-  limit?: number,
-): Batches {
-  const { near, filter } = query.plan ?? {};
-  for (let inner = -1, meters = FIRST_RING_METERS; ; inner = meters, meters *= RING_GROWTH) {
-    const isLast = near === undefined || meters >= Math.min(near.circle.meters, RADIUS_METERS_MAX);
-    const scan = isLast
-      ? {}
-      : { filter: narrowed(filter, lowerCircle(near.paths, { ...near.circle, meters })) };
-    const inRing = (document: Doc) => {
-      const distance = measure.distance(document);
-      return distance > inner && (isLast || distance <= meters) ? distance : undefined;
-    };
-    yield* byRank(query, query.byPaths(undefined, scan), inRing, limit);
-    if (isLast) return;
-  }
-}
-
-function narrowed(filter: Filter | undefined, condition: Filter): Filter {
-  return filter === undefined ? condition : allOf([filter, condition]);
-}
-
 async function* bySort(query: Query, sort: Doc, limit: number | undefined, use: Use): Batches {
   const { plan, options } = query;
   const wanted = { ...use, sort, limit };
@@ -127,6 +103,7 @@ async function* bySort(query: Query, sort: Doc, limit: number | undefined, use: 
     isEligible && plan ? [...plan.used, ...plan.pathIndexes].find((one) => covers(one, field)) : undefined;
   const paths = index && fieldPaths(field);
   if (isEligible) query.stats.sortField = field;
+  if (scan?.isReversed) return yield* reversed(query, query.resultsOf(scan));
   if (scan !== undefined) return yield* sortedByIndex(query, scan, wanted);
   if (!index || !paths || !(await hasBsonOrder(query, paths))) return yield* sortMatches(query, wanted);
   if (!plan?.used.includes(index)) plan?.used.push(index);
@@ -138,18 +115,20 @@ async function* bySort(query: Query, sort: Doc, limit: number | undefined, use: 
   yield* sortRuns(query, query.byPaths(limit && limit + 1, { order, filter }), wanted, indexedValue);
 }
 
-/** Applies `skip` and `limit`, then `transform`. */
-export async function* sliced(
-  input: Batches,
-  skip: number,
-  limit = Infinity,
-  transform?: (document: Doc) => Doc,
-): Batches {
+export async function* sliced(input: Batches, skip: number, limit = Infinity): Batches {
   let position = 0;
   for await (const batch of input) {
-    const kept = batch.slice(Math.max(0, skip - position), skip + limit - position);
-    yield transform === undefined ? kept : kept.map((document) => transform(document));
+    yield batch.slice(Math.max(0, skip - position), skip + limit - position);
     position += batch.length;
     if (position >= skip + limit) return;
   }
+}
+
+/** Applies the projection of a `find`, if it has one. */
+export function projected(input: Batches, { evaluator }: Operation, project: Reshape | undefined): Batches {
+  return project === undefined ? input : mapped(input, (batch) => evaluator.map(project, batch));
+}
+
+async function* mapped(input: Batches, change: (batch: Doc[]) => Promise<Doc[]>): Batches {
+  for await (const batch of input) yield await change(batch);
 }

@@ -7,13 +7,9 @@ import { collationOf } from '../catalog/sorted-definition.ts';
 import type { Context } from '../expression/index.ts';
 import type { Operation } from '../operation.ts';
 import type { PipelineContext } from '../pipeline/index.ts';
-import { planVectorSearch } from '../vectors/vector-search.ts';
-import { readView } from '../views/joined-view.ts';
-import { resolveView } from '../views/resolve-view.ts';
 import { insertDocument, modifyDocument, withId } from '../write/documents.ts';
 import { replaceAll } from '../write/output.ts';
-import { ordered, sliced } from './ordering.ts';
-import { Query } from './query.ts';
+import { openSource } from './joined-source.ts';
 import { stageContext } from './stage-context.ts';
 
 export function pipelineContext(operation: Operation, context: Context): PipelineContext {
@@ -31,26 +27,7 @@ export function pipelineContext(operation: Operation, context: Context): Pipelin
   let creation: Promise<unknown> | undefined;
   return {
     ...stageContext(operation, context),
-    read: (container, filter, database = operation.database, narrowing = undefined) => {
-      const path = { database, container };
-      const view = resolveView(catalog, path);
-      if (view !== undefined)
-        return readView(operation, view, filter, (inner) => pipelineContext(operation, inner));
-      const { variables = context.variables, sort, limit } = narrowing ?? {};
-      const options = { filter: narrowing?.filter ?? filter, context: { ...context, variables } };
-      return sliced(
-        ordered(new Query(operation, catalog.findUnparked(path), options), sort, limit),
-        0,
-        limit,
-      );
-    },
-    searchIn: ({ database = operation.database, collection: container }, stage) =>
-      planVectorSearch(operation, catalog.findUnparked({ database, container }), stage).results,
-    geoFieldOf: ({ database = operation.database, collection: container }) => {
-      const path = { database, container };
-      const source = resolveView(catalog, path)?.source ?? catalog.findAny(path);
-      return source?.indexes.flatMap(({ geoFields }) => geoFields)[0];
-    },
+    open: (target, outer) => openSource(operation, target, outer),
     replaceAll: (target, input, timeseries) => replaceAll(operation, outputOf(target), input, timeseries),
     canMergeOn: ({ database = operation.database, collection: container }, fields) =>
       areUnique(catalog.findAny({ database, container }), fields, context) ||

@@ -14,19 +14,23 @@ import {
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import { type FieldPaths, fieldPaths } from '../catalog/field-paths.ts';
 import { covers, findIndex, ID_INDEX, type Index } from '../catalog/index-definition.ts';
+import { type SearchView, searchViewsOf } from '../catalog/search-definition.ts';
 import { type SortedView, sortedViewsOf } from '../catalog/sorted-definition.ts';
 import type { Context } from '../expression/index.ts';
 import { conjunctionOf, withImplied } from './conditions.ts';
 import { type KeyLimits, rangeOfLimits } from './hinted-range.ts';
 import type { AccessRequest } from './index-access.ts';
 import { allOf, anyOf, conjunctsOf, lowerField, type Operator, scalarOf } from './lowering.ts';
-import { type Circle, circleOf, lowerCircle, lowerText, RADIUS_METERS_MAX } from './search-lowering.ts';
+import { withSearchKeys } from './search-bounds.ts';
+import { circleOf, lowerCircle, lowerText, RADIUS_METERS_MAX } from './search-lowering.ts';
 
 export class Plan {
   /** The indexes that the plan may use. */
   readonly usable: readonly Index[];
   /** The usable indexes that are sorted indexes; `openIndexScan` chooses among them. */
   readonly sortedViews: SortedView[] = [];
+  /** Those among them that hold the terms or cells of a text or geospatial index. */
+  readonly searchViews: readonly SearchView[];
   /** The other usable indexes. `filter` reads them through the engine's inverted index. */
   readonly pathIndexes: Index[] = [];
   readonly hinted: SortedView | undefined;
@@ -41,8 +45,6 @@ export class Plan {
   /** Set if the filter names one document. */
   readonly key: DocumentKey | undefined;
   readonly filter: Filter | undefined;
-  /** Set for `$near` a GeoJSON point. */
-  near: { readonly paths: FieldPaths; readonly circle: Circle } | undefined;
   readonly #isCollated: boolean;
   readonly #conjuncts: Map<string, Operator[]>;
   readonly #implied: Doc;
@@ -59,6 +61,10 @@ export class Plan {
       if (view?.isStored) this.sortedViews.push(view);
       else this.pathIndexes.push(index);
     }
+    this.searchViews = searchViewsOf(collection).filter(
+      ({ index, isStored }) => isStored && this.usable.some(({ name }) => name === index.name),
+    );
+    this.sortedViews.push(...this.searchViews);
     const hinted = isHint(hint) ? views.get(this.usable[0] as Index) : undefined;
     this.hinted = hinted;
     this.within = rangeOfLimits(options, hinted);
@@ -79,7 +85,7 @@ export class Plan {
     } else this.filter = this.#lower(conjuncts);
   }
 
-  /** Whether a text or geospatial index finds the documents. */
+  /** Whether `filter` searches the engine's full-text or spatial index. */
   get isSearch(): boolean {
     return this.used.some(({ weights, geoFields }) => weights !== undefined || geoFields.length > 0);
   }
@@ -99,7 +105,7 @@ export class Plan {
   /** The query's conditions, in the form that the planner of sorted indexes takes. */
   get request(): Omit<AccessRequest, 'sort'> {
     return {
-      conjunction: conjunctionOf(this.#implied),
+      conjunction: conjunctionOf(withSearchKeys(this.#implied, this.searchViews)),
       collationName: this.#collationName,
       isHinted: this.hinted !== undefined,
       within: this.within,
@@ -175,7 +181,6 @@ export class Plan {
     const circle = index && circleOf(operator);
     const paths = circle && fieldPaths(field);
     if (!index || !circle || !paths) return undefined;
-    if (isNear) this.near = this.#use(index, { paths, circle });
     return circle.meters <= RADIUS_METERS_MAX ? this.#use(index, lowerCircle(paths, circle)) : undefined;
   }
 

@@ -30,6 +30,8 @@ const PAGE_ITEMS_MAX = 1024;
 const SLICE_ITEMS = 128;
 /** Rows matched between two pauses. Building a document costs several times as much as rejecting a row. */
 const PIECE_ITEMS = { rejected: 32, built: 8 };
+/** The query may yield after each row of this size. */
+const LARGE_ROW_BYTES = 8_192;
 /** What a value from a column counts toward the memory of a cursor. */
 const COLUMN_VALUE_BYTES = 32;
 
@@ -189,7 +191,7 @@ export class Query {
     if (columns === undefined) return yield* this.#match(this.#rows(FIRST_PAGE_ITEMS, {}), fields);
     const convert = (item: JsonObject, isWhole: boolean) => {
       const document = isWhole ? fromItem(item, this.options.fields) : fromProperties(item);
-      return matcher.test(document) ? document : null;
+      return matcher.mayBeSlow || matcher.test(document) ? document : null;
     };
     for await (const page of this.pages(PAGE_ITEMS_MAX, { columns })) {
       this.#note(page);
@@ -200,7 +202,7 @@ export class Query {
       for (const row of page.rows) operation.work.matchedBytes += row.length;
       for (const batch of mapScanPage(page, convert)) {
         operation.work.matchedBytes += batch.length * columns.paths.length * COLUMN_VALUE_BYTES;
-        yield batch;
+        yield matcher.mayBeSlow ? await operation.evaluator.filter(matcher.test, batch) : batch;
         await operation.pause();
       }
     }
@@ -347,7 +349,8 @@ export class Query {
   async #inPieces<T>(rows: readonly Buffer[], matcher: RowMatcher, keep: Keep<T>): Promise<T[]> {
     const kept: T[] = [];
     for (let at = 0, length = PIECE_ITEMS.rejected / 2; at < rows.length; ) {
-      const found = this.#matching(rows.slice(at, at + length), matcher, keep);
+      const piece = this.#matching(rows.slice(at, at + length), matcher, keep);
+      const found: T[] = piece instanceof Promise ? await piece : piece;
       kept.push(...found);
       at += length;
       length = matcher.buildsWhole && 2 * found.length > length ? PIECE_ITEMS.built : PIECE_ITEMS.rejected;
@@ -363,6 +366,8 @@ export class Query {
     // A document that is read by its key nearly always matches.
     const tested = plan?.key ? undefined : filterFields(options.filter, []);
     let kept: TopFields = tested && paths ? topFieldsOf(paths) : options.fields;
+    // A search by distance tells documents apart by their keys.
+    if (matcher.near && kept) kept = topFieldsOf([...kept, '_id', this.collection?.shardKey ?? '_id']);
     // A transaction notes the key of each document that it reads.
     if (operation.transaction && !options.isOnlySent) kept = undefined;
     // While a hinted index is being built, its fields order the documents.
@@ -370,16 +375,19 @@ export class Query {
     return new RowMatcher(matcher, tested && topFieldsOf(tested), kept);
   }
 
-  #matching<T>(rows: readonly Buffer[], matcher: RowMatcher, keep: Keep<T>): T[] {
+  #matching<T>(rows: readonly Buffer[], matcher: RowMatcher, keep: Keep<T>): T[] | Promise<T[]> {
     const { operation, collection } = this;
     const kept: T[] = [];
-    matcher.match(rows, (document, row) => {
+    const take = (document: Doc, row: Buffer): void => {
       if (collection) operation.transaction?.noteRead({ collection, key: collection.keyOf(document) });
       operation.work.matchedBytes += row.length;
       kept.push(keep(this.options.isOnlySent ? withItem(document, row) : document, row));
-    });
-    this.stats.matched += kept.length;
+      this.stats.matched++;
+    };
     if (operation.services.slowLog?.costs) this.stats.sample ??= rows.slice(0, SAMPLED_ROWS);
+    if (this.matcher.mayBeSlow || (rows.length > 1 && rows.some((row) => row.length > LARGE_ROW_BYTES)))
+      return matcher.matchSlowly(rows, operation.evaluator, take).then(() => kept);
+    matcher.match(rows, take);
     return kept;
   }
 }

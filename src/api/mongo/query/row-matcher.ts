@@ -1,7 +1,11 @@
 /** Tests stored items against a filter, and decodes no more of them than the filter and the caller read. */
 import { FieldExtractor } from '../../../base/index.ts';
 import { ANNOTATION, type Doc, fromItem, fromItemText, itemPath } from '../bson/index.ts';
+import type { Evaluator } from '../expression/index.ts';
 import type { Matcher } from '../match/index.ts';
+
+/** The work of decoding and testing one byte of a row. */
+const ROW_BYTE_WORK = 4;
 
 /** Top-level fields; undefined for all. */
 export type TopFields = ReadonlySet<string> | undefined;
@@ -84,5 +88,21 @@ export class RowMatcher {
     }
     // A shared decoder must not keep the rows in memory.
     this.#tested.expect([]);
+  }
+
+  /** Like `match`, for a filter whose tests may have to yield. */
+  async matchSlowly(
+    rows: readonly Buffer[],
+    evaluator: Evaluator,
+    take: (document: Doc, row: Buffer) => void,
+  ): Promise<void> {
+    if (this.#tested !== idDecoder) this.#tested.expect(rows);
+    for (const row of rows) {
+      const document = this.#tested.decode(row);
+      evaluator.budget.add(ROW_BYTE_WORK * row.length);
+      const isMatch = evaluator.run(this.#matcher.test, document);
+      if (isMatch instanceof Promise ? await isMatch : isMatch)
+        take(this.#kept?.decode(row) ?? document, row);
+    }
   }
 }

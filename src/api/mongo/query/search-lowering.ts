@@ -1,4 +1,7 @@
-/** Lowers `$text` and the geospatial operators to the engine's full-text and spatial indexes. */
+/**
+ * Lowers `$text` and the geospatial operators to the engine's full-text and spatial indexes. These serve
+ * until the sorted index of catalog/search-definition.ts is built, as after an upgrade.
+ */
 import { isJsonObject, type Json } from '../../../base/index.ts';
 import type { Filter } from '../../../resource/index.ts';
 import { isDoc, isNumeric, jsonOf, toNumber } from '../bson/index.ts';
@@ -17,7 +20,7 @@ export const RADIUS_METERS_MAX = 5_000_000;
 type Position = [longitude: number, latitude: number];
 
 /** A circle that contains all matching points. */
-export interface Circle {
+interface Circle {
   readonly center: Position;
   readonly meters: number;
 }

@@ -21,6 +21,7 @@ export function stageContext(operation: Operation, context: Context): PipelineCo
     // Only a stage that can spill follows the memory budget: another would fail.
     stageBytesMax: stageBytesMax ?? (allowsDiskUse && spillFolder ? memoryCap('stage') : undefined),
     allowsDiskUse,
-    read: () => assert(false, 'these stages read no collection') as never,
+    evaluator: operation.evaluator,
+    open: () => assert(false, 'these stages read no collection') as never,
   };
 }

@@ -15,7 +15,7 @@ import {
   type Value,
   withTimestamps,
 } from '../bson/index.ts';
-import { type Context, splitPath } from '../expression/index.ts';
+import { type Context, isRandom, keptAcrossAttempts, splitPath } from '../expression/index.ts';
 import { isOperatorDoc, type Matcher } from '../match/index.ts';
 import { compileReshapes, type Reshape } from '../projection/index.ts';
 import { isReportedAsUpdate } from './description.ts';
@@ -134,14 +134,11 @@ function wholeUpdater(
   compile: (context: Context) => Reshape,
 ): Updater {
   const kind = Array.isArray(update) ? 'pipeline' : 'replacement';
-  const drawn: number[] = [];
-  const random = (): number => {
-    const draw = context.random();
-    drawn.push(draw);
-    return draw;
-  };
-  const reshape = compile(kind === 'pipeline' ? { ...context, random } : context);
-  const run = (original: Doc): Doc =>
+  const isDrawing = kind === 'pipeline' && isRandom(update);
+  const plain = compile(context);
+  const recording = (draws: number[]): Reshape =>
+    compile({ ...context, random: () => draws[draws.push(context.random()) - 1] as number });
+  const run = (original: Doc, reshape = plain): Doc =>
     checked(
       original,
       withId(reshape(original), () => original.get('_id')),
@@ -149,9 +146,9 @@ function wholeUpdater(
   return {
     kind,
     apply(original) {
-      drawn.length = 0;
-      const result = run(original);
-      const draws = drawn.slice();
+      // A repeated step does not draw its numbers again.
+      const draws = isDrawing ? keptAcrossAttempts<number[]>(update, []) : [];
+      const result = run(original, isDrawing ? recording(draws) : plain);
       const isUpdate = kind === 'pipeline' && isReportedAsUpdate(original, result);
       return {
         doc: result,

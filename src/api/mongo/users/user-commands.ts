@@ -146,7 +146,7 @@ async function dropUsers(operation: Operation): Promise<Doc> {
   return doc({ n });
 }
 
-function usersInfo(operation: Operation): Doc {
+async function usersInfo(operation: Operation): Promise<Doc> {
   const access = mongoAccessOf(operation.services.engine.account);
   const given = operation.value('usersInfo') ?? 1;
   const isForAll = isDoc(given) && given.has('forAllDBs');
@@ -164,7 +164,10 @@ function usersInfo(operation: Operation): Doc {
   }
   const matcher = compileFilter(operation.document('filter') ?? doc(), operation.contextFor(undefined));
   return doc({
-    users: users.map((one) => shownUser(operation, access, one)).filter((one) => matcher.test(one)),
+    users: await operation.evaluator.filter(
+      matcher.test,
+      users.map((one) => shownUser(operation, access, one)),
+    ),
   });
 }
 

@@ -1,6 +1,7 @@
 /** A view is an empty container whose options name a source and a pipeline. */
 import {
   type Doc,
+  doc,
   expandCollation,
   firstName,
   isDoc,
@@ -13,6 +14,7 @@ import type { Collection, ViewDefinition } from '../catalog/collection.ts';
 import { type Namespace, nameOf } from '../catalog/namespace.ts';
 
 const DEPTH_MAX = 20;
+const JOINS = ['$lookup', '$graphLookup', '$unionWith'];
 
 /** A view as one pipeline over a collection. */
 export interface ResolvedView {
@@ -80,10 +82,26 @@ export function sourcesOf(stages: MaybeValue | readonly Doc[], database: string)
     const spec = stage.get(name);
     if (name === '$facet' && isDoc(spec))
       return [...spec.values()].flatMap((one) => sourcesOf(one, database));
-    if (!['$lookup', '$graphLookup', '$unionWith'].includes(name)) return [];
+    if (!JOINS.includes(name)) return [];
     const from = isDoc(spec) ? (spec.get('from') ?? spec.get('coll')) : spec;
     const [db, container] = isDoc(from) ? [from.get('db'), from.get('coll')] : [database, from];
     const own = typeof container === 'string' ? [{ database: String(db ?? database), container }] : [];
     return [...own, ...sourcesOf(isDoc(spec) ? spec.get('pipeline') : undefined, database)];
+  });
+}
+
+/** The valid stages of a view, in a form that reads the same collections from any other database. */
+export function qualified(stages: readonly Doc[], database: string): Doc[] {
+  return stages.map((stage) => {
+    const name = firstName(stage);
+    if (name !== '$facet' && !JOINS.includes(name)) return stage;
+    const given = stage.get(name);
+    const spec = isDoc(given) ? new Map(given) : doc({ coll: given });
+    for (const [field, value] of spec) {
+      if (name === '$facet' || field === 'pipeline') spec.set(field, qualified(value as Doc[], database));
+      else if (field === 'from' || field === 'coll')
+        spec.set(field, new Map([['db', database], ...(isDoc(value) ? value : doc({ coll: value }))]));
+    }
+    return doc().set(name, spec);
   });
 }

@@ -3,8 +3,9 @@ import { type Doc, doc, MongoError } from '../bson/index.ts';
 import type { Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
 import { compileProjection } from '../projection/index.ts';
-import { type Aggregation, planAggregation } from '../query/aggregation.ts';
-import { sliced } from '../query/ordering.ts';
+import { planAggregation } from '../query/aggregation.ts';
+import { projected } from '../query/ordering.ts';
+import type { Aggregation } from '../query/pipeline-plan.ts';
 import { isSameCollation, type ResolvedView, resolveView } from './resolve-view.ts';
 
 /** The view that the command names, if it names one. The command then has the view's collation. */
@@ -47,7 +48,7 @@ export function findInView(operation: Operation, view: ResolvedView): Batches {
   if (!projection?.size) return results;
   if ([...projection.keys()].some((path) => path.endsWith('.$')))
     throw new MongoError(16410, 'A positional projection is not supported on a view');
-  return sliced(results, 0, Infinity, compileProjection(projection, query.options.context));
+  return projected(results, operation, compileProjection(projection, query.options.context));
 }
 
 export async function countInView(operation: Operation, view: ResolvedView): Promise<number> {

@@ -34,6 +34,7 @@ import { storedEdits } from './merge-edits.ts';
 import { throughOverload } from './overload.ts';
 import { isLogged, type RetryableStatement, recordAttempt } from './retry.ts';
 import { checkSearchKeys } from './search-indexes.ts';
+import { decidedInSlices } from './slow-decision.ts';
 import { warnOfInvalid } from './validation-warnings.ts';
 
 export interface NewVersion {
@@ -231,19 +232,25 @@ export async function modifyDocument(
     return changeOf(operation, collection, decision, current, transaction ? 'transaction' : guard);
   };
   if (transaction !== undefined)
-    return transaction.modify(operation, { collection, key }, (current) => [changeFor(current), written]);
+    return decidedInSlices(operation.evaluator, changeFor, (attempt) =>
+      transaction.modify(operation, { collection, key }, (current) => [attempt(current), written]),
+    );
   try {
     const place = operation.stamped(collection, collection.target(key, retry?.key));
     const target =
       retry?.claim === undefined && !findsHidden ? place : { ...place, claim: retry?.claim, findsHidden };
     let hasLogged = false;
-    const head = await throughOverload(operation, () =>
-      services.engine.items.modify(target, (item) => {
-        const current = item && (decoder?.decode(item.body) ?? fromItemText(item.body.toString()));
-        const change = changeFor(current);
-        hasLogged = isLogged(change);
-        return retry?.withResult(change, key.partitionKey, current, written) ?? change;
-      }),
+    const recordedChangeFor = (current: Doc | undefined): Change => {
+      const change = changeFor(current);
+      hasLogged = isLogged(change);
+      return retry?.withResult(change, key.partitionKey, current, written) ?? change;
+    };
+    const head = await decidedInSlices(operation.evaluator, recordedChangeFor, (attempt) =>
+      throughOverload(operation, () =>
+        services.engine.items.modify(target, (item) =>
+          attempt(item && (decoder?.decode(item.body) ?? fromItemText(item.body.toString()))),
+        ),
+      ),
     );
     recordAttempt(operation, target, head);
     if (retry?.key.owesWitnesses && hasLogged)

@@ -16,6 +16,7 @@ import { duplicateKey } from './duplicate-key.ts';
 import { decodePositions } from './inserted-positions.ts';
 import { OrderedInsert } from './ordered-insert.ts';
 import { earlierAttempt, RetryableStatement } from './retry.ts';
+import { ifQuick } from './slow-decision.ts';
 import { WriteBatch } from './write-batch.ts';
 
 /** Blocks of 16 make a document cost a third more, and blocks of 256 save nothing. */
@@ -67,5 +68,5 @@ function pointInsertOf(operation: Operation, collection: Collection, given: Doc)
     if (body !== undefined) throw duplicateKey(collection, document);
     return { change: putOf(operation, collection, { document }), document, result: undefined };
   };
-  return { key: collection.keyOf(document), decide };
+  return { key: collection.keyOf(document), decide: (body) => ifQuick(operation.evaluator, decide, body) };
 }

@@ -171,7 +171,11 @@ export async function upsert(query: Query, updater: Updater, selection: Selectio
   const { catalog, newObjectId } = operation.services;
   let after: Doc;
   try {
-    after = withId(operation, updater.upsert(options.filter, newObjectId));
+    const made = operation.evaluator.runAtOnce(
+      (filter) => updater.upsert(filter, newObjectId),
+      options.filter,
+    );
+    after = withId(operation, made instanceof Promise ? await made : made);
   } catch (error) {
     // After a joint search, only the insert would have found the record of an earlier attempt.
     if (isAbsent && query.collection) await selection.retry?.requireFirstAttempt(query.collection);

@@ -22,6 +22,7 @@ import { type Insertion, insertInto } from './documents.ts';
 import { decodePositions, encodePositions } from './inserted-positions.ts';
 import { throughOverload } from './overload.ts';
 import { earlierAttempt, RetryableStatement, recordAttempt } from './retry.ts';
+import { ifQuick } from './slow-decision.ts';
 import type { WriteBatch } from './write-batch.ts';
 
 const WINDOW_DOCUMENTS = 512;
@@ -78,6 +79,8 @@ export class OrderedInsert {
   async run(): Promise<void> {
     try {
       while (this.#advance() < this.#batch.statements.length) {
+        const first = this.#operation.evaluator.runAtOnce((at) => this.#entryAt(at), this.#start);
+        if (first instanceof Promise) await first;
         const window = this.#window();
         await this.#commit(window).catch((error: unknown) => this.#recover(window, error));
         await this.#operation.pause();
@@ -133,7 +136,9 @@ export class OrderedInsert {
       for (let at = this.#start, end = this.#end, bytes = 0; at < end && bytes < WINDOW_BYTES; at++) {
         // An earlier attempt on a node of cluster version 1 may have left gaps.
         if (this.#batch.results.has(at)) continue;
-        const entry = this.#entryAt(at);
+        const entry = ifQuick(this.#operation.evaluator, (position) => this.#entryAt(position), at);
+        // A document whose validation takes long begins the next window.
+        if (entry === undefined) break;
         const partition = partitionOfKey(record, entry.key.partitionKey);
         const shard = shardOf(record, partition);
         if (ranges.add(partition.id).size > WINDOW_RANGES) break;

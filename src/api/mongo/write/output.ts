@@ -168,7 +168,8 @@ async function* chunksOf(
   for await (const batch of input) {
     for (const given of batch) {
       const document = withId(operation, given);
-      const change = putOf(operation, collection, { document });
+      const put = operation.evaluator.run((version) => putOf(operation, collection, version), { document });
+      const change = put instanceof Promise ? await put : put;
       chunk.push({ key: collection.keyOf(document), document, change });
       bytes += change.body.length + CHANGE_BYTES;
       if (bytes < CHUNK_BYTES) continue;

@@ -17,6 +17,7 @@ import { duplicateKey } from './duplicate-key.ts';
 import { isEquality, namesId } from './independence.ts';
 import { conditionOf, decisionOf } from './matches.ts';
 import { upsertOperators } from './merge-edits.ts';
+import { ifQuick } from './slow-decision.ts';
 
 /** The result of a statement of `update` or `delete`. */
 export interface Counts {
@@ -64,7 +65,7 @@ export function pointWriteOf(
     const change = changeOf(operation, collection, decisionOf(query, update), current, conditionOf(query));
     return { change, document: update.doc, result: { matched: 1, modified: Number(update.isModified) } };
   };
-  return { key, decide };
+  return { key, decide: (body) => ifQuick(operation.evaluator, decide, body) };
 }
 
 /** The unique index that may guard an upsert. */
@@ -89,7 +90,9 @@ export function guessOf(
   onMiss: () => void,
 ): PointWrite<Counts> | undefined {
   const { collection, options } = query;
-  const document = upserted(query, updater);
+  const { evaluator } = query.operation;
+  const document = ifQuick(evaluator, (own) => upserted(own, updater), query);
+  if (document === undefined) return undefined;
   // A document has no field with the name of a dotted path.
   const isFixed = (field: string): boolean => {
     const [wanted, given] = [options.filter.get(field), document.get(field)];
@@ -100,7 +103,7 @@ export function guessOf(
     if (body !== undefined) throw duplicateKey(collection, document);
     return insertionOf(query, collection, updater, document);
   };
-  return { key: collection.keyOf(document), decide, onMiss };
+  return { key: collection.keyOf(document), decide: (body) => ifQuick(evaluator, decide, body), onMiss };
 }
 
 function upserted({ operation, options }: Query, updater: Updater): Doc {

@@ -216,7 +216,7 @@ test('an unknown language is the default of the index, and only --strict refuses
   expect(await search('unknown', 'connection')).toEqual([0, 1]);
   await regions.run(2000);
   // A region reads the settings when it gets its first client.
-  options.settings = { strict: true };
+  options.settings.strict = true;
   const strict = await regions.until(connectMongo(endpoint('B')));
   for (const [at, code] of [17262, 17261].entries()) {
     const insertion = strict.run({ insert: 'unknown', documents: [{ ...documents[at], _id: 2 }] });

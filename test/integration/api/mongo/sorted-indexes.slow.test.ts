@@ -348,7 +348,8 @@ test('a text index of an earlier release scans for other languages, and is compl
   const body = containerBodyOf('c', new Collection(PATH, record()));
   const policy = body.indexingPolicy;
   policy.includedPaths = policy.includedPaths.filter(({ path }) => path !== '/language/?');
-  await regions.until(engine.resources.replaceContainer(PATH, body, undefined, record().definition.model));
+  const model = containerModelOf(new Collection(PATH, record()), {});
+  await regions.until(engine.resources.replaceContainer(PATH, body, undefined, model));
   const query = { filter: { $text: { $search: 'gat' } } };
   expect([await ids(query), await examined(query)]).toEqual([[0], 3]);
   await regions.run(60_000);

@@ -1,4 +1,4 @@
-/** Moves the conditions of later `$match` stages to the front of a pipeline, where indexes can serve them. */
+/** Traces fields back through a stage, and restates conditions in terms of its input. */
 import {
   type Doc,
   doc,
@@ -7,11 +7,17 @@ import {
   isNumeric,
   isTruthy,
   type MaybeValue,
+  Regex,
   type Value,
+  valueAtPath,
 } from '../bson/index.ts';
+import { isOperatorDoc } from '../match/index.ts';
 
-/** Maps a dotted path to the one that has the same value earlier in the pipeline; undefined if none has. */
-type Origin = (path: string) => string | undefined;
+/**
+ * Maps a dotted path to the one that has the same value before a stage; undefined if none has. `condition` is
+ * what a filter asks of the path, and absent for a path in an expression or a sort.
+ */
+type Origin = (path: string, condition?: Value) => string | undefined;
 
 /** These operators of `$expr` fail on no document, so they may also see those that a stage would drop. */
 const TOTAL_OPERATORS = ['$eq', '$ne', '$gt', '$gte', '$lt', '$lte', '$and', '$or', '$not'];
@@ -19,7 +25,7 @@ const TOTAL_OPERATORS = ['$eq', '$ne', '$gt', '$gte', '$lt', '$lte', '$and', '$o
 const rootOf = (path: MaybeValue): string | undefined =>
   typeof path === 'string' ? path.replace(/^\$/, '').split('.')[0] : undefined;
 const isFlag = (value: MaybeValue): boolean => typeof value === 'boolean' || isNumeric(value);
-const isExcluding = (value: Value): boolean =>
+export const isExcluding = (value: Value): boolean =>
   isDoc(value)
     ? [...value].every(([name, one]) => name[0] !== '$' && isExcluding(one))
     : isFlag(value) && !isTruthy(value);
@@ -30,10 +36,10 @@ function sourceOf(stage: Doc, field: string): string | undefined {
   const spec = stage.get(name ?? '');
   const unless = (paths: Iterable<MaybeValue>) =>
     [...paths].some((path) => rootOf(path) === field) ? undefined : field;
-  if (name === '$match' || name === '$sort') return field;
   if (name === '$unset') return unless([spec].flat());
   if (!isDoc(spec)) return name === '$unwind' ? unless([spec]) : undefined;
-  if (name === '$lookup' || name === '$graphLookup') return unless([spec.get('as')]);
+  if (name === '$lookup' || name === '$graphLookup')
+    return unless([spec.get('as'), valueAtPath(spec, ['unwinding', 'includeArrayIndex'])]);
   if (name === '$unwind') return unless([spec.get('path'), spec.get('includeArrayIndex')]);
   if (name !== '$addFields' && name !== '$set' && name !== '$project') return undefined;
   const own = spec.get(field);
@@ -44,11 +50,32 @@ function sourceOf(stage: Doc, field: string): string | undefined {
   return field === '_id' || isExcluding(spec) ? unless(spec.keys()) : undefined;
 }
 
-function originBefore(stages: readonly Doc[]): Origin {
+export function originBefore(stage: Doc): Origin {
   return (path) => {
-    const [first, ...rest] = path.split('.');
-    const source = stages.reduceRight((field, stage) => field && sourceOf(stage, field), first);
+    const [first = '', ...rest] = path.split('.');
+    const source = sourceOf(stage, first);
     return source ? [source, ...rest].join('.') : undefined;
+  };
+}
+
+/**
+ * Whether a condition cannot tell apart values that share a group, such as 1 and 1.0, or null and missing.
+ */
+function isComparison(condition: Value): boolean {
+  const isValue = (operand: Value): boolean => ![operand].flat().some((one) => one instanceof Regex);
+  if (!isOperatorDoc(condition)) return isValue(condition);
+  return [...(condition as Doc)].every(
+    ([name, one]) => /^\$(eq|ne|n?in|[gl]te?)$/.test(name) && isValue(one),
+  );
+}
+
+/** The origin of a group's key, or of a part of it, if that is a top-level field. */
+export function originBeforeGroup(group: Doc): Origin {
+  return (path, condition) => {
+    if (condition === undefined || !/^_id(\.[^$]*)?$/.test(path) || !isComparison(condition))
+      return undefined;
+    const key = valueAtPath(group, path.split('.'));
+    return typeof key === 'string' && /^\$[^$.]+$/.test(key) ? key.slice(1) : undefined;
   };
 }
 
@@ -82,8 +109,8 @@ function earlierCondition([name, operand]: [string, Value], origin: Origin): Doc
     });
     return whole(branches) && doc().set(name, branches as Doc[]);
   }
-  const path = name.startsWith('$') ? undefined : origin(name);
-  return path === undefined ? undefined : doc().set(path, operand);
+  const path = name.startsWith('$') ? undefined : origin(name, operand);
+  return !path || path.startsWith('$') ? undefined : doc().set(path, operand);
 }
 
 /** The entries that a filter requires, looking through `$and`. */
@@ -94,31 +121,28 @@ export function conditionsOf(filter: Doc): [string, Value][] {
 }
 
 /** The conjunction of filters, in their order. */
-function filterOfAll(filters: readonly Doc[]): Doc {
+export function filterOfAll(filters: readonly Doc[]): Doc {
   const entries = filters.flatMap((filter) => [...filter]);
   const flat = new Map(entries);
   return flat.size === entries.length ? flat : doc({ $and: [...filters] });
 }
 
-/**
- * An equivalent pipeline whose first `$match` has every condition that may be tested that early. The stages
- * must be valid.
- */
-export function withEarlyMatch(stages: readonly Doc[]): Doc[] {
-  const early: Doc[] = [];
-  const rest: Doc[] = [];
-  for (const stage of stages) {
-    const filter = stage.get('$match');
-    if (!isDoc(filter)) rest.push(stage);
-    else if (rest.every((one) => one.has('$sort'))) early.push(filter);
-    else {
-      const [origin, late] = [originBefore(rest), [] as Doc[]];
-      for (const condition of conditionsOf(filter)) {
-        const moved = earlierCondition(condition, origin);
-        (moved ? early : late).push(moved ?? new Map([condition]));
-      }
-      if (late.length > 0) rest.push(doc({ $match: filterOfAll(late) }));
-    }
+/** Splits a filter into the conditions that can be tested earlier, and the rest. Undefined if none can. */
+export function splitFilter(
+  filter: Doc | undefined,
+  origin: Origin,
+): { early: Doc[]; late: Doc[] } | undefined {
+  if (filter === undefined) return undefined;
+  const [early, late]: [Doc[], Doc[]] = [[], []];
+  for (const condition of conditionsOf(filter)) {
+    // A condition on no field stays: only a field's origin shows that the stage treats each document alone.
+    let hasField = false;
+    const moved = earlierCondition(condition, (path, operand) => {
+      hasField = true;
+      return origin(path, operand);
+    });
+    if (moved && hasField) early.push(moved);
+    else late.push(new Map([condition]));
   }
-  return early.length === 0 ? rest : [doc({ $match: filterOfAll(early) }), ...rest];
+  return early.length > 0 ? { early, late } : undefined;
 }

@@ -1,0 +1,159 @@
+/**
+ * Lets the expressions of one command yield to other requests (decision 211).
+ *
+ * A *step* is synchronous code without side effects that evaluates expressions, such as the projection of one
+ * document. If those take long, the step is aborted with `Deferred`. The evaluator finishes the expression in
+ * slices and repeats the step, whose expressions then take their results from a journal.
+ */
+import { type Steps, WORK_PER_TURN, type WorkBudget } from '../../../base/index.ts';
+import type { MaybeValue, Value } from '../bson/index.ts';
+import { Evaluation, type Program, SUSPENDED } from './evaluation.ts';
+
+/** The work of expressions between two offers to yield. Most steps need far less. */
+export const SLICE_WORK = 4 * WORK_PER_TURN;
+/** What a step costs apart from its expressions. */
+const STEP_WORK = 1_024;
+
+interface Outcome {
+  /** Identifies the expression, which a repeated step may compile again. */
+  readonly spec: MaybeValue;
+  readonly value: MaybeValue;
+  readonly error: unknown;
+}
+
+/** The outcomes of a step's expressions, in the order of their calls. */
+export type Journal = Outcome[];
+
+/** Aborts a step. Await `finish`, and repeat the step with the same input and journal. */
+export class Deferred extends Error {
+  readonly finish: () => Promise<void>;
+
+  constructor(finish: () => Promise<void>) {
+    super('an expression is evaluated in slices');
+    this.finish = finish;
+  }
+}
+
+/** The evaluator whose step is running. Steps are synchronous, so there is at most one. */
+let stepping: Evaluator | undefined;
+
+/** Computes a value that is no expression. A step journals it like one, under `spec`. */
+function journaled<T extends Value>(spec: Value, compute: (evaluation: Evaluation) => T): T {
+  const program: Program = { expression: () => compute(evaluation), evaluation: undefined };
+  const evaluation: Evaluation = new Evaluation(program, new Map());
+  return (stepping ? stepping.resultOf(spec, evaluation) : evaluation.resume(Infinity)) as T;
+}
+
+/** Runs long work, which a step may defer. `spec` identifies it. */
+export const finishDeferrably = <T extends Value>(spec: Value, steps: Steps<T>): T =>
+  journaled(spec, (evaluation) => evaluation.finish(steps));
+
+/** Returns `value`, or in a repeated step the one that its first attempt gave here. */
+export const keptAcrossAttempts = <T extends Value>(spec: Value, value: T): T => journaled(spec, () => value);
+
+export class Evaluator {
+  readonly budget: WorkBudget;
+  /** Set while a step runs. */
+  #journal: Journal | undefined;
+  #position = 0;
+  #workLeft = 0;
+
+  constructor(budget: WorkBudget) {
+    this.budget = budget;
+  }
+
+  /** Runs a step. The result is a promise if the step is long, or if it is time to yield. */
+  run<Input, T>(step: (input: Input) => T, input: Input): T | Promise<T> {
+    const result = this.runAtOnce(step, input);
+    return result instanceof Promise ? result : (this.budget.spend(STEP_WORK)?.then(() => result) ?? result);
+  }
+
+  /** Like `run`, but a short step never yields, so concurrent callers keep their order. */
+  runAtOnce<Input, T>(step: (input: Input) => T, input: Input): T | Promise<T> {
+    const journal: Journal = [];
+    try {
+      return this.attempt(step, input, journal);
+    } catch (error) {
+      if (!(error instanceof Deferred)) throw error;
+      return this.#repeat(() => this.attempt(step, input, journal), error);
+    }
+  }
+
+  /** Runs a step for each input. */
+  async map<Input, T>(step: (input: Input) => T, inputs: readonly Input[]): Promise<T[]> {
+    const results: T[] = [];
+    for (const input of inputs) {
+      const result = this.run(step, input);
+      results.push(result instanceof Promise ? await result : result);
+    }
+    return results;
+  }
+
+  async filter<Input>(test: (input: Input) => boolean, inputs: readonly Input[]): Promise<Input[]> {
+    const verdicts = await this.map(test, inputs);
+    return inputs.filter((_, at) => verdicts[at]);
+  }
+
+  /** Runs a step once. @throws Deferred once its expressions have done `workMax`. */
+  attempt<Input, T>(step: (input: Input) => T, input: Input, journal: Journal, workMax = SLICE_WORK): T {
+    stepping = this;
+    this.#journal = journal;
+    this.#position = 0;
+    // Each repeat may do as much new work as it costs to get there, so that the total stays linear.
+    this.#workLeft = workMax + (journal.length * STEP_WORK) / 4;
+    try {
+      return step(input);
+    } finally {
+      stepping = undefined;
+      this.#journal = undefined;
+    }
+  }
+
+  /** The value of an expression. Outside of a step it cannot be deferred. */
+  resultOf(spec: MaybeValue, evaluation: Evaluation): MaybeValue {
+    const journal = this.#journal;
+    if (journal === undefined) return this.#slice(evaluation, Infinity) as MaybeValue;
+    const position = this.#position++;
+    // After `$sampleRate`, a repeated step may take another branch.
+    if (position < journal.length && journal[position]?.spec !== spec) journal.length = position;
+    if (position === journal.length && !this.#advance(journal, spec, evaluation, this.#workLeft))
+      throw new Deferred(async () => {
+        do await this.budget.turn();
+        while (!this.#advance(journal, spec, evaluation, SLICE_WORK));
+      });
+    const { value, error } = journal[position] as Outcome;
+    if (error !== undefined) throw error;
+    return value;
+  }
+
+  async #repeat<T>(attempt: () => T, first: Deferred): Promise<T> {
+    for (let deferred = first; ; ) {
+      await deferred.finish();
+      try {
+        return attempt();
+      } catch (error) {
+        if (!(error instanceof Deferred)) throw error;
+        deferred = error;
+      }
+    }
+  }
+
+  /** Runs one slice. Returns whether the evaluation has ended, with its outcome in the journal. */
+  #advance(journal: Journal, spec: MaybeValue, evaluation: Evaluation, workMax: number): boolean {
+    try {
+      const value = this.#slice(evaluation, workMax);
+      if (value === SUSPENDED) return false;
+      journal.push({ spec, value, error: undefined });
+    } catch (error) {
+      journal.push({ spec, value: undefined, error });
+    }
+    return true;
+  }
+
+  #slice(evaluation: Evaluation, workMax: number): MaybeValue | typeof SUSPENDED {
+    const value = evaluation.resume(workMax);
+    this.#workLeft -= evaluation.work;
+    this.budget.add(evaluation.work);
+    return value;
+  }
+}
