@@ -99,7 +99,10 @@ export const SHAPES = {
     1100,
   ],
   'a join by an index': [aggregate('c', join('o', '_id', 'c'), { $project: { n: { $size: '$j' } } }), 1100],
-  'a join without an index': [aggregate('o', join('o', '_id', 'at'), { $unwind: '$j' }, SUM), 3000],
+  'a join without an index': [
+    aggregate('o', first(600), join('c', '_id', 'code'), { $unwind: '$j' }, SUM),
+    900,
+  ],
   'a join by a pipeline': [
     aggregate('c', correlated('o', '$_id', '$c', [SUM]), { $project: { j: 1 } }),
     1100,
