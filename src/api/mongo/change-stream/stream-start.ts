@@ -209,6 +209,6 @@ function definedMsOf(collection: Collection, position: StreamPosition, reportedM
   return Math.max(renames[done - 1]?.timeMs ?? 0, Math.min(reportedMs, nextMs - 1));
 }
 
-function foreignToken(): MongoError {
+export function foreignToken(): MongoError {
   return new MongoError('InvalidResumeToken', 'The resume token belongs to another namespace');
 }

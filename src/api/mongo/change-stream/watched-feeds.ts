@@ -14,7 +14,7 @@ import { CollectionFeed } from './collection-feed.ts';
 import { timestampOfKey } from './event-key.ts';
 import type { Watched } from './resume-token.ts';
 import type { StreamPosition } from './stream-position.ts';
-import { collectionsOf, knownMsOf } from './stream-start.ts';
+import { collectionsOf, foreignToken, knownMsOf } from './stream-start.ts';
 
 interface WatchOptions extends Watched {
   /** Whether the stream shows expanded events. */
@@ -127,6 +127,9 @@ export class WatchedFeeds {
       const collection = catalog.byRid(feed.rid) ?? catalog.dropped.get(feed.rid);
       if (collection === undefined) feed.end(this.#purgedNamesOf(feed.rid), round);
       else feed.follow(collection, round);
+      // A client can list any collection in its token, but its rights were checked for the watched database.
+      const { database = feed.database } = this.#options;
+      if (database !== (feed.database ?? database)) throw foreignToken();
     }
     if (isBehind && !this.hasEnding) this.#position.droppedMs = lastNameEndMs;
   }

@@ -211,12 +211,6 @@ function mayBeginWith({ can, target }: Asked, stage: string, spec: MaybeValue): 
 
 type Need = readonly [actions: string, place: Place];
 
-/** Another database's view may join collections by their bare names, which must not reveal any of `db`. */
-function joined(source: MaybeValue, db: string): Need[] {
-  const place = placeOf(source, db);
-  return (place.db === db ? [place] : [place, { db, collection: '' }]).map((one) => ['find', one]);
-}
-
 /** What the stages, at any depth, do to the collections that they name. */
 function needsOf(pipeline: MaybeValue, db: string): Need[] {
   const stages = documentsIn(pipeline).flatMap((stage) => [...stage]);
@@ -228,9 +222,9 @@ function needsOf(pipeline: MaybeValue, db: string): Need[] {
         return [...options.values()].flatMap((one) => needsOf(one, db));
       case '$lookup':
       case '$graphLookup':
-        return options.has('from') ? [...joined(options.get('from'), db), ...inner()] : inner();
+        return options.has('from') ? [['find', placeOf(options.get('from'), db)], ...inner()] : inner();
       case '$unionWith':
-        return isDoc(spec) && !spec.has('coll') ? inner() : [...joined(spec, db), ...inner()];
+        return isDoc(spec) && !spec.has('coll') ? inner() : [['find', placeOf(spec, db)], ...inner()];
       case '$out':
         return [['insert remove', placeOf(spec, db)]];
       case '$merge': {

@@ -7,6 +7,8 @@ const aggregate = (stage) => ({ aggregate: 'c', pipeline: [stage], cursor: {} })
 test.each([
   ['renameCollection', { renameCollection: 'mongo.c', to: 'mongo.d', $db: 'admin' }],
   ['killOp', { killOp: 1, op: 1, $db: 'admin' }],
+  ['createUser', { createUser: 'ann', pwd: 'p', roles: [] }],
+  ['createRole', { createRole: 'one', privileges: [], roles: [] }],
   ['viewOn', { create: 'v', viewOn: 'c' }],
   ['capped', { create: 'c', capped: true, size: 1 }],
   ['timeseries', { create: 'c', timeseries: { timeField: 't' } }],

@@ -22,6 +22,16 @@ test('a read-only key neither creates a user nor sees a hash', async () => {
     await expect(regions.until(reader.run(command))).rejects.toMatchObject({ code: 13 });
 });
 
+test.each([1, 'c'])('an edited resume token shows no other database to a stream on %s', async (aggregate) => {
+  const watch = ($db, $changeStream) => run({ aggregate, pipeline: [{ $changeStream }], cursor: {}, $db });
+  const hex = (text) => Buffer.from(text).toString('hex').toUpperCase();
+  await run({ create: 'c', $db: 'other' });
+  const { _data } = (await watch('other', {})).cursor.postBatchResumeToken;
+  await run({ insert: 'c', documents: [{ _id: 'secret' }], $db: 'other' });
+  const resumeAfter = { _data: _data.replace(hex('other'), hex('mongo')) };
+  await expect(watch('mongo', { resumeAfter })).rejects.toMatchObject({ code: 260 });
+});
+
 test('an account that may have older nodes has no users', async () => {
   const deployment = await EngineDeployment.open({ regions: ['A'], clusterVersion: 2 });
   onTestFinished(() => deployment.close());
