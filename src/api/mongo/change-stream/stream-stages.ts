@@ -1,4 +1,6 @@
+import type { WorkBudget } from '../../../base/index.ts';
 import { type Doc, firstName, isDoc, keyOf, type MaybeValue, MongoError } from '../bson/index.ts';
+import { isRandom } from '../expression/index.ts';
 import { Fields } from '../fields.ts';
 import { compileFilter, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
@@ -20,6 +22,8 @@ const PERMITTED = [
   '$redact',
 ];
 const SPLIT = '$changeStreamSplitLargeEvent';
+/** The work, in request units, after which `admits` leaves a batch's slow filter to the pipeline. */
+const TRIED_UNITS_MAX = 2;
 
 /** Whether the stages end with the one that splits large events. Throws if it is misused. */
 function endsWithSplit(stages: readonly Doc[]): boolean {
@@ -39,6 +43,8 @@ function leadingFilters(stages: readonly Doc[]): Doc[] {
     const filter = stage.get('$match');
     const fields = isDoc(filter) ? filterFields(filter, []) : undefined;
     if (fields === undefined || [...fields].some((field) => /^_id(\.|$)/.test(field))) break;
+    // A filter may be tested twice, which would square the share that a random one admits.
+    if (isRandom(filter)) break;
     filters.push(filter as Doc);
   }
   return filters;
@@ -53,6 +59,9 @@ export class StreamStages {
   readonly #run: (events: Doc[]) => Batches;
   readonly #tests: readonly Matcher['test'][];
   readonly #resumed: FragmentPosition | undefined;
+  readonly #budget: WorkBudget;
+  /** The budget's units when the current batch began. */
+  #startUnits: number | undefined;
   #hasEvents = false;
 
   constructor(operation: Operation, stages: readonly Doc[], options: Fields) {
@@ -66,11 +75,12 @@ export class StreamStages {
     // `admits` cannot yield, so it only tries a filter that may be slow, and the pipeline decides.
     const slow = matchers.findIndex(({ mayBeSlow }) => mayBeSlow);
     const rest = others.slice(slow < 0 ? matchers.length : slow);
-    const { evaluator } = operation;
+    const { evaluator, budget } = operation;
+    this.#budget = budget;
     this.#tests = matchers
       .slice(0, slow < 0 ? undefined : slow + 1)
       .map(({ test, mayBeSlow }) =>
-        mayBeSlow ? (event) => ifQuick(evaluator, test, event) !== false : test,
+        mayBeSlow ? (event) => this.#hasTriedEnough() || ifQuick(evaluator, test, event) !== false : test,
       );
     this.#run = (events) => runPipeline(rest, batchesOf(events), context);
     const refused = others.map(firstName).find((name) => !PERMITTED.includes(name ?? ''));
@@ -90,6 +100,11 @@ export class StreamStages {
       : options;
   }
 
+  #hasTriedEnough(): boolean {
+    this.#startUnits ??= this.#budget.units;
+    return this.#budget.units - this.#startUnits > TRIED_UNITS_MAX;
+  }
+
   /** The token of the fragment at which the stream resumed, until the stream has read an event. */
   get fragmentToken(): Doc | undefined {
     return this.#hasEvents ? undefined : this.#resumed?.token;
@@ -107,6 +122,7 @@ export class StreamStages {
    * stream that `splits` needs it.
    */
   async apply(events: Doc[], before: MaybeValue): Promise<Doc[]> {
+    this.#startUnits = undefined;
     if (events.length === 0) return events;
     this.#hasEvents = true;
     const positions = new Map(events.map((event, at) => [keyOf(event.get('_id') ?? null), at]));

@@ -118,10 +118,21 @@ test('a long expression yields in the filter of a change stream', async () => {
   const count = JSON.parse(JSON.stringify(SLOW).replace('$_id', '$ns'));
   const $match = { $expr: { $eq: [count, '$fullDocument.n'] } };
   const { cursor } = await run(piped({ $changeStream: {} }, { $match }));
-  await fill(2, (n) => ({ n: 1999 + n }));
+  await fill(8, (n) => ({ n: 1999 + n }));
   const { reply, longest } = await metered({ getMore: cursor.id, collection: 'c' });
   expect(reply.cursor.nextBatch).toMatchObject([{ fullDocument: { n: 2000 } }]);
   expect(longest).toBeLessThan(4);
+});
+
+test('a change stream tests a random filter once for each event', async () => {
+  await run({ create: 'c' });
+  const $match = { $expr: { $lt: [{ $rand: {} }, 0.5] } };
+  const { cursor } = await run(piped({ $changeStream: {} }, { $match }));
+  await fill(400);
+  let count = 0;
+  for (let round = 0; round < 5; round++)
+    count += (await run({ getMore: cursor.id, collection: 'c' })).cursor.nextBatch.length;
+  expect(Math.abs(count - 200)).toBeLessThan(50);
 });
 
 test('a slow update loses no concurrent one', async () => {
