@@ -16,6 +16,7 @@ import { type Ball, ballsOf, type Plane, planeDisc, sphereCap } from './geo-cell
 import {
   angleBetween,
   angleTo,
+  chainsOf,
   EARTH_RADIUS,
   isOnEarth,
   membersOf,
@@ -74,14 +75,11 @@ function withinCircle(kind: string, members: Value[]): ValueTest {
     // A spherical cap no larger than a hemisphere is convex: it contains a shape if it contains the shape's
     // corners.
     return radius <= Math.PI / 2
-      ? cornersOf(value).every((corner) => angleBetween(centre, corner) <= radius)
+      ? chainsOf(value)
+          .flat()
+          .every((corner) => angleBetween(centre, corner) <= radius)
       : angleTo(antipode, value) >= Math.PI - radius;
   };
-}
-
-function cornersOf(value: MaybeValue): Pair[] {
-  const pair = pairIn(value);
-  return pair ? [pair] : membersOf(valueAtPath(value, ['coordinates']) ?? value).flatMap(cornersOf);
 }
 
 function withinLegacy(kind: string, members: Value[]): ValueTest {

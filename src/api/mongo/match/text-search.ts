@@ -61,10 +61,19 @@ const CLAUSE = /(-?)(?:"([^"]*)"|([^\s"]+))/g;
 
 /** The indexed terms of which every match of a valid `$text` has one. */
 export function searchedTermsOf(operand: Doc, language: string): string[] {
-  const termsOf = termsIn(operand.get('$language') ?? language, INSENSITIVE);
-  return [...(operand.get('$search') as string).matchAll(CLAUSE)].flatMap(([, minus, phrase, word = '']) =>
-    minus ? [] : termsOf(phrase ?? word),
+  const own = operand.get('$language') ?? language;
+  const sensitivity = {
+    keepsCase: operand.get('$caseSensitive') === true,
+    keepsMarks: operand.get('$diacriticSensitive') === true,
+  };
+  const texts = [...(operand.get('$search') as string).matchAll(CLAUSE)].flatMap(
+    ([, minus, phrase, word = '']) => (minus ? [] : (phrase ?? word)),
   );
+  const terms = texts.flatMap(termsIn(own, INSENSITIVE));
+  if (!sensitivity.keepsCase && !sensitivity.keepsMarks) return terms;
+  // A sensitive search stems in its own way, so its terms can equal those of a document in another language.
+  const exact = texts.flatMap(termsIn(own, sensitivity));
+  return [...terms, ...['none', 'en'].flatMap((other) => exact.flatMap(termsIn(other, INSENSITIVE)))];
 }
 
 /** MongoDB's score: each repeat of a term counts half as much, and short fields count more. */

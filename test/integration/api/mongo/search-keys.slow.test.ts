@@ -142,3 +142,22 @@ test('the indexes of an earlier release answer correctly, until and while they g
   }
   expect(costs[0]).toBeGreaterThan(300);
 });
+
+test('a sensitive text search finds documents of another language', async () => {
+  await index({ t: 'text' });
+  await fill(2, (n) => ({ t: 'école Happy', language: n ? 'none' : 'en' }));
+  await regions.run(10_000);
+  for (const $language of ['en', 'none']) {
+    expect(await ids({ $text: { $search: 'école', $diacriticSensitive: true, $language } })).toEqual([0, 1]);
+    expect(await ids({ $text: { $search: 'Happy', $caseSensitive: true, $language } })).toEqual([0, 1]);
+  }
+});
+
+test('a collection of geometries is within a circle only with its points', async () => {
+  await index({ at: '2dsphere' });
+  await fill(3, (n) => ({
+    at: { type: 'GeometryCollection', geometries: [point([50 * n, 0]), point([n > 1 ? 90 : 1, 0])] },
+  }));
+  for (const more of [{}, SCAN])
+    expect(await ids({ at: { $geoWithin: { $centerSphere: [[0, 0], 0.1] } } }, more)).toEqual([0]);
+});
