@@ -72,7 +72,7 @@ export {
   tokenOfParts,
   tokenPosition,
 } from './cells/partition-token.ts';
-export { cellTimeOf, decodeRow, encodeRow, jsonInteger, latestTimeOf, metadataOf } from './cells/row-item.ts';
+export { cellTimeOf, decodeRow, encodeRow, jsonInteger, metadataOf } from './cells/row-item.ts';
 export {
   checkReplacement,
   containerBody,

@@ -42,7 +42,10 @@ function outgrows([small, large], growth, kind) {
 }
 
 async function judge(api) {
-  const { open, generate } = { cassandra, gremlin }[api];
+  const [open, generate] = {
+    cassandra: [cassandra.open, cassandra.generate],
+    gremlin: [gremlin.open, gremlin.generate],
+  }[api];
   const targets = [];
   for (const size of SIZES) targets.push(await open(server, size));
   await settled(server.pid, 1);

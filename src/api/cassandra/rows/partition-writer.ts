@@ -9,7 +9,6 @@ import {
   emptyRow,
   encodeRow,
   jsonInteger,
-  latestTimeOf,
   purgeCells,
   type RangeTombstone,
   rangeDeletionOf,
@@ -130,15 +129,10 @@ export class PartitionWriter {
     this.#ranges.push(range);
   }
 
-  /**
-   * Applies the range tombstones to a stored row. A row of which they leave nothing is removed as if it had
-   * expired: unlike a delete, that does not win over a concurrent write of another region.
-   */
+  /** Gives a stored row a tombstone of its own, which is how the change feed reports its deletion. */
   sweep(id: string): void {
     const item = this.#load(id);
-    if (item === undefined) return;
-    if (latestTimeOf(item) > this.#rangeDeletion(id)) this.edit(item);
-    else this.#transaction.write(id, { kind: 'delete', isExpiry: true });
+    if (item !== undefined) this.edit(item);
   }
 
   #editedRows(): ReadonlyMap<string, CellRow> {

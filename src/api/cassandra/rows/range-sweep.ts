@@ -1,6 +1,6 @@
 /**
  * A range delete commits only a range tombstone, in the partition's static item; readers apply it to the
- * rows. A *sweep* then removes the covered rows, so that they take no space and slow no read. No result
+ * rows. A *sweep* then replaces each covered row by a tombstone, which frees its space. No query
  * depends on it (decision 215). It also *retires* the range tombstones that are older than
  * `gc_grace_seconds`.
  */
@@ -9,7 +9,6 @@ import type { ScanRequest, ScanResult } from '../../../engine/index.ts';
 import {
   cellTimeOf,
   decodeRow,
-  latestTimeOf,
   metadataOf,
   NEVER_DELETED,
   type RangeTombstone,
@@ -24,7 +23,7 @@ import { parseItem, parseStaticItem } from './row.ts';
 import { scanPage } from './table-scan.ts';
 import { transact } from './transactions.ts';
 
-/** The rows that one step removes, in one transaction, and the slices of one scan. */
+/** The rows that one step rewrites, in one transaction, and the slices of one scan. */
 const STEP_SIZE = 128;
 /** The rows of each scan but the first. A scan passes over all items that await a flush. */
 const PAGE_SIZE = 4_096;
@@ -51,9 +50,8 @@ function unsweptIn({ head, rows }: Pick<ScanResult, 'head' | 'rows'>): string[] 
   const isUnswept = (item: ItemKey): boolean => {
     const deletedAt = rangeDeletionOf(staticItem, item.id);
     if (deletedAt === NEVER_DELETED || item.id === STATIC_ID) return false;
-    return (
-      deletedAt > cellTimeOf(metadataOf(item).deleted ?? NEVER_DELETED) || deletedAt >= latestTimeOf(item)
-    );
+    const { empty, deleted = NEVER_DELETED } = metadataOf(item);
+    return !empty && deletedAt > cellTimeOf(deleted);
   };
   return rows
     .map(parseItem)
@@ -61,10 +59,7 @@ function unsweptIn({ head, rows }: Pick<ScanResult, 'head' | 'rows'>): string[] 
     .map(({ id }) => id);
 }
 
-/**
- * The sweep of one partition, in steps of a bounded size. It goes from the last row to the first, because the
- * engine's cached list of keys loses its last ones at less cost.
- */
+/** The sweep of one partition, in steps of a bounded size, from the last row to the first. */
 export class RangeSweep {
   readonly #key: string;
   /** The slices that it was given. */

@@ -11,7 +11,13 @@
 
 import { assert, sortInTurns } from '../../../base/index.ts';
 import type { RequestContext, ScanRequest, ScanResult } from '../../../engine/index.ts';
-import { decodeRow, type Filter, NEVER_DELETED, rangeDeletionOf } from '../../../resource/index.ts';
+import {
+  decodeRow,
+  type Filter,
+  metadataOf,
+  NEVER_DELETED,
+  rangeDeletionOf,
+} from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
@@ -203,7 +209,9 @@ class RowReader {
     const deletedAt = rangeDeletionOf(partition.staticItem, loaded.item.id);
     let live = this.#decoder.live(loaded, deletedAt);
     if (live === undefined) {
-      if (deletedAt === NEVER_DELETED || ++partition.deletedCount % SWEPT_ROWS_MIN !== 0) return true;
+      const isSwept =
+        deletedAt === NEVER_DELETED || (loaded.kind !== 'skimmed' && metadataOf(loaded.item).empty);
+      if (isSwept || ++partition.deletedCount % SWEPT_ROWS_MIN !== 0) return true;
       const ranges = () => decodeRow(partition.staticItem as ItemKey).ranges;
       this.#request.node.sweeps.noteRead(this.#table, partition.key, ranges);
       return true;
@@ -256,7 +264,12 @@ class RowReader {
     const slices = this.#slicesOf(key, position);
     if (slices.every(({ isPoint }) => isPoint)) return this.#readPoints(key, slices, position);
     const { partitions, filter, narrowing, withStaticRows } = this.#access;
-    const mayUseIndex = partitions !== undefined && !withStaticRows && this.#sliceRowsMin === 1;
+    // A filter that has filled a page matches too many rows for an index to pay.
+    const mayUseIndex =
+      this.#options.after === undefined &&
+      partitions !== undefined &&
+      !withStaticRows &&
+      this.#sliceRowsMin === 1;
     let sibling: Placed | undefined;
     const isWhole = await readSlices(this.#request, {
       table: this.#table,

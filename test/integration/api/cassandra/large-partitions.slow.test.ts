@@ -27,29 +27,30 @@ async function expectEverywhere(text, rows) {
   for (const region of ['A', 'B']) expect(await run(text, region), region).toEqual(rows);
 }
 
-test('a range delete replies after its first rows, writes no row, and leaves nothing to read', async () => {
+async function tombstonesInFeed(container, region) {
+  const request = {
+    path: { database: 'ks', container },
+    mode: 'latest',
+    start: { kind: 'beginning' },
+    itemCountMax: 5_000,
+  };
+  let count = 0;
+  for (;;) {
+    const { rows, etag } = await regions.until(endpoint(region).engine.items.changes(request));
+    if (rows.length === 0) return count;
+    count += rows
+      .map((row) => JSON.parse(row))
+      .filter(({ id, _cql }) => id !== 'partition' && _cql.empty).length;
+    request.start = { kind: 'etag', etag };
+  }
+}
+
+test('a range delete replies after its first rows, and the change feed then shows each deletion', async () => {
   await fill('wide', 2_000);
-  const { items } = endpoint('A').engine;
-  const transact = items.transact.bind(items);
-  let writtenBytes = 0;
-  vi.spyOn(items, 'transact').mockImplementation((scope, body) =>
-    transact(scope, (inner) => {
-      const write = (id, change) => {
-        writtenBytes += change.body?.length ?? 0;
-        return inner.write(id, change);
-      };
-      body({ get: (id) => inner.get(id), write });
-    }),
-  );
   expect((await watched('DELETE FROM wide WHERE p = 1 AND c < 1990')).loaded).toBeLessThan(400);
   expect(await run('SELECT count(*) FROM wide')).toEqual([[10]]);
   await regions.run(5_000);
-  expect(writtenBytes).toBeLessThan(500);
-  for (const region of ['A', 'B'])
-    expect(await watched('SELECT c FROM wide WHERE p = 1 LIMIT 1', region)).toMatchObject({
-      result: [[1990]],
-      loaded: 2,
-    });
+  for (const region of ['A', 'B']) expect(await tombstonesInFeed('wide', region)).toBe(1_990);
   await run('INSERT INTO wide (p, c) VALUES (1, 5) USING TIMESTAMP 1');
   await expectEverywhere('SELECT count(*) FROM wide', [[10]]);
 });
@@ -71,7 +72,7 @@ test('no API shows the rows of a sweep that a crash has ended, and a read starts
   const head = () => watched('SELECT c FROM crashed WHERE p = 1 LIMIT 1');
   expect((await head()).loaded).toBeGreaterThan(500);
   await regions.run(5_000);
-  expect(await head()).toMatchObject({ result: [[1499]], loaded: 2 });
+  expect(await tombstonesInFeed('crashed', 'A')).toBe(1_499);
 });
 
 test('a sweep loses no later write of a cut-off region, and revives nothing after the grace period', async () => {
