@@ -6,13 +6,14 @@ const ECHO_MS = 500;
 
 /** Calls `stop` at the first signal. A later one calls `force`, or else has its default effect. */
 export function onStopSignal(stop: () => void, force?: () => void): void {
-  let timer: NodeJS.Timeout | undefined;
+  let isStopping = false;
   const endEcho = (): void => {
     for (const signal of SIGNALS) (force ? process.on(signal, force) : process).off(signal, onSignal);
   };
   const onSignal = (): void => {
     // The immediate runs after the signals that have arrived while the event loop was blocked.
-    timer ??= setTimeout(() => setImmediate(endEcho), ECHO_MS).unref();
+    if (!isStopping) setTimeout(() => setImmediate(endEcho), ECHO_MS).unref();
+    isStopping = true;
     stop();
   };
   // A closed terminal may send SIGHUP twice, so that never forces.

@@ -1,7 +1,6 @@
 /** What a supervisor and the nodes that it starts agree on before they can call each other. */
 
-import type { Settings } from '../../base/index.ts';
-import { type MemoryBudget } from '../../base/index.ts';
+import type { MemoryBudget, Settings } from '../../base/index.ts';
 import type { StartOptions } from '../../config/index.ts';
 import type { LoggingOptions } from '../../deployment/index.ts';
 import type { LocalRegionOptions, RegionPaths } from '../../region/index.ts';

@@ -52,6 +52,9 @@ export class ChunkSharing {
     for (const { itemKey, put, copies } of puts) {
       this.#copies.set(itemKey, { count: isWhole ? copies + 1 : COPIES_NEEDED, lsn }, 1);
       if (mayShare && isWhole && copies < COPIES_NEEDED) this.copiedBytes += put.body.length;
+      // The copy before was not shared after all.
+      else if (isWhole && copies === COPIES_NEEDED)
+        this.copiedBytes = Math.max(0, this.copiedBytes - put.body.length);
     }
     return stored;
   }
