@@ -45,7 +45,7 @@ export async function serve(
   const stopped = firstStopSignal(supervisor);
   try {
     // Loaded only here: help and the client commands need none of the server's modules.
-    const { createLogger, openTelemetry, startServer } = await import('./server-modules.ts');
+    const { createLogger, limitMemory, openTelemetry, startServer } = await import('./server-modules.ts');
     const logger = createLogger(options, terminal.err);
     let isStarting = true;
     void stopped.then(() => {
@@ -58,6 +58,7 @@ export async function serve(
     const started = await startServer(options, {
       logger,
       supervise,
+      limitMemory: (account) => limitMemory(options, account, logger),
       seed: seederOf(options, logger, extras),
     });
     const opening = extras?.open(started, logger).catch(async (error: unknown) => {

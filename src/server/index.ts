@@ -20,6 +20,7 @@
  */
 
 export { openEmulatorServices } from './emulator-services.ts';
+export { limitMemory } from './limit-memory.ts';
 export { REGION_PORT_STEP } from './listeners/api-endpoints.ts';
 export { watchCertificate } from './listeners/certificate-watch.ts';
 export { loadOwnCertificate, readText, watchServerCertificate } from './listeners/certificates.ts';

@@ -35,7 +35,6 @@ import {
   type Runtime,
 } from '../runtime/index.ts';
 import { AccountLifetime } from './account-lifetime.ts';
-import { limitMemory } from './limit-memory.ts';
 import { ApiEndpoints } from './listeners/api-endpoints.ts';
 import { loadTls, type ServerCertificate, watchServerCertificate } from './listeners/certificates.ts';
 import { withEmulatorFront } from './listeners/emulator-front.ts';
@@ -64,6 +63,8 @@ import type { SupervisedRegions, SupervisedRegionsOptions } from './supervised-r
 type AddHome = (home: NamedHome) => Promise<void>;
 
 export interface ServerConsole {
+  /** Given by a caller that owns the process. It runs before the regions open. */
+  readonly limitMemory?: (account: Directory['state']) => void;
   readonly logger: Logger;
   /** Runs regions as child nodes, for `--isolation process` and `--workers`. */
   readonly supervise?: (options: SupervisedRegionsOptions) => Promise<SupervisedRegions>;
@@ -172,7 +173,7 @@ class Server {
     const accountLog = await data.openAccount(runtime, this.#space.disk);
     const directory = await this.#openDirectory(accountLog);
     this.#directory = directory;
-    if (tenant === undefined) limitMemory(this.#options, directory.state, this.#around.terminal.logger);
+    if (tenant === undefined) this.#around.terminal.limitMemory?.(directory.state);
     if (this.#options.data !== undefined)
       this.#lifetime.onClose(new DiskReserve(disk, data.path).keep(runtime));
     const access = new AccountAccess({ ...this.#options, runtime, directory, keys: { primary: key } });
