@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { afterEach, expect, test } from 'vitest';
 import { DatabaseError } from '../../../src/errors/index.ts';
 import { createFileBlobStore } from '../../../src/log/index.ts';
@@ -346,7 +347,14 @@ test('new large values start no round of checkpoints, but their overwrites do', 
   });
   await open({ regions: ['A'], wrapBlobs, storage: { checkpointBytes: 300_000, busyLogBytes: 1 } });
   const writeAll = async (letter) => {
-    for (let id = 0; id < 10; id++) await write('A', `large ${id}`, letter.repeat(200_000));
+    for (let id = 0; id < 10; id++)
+      await write(
+        'A',
+        `large ${id}`,
+        createHash('shake128', { outputLength: 100_000 })
+          .update(letter + id)
+          .digest('hex'),
+      );
     await run(10_000);
   };
   await writeAll('a');

@@ -125,10 +125,12 @@ const MANAGEMENT = [
   if (line === 'GET /audit' || line.includes('databaseAccountNames')) return [line, 'readAll'];
   if (line === 'POST /backup') return [line, 'signature'];
   if (/readonlykeys/.test(line)) return [line, 'readKeys'];
-  if (/^(GET|HEAD)|( |management)\/sql\//.test(line)) return [line, 'read'];
+  if (/^(GET|HEAD)|( |management)\/sql\/|BackupInformation$/.test(line)) return [line, 'read'];
   return [
     line,
-    /Keys?$|ConnectionStrings|sqlRole|policyAssignments|locks/.test(line) ? 'administer' : 'change',
+    /Keys?$|ConnectionStrings|sqlRole|mongodb(Role|User)|policyAssignments|locks/.test(line)
+      ? 'administer'
+      : 'change',
   ];
 });
 

@@ -11,7 +11,7 @@ function begin(memory) {
     catalog: { seenBy: () => undefined },
     provisionals: { ownerOf: (id) => id, running: new Set() },
   };
-  const operation = { startedMs: 0, services, nested: () => undefined };
+  const operation = { startedMs: 0, body: new Map(), services, nested: () => undefined };
   return new Transaction(operation, memory, { session: 'session', sequence: 1 });
 }
 

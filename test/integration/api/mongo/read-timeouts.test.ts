@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { DatabaseError } from '../../../../src/errors/index.ts';
 import { openMongoRegions, withIds } from '../../../kit/mongo-regions.ts';
 
-const { endpoint, run } = await openMongoRegions({ regions: ['A'] });
+const { endpoint, run, regions } = await openMongoRegions({ regions: ['A'] });
 const HOST_UNREACHABLE = 6;
 
 /** As when a shard changes its leader for longer than an operation may take. */
@@ -23,11 +23,13 @@ test.each([
   await expect(run(command)).rejects.toMatchObject({ code: HOST_UNREACHABLE });
 });
 
-test('a change stream that a shard does not answer can resume', async () => {
+test('a change stream that a shard does not answer lags, and can resume after a minute', async () => {
   await run({ create: 'c' });
   const { cursor } = await run({ aggregate: 'c', pipeline: [{ $changeStream: {} }], cursor: {} });
   timeOutReads();
   await run({ insert: 'c', documents: withIds(1) });
+  expect((await run({ getMore: cursor.id, collection: 'c' })).cursor.nextBatch).toEqual([]);
+  await regions.run(60_000);
   await expect(run({ getMore: cursor.id, collection: 'c' })).rejects.toMatchObject({
     code: HOST_UNREACHABLE,
     errorLabels: ['ResumableChangeStreamError'],
