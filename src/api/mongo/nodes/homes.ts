@@ -9,7 +9,7 @@ import { isGone } from '../../../account/index.ts';
 import type { HybridTime } from '../../../causality/index.ts';
 import type { Place, RequestForwarder, Served } from '../../../engine/index.ts';
 import { waitUntil } from '../../../runtime/index.ts';
-import { type Doc, decodeDocument, doc, encodeDocument, MongoError, toNumber } from '../bson/index.ts';
+import { type Doc, doc, MongoError, toNumber } from '../bson/index.ts';
 import { mayWriteMany, namedPath, writtenPath } from '../catalog/written-path.ts';
 import type { Client } from '../client.ts';
 import { dispatch, isSecondary, isSignedIn } from '../commands/dispatch.ts';
@@ -18,11 +18,13 @@ import type { Operation, Services } from '../operation.ts';
 import { mayEnd } from '../users/rights.ts';
 import { readCommandInTurns } from '../wire/message.ts';
 import {
+  answerOf,
   listOf,
   payloadOf,
   type Reply,
   type Request,
   type RunAnswer,
+  replyOf,
   sessionOf,
   vouchedFor,
 } from './relayed-command.ts';
@@ -58,8 +60,7 @@ export function runInItsRegion(request: Request): Promise<Reply> {
     (answer) => {
       if (answer === undefined) return runUnlessParked(request);
       services.clock.observe(answer.time);
-      if (answer.lastRequest !== undefined) client.lastRequest = answer.lastRequest;
-      const reply = answer.isError ? decodeDocument(answer.reply) : answer.reply;
+      const reply = replyOf(answer, client);
       // The command may have created its collection.
       return services.nodes.spreadCatalog()?.then(() => reply) ?? reply;
     },
@@ -178,13 +179,7 @@ export async function serveForwarded(
   });
   if (ROLE_ERRORS.includes(reply.get('codeName')))
     reply = errorReply(new MongoError('HostUnreachable', 'The home region is changing'), services, command);
-  const { lastRequest } = client;
-  const answer: Answer = {
-    reply: encodeDocument(reply),
-    isError: reply.has('code'),
-    time: services.clock.now,
-    ...(lastRequest && { lastRequest }),
-  };
+  const answer: Answer = { time: services.clock.now, ...answerOf(reply, client) };
   return { answer, places: placesOf(command, reply, operation) };
 }
 

@@ -20,10 +20,12 @@ import { readCommandInTurns } from '../wire/message.ts';
 import { runInItsRegion } from './homes.ts';
 import type { NodeMessage } from './region-nodes.ts';
 import {
+  answerOf,
   listOf,
   type Reply,
   type Request,
   type RunAnswer,
+  replyOf,
   sessionOf,
   vouchedFor,
 } from './relayed-command.ts';
@@ -98,9 +100,7 @@ async function runOn(request: Request, address: string): Promise<Reply | undefin
     const error = new MongoError('HostUnreachable', 'The node that ran the command did not answer');
     return errorReply(error, services, command);
   }
-  const { reply, isError, lastRequest } = outcome.answer as RunAnswer;
-  if (lastRequest !== undefined) client.lastRequest = lastRequest;
-  return isError ? decodeDocument(reply) : reply;
+  return replyOf(outcome.answer as RunAnswer, client);
 }
 
 /**
@@ -164,13 +164,7 @@ export async function answerNode(services: Services, message: NodeMessage): Prom
     case 'run': {
       const { client, payload } = message;
       const command = await readCommandInTurns({ payload, isLegacy: false }, services.scheduler);
-      const reply = await runInSession({ services, client, command, payload });
-      const { lastRequest } = client;
-      const answer =
-        reply instanceof Map
-          ? { reply: encodeDocument(reply), isError: reply.has('code') }
-          : { reply, isError: false };
-      return { ...answer, ...(lastRequest && { lastRequest }) } satisfies RunAnswer;
+      return answerOf(await runInSession({ services, client, command, payload }), client);
     }
     case 'await':
     case 'spread':

@@ -1,5 +1,13 @@
 /** A command on its way to another node or region, and its reply. */
-import { type Doc, encodeDocument, isDoc, keyOf, type MaybeValue, type Value } from '../bson/index.ts';
+import {
+  type Doc,
+  decodeDocument,
+  encodeDocument,
+  isDoc,
+  keyOf,
+  type MaybeValue,
+  type Value,
+} from '../bson/index.ts';
 import type { Client } from '../client.ts';
 import type { Services } from '../operation.ts';
 
@@ -14,7 +22,8 @@ export interface Request {
 /** Another node's reply stays encoded, unless it is an error. */
 export type Reply = Doc | Buffer;
 
-export interface RunAnswer extends Pick<Client, 'lastRequest'> {
+export interface RunAnswer {
+  readonly lastRequest?: Client['lastRequest'];
   readonly reply: Buffer;
   readonly isError: boolean;
 }
@@ -41,4 +50,15 @@ export function vouchedFor({ services, client }: Request): Client {
     isVouchedFor: true,
     ...(userId !== undefined && { userId, revision }),
   };
+}
+
+export function answerOf(reply: Reply, { lastRequest }: Client): RunAnswer {
+  if (!(reply instanceof Map)) return { reply, isError: false, lastRequest };
+  return { reply: encodeDocument(reply), isError: reply.has('code'), lastRequest };
+}
+
+/** Also gives the client the statistics of its last request. */
+export function replyOf({ reply, isError, lastRequest }: RunAnswer, client: Client): Reply {
+  if (lastRequest !== undefined) client.lastRequest = lastRequest;
+  return isError ? decodeDocument(reply) : reply;
 }
