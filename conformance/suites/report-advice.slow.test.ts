@@ -99,9 +99,9 @@ describe.each(processLayouts(['one process', []], ['workers', ['--workers', '2']
     return { container, ids, change };
   }
 
-  async function collection() {
+  async function collection(items = ITEMS) {
     const documents = clients.db.collection(`c${made++}`);
-    await documents.insertMany(ITEMS.map(({ id, ...fields }) => ({ _id: id, ...fields })));
+    await documents.insertMany(items.map(({ id, ...fields }) => ({ _id: id, ...fields })));
     const apply = (command) =>
       documents.createIndex(Object.fromEntries(command.match(/\w+(?=: 1)/g).map((field) => [field, 1])));
     return { documents, apply };
@@ -146,6 +146,9 @@ describe.each(processLayouts(['one process', []], ['workers', ['--workers', '2']
     for (const work of [
       () => documents.find(wide).toArray(),
       () => documents.countDocuments(wide),
+      () => documents.find(wide).sort({ b: 1 }).toArray(),
+      () => documents.find({ $and: [wide, { $expr: { $eq: ['$b', '$c'] } }] }).toArray(),
+      () => documents.find({ $or: [{ ...wide, $expr: { $eq: ['$b', '$c'] } }, { b: 1 }] }).toArray(),
       () => documents.find({ ...wide, $expr: { $eq: ['$b', '$c'] } }).toArray(),
     ])
       expect((await costsOf(work)).advice).toEqual([]);
@@ -177,6 +180,37 @@ describe.each(processLayouts(['one process', []], ['workers', ['--workers', '2']
     expect((await costsOf(() => documents.aggregate(sum).toArray())).scans).toBe(0);
   });
 
+  test('MongoDB: the advice for a sort with a limit pays', async () => {
+    const { documents, apply } = await collection();
+    await expectAdviceToPay(() => documents.find().sort({ a: -1 }).limit(3).toArray(), apply);
+  });
+
+  test.each([1, 2, 4])(
+    'with %d items, a filter is a scan, and gets advice only if that pays',
+    async (count) => {
+      const items = ITEMS.slice(0, count);
+      const { ids, change } = await filled(
+        { indexingPolicy: { includedPaths: [], excludedPaths: [{ path: '/*' }] } },
+        items,
+      );
+      const { documents, apply } = await collection(items);
+      for (const [work, index] of [
+        [
+          () => ids('c.a = 0'),
+          (piece) => change(({ indexingPolicy }) => Object.assign(indexingPolicy, JSON.parse(piece))),
+        ],
+        [() => documents.find({ a: 0 }).toArray(), apply],
+      ]) {
+        const { scans, advice, requestUnits } = await costsOf(work);
+        expect([scans, advice.length]).toEqual([1, Number(count > 1)]);
+        for (const piece of advice) {
+          await index(piece);
+          await expect.poll(async () => (await costsOf(work)).requestUnits).toBeLessThan(requestUnits);
+        }
+      }
+    },
+  );
+
   test('Cassandra: the advice pays, and a sum of the table is a scan', async () => {
     const { cql } = clients;
     await cql("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
@@ -199,6 +233,8 @@ describe.each(processLayouts(['one process', []], ['workers', ['--workers', '2']
     await Promise.all(
       ITEMS.map(({ id, b }) => table.createEntity({ partitionKey: `${b}`, rowKey: id, isUsual: id !== '7' })),
     );
+    const most = table.listEntities({ queryOptions: { filter: 'not (isUsual eq false)' } });
+    expect((await costsOf(() => most.byPage().next())).advice).toEqual([]);
     let filter = 'not (isUsual eq true)';
     await expectAdviceToPay(
       async () => [...(await table.listEntities({ queryOptions: { filter } }).byPage().next()).value],
@@ -208,8 +244,8 @@ describe.each(processLayouts(['one process', []], ['workers', ['--workers', '2']
     );
   });
 
-  test('Gremlin: a traversal that tests every vertex is a scan', async () => {
-    await createGraph(server.endpoint, 'people');
+  test('Gremlin: a traversal that tests every vertex is a scan, and the advice pays', async () => {
+    const container = await createGraph(server.endpoint, 'people');
     const graph = connect(server.apis.gremlin, 'people', { mimeType: GRAPHSON_2 });
     for (let n = 0; n < 120; n++) await submit(graph, `g.addV('v').property('pk', 'p').property('a', ${n})`);
     const scansOf = async (text) => (await costsOf(() => submit(graph, text))).scans;
@@ -217,6 +253,19 @@ describe.each(processLayouts(['one process', []], ['workers', ['--workers', '2']
       await scansOf("g.V().has('a', 7)"),
       await scansOf("g.V().where(values('a').math('_ + 1').is(7))"),
     ]).toEqual([0, 1]);
+    const index = async (includedPaths) => {
+      const indexingPolicy = { includedPaths, excludedPaths: [{ path: '/*' }] };
+      await container.replace({ ...(await container.read()).resource, indexingPolicy });
+    };
+    await index([]);
+    expect(await costsOf(() => submit(graph, "g.V().has('a', gt(1)).count()"))).toMatchObject({
+      scans: 1,
+      advice: [],
+    });
+    await expectAdviceToPay(
+      async () => void (await submit(graph, "g.V().has('a', 7)")),
+      (piece) => index(JSON.parse(piece).includedPaths),
+    );
     await graph.close();
   });
 

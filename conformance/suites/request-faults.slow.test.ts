@@ -16,7 +16,10 @@ const UNAVAILABLE = 'no other host after 4096';
 const CLOSED = 'Connection has been closed.';
 const DELAY_MS = 30;
 
-/** For each effect and API: the client's error after one struck write, or `ok` if it has retried with success. */
+/**
+ * For each effect and API: the client's error after one struck write, or `ok` if it has retried with
+ * success.
+ */
 const OUTCOMES = {
   throttle: ['ok', 16500, 0x1001, 429, 'ok'],
   'retry-with': [449, 112, UNAVAILABLE, 449, 'ok'],
@@ -191,14 +194,14 @@ describe.each(
     const collection = mongo.db('labm').collection('bare');
     await collection.insertOne({ _id: 1, n: 1 });
     await expect(collection.insertOne({ _id: 1 })).rejects.toMatchObject({ code: 11000 });
-    await collection.findOne({ n: 1 });
+    await collection.findOne({ n: 2 });
     await collection.createIndex({ other: 1 }, { sparse: true });
     await collection.createIndex({ words: 'text' });
     await collection.insertOne({ _id: 2, words: 'a', language: 'secret' });
     await mongo.db('labm').collection('system.profile').findOne();
     await cql('CREATE TABLE labc.bare (id int PRIMARY KEY, n int)');
     for (const _ of [1, 2]) await cql('INSERT INTO labc.bare (id, n) VALUES (1, 1) IF NOT EXISTS');
-    await cql('SELECT n + 1 FROM labc.bare WHERE n = 1 ALLOW FILTERING');
+    await cql('SELECT n + 1 FROM labc.bare WHERE n = 2 ALLOW FILTERING');
     await counters.table.add('');
     await counters.gremlin.add(1);
 

@@ -50,8 +50,7 @@ export function scanByReads(read: number, kept: number): 'here' | undefined {
 
 /** `CostFacts.isUnselective`, from the items that were read and that the indexable terms matched. */
 export function keepsMost(read: number, matched: number): boolean {
-  // Fewer items say nothing of the data that a program will meet.
-  return read >= 10 && 2 * matched > read;
+  return read === 0 || 2 * matched > read;
 }
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };

@@ -17,8 +17,6 @@ import { bindInTurns } from '../planner/plan.ts';
 /** The sample is spread over this many of the first candidates. */
 const LISTED_MAX = 2048;
 const SAMPLE_SIZE = 32;
-/** Fewer items say nothing of the data that a program will meet. */
-const JUDGED_MIN = 10;
 /** Its multiples spread evenly, and follow no period of the data. */
 const GOLDEN_RATIO = 0.618_034;
 
@@ -49,7 +47,6 @@ export async function isUnselective(
   const { indexer, asked } = withAllIndexes(options.indexer);
   const ideal = await bindInTurns(condition, { ...options, indexer }, frame);
   if (asked.every((path) => options.indexer.coverage(path).indexed)) return false;
-  if ((await source.count()) < JUDGED_MIN) return false;
   if (loaded === 0 || loaded < 2 * indexHits) return true;
   if (ideal.isExact) return false;
   const access = await bindInTurns(condition, options, frame);

@@ -7,7 +7,7 @@ import {
   scanByReads,
 } from '../../../monitor/index.ts';
 import { outcomeOfError } from '../../protocol/index.ts';
-import { CODES, type Doc, fromItemText, isDoc, MongoError, type Value } from '../bson/index.ts';
+import { CODES, type Doc, fromItemText, isDoc, keyOf, MongoError, type Value } from '../bson/index.ts';
 import { fieldPaths } from '../catalog/field-paths.ts';
 import { covers } from '../catalog/index-definition.ts';
 import { isSorted } from '../catalog/sorted-definition.ts';
@@ -107,16 +107,24 @@ function scanOf({ name, work: { queries, examined } }: Operation, returned: numb
 
 /** Whether an index would spare few of the documents that the query has read. */
 function isUnselective({ options: { filter, context }, stats }: QueryRecord): boolean {
-  // An index saves the sort, and what lies beyond its limit.
-  if (stats.sortField !== undefined) return false;
+  // An index of the sort spares what lies beyond the limit.
+  if (stats.sortLimit !== undefined && !keepsMost(stats.matched, stats.sortLimit)) return false;
   if (keepsMost(stats.examined, stats.matched)) return true;
   const { sample = [] } = stats;
-  const isIndexable = (term: [string, Value]) =>
-    !term[0].startsWith('$') && indexableFields(new Map([term]), context.collation !== undefined).length > 0;
-  const indexable = new Map([...filter].filter(isIndexable));
-  if (indexable.size === filter.size || filter.has('$or') || filter.has('$and')) return false;
+  const indexable = indexablePart(filter, context.collation !== undefined);
+  if (sample.length === 0 || keyOf(indexable) === keyOf(filter)) return false;
   const matcher = compileFilter(indexable, context);
   return keepsMost(sample.length, sample.filter((row) => matcher.test(fromItemText(row.toString()))).length);
+}
+
+/** The filter without the terms that no index serves. */
+function indexablePart(filter: Doc, isCollated: boolean): Doc {
+  const terms = [...filter].flatMap(([field, value]): [string, Value][] => {
+    if ((field === '$and' || field === '$or') && Array.isArray(value))
+      return [[field, value.filter(isDoc).map((branch) => indexablePart(branch, isCollated))]];
+    return indexableFields(new Map([[field, value]]), isCollated).length > 0 ? [[field, value]] : [];
+  });
+  return new Map(terms);
 }
 
 interface IndexableField {

@@ -102,7 +102,7 @@ async function* bySort(query: Query, sort: Doc, limit: number | undefined, use: 
   const index =
     isEligible && plan ? [...plan.used, ...plan.pathIndexes].find((one) => covers(one, field)) : undefined;
   const paths = index && fieldPaths(field);
-  if (isEligible) query.stats.sortField = field;
+  if (isEligible) Object.assign(query.stats, { sortField: field, sortLimit: limit });
   if (scan?.isReversed) return yield* reversed(query, query.resultsOf(scan));
   if (scan !== undefined) return yield* sortedByIndex(query, scan, wanted);
   if (!index || !paths || !(await hasBsonOrder(query, paths))) return yield* sortMatches(query, wanted);

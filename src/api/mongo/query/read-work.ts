@@ -21,6 +21,7 @@ export class QueryStats {
   vectorIndex: string | undefined;
   sortsInMemory = false;
   sortField: string | undefined;
+  sortLimit: number | undefined;
 }
 
 /** A query, without the means to run it. */
