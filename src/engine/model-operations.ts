@@ -238,6 +238,10 @@ export interface IdRange {
   readonly slices?: readonly { readonly from: string; readonly to: string }[] | undefined;
   /** Each page also has this item as `ScanResult.head`, from the same snapshot as its rows. */
   readonly headId?: string | undefined;
+  /**
+   * Leaves out, free of charge, the rows that the head's range tombstones delete. Older nodes return them.
+   */
+  readonly skipsDeleted?: boolean | undefined;
 }
 
 export interface ScanRequest extends FeedScope, InTransaction {
@@ -301,6 +305,8 @@ export interface ScanResult extends FeedResult {
   readonly rows: readonly Buffer[];
   /** The item of `IdRange.headId`, if it exists. */
   readonly head?: Buffer | undefined;
+  /** With `IdRange.skipsDeleted`: the deleted rows that were read, and still have their cells. */
+  readonly unsweptCount?: number | undefined;
   /**
    * Set if the indexes gave the `columns`; `rows` then has only the items of its opaque rows. It may
    * include items that do not match the filter. Read such a page with `mapScanPage`.

@@ -9,6 +9,7 @@ import type { Position } from './codec/record.ts';
 import type { KeyDeletions } from './deletion/key-deletions.ts';
 import type { StoredViews } from './flush/stored-views.ts';
 import type { PartitionIndexes } from './indexing/partition-indexes.ts';
+import type { DeletedSpans } from './read/deleted-spans.ts';
 import type { EarlierVersions } from './read/earlier-versions.ts';
 import type { RecentChanges } from './read/recent-changes.ts';
 import type { ReplicatedPartition } from './replicated-partition.ts';
@@ -48,6 +49,7 @@ export interface PartitionReader
   readonly prepared: PreparedParts;
   readonly versions: Pick<EarlierVersions, 'open'> | undefined;
   readonly recent: Pick<RecentChanges, 'count' | 'after'>;
+  readonly deletedSpans: Pick<DeletedSpans, 'open'>;
   readonly isEnded: boolean;
   /** @throws DatabaseError the reason why the partition has ended, if it has. */
   demandOpen(): void;

@@ -27,6 +27,7 @@ import { familyIn, holds } from './host/split-lineage.ts';
 import { PartitionIndexes } from './indexing/partition-indexes.ts';
 import type { FlushablePartition, PartitionListeners, PartitionWriter } from './partition-interfaces.ts';
 import type { PartitionOptions } from './partition-options.ts';
+import { DeletedSpans } from './read/deleted-spans.ts';
 import { RecentChanges } from './read/recent-changes.ts';
 import type { ReplicatedPartition } from './replicated-partition.ts';
 import { ExpiryRule } from './ttl/expiry.ts';
@@ -61,6 +62,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   readonly retries: RetryTable;
   readonly prepared: PreparedParts;
   readonly replay: ReplayRules;
+  readonly deletedSpans = new DeletedSpans();
   readonly recent = new RecentChanges();
 
   constructor(options: PartitionOptions & PartitionListeners) {
@@ -82,6 +84,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
         if (now !== undefined) this.deletions.note(key, now.incarnation);
         options.versions?.note(this, key, this.deletions.ends(key, old?.incarnation) ? undefined : old, now);
         this.recent.note(old, now);
+        this.deletedSpans.note(key, now);
         if (old !== now) this.indexes.vectors?.note(this.applied.lsn, old?.incarnation, now?.incarnation);
         options.onDirty(this, now?.body.length ?? 0, isNew ? (old ? 'changed' : 'created') : 'waiting');
       },

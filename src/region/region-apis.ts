@@ -20,6 +20,7 @@ import {
 import { type AccountKeys, refuseReboundPage } from '../api/sql/index.ts';
 import { assert, type Settings, Slots } from '../base/index.ts';
 import {
+  type ContainerPath,
   type Engine,
   type Served,
   type UnservedRequests,
@@ -161,6 +162,16 @@ export class RegionApis {
     return api instanceof Promise
       ? api.then(() => this.runStatement(name, statement))
       : api.runStatement(statement);
+  };
+
+  readonly noteFeedRead = (path: ContainerPath): void => {
+    const { engine, onFault } = this.#options;
+    const { id, model } = engine.resources.containerOf(path).definition;
+    if (model?.api !== 'cassandra') return;
+    // A reader polls, so its next request finds the API loaded.
+    const api = this.#enter('cassandra');
+    if (api instanceof Promise) api.catch(onFault);
+    else api?.noteFeedRead?.({ database: engine.resources.databaseOf(path.database).id, container: id });
   };
 
   /** A message from the same API on another node of the region. Never rejects. */

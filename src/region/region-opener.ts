@@ -198,7 +198,13 @@ export class RegionOpener {
     return {
       apis,
       engine,
-      api: createSqlApi({ ...shared, forwarder, runStatement: apis.runStatement, provider }),
+      api: createSqlApi({
+        ...shared,
+        forwarder,
+        runStatement: apis.runStatement,
+        noteFeedRead: apis.noteFeedRead,
+        provider,
+      }),
     };
   }
 

@@ -57,7 +57,9 @@ export {
 } from './cells/derived-tokens.ts';
 export {
   type CellSchema,
+  coversRangesOf,
   hasDeadCells,
+  isRangeDeleted,
   rangeDeletionOf,
   removeDroppedColumns,
   STATIC_ID,

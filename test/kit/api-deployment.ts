@@ -17,6 +17,7 @@ export interface ApiEndpoint {
   readonly region: string;
   readonly engine: Region['engine'];
   readonly runtime: Region['runtime'];
+  readonly noteFeedRead: RegionApis['noteFeedRead'];
   nowMs(): number;
   /** `port` is the one that the client has dialed. */
   connect(port?: number): MemoryConnection;
@@ -64,6 +65,7 @@ export async function openApiDeployment(
       nowMs: () => region.runtime.nowMs(),
       connect: (port) => new MemoryConnection((connection) => apis.accept(api, connection), port),
       handle: async (request) => apis.handle(api, request),
+      noteFeedRead: apis.noteFeedRead,
       runStatement: (statement) => apis.runStatement(api, statement),
     };
   };

@@ -8,15 +8,15 @@ import { type ForwardedMessage, serveForwarded } from './wire/forwarded-messages
 
 /** The Cassandra API of one region. */
 export function createCassandraApi(context: ApiContext): ConnectionApi {
-  const node = new CqlNode({ ...context, engine: truncationProofEngine(context) });
-  const forOtherRegions = new CqlNode(
-    { ...context, engine: withForwardableWrites(node.context.engine) },
-    node,
-  );
+  const engine = truncationProofEngine(context);
+  // It runs the sweeps too, which a reader of the change feed may start in a region that takes no writes.
+  const forOtherRegions = new CqlNode({ ...context, engine: withForwardableWrites(engine) });
+  const node = new CqlNode({ ...context, engine }, forOtherRegions);
   return {
     accept: (connection) => new CqlConnection(node, connection),
     runStatement: (statement) => runStatement(node, statement),
     serveForwarded: (message) => serveForwarded(forOtherRegions, message as ForwardedMessage),
+    noteFeedRead: (path) => node.sweeps.audit(path),
     close: () => node.close(),
   };
 }

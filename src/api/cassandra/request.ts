@@ -26,8 +26,10 @@ export const CONSISTENCY_LEVELS = [
 export interface Sweeps {
   /** The request removes the first rows, and leaves the others to the background. */
   afterDelete(request: Request, table: Table, key: string, slices: readonly Slice[]): Promise<void>;
-  /** A read calls it again and again while it passes over such rows. */
-  noteRead(table: Table, key: string, slices: () => readonly Slice[]): void;
+  /** Delays the next step of a running sweep until a read of its partition has ended. */
+  yieldTo(table: Table, key: string, read: Promise<unknown>): void;
+  /** Sweeps under all range tombstones of a static item, unless a sweep of its partition is under way. */
+  resume(table: Table, staticItem: Buffer): void;
 }
 
 /** One region's API instance. */

@@ -1,7 +1,7 @@
 /** What the MongoDB, Cassandra, Gremlin and Table APIs implement, and what their region gives them. */
 
 import type { Json, JsonObject } from '../../base/index.ts';
-import type { Engine, RequestForwarder, Served } from '../../engine/index.ts';
+import type { ContainerPath, Engine, RequestForwarder, Served } from '../../engine/index.ts';
 import type { SlowLog } from '../../monitor/index.ts';
 import type { AcceptConnection, HttpHandler, Runtime, SpillFolder } from '../../runtime/index.ts';
 import type { AccessControl } from './access.ts';
@@ -145,6 +145,8 @@ interface ApiBase {
   serveForwarded(message: unknown): Promise<Served>;
   /** Cancels the API's timers. The region has already closed the connections. */
   close(): void;
+  /** Called when a NoSQL client reads the change feed of one of the API's containers. */
+  noteFeedRead?(path: ContainerPath): void;
 }
 
 /** An API over byte streams or WebSockets. A handler that throws loses its connection. */

@@ -44,6 +44,7 @@ export interface SqlApiOptions {
   readonly runtime: Runtime;
   readonly forwarder?: Service['forwarder'];
   readonly runStatement?: Service['runStatement'];
+  readonly noteFeedRead?: Service['noteFeedRead'];
   /** Replacements for the resource provider's requests, which may always change definitions. */
   readonly provider?: Pick<Service, 'engine' | 'runStatement'>;
   readonly slowLog?: Service['slowLog'];
@@ -130,7 +131,17 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
 
 function serviceOf(options: SqlApiOptions): Service {
   const { engine, forwarder, runtime, runStatement, slowLog, endpoints, warn = () => undefined } = options;
-  return { ...strictContextOf(options), engine, forwarder, runtime, runStatement, slowLog, warn, endpoints };
+  return {
+    ...strictContextOf(options),
+    engine,
+    forwarder,
+    runtime,
+    runStatement,
+    noteFeedRead: options.noteFeedRead,
+    slowLog,
+    warn,
+    endpoints,
+  };
 }
 
 /** How an authorized request is served, and what follows once it has its response. */

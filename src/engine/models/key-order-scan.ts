@@ -12,6 +12,7 @@ import {
   type KeyedText,
   type KeyRange,
   type PartitionHost,
+  type SpanRead,
 } from '../../partition/index.ts';
 import type { EffectivePartitionKey, EpkRange } from '../../resource/index.ts';
 import { compareStrings, isWithin } from '../../scan/index.ts';
@@ -45,13 +46,13 @@ export async function scanInKeyOrder(scope: KeyOrderScope, page: ScanPage): Prom
  * After the first batch. Tombstones and filtered items would make a small page cost many reads of the store.
  */
 const BATCH_SIZE_MIN = 16;
+const DELETED_BATCH_SIZE = 64;
 
 async function* batchesOf(scope: KeyOrderScope, page: ScanPage): AsyncGenerator<KeyedText[]> {
   const { soleKey, ids } = scope;
   const reverse = ids.isDescending === true;
   const bounds = keyBounds(scope);
   const ranges = rangesWithin(bounds, scope);
-  if (reverse) ranges.reverse();
   for (const { record, partition } of reverse ? scope.parts.toReversed() : scope.parts) {
     // `scanKeys` takes its snapshot in this same step.
     if (soleKey !== undefined && ids.headId !== undefined) {
@@ -60,14 +61,37 @@ async function* batchesOf(scope: KeyOrderScope, page: ScanPage): AsyncGenerator<
       if (body !== undefined) page.setHead(asBuffer(body));
     } else if (ranges.length === 0 || record.range.max <= bounds.from || record.range.min >= bounds.to)
       continue;
-    const { batchSize: firstBatchSize, limits } = page;
-    yield* scope.host.scanKeys(partition, {
-      ranges,
+    const { batchSize: firstBatchSize, limits, head } = page;
+    const spans =
+      ids.skipsDeleted && soleKey !== undefined && head !== undefined
+        ? partition.deletedSpans.open(soleKey, head, partition.applied.fenceGeneration, { ranges, reverse })
+        : undefined;
+    const read = spans?.ranges ?? ranges;
+    const batches = scope.host.scanKeys(partition, {
+      ranges: reverse ? read.toReversed() : read,
       reverse,
-      batchSize: Math.max(BATCH_SIZE_MIN, firstBatchSize),
+      batchSize: Math.max(spans ? DELETED_BATCH_SIZE : BATCH_SIZE_MIN, firstBatchSize),
       firstBatchSize,
-      page: soleKey === undefined || limits === undefined ? undefined : { epk: soleKey, ...limits },
+      page:
+        soleKey === undefined || limits === undefined
+          ? undefined
+          : { epk: soleKey, isDropped: spans?.isDeleted, ...limits },
     });
+    yield* spans ? withoutDeleted(batches, spans, page) : batches;
+  }
+}
+
+async function* withoutDeleted(
+  batches: AsyncIterable<KeyedText[]>,
+  spans: SpanRead,
+  page: ScanPage,
+): AsyncGenerator<KeyedText[]> {
+  try {
+    for await (const batch of batches)
+      yield batch.map(({ key, text }) => ({ key, text: text && spans.admits(key, text) ? text : undefined }));
+  } finally {
+    spans.close();
+    page.unsweptCount = spans.unsweptCount;
   }
 }
 

@@ -255,6 +255,7 @@ export class ModelReads {
       chargedElsewhere: page.chargedElsewhere,
       rows,
       head: page.head,
+      unsweptCount: page.unsweptCount,
       table: page.table,
       count,
       examinedCount,

@@ -36,6 +36,7 @@ export class ScanPage {
   table: ColumnTable | undefined;
   /** An extra item that the request names by `headId`. It is read from the same snapshot as the rows. */
   head: Buffer | undefined;
+  unsweptCount: number | undefined;
   count = 0;
   examinedCount = 0;
   examinedBytes = 0;

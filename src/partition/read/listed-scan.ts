@@ -11,6 +11,8 @@ export interface LogicalPage {
   readonly epk: EffectivePartitionKey;
   readonly countMax: number;
   readonly bytesMax: number;
+  /** Tells the items that the caller drops. They count against neither limit. */
+  readonly isDropped?: ((key: ItemKey, text: Buffer) => boolean) | undefined;
 }
 
 export interface KeyedText {
@@ -21,6 +23,7 @@ export interface KeyedText {
 
 /** Reads of the store block this thread. Beyond this many, a batch on the thread pool is better. */
 const STORE_READS_MAX = 8;
+const DROPPED_MAX = 64;
 
 /**
  * The page's items. If more may follow, a last entry without text says so. Undefined if the list does not
@@ -29,7 +32,7 @@ const STORE_READS_MAX = 8;
 export function readListed(
   partition: PartitionReader,
   { ranges, reverse }: { readonly ranges: readonly KeyRange[]; readonly reverse: boolean },
-  { epk, countMax, bytesMax }: LogicalPage,
+  { epk, countMax, bytesMax, isDropped }: LogicalPage,
 ): KeyedText[] | undefined {
   const { expiry } = partition;
   const { cache, dirty } = partition.items;
@@ -40,7 +43,7 @@ export function readListed(
   const shown = expiry.asOfNow();
   const expires = expiry.hides;
   const rows: KeyedText[] = [];
-  let [bytes, storeReads] = [0, 0];
+  let [bytes, storeReads, dropped] = [0, 0, 0];
   const textAt = (at: number): Buffer | undefined => {
     const number = numbers[at] as Incarnation;
     const document = number === MAY_BE_DIRTY ? undefined : cache.document(number, cache.flushes);
@@ -61,15 +64,16 @@ export function readListed(
     for (let step = 0; step < end - start; step++) {
       const at = reverse ? end - 1 - step : start + step;
       const key = keys[at] as ItemKey;
-      if (rows.length >= countMax || bytes >= bytesMax) {
+      if (rows.length - dropped >= countMax || bytes >= bytesMax) {
         rows.push({ key, text: undefined });
         return rows;
       }
       const text = textAt(at);
-      if (storeReads > STORE_READS_MAX) return undefined;
+      if (storeReads > STORE_READS_MAX || dropped > DROPPED_MAX) return undefined;
       if (text === undefined) continue;
       rows.push({ key, text });
-      bytes += text.length;
+      if (isDropped?.(key, text)) dropped++;
+      else bytes += text.length;
     }
     if (covered.from !== range.from || covered.to !== range.to) return undefined;
   }

@@ -64,6 +64,26 @@ export function rangeDeletionOf(staticItem: JsonObject | undefined, id: string):
   return latest;
 }
 
+/** Whether a range tombstone leaves nothing of the row `id`. Calls `load` only if one covers the row. */
+export function isRangeDeleted(staticItem: JsonObject, id: string, load: () => JsonObject): boolean {
+  const deletedAt = rangeDeletionOf(staticItem, id);
+  if (deletedAt === NEVER_DELETED || id === STATIC_ID) return false;
+  const item = load();
+  return Boolean(metadataOf(item).empty) || latestTimeOf(item) <= deletedAt;
+}
+
+/** Whether the range tombstones of one static item delete all that those of an `earlier` one do. */
+export function coversRangesOf(staticItem: JsonObject, earlier: JsonObject): boolean {
+  const [{ ranges = [] }, { ranges: old = [] }] = [metadataOf(staticItem), metadataOf(earlier)];
+  const texts = new Set(old.map(String));
+  const added = ranges.filter((range) => !texts.delete(String(range)));
+  return old
+    .filter((range) => texts.has(String(range)))
+    .every(([from, to, time]) =>
+      added.some((one) => one[0] <= from && to <= one[1] && cellTimeOf(one[2]) >= cellTimeOf(time)),
+    );
+}
+
 export function removeDroppedColumns({ droppedProperties }: CellSchema, row: CellRow): void {
   for (const property of droppedProperties) {
     row.cells.delete(property);

@@ -61,7 +61,7 @@ function unsweptIn({ head, rows }: Pick<ScanResult, 'head' | 'rows'>): string[] 
 
 /** The sweep of one partition, in steps of a bounded size, from the last row to the first. */
 export class RangeSweep {
-  readonly #key: string;
+  readonly key: string;
   /** The slices that it was given. */
   readonly slices: readonly Slice[];
   #unread: Slice[];
@@ -71,7 +71,7 @@ export class RangeSweep {
   #expired: RangeTombstone[] | undefined;
 
   constructor(key: string, slices: readonly Slice[]) {
-    this.#key = key;
+    this.key = key;
     this.slices = disjoint(slices);
     this.#unread = [...this.slices];
   }
@@ -106,7 +106,7 @@ export class RangeSweep {
     if (this.#page.rows.length === 0) await this.#readPage(request, table);
     const ids = unsweptIn({ head: this.#page.head, rows: this.#page.rows.splice(0, STEP_SIZE) });
     if (ids.length === 0) return;
-    await transact(request, table, this.#key, (transaction) => {
+    await transact(request, table, this.key, (transaction) => {
       const writer = new PartitionWriter(table, transaction, request);
       for (const id of ids) writer.sweep(id);
       writer.flush();
@@ -125,7 +125,7 @@ export class RangeSweep {
     context: Partial<ScanRequest>,
   ): Promise<ScanResult> {
     const order = { slices, headId: STATIC_ID, isDescending: true };
-    return scanPage(request, { path, partitionKey: [this.#key], order, itemCountMax: STEP_SIZE, ...context });
+    return scanPage(request, { path, partitionKey: [this.key], order, itemCountMax: STEP_SIZE, ...context });
   }
 
   /**
@@ -151,7 +151,7 @@ export class RangeSweep {
         page = await this.#read(request, table, slices, { ...context, continuation: page.continuation });
       if (retired.size === 0 || unsweptIn(page).length > 0) return;
     }
-    await transact(request, table, this.#key, (transaction) => {
+    await transact(request, table, this.key, (transaction) => {
       const body = transaction.get(STATIC_ID)?.body;
       if (body === undefined) return;
       const writer = new PartitionWriter(table, transaction, request);

@@ -11,13 +11,7 @@
 
 import { assert, sortInTurns } from '../../../base/index.ts';
 import type { RequestContext, ScanRequest, ScanResult } from '../../../engine/index.ts';
-import {
-  decodeRow,
-  type Filter,
-  metadataOf,
-  NEVER_DELETED,
-  rangeDeletionOf,
-} from '../../../resource/index.ts';
+import { type Filter, rangeDeletionOf } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
@@ -41,16 +35,12 @@ interface OpenPartition {
   /** If set, the read is of the items with this `_token`, and a scan meets the others elsewhere. */
   readonly position: string | undefined;
   hasRows: boolean;
-  /** The rows under a range tombstone that the read has passed over. */
-  deletedCount: number;
 }
 
 /** A scan takes the keys of up to this many large partitions from the token index at a time. */
 const LISTED_MAX = 32;
 /** `#readFew` loads the matches for two pages of up to this many rows before it counts them. */
 const FEW_ROWS_MAX = 250;
-/** A read that passes over this many range-deleted rows of a partition has them swept. */
-const SWEPT_ROWS_MIN = 64;
 const FEW_MATCHES = 32;
 /** Index matches are sorted in memory. With more than this, the table is scanned instead. */
 const INDEX_MATCHES_MAX = { count: 20_000, bytes: 32 << 20 };
@@ -189,7 +179,7 @@ class RowReader {
     const statics = liveItem(this.#table, staticItem, this.#request.nowSeconds);
     const isElsewhere = position !== undefined && position !== staticItem?._token;
     const hasRows = isElsewhere || key === this.#options.after?._pk;
-    this.#partition = { key, staticItem, statics, position, hasRows, deletedCount: 0 };
+    this.#partition = { key, staticItem, statics, position, hasRows };
     if (!this.#isStopped) this.#verdict = 'next row';
   }
 
@@ -208,14 +198,7 @@ class RowReader {
     const { visit, screen } = this.#options;
     const deletedAt = rangeDeletionOf(partition.staticItem, loaded.item.id);
     let live = this.#decoder.live(loaded, deletedAt);
-    if (live === undefined) {
-      const isSwept =
-        deletedAt === NEVER_DELETED || (loaded.kind !== 'skimmed' && metadataOf(loaded.item).empty);
-      if (isSwept || ++partition.deletedCount % SWEPT_ROWS_MIN !== 0) return true;
-      const ranges = () => decodeRow(partition.staticItem as ItemKey).ranges;
-      this.#request.node.sweeps.noteRead(this.#table, partition.key, ranges);
-      return true;
-    }
+    if (live === undefined) return true;
     partition.hasRows = true;
     if (partition.position !== undefined && partition.position !== loaded.item._token) return true;
     if (live.kind === 'partial' && screen?.matches !== undefined) {
@@ -271,7 +254,7 @@ class RowReader {
       !withStaticRows &&
       this.#sliceRowsMin === 1;
     let sibling: Placed | undefined;
-    const isWhole = await readSlices(this.#request, {
+    const reading = readSlices(this.#request, {
       table: this.#table,
       context: this.#context,
       key,
@@ -279,6 +262,7 @@ class RowReader {
       isReversed,
       filter: mayUseIndex ? (filter ?? narrowing) : undefined,
       count: Math.max(this.#sliceRowsMin, expected()),
+      expected,
       open: (body) => this.#openPartition(key, body && parseStaticItem(this.#decoder.placed(body)), position),
       take: (bodies) => {
         const load = this.#decoder.loaderOf(bodies);
@@ -290,7 +274,8 @@ class RowReader {
         });
       },
     });
-    if (isWhole) return;
+    this.#request.node.sweeps.yieldTo(this.#table, key, reading);
+    if (await reading) return;
     this.#isTorn = true;
     this.#verdict = 'stop';
   }

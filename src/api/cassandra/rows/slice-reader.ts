@@ -12,6 +12,11 @@ import { BATCH_MAX, scanPage, scanTable } from './table-scan.ts';
 export const SNAPSHOT_ROWS_MAX = 5001;
 /** Reading this many rows by key costs about as much as a search of an index. */
 const INDEXED_ROWS_MIN = 128;
+/** A read that passes over this many range-deleted rows of a partition has them swept. */
+const SWEPT_ROWS_MIN = 64;
+const ESTIMATED_ROWS_MIN = 8;
+/** Each step reads from the start again, for one snapshot, so the steps must grow geometrically. */
+const GROWTH_MIN = 1.5;
 
 export interface SliceRead {
   readonly table: Table;
@@ -24,6 +29,8 @@ export interface SliceRead {
   readonly filter: Filter | undefined;
   /** How many stored rows to read at first. */
   readonly count: number;
+  /** How many more rows `take` is likely to keep. */
+  readonly expected: () => number;
   /** Called once, before any row. */
   readonly open: (staticItem: Buffer | undefined) => void;
   /** Returns whether more rows are wanted. */
@@ -37,15 +44,18 @@ export async function readSlices(request: Request, read: SliceRead): Promise<boo
   const scanOf = (itemCountMax: number): ScanRequest => ({
     path: table.path,
     partitionKey: [key],
-    order: { slices, isDescending: isReversed, headId: STATIC_ID },
+    order: { slices, isDescending: isReversed, headId: STATIC_ID, skipsDeleted: true },
     itemCountMax,
     endsWhenFull: itemCountMax < SNAPSHOT_ROWS_MAX,
     ...context,
   });
+  const wanted = read.expected();
   let { filter } = read;
   let count = Math.min(filter ? INDEXED_ROWS_MIN : SNAPSHOT_ROWS_MAX, read.count);
   let page = await scanPage(request, scanOf(count));
   open(page.head);
+  if (page.head !== undefined && (page.unsweptCount ?? 0) >= SWEPT_ROWS_MIN)
+    request.node.sweeps.resume(table, page.head);
   for (let taken = 0; await take(page.rows.slice(taken)); ) {
     const earlier = page;
     const { continuation } = earlier;
@@ -61,11 +71,19 @@ export async function readSlices(request: Request, read: SliceRead): Promise<boo
       }
       filter = undefined;
     }
-    count = Math.min(filter ? INDEXED_ROWS_MIN : SNAPSHOT_ROWS_MAX, Math.max(read.count, 4 * count));
+    const needed = nextCount(count, wanted - read.expected(), wanted);
+    count = Math.min(filter ? INDEXED_ROWS_MIN : SNAPSHOT_ROWS_MAX, Math.max(read.count, needed));
     page = await scanPage(request, scanOf(count));
     if (!startsWith(page, earlier)) return false;
   }
   return true;
+}
+
+/** The stored rows that are likely to give `wanted` results, if the first `count` have given `kept`. */
+function nextCount(count: number, kept: number, wanted: number): number {
+  if (!(kept >= ESTIMATED_ROWS_MIN)) return 4 * count;
+  // The margin is one standard error of the sample.
+  return Math.ceil(count * Math.max(GROWTH_MIN, (wanted / kept) * (1 + 1 / Math.sqrt(kept))));
 }
 
 /** The rows after `last` that match the filter, in reading order. Undefined if the partition has many. */

@@ -30,6 +30,7 @@ export async function handleChangeFeed(exchange: Exchange): Promise<Awaited<Repl
   const answer = await service.engine.items.changes(changes).catch((error: unknown) => {
     throw keepsDeletedFeedRanges ? withRangeReload(exchange, error) : error;
   });
+  service.noteFeedRead?.(changes.path);
   const etag = ['etag', answer.etag];
   if (answer.isModified) return feedResponse(exchange, answer, etag);
   const headers = [...dataHeaders(exchange, answer), ...etag, 'x-ms-item-count', '0'];

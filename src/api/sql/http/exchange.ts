@@ -1,5 +1,5 @@
 import type { RegionEndpoint } from '../../../account/index.ts';
-import type { Engine, RequestForwarder, StrictContext } from '../../../engine/index.ts';
+import type { ContainerPath, Engine, RequestForwarder, StrictContext } from '../../../engine/index.ts';
 import type { SlowLog } from '../../../monitor/index.ts';
 import type { HttpRequest, HttpResponse, Runtime } from '../../../runtime/index.ts';
 import type { QuerySpec } from '../../../sql/index.ts';
@@ -22,6 +22,8 @@ export interface Service extends StrictContext {
   readonly warn: (line: string) => void;
   /** Runs a statement in the language of another API. */
   readonly runStatement?: ((api: string, statement: Statement) => Promise<StatementResult>) | undefined;
+  /** Tells the API that owns a container that its change feed is followed. */
+  readonly noteFeedRead?: ((path: ContainerPath) => void) | undefined;
   readonly endpoints: (origin: ClientOrigin) => readonly RegionEndpoint[];
 }
 

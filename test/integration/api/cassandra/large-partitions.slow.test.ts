@@ -1,5 +1,7 @@
+import fc from 'fast-check';
 import { afterAll, afterEach, expect, test, vi } from 'vitest';
 import { WorkBudget } from '../../../../src/base/index.ts';
+import { SpanRead } from '../../../../src/partition/index.ts';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { CREATE_KEYSPACE, cqlRows } from '../../../kit/cql-client.ts';
 import { watchScans } from '../../../kit/watched-scans.ts';
@@ -69,10 +71,59 @@ test('no API shows the rows of a sweep that a crash has ended, and a read starts
   );
   const [{ rows }] = await regions.until(Promise.all([endpoint('A').engine.items.query(query), ...writes]));
   expect(rows.map(Number)).toEqual([1499]);
-  const head = () => watched('SELECT c FROM crashed WHERE p = 1 LIMIT 1');
-  expect((await head()).loaded).toBeGreaterThan(500);
+  expect(await run('SELECT c FROM crashed WHERE p = 1 LIMIT 1')).toEqual([[1499]]);
   await regions.run(5_000);
   expect(await tombstonesInFeed('crashed', 'A')).toBe(1_499);
+});
+
+test('a reader of the change feed starts a sweep again that a crash has ended', async () => {
+  await fill('followed', 1_500);
+  await run('DELETE FROM followed WHERE p = 1');
+  crash('A');
+  await regions.start('A');
+  await regions.run(5_000);
+  expect(await tombstonesInFeed('followed', 'A')).toBeLessThan(1_500);
+  for (const _poll of range(2)) {
+    endpoint('A').noteFeedRead({ database: 'ks', container: 'followed' });
+    await regions.run(5_000);
+  }
+  expect(await tombstonesInFeed('followed', 'A')).toBe(1_500);
+});
+
+test.each([
+  ['ASC', '<', (n) => n],
+  ['DESC', '>', (n) => 999 - n],
+])('only the first read in %s order passes the deleted rows of a queue', async (order, before, at) => {
+  await fill(`queue_${order}`, 1_000);
+  const passed = vi.spyOn(SpanRead.prototype, 'admits');
+  for (const head of [700, ...range(30).map((n) => 707 + 7 * n)]) {
+    await run(`DELETE FROM queue_${order} WHERE p = 1 AND c ${before} ${at(head)}`);
+    await run(`INSERT INTO queue_${order} (p, c) VALUES (1, ${at(1_000 + head)})`);
+    passed.mockClear();
+    expect(await run(`SELECT c FROM queue_${order} WHERE p = 1 ORDER BY c ${order} LIMIT 1`)).toEqual([
+      [at(head)],
+    ]);
+    expect(passed.mock.calls.length < 100, `at ${head}`).toBe(head > 700);
+  }
+});
+
+test('reads that skip deleted spans find each row that is written into one, in either region', async () => {
+  await fill('spans', 600);
+  const live = new Set(range(600));
+  const step = fc.tuple(fc.nat(7), fc.nat(599), fc.nat(150), fc.constantFrom('A', 'B'), fc.boolean());
+  for (const [kind, c, length, region, isReversed] of fc.sample(step, { seed: 7, numRuns: 80 })) {
+    const select = `SELECT c FROM spans WHERE p = 1 AND c >= ${length} ORDER BY c ${isReversed ? 'DESC' : 'ASC'} LIMIT ${1 + c}`;
+    const write =
+      kind === 0
+        ? `DELETE FROM spans WHERE p = 1 AND c >= ${c} AND c < ${c + length}`
+        : `INSERT INTO spans (p, c) VALUES (1, ${c}) ${kind === 1 ? 'USING TIMESTAMP 1' : ''}`;
+    if (kind === 0) for (const gone of range(length, c)) live.delete(gone);
+    if (kind > 1) live.add(c);
+    await regions.until(Promise.all([cqlRows(endpoint('A'), select), cqlRows(endpoint(region), write)]));
+    await regions.run(500);
+    const rows = [...live].filter((one) => one >= length).sort((a, b) => (isReversed ? b - a : a - b));
+    if (kind > 0) expect((await run(select)).flat(), select).toEqual(rows.slice(0, 1 + c));
+  }
 });
 
 test('a sweep loses no later write of a cut-off region, and revives nothing after the grace period', async () => {
