@@ -26,7 +26,7 @@ const differenceOf = (old, now) =>
 test('an update changes the same terms whether or not its untouched members are indexed', () => {
   const member = fc.tuple(
     fc.constantFrom('"a"', '"\\u0061"', '"b"', '"c"', '"e"'),
-    fc.constantFrom('1', '"x"', '[1, 2]', '{"d":1}'),
+    fc.constantFrom('1', '1.0', '"x"', `"${'x'.repeat(70)}"`, `"${'y'.repeat(70)}"`, '[1, 2]', '{"d":1}'),
   );
   const textOf = (members, ts) =>
     Buffer.from(`{ ${[...members, ['"_ts"', ts]].map((pair) => pair.join(' : ')).join(' , ')} }`);
@@ -36,7 +36,9 @@ test('an update changes the same terms whether or not its untouched members are 
       fc.array(member, { maxLength: 4 }),
       update,
       fc.nat(1),
-      (members, [at, removed, added], ts) => {
+      fc.boolean(),
+      (members, [at, removed, others], ts, keepsName) => {
+        const added = others.map(([name, value]) => [(keepsName && members[at]?.[0]) || name, value]);
         const texts = [textOf(members, 0), textOf(members.toSpliced(at, removed, ...added), ts)];
         for (const indexer of INDEXERS) {
           const terms = (termsOf) => texts.map((text) => [...termsOf(text).texts()]);
@@ -54,4 +56,13 @@ test('an update of an unindexed member computes only the term of its timestamp',
   expect(INDEXERS.map((indexer) => indexer.touchedTerms(...texts)(texts[1]).count)).toEqual([
     1, 1, 0, 1, 3, 1,
   ]);
+});
+
+test('an update of an indexed scalar computes only its term and the timestamp, unless a later member shadows it', () => {
+  const countWith = (name) => {
+    const texts = [1, 2].map((n) => Buffer.from(`{"id":"x","a":${n},"${name}":7,"_ts":${n}}`));
+    INDEXERS[0].termsOf(texts[0]);
+    return INDEXERS[0].touchedTerms(...texts)(texts[1]).count;
+  };
+  expect(['e', 'a', '\\u0061'].map(countWith)).toEqual([2, 3, 3]);
 });

@@ -1,64 +1,83 @@
 /**
- * Tells whether an update has left alone all top-level members from which an indexer derives terms. Every
- * write changes `_ts`, so that member is set apart.
+ * Finds the top-level members whose terms an update has changed. Most updates keep an item's shape and change
+ * a few scalars, `_ts` among them, so the indexer need not walk the rest.
  */
-import { MemberCursor } from '../base/index.ts';
+import { isNestedAt, MemberCursor } from '../base/index.ts';
 import { NameTable } from './name-table.ts';
 import { isEntered, type PathNode } from './path-tree.ts';
 
-export const TIMESTAMP = '_ts';
+/** `combined`: a composite or sorted index reads it together with other members. */
+type Use = 'alone' | 'combined' | 'unread';
 
-type Use = 'read' | 'unread' | 'timestamp';
-
-interface Cursor {
-  readonly member: MemberCursor;
-  /** Where the value of `_ts` begins, once the cursor has passed it. */
-  timestampAt: number;
+export interface ChangedScalar {
+  readonly name: string;
+  /** The bytes of its quoted name. */
+  readonly nameLength: number;
+  /** Where its value begins in each text. */
+  readonly oldFrom: number;
+  readonly nowFrom: number;
 }
+
+const BACKSLASH = 0x5c;
+const CHANGED_MAX = 4;
+/** From this length on, a native comparison is faster than a loop. */
+const NATIVE_BYTES_MIN = 64;
 
 export class IndexedMembers {
   readonly #uses: NameTable<Use>;
   readonly #otherUse: Use;
 
-  /** `combined`: the members that composite and sorted indexes read. */
   constructor(root: PathNode, combined: readonly string[]) {
     const uses = new Map<string, Use>();
     for (const [name, node] of root.children)
-      uses.set(name, isEntered(node) || node.isExplicit ? 'read' : 'unread');
-    uses.set(TIMESTAMP, 'timestamp');
-    for (const name of combined) uses.set(name, 'read');
+      uses.set(name, isEntered(node) || node.isExplicit ? 'alone' : 'unread');
+    for (const name of combined) uses.set(name, 'combined');
     this.#uses = new NameTable(uses);
-    this.#otherUse = root.inherits ? 'read' : 'unread';
+    this.#otherUse = root.inherits ? 'alone' : 'unread';
   }
 
-  /** Where each text has the value of `_ts`, if no other indexed member differs between them. */
-  timestampsIfUntouched(old: Buffer, now: Buffer): [old: number, now: number] | undefined {
-    const [a, b] = [cursorOf(old), cursorOf(now)];
-    while (this.#advance(a)) if (!this.#advance(b) || !isSameMember(a, b)) return undefined;
-    return this.#advance(b) || a.timestampAt < 0 || b.timestampAt < 0
-      ? undefined
-      : [a.timestampAt, b.timestampAt];
+  /** Undefined unless the indexed members differ only in a few scalars that have terms of their own. */
+  changedScalars(old: Buffer, now: Buffer): ChangedScalar[] | undefined {
+    const [a, b] = [new MemberCursor(old), new MemberCursor(now)];
+    const changed: ChangedScalar[] = [];
+    for (let use = this.#advance(a); use !== undefined; use = this.#advance(a)) {
+      if (this.#advance(b) === undefined || (changed.length > 0 && mayShadow(a, changed))) return undefined;
+      if (a.to - a.from === b.to - b.from && startAlike(a, b, a.to - a.from)) continue;
+      const nameLength = a.nameTo - a.from;
+      if (use === 'combined' || changed.length === CHANGED_MAX || !startAlike(a, b, nameLength))
+        return undefined;
+      if (isNestedAt(old, a.valueFrom) || isNestedAt(now, b.valueFrom) || isEscaped(a)) return undefined;
+      changed.push({ name: a.name(), nameLength, oldFrom: a.valueFrom, nowFrom: b.valueFrom });
+    }
+    return this.#advance(b) === undefined ? changed : undefined;
   }
 
-  /** Moves to the next member that the indexer reads. */
-  #advance(cursor: Cursor): boolean {
-    const { member } = cursor;
+  /** Moves to the next member that the indexer reads. Undefined at the end. */
+  #advance(member: MemberCursor): Use | undefined {
     while (member.next()) {
       const use = this.#uses.at(member.text, member.from, member.nameTo) ?? this.#otherUse;
-      if (use === 'read') return true;
-      if (use === 'timestamp') cursor.timestampAt = member.valueFrom;
+      if (use !== 'unread') return use;
     }
-    return false;
+    return undefined;
   }
 }
 
-function cursorOf(text: Buffer): Cursor {
-  return { member: new MemberCursor(text), timestampAt: -1 };
+/** Among duplicate names, only the last one counts. */
+function mayShadow(member: MemberCursor, earlier: readonly ChangedScalar[]): boolean {
+  for (const { name, nameLength } of earlier)
+    if (nameLength === member.nameTo - member.from && name === member.name()) return true;
+  return isEscaped(member);
 }
 
-function isSameMember({ member: a }: Cursor, { member: b }: Cursor): boolean {
-  const length = a.to - a.from;
-  if (length !== b.to - b.from) return false;
-  for (let k = 0; k < length; k++) if (a.text[a.from + k] !== b.text[b.from + k]) return false;
+function isEscaped({ text, from, nameTo }: MemberCursor): boolean {
+  for (let at = from; at < nameTo; at++) if (text[at] === BACKSLASH) return true;
+  return false;
+}
+
+function startAlike({ text, from }: MemberCursor, other: MemberCursor, length: number): boolean {
+  if (length > other.to - other.from) return false;
+  if (length >= NATIVE_BYTES_MIN)
+    return text.compare(other.text, other.from, other.from + length, from, from + length) === 0;
+  for (let k = 0; k < length; k++) if (text[from + k] !== other.text[other.from + k]) return false;
   return true;
 }

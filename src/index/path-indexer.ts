@@ -22,7 +22,7 @@ import {
   valueIn,
 } from '../base/index.ts';
 import { type CompositeIndex, compositeValue, PLACES_BYTES_MAX, placesOf } from './composite.ts';
-import { IndexedMembers, TIMESTAMP } from './indexed-members.ts';
+import { IndexedMembers } from './indexed-members.ts';
 import { NameTable, quotedName } from './name-table.ts';
 import { ARRAY_ELEMENT, PATH_ID_BYTES, type PathSegment, SORT_KEYS } from './path-id.ts';
 import type { PathRules } from './path-rules.ts';
@@ -126,15 +126,16 @@ export class PathIndexer {
   }
 
   touchedTerms(old: Buffer, now: Buffer): (text: Buffer) => TermList {
-    const node = this.#tree.root.children.get(TIMESTAMP);
-    const places =
+    const { children } = this.#tree.root;
+    const changed =
       this.#tree.hasTwins || this.#readsAllMembers
         ? undefined
-        : this.#indexedMembers.timestampsIfUntouched(old, now);
-    if (node === undefined || places === undefined) return (text) => this.termsOf(text);
+        : this.#indexedMembers.changedScalars(old, now);
+    if (!changed?.every(({ name }) => children.has(name))) return (text) => this.termsOf(text);
     return (text) => {
       terms.clear();
-      this.#enter(node, text, places[text === old ? 0 : 1], false);
+      for (const { name, oldFrom, nowFrom } of changed)
+        this.#enter(children.get(name) as PathNode, text, text === old ? oldFrom : nowFrom, false);
       return terms;
     };
   }
