@@ -83,8 +83,16 @@ export type { Settings } from './settings.ts';
 export { Slots } from './slots.ts';
 export { sortInTurns, sortNumberSteps, sortNumbersInTurns, sortSteps } from './sorting.ts';
 export { SpreadMap } from './spread-map.ts';
-export { finish, finishInTurns, StepCounter, type Steps } from './steps.ts';
 export { detached, detachedParts, digestSteps, endOfPiece, isHigh, isLow } from './text-pieces.ts';
 export { readValue, writeValue } from './value-codec.ts';
 export { WeightedCache } from './weighted-cache.ts';
-export { WORK_PER_TURN, WORK_PER_UNIT, WorkBudget } from './work-budget.ts';
+export {
+  finish,
+  finishInTurns,
+  mapSteps,
+  StepCounter,
+  type Steps,
+  WORK_PER_TURN,
+  WORK_PER_UNIT,
+  WorkBudget,
+} from './work-budget.ts';

@@ -1,5 +1,5 @@
 /** Merge sorts that yield, for lists that are too long to sort without blocking the event loop. */
-import { finishInTurns, type Steps } from './steps.ts';
+import { finishInTurns, type Steps } from './work-budget.ts';
 
 /** Elements sorted or merged between two chances to yield, if a comparison is cheap. */
 const SLICE = 512;

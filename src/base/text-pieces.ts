@@ -1,6 +1,6 @@
 /** Handles long strings in pieces, without cutting a UTF-16 surrogate pair. */
 import { createHash, type Hash } from 'node:crypto';
-import { StepCounter, type Steps } from './steps.ts';
+import { StepCounter, type Steps } from './work-budget.ts';
 
 /** Whether the unit is the first of a surrogate pair. */
 export function isHigh(unit: number): boolean {

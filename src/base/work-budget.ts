@@ -49,6 +49,12 @@ export class WorkBudget {
     return this.isDue ? this.turn() : undefined;
   }
 
+  /** Runs the work, with an offer to yield after each step. Work of one step gives no promise. */
+  finish<T>(steps: Steps<T>): T | Promise<T> {
+    const first = steps.next();
+    return first.done ? first.value : this.turn().then(() => finishInTurns(steps, () => this.turn()));
+  }
+
   /** Offers to yield now. Rejects with what `check` throws. */
   turn(): Promise<void> {
     this.#beforeTurn += this.#sinceTurn;
@@ -56,4 +62,64 @@ export class WorkBudget {
     this.#turn ??= this.#scheduler.begin();
     return this.#check === undefined ? this.#turn() : this.#turn().then(this.#check);
   }
+}
+
+/**
+ * Interruptible work: a generator that yields wherever the event loop may run other requests. A synchronous
+ * caller runs it to its end, so one implementation serves both kinds of caller.
+ */
+export type Steps<T> = Generator<undefined, T, undefined>;
+
+/** Runs the work to its end synchronously. */
+export function finish<T>(steps: Steps<T>): T {
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+  }
+}
+
+/** Runs the work, and awaits `turn` at each yield. Rejects with what the work throws. */
+export async function finishInTurns<T>(steps: Steps<T>, turn: () => Promise<void>): Promise<T> {
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+    await turn();
+  }
+}
+
+/** Cuts a loop into steps. Whoever runs them decides whether to yield in between. */
+export class StepCounter {
+  /** All units counted so far. */
+  total = 0;
+  readonly #most: number;
+  #count = 0;
+
+  /** `most` is the number of units between two yields. */
+  constructor(most: number) {
+    this.#most = most;
+  }
+
+  add(count = 1): void {
+    this.#count += count;
+    this.total += count;
+  }
+
+  /** Whether it is time to yield. A true result resets the count. */
+  isDue(): boolean {
+    if (this.#count < this.#most) return false;
+    this.#count = 0;
+    return true;
+  }
+}
+
+/** `map` in steps. `work` is that of one member. */
+export function* mapSteps<T, R>(list: readonly T[], work: number, change: (member: T) => R): Steps<R[]> {
+  const counter = new StepCounter(WORK_PER_TURN);
+  const results: R[] = [];
+  for (const member of list) {
+    if (counter.isDue()) yield;
+    counter.add(work);
+    results.push(change(member));
+  }
+  return results;
 }

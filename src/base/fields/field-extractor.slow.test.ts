@@ -4,7 +4,7 @@ import { spelledObject } from '../../../test/kit/json-spellings.ts';
 import { runs } from '../../../test/kit/properties.ts';
 import { isJsonObject } from '../json.ts';
 import { parseWithLongs } from '../long-integers.ts';
-import { finish } from '../steps.ts';
+import { finish } from '../work-budget.ts';
 import { FieldExtractor } from './field-extractor.ts';
 import { fieldTreeOf, NODES_MAX } from './field-tree.ts';
 import { scalarSearchSteps } from './scalar-search.ts';

@@ -2,7 +2,7 @@ import { parseExact } from '../exact-json.ts';
 import type { Json, JsonObject } from '../json.ts';
 import { isNestedAt, valueIn } from '../json-text.ts';
 import { numberOfText, parseWithLongs } from '../long-integers.ts';
-import { finish, type Steps } from '../steps.ts';
+import { finish, type Steps } from '../work-budget.ts';
 import { type FieldNode, type FieldPath, type FieldTree, fieldTreeOf, type Spans } from './field-tree.ts';
 import { numberArrayIn } from './number-array.ts';
 import { scalarSearchSteps } from './scalar-search.ts';

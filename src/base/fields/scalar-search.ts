@@ -1,6 +1,6 @@
 /** Finds the spans of wanted values byte by byte. It is the SIMD kernel's fallback, and its test oracle. */
 import { behindSpace, endOfScalar, endOfString, isNestedAt, spells } from '../json-text.ts';
-import type { Steps } from '../steps.ts';
+import type { Steps } from '../work-budget.ts';
 import type { FieldNode, FieldTree, Spans } from './field-tree.ts';
 
 const QUOTE = 0x22;

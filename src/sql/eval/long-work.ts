@@ -24,17 +24,17 @@
  * operands would refuse what Azure accepts.
  */
 
-import type { Steps } from '../../base/index.ts';
+import { type Steps, WORK_PER_UNIT } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Value } from '../../scan/index.ts';
 import { PLACE_BYTES, QueryMemory } from '../execution/query-memory.ts';
 import { PENDING_CALL } from './user-functions.ts';
 
 /**
- * The work allowed between two yields: about a millisecond. The unit of effort is one element or character
+ * The work of one step: a request unit of the work budget. The unit of effort is one element or character
  * visited, about 50 ns.
  */
-export const EFFORT_AT_ONCE = 16_384;
+export const EFFORT_AT_ONCE = WORK_PER_UNIT / 64;
 
 /** The subquery rows allowed for one row of the outer query. It bounds the work of a single row. */
 const ROWS_MAX = 2_000_000;

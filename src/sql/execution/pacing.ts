@@ -23,9 +23,8 @@ const CHUNK_FILTERED_FIRST = 32;
 const CHUNK_FILTERED_MIN = 4;
 /** The approximate limit on the bytes loaded at once. */
 const CHUNK_BYTES_MAX = 4 * 1024 * 1024;
-/** The work between two pauses, in items of typical size: a fraction of a millisecond. */
-const ITEMS_PER_PAUSE = 32;
-const ITEM_WORK = WORK_PER_TURN / ITEMS_PER_PAUSE;
+/** The work of evaluating a typical item. */
+const ITEM_WORK = 2_048;
 /** The items evaluated in one chunk, if each has the typical cost. */
 const ITEMS_PER_CHUNK = 512;
 const BYTES_LIKE_AN_ITEM = 4_096;
@@ -34,9 +33,8 @@ const EXPRESSIONS_LIKE_AN_ITEM = 400;
 const LOADED_WEIGHT = 0.25;
 /** The cost of evaluating an item that was built from indexes and not parsed, in typical items. */
 const UNREAD_WEIGHT = 0.25;
-/** The work between two pauses in joined rows, and in the array elements visited to find them. */
-const ROWS_PER_PAUSE = 128;
-const STEPS_PER_PAUSE = 128;
+/** The work of producing a joined row, or of visiting an array element to find one. */
+const ROW_WORK = 512;
 /** The request units of visiting an array element, beside the effort of its filter. */
 const CHARGE_PER_ELEMENT = 0.001;
 
@@ -139,12 +137,12 @@ export class Pacing {
 
   /** Counts the work of producing rows, in addition to that of their items. */
   noteRows(count = 1): void {
-    this.#budget.add((count * this.itemWeight * WORK_PER_TURN) / ROWS_PER_PAUSE);
+    this.#budget.add(count * this.itemWeight * ROW_WORK);
   }
 
   /** The array elements that a cursor may visit between two pauses. */
   get stepsMax(): number {
-    return Math.ceil(STEPS_PER_PAUSE / this.itemWeight);
+    return this.rowsMax;
   }
 
   /** Counts items that were loaded, also by another execution for this one. */
@@ -165,11 +163,11 @@ export class Pacing {
 
   /** Offers to yield now. */
   pause(): Promise<void> {
-    return this.worked(ITEMS_PER_PAUSE);
+    return this.worked(WORK_PER_TURN / ITEM_WORK);
   }
 
   /** The rows of one item that may be produced between two pauses. */
   get rowsMax(): number {
-    return Math.ceil(ROWS_PER_PAUSE / this.itemWeight);
+    return Math.ceil(WORK_PER_TURN / ROW_WORK / this.itemWeight);
   }
 }
