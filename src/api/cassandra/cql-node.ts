@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { WeightedCache, WorkBudget } from '../../base/index.ts';
+import { finish, type Steps, WeightedCache, WorkBudget } from '../../base/index.ts';
 import { type Cancel, CooperativeScheduler } from '../../runtime/index.ts';
 import { Admission, type ApiContext, checkStrictly, imitatesAzure, RequestSteps } from '../protocol/index.ts';
 import { parseCql } from './cql/parse.ts';
@@ -99,9 +99,18 @@ export class CqlNode implements Node {
     return this.#clock.lastTick;
   }
 
-  compile(text: string, keyspace: string | undefined): Plan {
-    const statement = parseCql(text);
-    const plan = compilePlan(statement, this.catalog, keyspace);
+  /** Runs work that precedes a request's own budget. Short work gives no promise. */
+  inTurns<T>(steps: Steps<T>): T | Promise<T> {
+    return new WorkBudget(this.#scheduler).finish(steps);
+  }
+
+  *compile(text: string, keyspace: string | undefined): Steps<Plan> {
+    const statement = yield* parseCql(text);
+    const { catalog } = this;
+    let plan = yield* compilePlan(statement, catalog, keyspace);
+    // The schema may have changed between two steps.
+    if (this.catalog.version !== catalog.version)
+      plan = finish(compilePlan(statement, this.catalog, keyspace));
     checkStrictly(this.context, 'cassandra', plan.table?.path, () =>
       checkStrictStatement(statement, plan.table),
     );
@@ -110,9 +119,9 @@ export class CqlNode implements Node {
   }
 
   /** Compiles and caches a statement. Its id is a hash of keyspace and text, so all regions agree on it. */
-  prepare(text: string, keyspace: string | undefined): { id: Buffer; plan: Plan } {
+  *prepare(text: string, keyspace: string | undefined): Steps<{ id: Buffer; plan: Plan }> {
     if (text.length > PREPARED_WEIGHT.textMax) refuse('A prepared statement is limited to 1 MiB');
-    const plan = this.compile(text, keyspace);
+    const plan = yield* this.compile(text, keyspace);
     const id = createHash('sha256')
       .update(`${keyspace ?? ''} ${text}`)
       .digest()
@@ -126,13 +135,13 @@ export class CqlNode implements Node {
   }
 
   /** The plan of a prepared statement, compiled again if the schema has changed. */
-  planOf(id: Buffer): Plan {
+  *planOf(id: Buffer): Steps<Plan> {
     const prepared = this.#prepared.get(id.toString('latin1'));
     if (prepared === undefined)
       throw new CqlError('unprepared', `Prepared query with ID ${id.toString('hex')} not found`, { id });
     const { version } = this.catalog;
     if (prepared.version !== version) {
-      prepared.plan = this.compile(prepared.text, prepared.keyspace);
+      prepared.plan = yield* this.compile(prepared.text, prepared.keyspace);
       prepared.version = version;
     }
     return prepared.plan;

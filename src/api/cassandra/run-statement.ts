@@ -67,7 +67,7 @@ export async function runStatement(node: CqlNode, statement: Statement): Promise
         statement,
         transfer,
       );
-    const plan = node.compile(text, session.keyspace);
+    const plan = await node.inTurns(node.compile(text, session.keyspace));
     if (plan.variables.length > 0) refuse('Bind markers need a driver');
     const { forwarder } = node.context;
     const subject = forwarder && subjectOf(forwarder, [{ plan }], plan.isLoggedBatch === true);

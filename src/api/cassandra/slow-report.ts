@@ -1,5 +1,6 @@
 /** Adds slow statements to the log of slow operations, with `?` in place of their constants. */
 
+import { finish } from '../../base/index.ts';
 import { KEYS_PER_REQUEST_MAX, keepsMost, scanByReads } from '../../monitor/index.ts';
 import { listShape, outcomeOfError, withShortLists } from '../protocol/index.ts';
 import { type Token, Tokens } from './cql/tokens.ts';
@@ -70,7 +71,7 @@ function shapeOfPlan(plan: Plan): string {
 /** The start of a valid statement without its comments, with `?` for each constant. */
 export function statementShape(text: string): string {
   if (text.length > SHAPED_LENGTH_MAX) return '…';
-  const tokens = new Tokens(text);
+  const tokens = finish(Tokens.of(text));
   let shape = '';
   for (let count = 0; count < TOKENS_MAX && tokens.peek().kind !== 'end'; count++) {
     const token = tokens.take();

@@ -1,4 +1,5 @@
 /** A recursive descent parser for CQL 3.4. */
+import type { Steps } from '../../../base/index.ts';
 import { refuse } from '../errors.ts';
 import { parseAbsent, parseDefinition } from './parse-definition.ts';
 import { parseName, parseOperand, parseOrdering, parseRelation, parseTerm } from './parse-term.ts';
@@ -16,10 +17,12 @@ import type {
 } from './syntax.ts';
 import { Tokens } from './tokens.ts';
 
+const STATEMENTS_PER_STEP = 16;
+
 /** Parses exactly one statement. */
-export function parseCql(text: string): CqlStatement {
-  const tokens = new Tokens(text);
-  const statement = parseStatement(tokens);
+export function* parseCql(text: string): Steps<CqlStatement> {
+  const tokens = yield* Tokens.of(text);
+  const statement = tokens.accept('begin') ? yield* parseBatch(tokens) : parseStatement(tokens);
   while (tokens.is(';')) tokens.take();
   if (tokens.peek().kind !== 'end') tokens.fail(`missing EOF at '${tokens.peek().text}'`);
   if (tokens.markerCount > 0xffff) refuse('Too many markers(?). The maximum is 65535');
@@ -28,7 +31,6 @@ export function parseCql(text: string): CqlStatement {
 
 function parseStatement(tokens: Tokens): CqlStatement {
   if (tokens.accept('select')) return parseSelect(tokens);
-  if (tokens.accept('begin')) return parseBatch(tokens);
   if (tokens.accept('use', '?')) tokens.fail('Bind variables cannot be used for keyspace names');
   if (tokens.accept('use')) return { kind: 'use', keyspace: tokens.name() };
   if (tokens.oneOf('describe', 'desc')) return parseDescribe(tokens);
@@ -156,12 +158,12 @@ function parseAssignment(tokens: Tokens): Assignment {
   return { target, operator: 'set', value };
 }
 
-function parseBatch(tokens: Tokens): Batch {
+function* parseBatch(tokens: Tokens): Steps<Batch> {
   const type = tokens.oneOf('unlogged', 'counter') ?? 'logged';
   const using = parseUsing(tokens.expect('batch'));
   const statements: Modification[] = [];
   while (!tokens.accept('apply', 'batch')) {
-    statements.push(parseModification(tokens));
+    if (statements.push(parseModification(tokens)) % STATEMENTS_PER_STEP === 0) yield;
     tokens.accept(';');
   }
   return { kind: 'batch', type, using, statements };

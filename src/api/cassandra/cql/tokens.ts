@@ -1,4 +1,5 @@
 /** The lexer of CQL, and the cursor through which the parser reads tokens. */
+import type { Steps } from '../../../base/index.ts';
 import { CqlError } from '../errors.ts';
 import type { ConstantForm } from '../types/scalar.ts';
 import type { QualifiedName } from './syntax.ts';
@@ -17,6 +18,7 @@ const RESERVED = new Set(
   truncate unlogged update use using view where with`.split(/\s+/),
 );
 const TOKENS_MAX = 200_000;
+const SCANS_PER_STEP = 512;
 const DEPTH_MAX = 64;
 const PATTERNS: readonly [Token['kind'] | 'space', RegExp][] = [
   ['space', /\s+|(?:--|\/\/)[^\n]*|\/\*.*?\*\//sy],
@@ -47,10 +49,21 @@ export class Tokens {
   #next = 0;
   #depth = 0;
 
-  constructor(source: string) {
+  private constructor(source: string) {
     this.#source = source;
-    for (let at = 0; at < source.length; at = this.#scanQuoted(at) ?? this.#scan(at))
-      if (this.#tokens.length > TOKENS_MAX) this.fail(`a statement has at most ${TOKENS_MAX} tokens`, at);
+  }
+
+  static *of(source: string): Steps<Tokens> {
+    const tokens = new Tokens(source);
+    for (
+      let at = 0, scans = 1;
+      at < source.length;
+      at = tokens.#scanQuoted(at) ?? tokens.#scan(at), scans++
+    ) {
+      if (tokens.#tokens.length > TOKENS_MAX) tokens.fail(`a statement has at most ${TOKENS_MAX} tokens`, at);
+      if (scans % SCANS_PER_STEP === 0) yield;
+    }
+    return tokens;
   }
 
   #scan(position: number): number {

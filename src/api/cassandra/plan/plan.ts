@@ -1,5 +1,6 @@
 /** Compiles a statement against the schema. */
 
+import { mapSteps, type Steps } from '../../../base/index.ts';
 import { checkStrictly } from '../../protocol/index.ts';
 import type { Batch, BatchType, CqlStatement } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
@@ -42,7 +43,11 @@ export interface Plan {
 }
 
 /** `keyspace` qualifies the names that the statement does not qualify itself. */
-export function compilePlan(statement: CqlStatement, catalog: Catalog, keyspace: string | undefined): Plan {
+export function* compilePlan(
+  statement: CqlStatement,
+  catalog: Catalog,
+  keyspace: string | undefined,
+): Steps<Plan> {
   const variables: ColumnSpec[] = [];
   switch (statement.kind) {
     case 'select': {
@@ -77,7 +82,7 @@ export function compilePlan(statement: CqlStatement, catalog: Catalog, keyspace:
       };
     }
     case 'batch':
-      return compileBatch(statement, catalog, keyspace);
+      return yield* compileBatch(statement, catalog, keyspace);
     case 'truncate': {
       const table = catalog.table(statement.table, keyspace);
       checkModifiable(table.keyspace.name);
@@ -106,14 +111,14 @@ export function compilePlan(statement: CqlStatement, catalog: Catalog, keyspace:
   }
 }
 
-function compileBatch(
+function* compileBatch(
   { type, using, statements }: Batch,
   catalog: Catalog,
   keyspace: string | undefined,
-): Plan {
+): Steps<Plan> {
   if (using.ttl) refuse('Global TTL on the BATCH statement is not supported.');
   const variables: ColumnSpec[] = [];
-  const parts = statements.map((statement) => {
+  const parts = yield* mapSteps(statements, COMPILING_WORK, (statement) => {
     if (using.timestamp && statement.using.timestamp)
       refuse('Timestamp must be set either on BATCH or individual statements');
     const table = catalog.table(statement.table, keyspace);
@@ -138,6 +143,7 @@ function compileBatch(
   };
 }
 
+const COMPILING_WORK = 8_000;
 const BINDING_WORK = 4_000;
 const BATCH_ROWS_MAX = 65_535;
 

@@ -1,4 +1,5 @@
 /** The system tables that drivers and tools read: those of Cassandra 3.11, and what later releases add. */
+import { finish } from '../../../base/index.ts';
 import { parseCql } from '../cql/parse.ts';
 import type { Definition } from '../cql/syntax.ts';
 import { type Keyspace, Table } from './table.ts';
@@ -75,7 +76,7 @@ function build(definitions: readonly string[]): ReadonlyMap<string, Keyspace> {
     types: [],
   };
   for (const text of definitions) {
-    const definition = parseCql(`CREATE TABLE ${text}`) as Definition;
+    const definition = finish(parseCql(`CREATE TABLE ${text}`)) as Definition;
     const { keyspace: name = '', name: table } = definition.target;
     const isVirtual = name === VIRTUAL_SCHEMA;
     const keyspace = keyspaces.get(name) ?? { name, stored, tables: new Map(), isSystem: true, isVirtual };

@@ -1,5 +1,5 @@
 /** Rows for import, export and copy: the JSON of `SELECT JSON`, or the cells of cqlsh's `COPY`. */
-import type { Json, JsonObject } from '../../../base/index.ts';
+import { finish, type Json, type JsonObject } from '../../../base/index.ts';
 import type { Throughput } from '../../../resource/index.ts';
 import {
   CREATED,
@@ -52,7 +52,7 @@ export class RowTransfer implements ItemTransfer {
   }
 
   #planOf(text: string): Plan {
-    const plan = this.#plans.get(text) ?? this.#node.compile(text, this.#session.keyspace);
+    const plan = this.#plans.get(text) ?? finish(this.#node.compile(text, this.#session.keyspace));
     this.#plans.set(text, plan);
     return plan;
   }

@@ -1,6 +1,6 @@
 /** The messages of one connection: handshake, authentication, statements and events. */
 
-import { sameSecret } from '../../../base/index.ts';
+import { type Steps, sameSecret } from '../../../base/index.ts';
 import type { Cancel } from '../../../runtime/index.ts';
 import { imitatesAzure } from '../../protocol/index.ts';
 import type { CqlNode } from '../cql-node.ts';
@@ -82,7 +82,7 @@ export class Conversation {
   }
 
   respond(message: Message): Response | Promise<Response> {
-    const { opcode, version, body } = message;
+    const { opcode, body } = message;
     if (opcode === OPCODES.options) return supported(imitatesAzure(this.#node.context));
     if (!this.#isStarted)
       return opcode === OPCODES.startup
@@ -100,14 +100,8 @@ export class Conversation {
       case OPCODES.execute:
       case OPCODES.batch:
         return this.#execute(message);
-      case OPCODES.prepare: {
-        const text = readStatement(body);
-        const { id, plan } = this.#node.prepare(
-          text,
-          readPreparedKeyspace(body, version) ?? this.#session.keyspace,
-        );
-        return { opcode: OPCODES.result, write: (out) => writePrepared(out, id, plan, version) };
-      }
+      case OPCODES.prepare:
+        return this.#node.inTurns(this.#prepare(message));
       case OPCODES.register:
         return this.#register(body);
       default:
@@ -143,6 +137,13 @@ export class Conversation {
     return { opcode: OPCODES.authSuccess, write: (out) => out.int(-1) };
   }
 
+  *#prepare({ version, body }: Message): Steps<Response> {
+    const text = readStatement(body);
+    const keyspace = readPreparedKeyspace(body, version) ?? this.#session.keyspace;
+    const { id, plan } = yield* this.#node.prepare(text, keyspace);
+    return { opcode: OPCODES.result, write: (out) => writePrepared(out, id, plan, version) };
+  }
+
   #register(body: Reader): Response {
     const types = body.list(() => body.string());
     for (const type of types) if (!EVENT_TYPES.includes(type)) violation(`Invalid event type '${type}'`);
@@ -159,7 +160,7 @@ export class Conversation {
   #execute(message: Message): Promise<Response> {
     const bound = bindMessage(this.#node, this.#session, message);
     return bound instanceof Promise
-      ? bound.then((batch) => this.#run(message, batch))
+      ? bound.then((long) => this.#run(message, long))
       : this.#run(message, bound);
   }
 

@@ -84,7 +84,7 @@ export async function serveForwarded(node: CqlNode, message: ForwardedMessage): 
   let response: Response;
   try {
     for (const { id, text, keyspace } of prepared)
-      if (node.sourceOf(id) === undefined) node.prepare(text, keyspace);
+      if (node.sourceOf(id) === undefined) await node.inTurns(node.prepare(text, keyspace));
     bound = await bindMessage(node, session, {
       opcode,
       version,

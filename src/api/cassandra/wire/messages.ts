@@ -1,4 +1,5 @@
 /** Decodes and runs the messages that carry statements: QUERY, EXECUTE and BATCH. */
+import { mapSteps, StepCounter, type Steps, WORK_PER_TURN } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { PartialWriteError } from '../../protocol/index.ts';
 import type { CqlNode } from '../cql-node.ts';
@@ -61,32 +62,33 @@ export interface BoundMessage {
 
 /** Of compiling a statement. The 16 bytes of a prepared one's id stand for binding its values. */
 const WORK_PER_CHARACTER = 250;
+const ENTRY_WORK = 500;
 const BATCH_TYPES = ['logged', 'unlogged', 'counter'] as const;
 
-/** Returns a promise for a batch, which may have thousands of statements to compile. */
+/** Returns a promise for a long statement or batch. */
 export function bindMessage(
   node: CqlNode,
   session: Session,
   message: Message,
 ): BoundMessage | Promise<BoundMessage> {
-  return (message.opcode === OPCODES.batch ? bindBatch : bindStatement)(node, session, message);
+  return node.inTurns((message.opcode === OPCODES.batch ? bindBatch : bindStatement)(node, session, message));
 }
 
-function planOf(node: CqlNode, source: Buffer | string, keyspace: string | undefined): Plan {
+function planOf(node: CqlNode, source: Buffer | string, keyspace: string | undefined): Steps<Plan> {
   return typeof source === 'string' ? node.compile(source, keyspace) : node.planOf(source);
 }
 
-function bindStatement(
+function* bindStatement(
   node: CqlNode,
   session: Session,
   { opcode, version, body, attempt, trace }: Message,
-): BoundMessage {
+): Steps<BoundMessage> {
   const length = body.remaining;
   const isPrepared = opcode === OPCODES.execute;
   const source = readSource(body, isPrepared);
   const metadataId = isPrepared && version >= 5 ? body.raw(body.short()) : undefined;
   const parameters = readParameters(body, version);
-  const plan = planOf(node, source, parameters.keyspace ?? session.keyspace);
+  const plan = yield* planOf(node, source, parameters.keyspace ?? session.keyspace);
   attempt.consistency = parameters.consistency;
   attempt.writeType = plan.isRead ? undefined : 'SIMPLE';
   const request = node.request(plan, session, parameters, bindValues(plan.variables, parameters));
@@ -106,14 +108,14 @@ function bindStatement(
   };
 }
 
-async function bindBatch(
+function* bindBatch(
   node: CqlNode,
   session: Session,
   { version, body, attempt, trace }: Message,
-): Promise<BoundMessage> {
+): Steps<BoundMessage> {
   const length = body.remaining;
   const type = BATCH_TYPES[body.byte()] ?? violation('Invalid BATCH message type');
-  const entries = body.list(() => ({
+  const entries = yield* mapSteps(new Array(body.short()), ENTRY_WORK, () => ({
     source: readSource(body, body.byte() === 1),
     values: body.list(() => body.value()),
   }));
@@ -122,10 +124,11 @@ async function bindBatch(
   if (trace !== undefined) request.trace = trace;
   const keyspace = parameters.keyspace ?? session.keyspace;
   const statements = [];
+  const counter = new StepCounter(WORK_PER_TURN);
   for (const { source, values } of entries) {
-    if (request.budget.isDue) await request.budget.turn();
-    request.budget.add(WORK_PER_CHARACTER * source.length);
-    const plan = planOf(node, source, keyspace);
+    if (counter.isDue()) yield;
+    counter.add(WORK_PER_CHARACTER * source.length);
+    const plan = yield* planOf(node, source, keyspace);
     const { variables, mutations } = plan;
     if (mutations === undefined)
       refuse('Invalid statement in batch: only UPDATE, INSERT and DELETE statements are allowed.');

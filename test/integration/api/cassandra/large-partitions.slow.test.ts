@@ -196,6 +196,20 @@ test('a read offers to yield every few rows, however it finds them', async () =>
   }
 });
 
+test('a long batch offers to yield every few statements while it is parsed and compiled', async () => {
+  await fill('parsed', 1);
+  const inserts = range(2_000)
+    .map((c) => `INSERT INTO parsed (p, c) VALUES (1, ${c});`)
+    .join(' ');
+  const turn = vi.spyOn(WorkBudget.prototype, 'turn');
+  await expect(run(`BEGIN BATCH ${inserts} APPLY`)).rejects.toThrow('no viable alternative');
+  const parsing = turn.mock.calls.length;
+  await expect(run(`BEGIN BATCH ${inserts} DELETE FROM absent WHERE p = 1 APPLY BATCH`)).rejects.toThrow(
+    'absent',
+  );
+  expect(Math.min(parsing, turn.mock.calls.length - 2 * parsing)).toBeGreaterThan(150);
+});
+
 test('a materialized view is refused by name', async () => {
   const view = 'SELECT * FROM wide WHERE p IS NOT NULL AND c IS NOT NULL PRIMARY KEY (c, p)';
   await expect(run(`CREATE MATERIALIZED VIEW by_c AS ${view}`)).rejects.toThrow(
