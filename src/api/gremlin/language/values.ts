@@ -1,6 +1,6 @@
 /** The values that flow through a traversal. */
 
-import { isNumeric, type JsonObject } from '../../../base/index.ts';
+import { isNumeric, type JsonObject, type Steps } from '../../../base/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
 import { fail } from '../errors.ts';
 import { LIMITS } from '../limits.ts';
@@ -178,7 +178,25 @@ export function keyOf(value: Value): string {
       .entries()
       .map((entry) => keyOf([...entry]))
       .sort()}}`;
-  return value instanceof ValueSet ? `<${value.map(keyOf).sort()}>` : `[${(value as Value[]).map(keyOf)}]`;
+  const list = value as Value[];
+  return (list.length > MEMBERS_PER_STEP && longKeys.get(list)) || listKey(list, list.map(keyOf));
+}
+
+const listKey = (list: Value[], keys: string[]): string =>
+  list instanceof ValueSet ? `<${keys.sort()}>` : `[${keys}]`;
+
+const MEMBERS_PER_STEP = 1_024;
+const longKeys = new WeakMap<Value[], string>();
+
+export const isLongList = (value: Value | undefined): value is Value[] =>
+  Array.isArray(value) && value.length > MEMBERS_PER_STEP;
+
+/** Does the work of `keyOf` for a long list in steps, and keeps the result. */
+export function* keySteps(list: Value[]): Steps<void> {
+  if (longKeys.has(list)) return;
+  const keys: string[] = [];
+  for (const member of list) if (keys.push(keyOf(member)) % MEMBERS_PER_STEP === 0) yield;
+  longKeys.set(list, listKey(list, keys));
 }
 
 export function isEqual(a: Value, b: Value): boolean {
@@ -233,6 +251,20 @@ export function weigh(value: Value): number {
   // A short, flat list costs less to weigh again than to remember.
   if (depth > 1 || !Array.isArray(value) || value.length > 4) measured.set(value, { bytes, depth });
   return bytes;
+}
+
+/** Does the work of `weigh` for a long list in steps, and keeps the result. */
+export function* weighSteps(list: Value[]): Steps<void> {
+  if (measured.has(list)) return;
+  const total = { bytes: weigh([]), depth: 1 };
+  for (let start = 0; start < list.length; start += MEMBERS_PER_STEP) {
+    const part = list.slice(start, start + MEMBERS_PER_STEP);
+    total.bytes += weigh(part) - weigh([]);
+    total.depth = Math.max(total.depth, measured.get(part)?.depth ?? 1);
+    checkValueSize(total.bytes);
+    yield;
+  }
+  measured.set(list, total);
 }
 
 export function checkValueSize(bytes: number, depth = 0): void {

@@ -4,24 +4,24 @@ import { fail } from '../errors.ts';
 import type { Condition } from '../graph/conditions.ts';
 import { Predicate } from '../language/predicate.ts';
 import { type Argument, asPredicate, type Call, literal, Traversal, token } from '../language/syntax.ts';
-import { keyOf, setOf, Token, textOf, unfold, type Value } from '../language/values.ts';
+import { keyOf, Token, textOf, unfold, type Value } from '../language/values.ts';
 import {
   drain,
   type Flow,
   filtering,
   filterValues,
   isComplete,
-  mapValues,
+  mapValuesInSteps,
   type PerTraverser,
   type Projection,
   perBatch,
   projectRows,
 } from '../traversal/flow.ts';
-import { mayBeLarge } from '../traversal/large-values.ts';
+import { beforeKeying, mayBeLarge } from '../traversal/large-values.ts';
 import { define, modulated, type StepTable, stringsOf } from '../traversal/step.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 import { selection } from './label.ts';
-import { quantifying } from './list.ts';
+import { distinct, quantifying } from './list.ts';
 import { tokenValue } from './map.ts';
 
 const TOKEN_FILTERS: Record<string, string> = {
@@ -110,7 +110,7 @@ const logical = define('Child+', ({ name, args }, compiler) =>
 );
 
 const dedup = modulated('Scope? String*', ['by'], (step, compiler) => {
-  if (step.args[0] === token('local')) return mapValues((value) => setOf(unfold(value)));
+  if (step.args[0] === token('local')) return mapValuesInSteps((value) => distinct(unfold(value)));
   const by = compiler.ring(step)(0);
   const labels = stringsOf(step);
   const columns = labels.map((label) => selection(label, by));
@@ -124,7 +124,7 @@ const dedup = modulated('Scope? String*', ['by'], (step, compiler) => {
     const firsts: Traverser[] = [];
     for (const [at, traverser] of batch.entries()) {
       const value = values[at];
-      if (mayBeLarge(value)) await frame.run.budget.turn();
+      if (mayBeLarge(value)) await beforeKeying(value, frame.run.budget);
       const key = value === undefined ? undefined : traverser.keyIn(keyOf(value));
       if (key === undefined || seen.has(key)) continue;
       seen.add(key);

@@ -9,7 +9,7 @@ import {
   Traversal,
   token,
 } from '../language/syntax.ts';
-import { Token, unfold, type Value, ValueMap } from '../language/values.ts';
+import { isLongList, Token, unfold, type Value, ValueMap } from '../language/values.ts';
 import {
   afterBarrier,
   type Batch,
@@ -22,7 +22,7 @@ import {
   type Projection,
   perBatch,
 } from '../traversal/flow.ts';
-import { mayBeLarge } from '../traversal/large-values.ts';
+import { beforeKeying, mapMembers, mayBeLarge } from '../traversal/large-values.ts';
 import type { Accumulator } from '../traversal/side-effects.ts';
 import {
   type Compiler,
@@ -76,9 +76,9 @@ const statisticStep = define('Scope?', ({ name, args }, compiler) => {
   if (args[0] !== token('local')) return reduction(compiler.by(undefined), () => statistic(name));
   return mapping((batch, { run }) =>
     Promise.all(
-      batch.map(({ value }) => {
+      batch.map(async ({ value }) => {
         const accumulator = statistic(name);
-        for (const member of unfold(value)) accumulator.add(member, run.seed);
+        await run.budget.finish(mapMembers(unfold(value), (member) => accumulator.add(member, run.seed)));
         return accumulator.result();
       }),
     ),
@@ -97,8 +97,17 @@ function groupValue(argument: Argument | undefined, compiler: Compiler): Operato
   );
 }
 
+/** A projection whose results serve as the keys of a map. */
+function keying(by: Projection): Projection {
+  return async (batch, frame) => {
+    const keys = await by(batch, frame);
+    for (const key of keys) if (isLongList(key)) await beforeKeying(key, frame.run.budget);
+    return keys;
+  };
+}
+
 function groupCount(step: Step, compiler: Compiler): Operator {
-  return accumulating(step, compiler, compiler.ring(step)(0), ({ holding }, initial) =>
+  return accumulating(step, compiler, keying(compiler.ring(step)(0)), ({ holding }, initial) =>
     counting(holding, initial),
   );
 }
@@ -160,7 +169,7 @@ export const REDUCE_STEPS: StepTable = {
     // Counting need not hold the members.
     if (only?.name === 'count' && only.args.length + more.length === 0) return groupCount(step, compiler);
     const valueOfGroup = groupValue(value?.[0], compiler);
-    return accumulating(step, compiler, compiler.by(key?.[0]), (frame, initial) =>
+    return accumulating(step, compiler, keying(compiler.by(key?.[0])), (frame, initial) =>
       grouping(valueOfGroup, frame, initial),
     );
   }),

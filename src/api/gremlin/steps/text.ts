@@ -1,4 +1,6 @@
 /** The string steps. Null passes through; with `Scope.local`, a step changes each member of a list. */
+
+import type { Steps } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import { type Argument, isLocal } from '../language/syntax.ts';
 import {
@@ -10,25 +12,44 @@ import {
   type Value,
   VertexProperty,
 } from '../language/values.ts';
-import { isComplete, mapping, mapValues, type Projection, projectRows } from '../traversal/flow.ts';
+import { isComplete, mapping, mapValuesInSteps, type Projection, projectRows } from '../traversal/flow.ts';
+import { mapMembers } from '../traversal/large-values.ts';
 import { define, modulated, type StepDefinition, type StepTable } from '../traversal/step.ts';
 import { selection } from './label.ts';
 
 /** `%%{name}` is no placeholder. */
 const PLACEHOLDER = /(?<!%)%\{([^{}]*)\}/;
 
-function scoped(pattern: string, change: (value: Value, args: readonly Argument[]) => Value): StepDefinition {
+const PARTS_PER_STEP = 1_024;
+
+/** A change gives a scalar at once, or steps. */
+type Change<T> = (value: T, args: readonly Argument[]) => string | number | Steps<Value>;
+
+function* changed(
+  value: Value,
+  change: Change<Value>,
+  args: readonly Argument[],
+  isOfMembers: boolean,
+): Steps<Value> {
+  if (value === null) return null;
+  if (!isOfMembers || !Array.isArray(value)) {
+    const result = change(value, args);
+    return typeof result === 'object' ? yield* result : result;
+  }
+  const results: Value[] = [];
+  for (const member of value)
+    if (results.push(yield* changed(member, change, args, false)) % PARTS_PER_STEP === 0) yield;
+  return results;
+}
+
+function scoped(pattern: string, change: Change<Value>): StepDefinition {
   return define(`Scope? ${pattern}`, (step) => {
     const args = step.args.filter((arg) => !(arg instanceof Token));
-    const apply = (value: Value): Value => (value === null ? null : change(value, args));
-    return mapValues((value) => (isLocal(step) && Array.isArray(value) ? value.map(apply) : apply(value)));
+    return mapValuesInSteps((value) => changed(value, change, args, isLocal(step)));
   });
 }
 
-function textStep(
-  pattern: string,
-  change: (text: string, args: readonly Argument[]) => Value,
-): StepDefinition {
+function textStep(pattern: string, change: Change<string>): StepDefinition {
   return scoped(pattern, (value, args) => change(stringOf(value), args));
 }
 
@@ -38,17 +59,61 @@ export function joinTexts(parts: readonly string[], separator = ''): string {
   return parts.join(separator);
 }
 
-function replace(text: string, [from, to]: readonly Argument[]): string {
+/** Splits a text, and passes the parts to `take` in groups. An empty separator gives code points. */
+function* splitSteps(text: string, separator: string | null, take: (parts: string[]) => void): Steps<void> {
+  const space = /\s/g;
+  const endAfter = (start: number): number => {
+    if (separator === null) {
+      space.lastIndex = start;
+      return space.exec(text)?.index ?? -1;
+    }
+    if (separator !== '') return text.indexOf(separator, start);
+    const end = start + ((text.codePointAt(start) ?? 0) > 0xffff ? 2 : 1);
+    return end < text.length ? end : -1;
+  };
+  const parts: string[] = [];
+  let start = 0;
+  for (let end = endAfter(0); end >= 0; end = endAfter(start)) {
+    parts.push(text.slice(start, end));
+    start = end + (separator?.length ?? 1);
+    if (parts.length < PARTS_PER_STEP) continue;
+    take(parts.splice(0));
+    yield;
+  }
+  take([...parts, text.slice(start)]);
+}
+
+export function* reversedText(text: string): Steps<string> {
+  const pieces: string[] = [];
+  yield* splitSteps(text, '', (parts) => pieces.push(parts.reverse().join('')));
+  return pieces.reverse().join('');
+}
+
+function* replace(text: string, [from, to]: readonly Argument[]): Steps<string> {
   if (typeof from !== 'string' || typeof to !== 'string' || from === '') return text;
-  return joinTexts(text.split(from), to);
+  let result: string | undefined;
+  yield* splitSteps(text, from, (parts) => {
+    result = (result === undefined ? '' : result + to) + joinTexts(parts, to);
+    checkValueSize(result.length);
+  });
+  return result as string;
 }
 
 /** A null separator is white space. As in TinkerPop, empty parts are left out, except at the end. */
-function split(text: string, [separator]: readonly Argument[]): Value {
-  if (separator === '') checkValueSize(16 * text.length);
-  const parts = separator === '' ? [...text] : text.split((separator as string | null) ?? /\s+/);
-  const keepsLast = separator !== null && parts.length > 1;
-  return parts.filter((part, at) => part !== '' || (keepsLast && at === parts.length - 1));
+function* split(text: string, [separator]: readonly Argument[]): Steps<Value> {
+  const kept: string[] = [];
+  let endsEmpty = false;
+  yield* splitSteps(text, separator as string | null, (parts) => {
+    for (const part of parts) if (part !== '') kept.push(part);
+    endsEmpty = parts.at(-1) === '';
+    checkValueSize(16 * kept.length);
+  });
+  if (endsEmpty && separator !== null && text !== '') kept.push('');
+  return kept;
+}
+
+function* displayed(value: Value): Steps<string> {
+  return Array.isArray(value) ? `[${(yield* mapMembers(value, displayOf)).join(', ')}]` : displayOf(value);
 }
 
 const concat = define('(String | Null)* | Child+', ({ args }, compiler) => {
@@ -91,7 +156,7 @@ const format = modulated('String', ['by'], (step, compiler) => {
 });
 
 export const TEXT_STEPS: StepTable = {
-  asString: scoped('', displayOf),
+  asString: scoped('', displayed),
   concat,
   format,
   length: textStep('', (text) => text.length),

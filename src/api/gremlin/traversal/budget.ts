@@ -1,6 +1,6 @@
 /** The deadline, the memory limit and the time slices of one request. */
 
-import { WORK_PER_UNIT, WorkBudget } from '../../../base/index.ts';
+import { type Steps, WORK_PER_UNIT, WorkBudget } from '../../../base/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../../runtime/index.ts';
 import { fail } from '../errors.ts';
 import { Edge, Property, plainValue, type Value, weigh } from '../language/values.ts';
@@ -74,6 +74,11 @@ export class Budget {
   /** Offers to yield, and charges nothing. */
   turn(): Promise<void> {
     return this.#work.turn();
+  }
+
+  /** Runs long work on one value. */
+  finish<T>(steps: Steps<T>): T | Promise<T> {
+    return this.#work.finish(steps);
   }
 
   #checkDeadline(): undefined {

@@ -7,12 +7,12 @@
  * carries the number of its origin, and steps such as `count()` keep their state for each origin.
  */
 
-import { WORK_PER_TURN } from '../../../base/index.ts';
+import { type Steps, WORK_PER_TURN } from '../../../base/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import type { Graph } from '../graph/graph.ts';
 import type { GraphWriter } from '../graph/graph-writer.ts';
 import type { Locks } from '../graph/locks.ts';
-import { checkValueSize, type Value, weigh } from '../language/values.ts';
+import { checkValueSize, isLongList, type Value, weigh, weighSteps } from '../language/values.ts';
 import { type Budget, type Holding, TRAVERSER_BYTES } from './budget.ts';
 import { Demand, GROWTH } from './demand.ts';
 import type { SideEffects } from './side-effects.ts';
@@ -92,6 +92,7 @@ export async function* paced(input: Flow, budget: Budget, ration?: Ration): Flow
       let work = 0;
       while (end < batch.length && end - start < size && work < WORK_PER_TURN) {
         const { value, path, sack } = batch[end++] as Traverser;
+        if (isLongList(value)) await budget.finish(weighSteps(value));
         const bytes = weigh(value) + weigh(sack) + (path?.bytes ?? 0);
         checkValueSize(bytes);
         work += TRAVERSER_BYTES + bytes;
@@ -152,6 +153,17 @@ export function mapValues(change: (value: Value, traverser: Traverser) => Value 
   return mapping((batch) => batch.map((traverser) => change(traverser.value, traverser)));
 }
 
+/** Like `mapValues`, for a change whose work grows with the value. */
+export function mapValuesInSteps(change: (value: Value) => Steps<Value | undefined>): Operator {
+  return mapping((batch, { run }) => run.budget.finish(changedValues(batch, change)));
+}
+
+function* changedValues<T>(batch: Batch, change: (value: Value) => Steps<T>): Steps<T[]> {
+  const results: T[] = [];
+  for (const { value } of batch) results.push(yield* change(value));
+  return results;
+}
+
 /** The successors of each traverser, regrouped into batches. */
 export function* expand(
   batch: Batch,
@@ -167,10 +179,19 @@ export function* expand(
   yield output;
 }
 
+function* expandValues(batch: Batch, change: (value: Value) => readonly Value[]): Iterable<Batch> {
+  let output: Traverser[] = [];
+  for (const traverser of batch)
+    for (const value of change(traverser.value)) {
+      if (output.push(traverser.moveTo(value)) < BATCH_SIZE) continue;
+      yield output;
+      output = [];
+    }
+  yield output;
+}
+
 export function flatMapValues(change: (value: Value) => readonly Value[]): Operator {
-  return flatMapBatches((batch) =>
-    expand(batch, (traverser) => change(traverser.value).map((value) => traverser.moveTo(value))),
-  );
+  return flatMapBatches((batch) => expandValues(batch, change));
 }
 
 export function hold({ value, path, sack }: Traverser, holding: Holding): void {

@@ -64,9 +64,41 @@ test.each([
   "groupCount().by(select('x'))",
   'constant([1]).intersect([1, 2, 3])',
 ])('%s offers to yield for each traverser that meets a list', async (steps) => {
+  const { offers } = await offersIn(
+    `g.withSideEffect('x', [1, 2, 3]).inject(${[...Array(100).keys()]}).${steps}.count()`,
+  );
+  expect(offers).toBeGreaterThanOrEqual(100);
+});
+
+async function offersIn(script) {
   const turn = vi.spyOn(WorkBudget.prototype, 'turn');
-  await run(`g.withSideEffect('x', [1, 2, 3]).inject(${[...Array(100).keys()]}).${steps}.count()`);
+  const { result } = await run(script);
   const { length } = turn.mock.calls;
   turn.mockRestore();
-  expect(length).toBeGreaterThanOrEqual(100);
+  return { result, offers: length };
+}
+
+const LENGTH = 2 ** 16;
+const TEXT = "g.inject('ab').repeat(concat(identity())).times(15)";
+const LIST = `${TEXT}.split('')`;
+
+test.each([
+  [TEXT, 'reverse().substring(0, 3)', 'bab'],
+  [TEXT, "replace('a', 'cc').length()", 1.5 * LENGTH],
+  [TEXT, "split('b').tail(local, 2)", ['a', '']],
+  [LIST, 'dedup(local)', ['a', 'b']],
+  [LIST, "disjunct(['b', 'c'])", ['a', 'c']],
+  [LIST, 'product([1]).tail(local, 1)', ['b', 1]],
+  [LIST, "conjoin('').length()", LENGTH],
+  [LIST, 'asString().length()', 3 * LENGTH],
+  [LIST, 'toUpper(local).tail(local, 1)', 'B'],
+  [LIST, 'max(local)', 'b'],
+  [LIST, "all(lt('c')).count()", 1],
+  [LIST, 'dedup().count()', 1],
+  [LIST, 'groupCount().select(values)', [1]],
+])('one step on a huge value offers to yield all along: %s.%s', async (start, steps, expected) => {
+  const before = await offersIn(`${start}.count()`);
+  const { result, offers } = await offersIn(`${start}.${steps}`);
+  expect(result).toEqual([expected]);
+  expect(offers - before.offers).toBeGreaterThan(LENGTH / 2_500);
 });
