@@ -293,8 +293,11 @@ export interface ChangeResult extends FeedResult {
   readonly isModified: boolean;
   /** With `withDetails`: the writes that the reader has consumed so far. */
   readonly seen?: Positions;
-  /** With `seen`: the reader skips no write for its time. So all such readers of `seen` get the same next. */
-  readonly isPastStart?: boolean;
+  /**
+   * With `seen`, once the reader skips no write for its time: names the positions to which it may rewind
+   * after the loss of a region. Readers that agree in both can use each other's etags.
+   */
+  readonly rewinds?: string;
 }
 
 /** A container's storage usage in this region. */

@@ -151,7 +151,12 @@ export function union(one: VersionVector, other: VersionVector): VersionVector {
   return both;
 }
 
-/** See `ChangeResult.seen`. */
-export function progressOf(places: readonly ChangePosition[]): { seen: Positions; isPastStart: boolean } {
-  return { seen: seenOf(places), isPastStart: places.every(({ since }) => since === 0) };
+/** See `ChangeResult.seen` and `ChangeResult.rewinds`. */
+export function progressOf(places: readonly ChangePosition[]): { seen: Positions; rewinds?: string } {
+  const seen = seenOf(places);
+  if (places.some(({ since }) => since > 0)) return { seen };
+  const rewinds = places.flatMap(({ rangeId, footings }) =>
+    footings.map(({ from }) => `${rangeId}:${[...from.entries()]}`),
+  );
+  return { seen, rewinds: rewinds.sort().join(' ') };
 }

@@ -26,7 +26,7 @@ export type PageTimes = Pick<ChangeRequest, 'waitMs' | 'fenceTime' | 'untilTime'
 export interface StreamBatch extends Pick<Batch, 'etag' | 'seen'> {
   readonly rows: readonly KeyedRow[];
   readonly seenText: string | undefined;
-  /** Equal for the etags that give the same writes next. */
+  /** Equal for the etags that give the same writes next, also after the loss of a region. */
   readonly place: string;
   readonly isModified: boolean;
   readonly bytes: number;
@@ -98,14 +98,14 @@ async function readBatch(read: BatchRead, times: PageTimes): Promise<StreamBatch
   const page = await readPage(read, read.start, times);
   const batch = page && (await batchFrom(read, page));
   if (page === undefined || batch === undefined) return undefined;
-  const { rows, etag, seen, isPastStart } = batch;
+  const { rows, etag, seen, rewinds } = batch;
   const text = seen && seenText(seen);
   return {
     rows: keyedRows(rows),
     etag,
     seen,
     seenText: text,
-    place: isPastStart && text !== undefined ? text : etag,
+    place: rewinds !== undefined && text !== undefined ? `${text} ${rewinds}` : etag,
     isModified: page.isModified,
     bytes: rows.reduce((sum, { bytes }) => sum + bytes, 0),
     charge: read.charge,

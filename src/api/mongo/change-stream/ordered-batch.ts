@@ -22,7 +22,7 @@ export interface Batch {
   readonly rows: readonly FeedRow[];
   readonly etag: string;
   readonly seen?: Positions | undefined;
-  readonly isPastStart?: boolean | undefined;
+  readonly rewinds?: string | undefined;
 }
 
 /**
@@ -38,8 +38,8 @@ interface Placed extends FeedRow {
   readonly order: EventKey;
 }
 
-export function batchOf({ rows, etag, seen, isPastStart }: ChangeResult): Batch {
-  return { rows: parseRows(rows), etag, seen, isPastStart };
+export function batchOf({ rows, etag, seen, rewinds }: ChangeResult): Batch {
+  return { rows: parseRows(rows), etag, seen, rewinds };
 }
 
 export function rangeCountOf({ seen = {} }: Pick<Batch, 'seen'>): number {
