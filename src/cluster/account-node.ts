@@ -285,6 +285,7 @@ export class AccountNode {
       ...regionEndpoints(this.members, () => this.account, this.#options.endpoints, this.#faults),
       // On one machine, a region's first process has all connections.
       apiNodes: this.#options.supervision === undefined ? this.#apiNodes : undefined,
+      peerLagsMs: () => this.#apiNodes.peerLagsMs(),
       regionsInProcess: () => 1,
       ...this.#options.supervision?.shared,
     };

@@ -57,6 +57,7 @@ export function nodeHandlers(node: Answering, parts: HandlerParts): Partial<Node
     metrics: (shard) => node.shards.get(shard)?.metrics(),
     fill: (shard) => leased(shard)?.fill(),
     takeUnserved: () => ({ ...node.unserved.take(), latencies: slowLog.latencies.take() }),
+    peerLagsMs: () => [...node.shards.keys()].map((shard) => leased(shard)?.region?.peerLagsMs() ?? {}),
     slowOperations: () => slowLog.list(),
     costs: (mode) => slowLog.costs?.take(mode),
     horizons: (shard) => {

@@ -48,6 +48,8 @@ export interface NodeCalls {
   fill(shard: number): ShardFill | undefined;
   /** What the node has counted since the previous call. A node of cluster version 2 needs the argument. */
   takeUnserved(withLatencies: true): ListenerCounts;
+  /** For each shard that the node leads. Since cluster version 3. */
+  peerLagsMs(): Record<string, number>[];
   slowOperations(): SlowOperation[];
   /** Undefined without `--report`. */
   costs(mode: LedgerMode): RecordedCosts | undefined;

@@ -44,6 +44,8 @@ export interface LocalRegionOptions
   readonly keys: AccountKeys;
   readonly apiAddressOf?: ApiAddressOf;
   readonly isRegionDown?: (region: string) => boolean;
+  /** See `ApiContext.peerLagsMs`. A region with one shard needs none. */
+  readonly peerLagsMs?: () => Promise<Record<string, number>[]>;
   readonly apiNodes?: ApiNodes | undefined;
   readonly endpoints: (origin: ClientOrigin) => readonly RegionEndpoint[];
   /** Upper bound of every operation on items, in milliseconds. */

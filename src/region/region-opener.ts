@@ -186,7 +186,7 @@ export class RegionOpener {
       forwarder,
       apiAddressOf,
       isRegionDown: this.#options.isRegionDown,
-      peerLagsMs: () => region.peerLagsMs(),
+      peerLagsMs: this.#options.peerLagsMs ?? (async () => [region.peerLagsMs()]),
       nodes: this.#options.apiNodes,
       shard: this.#options.directory.state.shard,
       spillFolder: this.#spillFolder,

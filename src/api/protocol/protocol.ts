@@ -58,8 +58,8 @@ export interface ApiContext {
   readonly addresses: (client: { readonly host: string }) => readonly RegionAddress[];
   /** Whether a region is known to serve no client. A broken replication link does not count. */
   readonly isRegionDown?: ((region: string) => boolean) | undefined;
-  /** By region: the age of this shard's oldest write that the region lacks. */
-  readonly peerLagsMs?: (() => Record<string, number>) | undefined;
+  /** For each shard that answers, by region: the age of the shard's oldest write that the region lacks. */
+  readonly peerLagsMs?: (() => Promise<Record<string, number>[]>) | undefined;
   /** `--cassandra-peers`. */
   readonly listsAllPeers?: boolean | undefined;
   /** Absent: this process has all of the region's connections. */

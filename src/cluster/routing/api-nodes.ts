@@ -48,6 +48,14 @@ export class RegionApiNodes implements ApiNodes {
       .catch((error) => (error instanceof NoResponseError ? 'unknown' : 'unreached'));
   }
 
+  /** See `ApiContext.peerLagsMs`. */
+  async peerLagsMs(): Promise<Record<string, number>[]> {
+    const calls = this.all().map((address) => this.#options.peers.call(address, 'peerLagsMs', undefined));
+    return (await Promise.allSettled(calls)).flatMap((call) =>
+      call.status === 'fulfilled' ? call.value : [],
+    );
+  }
+
   readonly serve: NodeHandlers['askApi'] = ({ api, message }) =>
     this.#options.shards.front()?.leased?.apis?.answerNode(api, message) ?? 'unreached';
 }

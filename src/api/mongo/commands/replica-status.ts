@@ -11,13 +11,12 @@ const STATES = { 1: 'PRIMARY', 2: 'SECONDARY', 8: '(not reachable/healthy)' };
 async function replSetGetStatus(operation: Operation): Promise<Doc> {
   const { services, startedMs: nowMs } = operation;
   const term = BigInt(services.engine.account.epoch);
-  const others = await services.nodes.ask<Record<string, number> | undefined>({ kind: 'lags' });
-  const lags = [services.peerLagsMs?.(), ...others];
+  const lags = (await services.peerLagsMs?.()) ?? [];
   const optimeAt = (ms: number) => ({ ts: timestampOf(catalogTime(ms), 0), t: term });
   const members = membersOf(operation).map(({ region, address, isPrimary, isSelf }, _id) => {
     const isUp = isSelf || services.isRegionDown?.(region) !== true;
     const state = isUp ? (isPrimary ? 1 : 2) : 8;
-    const ms = Math.max(0, Math.floor(nowMs - Math.max(...lags.map((one) => one?.[region] ?? 0))));
+    const ms = Math.max(0, Math.floor(nowMs - Math.max(0, ...lags.map((one) => one[region] ?? 0))));
     const date = new DateTime(ms);
     return {
       _id,

@@ -31,7 +31,7 @@ export type NodeMessage =
    * reply.
    */
   | { readonly kind: 'announce' }
-  | { readonly kind: 'operations' | 'counts' | 'usages' | 'lags' }
+  | { readonly kind: 'operations' | 'counts' | 'usages' }
   /** Answered with the node's address if it has the session's transaction of this number. */
   | { readonly kind: 'holds'; readonly session: string; readonly txnNumber: number }
   | { readonly kind: 'profile'; readonly database: string; readonly change: ProfileChange }

@@ -184,8 +184,6 @@ export async function answerNode(services: Services, message: NodeMessage): Prom
       return ownOperations(services).map((one) => encodeDocument(one));
     case 'counts':
       return countsOf(services);
-    case 'lags':
-      return services.peerLagsMs?.();
     case 'usages':
       return activity.usages;
     case 'profile':
