@@ -5,8 +5,18 @@ import { FaultClient } from '../../harness/fault-client.ts';
 import { codeOf, mongoClients } from '../../harness/mongo.ts';
 import { makeDataFolder, ServerProcess } from '../../harness/server-process.ts';
 
-const FIXTURE = new URL('../../../test/fixtures/f91c152-indexes.json.br', import.meta.url);
 const connect = mongoClients();
+
+async function startOn(fixture) {
+  const data = await makeDataFolder();
+  const recorded = unpack(new URL(`../../../test/fixtures/${fixture}`, import.meta.url), data);
+  const server = await ServerProcess.start({ data });
+  onTestFinished(async () => {
+    await connect.closeAll();
+    await server.dispose();
+  });
+  return { server, recorded };
+}
 
 /** Checks the answers. Returns, for each query, the keys or documents examined beyond twice its results. */
 async function excessOfQueries(jobs, expected): Promise<number[]> {
@@ -20,13 +30,7 @@ async function excessOfQueries(jobs, expected): Promise<number[]> {
 }
 
 test('the indexes of f91c152 are rebuilt online in both regions, and answer correctly meanwhile', async () => {
-  const data = await makeDataFolder();
-  const listed = unpack(FIXTURE, data);
-  const server = await ServerProcess.start({ data });
-  onTestFinished(async () => {
-    await connect.closeAll();
-    await server.dispose();
-  });
+  const { server, recorded: listed } = await startOn('f91c152-indexes.json.br');
   const regions = server.regions.map(({ apis }) => connect(apis.mongo).db('app').collection('jobs'));
   const faults = new FaultClient(server.management);
   const expected = Array.from({ length: JOB_COUNT }, (_, n) => jobOf(n));
@@ -52,5 +56,20 @@ test('the indexes of f91c152 are rebuilt online in both regions, and answer corr
   for (const jobs of regions) {
     expect(await jobs.indexes()).toEqual(listed);
     expect(await jobs.db.command({ validate: 'jobs' })).toMatchObject({ valid: true, nrecords: JOB_COUNT });
+  }
+}, 120_000);
+
+test('the text and geospatial indexes of b77b74bc give its answers, until and after they narrow the search', async () => {
+  const { server, recorded } = await startOn('b77b74bc-search.json.br');
+  const regions = server.regions.map(({ apis }) => connect(apis.mongo).db('shop'));
+  expect(recorded.filter(({ found }) => found.length > 0)).toHaveLength(5);
+  for (let isNarrow = false; !isNarrow; ) {
+    isNarrow = true;
+    for (const db of regions)
+      for (const { command, readMax, found } of recorded) {
+        const { executionStats } = await db.command({ explain: command });
+        isNarrow &&= executionStats.totalDocsExamined <= readMax;
+        expect(new Set((await db.command(command)).cursor.firstBatch)).toEqual(new Set(found));
+      }
   }
 }, 120_000);

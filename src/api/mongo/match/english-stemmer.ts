@@ -60,12 +60,13 @@ function replaced(word: string, rules: ReadonlyMap<string, string>, first: numbe
   return word;
 }
 
-/** The word is in lower case, and has no possessive ending. */
+/** The word has no possessive ending. Capital and accented letters count as consonants. */
 export function stemEnglish(given: string): string {
   const exception = EXCEPTIONS.get(given);
   if (exception !== undefined || given.length < 3) return exception ?? given;
   // `Y` is a y that acts as a consonant.
   let word = given.replace(/(^|[aeiouy])y/g, '$1Y');
+  const isMarked = word !== given;
   const first = /^(?:gener|commun|arsen)/.exec(word)?.[0].length ?? regionAfter(word, 0);
   const second = regionAfter(word, first);
   word = withoutPlural(word);
@@ -78,7 +79,8 @@ export function stemEnglish(given: string): string {
   const dropsLast = word.endsWith('e')
     ? base.length >= second || (base.length >= first && !SHORT_SYLLABLE.test(base))
     : word.endsWith('ll') && base.length >= second;
-  return (dropsLast ? base : word).replaceAll('Y', 'y');
+  const stem = dropsLast ? base : word;
+  return isMarked ? stem.replaceAll('Y', 'y') : stem;
 }
 
 /**

@@ -61,19 +61,10 @@ const CLAUSE = /(-?)(?:"([^"]*)"|([^\s"]+))/g;
 
 /** The indexed terms of which every match of a valid `$text` has one. */
 export function searchedTermsOf(operand: Doc, language: string): string[] {
-  const own = operand.get('$language') ?? language;
-  const sensitivity = {
-    keepsCase: operand.get('$caseSensitive') === true,
-    keepsMarks: operand.get('$diacriticSensitive') === true,
-  };
   const texts = [...(operand.get('$search') as string).matchAll(CLAUSE)].flatMap(
     ([, minus, phrase, word = '']) => (minus ? [] : (phrase ?? word)),
   );
-  const terms = texts.flatMap(termsIn(own, INSENSITIVE));
-  if (!sensitivity.keepsCase && !sensitivity.keepsMarks) return terms;
-  // A sensitive search stems in its own way, so its terms can equal those of a document in another language.
-  const exact = texts.flatMap(termsIn(own, sensitivity));
-  return [...terms, ...['none', 'en'].flatMap((other) => exact.flatMap(termsIn(other, INSENSITIVE)))];
+  return texts.flatMap(termsIn(operand.get('$language') ?? language, INSENSITIVE));
 }
 
 /** MongoDB's score: each repeat of a term counts half as much, and short fields count more. */
@@ -107,20 +98,30 @@ export function textTest(operand: Value, context: Context): ValueTest {
     for (const term of termsOf(minus ? word : (phrase ?? word))) (minus ? banned : wanted).add(term);
   }
   if (textFields === undefined) fail('IndexNotFound', 'text index required for $text query');
+  const indexed = new Set(searchedTermsOf(operand as Doc, $language as string));
+  const isSensitive = sensitivity.keepsCase || sensitivity.keepsMarks;
+  // MongoDB scores the indexed terms. It then looks for exact and negated ones, also among the stop words.
+  const exactly = { ...sensitivity, keepsStopWords: true };
   return (root) => {
     const texts: string[] = [];
     let score = 0;
-    for (const { value: original, weight, language } of partsOf(root, textFields, String(textOverride))) {
-      if (typeof original !== 'string') continue;
-      const text = folded(original, sensitivity);
-      const terms = termsIn(language ?? textLanguage, sensitivity)(original);
-      if (terms.some((term) => banned.has(term))) return false;
-      score += weight * scoreOf(text, terms, wanted);
-      texts.push(text);
+    let hasWanted = !isSensitive;
+    for (const { value, weight, language = textLanguage } of partsOf(
+      root,
+      textFields,
+      String(textOverride),
+    )) {
+      if (typeof value !== 'string') continue;
+      const exact = hasWanted && banned.size === 0 ? [] : termsIn(language, exactly)(value);
+      if (exact.some((term) => banned.has(term))) return false;
+      hasWanted ||= exact.some((term) => wanted.has(term));
+      score += weight * scoreOf(value.toLowerCase(), termsIn(language, INSENSITIVE)(value), indexed);
+      if (phrases.length > 0) texts.push(folded(value, sensitivity));
     }
     TEXT_SCORES.set(root as Doc, score);
     return (
       score > 0 &&
+      hasWanted &&
       phrases.every(({ phrase, isWanted }) => texts.some((text) => text.includes(phrase)) === isWanted)
     );
   };

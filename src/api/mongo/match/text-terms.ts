@@ -25,7 +25,8 @@ const LANGUAGES: Readonly<Record<Code, readonly [name: string, stem: (word: stri
   nl: ['dutch', dutch],
   en: ['english', stemEnglish],
   fi: ['finnish', finnish],
-  fr: ['french', french],
+  // This stemmer uses `H` as a marker, and deletes it in the end.
+  fr: ['french', (word) => french(word.replaceAll('H', ' ')).replaceAll(' ', 'H')],
   de: ['german', german],
   hu: ['hungarian', hungarian],
   it: ['italian', italian],
@@ -53,6 +54,7 @@ const STEMS_MAX = 50_000;
 export interface Sensitivity {
   readonly keepsCase: boolean;
   readonly keepsMarks: boolean;
+  readonly keepsStopWords?: boolean;
 }
 
 const withoutMarks = (text: string): string =>
@@ -69,19 +71,19 @@ class Language {
   }
 
   /**
-   * The stems of a text, without stop words. In a case-sensitive search, a stem keeps the case of its word.
+   * As in MongoDB, diacritics go only after stemming, so `école` and `ecole` have different English stems.
    */
-  termsOf(text: string, { keepsCase, keepsMarks }: Sensitivity): string[] {
+  termsOf(text: string, { keepsCase, keepsMarks, keepsStopWords }: Sensitivity): string[] {
     const isEnglish = this.#code === 'en';
-    return (text.match(isEnglish ? ENGLISH_WORD : WORD) ?? []).flatMap((word) => {
+    const terms: string[] = [];
+    for (const word of text.match(isEnglish ? ENGLISH_WORD : WORD) ?? []) {
       const lower = this.#code === 'tr' ? word.toLocaleLowerCase('tr') : word.toLowerCase();
-      if (this.#stopWords.has(lower)) return [];
-      // Remove diacritics first: the English stemmer treats an accented letter as a consonant.
-      const base = isEnglish && !keepsMarks ? withoutMarks(lower) : lower;
-      const stem = this.#stemOf(isEnglish ? base.replace(/'s$/, '') : base);
-      const cased = keepsCase && word !== lower ? word.slice(0, stem.length) : stem;
-      return keepsMarks ? cased : withoutMarks(cased);
-    });
+      if (!keepsStopWords && this.#stopWords.has(lower)) continue;
+      const cased = keepsCase ? word : lower;
+      const stem = this.#stemOf(isEnglish && cased.endsWith("'s") ? cased.slice(0, -2) : cased);
+      terms.push(keepsMarks ? stem : withoutMarks(stem));
+    }
+    return terms;
   }
 
   #stemOf(word: string): string {
@@ -129,7 +131,8 @@ let unindexedStems: ReadonlySet<string> | undefined;
  * The prefixes and terms to look up in the engine's English index to find every form of the search's words.
  */
 export function indexedFormsOf(search: string): { prefixes: string[]; terms: string[] } {
-  const forms = termsIn('en', INSENSITIVE)(search).map(porterStemsOf);
+  // The engine removes diacritics before it stems.
+  const forms = [search, withoutMarks(search)].flatMap(termsIn('en', INSENSITIVE)).map(porterStemsOf);
   return {
     prefixes: [...new Set(forms.map(({ prefix }) => prefix))],
     terms: [...new Set(forms.flatMap(({ terms }) => terms))],
@@ -143,11 +146,11 @@ export function indexedFormsOf(search: string): { prefixes: string[]; terms: str
 export function isIndexedText(search: string): boolean {
   const termsOf = termsIn('en', INSENSITIVE);
   unindexedStems ??= new Set([...stopWordsOf('en')].flatMap(termsOf));
-  return (withoutMarks(search).match(ENGLISH_WORD) ?? []).every((word) => {
+  return (search.match(ENGLISH_WORD) ?? []).every((word) => {
     const [term] = termsOf(word);
     if (term === undefined) return true;
     // The engine splits `order_id`, and finds it by its first part.
-    const [first] = analyzerFor('en').analyze(word);
+    const [first] = analyzerFor('en').analyze(withoutMarks(word));
     return first !== undefined && !unindexedStems?.has(first) && !unindexedStems?.has(term);
   });
 }

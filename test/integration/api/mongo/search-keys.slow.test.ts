@@ -143,13 +143,18 @@ test('the indexes of an earlier release answer correctly, until and while they g
   expect(costs[0]).toBeGreaterThan(300);
 });
 
-test('a sensitive text search finds documents of another language', async () => {
+test('a text search treats accents, capitals and stop words as mongod does', async () => {
   await index({ t: 'text' });
-  await fill(2, (n) => ({ t: 'école Happy', language: n ? 'none' : 'en' }));
+  await fill(2, (n) => ({ t: 'the école Happy', language: n ? 'none' : 'en' }));
   await regions.run(10_000);
-  for (const $language of ['en', 'none']) {
-    expect(await ids({ $text: { $search: 'école', $diacriticSensitive: true, $language } })).toEqual([0, 1]);
-    expect(await ids({ $text: { $search: 'Happy', $caseSensitive: true, $language } })).toEqual([0, 1]);
+  for (const [$text, inEnglish, inNone] of [
+    [{ $search: 'école', $diacriticSensitive: true }, [0, 1], [0, 1]],
+    [{ $search: 'ecole' }, [], [0, 1]],
+    [{ $search: 'Happy', $caseSensitive: true }, [0], [1]],
+    [{ $search: 'école -the' }, [0, 1], []],
+  ]) {
+    expect(await ids({ $text })).toEqual(inEnglish);
+    expect(await ids({ $text: { ...$text, $language: 'none' } })).toEqual(inNone);
   }
 });
 

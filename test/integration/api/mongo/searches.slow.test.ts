@@ -244,7 +244,7 @@ test('$text finds every part of a word with typographic apostrophes, through the
     "dell'arte",
   ];
   await insert('elisions', 't', texts);
-  for (const [at, $search] of ['hui', 'arte', 'rolls', 'eclate', 've', 'altra'].entries()) {
+  for (const [at, $search] of ['hui', 'arte', 'rolls', 'éclate', 've', 'altra'].entries()) {
     expect(await search('elisions', $search), $search).toEqual([at]);
     const { executionStats } = await run({ explain: { find: 'elisions', filter: { $text: { $search } } } });
     expect(executionStats.totalDocsExamined, $search).toBeLessThanOrEqual(2);
