@@ -71,6 +71,8 @@ const LOAD_BATCH_SIZE = 128;
 /** Each page of a scan in this process has the same branches, so those of a long list keep their ranges. */
 const longRanges = new WeakMap<SortedBranch, KeyRanges>();
 const KEPT_RANGES_MIN = 256;
+/** More ranges are walked: a walk passes over the empty ones, and continues on the next page. */
+const COUNTED_RANGES_MAX = 256;
 const NO_TEXT = Buffer.alloc(0);
 
 export class SortedScan {
@@ -164,6 +166,7 @@ export class SortedScan {
     const all = rows === 'none' && skipped === undefined ? branches.map((one) => this.#rangesOf(one)) : [];
     const isCountable = all.length > 0 && all.every(({ check }) => check === undefined);
     if (!isCountable || page.room < Number.POSITIVE_INFINITY) return false;
+    if (all.reduce((sum, { ranges }) => sum + ranges.length, 0) > COUNTED_RANGES_MAX) return false;
     for (const { pathId, ranges } of all) {
       for (const range of ranges) {
         const count = await source.count(scopeOfRange(pathId, range));

@@ -5,6 +5,7 @@ import {
   type Collation,
   compareValues,
   type Doc,
+  doc,
   fail,
   heapSize,
   isDoc,
@@ -16,9 +17,11 @@ import {
   toNumber,
   type Value,
 } from '../bson/index.ts';
+import { readsVariable } from './dependencies.ts';
 import {
   type Cell,
   checkValueSize,
+  type Expression,
   listed,
   metered,
   type Named,
@@ -144,6 +147,14 @@ const zip: Operator = (spec, scope, name) => {
   };
 };
 
+/** What the body of a `$reduce` appends to `$$value`, if it does nothing else with that variable. */
+function appendedBy(body: MaybeValue): Doc | undefined {
+  const operands = isDoc(body) ? body.get('$concatArrays') : undefined;
+  if (!Array.isArray(operands) || operands[0] !== '$$value') return undefined;
+  const appended = doc({ $concatArrays: operands.slice(1) });
+  return readsVariable(appended, ['value']) ? undefined : appended;
+}
+
 export const ARRAY_OPERATORS: Operators = {
   $size: listed(1, 1, ([array], name) => needArray(array, name, 17124).length),
   $arrayElemAt: nullable(2, 2, ([array, index], name) =>
@@ -220,12 +231,22 @@ export const ARRAY_OPERATORS: Operators = {
       outer.compile(options.initialValue),
       scope.bind('value', total).compile(options.in),
     ];
+    const appended = appendedBy(options.in);
+    // Compiled on first use: otherwise each nested `$reduce` would double the work of compiling.
+    let tailOf: Expression | undefined;
     return (array, root) => {
       const loop = scope.evaluation.loop(initial(root));
       for (; loop.at < array.length; loop.at++) {
         cell.value = array[loop.at];
         total.value = loop.result;
-        loop.result = scope.evaluation.iterate(loop, body, root);
+        // After one iteration the array is the loop's own. Copying it each time would take quadratic time.
+        if (appended && loop.at > 0 && Array.isArray(loop.result)) {
+          tailOf ??= scope.compile(appended);
+          const tail = scope.evaluation.iterate(loop, tailOf, root) as Value[] | null;
+          const bytes = checkValueSize(heapSize(loop.result) + heapSize(tail) - heapSize([]));
+          for (const element of tail ?? []) loop.result.push(element);
+          loop.result = tail && noteHeapSize(loop.result, bytes);
+        } else loop.result = scope.evaluation.iterate(loop, body, root);
         scope.charge(null);
       }
       return loop.result;

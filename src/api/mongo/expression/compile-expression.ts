@@ -68,6 +68,7 @@ export function compileExpression(spec: MaybeValue, context: Context, current?: 
   program.expression = compiler.compile(spec);
   const { evaluator } = context;
   return (root) => {
+    if (Evaluation.running !== undefined) return Evaluation.running.include(program, root);
     const evaluation = new Evaluation(program, root);
     return evaluator ? evaluator.resultOf(spec, evaluation) : (evaluation.resume(Infinity) as MaybeValue);
   };

@@ -42,6 +42,8 @@ export interface Program {
 }
 
 export class Evaluation {
+  /** The evaluation whose slice is running. Slices are synchronous, and one never starts another. */
+  static running: Evaluation | undefined;
   /** The work of the latest slice. */
   work = 0;
   #workMax = Infinity;
@@ -68,14 +70,24 @@ export class Evaluation {
     this.work = 0;
     this.#height = 0;
     this.#workMax = workMax;
-    this.#program.evaluation = this;
+    Evaluation.running = this;
     try {
-      return this.#program.expression(this.#root);
+      return this.include(this.#program, this.#root);
     } catch (error) {
       if (error !== SUSPENSION) throw error;
       return SUSPENDED;
     } finally {
-      this.#program.evaluation = undefined;
+      Evaluation.running = undefined;
+    }
+  }
+
+  /** Evaluates a program on this stack, as a filter does with its `$expr`. */
+  include(program: Program, root: Doc): MaybeValue {
+    program.evaluation = this;
+    try {
+      return program.expression(root);
+    } finally {
+      program.evaluation = undefined;
     }
   }
 
@@ -116,6 +128,31 @@ export class Evaluation {
     const value = body(root);
     this.#height = height;
     return value;
+  }
+
+  /** `findIndex` as a loop of this evaluation. */
+  findIndex<T>(list: readonly T[], test: (member: T, index: number) => boolean): number {
+    const loop = this.loop(-1);
+    const body = () => test(list[loop.at] as T, loop.at);
+    for (; loop.result < 0 && loop.at < list.length; loop.at++)
+      if (this.iterate(loop, body, this.#root)) loop.result = loop.at;
+    return loop.result;
+  }
+
+  /** Computes a value at the cost of `work`, and keeps it while the current iteration is suspended. */
+  once<T>(work: number, compute: () => T): T {
+    const kept = this.loop<T | undefined>(undefined);
+    if (kept.at++ === 0) {
+      kept.result = compute();
+      this.work += work;
+    }
+    return kept.result as T;
+  }
+
+  /** Starts a test once, and runs its steps if it has any. */
+  decide(work: number, start: () => boolean | Steps<boolean>): boolean {
+    const result = this.once(work, start);
+    return typeof result === 'boolean' ? result : this.call(() => this.finish(result), this.#root) === true;
   }
 
   /** Runs the steps of an operator, as the last thing that the operator does. */

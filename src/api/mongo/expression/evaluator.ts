@@ -5,9 +5,9 @@
  * document. If those take long, the step is aborted with `Deferred`. The evaluator finishes the expression in
  * slices and repeats the step, whose expressions then take their results from a journal.
  */
-import { type Steps, WORK_PER_TURN, type WorkBudget } from '../../../base/index.ts';
-import type { MaybeValue, Value } from '../bson/index.ts';
-import { Evaluation, type Program, SUSPENDED } from './evaluation.ts';
+import { finish, type Steps, WORK_PER_TURN, type WorkBudget } from '../../../base/index.ts';
+import type { Doc, MaybeValue, Value } from '../bson/index.ts';
+import { Evaluation, type Expression, type Program, SUSPENDED } from './evaluation.ts';
 
 /** The work of expressions between two offers to yield. Most steps need far less. */
 export const SLICE_WORK = 4 * WORK_PER_TURN;
@@ -37,19 +37,54 @@ export class Deferred extends Error {
 /** The evaluator whose step is running. Steps are synchronous, so there is at most one. */
 let stepping: Evaluator | undefined;
 
-/** Computes a value that is no expression. A step journals it like one, under `spec`. */
-function journaled<T extends Value>(spec: Value, compute: (evaluation: Evaluation) => T): T {
-  const program: Program = { expression: () => compute(evaluation), evaluation: undefined };
-  const evaluation: Evaluation = new Evaluation(program, new Map());
-  return (stepping ? stepping.resultOf(spec, evaluation) : evaluation.resume(Infinity)) as T;
+const NO_ROOT: Doc = new Map();
+
+/**
+ * Computes a value that is no expression. A step journals it like one, under `spec`. It may be suspended in
+ * `indexWhere` and `passesInSteps`. `compute` is then called again, and skips the iterations that had ended.
+ */
+export function resumably<T>(spec: MaybeValue, compute: () => T): T {
+  if (stepping === undefined || Evaluation.running !== undefined) return compute();
+  const program: Program = { expression: compute as Expression, evaluation: undefined };
+  return stepping.resultOf(spec, new Evaluation(program, NO_ROOT)) as T;
 }
 
-/** Runs long work, which a step may defer. `spec` identifies it. */
-export const finishDeferrably = <T extends Value>(spec: Value, steps: Steps<T>): T =>
-  journaled(spec, (evaluation) => evaluation.finish(steps));
+type MemberTest<T> = (member: T, index: number) => boolean;
+
+/** `findIndex`, `some` and `every` for code that runs `resumably`. */
+export const indexWhere = <T>(list: readonly T[], test: MemberTest<T>): number =>
+  Evaluation.running?.findIndex(list, test) ?? list.findIndex(test);
+export const somePass = <T>(list: readonly T[], test: MemberTest<T>): boolean => indexWhere(list, test) >= 0;
+export const allPass = <T>(list: readonly T[], test: MemberTest<T>): boolean =>
+  Evaluation.running ? !somePass(list, (member, at) => !test(member, at)) : list.every(test);
+
+/** `flatMap` for code that runs `resumably`. */
+export function gathered<T, R>(
+  list: readonly T[],
+  resultsOf: (member: T, index: number) => readonly R[],
+): R[] {
+  const results = Evaluation.running?.loop<R[]>([]).result ?? [];
+  indexWhere(list, (member, at) => {
+    for (const result of resultsOf(member, at)) results.push(result);
+    return false;
+  });
+  return results;
+}
+
+/** Counts the work of `compute`, which code that runs `resumably` then does not repeat. */
+export const computedOnce = <T>(work: number, compute: () => T): T =>
+  Evaluation.running ? Evaluation.running.once(work, compute) : compute();
+
+/** Runs a costly test, which a step may defer. `work` is that of `start`. */
+export function passesInSteps(work: number, start: () => boolean | Steps<boolean>): boolean {
+  if (Evaluation.running !== undefined) return Evaluation.running.decide(work, start);
+  const test = start();
+  if (typeof test === 'boolean') return test;
+  return resumably(work, () => Evaluation.running?.finish(test) ?? finish(test));
+}
 
 /** Returns `value`, or in a repeated step the one that its first attempt gave here. */
-export const keptAcrossAttempts = <T extends Value>(spec: Value, value: T): T => journaled(spec, () => value);
+export const keptAcrossAttempts = <T extends Value>(spec: Value, value: T): T => resumably(spec, () => value);
 
 export class Evaluator {
   readonly budget: WorkBudget;
@@ -114,7 +149,7 @@ export class Evaluator {
     const journal = this.#journal;
     if (journal === undefined) return this.#slice(evaluation, Infinity) as MaybeValue;
     const position = this.#position++;
-    // After `$sampleRate`, a repeated step may take another branch.
+    // A repeated step may take another branch.
     if (position < journal.length && journal[position]?.spec !== spec) journal.length = position;
     if (position === journal.length && !this.#advance(journal, spec, evaluation, this.#workLeft))
       throw new Deferred(async () => {

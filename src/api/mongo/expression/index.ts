@@ -26,7 +26,20 @@ export { childOf, compileElementOrder, sliceOf } from './array-operators.ts';
 export { addUnits, UTC, unitOf } from './calendar.ts';
 export { compileExpression, compileLet, evaluateLet, isOperatorName } from './compile-expression.ts';
 export { isRandom, readsVariable } from './dependencies.ts';
-export { Deferred, Evaluator, type Journal, keptAcrossAttempts, SLICE_WORK } from './evaluator.ts';
+export {
+  allPass,
+  computedOnce,
+  Deferred,
+  Evaluator,
+  gathered,
+  indexWhere,
+  type Journal,
+  keptAcrossAttempts,
+  passesInSteps,
+  resumably,
+  SLICE_WORK,
+  somePass,
+} from './evaluator.ts';
 export {
   type Cell,
   type Context,

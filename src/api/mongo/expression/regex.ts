@@ -12,7 +12,7 @@ import {
   show,
   type Value,
 } from '../bson/index.ts';
-import { finishDeferrably } from './evaluator.ts';
+import { passesInSteps } from './evaluator.ts';
 import { checkValueSize, type Named, named, needString, type Operator, type Operators } from './operator.ts';
 
 /** Runs `search`, and converts the engine's error for a pattern that is too costly into a `MongoError`. */
@@ -41,14 +41,12 @@ function prepare({ pattern, flags }: Regex, isTest: boolean, code: number): Comp
   );
 }
 
+const CHARACTER_WORK = 4;
+
 /** Compiles a test whose running time is bounded. */
 export function compileRegexTest(regex: Regex): (text: string) => boolean {
   const pattern = prepare(regex, true, 51091);
-  return (text) =>
-    bounded(() => {
-      const search = pattern.test(text);
-      return typeof search === 'boolean' ? search : finishDeferrably(regex.pattern, search);
-    });
+  return (text) => bounded(() => passesInSteps(CHARACTER_WORK * text.length, () => pattern.test(text)));
 }
 
 function regexOf({ regex, options }: Named, name: string): Regex | undefined {

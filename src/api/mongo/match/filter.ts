@@ -14,15 +14,20 @@ import {
   type Value,
 } from '../bson/index.ts';
 import {
+  allPass,
   type Context,
   compileExpression,
+  computedOnce,
   entryOf,
   mismatch,
   needArray,
   needDoc,
   needInteger,
   needString,
+  resumably,
+  somePass,
   splitPath,
+  TEXT_SCORES,
 } from '../expression/index.ts';
 import { geoTest, type Nearness, nearOperator } from './geo-tests.ts';
 import { compileSchema } from './json-schema.ts';
@@ -79,13 +84,14 @@ const SEARCH_WORK = 16_384;
 const QUICK_WORK_MAX = 32 * CONDITION_WORK;
 /** `$all` searches an array once for each of this many members, and hashes it for more. */
 const SEARCHED_MEMBERS_MAX = 16;
+const OPEN_COST = /^\$(expr|regex|jsonSchema|bits)/;
 const NEAR = ['$near', '$nearSphere', '$geoNear'];
 
-/** Whether a part of a filter has an expression or a pattern, whose cost depends on the document. */
+/** Whether a part of a filter has an operator whose cost the number of conditions does not bound. */
 function hasOpenCost(part: Value): boolean {
   if (!isDoc(part)) return part instanceof Regex || (Array.isArray(part) && part.some(hasOpenCost));
   for (const [name, operand] of part)
-    if (name === '$expr' || name === '$regex' || name === '$jsonSchema' || hasOpenCost(operand)) return true;
+    if ((name[0] === '$' && OPEN_COST.test(name)) || hasOpenCost(operand)) return true;
   return false;
 }
 
@@ -94,15 +100,24 @@ export function compileFilter(filter: Doc, context: Context, isNested = false): 
   const compiler = new FilterCompiler(context, isNested);
   const predicate = compiler.filter(filter);
   const { work } = compiler;
+  const mayBeSlow = work > QUICK_WORK_MAX || hasOpenCost(filter);
+  // A repeated step may build its filter again, so the journal knows a filter by its first name.
+  const testSlowly = (root: Doc): boolean => {
+    const match = resumably(firstName(filter), () => predicate(root) && root);
+    // It may also decode its document again.
+    const score = match && match !== root ? TEXT_SCORES.get(match) : undefined;
+    if (score !== undefined) TEXT_SCORES.set(root, score);
+    return match !== false;
+  };
   return {
     test(root) {
       context.evaluator?.budget.add(work);
-      return predicate(root);
+      return mayBeSlow ? testSlowly(root) : predicate(root);
     },
-    mayBeSlow: hasOpenCost(filter) || work > QUICK_WORK_MAX,
+    mayBeSlow,
     position(root) {
       const trace: Trace = {};
-      return predicate(root, trace) ? trace.position : undefined;
+      return resumably('$', () => (predicate(root, trace) ? trace.position : undefined));
     },
     near: compiler.near,
   };
@@ -114,7 +129,10 @@ export const isValueCondition = (condition: Doc): boolean =>
 
 /** Compiles the operand of `$elemMatch` into a test of one element. */
 export function compileElementTest(condition: Doc, context: Context): ValueTest {
-  const compiler = new FilterCompiler(context, true);
+  return elementTestOf(condition, new FilterCompiler(context, true));
+}
+
+function elementTestOf(condition: Doc, compiler: FilterCompiler): ValueTest {
   const isOfValue = isValueCondition(condition);
   const predicate = isOfValue ? compiler.operators([], condition) : compiler.filter(condition);
   return (element) => {
@@ -125,7 +143,7 @@ export function compileElementTest(condition: Doc, context: Context): ValueTest 
 
 function allOf(predicates: Predicate[]): Predicate {
   if (predicates.length === 1) return predicates[0] as Predicate;
-  return (value, trace) => predicates.every((predicate) => predicate(value, trace));
+  return (value, trace) => allPass(predicates, (predicate) => predicate(value, trace));
 }
 
 const negation =
@@ -174,6 +192,13 @@ class FilterCompiler {
     return (root) => near.nearest(root as Doc) !== undefined;
   }
 
+  #nested<T>(compile: (inner: FilterCompiler) => T): T {
+    const inner = new FilterCompiler(this.#context, true);
+    const compiled = compile(inner);
+    this.work += inner.work;
+    return compiled;
+  }
+
   #field(parts: string[], operand: Value): Predicate {
     this.work += CONDITION_WORK;
     return isOperatorDoc(operand)
@@ -188,7 +213,7 @@ class FilterCompiler {
     if (name === '$and' || (name === '$or' && branches.length === 1)) return allOf(branches);
     if (this.near !== nearBefore) fail('BadValue', `$near is not allowed inside ${name}`);
     const any: Predicate = (root, trace) =>
-      branches.some((branch) => branch(root) && (!trace || branch(root, trace)));
+      somePass(branches, (branch) => branch(root) && (!trace || branch(root, trace)));
     return name === '$or' ? any : negation(any);
   }
 
@@ -241,8 +266,11 @@ class FilterCompiler {
       comparedValues(parts),
     ];
     const hasAll: Predicate = (root) => {
-      const present = new Set(valuesOf(root as Doc).map((value) => keyOf(value, collation)));
-      return keys.every((key) => present.has(key));
+      const values = valuesOf(root as Doc);
+      return computedOnce(CONDITION_WORK * values.length, () => {
+        const present = new Set(values.map((value) => keyOf(value, collation)));
+        return keys.every((key) => present.has(key));
+      });
     };
     // The last member gives the position for `$`.
     return allOf([
@@ -261,7 +289,7 @@ class FilterCompiler {
       case '$not':
         if (!(operand instanceof Regex) && !isOperatorDoc(operand))
           fail('BadValue', '$not needs a regex or a document of operators');
-        return negation(new FilterCompiler(this.#context, true).#field(parts, operand));
+        return negation(this.#nested((inner) => inner.#field(parts, operand)));
       case '$exists': {
         const exists = alongPath(parts, (value) => value !== undefined, true);
         return isTruthy(operand) ? exists : negation(exists);
@@ -275,7 +303,7 @@ class FilterCompiler {
         return alongPath(parts, (value) => Array.isArray(value) && value.length === length, false);
       }
       case '$elemMatch': {
-        const test = compileElementTest(needDoc(operand, name, 2), this.#context);
+        const test = this.#nested((inner) => elementTestOf(needDoc(operand, name, 2), inner));
         return alongPath(
           parts,
           (value, trace) => Array.isArray(value) && someElement(value, test, trace),

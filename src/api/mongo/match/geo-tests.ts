@@ -1,9 +1,16 @@
-import { isShapeWithin, PLANE, type Shape, shapesIntersect } from '../../../index/index.ts';
+import {
+  isShapeWithinSteps,
+  PLANE,
+  type Shape,
+  shapesIntersect,
+  shapesIntersectSteps,
+} from '../../../index/index.ts';
 import {
   compareValues,
   type Doc,
   doc,
   fail,
+  heapSize,
   isDoc,
   isTruthy,
   type MaybeValue,
@@ -11,7 +18,16 @@ import {
   type Value,
   valueAtPath,
 } from '../bson/index.ts';
-import { mismatch, type Named, needDoc, optionsOf } from '../expression/index.ts';
+import {
+  allPass,
+  computedOnce,
+  mismatch,
+  type Named,
+  needDoc,
+  optionsOf,
+  passesInSteps,
+  somePass,
+} from '../expression/index.ts';
 import { type Ball, ballsOf, type Plane, planeDisc, sphereCap } from './geo-cells.ts';
 import {
   angleBetween,
@@ -44,6 +60,10 @@ export interface Nearness {
    */
   spaceOf(plane: Plane | undefined): { ballOf(distance: number): Ball; distanceMax: number } | undefined;
 }
+
+const RELATION_WORK = 1_024;
+/** For each byte of a geometry. */
+const PARSING_WORK = 16;
 
 const flatDistance = (a: Pair, b: Pair | undefined): number =>
   b ? Math.hypot(a[0] - b[0], a[1] - b[1]) : Infinity;
@@ -102,18 +122,18 @@ export function geoTest(name: string, operand: Value): ValueTest {
   if (kind !== '$geometry')
     return isWithin ? withinLegacy(kind, membersOf(region)) : fail('BadValue', `${name} requires $geometry`);
   const regions = shapesIn(region).map(needShape);
-  const meets = (shape: Shape): boolean => regions.some((other) => shapesIntersect(shape, other));
-  if (!isWithin) return (value) => storedShapes(value).some(meets);
+  const relates = (shape: Shape): boolean => {
+    const relation = isWithin && shape.points.length === 0 ? isShapeWithinSteps : shapesIntersectSteps;
+    return somePass(regions, (other) => passesInSteps(RELATION_WORK, () => relation(shape, other)));
+  };
+  const shapesOf = (value: MaybeValue): Shape[] =>
+    computedOnce(PARSING_WORK * heapSize(value), () => storedShapes(value));
+  if (!isWithin) return (value) => somePass(shapesOf(value), relates);
   if (regions.every((shape) => shape.areas.length === 0))
     fail('BadValue', `${name} requires a geometry with an area`);
   return (value) => {
-    const shapes = storedShapes(value);
-    return (
-      shapes.length > 0 &&
-      shapes.every((shape) =>
-        shape.points.length > 0 ? meets(shape) : regions.some((other) => isShapeWithin(shape, other)),
-      )
-    );
+    const shapes = shapesOf(value);
+    return shapes.length > 0 && allPass(shapes, relates);
   };
 }
 

@@ -5,6 +5,7 @@ import {
   type Doc,
   doc,
   fail,
+  heapSize,
   isDoc,
   isNumeric,
   isTruthy,
@@ -16,8 +17,11 @@ import {
   type Value,
 } from '../bson/index.ts';
 import {
+  allPass,
   compileRegexTest,
+  computedOnce,
   entryOf,
+  gathered,
   needArray,
   needBoolean,
   needDoc,
@@ -25,6 +29,7 @@ import {
   needNumber,
   needString,
   remainder,
+  somePass,
   toDecimal,
 } from '../expression/index.ts';
 import type { ValueTest } from './path-walk.ts';
@@ -54,7 +59,7 @@ export function compileSchema(spec: MaybeValue): ValueTest {
       entryOf(KEYWORDS, name) ?? fail('FailedToParse', `Unknown or unsupported $jsonSchema keyword: ${name}`);
     return keyword(operand, `$jsonSchema keyword '${name}'`, schema) ?? [];
   });
-  return (value) => tests.every((test) => test(value));
+  return (value) => allPass(tests, (test) => test(value));
 }
 
 /** Whether a value passes one keyword of a valid schema. */
@@ -94,7 +99,7 @@ const namesIn = (operand: Value, name: string): string[] =>
 
 function required(operand: Value, name: string): ValueTest {
   const names = namesIn(operand, name);
-  return ofDocs((value) => names.every((field) => value.has(field)));
+  return ofDocs((value) => allPass(names, (field) => value.has(field)));
 }
 
 function sizeBounds(
@@ -130,14 +135,14 @@ const combining =
   (operand, name) => {
     const tests = needArray(operand, name, 14).map(compileSchema);
     if (tests.length === 0) fail('BadValue', `${name} must be a nonempty array`);
-    return (value) => accepts(tests.filter((test) => test(value)).length, tests.length);
+    return (value) => accepts(gathered(tests, (test) => (test(value) ? [test] : [])).length, tests.length);
   };
 
 const byField =
   (compile: (field: string, spec: Value, name: string) => (value: Doc) => boolean): Keyword =>
   (operand, name) => {
     const tests = [...needDoc(operand, name, 14)].map(([field, spec]) => compile(field, spec, name));
-    return ofDocs((value) => tests.every((test) => test(value)));
+    return ofDocs((value) => allPass(tests, (test) => test(value)));
   };
 
 const remark: Keyword = (operand, name) => void needString(operand, name, 14);
@@ -188,7 +193,7 @@ const KEYWORDS: Readonly<Record<string, Keyword>> = {
     ),
   enum: (operand, name) => {
     const isMember = memberOf(distinctList(operand, name).map(withSortedFields));
-    return (value) => isMember(withSortedFields(value as Value));
+    return (value) => computedOnce(heapSize(value), () => isMember(withSortedFields(value as Value)));
   },
   allOf: combining((passed, all) => passed === all),
   anyOf: combining((passed) => passed > 0),
@@ -214,7 +219,7 @@ const KEYWORDS: Readonly<Record<string, Keyword>> = {
   }),
   patternProperties: byField((pattern, spec) => {
     const [applies, test] = [compileRegexTest(new Regex(pattern)), compileSchema(spec)];
-    return (value) => [...value].every(([field, member]) => !applies(field) || test(member));
+    return (value) => allPass([...value], ([field, member]) => !applies(field) || test(member));
   }),
   dependencies: byField((field, spec, name) => {
     const test = isDoc(spec) ? compileSchema(spec) : required(spec, name);
@@ -227,21 +232,25 @@ const KEYWORDS: Readonly<Record<string, Keyword>> = {
       compileRegexTest(new Regex(pattern)),
     );
     return ofDocs((value) =>
-      [...value].every(
+      allPass(
+        [...value],
         ([field, member]) =>
-          declared.has(field) || patterns.some((applies) => applies(field)) || test(member),
+          declared.has(field) || somePass(patterns, (applies) => applies(field)) || test(member),
       ),
     );
   },
   items: (operand) => {
     const tests = [operand].flat().map(compileSchema);
     return ofArrays((value) =>
-      value.every((element, at) => tests[Array.isArray(operand) ? at : 0]?.(element) ?? true),
+      allPass(value, (element, at) => tests[Array.isArray(operand) ? at : 0]?.(element) ?? true),
     );
   },
   additionalItems: (operand, _, schema) => {
     const [test, items] = [schemaOrFlag(operand), schema.get('items')];
-    return Array.isArray(items) ? ofArrays((value) => value.slice(items.length).every(test)) : undefined;
+    return Array.isArray(items) ? ofArrays((value) => allPass(value.slice(items.length), test)) : undefined;
   },
-  uniqueItems: (operand, name) => (needBoolean(operand, name, 14) ? ofArrays(isUnique) : undefined),
+  uniqueItems: (operand, name) =>
+    needBoolean(operand, name, 14)
+      ? ofArrays((value) => computedOnce(heapSize(value), () => isUnique(value)))
+      : undefined,
 };

@@ -1,5 +1,5 @@
 import { type Doc, isDoc, isIndex, type MaybeValue, type Value } from '../bson/index.ts';
-import { splitPath } from '../expression/index.ts';
+import { indexWhere, splitPath } from '../expression/index.ts';
 
 export type ValueTest = (value: MaybeValue) => boolean;
 
@@ -16,7 +16,7 @@ export function someElement(
   test: (element: Value, index: number) => boolean,
   trace?: Trace,
 ): boolean {
-  const index = array.findIndex(test);
+  const index = indexWhere(array, test);
   if (trace && index >= 0) trace.position = index;
   return index >= 0;
 }
@@ -25,12 +25,17 @@ export function someElement(
  * Whether any value at a path passes. The path fans out through arrays, where a numeric part is also an
  * index. With `isExpanding`, the elements of an array at the end are tried before the array itself.
  */
-export function alongPath(parts: readonly string[], test: Predicate, isExpanding: boolean): Predicate {
+export function alongPath(
+  parts: readonly string[],
+  test: Predicate,
+  isExpanding: boolean,
+  some = someElement,
+): Predicate {
   if (parts.length === 0) return test;
   const indexes = parts.map((part) => (isIndex(part) ? Number(part) : -1));
   const testElement: ValueTest = (element) => test(element);
   const fanOut = (array: Value[], at: number, trace?: Trace): boolean => {
-    if (someElement(array, (element) => isDoc(element) && walk(element, at), trace)) return true;
+    if (some(array, (element) => isDoc(element) && walk(element, at), trace)) return true;
     const element = array[indexes[at] as number];
     if (element === undefined) return false;
     if (at + 1 === parts.length) return test(element, trace);
@@ -42,16 +47,20 @@ export function alongPath(parts: readonly string[], test: Predicate, isExpanding
       if (Array.isArray(value)) return fanOut(value, at, trace);
       value = isDoc(value) ? value.get(parts[at] as string) : undefined;
     }
-    return (
-      (isExpanding && Array.isArray(value) && someElement(value, testElement, trace)) || test(value, trace)
-    );
+    return (isExpanding && Array.isArray(value) && some(value, testElement, trace)) || test(value, trace);
   };
   return (value, trace) => walk(value, 0, trace);
 }
 
 function collector(parts: readonly string[], isExpanding: boolean): (root: Doc) => MaybeValue[] {
   let values: MaybeValue[] = [];
-  const walk = alongPath(parts, (value) => values.push(value) < 0, isExpanding);
+  // This walk is never suspended: it would lose its values.
+  const walk = alongPath(
+    parts,
+    (value) => values.push(value) < 0,
+    isExpanding,
+    (array, test) => array.some(test),
+  );
   return (root) => {
     values = [];
     walk(root);

@@ -24,11 +24,13 @@ import {
   type Value,
 } from '../bson/index.ts';
 import {
+  allPass,
   compileRegexTest,
   mismatch,
   needArray,
   needInteger,
   needNumber,
+  somePass,
   toInt64,
 } from '../expression/index.ts';
 import type { ValueTest } from './path-walk.ts';
@@ -65,6 +67,7 @@ const SORTED_MEMBERS_MAX = 64;
 
 /** Like `keyOf`, but a number that a double holds stands for itself. */
 function hashKeyOf(value: Value): string | number {
+  if (typeof value === 'number') return value;
   return isNumeric(value) && compareValues(value, toNumber(value)) === 0 ? toNumber(value) : keyOf(value);
 }
 
@@ -130,12 +133,12 @@ function bitPositions(mask: Value, name: string): number[] {
 }
 
 const bitTest =
-  (quantifier: 'every' | 'some', wanted: boolean): TestBuilder =>
+  (quantifier: typeof allPass, wanted: boolean): TestBuilder =>
   (mask, _, name) => {
     const positions = bitPositions(mask, name);
     return (value) => {
       const isSet = bitsOf(value);
-      return isSet !== undefined && positions[quantifier]((position) => isSet(position) === wanted);
+      return isSet !== undefined && quantifier(positions, (position) => isSet(position) === wanted);
     };
   };
 
@@ -155,11 +158,15 @@ export const VALUE_TESTS: Readonly<Record<string, TestBuilder>> = {
   $in: (operand, collation, name) => {
     const values = needArray(operand, name, 2);
     if (values.some(isOperatorDoc)) fail('BadValue', 'cannot nest $ under $in');
-    const isMember = memberOf(values, collation);
+    // Built on first use: a filter that is only checked, or that an index answers, needs none.
+    let isMember: ValueTest | undefined;
     const others = values
       .filter((value) => value instanceof Regex || isNullish(value))
       .map((value) => implicitTest(value));
-    return (value) => isMember(value) || others.some((test) => test(value));
+    return (value) => {
+      isMember ??= memberOf(values, collation);
+      return isMember(value) || (others.length > 0 && somePass(others, (test) => test(value)));
+    };
   },
   $type: typeTest,
   $mod: (operand, _, name) => {
@@ -174,8 +181,8 @@ export const VALUE_TESTS: Readonly<Record<string, TestBuilder>> = {
       return whole !== undefined && whole % divisor === rest;
     };
   },
-  $bitsAllSet: bitTest('every', true),
-  $bitsAnySet: bitTest('some', true),
-  $bitsAllClear: bitTest('every', false),
-  $bitsAnyClear: bitTest('some', false),
+  $bitsAllSet: bitTest(allPass, true),
+  $bitsAnySet: bitTest(somePass, true),
+  $bitsAllClear: bitTest(allPass, false),
+  $bitsAnyClear: bitTest(somePass, false),
 };

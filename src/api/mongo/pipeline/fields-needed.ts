@@ -39,11 +39,19 @@ const PASSING = new Set([
 function noteNames(spec: Value, names: Set<string>): boolean {
   if (Array.isArray(spec)) return spec.every((element) => noteNames(element, names));
   if (isDoc(spec))
-    return [...spec].every(([name, value]) => !OPAQUE.has(name) && noteNames([name, value], names));
+    return [...spec].every(
+      ([name, value]) => !OPAQUE.has(name) && noteNames([name, withoutConstants(name, value)], names),
+    );
   if (typeof spec !== 'string') return true;
   const [first = ''] = spec.split('.', 1);
   names.add(first).add(first.replace(/^\$/, ''));
   return first !== '$$ROOT' && first !== '$$CURRENT';
+}
+
+/** The plain strings of an `$in` name no field, and may be very many. */
+function withoutConstants(name: string, operand: Value): Value {
+  if ((name !== '$in' && name !== '$nin') || !Array.isArray(operand)) return operand;
+  return operand.filter((one) => typeof one === 'object' || (typeof one === 'string' && one[0] === '$'));
 }
 
 const isInclusion = (spec: Doc): boolean =>

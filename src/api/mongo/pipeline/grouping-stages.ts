@@ -3,6 +3,7 @@ import {
   type Doc,
   doc,
   fail,
+  firstName,
   isDoc,
   isTruthy,
   type MaybeValue,
@@ -11,6 +12,7 @@ import {
   withPath,
 } from '../bson/index.ts';
 import {
+  type Context,
   compileExpression,
   type Expression,
   mismatch,
@@ -33,6 +35,16 @@ function needComputed(spec: MaybeValue, name: string, code: number): MaybeValue 
   return isOperatorDoc(spec) || (typeof spec === 'string' && spec.startsWith('$'))
     ? spec
     : mismatch(code, name, 'a $-prefixed path or an expression', spec);
+}
+
+/** As in MongoDB, the only field of a key is null where it is missing. One of several is left out. */
+function compileGroupKey(spec: Value, context: Context): Expression {
+  const keyOf = compileExpression(spec, context);
+  if (!isDoc(spec) || spec.size !== 1 || isOperatorDoc(spec)) return keyOf;
+  return (root) => {
+    const key = keyOf(root) as Doc;
+    return key.size > 0 ? key : doc().set(firstName(spec), null);
+  };
 }
 
 const bucket: StageBuilder = (spec, context, { name }) => {
@@ -137,7 +149,7 @@ export const GROUPING_STAGES: StageBuilders = {
     const id = needDoc(spec, name, 15947).get('_id');
     if (id === undefined) fail(15955, 'a group specification must include an _id');
     const grouping = new Grouping(withPath(spec, ['_id'], undefined), context);
-    const idOf = compileExpression(id, context);
+    const idOf = compileGroupKey(id, context);
     return (input) => grouping.run(input, idOf, isDoc(id) || Array.isArray(id));
   },
   $count: (spec, context, { name }) => {

@@ -21,10 +21,12 @@ import {
   compileExpression,
   entryOf,
   fieldPath,
+  indexWhere,
   isOperatorName,
   needDoc,
   needString,
   optionsOf,
+  resumably,
   sliceOf,
 } from '../expression/index.ts';
 import { compileElementTest, isOperatorDoc, type Matcher } from '../match/index.ts';
@@ -95,7 +97,9 @@ class ProjectionBuilder {
       this.#isInclusion ??= true;
       this.#tree.insert(fieldPath(path), (root) => {
         const array = root.get(path);
-        const found = Array.isArray(array) ? array.find(test) : undefined;
+        const found = Array.isArray(array)
+          ? array[resumably(path, () => indexWhere(array, test))]
+          : undefined;
         return found === undefined ? undefined : [found];
       });
     } else if (isDoc(value) && value.has('$meta'))

@@ -6,6 +6,7 @@
  * it holds arrays or truncated keys; they limit what a plan may assume. Irregular entries, whose keys do not
  * sort as their values do, need a branch of their own.
  */
+import type { Steps } from '../../../base/index.ts';
 import type { IndexTraits, SortedBranch } from '../../../engine/index.ts';
 import {
   ALL_KEYS,
@@ -22,7 +23,13 @@ import type { SortedView } from '../catalog/sorted-definition.ts';
 import { portableRegex } from '../expression/index.ts';
 import type { Condition, Conjunction } from './conditions.ts';
 import { implies } from './implication.ts';
-import { cutIntervals, type KeyTarget, keysOfCondition, NULL_KEYS } from './key-bounds.ts';
+import {
+  cutIntervals,
+  type KeyBounds,
+  type KeyTarget,
+  keysOfConditionSteps,
+  NULL_KEYS,
+} from './key-bounds.ts';
 
 export interface AccessRequest {
   readonly conjunction: Conjunction;
@@ -76,11 +83,11 @@ const arePoints = (intervals: KeyIntervals | null | undefined): intervals is Key
  * The plan for one index. Undefined if the index may lack matching documents, or helps neither conditions nor
  * sort.
  */
-export function accessOf(
+export function* accessOf(
   view: SortedView,
   traits: IndexTraits,
   request: AccessRequest,
-): IndexAccess | undefined {
+): Steps<IndexAccess | undefined> {
   const { index, sorted } = view;
   const { conjunction, sort, isHinted, within } = request;
   const { conditions } = conjunction;
@@ -95,7 +102,7 @@ export function accessOf(
     comparesStrings: view.collationName === request.collationName,
     isMultikey: true,
   };
-  const { bounds, used, isExact } = boundsOf(view, traits, conditions, target);
+  const { bounds, used, isExact } = yield* boundsOf(view, traits, conditions, target);
   const requiresValue = (field: string, part: number) =>
     (bounds[part] && !overlaps(bounds[part], NULL_KEYS)) || conditions.some((one) => isPresence(one, field));
   const isComplete = index.partialFilter
@@ -154,12 +161,12 @@ function isPresence({ field, name, operand }: Condition, wanted: string): boolea
   return field === wanted && name === '$exists' && isTruthy(operand);
 }
 
-function boundsOf(
+function* boundsOf(
   { index, sorted }: SortedView,
   traits: IndexTraits,
   conditions: readonly Condition[],
   target: KeyTarget,
-): { bounds: Bounds; used: Condition[]; isExact: boolean } {
+): Steps<{ bounds: Bounds; used: Condition[]; isExact: boolean }> {
   const used: Condition[] = [];
   /**
    * For each top-level field that holds arrays: the first condition used, which selects one of their
@@ -167,18 +174,16 @@ function boundsOf(
    */
   const chosen = new Map<string, { readonly condition: Condition; readonly isNested: boolean }>();
   let isExact = true;
-  const bounds = index.fields.map((field, part) => {
+  const bounds: (KeyIntervals | null)[] = [];
+  for (const [part, field] of index.fields.entries()) {
     const bits = traits[part] ?? 0;
     const [isMultikey, isNested] = [(bits & TRAITS.array) !== 0, (bits & TRAITS.nested) !== 0];
-    const usable = conditions.flatMap((condition) => {
-      const keys =
-        condition.field === field &&
-        keysOfCondition(
-          condition,
-          isMultikey ? target : { index: sorted, comparesStrings: target.comparesStrings, isMultikey },
-        );
-      return keys ? [{ condition, keys }] : [];
-    });
+    const own = isMultikey ? target : { index: sorted, comparesStrings: target.comparesStrings, isMultikey };
+    const usable: { condition: Condition; keys: KeyBounds }[] = [];
+    for (const condition of conditions) {
+      const keys = condition.field === field && (yield* keysOfConditionSteps(condition, own));
+      if (keys) usable.push({ condition, keys });
+    }
     usable.sort((a, b) => Number(arePoints(b.keys.intervals)) - Number(arePoints(a.keys.intervals)));
     let intervals: KeyIntervals | undefined;
     for (const { condition, keys } of usable) {
@@ -194,8 +199,8 @@ function boundsOf(
     }
     const cut = intervals && cutIntervals(intervals, sorted.partBytesMax);
     isExact &&= cut === intervals;
-    return cut ?? null;
-  });
+    bounds.push(cut ?? null);
+  }
   return { bounds, used, isExact };
 }
 

@@ -1,4 +1,5 @@
 /** Lists the plans over sorted indexes that can answer a query, and ranks them. */
+import type { Steps } from '../../../base/index.ts';
 import type { IndexTraits } from '../../../engine/index.ts';
 import type { SortedView } from '../catalog/sorted-definition.ts';
 import { conjunctionOf } from './conditions.ts';
@@ -11,11 +12,16 @@ export interface Planning extends AccessRequest {
 
 /** How deep `$or` may nest and still be planned. */
 const CHOICE_DEPTH_MAX = 3;
+const BRANCHES_PER_STEP = 16;
 
 /** The candidate plans, without those that another plan equals or beats in every respect. */
-export function candidatesOf(planning: Planning, depth = 0): IndexAccess[] {
+export function* candidatesOf(planning: Planning, depth = 0): Steps<IndexAccess[]> {
   const { views, traitsOf, conjunction } = planning;
-  const all = views.flatMap((view) => accessOf(view, traitsOf(view), planning) ?? []);
+  const all: IndexAccess[] = [];
+  for (const view of views) {
+    const access = yield* accessOf(view, traitsOf(view), planning);
+    if (access !== undefined) all.push(access);
+  }
   const single = all.find(({ isSingle }) => isSingle);
   if (single !== undefined) return [single];
   const kept = all.filter(
@@ -28,9 +34,10 @@ export function candidatesOf(planning: Planning, depth = 0): IndexAccess[] {
     for (const branch of branches) {
       const isWhole = conjunction.isWhole && conjunction.choices.length === 1;
       const own = conjunctionOf(branch, { conditions: [...conjunction.conditions], choices: [], isWhole });
-      const narrow = candidatesOf({ ...planning, conjunction: own }, depth + 1).filter(isNarrow);
+      const narrow = (yield* candidatesOf({ ...planning, conjunction: own }, depth + 1)).filter(isNarrow);
       if (narrow.length === 0) break;
       members.push(narrow.reduce((best, one) => (meritOf(one) > meritOf(best) ? one : best)));
+      if (members.length % BRANCHES_PER_STEP === 0) yield;
     }
     if (members.length === branches.length) kept.push(unionOfAccesses(members));
   }

@@ -126,7 +126,7 @@ async function choose(
   const { plan, collection } = query;
   const mayReadAll = plan?.filter === undefined && !(isDistinct && query.options.filter.size > 0);
   const helps = (access: IndexAccess) => planning.isHinted || isNarrow(access) || mayReadAll;
-  const accesses = candidatesOf(planning).filter(helps);
+  const accesses = (await query.operation.budget.finish(candidatesOf(planning))).filter(helps);
   const searches = ({ views }: IndexAccess) => views.some(({ sorted }) => sorted.definition.derived);
   if (plan?.isSearch && !accesses.some(searches)) return undefined;
   const [first] = accesses;
@@ -159,7 +159,8 @@ async function choose(
 async function refreshTraits(query: ScannedQuery, planning: Planning): Promise<ScanResult | undefined> {
   const marked = planning.views.filter((view) => traitsOf(view).some(Boolean));
   if (marked.length === 0) return undefined;
-  const views = candidatesOf({ ...planning, views: marked, traitsOf: () => [] }).flatMap((one) => one.views);
+  const candidates = candidatesOf({ ...planning, views: marked, traitsOf: () => [] });
+  const views = (await query.operation.budget.finish(candidates)).flatMap((one) => one.views);
   if (views.length === 0) return undefined;
   const before = views.map(traitsOf).join();
   const page = await probe(query, views, []);

@@ -2,6 +2,7 @@
  * Translates one operator of a filter into intervals of sort keys, which bound the scan of a sorted index.
  * Every document that satisfies the condition has at least one key in the intervals.
  */
+import { mapSteps, type Steps, sortSteps } from '../../../base/index.ts';
 import {
   complementOf,
   intersectionOf,
@@ -96,6 +97,32 @@ export function keysOfCondition({ name, operand }: KeyOperator, target: KeyTarge
     default:
       return /^\$_?[gl]te?$/.test(name) ? compared(name, operand, target) : undefined;
   }
+}
+
+/** The work of encoding one value as a sort key. */
+const KEY_WORK = 512;
+const SHORT_LIST_MAX = 128;
+
+/** Like `keysOfCondition`, but a long list takes many steps. */
+export function* keysOfConditionSteps(
+  condition: KeyOperator,
+  target: KeyTarget,
+): Steps<KeyBounds | undefined> {
+  const { name, operand } = condition;
+  const isLong = Array.isArray(operand) && operand.length > SHORT_LIST_MAX;
+  if (!isLong || (name !== '$in' && name !== '$nin')) return keysOfCondition(condition, target);
+  const all: KeyInterval[] = [];
+  const exactness = yield* mapSteps(operand, KEY_WORK, (value) => {
+    const keys = implicitly(value, target);
+    for (const interval of keys?.intervals ?? []) all.push(interval);
+    return keys?.isExact;
+  });
+  if (exactness.includes(undefined)) return undefined;
+  // The union of sorted intervals takes one pass.
+  const intervals = unionOf(yield* sortSteps(all, (a, b) => (a[0] < b[0] ? -1 : Number(a[0] > b[0]))));
+  yield;
+  const keys = { intervals, isExact: !exactness.includes(false) };
+  return name === '$in' ? keys : negated(keys, target);
 }
 
 export function hasString(value: Value): boolean {

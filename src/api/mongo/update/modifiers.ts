@@ -19,6 +19,7 @@ import {
   bitwise,
   type Context,
   compileElementOrder,
+  gathered,
   isInteger,
   mismatch,
   multiply,
@@ -27,6 +28,7 @@ import {
   needDoc,
   needInteger,
   needNumber,
+  resumably,
   sliceOf,
 } from '../expression/index.ts';
 import { compileFilter, isValueCondition, memberOf, type ValueTest } from '../match/index.ts';
@@ -67,8 +69,15 @@ function arrayAt(path: string, old: Value, code = 2): Value[] {
 
 const removing =
   (path: string, test: ValueTest): Modifier =>
-  (old) =>
-    old === undefined ? undefined : arrayAt(path, old).filter((element) => !test(element));
+  (old) => {
+    if (old === undefined) return undefined;
+    const array = arrayAt(path, old);
+    // The journal keeps positions, because the result must hold the elements of this attempt's document.
+    const removed = new Set(
+      resumably(path, () => gathered(array, (element, at) => (test(element) ? [at] : []))),
+    );
+    return array.filter((_, at) => !removed.has(at));
+  };
 
 function clausesOf(operand: Value, name: string, allowed: string[]): Named {
   if (!isDoc(operand) || !operand.has('$each')) return { $each: [operand] };

@@ -4,7 +4,7 @@
 
 import type { ElementTracker } from '../../../resource/index.ts';
 import { type Doc, fail, isIdentical, type MaybeValue, toNumber, type Value } from '../bson/index.ts';
-import { type Context, entryOf, needDoc, needString } from '../expression/index.ts';
+import { type Context, entryOf, gathered, needDoc, needString, resumably } from '../expression/index.ts';
 import type { Matcher } from '../match/index.ts';
 import { Draft } from './draft.ts';
 import { outsideArrays, type Path, type Touch } from './edits.ts';
@@ -58,8 +58,9 @@ function stepsOf(update: Doc, filters: ArrayFilters, context: Context): Step[] {
       else steps.push(...renameSteps(parts, operand));
     }
   }
+  const used = filters.size > 0 ? new Set(steps.flatMap(({ parts }) => parts)) : undefined;
   for (const name of filters.keys()) {
-    if (!steps.some(({ parts }) => parts.includes(name)))
+    if (!used?.has(name))
       fail(
         'FailedToParse',
         `The array filter for identifier '${name.slice(2, -1)}' was not used in the update`,
@@ -81,19 +82,20 @@ export function compileOperators(
 ) => { result: Doc; touches: Touch[]; reported: Path[]; position: number | undefined } {
   const steps = stepsOf(update, filters, context);
   const isPlain = !steps.some(({ parts }) => parts.some(isPositional));
-  const expand = (original: Doc, position: number | undefined, selected: Map<string, Set<number>>): Step[] =>
-    inPathOrder(
-      steps.flatMap((step) =>
-        expandPath(original, step.parts, filters, position, selected).map((parts) => ({ ...step, parts })),
-      ),
-    );
+  const expand = (original: Doc, position: number | undefined) => {
+    const selected = new Map<string, Set<number>>();
+    if (isPlain) return { expanded: steps, selected };
+    const plainStepsOf = (step: Step): Step[] =>
+      expandPath(original, step.parts, filters, position, selected).map((parts) => ({ ...step, parts }));
+    return resumably('$[]', () => ({ expanded: inPathOrder(gathered(steps, plainStepsOf)), selected }));
+  };
   return (original, isInsert, elements) => {
     const draft = new Draft(original);
     const touches: Touch[] = [];
     const changed: Path[][] = [];
-    const selected = new Map<string, Set<number>>();
     const position = isPlain || isInsert ? undefined : matcher?.position(original);
-    for (const step of isPlain ? steps : expand(original, position, selected)) {
+    const { expanded, selected } = expand(original, position);
+    for (const step of expanded) {
       if (step.operator === '$setOnInsert' && !isInsert) continue;
       if (NEEDS_VIABLE_PATH.has(step.operator)) draft.checkViable(step.parts);
       const old = draft.get(step.parts);

@@ -8,7 +8,7 @@ import {
   type MaybeValue,
   type Value,
 } from '../bson/index.ts';
-import { type Context, childOf, needDoc, splitPath } from '../expression/index.ts';
+import { type Context, childOf, gathered, needDoc, splitPath } from '../expression/index.ts';
 import { compileFilter, type ValueTest } from '../match/index.ts';
 
 /** The tests of `arrayFilters`, by the part of a path that names them, such as `$[x]`. */
@@ -83,7 +83,7 @@ export function expandPath(
   const test = filters.get(parts[at] as string);
   const indexes = selected.get(prefix.join('.')) ?? new Set();
   selected.set(prefix.join('.'), indexes);
-  return array.flatMap((element, index) => {
+  return gathered(array, (element, index) => {
     if (test?.(element) === false) return [];
     indexes.add(index);
     return withIndex(index);

@@ -100,6 +100,103 @@ test.each([
   expect(longest).toBeLessThan(4);
 });
 
+const SIZE = 600;
+/** Of these conditions only the last holds, and only for the last element. */
+const lastOf = (path) => ({ $or: numbers(SIZE, (n) => ({ [path]: { $gte: 2 * SIZE - 2 - n } })) });
+const LAST = { k: SIZE - 1 };
+const changing = (update, more) => ({
+  findAndModify: 'c',
+  update,
+  new: true,
+  fields: { s: { $slice: -1 } },
+  ...more,
+});
+const endingIn = (last) => ({ value: { s: [last] } });
+const counting = (query) => ({ count: 'c', query });
+
+test.each([
+  ['$or', counting({ ...lastOf('s.k'), ...HOLDS }), { n: 1 }],
+  ['$not', counting({ s: { $not: { $elemMatch: lastOf('k') } } }), { n: 0 }],
+  [
+    '$in',
+    counting({
+      t: {
+        $in: numbers(SIZE, (n) => ({ $regularExpression: { pattern: `w${SIZE - 1 + n}`, options: '' } })),
+      },
+    }),
+    { n: 1 },
+  ],
+  [
+    '$jsonSchema',
+    counting({
+      $jsonSchema: { properties: { t: { items: { oneOf: numbers(SIZE, (n) => ({ enum: [`w${n}`] })) } } } },
+    }),
+    { n: 1 },
+  ],
+  [
+    'a projection',
+    shop.find('c', {}, { projection: { s: { $elemMatch: lastOf('k') } } }),
+    { cursor: { firstBatch: [{ s: [LAST] }] } },
+  ],
+  [
+    'a positional update',
+    changing({ $inc: { 's.$.k': 1 } }, { query: lastOf('s.k') }),
+    endingIn({ k: SIZE }),
+  ],
+  ['$pull', changing({ $pull: { s: lastOf('k') } }), endingIn({ k: SIZE - 2 })],
+  [
+    'arrayFilters',
+    changing(
+      { $inc: Object.fromEntries(numbers(SIZE, (n) => [`s.$[e${n}].v`, n])) },
+      { arrayFilters: numbers(SIZE, (n) => ({ [`e${n}.k`]: n })) },
+    ),
+    endingIn({ ...LAST, v: SIZE - 1 }),
+  ],
+])('many conditions on a long array yield in %s', async (_, command, expected) => {
+  await fill(1, () => ({ s: numbers(SIZE, (k) => ({ k })), t: numbers(SIZE, (n) => `w${n}`) }));
+  const { reply, total, longest } = await metered(command);
+  expect(reply).toMatchObject(expected);
+  expect(total).toBeGreaterThan(9);
+  expect(longest).toBeLessThan(4);
+});
+
+test.each([
+  ['$in', { _id: { $in: numbers(20_000, (n) => 3 * n) } }, 4],
+  ['$nin', { _id: { $nin: numbers(20_000, (n) => 3 * n) } }, 6],
+  ['$or', { $or: numbers(2_000, (n) => ({ _id: { $gte: 3 * n, $lt: 3 * n + 1 } })) }, 4],
+])('a long %s is planned in many steps', async (_, query, n) => {
+  await fill(10);
+  const finish = vi.spyOn(WorkBudget.prototype, 'finish');
+  const turn = vi.spyOn(WorkBudget.prototype, 'turn');
+  const reply = await run(counting(query));
+  const offers = turn.mock.contexts.filter((budget) => finish.mock.contexts.includes(budget));
+  vi.restoreAllMocks();
+  expect(reply.n).toBe(n);
+  expect(offers.length).toBeGreaterThan(100);
+});
+
+test('the only field of a group key is null where it is missing', async () => {
+  await fill(2, (n) => (n ? { a: null } : {}));
+  const stages = [
+    { $group: { _id: { k: '$a' }, n: { $sum: 1 } } },
+    { $match: { $expr: { $eq: ['$_id.k', null] } } },
+  ];
+  expect(await rows(piped(...stages))).toEqual([{ _id: { k: null }, n: 2 }]);
+});
+
+test('$reduce appends arrays with linear work, and changes no operand', async () => {
+  await fill(1, () => ({ first: [0] }));
+  const flat = (input) => ({
+    $reduce: { input, initialValue: '$first', in: { $concatArrays: ['$$value', '$$this'] } },
+  });
+  const w = { $sum: flat({ $map: { input: { $range: [0, 5000] }, in: { $range: [0, 20] } } }) };
+  const { reply, total } = await metered(
+    piped({ $set: { w, few: flat([[], [1], [[2]]]), none: flat([[1], null, [2]]) } }),
+  );
+  expect(reply.cursor.firstBatch).toEqual([{ _id: 0, first: [0], w: 950_000, few: [0, 1, [2]], none: null }]);
+  expect(total).toBeLessThan(20);
+});
+
 test('$reduce flattens 100,000 values, and $filter searches 9,000 in 9,000', async () => {
   await fill(1000);
   const searching = [{ $limit: 1 }, { $project: { n: shop.countOfCommon(9000) } }];
