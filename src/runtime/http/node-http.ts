@@ -12,6 +12,7 @@ import {
   LARGE_REQUEST_BYTES,
   processAnonymousConnections,
 } from '../net/anonymous-connections.ts';
+import { alsoOnIpv6Loopback } from '../net/ipv6-loopback.ts';
 import { openIntake } from '../net/large-requests.ts';
 import { behindProxies, clientAddress, inheritClient } from '../net/proxy-protocol.ts';
 import { checkCertificate, renewingTlsServer } from '../tls/listener-tls.ts';
@@ -73,6 +74,7 @@ class NodeHttpListener {
   readonly #flushing = new Map<Socket, Set<ServerResponse>>();
   readonly #pipelines = new WeakMap<Socket, Pipeline>();
   #closing: Promise<void> | undefined;
+  #closeIpv6: (() => Promise<void>) | undefined;
 
   constructor(options: HttpListenOptions) {
     this.#options = options;
@@ -136,17 +138,14 @@ class NodeHttpListener {
     else this.#accept(socket);
   }
 
-  listen(): Promise<HttpListener> {
-    return new Promise((resolve, reject) => {
-      this.#server.once('error', reject);
-      this.#server.listen(this.#options.port, this.#options.host, () => {
-        this.#server.off('error', reject);
-        // A failed accept, for lack of file descriptors, costs only that connection; its client retries.
-        this.#server.on('error', () => undefined);
-        const { port } = this.#server.address() as AddressInfo;
-        resolve({ port, close: () => this.close() });
-      });
+  async listen(): Promise<HttpListener> {
+    await new Promise<void>((resolve, reject) => {
+      // The handler stays: a failed accept, for lack of file descriptors, costs only that connection.
+      this.#server.on('error', reject).listen(this.#options.port, this.#options.host, resolve);
     });
+    this.#closeIpv6 = await alsoOnIpv6Loopback(this.#server, { allowHalfOpen: true, noDelay: true });
+    const { port } = this.#server.address() as AddressInfo;
+    return { port, close: () => this.close() };
   }
 
   close(): Promise<void> {
@@ -169,7 +168,7 @@ class NodeHttpListener {
         Promise.race([closeOf(socket), Promise.all([...responses].map(closeOf))]),
       ),
     );
-    await new Promise<void>((done) => this.#server.close(() => done()));
+    await Promise.all([new Promise((done) => this.#server.close(done)), this.#closeIpv6?.()]);
     clearTimeout(cut);
   }
 

@@ -1,6 +1,8 @@
 /** The PROXY protocol, versions 1 and 2, by which a TCP load balancer names each connection's client. */
+
 import { isIP, type Socket, SocketAddress } from 'node:net';
 import { addressMatcher } from './addresses.ts';
+import { addressOfEnd, inheritAddresses } from './ipv6-loopback.ts';
 
 const TEXT_START = Buffer.from('PROXY ');
 const TEXT_BYTES_MAX = 107;
@@ -21,12 +23,14 @@ const clients = new WeakMap<Socket, string>();
 
 /** The address that a load balancer has named, or else that of the socket's other end. */
 export function clientAddress(socket: Socket): string | undefined {
-  return clients.get(socket) ?? socket.remoteAddress;
+  return clients.get(socket) ?? addressOfEnd(socket, 'remoteAddress');
 }
 
 /** Gives a TLS socket the client of the TCP socket that carries it. */
 export function inheritClient(secured: Socket, carrier: Socket | undefined): void {
-  const client = carrier && clients.get(carrier);
+  if (carrier === undefined) return;
+  inheritAddresses(secured, carrier);
+  const client = clients.get(carrier);
   if (client !== undefined) clients.set(secured, client);
 }
 
@@ -41,7 +45,7 @@ export function behindProxies(
   if (!proxies?.length) return accept;
   const isProxy = addressMatcher(proxies);
   return (socket) => {
-    if (!isProxy(socket.remoteAddress ?? '')) return accept(socket);
+    if (!isProxy(addressOfEnd(socket, 'remoteAddress') ?? '')) return accept(socket);
     let head = Buffer.alloc(0);
     const drop = () => socket.destroy();
     const timer = setTimeout(drop, HEADER_TIMEOUT_MS).unref();

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { type AnonymousConnection, anonymousOf, LARGE_REQUEST_BYTES } from './anonymous-connections.ts';
 import type { AcceptConnection, Connection, ConnectionHandler } from './connection.ts';
+import { addressOfEnd } from './ipv6-loopback.ts';
 import { openIntake } from './large-requests.ts';
 import { clientAddress } from './proxy-protocol.ts';
 
@@ -44,7 +45,7 @@ export class SocketConnection implements Connection {
   constructor(socket: Socket, framing: Framing, accept: AcceptConnection) {
     const { encrypted, servername } = socket as { encrypted?: boolean; servername?: string | false };
     this.secure = encrypted === true;
-    this.host = servername || hostOf(socket.localAddress);
+    this.host = servername || hostOf(addressOfEnd(socket, 'localAddress'));
     this.port = socket.localPort ?? 0;
     this.peer = `${hostOf(clientAddress(socket))}:${socket.remotePort}`;
     this.userAgent = framing.userAgent;

@@ -2,6 +2,7 @@
 
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { hasDescriptorForClient } from '../process/open-files.ts';
+import { addressOfEnd, alsoOnIpv6Loopback } from './ipv6-loopback.ts';
 
 export interface ListenAddress {
   readonly host: string;
@@ -38,7 +39,10 @@ export function resetSoon(socket: Socket): void {
 }
 
 /** Rejects with the platform's error when the address cannot be bound. */
-export function listenTcp(address: TcpListenOptions, accept: (socket: Socket) => void): Promise<TcpListener> {
+export async function listenTcp(
+  address: TcpListenOptions,
+  accept: (socket: Socket) => void,
+): Promise<TcpListener> {
   const sockets = new Set<Socket>();
   const options = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS };
   const server = createServer(options, (socket) => {
@@ -47,18 +51,17 @@ export function listenTcp(address: TcpListenOptions, accept: (socket: Socket) =>
     socket.once('close', () => sockets.delete(socket));
     accept(socket);
   });
-  const close = () =>
-    new Promise<void>((resolve) => {
-      server.close(() => resolve());
-      for (const socket of sockets) dropSocket(socket, address.resets);
-    });
-  return new Promise((resolve, reject) => {
+  await new Promise<void>((resolve, reject) => {
     // The handler stays: a failed accept later costs only that connection.
-    server.on('error', reject);
-    server.listen(address.port, address.host, () => {
-      resolve({ port: (server.address() as AddressInfo).port, close });
-    });
+    server.on('error', reject).listen(address.port, address.host, resolve);
   });
+  const closeIpv6 = await alsoOnIpv6Loopback(server, options);
+  const close = async (): Promise<void> => {
+    const closed = Promise.all([new Promise((resolve) => server.close(resolve)), closeIpv6()]);
+    for (const socket of sockets) dropSocket(socket, address.resets);
+    await closed;
+  };
+  return { port: (server.address() as AddressInfo).port, close };
 }
 
 export interface TcpProxy extends TcpListener {
@@ -83,9 +86,9 @@ export async function listenTcpProxy(
 ): Promise<TcpProxy> {
   const checks = new Set<(delayMs: number) => void>();
   const listener = await listenTcp(address, (client) => {
-    const peer = client.remoteAddress ?? '';
+    const peer = addressOfEnd(client, 'remoteAddress') ?? '';
     const port = targetPort(peer);
-    const host = client.localAddress;
+    const host = addressOfEnd(client, 'localAddress');
     if (port === undefined || host === undefined || !hasDescriptorForClient()) {
       onRefused?.(peer);
       dropSocket(client, address.resets);
