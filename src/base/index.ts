@@ -75,7 +75,7 @@ export { type MemoryBudget, memoryCap, PROCESS_BASE_BYTES, processMemory } from 
 export { fmix32, hashText, murmur3x64Hash128, murmur3x86Hash32 } from './murmur3.ts';
 export { NAME_HASH_SEED, NameStack, nextNameHash } from './name-stack.ts';
 export { nearestName } from './nearest-name.ts';
-export type { BlobLocation, ObjectLocation, S3Keys, S3Location } from './object-location.ts';
+export type { BlobLocation, ObjectLocation, S3Keys, S3Location, WebIdentity } from './object-location.ts';
 export { sameSecret } from './same-secret.ts';
 export { ScratchBuffer } from './scratch-buffer.ts';
 export { SerialQueue } from './serial-queue.ts';

@@ -16,10 +16,23 @@ export interface S3Keys {
   readonly sessionToken?: string;
 }
 
+/** A token that another program renews, and the role for which STS exchanges it. */
+export interface WebIdentity {
+  readonly tokenFile: string;
+  readonly roleArn: string;
+  readonly sessionName: string;
+  readonly stsEndpoint: string;
+}
+
 export type S3Location = Place & { readonly region: string } & (
     | S3Keys
+    | WebIdentity
     | { readonly credentialsFile: string; readonly profile: string }
   );
 
 export type BlobLocation = Place &
-  ({ readonly account: string; readonly accountKey: string } | { readonly sharedAccessSignature: string });
+  (
+    | { readonly account: string; readonly accountKey: string }
+    | { readonly sharedAccessSignature: string }
+    | { readonly tokenFile: string }
+  );

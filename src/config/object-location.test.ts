@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { NODE_OPTIONS, readClusterFlags } from './cluster-options.ts';
-import { readObjectLocation } from './object-location.ts';
+import { objectVariablesOf, readObjectLocation } from './object-location.ts';
 
 const ENV = {
   AWS_ENDPOINT_URL: 'http://127.0.0.1:1/',
@@ -61,4 +61,28 @@ test('a node takes --objects with a log in PostgreSQL, and --pack-seconds with -
   expect(read('--log=postgres://h/d')).toMatchObject({ objects: undefined });
   expect(read('--log=file', '--objects=s3://bucket')).toEqual(['--objects needs a --log in PostgreSQL']);
   expect(read('--pack-seconds=5')).toEqual(['--pack-seconds needs --objects']);
+});
+
+const blob = (text) => ['azblob://box', { AZURE_STORAGE_CONNECTION_STRING: text }];
+const IDENTITY = { ...ENV, AWS_ACCESS_KEY_ID: '', AWS_WEB_IDENTITY_TOKEN_FILE: 'token' };
+const tokenFile = expect.stringMatching(/.token$/);
+
+test.each([
+  [...blob('UseDevelopmentStorage=true'), { endpoint: 'http://127.0.0.1:10000/devstoreaccount1' }],
+  [
+    ...blob('UseDevelopmentStorage=true;DevelopmentStorageProxyUri=http://localhost'),
+    { endpoint: 'http://localhost:10000/devstoreaccount1' },
+  ],
+  [...blob('BlobEndpoint=https://127.0.0.1:1;AccessTokenFile=token'), { tokenFile }],
+  ['s3://box', { ...IDENTITY, AWS_ROLE_ARN: 'r', AWS_ENDPOINT_URL_STS: 'http://127.0.0.1:2' }, { tokenFile }],
+])('%s takes %j, and a child process reads the same', (url, env, expected) => {
+  const location = readObjectLocation('--to', url, env);
+  expect(location).toMatchObject(expected);
+  expect(readObjectLocation('--to', url, objectVariablesOf(location))).toEqual(location);
+});
+
+test('a web identity has no default role or endpoint', () => {
+  expect(String(readObjectLocation('--to', 's3://box', IDENTITY))).toContain(
+    'AWS_ROLE_ARN, AWS_ENDPOINT_URL_STS',
+  );
 });

@@ -11,6 +11,7 @@ import {
   rootOf,
   StoreClient,
 } from './store-client.ts';
+import { tokenFileReader } from './token-file.ts';
 
 const VERSION = '2021-08-06';
 const BLOCK_BLOB = { 'x-ms-blob-type': 'BlockBlob' };
@@ -23,7 +24,8 @@ const SIGNED = [
 const ADVICE = {
   AuthenticationFailed: "check AZURE_STORAGE_CONNECTION_STRING and this machine's clock",
   AuthorizationFailure: "check AZURE_STORAGE_CONNECTION_STRING and the storage account's firewall",
-  AuthorizationPermissionMismatch: "check the signature's permissions",
+  AuthorizationPermissionMismatch: "check the signature's permissions, or the token's role",
+  InvalidAuthenticationInfo: 'renew the token in AccessTokenFile',
   ContainerNotFound: 'create the container',
 };
 
@@ -32,7 +34,7 @@ interface Listing {
   readonly NextMarker: string;
 }
 
-/** The REST API of Azure Blob Storage, with an account key or a shared access signature. */
+/** The REST API of Azure Blob Storage, with an account key, a shared access signature or an Entra token. */
 export class AzureStore implements ObjectStore {
   readonly url: string;
   readonly endpoint: string;
@@ -49,8 +51,11 @@ export class AzureStore implements ObjectStore {
     this.#runtime = runtime;
     this.#location = location;
     this.#root = prefix && `${prefix}/`;
-    const sign = async (request: ByteRequest) => this.#sign(request);
-    const dialect = { url: this.url, endpoint, advice: ADVICE, isPassing: () => false, sign };
+    const readToken = 'tokenFile' in location ? tokenFileReader(options.disk, location.tokenFile) : undefined;
+    const sign = async (request: ByteRequest) => this.#sign(request, await readToken?.());
+    // The file may yet get a new token.
+    const isPassing = ({ status }: ByteResponse) => status === 401 && readToken !== undefined;
+    const dialect = { url: this.url, endpoint, advice: ADVICE, isPassing, sign };
     this.#client = new StoreClient(runtime, dialect, options);
   }
 
@@ -119,19 +124,20 @@ export class AzureStore implements ObjectStore {
 
   #urlOf(target: string): URL {
     const location = this.#location;
-    if ('account' in location) return new URL(this.endpoint + target);
+    if (!('sharedAccessSignature' in location)) return new URL(this.endpoint + target);
     const separator = target.includes('?') ? '&' : '?';
     return new URL(this.endpoint + target + separator + location.sharedAccessSignature);
   }
 
   /** learn.microsoft.com/rest/api/storageservices/authorize-with-shared-key */
-  #sign(request: ByteRequest): ByteRequest {
+  #sign(request: ByteRequest, token: string | undefined): ByteRequest {
     const { pathname, search, searchParams } = this.#urlOf(request.target);
     const headers: Record<string, string> = {
       ...request.headers,
       ...(request.body?.length && { 'content-length': String(request.body.length) }),
       'x-ms-date': new Date(this.#runtime.nowMs()).toUTCString(),
       'x-ms-version': VERSION,
+      ...(token && { authorization: `Bearer ${token}` }),
     };
     if ('account' in this.#location) {
       const { account, accountKey } = this.#location;

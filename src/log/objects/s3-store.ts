@@ -8,6 +8,7 @@ import {
   type Runtime,
   readWholeFile,
 } from '../../runtime/index.ts';
+import { AssumedRole } from './assumed-role.ts';
 import {
   type ByteRange,
   type ListedObject,
@@ -44,11 +45,6 @@ interface Listing {
   readonly NextContinuationToken: string;
 }
 
-export interface S3Options extends ClientOptions {
-  /** For a location with a credentials file. */
-  readonly disk?: Disk;
-}
-
 /** S3's REST API with path-style addresses. The signature covers each body, so the server verifies it. */
 export class S3Store implements ObjectStore {
   readonly url: string;
@@ -60,8 +56,9 @@ export class S3Store implements ObjectStore {
   /** The prefix of every key. */
   readonly #root: string;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
+  #role: AssumedRole | undefined;
 
-  constructor(runtime: Runtime, location: S3Location, options: S3Options = {}) {
+  constructor(runtime: Runtime, location: S3Location, options: ClientOptions = {}) {
     const { bucket, prefix, endpoint } = location;
     this.url = `s3://${bucket}${prefix && `/${prefix}`}`;
     this.endpoint = endpoint;
@@ -131,6 +128,7 @@ export class S3Store implements ObjectStore {
 
   close(): void {
     this.#client.close();
+    this.#role?.close();
   }
 
   #send(method: string, key: string, headers: ByteRequest['headers'], body?: Uint8Array) {
@@ -157,6 +155,10 @@ export class S3Store implements ObjectStore {
 
   /** Reads a credentials file for each request, since another program renews it. */
   async #keys(): Promise<S3Keys> {
+    if ('roleArn' in this.#location) {
+      this.#role ??= new AssumedRole(this.#runtime, this.#location, this.#disk);
+      return this.#role.keys();
+    }
     if (!('profile' in this.#location)) return this.#location;
     const { credentialsFile: path, profile } = this.#location;
     const text = this.#disk ? await readWholeFile(this.#disk, path).then(String, () => '') : '';

@@ -5,6 +5,7 @@ import {
   ByteClient,
   type ByteRequest,
   type ByteResponse,
+  type Disk,
   type Runtime,
   SilenceError,
   sleep,
@@ -27,6 +28,8 @@ const HASHED_BYTES = 4 << 20;
 export interface ClientOptions {
   /** Once the store has answered at all, a request is retried for this long, also after a timeout. */
   readonly patienceMs?: number;
+  /** For a location whose credentials are in a file. */
+  readonly disk?: Disk;
 }
 
 export interface Dialect {
