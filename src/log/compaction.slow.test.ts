@@ -161,3 +161,29 @@ test('compaction yields to other work between pieces of the retained entries', a
   expect(await log.read(QUIET, 1, 2 << 20)).toEqual(kept);
   await log.close();
 });
+
+test('no segment stays open while it is replaced, which Windows would refuse', async () => {
+  const { disk, log: written } = await mixedLog(12);
+  await written.trim(BUSY, 12);
+  await written.close();
+  const mounted = disk.mount(runtime);
+  const [paths, wasOpen] = [new Map(), []];
+  const log = await open(
+    wrapped(mounted, {
+      async open(path, mode) {
+        const file = await mounted.open(path, mode);
+        paths.set(file, path);
+        return wrapped(file, { close: () => paths.delete(file) && file.close() });
+      },
+      async rename(from, to) {
+        await mounted.list('/log');
+        wasOpen.push([...paths.values()].includes(to));
+        await mounted.rename(from, to);
+      },
+    }),
+  );
+  await log.compact();
+  expect(log.retention().segments).toBe(2);
+  expect(new Set(wasOpen)).toEqual(new Set([false]));
+  await log.close();
+});

@@ -5,7 +5,6 @@
  * files, compaction and the scrub.
  */
 
-import { join } from 'node:path';
 import { assert, memoryCap } from '../base/index.ts';
 import type { Disk, Runtime } from '../runtime/index.ts';
 import { checkRead } from './argument-checks.ts';
@@ -76,7 +75,7 @@ const SEGMENT_BYTES = 64 << 20;
 export async function openFileLog(options: FileLogOptions): Promise<FileLog> {
   const { disk, directory } = options;
   await disk.makeDirectory(directory, 'owner');
-  const unlock = await disk.lock(join(directory, 'lock'));
+  const unlock = await disk.lock(`${directory}/lock`);
   if (unlock === undefined) throw new LogLockedError(directory);
   try {
     await removeUnfinished(disk, directory, await disk.list(directory));

@@ -15,6 +15,7 @@ export class SegmentFiles {
   readonly #directory: string;
   /** Least recently used first. */
   readonly #open = new Map<number, OpenFile>();
+  readonly #uncached = new Set<number>();
   #isClosed = false;
 
   constructor(disk: Disk, directory: string) {
@@ -47,6 +48,13 @@ export class SegmentFiles {
     this.#closeIdle(segment, entry);
   }
 
+  /** Keeps a file closed between reads until the result is called: Windows replaces no open file. */
+  keepClosed(segment: number): () => void {
+    this.forget(segment);
+    this.#uncached.add(segment);
+    return () => void this.#uncached.delete(segment);
+  }
+
   close(): void {
     this.#isClosed = true;
     for (const segment of [...this.#open.keys()]) this.forget(segment);
@@ -55,7 +63,7 @@ export class SegmentFiles {
   #start(segment: number): OpenFile {
     const file = this.#disk.open(segmentPath(this.#directory, segment), 'read');
     // A reader that outlives `close` may open further segments, so those close after their read.
-    return { file, users: 0, isDoomed: this.#isClosed };
+    return { file, users: 0, isDoomed: this.#isClosed || this.#uncached.has(segment) };
   }
 
   #closeIdle(segment: number, entry: OpenFile): void {

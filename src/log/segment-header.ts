@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { DiskFile } from '../runtime/index.ts';
 import type { SegmentMark } from './frame.ts';
@@ -101,7 +100,7 @@ export function segmentName(number: number): string {
 }
 
 export function segmentPath(directory: string, number: number): string {
-  return join(directory, segmentName(number));
+  return `${directory}/${segmentName(number)}`;
 }
 
 /** Undefined for the names of other files. */

@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import type { Disk, DiskFile, Runtime } from '../runtime/index.ts';
 import {
   DATA_START,
@@ -206,5 +205,5 @@ export async function removeUnfinished(
   names: readonly string[],
 ): Promise<void> {
   const unfinished = names.filter((name) => name.endsWith(segmentName(0).slice(-8) + UNFINISHED));
-  for (const name of unfinished) await disk.remove(join(directory, name));
+  for (const name of unfinished) await disk.remove(`${directory}/${name}`);
 }

@@ -140,7 +140,11 @@ export class StreamReader {
 
   /** Runs `replace`, which puts another file in a segment's place. A read that fails meanwhile is retried. */
   replaceFile(segment: SealedSegment, replace: () => Promise<void>): Promise<void> {
-    const replaced = replace().finally(() => this.forget(segment));
+    const cacheAgain = this.#files.keepClosed(segment.number);
+    const replaced = replace().finally(() => {
+      cacheAgain();
+      this.forget(segment);
+    });
     this.#replacing = replaced.catch(() => undefined);
     return replaced;
   }

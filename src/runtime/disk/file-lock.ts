@@ -4,6 +4,8 @@ import { ClassicLevel } from 'classic-level';
 
 /** The file in the folder that LevelDB locks. It is never deleted, because a new one would be a new lock. */
 const LOCK = 'LOCK';
+/** More than the files of an empty LevelDB take. */
+const LOCK_BYTES = 256 << 10;
 
 /** The folders that this process has locked, or is about to lock. */
 const held = new Set<string>();
@@ -50,8 +52,15 @@ async function openLocked(folder: string): Promise<ClassicLevel | undefined> {
     return await openLevel(folder);
   } catch (error) {
     if (isLocked(error)) return undefined;
-    throw causeOf(error);
+    throw await withCodeIfFull(causeOf(error), dirname(folder));
   }
+}
+
+/** LevelDB gives only the system's text, which on Windows is in the user's language. */
+async function withCodeIfFull(error: unknown, folder: string): Promise<unknown> {
+  const { blocks, bavail, bsize } = await fs.statfs(folder);
+  const isFull = blocks > 0 && bavail * bsize < LOCK_BYTES;
+  return isFull ? Object.assign(Object(error), { code: 'ENOSPC' }) : error;
 }
 
 async function openLevel(folder: string): Promise<ClassicLevel> {

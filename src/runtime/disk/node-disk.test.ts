@@ -70,7 +70,7 @@ test('a lock has one holder at a time, also within a process and through a symli
   const release = await disk.lock(path);
   expect(release).toBeDefined();
   expect(await disk.lock(path)).toBeUndefined();
-  await symlink(directory, join(directory, 'other'));
+  await symlink(directory, join(directory, 'other'), 'junction');
   expect(await disk.lock(join(directory, 'other', 'lock'))).toBeUndefined();
   const another = await disk.lock(join(directory, 'another'));
   expect(another).toBeDefined();

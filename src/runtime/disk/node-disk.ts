@@ -5,7 +5,7 @@ import { NodeBlockingFile } from './blocking-file.ts';
 import { withDescriptor } from './descriptors.ts';
 import type { Disk, DiskFile } from './disk.ts';
 import { lockFile } from './file-lock.ts';
-import { renameFile } from './rename.ts';
+import { onceReleased, renameFile } from './rename.ts';
 
 const FLAGS = { read: 'r', write: 'r+', create: 'wx+' } as const;
 const PERMISSIONS = { all: 0o644, owner: 0o600 } as const;
@@ -41,8 +41,9 @@ export function createNodeDisk(): Disk {
       }
     },
     rename: renameFile,
-    remove: (path) => fs.promises.rm(path, { force: true }),
-    removeTree: (directory) => fs.promises.rm(directory, { recursive: true, force: true, maxRetries: 3 }),
+    remove: (path) => onceReleased(() => fs.promises.rm(path, { force: true })),
+    removeTree: (directory) =>
+      onceReleased(() => fs.promises.rm(directory, { recursive: true, force: true, maxRetries: 3 })),
     syncDirectory,
     lock: lockFile,
     freeBytes: async (directory) => {
