@@ -88,3 +88,39 @@ test('each kind of object storage gets its own variables', () => {
   assert.deepEqual(variables('url: "azblob://box"'), ['AZURE_STORAGE_CONNECTION_STRING']);
   assert.equal(variables('url: "s3://box", endpoint: e, region: r').length, 4);
 });
+
+test('metrics get a service of their own, which no load balancer exposes', () => {
+  assert.doesNotMatch(render(), /metrics|management/);
+  const rendered = render(
+    '{ metrics: { enabled: true, annotations: { a: 1 } }, service: { type: LoadBalancer } }',
+  );
+  assert.match(rendered, /--management-host=0.0.0.0\s+- --management-port=8090/);
+  const services = rendered.split('\n---').filter((part) => part.includes(' port: 8090'));
+  assert.equal(services.length, 1);
+  assert.match(services[0], /name: us-metrics.*"a": "1"/s);
+  assert.doesNotMatch(services[0], /LoadBalancer/);
+});
+
+test('pods take variables, annotations, volumes, and a service account in place of keys', () => {
+  const objects = 'objects: { url: "s3://box", endpoint: e, region: r }';
+  assert.throws(() => render(objects), /needs objects.secretName/);
+  const rendered = render(`${objects}
+serviceAccountName: db
+podAnnotations: { port: 8090 }
+podLabels: { use: true }
+extraEnv: [{ name: OTEL_SERVICE_NAME, value: db }]
+extraEnvFrom: [{ secretRef: { name: s } }]
+extraVolumes: [{ name: token, emptyDir: {} }]
+extraVolumeMounts: [{ name: token, mountPath: /token }]`);
+  for (const part of [
+    ...['serviceAccountName: "db"', '"port": "8090"', '"use": "true"', '- {"name":"OTEL_SERVICE_NAME"'],
+    ...['envFrom: [{"secretRef"', '- {"emptyDir":{},"name":"token"}', '- {"mountPath":"/token"'],
+  ])
+    assert.ok(rendered.includes(part), part);
+  assert.doesNotMatch(rendered, /AWS_ACCESS_KEY_ID/);
+});
+
+test('pods can spread over machines alone', () => {
+  const keys = render('topologyKeys: [kubernetes.io/hostname]').match(/(?<=topologyKey: ).*/g);
+  assert.deepEqual(keys, ['kubernetes.io/hostname']);
+});

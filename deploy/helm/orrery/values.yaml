@@ -7,6 +7,27 @@ image:
 imagePullSecrets: []
 tolerations: []
 nodeSelector: {}
+podAnnotations: {}
+podLabels: {}
+# An existing service account, such as one with a role for the object storage.
+serviceAccountName: ""
+
+# Pods spread over the values of these node labels. The scheduler spreads only over nodes that have all of
+# them, so remove the zone in a cluster without zones.
+topologyKeys: [topology.kubernetes.io/zone, kubernetes.io/hostname]
+
+# In Kubernetes' own forms, for example [{ name: OTEL_EXPORTER_OTLP_ENDPOINT, value: "http://collector:4318" }].
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# Opens the management listener, which has /metrics, as the service <release>-metrics inside the cluster.
+# Callers sign in; see docs/operating/kubernetes.md.
+metrics:
+  enabled: false
+  port: 8090
+  annotations: {}
 
 nodes: 2
 
@@ -25,6 +46,7 @@ objects:
   endpoint: ""
   region: ""
   # An existing secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AZURE_STORAGE_CONNECTION_STRING.
+  # Not needed if the service account or extraEnv gives the credentials.
   secretName: ""
 
 # Refuse clients that do not use TLS. The probes need none.

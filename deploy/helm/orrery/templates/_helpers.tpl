@@ -15,3 +15,10 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end }}
+
+{{- /* Labels and annotations, whose values must be strings. */}}
+{{- define "orrery.texts" -}}
+{{- range $name, $value := . }}
+{{ quote $name }}: {{ include "orrery.text" $value }}
+{{- end }}
+{{- end }}

@@ -14,7 +14,14 @@ spec:
   template:
     metadata:
       labels: {{- include "orrery.labels" . | nindent 8 }}
+        {{- include "orrery.texts" .Values.podLabels | indent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{- include "orrery.texts" . | indent 8 }}
+      {{- end }}
     spec:
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ include "orrery.text" . }}
+      {{- end }}
       # A service named orrery would set ORRERY_PORT, which is also a flag's variable.
       enableServiceLinks: false
       automountServiceAccountToken: false
@@ -24,7 +31,7 @@ spec:
       tolerations: {{ toJson .Values.tolerations }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       topologySpreadConstraints:
-        {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
+        {{- range .Values.topologyKeys }}
         - maxSkew: 1
           topologyKey: {{ . }}
           whenUnsatisfiable: ScheduleAnyway
@@ -44,9 +51,18 @@ spec:
             {{- if .Values.requireTls }}
             - --require-tls
             {{- end }}
+            {{- if .Values.metrics.enabled }}
+            - --management-host=0.0.0.0
+            - --management-port={{ int .Values.metrics.port }}
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ include "orrery.text" . }}
             {{- end }}
+          {{- if .Values.metrics.enabled }}
+          ports:
+            - { name: metrics, containerPort: {{ int .Values.metrics.port }} }
+          {{- end }}
+          envFrom: {{ toJson .Values.extraEnvFrom }}
           env:
             - name: POD_NAME
               valueFrom:
@@ -66,11 +82,17 @@ spec:
             - { name: AWS_ENDPOINT_URL, value: {{ required "objects.url needs objects.endpoint" .Values.objects.endpoint | quote }} }
             - { name: AWS_REGION, value: {{ required "objects.url needs objects.region" .Values.objects.region | quote }} }
             {{- end }}
+            {{- if and (not .Values.objects.secretName) (or .Values.serviceAccountName .Values.extraEnv .Values.extraEnvFrom) }}
+            {{- $keys = list }}
+            {{- end }}
             {{- range $keys }}
             - name: {{ . }}
               valueFrom:
                 secretKeyRef: { name: {{ required "objects.url needs objects.secretName" $.Values.objects.secretName | quote }}, key: {{ . }} }
             {{- end }}
+            {{- end }}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
             {{- end }}
           lifecycle:
             # Kubernetes goes on routing to a pod for some seconds after it has begun to stop it.
@@ -94,10 +116,16 @@ spec:
             - { name: data, mountPath: /data }
             - { name: tmp, mountPath: /tmp }
             - { name: credentials, mountPath: /etc/orrery, readOnly: true }
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         - { name: tmp, emptyDir: {} }
         - name: credentials
           secret: { secretName: {{ include "orrery.text" .Values.secretName }}, defaultMode: 0440 }
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data

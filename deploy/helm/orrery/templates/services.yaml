@@ -38,3 +38,18 @@ spec:
   selector: {{- include "orrery.labels" . | nindent 4 }}
   ports:
     - { name: peers, port: 8071 }
+{{- if .Values.metrics.enabled }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-metrics
+  labels: {{- include "orrery.labels" . | nindent 4 }}
+  {{- with .Values.metrics.annotations }}
+  annotations: {{- include "orrery.texts" . | indent 4 }}
+  {{- end }}
+spec:
+  selector: {{- include "orrery.labels" . | nindent 4 }}
+  ports:
+    - { name: metrics, port: {{ int .Values.metrics.port }} }
+{{- end }}
