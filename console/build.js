@@ -1,8 +1,10 @@
 // Builds the console into `dist/console`: each file as it is and gzipped, assets under hashed names.
+
 import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { build } from 'rolldown';
+import { licencesOf } from '../scripts/bundled-licences.js';
 
 const FOLDER = 'dist/console';
 const read = (path) => readFileSync(path, 'utf8');
@@ -15,17 +17,6 @@ function write(name, text) {
 
 function writeAsset(extension, text) {
   return write(`${createHash('sha256').update(text).digest('hex').slice(0, 12)}.${extension}`, text);
-}
-
-/** The licences of the bundled packages, which minifying strips. */
-function licencesOf(chunks) {
-  const modules = chunks.flatMap(({ moduleIds }) => moduleIds.map((id) => id.replaceAll('\\', '/')));
-  const folders = new Set(modules.flatMap((id) => id.match(/^.*node_modules\/(?:@[^/]+\/)?[^/]+/) ?? []));
-  return [...folders].flatMap((folder) =>
-    readdirSync(folder)
-      .filter((name) => /^licen[cs]e/i.test(name))
-      .map((name) => `${folder.split('node_modules/').at(-1)}\n\n${read(`${folder}/${name}`)}`),
-  );
 }
 
 const { output } = await build({

@@ -3,17 +3,19 @@
 // compiled code. Benchmarks and tests of a single module use those modules.
 // Where a module refers to a file beside it, that file is in `dist/cli` too.
 //
-// Packages stay outside the bundle, because some bring their own files. The exception is the certificate
-// library, which every first start loads. Nothing is minified, and source maps lead back to the sources.
-import { chmod, copyFile, readdir, rm } from 'node:fs/promises';
-import { isAbsolute, relative } from 'node:path';
+// The `dependencies` of package.json stay outside the bundle. Any other package that the source imports goes
+// into it, since a large package installs many times the code that runs. Nothing is minified, and source maps
+// lead back to the sources.
+import { chmod, copyFile, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { relative } from 'node:path';
 import { build } from 'rolldown';
+import { licencesOf } from './bundled-licences.js';
 import { fastSpreads } from './fast-spreads.js';
 
-const BUNDLED = ['@peculiar/x509', 'asn1js'];
+const INSTALLED = Object.keys(JSON.parse(await readFile('package.json', 'utf8')).dependencies);
 /** A process loads these files only if it uses their exports, and not because an index.ts names them. */
 const ONLY_IF_USED = /src[\\/](script|cluster)[\\/]/;
-const isPackage = (id) => !id.startsWith('.') && !isAbsolute(id);
+const isInstalled = (id) => INSTALLED.some((name) => `${id}/`.startsWith(`${name}/`));
 const isInPackage = (file = '.') => relative('.', file).includes('node_modules');
 
 /** One character beyond ASCII makes Node.js decode and parse the whole file with two bytes for each. */
@@ -35,9 +37,7 @@ const { output } = await build({
     'script-thread': 'src/script/script-thread.ts',
   },
   platform: 'node',
-  // Packages stay what they are: some bring files of their own. The certificate library is the exception:
-  // every first start needs it, and it has hundreds of files.
-  external: (id, importer) => isPackage(id) && !BUNDLED.includes(id) && !isInPackage(importer),
+  external: (id, importer) => isInstalled(id) && !isInPackage(importer),
   treeshake: { moduleSideEffects: (id) => !ONLY_IF_USED.test(id) },
   plugins: [{ name: 'escape-chunks', generateBundle: escapeChunks }, fastSpreads],
   output: {
@@ -53,4 +53,5 @@ for (const name of await readdir('dist/cli')) {
   if (!isUsed) await rm(`dist/cli/${name}`, { recursive: true });
 }
 await copyFile('src/cli/library/types.d.ts', 'dist/cli/library.d.ts');
+await writeFile('dist/cli/LICENSES.txt', licencesOf(output).join('\n\n'));
 await chmod('dist/cli/launch.cjs', 0o755);

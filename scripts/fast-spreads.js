@@ -17,9 +17,17 @@ function slowLiteralsIn(program) {
   return offsets.sort((a, b) => a - b);
 }
 
+/** A bundled package stays as its makers wrote it. Rolldown names each module in a comment. */
+function isOfPackage(code, offset) {
+  const start = code.lastIndexOf('//#region ', offset);
+  return start >= 0 && code.slice(start, code.indexOf('\n', start)).includes('node_modules');
+}
+
 /** Rewrites those literals of `code`, whose syntax tree is `program`. No line moves, so source maps hold. */
 export function withFastSpreads(code, program) {
-  const cuts = slowLiteralsIn(program).map((offset) => offset + '{'.length);
+  const cuts = slowLiteralsIn(program)
+    .filter((offset) => !isOfPackage(code, offset))
+    .map((offset) => offset + '{'.length);
   assert(
     cuts.every((cut) => code[cut - 1] === '{'),
     'the parser counts offsets as strings do',
