@@ -1,6 +1,8 @@
 /** OTLP export to a collector of the test's own. */
+
 import { once } from 'node:events';
 import { createServer } from 'node:http';
+import { createServer as createHttp2Server } from 'node:http2';
 import { buffer } from 'node:stream/consumers';
 import { CosmosClient } from '@azure/cosmos';
 import { TableClient } from '@azure/data-tables';
@@ -59,11 +61,18 @@ test("all five APIs export spans, which continue the client's trace and hold no 
   await container.item('missing', SECRET).read();
   const mongo = await MongoClient.connect(apis.mongo);
   await mongo.db('m').collection('c').insertOne({ a: SECRET }, { comment: traceparent });
+  await expect(
+    mongo
+      .db('m')
+      .collection('c')
+      .insertMany([{ _id: 1 }, { _id: 1 }]),
+  ).rejects.toThrow();
   await mongo.close();
   const table = TableClient.fromConnectionString(apis.table, 'people', { allowInsecureConnection: true });
   await table.createTable();
   const requestOptions = { customHeaders: { traceparent } };
   await table.createEntity({ partitionKey: SECRET, rowKey: SECRET }, { requestOptions });
+  await expect(table.createEntity({ partitionKey: SECRET, rowKey: SECRET })).rejects.toThrow();
   const { contactPoint, localDataCenter, ...credentials } = apis.cassandra;
   const cql = new cassandra.Client({ contactPoints: [contactPoint], localDataCenter, credentials });
   await cql.execute("CREATE KEYSPACE k WITH replication = {'class':'SimpleStrategy','replication_factor':1}");
@@ -71,12 +80,14 @@ test("all five APIs export spans, which continue the client's trace and hold no 
   await cql.execute(`INSERT INTO k.t (id) VALUES ('${SECRET}')`, [], {
     customPayload: { traceparent: Buffer.from(traceparent) },
   });
+  await expect(cql.execute('INSERT INTO k.t (id) VALUES (?)', [null])).rejects.toThrow();
   await cql.shutdown();
   const graph = new gremlin.driver.Client(apis.gremlin, {
     authenticator: new gremlin.driver.auth.PlainTextSaslAuthenticator('/dbs/d/colls/c', key),
     mimeType: 'application/vnd.gremlin-v2.0+json',
   });
   await graph.submit(`g.V().has('name', '${SECRET}')`);
+  await expect(graph.submit('g.V().fail()')).rejects.toThrow();
   await graph.close();
 
   const resources = () => sent('traces').flatMap(({ body }) => JSON.parse(body).resourceSpans);
@@ -87,6 +98,16 @@ test("all five APIs export spans, which continue the client's trace and hold no 
     ['create c', 'insert c', 'insert people', 'insert t'].map((name) => [name, PARENT]),
   );
   expect(spans().find(({ name }) => name === 'read c').status.code).toBe(2);
+  const names = ['orrery.api', 'error.type', 'db.response.status_code'];
+  await eventually(() =>
+    expect(spans().map((span) => names.map((name) => attribute(span, name)))).toEqual(
+      expect.arrayContaining(
+        Object.entries({ sql: '404', mongo: '11000', table: '409', cassandra: '8704', gremlin: '1000' }).map(
+          ([api, code]) => [api, code, code],
+        ),
+      ),
+    ),
+  );
   expect(attribute(resources()[0].resource, 'service.name')).toBe('shop-db');
   expect(JSON.stringify(resources())).not.toContain(SECRET);
 
@@ -110,4 +131,27 @@ test('with --workers, the default protocol carries spans and metrics, with the g
     expect(traced.headers).toMatchObject({ 'content-type': 'application/x-protobuf', 'x-tenant': 'shop' });
     expect(sent('metrics').some(({ body }) => body.includes('orrery_requests_total'))).toBe(true);
   });
+}, 90_000);
+
+test('gRPC carries spans and metrics, with the given headers', async () => {
+  const calls = [];
+  const collector = createHttp2Server(async (request, response) => {
+    calls.push({ headers: request.headers, body: await buffer(request).catch(() => '') });
+    response.addTrailers({ 'grpc-status': '0' });
+    response.writeHead(200, { 'content-type': 'application/grpc' }).end(Buffer.alloc(5));
+  });
+  await once(collector.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void collector.close());
+  await start([], {
+    OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${collector.address().port}`,
+    OTEL_EXPORTER_OTLP_PROTOCOL: 'grpc',
+    OTEL_EXPORTER_OTLP_HEADERS: 'x-otlp-api-key=k',
+  });
+  for (const [service, text] of Object.entries({ Trace: 'orrery.api', Metrics: 'orrery_region_up' }))
+    await eventually(() =>
+      expect(calls.find(({ body }) => body.includes(text)).headers).toMatchObject({
+        ':path': expect.stringContaining(`${service}Service/Export`),
+        'x-otlp-api-key': 'k',
+      }),
+    );
 }, 90_000);

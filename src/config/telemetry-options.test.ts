@@ -16,7 +16,7 @@ test.each([
 });
 
 test.each([
-  ['OTEL_EXPORTER_OTLP_PROTOCOL', 'grpc'],
+  ['OTEL_EXPORTER_OTLP_PROTOCOL', 'thrift'],
   ['OTEL_EXPORTER_OTLP_ENDPOINT', '127.0.0.1:4318'],
   ['OTEL_TRACES_EXPORTER', 'zipkin'],
 ])('%s=%s turns traces off, with a warning', (name, value) => {

@@ -1,7 +1,7 @@
 /** Decides from the standard OTEL_* variables what is exported. OpenTelemetry's SDK reads the others. */
 import type { Environment } from './flags.ts';
 
-const PROTOCOLS = ['http/protobuf', 'http/json'] as const;
+const PROTOCOLS = ['http/protobuf', 'http/json', 'grpc'] as const;
 type Protocol = (typeof PROTOCOLS)[number];
 
 export interface TelemetryOptions {
@@ -57,6 +57,6 @@ function readSignal(env: Environment, signal: string, warnings: string[]): Proto
   if (protocol === undefined) return PROTOCOLS[0];
   return (
     PROTOCOLS.find((known) => known === protocol.text) ??
-    refuse(`${protocol.variable} must be ${PROTOCOLS.join(' or ')}; a collector takes those on port 4318`)
+    refuse(`${protocol.variable} must be one of ${PROTOCOLS.join(', ')}`)
   );
 }

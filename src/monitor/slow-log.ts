@@ -59,7 +59,7 @@ export class SlowLog {
     return durationMs >= this.thresholdMs;
   }
 
-  add(durationMs: number, report: OperationReport): void {
+  add(durationMs: number, { errorCode: _, ...report }: OperationReport): void {
     if (this.#operations.length === SLOW_OPERATIONS_MAX) this.#operations.shift();
     this.#operations.push({
       time: Math.floor(this.#runtime.nowMs()),

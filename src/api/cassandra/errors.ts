@@ -1,3 +1,5 @@
+import { DatabaseError } from '../../errors/index.ts';
+
 /** The error codes of the native protocol. */
 export const ERROR_CODES = {
   server: 0x0000,
@@ -44,4 +46,17 @@ export class CqlError extends Error {
 /** Refuses a request as invalid. */
 export function refuse(message: string): never {
   throw new CqlError('invalid', message);
+}
+
+/** The protocol's kind for any error. */
+export function errorKindOf(error: unknown, isWrite: boolean): CqlError['kind'] {
+  if (error instanceof CqlError) return error.kind;
+  if (!(error instanceof DatabaseError)) return 'server';
+  const { status } = error.kind;
+  if (status === 429) return 'overloaded';
+  if (status === 408) return isWrite ? 'writeTimeout' : 'readTimeout';
+  if ([410, 449, 503].includes(status) || error.code === 'WriteForbidden' || error.code === 'RegionGone')
+    return 'unavailable';
+  if (status === 401 || status === 403) return 'unauthorized';
+  return status < 500 ? 'invalid' : 'server';
 }

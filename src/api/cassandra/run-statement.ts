@@ -85,7 +85,7 @@ export async function runStatement(node: CqlNode, statement: Statement): Promise
       [],
     );
     const result = await plan.run(request).catch((error: unknown) => {
-      noteIfSlow(request, [plan], undefined);
+      noteIfSlow(request, [plan], undefined, error);
       throw error;
     });
     noteIfSlow(request, [plan], result);

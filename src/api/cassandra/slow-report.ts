@@ -4,6 +4,7 @@ import { finish } from '../../base/index.ts';
 import { KEYS_PER_REQUEST_MAX, keepsMost, scanByReads } from '../../monitor/index.ts';
 import { listShape, outcomeOfError, withShortLists } from '../protocol/index.ts';
 import { type Token, Tokens } from './cql/tokens.ts';
+import { ERROR_CODES, errorKindOf } from './errors.ts';
 import type { Plan } from './plan/plan.ts';
 import type { Request, Result } from './request.ts';
 import { keyOf } from './statement-subject.ts';
@@ -38,6 +39,7 @@ export function noteIfSlow(
     itemsRead: source.kind === 'select' ? request.examined : null,
     itemsReturned: result?.kind === 'rows' ? result.rows.length : 0,
     failed: result === undefined,
+    errorCode: error === undefined ? undefined : ERROR_CODES[errorKindOf(error, kind === 'write')],
     suggestedIndexes: suggestedIndex === undefined ? [] : [suggestedIndex],
   });
   const { partitions = [] } = request;

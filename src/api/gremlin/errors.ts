@@ -1,3 +1,5 @@
+import { DatabaseError } from '../../errors/index.ts';
+
 /**
  * For each kind of error: TinkerPop's status, `x-ms-status-code`, Azure's exception type and message prefix.
  */
@@ -27,4 +29,10 @@ export class GremlinError extends Error {
 
 export function fail(kind: GremlinError['kind'], message: string, position?: number): never {
   throw new GremlinError(kind, message, position);
+}
+
+/** The `x-ms-status-code` of any error. */
+export function statusOfError(error: unknown): number {
+  if (error instanceof GremlinError) return ERROR_KINDS[error.kind][1];
+  return error instanceof DatabaseError ? error.kind.status : 500;
 }

@@ -71,6 +71,7 @@ function reportOf(
     charge,
     itemsRead: examined,
     itemsReturned: returned,
+    errorCode: meter.failedStatus,
     suggestedIndexes,
   };
 }

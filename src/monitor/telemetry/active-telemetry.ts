@@ -15,6 +15,6 @@ export async function startTelemetry(
   context: { readonly runtime: Runtime; readonly logger: Logger },
 ): Promise<Telemetry> {
   const { openOtlp } = await import('./otlp.ts');
-  active = openOtlp(settings, context);
+  active = await openOtlp(settings, context);
   return active;
 }

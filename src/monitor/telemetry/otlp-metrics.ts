@@ -7,8 +7,6 @@
 
 import { ValueType } from '@opentelemetry/api';
 import { millisToHrTime } from '@opentelemetry/core';
-import { OTLPMetricExporter as JsonExporter } from '@opentelemetry/exporter-metrics-otlp-http';
-import { OTLPMetricExporter as ProtobufExporter } from '@opentelemetry/exporter-metrics-otlp-proto';
 import type { Resource } from '@opentelemetry/resources';
 import {
   AggregationTemporality,
@@ -17,6 +15,7 @@ import {
   type MetricData,
   type MetricProducer,
   PeriodicExportingMetricReader,
+  type PushMetricExporter,
   type ScopeMetrics,
 } from '@opentelemetry/sdk-metrics';
 import type { Runtime } from '../../runtime/index.ts';
@@ -34,7 +33,8 @@ interface Source {
 export function openMetrics(
   runtime: Runtime,
   resource: Resource,
-  { metrics: protocol, metricIntervalMs, metricTimeoutMs, isDelta = false }: TelemetrySettings,
+  exporter: PushMetricExporter,
+  { metricIntervalMs, metricTimeoutMs, isDelta = false }: TelemetrySettings,
 ): { readonly add: Telemetry['addMetrics']; close(): Promise<void> } {
   const sources = new Set<Source>();
   const scopeOf = async (source: Source): Promise<ScopeMetrics> => {
@@ -53,7 +53,7 @@ export function openMetrics(
     },
   };
   const reader = new PeriodicExportingMetricReader({
-    exporter: protocol === 'http/json' ? new JsonExporter() : new ProtobufExporter(),
+    exporter,
     exportIntervalMillis: metricIntervalMs,
     exportTimeoutMillis: Math.min(metricTimeoutMs, metricIntervalMs),
     metricProducers: [producer],

@@ -1,7 +1,7 @@
 /** The contract with the OTLP exporter, which a process loads only if it has an endpoint. */
 import type { HistogramSnapshot } from '../../base/index.ts';
 
-export type OtlpProtocol = 'http/protobuf' | 'http/json';
+export type OtlpProtocol = 'http/protobuf' | 'http/json' | 'grpc';
 
 /** A signal without a protocol is off. */
 export interface TelemetrySettings {
@@ -41,6 +41,8 @@ export interface RequestFacts {
   readonly itemsRead: number | null;
   readonly itemsReturned: number;
   readonly failed: boolean;
+  /** Of a failed request: its HTTP status, or the error's number in its API. */
+  readonly errorCode?: number | undefined;
 }
 
 export interface Telemetry {

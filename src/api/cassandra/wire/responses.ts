@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
-import { CqlError, ERROR_CODES } from '../errors.ts';
+import { CqlError, ERROR_CODES, errorKindOf } from '../errors.ts';
 import type { Plan } from '../plan/plan.ts';
 import {
   CONSISTENCY_LEVELS,
@@ -152,7 +152,6 @@ export function toCqlError(error: unknown, { writeType }: Attempt, context: ApiC
     return new CqlError('server', 'Internal server error');
   }
   const {
-    code,
     message,
     retryAfterMs = 0,
     kind: { status },
@@ -161,11 +160,7 @@ export function toCqlError(error: unknown, { writeType }: Attempt, context: ApiC
     const details = `ActivityID=${context.runtime.uuid()}, RetryAfterMs=${Math.ceil(retryAfterMs)}`;
     return new CqlError('overloaded', `Request rate is large: ${details}, Additional details='${message}'`);
   }
-  if (status === 408) return new CqlError(writeType ? 'writeTimeout' : 'readTimeout', message);
-  if ([410, 449, 503].includes(status) || code === 'WriteForbidden' || code === 'RegionGone')
-    return new CqlError('unavailable', message);
-  if (status === 401 || status === 403) return new CqlError('unauthorized', message);
-  return new CqlError(status < 500 ? 'invalid' : 'server', message);
+  return new CqlError(errorKindOf(error, writeType !== undefined), message);
 }
 
 export function writeError(

@@ -13,7 +13,7 @@ import {
   RequestSteps,
   refusesStrictly,
 } from '../../protocol/index.ts';
-import { fail } from '../errors.ts';
+import { fail, statusOfError } from '../errors.ts';
 import { Graph } from '../graph/graph.ts';
 import { GraphWriter } from '../graph/graph-writer.ts';
 import type { HopCache } from '../graph/hop-cache.ts';
@@ -176,6 +176,7 @@ export class Execution {
       itemsRead,
       itemsReturned: this.returned,
       failed,
+      errorCode: failed ? statusOfError(error) : undefined,
       suggestedIndexes: isSlow
         ? policyAdditions(engine.resources.missingIndexes(path, { kind: 'and', terms }))
         : [],

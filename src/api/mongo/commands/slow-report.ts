@@ -1,4 +1,5 @@
 /** Reports a slow command, with the indexes that its queries lacked. */
+
 import {
   type CostOutcome,
   KEYS_PER_REQUEST_MAX,
@@ -11,6 +12,7 @@ import { CODES, type Doc, fromItemText, isDoc, keyOf, MongoError, type Value } f
 import { fieldPaths } from '../catalog/field-paths.ts';
 import { covers } from '../catalog/index-definition.ts';
 import { isSorted } from '../catalog/sorted-definition.ts';
+import { toMongoError } from '../error-reply.ts';
 import { compileFilter } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import { conjunctsOf, lowerField } from '../query/lowering.ts';
@@ -53,6 +55,7 @@ export function noteIfSlow(operation: Operation, reply: Doc | undefined, error?:
     itemsRead: queries.length === 0 ? null : examined,
     itemsReturned: reply === undefined ? 0 : returnedCount(reply),
     failed: reply === undefined || reply.has('writeErrors'),
+    errorCode: errorCodeOf(reply, error),
     suggestedIndexes: isSlow ? [...new Set(queries.flatMap(suggestedIndexes))] : [],
   });
   slowLog.costs?.note(describe, {
@@ -79,6 +82,13 @@ function outcomesOf(
   const [first, ...further] = Array.isArray(errors) ? errors.filter(isDoc).map((one) => one.get('code')) : [];
   const outcome = outcomeOfCode(error instanceof MongoError ? error.code : first) ?? outcomeOfError(error);
   return { outcome, furtherOutcomes: further.map(outcomeOfCode) };
+}
+
+function errorCodeOf(reply: Doc | undefined, error: unknown): number | undefined {
+  // The reply reports an unexpected error as a fault.
+  if (error !== undefined) return toMongoError(error, { onFault: () => undefined }).code;
+  const errors = reply?.get('writeErrors');
+  return Array.isArray(errors) ? Number(errors.find(isDoc)?.get('code')) : undefined;
 }
 
 function outcomeOfCode(code: unknown): CostOutcome {

@@ -109,6 +109,7 @@ function reportOf(
     itemsRead: found ?? itemsRead ?? null,
     itemsReturned: found ?? numberIn(response, 'x-ms-item-count'),
     failed: response.status >= 400,
+    errorCode: response.status >= 400 ? response.status : undefined,
     suggestedIndexes: isAdvised ? policyAdditions(resources.missingIndexes(containerPath(route), query)) : [],
   };
 }
