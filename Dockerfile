@@ -22,6 +22,8 @@ HEALTHCHECK --interval=5s --timeout=5s --start-period=60s \
   CMD ["node", "-e", "fetch(`http://127.0.0.1:${process.env.ORRERY_PORT ?? 8081}/ready`).then((r) => process.exit(r.ok ? 0 : 1))"]
 
 FROM installed AS emulator
+# A new volume at the older emulator's path takes this folder's owner.
+RUN mkdir -p /tmp/cosmos/appdata
 ENV ORRERY_MANAGEMENT=http://127.0.0.1:1234
 # NoSQL, probes, console and management, Gremlin, Table, MongoDB, Cassandra
 EXPOSE 8081 8080 1234 8901 8902 10255 10350

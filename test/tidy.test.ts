@@ -1,5 +1,5 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { dirname, join, relative, resolve } from 'node:path';
+import { dirname, join, posix, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { type Advice, CATALOGUE, type ErrorKind } from '../src/errors/index.ts';
@@ -82,6 +82,8 @@ interface Ban {
 
 /** Client-side code, which the simulator does not run. */
 const CLIENTS = [
+  'cli/emulator-volume.ts',
+  'cli/http-request.ts',
   'cli/copy',
   'cli/data',
   'cli/library',
@@ -123,6 +125,11 @@ const BANNED: readonly Ban[] = [
     text: /\.strict\b(?!\.ts)|(?:const|\() ?\{[^{}]*\bstrict\b[^{}]*\}(?: =|:)/,
     only: ['config', 'region/region-apis.ts', 'engine/strict-refusals.ts', 'api/management', 'api/provider'],
     use: 'refusesStrictly, which also tells orrery report, or imitatesAzure',
+  },
+  {
+    text: /(?:await|return|=>?) fetch\(/,
+    only: ['region/access/issuer-keys.ts'],
+    use: 'sendRequest or ByteClient',
   },
   { text: /\bprocess\.env\b/, only: ['config'], use: 'an option of src/config' },
   {
@@ -186,7 +193,7 @@ function readImports(path: string, code: string): Import[] {
     /^(?:import|export)\s+(?:type\s)?(?:[^;'"]*?\bfrom\s+)?'([^']+)'|\bimport\(\s*'([^']+)'\s*\)|new URL\(\s*'(\.[^']+)'/gm;
   for (const [, target, dynamic, url] of code.matchAll(statements)) {
     const name = target ?? dynamic ?? url ?? '';
-    const resolved = name.startsWith('.') ? join(dirname(path), name) : undefined;
+    const resolved = name.startsWith('.') ? posix.join(dirname(path), name) : undefined;
     // A `.js` file is compiled from TypeScript, unless it is one of the build's scripts.
     found.push({ target: resolved?.startsWith('scripts/') ? resolved : resolved?.replace(/\.js$/, '.ts') });
   }
@@ -225,6 +232,12 @@ function titlesIn(path: string): string[] {
   // The title `%s` stands for the keys of a table of cases.
   return titles.flatMap((title) => (title === '%s' ? (code.match(/(?<=^ {2}').*?(?=': )/gm) ?? []) : title));
 }
+
+test('no npm script needs a POSIX shell, but that of the cluster suites', () => {
+  const { scripts } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+  const posixOnly = /(^|&& |\|\| )(\w+=|(ba)?sh |rm |cp )|[$;`]/;
+  expect(Object.keys(scripts).filter((name) => posixOnly.test(scripts[name]))).toEqual(['test:cluster']);
+});
 
 describe('module dependencies', () => {
   test('the list itself points downward only, so modules form no cycle', () => {
@@ -354,7 +367,7 @@ describe('banned', () => {
       .flatMap((folder) => listFiles(folder, /\.(ts|m?js|md|json|sh)$|^run$/))
       .filter((path) => !path.endsWith('package-lock.json'))
       .map((path) => ({ path, text: readFileSync(join(ROOT, path), 'utf8') }));
-    const pattern = /(?<![\w.:/)}])\/(home|root|work|tmp|Users|mnt|farm)\/\w/;
+    const pattern = /(?<![\w.:/)}])\/(home|root|work|tmp(?!\/cosmos)|Users|mnt|farm)\/\w/;
     expect(files.flatMap((file) => placesOf(file, file.text, pattern))).toEqual([]);
   });
 });

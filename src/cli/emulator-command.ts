@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { type EmulatorOptions, environment, readEmulatorOptions } from '../config/index.ts';
+import { classicVolume } from './emulator-volume.ts';
 import { type ServerExtras, serve } from './start-command.ts';
 import { refuse, type Terminal } from './terminal.ts';
 
@@ -10,13 +11,16 @@ export async function emulator(
   terminal: Terminal,
   supervisor?: Readable,
 ): Promise<number> {
-  const options = readEmulatorOptions(argv, environment(), (path) => readFileSync(path, 'utf8'));
-  if (!Array.isArray(options)) return serve(options.start, terminal, supervisor, extrasOf(options, terminal));
+  const { data, note } = classicVolume(environment());
+  const env = { ...environment(), ...(data && { ORRERY_DATA: data }) };
+  const options = readEmulatorOptions(argv, env, (path) => readFileSync(path, 'utf8'));
+  if (!Array.isArray(options))
+    return serve(options.start, terminal, supervisor, extrasOf(options, terminal, note));
   refuse(terminal, argv.includes('--json'), options);
   return 2;
 }
 
-function extrasOf(options: EmulatorOptions, terminal: Terminal): ServerExtras {
+function extrasOf(options: EmulatorOptions, terminal: Terminal, warning: string | undefined): ServerExtras {
   const { start, protocol, initPath, notes } = options;
   return {
     ...(initPath !== undefined && {
@@ -27,6 +31,7 @@ function extrasOf(options: EmulatorOptions, terminal: Terminal): ServerExtras {
     }),
     async open(server, logger) {
       for (const note of notes) logger.info(note);
+      if (warning !== undefined) logger.warn(warning);
       const { openEmulatorServices } = await import('./server-modules.ts');
       const health = await openEmulatorServices(options, server.trusted(), logger);
       return {

@@ -1,7 +1,8 @@
-import { EXPLAIN_OPTIONS, endpointUrl, environment, readFlags } from '../config/index.ts';
+import { DATA_OPTIONS, EXPLAIN_OPTIONS, environment, readFlags } from '../config/index.ts';
 import { describeRefusal, QUERY_HEADERS, SqlClient } from './data/sql-client.ts';
 import { type Explanation, explanationLines } from './explain-tree.ts';
 import { type RankedPlan, scoreQueries, type TextStatistics } from './ranked-queries.ts';
+import { findEndpoint } from './sql-endpoint.ts';
 import { CommandError, messageOf, refuse, type Terminal } from './terminal.ts';
 
 const EXPLAIN_HEADER = 'x-orrery-explain';
@@ -9,7 +10,11 @@ const USAGE = 'usage: orrery explain DATABASE/CONTAINER QUERY [flags]';
 
 /** Runs `orrery explain`: runs one page of a query and shows how it was answered. */
 export async function explain(argv: readonly string[], terminal: Terminal): Promise<number> {
-  const { values, positionals, problems } = readFlags(EXPLAIN_OPTIONS, argv, environment());
+  const { values, sources, positionals, problems } = readFlags(
+    { ...EXPLAIN_OPTIONS, ...DATA_OPTIONS },
+    argv,
+    environment(),
+  );
   const [place = '', query = '', ...others] = positionals;
   const [database, container, ...further] = place.split('/');
   const found = [...problems];
@@ -21,7 +26,7 @@ export async function explain(argv: readonly string[], terminal: Terminal): Prom
   try {
     const scope = { partitionKey: values.partitionKey, range: values.range };
     const server = {
-      client: new SqlClient(endpointUrl(values), values.key),
+      client: new SqlClient(await findEndpoint(values, sources), values.key),
       link: `dbs/${database}/colls/${container}`,
     };
     const all = await explainAll(server, query, scope);

@@ -1,4 +1,5 @@
 import { type CLIENT_OPTIONS, managementUrl, type Values } from '../config/index.ts';
+import { type Received, type Sent, sendRequest } from './http-request.ts';
 
 /** The server refused a request or did not answer. The message is for the user. */
 export class ManagementError extends Error {
@@ -32,21 +33,12 @@ export function targetOf(values: Values<typeof CLIENT_OPTIONS>): ManagementTarge
 /** The management listener of the server at a global endpoint, which redirects browsers to it. */
 export async function findManagement(endpoint: string): Promise<string> {
   const base = endpoint.replace(/\/+$/, '');
-  const { headers } = await fetchManagement(base, '/_explorer', { method: 'GET', redirect: 'manual' });
-  const location = headers.get('location');
-  if (location === null)
+  const { location } = await fetchManagement(base, '/_explorer', { method: 'GET', redirect: 'manual' });
+  if (location === undefined)
     throw new ManagementError(
       `${base} names no management endpoint; give the global endpoint, --management or --cluster`,
     );
   return location.replace(/\/+$/, '');
-}
-
-interface Sent {
-  readonly redirect?: 'manual';
-  readonly method: string;
-  readonly body?: string;
-  readonly signal?: AbortSignal;
-  readonly headers?: Record<string, string>;
 }
 
 export interface ManagementResult {
@@ -96,36 +88,28 @@ export async function demandManagement(
 }
 
 /** As `askManagement`, for a response that need not be JSON. */
-export async function fetchManagement(
-  base: string,
-  path: string,
-  request: Sent,
-): Promise<{ readonly status: number; readonly headers: Headers; readonly bytes: Buffer }> {
+export async function fetchManagement(base: string, path: string, request: Sent): Promise<Received> {
   try {
-    const response = await send(base, path, request);
-    return {
-      status: response.status,
-      headers: response.headers,
-      bytes: Buffer.from(await response.arrayBuffer()),
-    };
+    return await send(base, path, request);
   } catch (error) {
     throw new ManagementError(`no server answers at ${base} (${reasonOf(error)}); is it running there?`);
   }
 }
 
-/** `fetch` wraps a network error, so the code or message of its `cause` is the useful one. */
+/** The reason of an aborted request is its `cause`. */
 function reasonOf(error: unknown): string {
   const cause = error instanceof Error && error.cause !== undefined ? error.cause : error;
   if (cause instanceof Error && 'code' in cause && typeof cause.code === 'string') return cause.code;
   return cause instanceof Error ? cause.message : String(cause);
 }
 
-/** Like `fetch`. The base `cluster:FILE` stands for the coordinator of a cluster. */
-async function send(base: string, path: string, init: Sent): Promise<Response> {
+/** The base `cluster:FILE` stands for the coordinator of a cluster. */
+async function send(base: string, path: string, init: Sent): Promise<Received> {
   const file = /^cluster:(.+)/.exec(base)?.[1];
-  if (file === undefined) return fetch(base + path, init);
+  if (file === undefined) return sendRequest(new URL(base + path), init);
   const { askCoordinator } = await import('../cluster/index.ts');
-  return askCoordinator(file, path, init);
+  const response = await askCoordinator(file, path, init);
+  return { status: response.status, bytes: Buffer.from(await response.arrayBuffer()) };
 }
 
 /** The fields of `POST /homes` for `DATABASE` or `DATABASE/CONTAINER`. */

@@ -29,6 +29,9 @@ function spawnServer(
     // On Windows, libuv sees this variable only if the process starts with it.
     env: { UV_THREADPOOL_SIZE: '16', ...env },
     stdio: ['pipe', output, output],
+    // Windows kills any other child with its parent, before the child has deleted its ephemeral data. A
+    // detached child cannot write to a console.
+    detached: process.platform === 'win32' && output === 'pipe',
   });
   child.stdin?.on('error', () => undefined);
   return child;

@@ -19,7 +19,7 @@ export function readApiPorts(reading: Reading<typeof OPTIONS>, problems: string[
   const known = Object.keys(DEFAULT_PORTS) as Name[];
   const listed = values.apis.split(',').map((name) => name.trim().toLowerCase());
   for (const name of listed) {
-    if (name !== 'sql' && !Object.hasOwn(DEFAULT_PORTS, name))
+    if (name !== 'sql' && name !== 'nosql' && !Object.hasOwn(DEFAULT_PORTS, name))
       problems.push(`--apis takes sql, ${known.join(', ')}; not '${name}'`);
   }
   const portOf = (api: Name): ApiPort => {

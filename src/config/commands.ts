@@ -120,10 +120,10 @@ export const COMMANDS: readonly Command[] = [
   },
   {
     name: 'explain',
-    summary: 'Run one page of a query, and show its plan and cost.',
+    summary: 'Run one page of a NoSQL query, and show its plan and cost.',
     usage: [['orrery explain DATABASE/CONTAINER QUERY [flags]']],
     example: 'orrery explain shop/orders "SELECT * FROM c ORDER BY c.total"',
-    options: EXPLAIN_OPTIONS,
+    options: { ...EXPLAIN_OPTIONS, ...DATA_OPTIONS },
   },
   {
     name: 'import',

@@ -27,7 +27,10 @@ const API = {
 
 const SWITCH = { type: 'switch', default: false, variable: false } as const;
 
-export const QUERY_OPTIONS = { partitionKey: EXPLAIN_OPTIONS.partitionKey } as const satisfies OptionTable;
+export const QUERY_OPTIONS = {
+  partitionKey: EXPLAIN_OPTIONS.partitionKey,
+  api: { ...API, help: "The query's language; NoSQL, or else that of the container's API, unless given." },
+} as const satisfies OptionTable;
 
 export const IMPORT_OPTIONS = {
   api: { ...API, help: "Of a container that has to be created; its database's unless given." },

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { commandsIn } from '../../test/fixtures/interface/help.ts';
 import { COMMANDS } from './commands.ts';
 import { flagOf, helpFor, managementUrl, OPTIONS, readFlags } from './index.ts';
 
@@ -28,7 +29,7 @@ test.each(COMMANDS)(
 );
 
 test('the overview lists every command, and a group its own', () => {
-  for (const { name } of COMMANDS) expect(helpFor([])).toContain(`\norrery ${name} `);
+  for (const { name } of COMMANDS) expect(helpFor(['--help', '--all'])).toContain(`\norrery ${name} `);
   expect(helpFor(['cluster'])).toContain('orrery cluster init DIR');
   expect(helpFor(['cluster', '-h'])).not.toContain('orrery export');
 });
@@ -40,4 +41,11 @@ test('the management listener defaults to the port plus nine, unless its URL is 
   expect(url({ host: '::', port: 9000 })).toBe('http://localhost:9009');
   expect(url({ host: '::1' })).toBe('http://[::1]:8090');
   expect(url({ management: 'http://h:1/' })).toBe('http://h:1');
+});
+
+test('orrery --help names every command on one screen', () => {
+  const lines = helpFor(['--help']).split('\n');
+  expect(lines.flatMap(commandsIn).sort()).toEqual(COMMANDS.map(({ name }) => `orrery ${name}`).sort());
+  expect(lines.length).toBeLessThan(24);
+  expect(lines.filter(({ length }) => length > 80)).toEqual([]);
 });

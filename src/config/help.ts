@@ -5,6 +5,30 @@ import { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS } from './options.ts';
 const TEXT_COLUMN = 30;
 const LINE_CHARACTERS_MAX = 100;
 
+/** Fits a terminal of 24 lines and 80 columns. */
+const OVERVIEW = `orrery: a multi-master database with the protocols of Azure Cosmos DB
+
+orrery start                     Run a server
+orrery emulator                  Run a server in place of Microsoft's emulator
+orrery status                    Show regions, replication and containers
+orrery query|explain             Print a query's rows, or its plan and cost
+orrery import|export             Load items from a file, or save them to one
+orrery copy                      Copy between servers, or to or from Azure
+orrery fault                     Inject, list and heal faults
+orrery report                    Show what the requests so far have cost
+orrery regions|failover          Add, remove and fail over regions
+orrery home                      Let one region decide a container's writes
+orrery backup|restore            Back up a server, or restore a point in time
+orrery split|merge|move          Change a container's partition key ranges
+orrery cluster up                Run a whole cluster on this machine
+orrery cluster init|credentials  Create a cluster, or renew its credentials
+orrery node                      Run one node of a cluster
+orrery shards                    List, add and remove a cluster's shards
+
+orrery COMMAND --help            A command's flags, with an example
+orrery --help --all              Every command's usage, and the flags of start
+orrery --version`;
+
 /** The help that a command line asks for, or undefined if it asks for none. */
 export function helpFor(argv: readonly string[]): string | undefined {
   const words = argv[0] === 'help' ? argv.slice(1) : argv;
@@ -14,10 +38,11 @@ export function helpFor(argv: readonly string[]): string | undefined {
   const command = named(2) ?? named(1);
   if (command !== undefined) return describeCommand(command);
   const group = COMMANDS.filter(({ name }) => name.startsWith(`${words[0]} `));
-  return group.length > 0 ? group.map(describeCommand).join('\n\n') : overview();
+  if (group.length > 0) return group.map(describeCommand).join('\n\n');
+  return argv.includes('--all') ? fullOverview() : OVERVIEW;
 }
 
-function overview(): string {
+function fullOverview(): string {
   const commands = COMMANDS.map(({ name, summary, usage }) => {
     const form = usage.length === 1 ? `${usage[0]?.[0]}`.replace(' [flags]', '') : `orrery ${name} …`;
     return inColumns(form, summary);

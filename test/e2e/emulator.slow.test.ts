@@ -1,6 +1,14 @@
 /** `orrery emulator`, started and awaited as each Testcontainers module does it. */
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { get } from 'node:https';
 import { tmpdir } from 'node:os';
 import { fileURLToPath } from 'node:url';
@@ -102,4 +110,23 @@ test('a wrong CERT_SECRET fails the start before any awaited line', async () => 
     '',
     expect.stringContaining('whose password is CERT_SECRET'),
   ]);
+});
+
+// On Linux, /dev/shm is another file system, as a volume is.
+test.runIf(process.platform === 'linux')("data goes to a volume at the older emulator's path", async () => {
+  const [volume, TMPDIR] = [mkdtempSync('/dev/shm/orrery-'), `${root}/mounted`];
+  onTestFinished(() => rmSync(volume, { recursive: true }));
+  mkdirSync(`${TMPDIR}/cosmos`, { recursive: true });
+  symlinkSync(volume, `${TMPDIR}/cosmos/appdata`);
+  for (const ORRERY_DATA of [`${root}/chosen`, '']) {
+    const { server, until } = await launch([], {
+      TMPDIR,
+      ORRERY_DATA,
+      AZURE_COSMOS_EMULATOR_ENABLE_DATA_PERSISTENCE: 'true',
+    });
+    await until(/Started/);
+    await server.stop();
+    expect(existsSync(`${volume}/orrery/account`)).toBe(ORRERY_DATA === '');
+    expect(server.stderr.includes('is unused')).toBe(ORRERY_DATA !== '');
+  }
 });

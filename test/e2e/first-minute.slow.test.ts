@@ -164,3 +164,57 @@ test('start() rejects with what is wrong', async () => {
     'orders.jsonl, line 2',
   );
 });
+
+test('start() kills a region, fails over, reports, and keeps the hits of a healed rule', async () => {
+  const own = await start({ seed, regions: ['One', 'Two'], write: 'single', apis: ['nosql'], report: true });
+  onTestFinished(() => own.stop());
+  const rule = await own.fault({
+    kind: 'request',
+    match: { operation: 'query' },
+    effect: 'throttle',
+    count: 1,
+  });
+  await rows(own, 'shop/orders', 'SELECT * FROM c');
+  await own.quiesce();
+  await rule.heal();
+  expect(await rule.hits()).toBe(1);
+  expect((await own.report({ reset: true })).totals.throttled).toBe(1);
+  expect((await own.report()).totals.requests).toBe(0);
+  await own.killRegion('Two');
+  expect((await manage(own, 'GET', '/readyz')).status).toBe(503);
+  await own.startRegion('Two');
+  await own.quiesce();
+  await own.failover('Two');
+  expect((await locations(own.endpoint))[0]).toBe(own.regions[1].endpoint);
+});
+
+test("query speaks each container's language, and never writes", async () => {
+  const cases = [
+    ['k/t', 'cassandra', { id: 1 }, 'SELECT * FROM t WHERE id=1', '--schema', 'id int PRIMARY KEY'],
+    ['m/c', 'mongo', { _id: 1 }, '{"_id": {"$lt": 2}}'],
+    ['g/v', 'gremlin', { id: 'a', label: 'person' }, "g.V('a')"],
+    ['TablesDB/people', 'table', { PartitionKey: 'p', RowKey: 'r' }, "RowKey eq 'r'"],
+  ];
+  for (const [place, api, row, text, ...flags] of cases) {
+    const file = await save(`${api}.jsonl`, JSON.stringify(row));
+    expect(await orrery(db, 'import', place, file, '--api', api, ...flags)).toMatchObject({ code: 0 });
+    expect(await rows(db, place, text)).toMatchObject([row]);
+  }
+  await orrery(db, 'import', 'k/t', await save('many.csv', ['id', ...Array(250).keys()].join('\n')));
+  expect(await orrery(db, 'query', 'k/t', 'TRUNCATE t')).toMatchObject({ code: 1 });
+  expect((await orrery(db, 'query', 'k/t', 'SELECT * FROM t', '--api=cassandra')).stdout).toMatch(
+    /^id\n.*250 rows/s,
+  );
+  expect(await rows(db, 'k/t', 'SELECT VALUE COUNT(1) FROM c')).toEqual([250]);
+  expect(await orrery(db, 'explain', 'shop/orders', 'SELECT * FROM c')).toMatchObject({ code: 0 });
+});
+
+test('the start-up text fits a terminal of 24 lines and 80 columns', async () => {
+  const server = new ServerProcess(['--port=0', '--data', join(folder, 'screen')]);
+  await server.firstLine().finally(() => server.stop());
+  const lines = server.stdout.replaceAll(folder, '/projects/shop').split('\n');
+  expect(
+    lines.reduce((sum, { length }) => sum + Math.ceil(length / 80), 0),
+    server.stdout,
+  ).toBeLessThanOrEqual(24);
+});

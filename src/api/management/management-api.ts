@@ -393,14 +393,12 @@ async function clearFaults({ deployment }: ManagementOptions): Promise<HttpRespo
   return json(200, {});
 }
 
-async function removeFault(
-  { deployment }: ManagementOptions,
-  _: HttpRequest,
-  id: string,
-): Promise<HttpResponse> {
+async function removeFault(options: ManagementOptions, _: HttpRequest, id: string): Promise<HttpResponse> {
+  const { deployment } = options;
+  const fault = deployment.faults.list().find((one) => one.id === id)?.fault;
   if (!(await deployment.faults.remove(id)))
     throw new DatabaseError('NotFound', `There is no fault with the id '${id}'.`);
-  return json(200, {});
+  return json(200, fault?.kind === 'request' ? { hits: fault.hits } : {});
 }
 
 async function regionAction(

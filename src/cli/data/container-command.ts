@@ -1,14 +1,8 @@
 /** What `query`, `import` and `export` share: their first argument, finding the server, and errors. */
-import {
-  DATA_OPTIONS,
-  endpointUrl,
-  environment,
-  type OptionTable,
-  readFlags,
-  type Values,
-} from '../../config/index.ts';
-import { demandManagement, targetOf } from '../management-client.ts';
-import { CommandError, messageOf, refuse, type Terminal } from '../terminal.ts';
+
+import { DATA_OPTIONS, environment, type OptionTable, readFlags, type Values } from '../../config/index.ts';
+import { findEndpoint } from '../sql-endpoint.ts';
+import { messageOf, refuse, type Terminal } from '../terminal.ts';
 import { SqlClient } from './sql-client.ts';
 
 export interface Invocation<T extends OptionTable> {
@@ -40,7 +34,11 @@ export function containerCommand<T extends OptionTable>({
 }: Definition<T>): (argv: readonly string[], terminal: Terminal) => Promise<number> {
   const table = { ...options, ...DATA_OPTIONS };
   return async (argv, terminal) => {
-    const { values, positionals, problems } = readFlags<typeof DATA_OPTIONS>(table, argv, environment());
+    const { values, sources, positionals, problems } = readFlags<typeof DATA_OPTIONS>(
+      table,
+      argv,
+      environment(),
+    );
     const { json } = values;
     const [place = '', argument = ''] = positionals;
     const [, database = '', container = ''] = /^([^/]+)\/([^/]+)$/.exec(place) ?? [];
@@ -50,7 +48,7 @@ export function containerCommand<T extends OptionTable>({
       return 2;
     }
     try {
-      const client = new SqlClient(await findEndpoint(values), values.key);
+      const client = new SqlClient(await findEndpoint(values, sources), values.key);
       const link = `dbs/${database}/colls/${container}`;
       return await run({
         client,
@@ -69,21 +67,4 @@ export function containerCommand<T extends OptionTable>({
       return 1;
     }
   };
-}
-
-async function findEndpoint(values: Values<typeof DATA_OPTIONS>): Promise<string> {
-  if (values.endpoint !== undefined || values.management === undefined) return endpointUrl(values);
-  const target = targetOf(values);
-  const { base } = target;
-  const { globalPort } = (await demandManagement(target, 'GET', '/overview')) as {
-    globalPort: number | null;
-  };
-  if (globalPort === null) {
-    // A cluster's nodes have no global port, but the cluster names its first region.
-    const { endpoint } = (await demandManagement(target, 'GET', '/apis')) as { endpoint?: string };
-    if (endpoint === undefined) throw new CommandError(`${base} names no SQL endpoint; give --endpoint`);
-    return new URL(endpoint).origin;
-  }
-  const { protocol, hostname } = new URL(base);
-  return `${protocol}//${hostname}:${globalPort}`;
 }

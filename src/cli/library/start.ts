@@ -2,14 +2,17 @@
  * `import { start } from 'orrery'`. The server runs in a child process, where the test's fake timers and
  * mocks do not reach it.
  */
+
 import type { ChildProcess } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { environment, flagOf, WELL_KNOWN_KEY } from '../../config/index.ts';
+import type { CostReport } from '../../monitor/index.ts';
 import { demandManagement, homeTarget } from '../management-client.ts';
 import { CommandError } from '../terminal.ts';
+import { InjectedFaults } from './injected-faults.ts';
 import type { Orrery, StartOptions } from './types.d.ts';
 
 type Ready = Pick<Orrery, 'endpoint' | 'management' | 'resourceId' | 'apis' | 'regions' | 'certificate'>;
@@ -24,9 +27,12 @@ export async function start(options: StartOptions = {}): Promise<Orrery> {
     await readyLine(child),
     key,
   );
+  const target = { base: new URL(management).origin, key };
   const manage = (method: string, path: string, body?: unknown) =>
-    demandManagement({ base: new URL(management).origin, key }, method, path, body);
-  const quiesce = async (body = {}) => void (await manage('POST', '/faults/quiesce', body));
+    demandManagement(target, method, path, body);
+  const onRegion = (path: string) => async (region: string) => void (await manage('POST', path, { region }));
+  const faults = new InjectedFaults(target);
+  const quiesce = (body?: object) => faults.quiesce(body);
   return {
     endpoint,
     key,
@@ -37,15 +43,14 @@ export async function start(options: StartOptions = {}): Promise<Orrery> {
     resourceId,
     certificate,
     quiesce,
-    async fault(fault) {
-      const { id } = (await manage('POST', '/faults', fault)) as { id: string };
-      const hits = async () => {
-        const faults = (await manage('GET', '/faults')) as { id: string; hits?: number }[];
-        const listed = faults.find((one) => one.id === id);
-        if (listed === undefined) throw new CommandError(`orrery: ${id} has been healed`);
-        return listed.hits ?? 0;
-      };
-      return { id, hits, heal: async () => void (await manage('DELETE', `/faults/${id}`)) };
+    fault: (fault) => faults.add(fault),
+    killRegion: onRegion('/faults/kill'),
+    startRegion: onRegion('/faults/start'),
+    failover: onRegion('/regions/failover'),
+    async report({ reset = false } = {}) {
+      const report = (await manage('GET', '/report')) as CostReport;
+      if (reset) await manage('DELETE', '/report');
+      return report;
     },
     async setHome(path, region) {
       await manage('POST', '/homes', { ...homeTarget(path), region });

@@ -1,17 +1,17 @@
 /** The public types of the package. This file is shipped as it is, so it imports nothing. */
 
 /** The flags of `orrery start` in camel case. Ports are free ones and data is ephemeral unless given. */
-export interface StartOptions {
+export interface StartOptions extends Partial<Record<OtherFlag, FlagValue>> {
   regions?: readonly string[] | string;
   write?: 'multi' | 'single';
   consistency?: 'Strong' | 'BoundedStaleness' | 'Session' | 'ConsistentPrefix' | 'Eventual';
-  apis?: readonly ('sql' | keyof Apis)[] | string;
+  apis?: readonly ('nosql' | 'sql' | keyof Apis)[] | string;
   /** A file or folder of databases, containers and items. */
   seed?: string;
   strict?: boolean;
   serverless?: boolean;
   rateLimit?: boolean;
-  /** Count the requests for `orrery report`. */
+  /** Count the requests for `report()`. */
   report?: boolean;
   probeSeconds?: number;
   slowMs?: number;
@@ -27,8 +27,52 @@ export interface StartOptions {
   cacheSize?: number | string;
   vectorMemory?: number | string;
   logLevel?: 'debug' | 'info' | 'warn' | 'error' | 'silent';
-  [flag: string]: string | number | boolean | readonly (string | number)[] | undefined;
 }
+
+type FlagValue = string | number | boolean | readonly (string | number)[] | undefined;
+
+/** `orrery start --help` describes them. */
+type OtherFlag =
+  | 'acceptAnyToken'
+  | 'allVersionsFeed'
+  | 'allowFaults'
+  | 'allowPublicKey'
+  | 'allowedRegions'
+  | 'automaticFailover'
+  | 'cassandraPeers'
+  | 'cassandraPort'
+  | 'changeHistory'
+  | 'checkpointBytes'
+  | 'cors'
+  | 'directory'
+  | 'encryptionKeyFile'
+  | 'ephemeral'
+  | 'gremlinPort'
+  | 'httpFastPath'
+  | 'json'
+  | 'keepRegionNames'
+  | 'log'
+  | 'logKeep'
+  | 'mongoAddress'
+  | 'mongoNoAuth'
+  | 'mongoPort'
+  | 'oidcAudience'
+  | 'oidcIssuer'
+  | 'operationTimeout'
+  | 'publicUrl'
+  | 'recordNetworkRules'
+  | 'requireSignIn'
+  | 'requireTls'
+  | 'restored'
+  | 'singleEndpoint'
+  | 'skipForeignResources'
+  | 'staleness'
+  | 'tablePort'
+  | 'tlsCert'
+  | 'tlsKey'
+  | 'tlsNames'
+  | 'topology'
+  | 'unsafeBounds';
 
 /** What connects a client to each API that listens. */
 export interface Apis {
@@ -82,6 +126,43 @@ export interface RequestFault {
   ms?: number;
 }
 
+export interface Costs {
+  readonly requests: number;
+  readonly requestUnits: number;
+  readonly throttled: number;
+  readonly conflicts: number;
+  readonly failed: number;
+  readonly scans: number;
+}
+
+/** Rows of a report. `container` is `DATABASE/CONTAINER`. */
+type Rows<Fields> = readonly Readonly<{ container: string } & Fields>[];
+
+/** What the requests have cost. As JSON, it serves as a baseline of `orrery report`. */
+export interface Report {
+  readonly totals: Costs & { readonly losingWrites: number; readonly strictRefusals: number };
+  /** By the requests' shape, the most expensive first. `indexes` would avoid the scans. */
+  readonly operations: Rows<
+    Costs & {
+      api: string;
+      operation: string;
+      shape: string;
+      itemsRead: number;
+      itemsReturned: number;
+      azureScans: number;
+      indexes: readonly string[];
+    }
+  >;
+  readonly hotKeys: Rows<{ partitionKey: string; requests: number; requestUnits: number; share: number }>;
+  readonly unusedIndexes?: Rows<{ path: string; requestUnits: number }>;
+  readonly losingWrites: Rows<{ writes: number }>;
+  readonly conditionRaces?: Rows<{ writes: number }>;
+  readonly strictRefusals: Rows<{ text: string; requests: number }>;
+  readonly injectedFaults: Rows<{ text: string; requests: number }>;
+  /** Why the figures may be too low. */
+  readonly warnings: readonly string[];
+}
+
 /** A running server. */
 export interface Orrery {
   /** The global endpoint of the SQL API. */
@@ -97,6 +178,13 @@ export interface Orrery {
   readonly certificate: string;
   /** Injects a fault, which lasts until it is healed. `hits` counts the requests that a rule has struck. */
   fault(fault: Fault): Promise<{ readonly id: string; hits(): Promise<number>; heal(): Promise<void> }>;
+  /** Crashes a region. `startRegion` and `quiesce` bring it back. */
+  killRegion(region: string): Promise<void>;
+  startRegion(region: string): Promise<void>;
+  /** Changes the write region, without losing a write. Needs `write: 'single'`. */
+  failover(region: string): Promise<void>;
+  /** Needs `report: true`. With `reset`, the next report counts from here. */
+  report(options?: { reset?: boolean }): Promise<Report>;
   /** Heals all faults and waits until the regions have converged; rejects after 30 s unless told. */
   quiesce(options?: { timeoutMs?: number }): Promise<void>;
   /**

@@ -19,6 +19,8 @@ export function startChild(entry: string, args: readonly string[], input: string
   const flags = process.execArgv.filter((flag) => !flag.startsWith('--inspect'));
   const child: ChildProcess = spawn(process.execPath, [...flags, entry, ...args], {
     stdio: ['pipe', 'inherit', 'inherit'],
+    // The server of `start()` has no console, so Windows would open a window for each of its children.
+    windowsHide: true,
   });
   child.stdin?.write(`${input}\n`);
   // If the child dies early, the broken pipe must not crash this process.
