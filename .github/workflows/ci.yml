@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-24.04, macos-15]
+        os: [ubuntu-24.04, macos-15, windows-2025]
         node: [20, 24]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 20
@@ -30,6 +30,8 @@ jobs:
           cache: npm
       - run: npm ci
       - run: npm test
+      - if: runner.os == 'Windows'
+        run: npm run test:external windows
       - if: failure()
         uses: actions/upload-artifact@v4.6.2
         with:

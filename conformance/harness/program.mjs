@@ -35,7 +35,7 @@ export async function cleanUp() {
   const closed = [...running].map((child) => new Promise((resolve) => child.once('close', resolve)));
   for (const child of running) child.kill('SIGKILL');
   await Promise.all(closed);
-  for (const folder of folders) await rm(folder, { recursive: true, force: true });
+  for (const folder of folders) await rm(folder, { recursive: true, force: true, maxRetries: 5 });
   folders.clear();
 }
 
@@ -43,9 +43,9 @@ export async function cleanUp() {
  * Starts any program, which ends with the test file or the process. `exited` resolves with `{ code, signal }`,
  * and `output` has the last lines of `stdout` and `stderr`.
  */
-export function startProcess([program, ...argv], { env, hasIpc = false } = {}) {
+export function startProcess([program, ...argv], { env, hasIpc = false, input = 'ignore' } = {}) {
   const child = spawn(program, argv, {
-    stdio: ['ignore', 'pipe', 'pipe', ...(hasIpc ? ['ipc'] : [])],
+    stdio: [input, 'pipe', 'pipe', ...(hasIpc ? ['ipc'] : [])],
     env: { ...process.env, ...env },
   });
   running.add(child);
@@ -110,10 +110,18 @@ export function startServer({
   msMax,
   ...options
 }) {
-  const argv = ['start', '--port', String(port), '--json', '--data', data, ...flags];
-  const started = startProcess([...launcher, process.execPath, ...entry, ...argv], options);
+  // Windows has no SIGTERM. There the server stops as that of `start()` does, when its input closes.
+  const [command, input] = process.platform === 'win32' ? ['supervised-start', 'pipe'] : ['start', 'ignore'];
+  const argv = [command, '--port', String(port), '--json', '--data', data, ...flags];
+  const started = startProcess([...launcher, process.execPath, ...entry, ...argv], { ...options, input });
   const isReady = (line) => line.startsWith('{') && JSON.parse(line).event === 'ready';
   return { ...started, ready: readyLine(started, isReady, msMax).then(JSON.parse) };
+}
+
+/** Asks a process of `startServer` to stop cleanly. */
+export function askToStop(child) {
+  if (child.stdin) child.stdin.destroy();
+  else child.kill('SIGTERM');
 }
 
 export async function within(ms, promise, what) {

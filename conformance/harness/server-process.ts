@@ -1,5 +1,5 @@
 import { rm } from 'node:fs/promises';
-import { makeDataFolder, startServer, within } from './program.mjs';
+import { askToStop, makeDataFolder, startServer, within } from './program.mjs';
 import type { Apis, Exit, NamedEndpoint, Running, StartRequest } from './running-server.ts';
 
 export { cleanUp, launch, makeDataFolder, runCommand, runCommandBlocking } from './program.mjs';
@@ -65,9 +65,9 @@ export class ServerProcess {
     await this.exited;
   }
 
-  /** SIGTERM; the exit, which should be code 0. */
+  /** A clean stop; the exit, which should be code 0. */
   async stop(): Promise<Exit> {
-    this.#child.kill('SIGTERM');
+    askToStop(this.#child);
     return within(STOP_MS_MAX, this.exited, 'the server does not stop');
   }
 

@@ -33,8 +33,10 @@ export class ServerProcess {
     launch = LAUNCH,
     command = 'start',
   ) {
-    this.#child = spawn(process.execPath, [launch, command, ...flags], {
-      stdio: ['ignore', 'pipe', 'pipe'],
+    // Windows can only kill. There a server stops as that of `start()` does, when its input closes.
+    const hasInput = process.platform === 'win32' && ['start', 'emulator'].includes(command);
+    this.#child = spawn(process.execPath, [launch, hasInput ? `supervised-${command}` : command, ...flags], {
+      stdio: [hasInput ? 'pipe' : 'ignore', 'pipe', 'pipe'],
       env: { ...process.env, ...env },
     });
     this.#child.stdout?.on('data', (chunk: Buffer) => {
@@ -111,7 +113,8 @@ export class ServerProcess {
   }
 
   signal(name: 'SIGTERM' | 'SIGINT' | 'SIGKILL'): void {
-    this.#child.kill(name);
+    if (this.#child.stdin && name !== 'SIGKILL') this.#child.stdin.destroy();
+    else this.#child.kill(name);
   }
 
   /** Asks it to stop and waits until it has. */
