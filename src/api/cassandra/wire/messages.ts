@@ -103,7 +103,14 @@ function* bindStatement(
     ids: typeof source === 'string' ? [] : [source],
     length,
     isLoggedBatch: plan.isLoggedBatch === true,
-    run: () => plan.run(request),
+    run() {
+      // A plan may refuse its values at once. As a rejection, that is traced like any other failure.
+      try {
+        return plan.run(request);
+      } catch (error) {
+        return Promise.reject(error);
+      }
+    },
     write: (out, result) => writeResult(out, result, version, known),
   };
 }
