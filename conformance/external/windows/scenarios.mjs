@@ -1,4 +1,5 @@
 // Runs on Node.js for Windows, in a project that has installed the package.
+
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import {
@@ -15,6 +16,8 @@ import { afterEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { brotliDecompressSync } from 'node:zlib';
 import { MongoClient } from 'mongodb';
+import { openFileLog } from '../../../dist/log/file-log.js';
+import { createNodeDisk, createNodeRuntime } from '../../../dist/runtime/index.js';
 import { writersOf } from '../../harness/five-api-writers.mjs';
 import { askToStop, cleanUp, readyLine, startProcess, startServer } from '../../harness/program.mjs';
 
@@ -125,7 +128,7 @@ for (const end of ['await db.stop()', 'process.exit()'])
     await until(() => !existsSync(data));
   });
 
-test('checkpoints, compactions and a wipe delete and replace files that were open', async (context) => {
+test('checkpoints, a drop and a wipe delete files that were open', async (context) => {
   const server = await serve('busy', '--regions=A,B', '--checkpoint-bytes=1000000', '--log-keep=1MB');
   const database = databaseOf(context, server);
   for (let n = 0; n < 50; n++) {
@@ -135,11 +138,30 @@ test('checkpoints, compactions and a wipe delete and replace files that were ope
       .replaceOne({ _id: n % 5 }, { bytes: randomBytes(7e5) }, { upsert: true });
   }
   await database.collection('busy').drop();
-  await orrery(server, 'fault', 'wipe', 'B');
+  for (const action of ['kill', 'wipe']) await orrery(server, 'fault', action, 'B');
   await orrery(server, 'fault', 'quiesce');
   assert.equal(await database.collection('quiet').countDocuments(), 50);
   await database.client.close();
   await server.stop(/"level":"error"|EBUSY|EPERM/);
+});
+
+test('the log replaces segments that it has been reading', async () => {
+  const log = await openFileLog({
+    disk: createNodeDisk(),
+    runtime: createNodeRuntime(),
+    directory: resolve('log'),
+    segmentBytes: 64 << 10,
+  });
+  for (let lsn = 0; lsn < 12; lsn++) {
+    await log.append(1, lsn, [Buffer.alloc(20_000)]);
+    await log.append(2, lsn, [Buffer.from('kept')]);
+  }
+  await log.trim(1, 12);
+  assert.deepEqual(await log.scrub(), []);
+  await log.compact();
+  assert.equal(log.retention().segments, 2);
+  assert.equal((await log.read(2, log.head(2), 1 << 20)).length, 12);
+  await log.close();
 });
 
 test("the previous release's stores migrate", async () => {
@@ -148,11 +170,11 @@ test("the previous release's stores migrate", async () => {
     mkdirSync(dirname(join('old', path)), { recursive: true });
     writeFileSync(join('old', path), content, 'base64');
   }
-  assert.notDeepEqual(filesIn('old', '.ldb'), []);
+  assert.notDeepEqual(filesIn('old', 'store\\CURRENT'), []);
   const server = await serve('old');
   assert.ok(Number(await query(server, 'shop/orders', 'SELECT VALUE COUNT(1) FROM c')) > 0);
   await server.stop();
-  assert.deepEqual(filesIn('old', '.ldb'), []);
+  assert.deepEqual(filesIn('old', 'store\\CURRENT'), []);
 });
 
 const { SMALL_DISK } = process.env;
