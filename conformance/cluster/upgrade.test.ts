@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { CLUSTER_VERSION, CLUSTER_VERSION_MIN } from '../../src/account/index.ts';
 import { change, createSchema, insert, observe } from '../fixtures/five-apis.ts';
 import { sendRetryable } from '../fixtures/pending-writes.ts';
-import { FiveApiLoad } from '../harness/five-api-load.ts';
+import { FiveApiLoad } from '../harness/five-apis/load.ts';
 import { CounterLoad } from './counter-load.ts';
 import { REGIONS, type RealCluster, until } from './real-cluster.ts';
 import { SdkLoad } from './sdk-load.ts';

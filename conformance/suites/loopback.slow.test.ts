@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { MongoClient } from 'mongodb';
 import { expect, onTestFinished, test } from 'vitest';
-import { writersOf } from '../harness/five-api-writers.mjs';
+import { writersOf } from '../harness/five-apis/writers.mjs';
 import { ServerProcess } from '../harness/server-process.ts';
 
 test.each(['--regions=A,B', '--regions=A --workers=2'])('with %s, ::1 counts as 127.0.0.1', async (flags) => {

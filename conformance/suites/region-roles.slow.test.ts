@@ -5,7 +5,7 @@ import { MongoClient } from 'mongodb';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { cassandraClients } from '../harness/cassandra.ts';
 import { oneMachine, processLayouts } from '../harness/deployment.ts';
-import { FiveApiLoad } from '../harness/five-api-load.ts';
+import { FiveApiLoad } from '../harness/five-apis/load.ts';
 import { connect, KEY, submit } from '../harness/gremlin.mjs';
 import { runCommand, runCommandBlocking } from '../harness/server-process.ts';
 import { TestedServer } from '../harness/tested-server.ts';

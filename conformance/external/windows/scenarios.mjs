@@ -18,7 +18,7 @@ import { brotliDecompressSync } from 'node:zlib';
 import { MongoClient } from 'mongodb';
 import { openFileLog } from '../../../dist/log/file-log.js';
 import { createNodeDisk, createNodeRuntime } from '../../../dist/runtime/index.js';
-import { writersOf } from '../../harness/five-api-writers.mjs';
+import { writersOf } from '../../harness/five-apis/writers.mjs';
 import { askToStop, cleanUp, readyLine, startProcess, startServer } from '../../harness/program.mjs';
 
 assert.equal(process.platform, 'win32');

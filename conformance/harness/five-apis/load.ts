@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, vi } from 'vitest';
-import { writersOf } from './five-api-writers.mjs';
+import { writersOf } from './writers.mjs';
 
 /**
  * Inserts through all five APIs, at the load balancer of each region. A client is created once, and sends its

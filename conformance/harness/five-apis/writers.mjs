@@ -2,7 +2,7 @@ import { CosmosClient } from '@azure/cosmos';
 import { TableClient } from '@azure/data-tables';
 import driver from 'cassandra-driver';
 import { MongoClient } from 'mongodb';
-import { connect, createGraph, KEY, submit } from './gremlin.mjs';
+import { connect, createGraph, KEY, submit } from '../gremlin.mjs';
 
 /** A client of each API with its default options, for one endpoint of the ready line. */
 export function writersOf({ endpoint, apis }) {
