@@ -11,7 +11,7 @@
  *
  * The continuation is the position of every lane.
  */
-import type { JsonObject } from '../../base/index.ts';
+import { finishInTurns, type JsonObject, mapSteps } from '../../base/index.ts';
 import {
   decodeSortKey,
   flipped,
@@ -73,6 +73,7 @@ const longRanges = new WeakMap<SortedBranch, KeyRanges>();
 const KEPT_RANGES_MIN = 256;
 /** More ranges are walked: a walk passes over the empty ones, and continues on the next page. */
 const COUNTED_RANGES_MAX = 256;
+const LANE_WORK = 1_024;
 const NO_TEXT = Buffer.alloc(0);
 
 export class SortedScan {
@@ -105,9 +106,10 @@ export class SortedScan {
     }
     if (start === undefined && (await this.#countRanges())) return { sorted: outcome };
     this.#seen = new Set(skipped);
-    const lanes = branches.map((branch, at) =>
+    const opening = mapSteps([...branches.entries()], LANE_WORK, ([at, branch]) =>
       this.#laneOf(branch, start === undefined ? false : (start[at] ?? null)),
     );
+    const lanes = await finishInTurns(opening, this.#scope.page.pace.turn);
     try {
       await this.#fill(lanes);
     } finally {
@@ -202,19 +204,22 @@ export class SortedScan {
   async #fill(lanes: readonly Lane[]): Promise<void> {
     const { page } = this.#scope;
     let found: Found[] = [];
-    let open = lanes.filter(({ walk }) => !walk.isDone);
+    const open = lanes.filter(({ walk }) => !walk.isDone);
+    const { length } = open;
+    // Lanes that are not merged may be thousands, so they are taken from the end of the list.
+    if (!this.#request.isMerged) open.reverse();
     // Items may be large, so the first loads are few.
     for (let batchSize = 32; open.length > 0 && page.room > found.length; ) {
-      const lane = this.#request.isMerged ? leastOf(open) : (open[0] as Lane);
+      const lane = this.#request.isMerged ? leastOf(open) : (open.at(-1) as Lane);
       const { walk } = lane;
       if (walk.head !== undefined) this.#take(lane, walk.head, found);
-      else if (page.meter.postings > 0 && page.pace.isOverdue()) break;
+      else if ((page.meter.postings > 0 || open.length < length) && page.pace.isOverdue()) break;
       else {
         // A pattern rejects most entries, and reading ahead loads no item.
         await walk.read(lane.branch.patterns ? Number.POSITIVE_INFINITY : page.room - found.length);
         await page.pace.turn();
       }
-      if (walk.isDone) open = open.filter((other) => other !== lane);
+      if (walk.isDone) open.splice(open.lastIndexOf(lane), 1);
       if (found.length < batchSize) continue;
       await this.#offer(found);
       found = [];

@@ -137,6 +137,9 @@ function indexablePart(filter: Doc, isCollated: boolean): Doc {
   return new Map(terms);
 }
 
+/** A longer `$or` is generated, and repeats the shapes of its first branches. */
+const BRANCHES_MAX = 100;
+
 interface IndexableField {
   readonly field: string;
   readonly isEquality: boolean;
@@ -156,7 +159,7 @@ function branchesOf(filter: Doc, isCollated: boolean): IndexableField[][] {
   const own = indexableFields(filter, isCollated);
   for (const [field, operators] of own.some(({ isEquality }) => isEquality) ? [] : conjunctsOf(filter)) {
     for (const [, operand] of field === '$or' ? operators : []) {
-      const branches = (Array.isArray(operand) ? operand : [])
+      const branches = (Array.isArray(operand) ? operand.slice(0, BRANCHES_MAX) : [])
         .filter(isDoc)
         .flatMap((one) => branchesOf(one, isCollated));
       if (branches.every((branch) => branch.length > 0)) return branches;
