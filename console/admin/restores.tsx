@@ -1,7 +1,9 @@
 /** The age of the backup, the containers that were dropped, and restores into this account. */
+
 import { manage } from '../api/http.ts';
 import { Time } from '../operations/time.tsx';
 import { ask } from '../ui/dialog.tsx';
+import { formatBytes } from '../ui/format.ts';
 import { Badge, Button, Card, Empty, Loaded, Table, type Tone } from '../ui/parts.tsx';
 import { useLoad } from '../ui/state.ts';
 
@@ -18,6 +20,7 @@ interface Job {
   container?: string;
   requested: string;
   state: keyof typeof STATES;
+  progress?: { phase: keyof typeof PHASES; doneBytes: number; totalBytes: number };
   containers?: string[];
   itemCount?: number;
   warnings?: string[];
@@ -34,6 +37,11 @@ interface Backups {
 const POLL_MS = 2000;
 const DROPS_SHOWN = 20;
 const CAUSES = { drop: 'Dropped', truncate: 'Truncated', database: 'Dropped with its database' };
+const PHASES = {
+  verifying: 'Verifying the backup',
+  reading: 'Reading the backup',
+  restoring: 'Writing items',
+};
 const STATES = {
   waiting: ['Waiting', 'plain'],
   running: ['Running', 'info'],
@@ -88,14 +96,24 @@ function Age({ backup }: Pick<Backups, 'backup'>) {
   );
 }
 
-function jobRow({ database, container, requested, state, containers, itemCount, warnings = [], error }: Job) {
+function Phase({ phase, doneBytes, totalBytes }: NonNullable<Job['progress']>) {
+  return (
+    <div class="row compact">
+      <progress aria-label={PHASES[phase]} value={doneBytes} max={totalBytes} />
+      {PHASES[phase]}: {formatBytes(doneBytes)} of {formatBytes(totalBytes)}
+    </div>
+  );
+}
+
+function jobRow(job: Job) {
+  const { database, container, requested, state, containers, itemCount, warnings = [], error } = job;
   const outcome =
     error ?? (containers && [`Items: ${itemCount}, in ${containers.join(', ')}`, ...warnings].join('; '));
   return [
     <Time unixMs={Date.parse(requested)} />,
     <span class="wrapping">{container === undefined ? database : `${database}/${container}`}</span>,
     <Badge tone={STATES[state][1]}>{STATES[state][0]}</Badge>,
-    <span class="wrapping wide">{outcome ?? '–'}</span>,
+    job.progress ? <Phase {...job.progress} /> : <span class="wrapping wide">{outcome ?? '–'}</span>,
   ];
 }
 

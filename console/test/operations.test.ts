@@ -336,7 +336,12 @@ test('the backups page lists a drop, and restores the container', async () => {
   await fill({ Moment: 'yesterday' });
   expect(await submit()).toContain('at must be a time with a zone');
   await fill({ Moment: '', 'New name': 'found' });
+  // The restore waits for this region to get the items, so its last phase stays on the page.
+  await managed('faults', 'POST', { kind: 'isolate', region: 'Southeast Asia' });
   expect(await submit()).toBeUndefined();
+  await page.getByRole('progressbar').waitFor();
+  await inspect(page, 'restore-progress');
+  await fetch(`${server.management}faults`, { method: 'DELETE' });
   await see('Items: 1, in lost/found');
   await inspectWidths('restores');
   expect((await client.read('/dbs/lost/colls/found/docs', 'a')).status).toBe(200);

@@ -80,5 +80,6 @@ export interface RestoreCalls {
   /** Creates a user and its permissions, as far as the database lacks them. Returns warnings. */
   addUser(restored: { readonly database: string; readonly user: RestoredUser }): string[];
   discard(rids: readonly string[]): JsonObject;
+  progress(job: Required<Pick<RestoreJob, 'id' | 'progress'>>): JsonObject;
   report(outcome: Pick<RestoreJob, 'id' | 'result' | 'error'>): JsonObject;
 }

@@ -25,6 +25,8 @@ export interface RestoreJob extends RestoreOrder {
   readonly id: string;
   readonly requestedMs: number;
   readonly state: 'waiting' | 'running' | 'succeeded' | 'failed';
+  /** While it runs: the bytes of its current phase, which is `verifying`, `reading` or `restoring`. */
+  readonly progress?: { readonly phase: string; readonly doneBytes: number; readonly totalBytes?: number };
   readonly result?: RestoreResult;
   readonly error?: string;
 }

@@ -42,11 +42,15 @@ export class OrderedRestores {
       onWarning?.(`the restore of ${nameOf(order)}: ${message}`);
       return { error: message };
     };
-    const outcome = await restoreIntoAccount({ ...this.#options, order, onProgress: () => undefined }).then(
+    const once = callsThrough(runtime, ask, nameOf(order));
+    // A lost report is not repeated: the next one replaces it. The server of an earlier release refuses all.
+    const onProgress: LiveRestore['onProgress'] = (progress) =>
+      void once('progress', { id: order.id, progress }).catch(() => undefined);
+    const outcome = await restoreIntoAccount({ ...this.#options, order, onProgress }).then(
       (result) => ({ result }),
       warn,
     );
-    const call = patient(runtime, callsThrough(runtime, ask, nameOf(order)));
+    const call = patient(runtime, once);
     await call('report', { id: order.id, ...outcome }).catch(warn);
   }
 }

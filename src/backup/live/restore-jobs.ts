@@ -70,10 +70,15 @@ export class RestoreJobs implements RestoreOrders {
     return own.map(({ job }) => job);
   }
 
+  advance({ id, progress }: Required<Pick<RestoreJob, 'id' | 'progress'>>): void {
+    const found = this.#jobs.find(({ job }) => job.id === id && isOpen(job));
+    if (found !== undefined) found.job = { ...found.job, progress };
+  }
+
   finish({ id, result, error }: Pick<RestoreJob, 'id' | 'result' | 'error'>): void {
     const found = this.#jobs.find(({ job }) => job.id === id);
     if (found === undefined) return;
-    const { error: _, ...job } = found.job;
+    const { error: _, progress: _progress, ...job } = found.job;
     found.job = result
       ? { ...job, state: 'succeeded', result }
       : { ...job, state: 'failed', error: String(error) };
