@@ -32,7 +32,13 @@ import {
 import { assert, type Logger } from '../base/index.ts';
 import { AutomaticFailover, RegionChanges, type RegionHosts, waitAtMost } from '../deployment/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import type { LedgerMode, ListenerCounts, RecordedCosts, SlowOperation } from '../monitor/index.ts';
+import type {
+  LedgerMode,
+  ListenerCounts,
+  RecordedCosts,
+  RunningOperation,
+  SlowOperation,
+} from '../monitor/index.ts';
 import { type AdmissionOptions, awaitAdmission } from '../region/index.ts';
 import { waitUntil } from '../runtime/index.ts';
 import { problemReporter, reasonOf } from './cluster-error.ts';
@@ -225,6 +231,16 @@ export class ClusterDeployment implements Deployment {
 
   takeUnserved(region: string): Promise<ListenerCounts[]> {
     return this.readings.gather(region, (address) => this.#options.peers.call(address, 'takeUnserved', true));
+  }
+
+  runningOperations(region: string): Promise<readonly RunningOperation[]> {
+    const { peers } = this.#options;
+    return this.readings.gather(region, (address) => peers.call(address, 'runningOperations', undefined));
+  }
+
+  async cancelOperation(region: string, id: string): Promise<boolean> {
+    const ask = (address: string) => this.#options.peers.call(address, 'cancelOperation', id);
+    return (await this.readings.gather<boolean>(region, ask)).includes(true);
   }
 
   slowOperations(region: string): Promise<readonly SlowOperation[]> {

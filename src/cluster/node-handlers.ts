@@ -58,6 +58,8 @@ export function nodeHandlers(node: Answering, parts: HandlerParts): Partial<Node
     fill: (shard) => leased(shard)?.fill(),
     takeUnserved: () => ({ ...node.unserved.take(), latencies: slowLog.latencies.take() }),
     peerLagsMs: () => [...node.shards.keys()].map((shard) => leased(shard)?.region?.peerLagsMs() ?? {}),
+    runningOperations: () => slowLog.running.list(),
+    cancelOperation: (id) => slowLog.running.cancel(id),
     slowOperations: () => slowLog.list(),
     costs: (mode) => slowLog.costs?.take(mode),
     horizons: (shard) => {

@@ -12,7 +12,13 @@ import type {
 } from '../api/management/index.ts';
 import type { ApiName, NodeOutcome } from '../api/protocol/index.ts';
 import type { ShardCall, ShardOutcome } from '../engine/index.ts';
-import type { LedgerMode, ListenerCounts, RecordedCosts, SlowOperation } from '../monitor/index.ts';
+import type {
+  LedgerMode,
+  ListenerCounts,
+  RecordedCosts,
+  RunningOperation,
+  SlowOperation,
+} from '../monitor/index.ts';
 import type { StandbyProgress } from '../region/index.ts';
 import {
   answerCalls,
@@ -51,6 +57,8 @@ export interface NodeCalls {
   /** For each shard that the node leads. Since cluster version 3. */
   peerLagsMs(): Record<string, number>[];
   slowOperations(): SlowOperation[];
+  runningOperations(): RunningOperation[];
+  cancelOperation(id: string): boolean;
   /** Undefined without `--report`. */
   costs(mode: LedgerMode): RecordedCosts | undefined;
   backup(call: { readonly shard: number; readonly request: BackupRequest }): Buffer | undefined;

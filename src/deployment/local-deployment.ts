@@ -14,7 +14,13 @@ import {
   type WriteCount,
 } from '../api/management/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import type { LedgerMode, ListenerCounts, RecordedCosts, SlowOperation } from '../monitor/index.ts';
+import type {
+  LedgerMode,
+  ListenerCounts,
+  RecordedCosts,
+  RunningOperation,
+  SlowOperation,
+} from '../monitor/index.ts';
 import {
   type AdmissionOptions,
   awaitAdmission,
@@ -241,6 +247,14 @@ export class LocalDeployment implements Deployment {
 
   async metrics(region: string): Promise<RegionMetrics | undefined> {
     return this.#member(region).metrics();
+  }
+
+  async runningOperations(region: string): Promise<readonly RunningOperation[]> {
+    return this.#member(region).slowLog.running.list();
+  }
+
+  async cancelOperation(region: string, id: string): Promise<boolean> {
+    return this.#member(region).slowLog.running.cancel(id);
   }
 
   async slowOperations(region: string): Promise<readonly SlowOperation[]> {

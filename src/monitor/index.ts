@@ -64,6 +64,7 @@ export type { Lifetime } from './lifetimes.ts';
 export { type Monitor, type MonitorOptions, openMonitor } from './monitor.ts';
 export { type OperationReport, SHAPE_LENGTH_MAX } from './operation-report.ts';
 export type { LatencyKind, ListenerCounts } from './request-latencies.ts';
+export { CANCELLED_MESSAGE, type RunningFacts, type RunningOperation } from './running-operations.ts';
 export { namesOf } from './sampler.ts';
 export { containerUsages, slaReport } from './sla-report.ts';
 export {

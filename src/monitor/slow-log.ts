@@ -3,6 +3,7 @@ import type { Runtime } from '../runtime/index.ts';
 import { CostLedger } from './costs/cost-ledger.ts';
 import { cut, NAME_LENGTH_MAX, type OperationReport, SHAPE_LENGTH_MAX } from './operation-report.ts';
 import { RequestLatencies } from './request-latencies.ts';
+import { RunningOperations } from './running-operations.ts';
 import { activeTelemetry } from './telemetry/active-telemetry.ts';
 import type { RequestFacts, TraceCarrier } from './telemetry/telemetry.ts';
 
@@ -21,17 +22,22 @@ export function slowThresholdMs(settings: Settings | undefined): number {
   return settings?.slowMs ?? SLOW_MS_DEFAULT;
 }
 
-/** The latencies, costs and latest slow operations of the APIs that one process serves for a region. */
+/** The latencies, costs, running and slow operations of the APIs that one process serves for a region. */
 export class SlowLog {
   readonly #runtime: Pick<Runtime, 'nowMs'>;
   readonly thresholdMs: number;
+  readonly running: RunningOperations;
   readonly latencies: RequestLatencies;
   /** Absent without `--report`. */
   readonly costs: CostLedger | undefined;
   readonly #operations: SlowOperation[] = [];
   readonly #trace = activeTelemetry()?.trace;
 
-  constructor(runtime: Pick<Runtime, 'nowMs' | 'busyMs'>, settings: Settings | undefined) {
+  constructor(
+    runtime: Pick<Runtime, 'nowMs' | 'busyMs' | 'monotonicMs' | 'uuid'>,
+    settings: Settings | undefined,
+  ) {
+    this.running = new RunningOperations(runtime);
     this.latencies = new RequestLatencies(runtime);
     this.costs = settings?.report === true ? new CostLedger() : undefined;
     this.#runtime = runtime;

@@ -101,6 +101,8 @@ export interface Request {
   spared: number;
   /** The partitions that the statement names, once it has been bound. */
   partitions?: readonly PartitionName[] | undefined;
+  /** An operator has cancelled it. A read ends at its next batch of rows. */
+  isCancelled?: boolean;
   /** When the request arrived, by the monotonic clock. */
   readonly arrivedMs: number;
   /** How long it had waited in its socket by then. */

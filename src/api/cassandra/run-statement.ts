@@ -15,7 +15,7 @@ import { CqlError, refuse } from './errors.ts';
 import { STATIC_ID } from './rows/keys.ts';
 import { liveItem, parseItem } from './rows/row.ts';
 import type { Table } from './schema/table.ts';
-import { noteIfSlow } from './slow-report.ts';
+import { listAsRunning, noteIfSlow } from './slow-report.ts';
 import { subjectOf } from './statement-subject.ts';
 import { RowTransfer } from './transfer/row-transfer.ts';
 import type { CqlType } from './types/cql-type.ts';
@@ -84,7 +84,8 @@ export async function runStatement(node: CqlNode, statement: Statement): Promise
       { pageSize: PAGE_SIZE, pagingState, avoidsEmptyPage: true, needsValues: true },
       [],
     );
-    const result = await plan.run(request).catch((error: unknown) => {
+    const running = plan.run(request).finally(listAsRunning(request, [plan]));
+    const result = await running.catch((error: unknown) => {
       noteIfSlow(request, [plan], undefined, error);
       throw error;
     });

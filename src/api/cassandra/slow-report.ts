@@ -56,6 +56,25 @@ export function noteIfSlow(
   if (slowLog.wants(durationMs)) slowLog.report(durationMs, describe, request.trace);
 }
 
+/** Lists a request on a user's table in `GET /running`, until the caller calls the result. */
+export function listAsRunning(request: Request, plans: readonly Plan[]): (() => void) | undefined {
+  const { table, source } = plans[0] ?? {};
+  if (table === undefined || source === undefined || table.keyspace.isSystem) return undefined;
+  const cancel = () => {
+    request.isCancelled = true;
+  };
+  return request.node.context.slowLog?.running.begin({
+    startedMs: request.arrivedMs,
+    describe: () => ({
+      api: 'cassandra',
+      ...table.path,
+      operation: plans.length > 1 ? 'batch' : source.kind,
+      shape: listShape(new Set(plans), shapeOfPlan),
+    }),
+    cancel: source.kind === 'select' ? cancel : undefined,
+  });
+}
+
 /** Whether the condition of a lightweight transaction has failed. */
 function isUnapplied(result: Result | undefined): boolean {
   return result?.kind === 'rows' && result.columns[0]?.name === '[applied]' && result.rows[0]?.[0] === false;

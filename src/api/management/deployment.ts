@@ -2,7 +2,13 @@ import type { Directory, RegionRole, ReplicatedEntries, ShownRole } from '../../
 import type { HistogramSnapshot } from '../../base/index.ts';
 import type { ClockSkew, Origin } from '../../causality/index.ts';
 import type { OperationCounts, RegionUsage } from '../../engine/index.ts';
-import type { LedgerMode, ListenerCounts, RecordedCosts, SlowOperation } from '../../monitor/index.ts';
+import type {
+  LedgerMode,
+  ListenerCounts,
+  RecordedCosts,
+  RunningOperation,
+  SlowOperation,
+} from '../../monitor/index.ts';
 import type { LinkFault } from '../../replication/index.ts';
 import type { RequestFault } from '../protocol/index.ts';
 import type { ItemLoad, LoadOutcome } from './restore-protocol.ts';
@@ -49,6 +55,10 @@ export interface Deployment {
   takeUnserved(region: string): Promise<ListenerCounts[]>;
   /** The slow operations that the region's processes list; nothing from one that does not answer. */
   slowOperations(region: string): Promise<readonly SlowOperation[]>;
+  /** The requests under way in the region's processes that answer. */
+  runningOperations(region: string): Promise<readonly RunningOperation[]>;
+  /** False unless one of those processes has cancelled the request. */
+  cancelOperation(region: string, id: string): Promise<boolean>;
   /** The ledger of each of the region's processes; undefined for one that has none or does not answer. */
   costs(region: string, mode: LedgerMode): Promise<readonly (RecordedCosts | undefined)[]>;
   /** Describes the disk corruption that keeps a region down, if any. */

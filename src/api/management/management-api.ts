@@ -34,16 +34,7 @@ import type { Deployment, RegionStatus } from './deployment.ts';
 import { parseFault, parseRegion } from './fault-body.ts';
 import { changeHome, homeRows } from './home-routes.ts';
 import { metricsText, readMetrics } from './metrics-text.ts';
-import {
-  deleteAlert,
-  listAlerts,
-  listEvents,
-  listSlow,
-  type MonitorCall,
-  putAlert,
-  showAlert,
-  showSlas,
-} from './monitor-routes.ts';
+import { MONITOR_ROUTES, type MonitorCall } from './monitor-routes.ts';
 import { awaitPropagation } from './propagation.ts';
 import { differences } from './quiescence.ts';
 import { containerNamed, mergeRanges, moveRange, splitRange } from './range-routes.ts';
@@ -124,17 +115,11 @@ export const ROUTES: readonly Route[] = [
   { method: 'GET', pattern: /^\/backups$/, isFault: false, run: async (all) => json(200, backupsBody(all)) },
   { method: 'POST', pattern: /^\/restores$/, isFault: false, run: restore },
   { method: 'GET', pattern: /^\/metrics$/, isFault: false, run: metrics },
-  monitored('GET', /^\/slas$/, showSlas),
-  monitored('GET', /^\/slow$/, listSlow),
+  ...MONITOR_ROUTES.map((route) => monitored(...route)),
   monitored('GET', /^\/report$/, showReport),
   monitored('DELETE', /^\/report$/, resetReport),
   monitored('POST', /^\/report\/pause$/, switchReport('pause')),
   monitored('POST', /^\/report\/resume$/, switchReport('resume')),
-  monitored('GET', /^\/events$/, listEvents),
-  monitored('GET', /^\/alerts$/, listAlerts),
-  monitored('GET', /^\/alerts\/([^/]+)$/, showAlert),
-  monitored('PUT', /^\/alerts\/([^/]+)$/, putAlert),
-  monitored('DELETE', /^\/alerts\/([^/]+)$/, deleteAlert),
   { method: 'GET', pattern: /^\/replication$/, isFault: false, run: replication },
   { method: 'GET', pattern: /^\/faults$/, isFault: true, run: listFaults },
   { method: 'POST', pattern: /^\/faults$/, isFault: true, run: addFault },

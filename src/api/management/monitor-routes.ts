@@ -1,4 +1,4 @@
-/** `/slas`, `/slow`, `/events` and `/alerts`. */
+/** `/slas`, `/slow`, `/running`, `/events` and `/alerts`. */
 
 import type { Json } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -19,7 +19,7 @@ export interface MonitorCall {
   readonly monitor: Monitor;
   readonly deployment: Deployment;
   readonly query: URLSearchParams;
-  /** The rule's name in the path. */
+  /** The rule's name, or the operation's id, in the path. */
   readonly name: string;
   readonly body: Json | undefined;
 }
@@ -27,7 +27,23 @@ export interface MonitorCall {
 const MINUTES_DEFAULT = 30;
 const MINUTES_MAX = RETENTION_MS / MINUTE_MS;
 
-export async function showSlas({ monitor, query }: MonitorCall): Promise<object> {
+export const MONITOR_ROUTES: readonly (readonly [
+  method: string,
+  RegExp,
+  (call: MonitorCall) => Promise<object>,
+])[] = [
+  ['GET', /^\/slas$/, showSlas],
+  ['GET', /^\/slow$/, listSlow],
+  ['GET', /^\/running$/, listRunning],
+  ['DELETE', /^\/running\/([^/]+)$/, cancelRunning],
+  ['GET', /^\/events$/, listEvents],
+  ['GET', /^\/alerts$/, listAlerts],
+  ['GET', /^\/alerts\/([^/]+)$/, showAlert],
+  ['PUT', /^\/alerts\/([^/]+)$/, putAlert],
+  ['DELETE', /^\/alerts\/([^/]+)$/, deleteAlert],
+];
+
+async function showSlas({ monitor, query }: MonitorCall): Promise<object> {
   const minutes = Number(query.get('minutes') ?? MINUTES_DEFAULT);
   if (!(minutes >= 1 && minutes <= MINUTES_MAX))
     throw new DatabaseError('BadRequest', `minutes must be a number from 1 to ${MINUTES_MAX}`);
@@ -36,7 +52,7 @@ export async function showSlas({ monitor, query }: MonitorCall): Promise<object>
   return { ...report, load: loadReport(monitor, query, minutes * MINUTE_MS, report.stepSeconds * 1000) };
 }
 
-export async function listSlow({ deployment, monitor, query }: MonitorCall): Promise<object> {
+async function listSlow({ deployment, monitor, query }: MonitorCall): Promise<object> {
   const limit = Number(query.get('limit') ?? SLOW_OPERATIONS_MAX);
   if (!Number.isInteger(limit) || limit < 1 || limit > SLOW_OPERATIONS_MAX)
     throw new DatabaseError('BadRequest', `limit must be an integer from 1 to ${SLOW_OPERATIONS_MAX}`);
@@ -47,31 +63,46 @@ export async function listSlow({ deployment, monitor, query }: MonitorCall): Pro
   return { thresholdMs: monitor.slowThresholdMs, operations: operations.slice(0, limit) };
 }
 
-export async function listEvents({ monitor }: MonitorCall): Promise<object> {
+async function listRunning({ deployment }: MonitorCall): Promise<object> {
+  const lists = deployment.regions.map(async (region) =>
+    (await deployment.runningOperations(region)).map((operation) => ({ region, ...operation })),
+  );
+  return { operations: (await Promise.all(lists)).flat().sort((a, b) => b.durationMs - a.durationMs) };
+}
+
+async function cancelRunning({ deployment, name: id }: MonitorCall): Promise<object> {
+  const outcomes = await Promise.all(
+    deployment.regions.map((region) => deployment.cancelOperation(region, id)),
+  );
+  if (outcomes.includes(true)) return { cancelled: id };
+  throw new DatabaseError('NotFound', 'The operation has ended, or cannot be cancelled.');
+}
+
+async function listEvents({ monitor }: MonitorCall): Promise<object> {
   return { events: monitor.events };
 }
 
-export async function listAlerts({ monitor }: MonitorCall): Promise<object> {
+async function listAlerts({ monitor }: MonitorCall): Promise<object> {
   await monitor.refresh();
   await monitor.alerts.evaluate();
   const { rules, events } = monitor.alerts;
   return { metrics: METRIC_NAMES.map((name) => ({ name, ...METRICS[name] })), rules, events };
 }
 
-export async function showAlert({ monitor, name }: MonitorCall): Promise<object> {
+async function showAlert({ monitor, name }: MonitorCall): Promise<object> {
   const rule = monitor.alerts.rules.find((one) => one.name === name);
   if (rule === undefined) throw noSuchRule(name);
   return rule;
 }
 
-export async function putAlert(call: MonitorCall): Promise<object> {
+async function putAlert(call: MonitorCall): Promise<object> {
   const rule = parseAlertRule(call.name, call.body);
   await call.monitor.refresh();
   await call.monitor.alerts.put(rule);
   return showAlert(call);
 }
 
-export async function deleteAlert({ monitor, name }: MonitorCall): Promise<object> {
+async function deleteAlert({ monitor, name }: MonitorCall): Promise<object> {
   if (!(await monitor.alerts.delete(name))) throw noSuchRule(name);
   return {};
 }

@@ -1,4 +1,5 @@
 /** Statements in Extended JSON: a filter, a pipeline or a command document. */
+
 import type { Throughput } from '../../resource/index.ts';
 import {
   forwardStatement,
@@ -24,6 +25,7 @@ import {
 import { writtenPath } from './catalog/written-path.ts';
 import type { Client } from './client.ts';
 import { execute, isCommandName } from './commands/dispatch.ts';
+import { listAsRunning } from './commands/operations.ts';
 import { noteIfSlow } from './commands/slow-report.ts';
 import { Fields } from './fields.ts';
 import { decoded, runCommand } from './nodes/relay.ts';
@@ -118,12 +120,14 @@ async function executeOnItsNode(operation: Operation): Promise<Doc> {
 }
 
 async function executeNoted(operation: Operation): Promise<Doc> {
+  const unlist = listAsRunning(operation);
   let reply: Doc | undefined;
   try {
     reply = await execute(operation);
     await operation.services.nodes.spreadCatalog();
     return reply;
   } finally {
+    unlist?.();
     noteIfSlow(operation, reply);
   }
 }

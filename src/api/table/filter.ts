@@ -1,4 +1,5 @@
 /** `$filter` conditions and their evaluation. */
+import { SHAPE_LENGTH_MAX } from '../../monitor/index.ts';
 import { decodeInt64, EDM, type EdmValue } from './edm.ts';
 
 export type Operator = 'eq' | 'ne' | 'gt' | 'ge' | 'lt' | 'le';
@@ -81,4 +82,14 @@ function holds(actual: EdmValue | undefined, { operator, value }: Comparison): b
     case 'le':
       return left <= right;
   }
+}
+
+/** The condition with `?` in place of its values. */
+export function conditionShape(condition: Condition): string {
+  if (condition.kind === 'compare') return `${condition.name} ${condition.operator} ?`;
+  if (condition.kind === 'not') return `not (${conditionShape(condition.term)})`;
+  const shapes = condition.terms.map((term) =>
+    'terms' in term ? `(${conditionShape(term) || '?'})` : conditionShape(term),
+  );
+  return shapes.join(` ${condition.kind} `).slice(0, SHAPE_LENGTH_MAX + 1);
 }

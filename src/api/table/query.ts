@@ -2,12 +2,13 @@
 
 import { WorkBudget } from '../../base/index.ts';
 import type { Engine, IdRange, ScanRequest } from '../../engine/index.ts';
+import type { RunningFacts } from '../../monitor/index.ts';
 import type { Bound, Filter } from '../../resource/index.ts';
 import { CooperativeScheduler } from '../../runtime/index.ts';
 import { type ApiContext, scanPages } from '../protocol/index.ts';
 import { Entity, type EntityKey, idOf, propertyExtractor } from './entity.ts';
 import { TableError } from './errors.ts';
-import { type Condition, comparisonsIn, matches, namesIn } from './filter.ts';
+import { type Condition, comparisonsIn, conditionShape, matches, namesIn } from './filter.ts';
 import { indexFilter } from './index-filter.ts';
 import { pathOf } from './tables.ts';
 
@@ -40,7 +41,21 @@ const SCAN_SIZE_MAX = 1001;
 const WORK = { comparison: 64, byte: 4 };
 const KEY_ORDER = [{ path: ['$pk'] }, { path: ['id'] }];
 
-export async function queryPage<Row extends Sized>(
+export function queryPage<Row extends Sized>(
+  context: Pick<ApiContext, 'engine' | 'runtime' | 'slowLog'>,
+  query: Query<Row>,
+): Promise<Page<Row>> {
+  const describe = (): RunningFacts => ({
+    api: 'table',
+    ...pathOf(query.table),
+    operation: 'query',
+    shape: conditionShape(query.condition),
+  });
+  const page = readPage(context, query);
+  return context.slowLog?.running.page(context.runtime.monotonicMs(), describe, page) ?? page;
+}
+
+async function readPage<Row extends Sized>(
   { engine, runtime }: Pick<ApiContext, 'engine' | 'runtime'>,
   query: Query<Row>,
 ): Promise<Page<Row>> {

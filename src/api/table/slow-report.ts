@@ -1,8 +1,8 @@
 /** Reports a slow request on entities. */
-import { keepsMost, type OperationReport, SHAPE_LENGTH_MAX, scanByReads } from '../../monitor/index.ts';
+import { keepsMost, type OperationReport, scanByReads } from '../../monitor/index.ts';
 import { type ApiContext, outcomeOfStatus, policyAdditions, TABLE_LAYOUT } from '../protocol/index.ts';
 import type { Meter } from './exchange.ts';
-import type { Condition } from './filter.ts';
+import { conditionShape } from './filter.ts';
 import { indexFilter } from './index-filter.ts';
 import type { TableRequest } from './request.ts';
 import { fixedPartitionOf } from './request-subject.ts';
@@ -74,13 +74,4 @@ function reportOf(
     errorCode: meter.failedStatus,
     suggestedIndexes,
   };
-}
-
-function conditionShape(condition: Condition): string {
-  if (condition.kind === 'compare') return `${condition.name} ${condition.operator} ?`;
-  if (condition.kind === 'not') return `not (${conditionShape(condition.term)})`;
-  const shapes = condition.terms.map((term) =>
-    'terms' in term ? `(${conditionShape(term) || '?'})` : conditionShape(term),
-  );
-  return shapes.join(` ${condition.kind} `).slice(0, SHAPE_LENGTH_MAX + 1);
 }

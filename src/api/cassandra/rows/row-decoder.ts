@@ -1,5 +1,7 @@
 /** Decodes the stored items of one read of a table, each only as far as the read needs. */
+
 import type { FieldExtractor } from '../../../base/index.ts';
+import { CANCELLED_MESSAGE } from '../../../monitor/index.ts';
 import { type CellTime, hasDeadCells, metadataOf, NEVER_DELETED } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
@@ -58,6 +60,7 @@ export class RowDecoder {
   /** Returns a function that decodes these bodies, if possible only the columns of the `Screen`. */
   loaderOf(bodies: readonly Buffer[]): Load {
     if (this.#request.session.isClosed) refuse('The connection has closed');
+    if (this.#request.isCancelled) refuse(CANCELLED_MESSAGE);
     const { screen } = this.#options;
     if (screen === undefined) return (body, sibling) => this.decode(body, sibling);
     this.#fields ??= columnExtractor(this.#table, screen.columns);

@@ -6,7 +6,7 @@ import type { CqlNode } from '../cql-node.ts';
 import { CqlError, refuse } from '../errors.ts';
 import { type Plan, runBatch } from '../plan/plan.ts';
 import type { Request, Result, Session } from '../request.ts';
-import { noteIfSlow } from '../slow-report.ts';
+import { listAsRunning, noteIfSlow } from '../slow-report.ts';
 import type { BoundStatement } from '../statement-subject.ts';
 import type { Reader, Writer } from '../types/bytes.ts';
 import { bindValues, readParameters, readStatement, violation } from './requests.ts';
@@ -166,12 +166,15 @@ export function responseOf(
   running: Promise<Result>,
 ): Promise<Response> {
   const plans = statements.map(({ plan }) => plan);
+  const unlist = listAsRunning(request, plans);
   return running.then(
     (result): Response => {
+      unlist?.();
       noteIfSlow(request, plans, result);
       return { opcode: OPCODES.result, charge: request.charge, write: (out) => write(out, result) };
     },
     (error: unknown) => {
+      unlist?.();
       noteIfSlow(request, plans, undefined, error);
       if (!request.steps.hasEffect || error instanceof CqlError || error instanceof DatabaseError)
         throw error;

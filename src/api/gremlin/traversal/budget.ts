@@ -82,7 +82,8 @@ export class Budget {
   }
 
   #checkDeadline(): undefined {
-    if (this.isCancelled || this.elapsedMs >= this.timeoutMs)
+    if (this.isCancelled) fail('timeout', 'The traversal was cancelled.');
+    if (this.elapsedMs >= this.timeoutMs)
       fail('timeout', `The traversal did not end within ${this.timeoutMs} ms.`);
   }
 

@@ -99,6 +99,7 @@ export class Execution {
   readonly #queuedMs: number;
   /** The request units of earlier attempts. */
   #earlierCharge = 0;
+  #unlist: (() => void) | undefined;
   #running: LongRequest | undefined;
 
   constructor(context: ApiContext, { pool, scans, locks, hops }: Shared) {
@@ -155,6 +156,7 @@ export class Execution {
   /** Pays for the finished request's computation, and reports its latency. */
   finish(failed: boolean, error?: unknown): void {
     const { slowLog, engine } = this.#context;
+    this.#unlist?.();
     this.#running?.end();
     const durationMs = this.budget.elapsedMs;
     const path = this.#graphs[0]?.path;
@@ -171,7 +173,7 @@ export class Execution {
       api: 'gremlin',
       ...path,
       operation: 'traversal',
-      shape: this.#statements.map((statement) => traversalShape(statement)).join('; '),
+      shape: this.#shape,
       charge,
       itemsRead,
       itemsReturned: this.returned,
@@ -206,6 +208,10 @@ export class Execution {
         this.isReplyLost = true;
       },
     });
+  }
+
+  get #shape(): string {
+    return this.#statements.map((statement) => traversalShape(statement)).join('; ');
   }
 
   get #hasWritten(): boolean {
@@ -252,6 +258,13 @@ export class Execution {
     if (script === undefined && references.length > 0) await this.#attach(references, this.#open(grant));
     const compiled = statements.map((statement) => this.#compile(statement.calls, grant, script));
     this.#statements = statements;
+    this.#unlist ??= context.slowLog?.running.begin({
+      startedMs: context.runtime.monotonicMs() - this.budget.elapsedMs,
+      describe: () => ({ api: 'gremlin', ...path, operation: 'traversal', shape: this.#shape }),
+      cancel: () => {
+        this.budget.isCancelled = true;
+      },
+    });
     for (const { flow } of compiled.slice(0, -1)) await drain(flow);
     const last = compiled.at(-1) as Results;
     return this.writes ? { ...last, flow: await started(last.flow) } : last;

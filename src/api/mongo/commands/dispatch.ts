@@ -39,7 +39,7 @@ import { CUSTOM_ACTIONS, EXTENSION_COMMANDS } from './extensions.ts';
 import { HANDSHAKE_COMMANDS, primaryRegion } from './handshake.ts';
 import { INDEX_COMMANDS } from './indexes.ts';
 import { MAINTENANCE_COMMANDS } from './maintenance.ts';
-import { OPERATION_COMMANDS } from './operations.ts';
+import { listAsRunning, OPERATION_COMMANDS } from './operations.ts';
 import { PARAMETER_COMMANDS } from './parameters.ts';
 import { whileParked } from './parked-wait.ts';
 import { RANGE_COMMANDS } from './ranges.ts';
@@ -112,6 +112,7 @@ export async function dispatch(
 ): Promise<Doc> {
   let running: Operation | undefined;
   let opid = 0;
+  let unlist: (() => void) | undefined;
   try {
     const operation = new Operation(services, client, body);
     const { name, startedMs } = operation;
@@ -128,6 +129,7 @@ export async function dispatch(
     // may see.
     if (access === 'open') services.activity.counters.command++;
     else opid = services.activity.begin(operation, access === 'write');
+    if (opid !== 0) unlist = listAsRunning(operation);
     if (opid !== 0 || (body.has('lsid') && isSignedIn(services, client)))
       services.activity.sessions.note(body.get('lsid'), startedMs);
     const reply = await execute(operation);
@@ -154,6 +156,7 @@ export async function dispatch(
     if (running !== undefined && opid !== 0) noteInProfile(running, reply);
     return reply;
   } finally {
+    unlist?.();
     services.activity.end(opid);
   }
 }

@@ -118,6 +118,26 @@ async function currentOp(operation: Operation): Promise<Doc> {
   return doc({ inprog: await operation.evaluator.filter(matcher.test, listed) });
 }
 
+function interrupt({ interruption, continued }: Operation): void {
+  interruption.request();
+  continued?.interruption.request();
+}
+
+/** Lists the command in `GET /running`, until the caller calls the result. */
+export function listAsRunning(operation: Operation): (() => void) | undefined {
+  return operation.services.slowLog?.running.begin({
+    startedMs: operation.arrivedMs,
+    describe: () => ({
+      api: 'mongo',
+      database: operation.database,
+      container: collectionOf(operation) ?? '',
+      operation: operation.name,
+      shape: commandShape((operation.continued ?? operation).body),
+    }),
+    cancel: () => interrupt(operation),
+  });
+}
+
 function killOp(operation: Operation): Doc {
   requireAdmin(operation);
   if (Math.abs(toNumber(operation.value('op'))) > 2 ** 31)
@@ -125,8 +145,7 @@ function killOp(operation: Operation): Doc {
   const opid = operation.count('op');
   if (opid === undefined) throw new MongoError('NoSuchKey', 'Missing expected field "op"');
   const target = operation.services.activity.running.get(opid)?.operation;
-  target?.interruption.request();
-  target?.continued?.interruption.request();
+  if (target !== undefined) interrupt(target);
   return doc({ info: 'attempting to kill op' });
 }
 

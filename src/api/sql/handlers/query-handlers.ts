@@ -21,6 +21,7 @@ import { headerJson } from '../http/header-text.ts';
 import { longQuerySpecOf, querySpecOf } from '../http/query-request.ts';
 import { containerPath, feedScope, headerOf, isSet, type Mutable } from '../http/request-headers.ts';
 import { commonHeaders, feedResponse } from '../http/response.ts';
+import { listedAsRunning } from '../http/slow-report.ts';
 import { queryPage } from './empty-pages.ts';
 import { javaScriptPage, withLastRow } from './merged-order.ts';
 import { pythonPage } from './python-pages.ts';
@@ -100,7 +101,7 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
   else if (wantsIndexes || wantsFirstForm) query.metrics = 'indexes';
   else if (wantsMetrics) query.metrics = 'times';
   if (!isSet(request, 'x-ms-documentdb-query-enablecrosspartition')) query.staysInOneKey = true;
-  const page = pageFor(exchange, query);
+  const page = listedAsRunning(exchange, spec, pageFor(exchange, query));
   return (wantsPlan ? page.catch((error) => withIndexAdvice(exchange, query, error)) : page).then(
     (answer) => {
       const { metrics } = answer;

@@ -2,7 +2,7 @@
 
 import { WeightedCache } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import type { LatencyKind, OperationReport } from '../../../monitor/index.ts';
+import type { LatencyKind, OperationReport, RunningFacts } from '../../../monitor/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { type QuerySpec, queryShape } from '../../../sql/index.ts';
 import { outcomeOfStatus, policyAdditions, withShortLists } from '../../protocol/index.ts';
@@ -48,6 +48,17 @@ export function noteIfSlow(exchange: Exchange, response: HttpResponse): HttpResp
     slowLog.trace(durationMs, () => ({ ...describe(), shape: '' }), headers);
   } else slowLog.report(durationMs, (isSlow) => reportOf(exchange, operation, response, isSlow), headers);
   return response;
+}
+
+/** Lists a query in `GET /running` while it reads this page. */
+export function listedAsRunning<T>(exchange: Exchange, spec: QuerySpec, page: Promise<T>): Promise<T> {
+  const describe = (): RunningFacts => ({
+    api: 'sql',
+    ...placeOf(exchange),
+    operation: 'query',
+    shape: shapeOf(spec),
+  });
+  return exchange.service.slowLog?.running.page(exchange.startedMs, describe, page) ?? page;
 }
 
 function noteCosts(exchange: Exchange, operation: string, response: HttpResponse): void {
