@@ -24,9 +24,15 @@ const { output } = await build({
   tsconfig: 'console/tsconfig.json',
   write: false,
   // The upload shares the file readers of `orrery import`. They use only the parts of `src/base` that need no Node.js.
-  external: /^node:/,
+  // The XML parser does without `stream` where that is missing.
+  external: /^(node:|stream$)/,
   treeshake: { moduleSideEffects: (id) => !/^node:|src[\\/]base[\\/]/.test(id) },
-  resolve: { alias: { 'csv-parse/sync': 'csv-parse/browser/esm/sync' } },
+  resolve: {
+    alias: {
+      'csv-parse/sync': 'csv-parse/browser/esm/sync',
+      'csv-stringify/sync': 'csv-stringify/browser/esm/sync',
+    },
+  },
   output: { minify: true, entryFileNames: 'main-[hash].js', chunkFileNames: 'part-[hash].js' },
 });
 rmSync(FOLDER, { recursive: true, force: true });

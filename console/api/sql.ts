@@ -2,10 +2,11 @@
 // Browsers offer Web Crypto only over HTTPS or on localhost.
 import { hmac } from '@noble/hashes/hmac';
 import { sha256 } from '@noble/hashes/sha2';
+import type { CqlColumn } from '../../src/cli/files/cql-csv.ts';
 import { askForSignIn, hasStatus, type Reply, send, serverDate } from './http.ts';
 import type { Item } from './json.ts';
 import { listKeys } from './provider.ts';
-import type { Api, ContainerName, Topology } from './types.ts';
+import type { Api, Container, ContainerName, Topology } from './types.ts';
 
 export type Path = readonly string[];
 export type HeaderMap = Record<string, string>;
@@ -119,15 +120,22 @@ export async function runStatement(
     .body;
 }
 
-/** Describes a container, or writes rows to it, as `orrery import` does. Not for NoSQL. */
+/** A step of `orrery import` or `export`. Not for NoSQL. */
 export async function transfer<Row>(
   region: string,
-  { api, database, container }: ContainerName & { api: Api },
-  items: 'describe' | 'write',
-  rows?: string[],
-): Promise<Row[]> {
-  return (await sql<Page<Row>>(region, 'POST', ['_statements', api], { database, container, items, rows }))
-    .body.rows;
+  { api, database, container }: Container,
+  items: 'describe' | 'read' | 'write',
+  fields?: object,
+): Promise<Page<Row>> {
+  return (
+    await sql<Page<Row>>(region, 'POST', ['_statements', api], { database, container, items, ...fields })
+  ).body;
+}
+
+type Description = { keyFields: string[]; columns?: CqlColumn[] };
+
+export async function describeContainer(region: string, container: Container): Promise<Description> {
+  return (await transfer(region, container, 'describe')).rows[0] as Description;
 }
 
 /** Reads go to the chosen region. Writes go there too, if it accepts them. */

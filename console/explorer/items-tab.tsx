@@ -11,7 +11,6 @@ import { RegionComparison } from './region-comparison.tsx';
 import { askToUpload } from './upload.ts';
 
 const ELEMENTS = Object.entries({ vertices: 'Vertices', edges: 'Edges' });
-const DOWNLOAD_PAGE_SIZE = 1000;
 
 export function ItemsTab({ source, regions }: { source: ItemSource; regions: string[] }) {
   const { filter = '', id, key = '[]', view, region, sort, order } = useStore(route).params;
@@ -70,11 +69,11 @@ function Toolbar({ list }: { list: ItemList }) {
     input.value = '';
   };
   const download = () =>
-    askToDownload(
-      source.scope.container,
-      filter ? 'All items that match the filter.' : 'All items.',
-      (next) => source.list(filter, next, DOWNLOAD_PAGE_SIZE),
-    );
+    askToDownload(source.scope.container, filter ? 'All items that match the filter.' : 'All items.', {
+      kind: 'items',
+      source,
+      filter,
+    });
   return (
     <form class="row item-tools" onSubmit={applyFilter}>
       {source.scope.api === 'gremlin' && (
@@ -92,13 +91,7 @@ function Toolbar({ list }: { list: ItemList }) {
         placeholder={`An id, or ${source.exampleFilter}`}
       />
       <button type="submit">Filter</button>
-      <input
-        ref={picker}
-        type="file"
-        accept=".json,.jsonl,.ndjson,.csv,.tsv,.txt,.xlsx,.gz"
-        hidden
-        onChange={(event) => upload(event.currentTarget)}
-      />
+      <input ref={picker} type="file" hidden onChange={(event) => upload(event.currentTarget)} />
       <Button onClick={() => picker.current?.click()}>Upload</Button>
       <Button onClick={download}>Download</Button>
       <Button kind="primary" onClick={() => setParams({ view: 'new', id: undefined, key: undefined })}>

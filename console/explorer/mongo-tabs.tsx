@@ -1,9 +1,10 @@
 /** The indexes and the schema of a MongoDB collection. */
+import { BSON_TYPES } from '../../src/cli/files/preview.ts';
 import type { Scope } from '../api/items.ts';
 import { type Item, isItem, jsonOf } from '../api/json.ts';
 import { toExtendedJson } from '../api/mongo-syntax.ts';
 import { ask, askToDelete } from '../ui/dialog.tsx';
-import { formatCount, formatNumber } from '../ui/format.ts';
+import { formatBytes, formatCount, formatNumber } from '../ui/format.ts';
 import { Badge, Button, Card, Empty, Loaded, Table } from '../ui/parts.tsx';
 import { useLoad } from '../ui/state.ts';
 import { listIndexes, runCommand } from './mongo-documents.ts';
@@ -11,22 +12,6 @@ import { listIndexes, runCommand } from './mongo-documents.ts';
 const SAMPLE_SIZE = 1000;
 const PATHS_MAX = 500;
 const INDEX_KINDS = { plain: 'Regular', unique: 'Unique', sparse: 'Sparse', ttl: 'Time to live' };
-const TYPE_NAMES: Record<string, string> = {
-  $oid: 'objectId',
-  $date: 'date',
-  $numberLong: 'long',
-  $numberDouble: 'double',
-  $numberDecimal: 'decimal',
-  $binary: 'binData',
-  $regularExpression: 'regex',
-  $timestamp: 'timestamp',
-  $code: 'javascript',
-  $symbol: 'symbol',
-  $dbPointer: 'dbPointer',
-  $minKey: 'minKey',
-  $maxKey: 'maxKey',
-  $undefined: 'undefined',
-};
 
 function askToCreateIndex(scope: Scope): void {
   ask({
@@ -70,6 +55,18 @@ function optionsOf({ v, key, name, ns, ...options }: Item): string[] {
 
 export function IndexesTab({ scope }: { scope: Scope }) {
   const indexes = useLoad(() => listIndexes(scope), [scope.reader]);
+  const { container } = scope;
+  const run = async (command: object) => (await runCommand(scope.reader, scope, command)).rows;
+  const sizes = useLoad(() => run({ collStats: container }), [scope.reader]);
+  const uses = useLoad(
+    () => run({ aggregate: container, pipeline: [{ $indexStats: {} }], cursor: {} }),
+    [scope.reader],
+  );
+  const figuresOf = (name: string) => {
+    const bytes: number | undefined = Object(sizes.data?.[0]?.indexSizes)[name];
+    const count: number | undefined = Object(uses.data?.find((one) => one.name === name)?.accesses).ops;
+    return [bytes === undefined ? '–' : formatBytes(bytes), formatNumber(count)];
+  };
   const drop = (index: string) =>
     askToDelete(`the index ${index}`, 'Queries that used it will scan the collection.', () =>
       runCommand(scope.writer, scope, { dropIndexes: scope.container, index }),
@@ -84,6 +81,7 @@ export function IndexesTab({ scope }: { scope: Scope }) {
         </Badge>
       ))}
     </div>,
+    ...figuresOf(String(index.name)),
     index.name !== '_id_' && (
       <div key="action" class="row compact">
         <Button label={`Delete the index ${index.name}`} onClick={() => drop(String(index.name))}>
@@ -102,8 +100,14 @@ export function IndexesTab({ scope }: { scope: Scope }) {
       }
     >
       <Loaded from={indexes}>
-        {(rows) => <Table head={['Name', 'Fields', 'Options', 'Action']} rows={rows.map(rowOf)} />}
+        {(rows) => (
+          <Table head={['Name', 'Fields', 'Options', 'Size', 'Uses', 'Action']} rows={rows.map(rowOf)} />
+        )}
       </Loaded>
+      <p class="muted">
+        Sizes are estimates before compression. Uses are the commands in {scope.reader} since it started.{' '}
+        {(sizes.error ?? uses.error)?.message}
+      </p>
     </Card>
   );
 }
@@ -114,7 +118,7 @@ function typeOf(value: unknown): string {
   if (Array.isArray(value)) return 'array';
   if (!isItem(value)) return { number: 'int', boolean: 'bool' }[typeof value as string] ?? 'string';
   const [first = ''] = Object.keys(value);
-  return (first.startsWith('$') && TYPE_NAMES[first]) || 'object';
+  return BSON_TYPES.get(first) ?? 'object';
 }
 
 /** For each path, the documents that have it, by type. `[]` in a path stands for an array's elements. */

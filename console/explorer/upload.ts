@@ -7,6 +7,7 @@ import { ask } from '../ui/dialog.tsx';
 import { formatBytes, formatCount, formatNumber } from '../ui/format.ts';
 import { perform, type Report } from '../ui/tasks.tsx';
 import { firstFitting } from './item-source.ts';
+import { showAsGraph } from './open-source.ts';
 
 /** The whole file is held in the browser's memory. */
 export const FILE_BYTES_MAX = 200_000_000;
@@ -24,10 +25,10 @@ async function upsert(scope: Scope, texts: string[]): Promise<void> {
     return upsertItems(
       scope.writer,
       scope,
-      texts.map((text) => parseItem(text)),
+      texts.map((text) => parseItem(text, true)),
     );
   for (let [rows, attempt] = [texts, 1]; ; attempt++) {
-    const outcomes = await transfer<Outcome>(scope.writer, scope, 'write', rows);
+    const { rows: outcomes } = await transfer<Outcome>(scope.writer, scope, 'write', { rows });
     const first = outcomes.findIndex(({ statusCode }) => statusCode >= 300);
     const failure = outcomes[first];
     if (failure === undefined) return;
@@ -64,14 +65,18 @@ export function askToUpload(scope: Scope, file: File, onEnd: () => void): void {
   void perform(`Read ${file.name}`, async (report) => {
     if (file.size > FILE_BYTES_MAX)
       throw new Error(`Use "orrery import" for more than ${formatBytes(FILE_BYTES_MAX)}.`);
-    const { readItems } = await import('./read-items.ts');
-    const { texts, notes } = await readItems(scope, file, FILE_BYTES_MAX, report);
+    const { readItems } = await import('./read-items.tsx');
+    const { api, format, texts, notes, details } = await readItems(scope, file, FILE_BYTES_MAX, report);
     ask({
       title: `Upload ${file.name}?`,
-      text: `It has ${formatCount(texts.length, 'item')}. Items with the same key are replaced.`,
+      text: `Read as ${format}, it has ${formatCount(texts.length, 'item')}. Items with the same key are replaced.`,
       notes,
+      details,
       action: 'Upload',
-      run: (_values, progress) => upload(scope, texts, progress).finally(onEnd),
+      async run(_values, progress) {
+        await upload({ ...scope, api }, texts, progress).finally(onEnd);
+        if (api !== scope.api) showAsGraph(scope, true);
+      },
     });
   });
 }

@@ -21,10 +21,11 @@ interface Props {
 
 /** A read runs again from its start, on a cursor of its own. A statement that writes must not run twice. */
 function download(result: Result): void {
-  askToDownload(`${result.scope.container}-results`, 'The rows of all pages.', async (continuation) => {
+  const read = async (continuation?: string) => {
     if (!result.mayWrite) return fetchPage(result, continuation);
     return { charge: 0, rows: result.pages.flatMap(({ rows }) => rows) };
-  });
+  };
+  askToDownload(`${result.scope.container}-results`, 'The rows of all pages.', { kind: 'results', read });
 }
 
 /** Unlike the table and a download, the JSON of a NoSQL item has its system properties. */

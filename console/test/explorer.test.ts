@@ -426,7 +426,7 @@ test('results are opened and downloaded, with their text and their digits', asyn
   await see('{ "$numberLong": "-9007199254740993" }');
   await inspectWidths('result');
   expect(await download('csv')).toBe(
-    `\ufeff"_id","t","a","b","c"\r\n"'=1+1",1,"'007",'-9007199254740993,\r\n"q",1,"""x"",y",,"[1,2]"\r\n`,
+    `\ufeff_id,t,a,b,c\r\n"'=1+1",1,"007",-9007199254740993,\r\n"q",1,"""x"",y",,"[1,2]"\r\n`,
   );
   expect(JSON.parse(await download('json'))[0].b).toEqual({ $numberLong: '-9007199254740993' });
   await click('Edit the item');

@@ -1,4 +1,5 @@
 /** The modal dialog that confirms an action and collects its input. */
+import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { Button, type Option, Problem, Progress, Select } from './parts.tsx';
 import { refresh, Store, useStore } from './state.ts';
@@ -18,6 +19,8 @@ interface Question<Name extends string> {
   text?: string;
   /** What the user should know before confirming. */
   notes?: readonly string[];
+  /** Shown below the notes. */
+  details?: ComponentChildren;
   /** The label of the confirming button. */
   action: string;
   isDestructive?: boolean;
@@ -87,6 +90,7 @@ function Form({ question }: { question: Question<string> }) {
             Note: {note}
           </p>
         ))}
+        {question.details}
         {question
           .fields?.(values)
           .map(

@@ -127,8 +127,11 @@ export const COMMANDS: readonly Command[] = [
   },
   {
     name: 'import',
-    summary: 'Load items from JSON, JSON Lines or CSV.',
-    usage: [['orrery import DATABASE/CONTAINER FILE [flags]']],
+    summary: 'Load items from JSON, CSV, a workbook, a dump or a graph.',
+    usage: [
+      ['orrery import DATABASE/CONTAINER FILE [flags]'],
+      ['orrery import [DATABASE] FOLDER [flags]', 'Load a folder of mongodump.'],
+    ],
     example: 'orrery import shop/orders orders.csv --partition-key /customer',
     options: { ...IMPORT_OPTIONS, ...DATA_OPTIONS },
   },

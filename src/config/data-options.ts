@@ -44,8 +44,9 @@ export const IMPORT_OPTIONS = {
     placeholder: 'CQL',
     help: 'The columns of a Cassandra table that has to be created.',
   },
+  dryRun: { ...SWITCH, help: 'Show the format, columns, first items and warnings, and write nothing.' },
   keepExisting: { ...SWITCH, help: 'Do not replace existing items.' },
-  format: FORMAT,
+  format: { ...FORMAT, help: 'Detected unless given.' },
   encoding: { ...OPTIONAL, placeholder: 'NAME', help: 'Such as shift_jis; detected unless given.' },
   delimiter: { ...OPTIONAL, placeholder: 'CHARACTER|tab', help: 'CSV: detected unless given.' },
   headerLine: {
@@ -74,7 +75,11 @@ export const IMPORT_OPTIONS = {
     help: 'CSV: remove the apostrophe before a formula; --no-formula-guard keeps it.',
   },
   items: { ...OPTIONAL, placeholder: 'PROPERTY', help: 'JSON: the array that holds the items.' },
-  sheet: { ...OPTIONAL, placeholder: 'NAME', help: 'Workbook: the sheet; the first unless given.' },
+  sheet: {
+    ...OPTIONAL,
+    placeholder: 'NAME',
+    help: 'Workbook: the sheet; the first visible one unless given.',
+  },
 } as const satisfies OptionTable;
 
 export const EXPORT_OPTIONS = {
@@ -85,6 +90,7 @@ export const EXPORT_OPTIONS = {
     default: true,
     help: 'CSV: put an apostrophe before text that a spreadsheet would run; --no-formula-guard omits it.',
   },
+  markText: { ...SWITCH, help: 'CSV: put an apostrophe before text that spells a JSON array or object.' },
   api: { ...API, help: "The items' form; that of the container's own API unless given." },
 } as const satisfies OptionTable;
 

@@ -186,9 +186,12 @@ export class ElementTransfer implements ItemTransfer {
     let outcome = CREATED;
     const { charge } = await engine.items.modify(target, (current) => {
       outcome = current === undefined ? CREATED : keepsExisting ? KEPT : REPLACED;
-      if (outcome === KEPT) return { kind: 'keep' };
+      const old = current && parse(current.body);
+      if (old && !old._isEdge !== !item._isEdge)
+        outcome = { statusCode: 400, message: `A vertex and an edge cannot share the id '${item.id}'.` };
+      if (outcome.statusCode >= 400) return { kind: 'keep' };
       // A replaced vertex is the same vertex, and keeps its edges.
-      const birth = current && !item._isEdge ? parse(current.body)[BIRTH] : undefined;
+      const birth = item._isEdge ? undefined : old?.[BIRTH];
       const body = stringifyWithLongs(birth === undefined ? item : { ...item, [BIRTH]: birth });
       return { kind: 'put', body: Buffer.from(body) };
     });

@@ -28,6 +28,8 @@ export interface ItemTransfer {
   readonly charge: number;
   /** `keyFields` identify a row. Given to `create`, the result makes an equal, empty container. */
   describe(): JsonObject;
+  /** The `keyFields` and `columns` of the table that `create` would make from this schema. */
+  describeSchema?(schema: string): JsonObject;
   /** Leaves what exists as it is. */
   create(definition: JsonObject, throughput: Throughput | undefined): Promise<unknown>;
   /** One page of JSON texts that `write` takes back without loss. */
@@ -48,6 +50,8 @@ export async function runTransfer(
 ): Promise<StatementResult> {
   const { action, definition } = transfer;
   if (action === 'read') return { ...(await api.read(transfer.asCells)), charge: api.charge };
+  const schema = action === 'describe' ? textIn(definition, 'schema') : undefined;
+  if (schema !== undefined && api.describeSchema) return { rows: [api.describeSchema(schema)], charge: 0 };
   if (action === 'describe')
     return { rows: [{ ...api.describe(), throughput: offerOf(engine, statement) }], charge: 0 };
   if (statement.isReadOnly) throw new StatementWriteError(`A read-only request cannot ${action} items.`);

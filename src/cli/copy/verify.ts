@@ -13,9 +13,9 @@ import { parsePartitionKeyDefinition, SYSTEM_PROPERTIES } from '../../resource/i
 import { ApiContainer } from '../data/api-container.ts';
 import { readingAhead } from '../data/item-pages.ts';
 import { keyReader, keyText, partitionKeyOf } from '../data/partition-keys.ts';
-import { rowIdentity } from '../data/row-loader.ts';
 import { Refusal, type SqlClient } from '../data/sql-client.ts';
 import { rowsOfPage } from '../files/json-values.ts';
+import { rowIdentity } from '../files/key-warnings.ts';
 import { apiAt, checkPartitionKey, isSecondaryIndex, type Resource } from './definitions.ts';
 import { lifetimeOf } from './expiry.ts';
 import type { CopyReport } from './report.ts';

@@ -58,8 +58,9 @@ export class ApiContainer<Api extends OtherApi | 'nosql' = OtherApi> {
     );
   }
 
-  async describe(): Promise<Description> {
-    return (await this.#demand<Description>('describe')).rows[0] as Description;
+  /** With a `definition`, describes the Cassandra table that `create` would make. */
+  async describe(definition?: { schema: string }): Promise<Description> {
+    return (await this.#demand<Description>('describe', { definition })).rows[0] as Description;
   }
 
   /** Leaves what exists as it is. */
@@ -122,6 +123,7 @@ export async function findContainer(
   if ((wanted ?? 'gremlin') === (api ?? 'gremlin') || (isTable && wanted === 'table'))
     return { api: wanted, paths };
   throw new CommandError(
-    `${database}/${container} is a container of the ${api ? API_NAMES[api] : 'NoSQL'} API`,
+    `${database}/${container} is a container of the ${api ? API_NAMES[api] : 'NoSQL'} API; ` +
+      'choose another name, or delete it in the console',
   );
 }

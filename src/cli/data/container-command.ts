@@ -22,6 +22,8 @@ interface Definition<T extends OptionTable> {
   readonly usage: string;
   readonly options: T;
   readonly takesArgument: boolean;
+  /** Whether the argument names databases and containers itself. The user may then leave those out. */
+  readonly namesContainers?: (argument: string) => boolean;
   readonly run: (invocation: Invocation<T>) => Promise<number>;
 }
 
@@ -30,6 +32,7 @@ export function containerCommand<T extends OptionTable>({
   usage,
   options,
   takesArgument,
+  namesContainers,
   run,
 }: Definition<T>): (argv: readonly string[], terminal: Terminal) => Promise<number> {
   const table = { ...options, ...DATA_OPTIONS };
@@ -40,9 +43,12 @@ export function containerCommand<T extends OptionTable>({
       environment(),
     );
     const { json } = values;
-    const [place = '', argument = ''] = positionals;
-    const [, database = '', container = ''] = /^([^/]+)\/([^/]+)$/.exec(place) ?? [];
-    const isComplete = database !== '' && positionals.length === (takesArgument ? 2 : 1);
+    const isOptional = namesContainers?.(positionals.at(-1) ?? '') === true;
+    const words = isOptional && positionals.length === 1 ? ['', ...positionals] : positionals;
+    const [place = '', argument = ''] = words;
+    const [, database = '', container = ''] = /^([^/]+)(?:\/([^/]+))?$/.exec(place) ?? [];
+    const isPlaced = container !== '' || (isOptional && place === database);
+    const isComplete = isPlaced && words.length === (takesArgument ? 2 : 1);
     if (!isComplete || problems.length > 0) {
       refuse(terminal, json, isComplete ? problems : [...problems, `usage: ${usage}`]);
       return 2;

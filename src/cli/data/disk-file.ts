@@ -6,6 +6,7 @@ import {
   createWriteStream,
   fstatSync,
   openSync,
+  readdirSync,
   readSync,
   statSync,
 } from 'node:fs';
@@ -18,6 +19,18 @@ import { CHUNK_BYTES, type FileBytes, signatureOf } from '../files/text-file.ts'
 import { CommandError, messageOf } from '../terminal.ts';
 
 export const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
+
+export function isFolder(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+}
+
+/** The paths in a folder, without hidden files, Excel's lock files and what file managers leave. */
+export function entriesOf(folder: string): string[] {
+  const visible = readdirSync(folder).filter(
+    (name) => !/^(\.|~\$|(__MACOSX|Thumbs\.db|desktop\.ini)$)/.test(name),
+  );
+  return visible.sort().map((name) => join(folder, name));
+}
 
 /** The caller closes the file. `shownPath` names it in messages. */
 export function openFile(path: string, shownPath = path): FileBytes & { close(): void } {

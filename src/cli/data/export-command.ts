@@ -3,8 +3,8 @@ import { rename, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import { EXPORT_OPTIONS } from '../../config/index.ts';
-import { cqlRecord } from '../files/cql-csv.ts';
 import { formatOf } from '../files/item-rows.ts';
+import { cqlLines } from '../files/item-writer.ts';
 import { CommandError } from '../terminal.ts';
 import { ApiContainer, type Description, findContainer } from './api-container.ts';
 import { containerCommand, type Invocation } from './container-command.ts';
@@ -24,10 +24,11 @@ export const exportItems = containerCommand({
 
 async function run(invocation: Invocation<typeof EXPORT_OPTIONS>): Promise<number> {
   const { client, link, values, json, terminal } = invocation;
-  const { to, formulaGuard, format = formatOf(to) ?? 'jsonl' } = values;
+  const { to, formulaGuard, markText, format = formatOf(to) ?? 'jsonl' } = values;
   if (/\.xlsx$/i.test(to))
     throw new CommandError('export writes no workbook; a spreadsheet opens a .csv file');
   if (!formulaGuard && format !== 'csv') throw new CommandError('--no-formula-guard applies only to CSV');
+  if (markText && format !== 'csv') throw new CommandError('--mark-text applies only to CSV');
   await client.demand({ method: 'GET', path: link });
   const isStored = values.api === 'nosql' || values.api === 'sql';
   const found = await findContainer(client, invocation, isStored ? undefined : values.api);
@@ -50,7 +51,15 @@ async function run(invocation: Invocation<typeof EXPORT_OPTIONS>): Promise<numbe
   const firstNames = through?.api === 'gremlin' ? undefined : description?.keyFields;
   const pieces = isCql
     ? cqlLines(pages(), delimiter, formulaGuard ? description?.columns : undefined)
-    : formatItems(pages(), { format, delimiter, firstNames, formulaGuard, note });
+    : formatItems(pages(), {
+        format,
+        delimiter,
+        firstNames,
+        formulaGuard,
+        markText,
+        api: through?.api,
+        note,
+      });
   if (to === '-') for await (const piece of pieces) await writeOut(piece);
   else await replaceFile(to, pieces).finally(progress.stop);
   const flags = importFlags(through?.api, key, description);
@@ -78,15 +87,6 @@ function importFlags(api: string | undefined, key: string | undefined, descripti
   return Object.entries(flags).flatMap(([name, value]) =>
     value === undefined ? [] : `--${name} ${quoted(value)}`,
   );
-}
-
-async function* cqlLines(
-  pages: AsyncIterable<string[]>,
-  delimiter: string,
-  guarded: Description['columns'],
-): AsyncGenerator<string> {
-  for await (const rows of pages)
-    yield rows.map((row) => cqlRecord(JSON.parse(row), delimiter, guarded)).join('');
 }
 
 async function countItems(client: SqlClient, link: string): Promise<number> {

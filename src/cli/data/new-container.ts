@@ -1,8 +1,7 @@
 /** Creates the container that an import or a seed fills, and checks its key against the first rows. */
 import { childOf, isJsonObject, type Json, type JsonObject, nearestName } from '../../base/index.ts';
 import { splitPath } from '../../resource/index.ts';
-import type { ItemRow, OtherApi } from '../files/item-ids.ts';
-import type { BadRow } from '../files/text-file.ts';
+import type { OtherApi } from '../files/item-ids.ts';
 import { CommandError } from '../terminal.ts';
 import { ApiContainer, type ContainerName } from './api-container.ts';
 import { partitionKeyOf } from './partition-keys.ts';
@@ -11,6 +10,8 @@ import type { SqlClient } from './sql-client.ts';
 export interface ApiDefinition {
   /** As the user gave it. */
   readonly partitionKey?: string | undefined;
+  /** MongoDB's `options` and `indexes`, in Extended JSON. */
+  readonly settings?: string | undefined;
   readonly schema?: string | undefined;
   readonly throughput?: number | undefined;
 }
@@ -22,7 +23,6 @@ const KEY_RULES = {
   table: 'the key PartitionKey',
   cassandra: 'its key in its schema',
 };
-const SAMPLE = { rows: 1000, characters: 4 << 20 };
 
 function keyProblem(api: OtherApi, given: string | undefined): string | undefined {
   if (given === undefined || STORED_KEYS.test(given) || api === 'gremlin') return undefined;
@@ -67,49 +67,31 @@ function hasPath(item: JsonObject, names: readonly string[]): boolean {
   return names.reduce<Json | undefined>(childOf, item) !== undefined;
 }
 
-/** Creates the container, and its database if that is missing. */
-export async function createInApi(
-  client: SqlClient,
-  api: OtherApi,
-  name: ContainerName,
-  { partitionKey: given, schema, throughput }: ApiDefinition,
-): Promise<void> {
-  const partitionKey = keyForApi(api, given) ?? null;
+/** @throws CommandError if a new container of the API needs a schema, and there is none. */
+export function requireSchema(api: OtherApi, name: ContainerName, schema: string | undefined): void {
   if (api === 'cassandra' && schema === undefined)
     throw new CommandError(
       `${name.database}/${name.container} does not exist; create it with CQL, or give its columns, ` +
         "as in --schema 'id int PRIMARY KEY, name text'",
     );
+}
+
+/** Creates the container, and its database if that is missing. */
+export async function createInApi(
+  client: SqlClient,
+  api: OtherApi,
+  name: ContainerName,
+  { partitionKey: given, schema, settings, throughput }: ApiDefinition,
+): Promise<void> {
+  const partitionKey = keyForApi(api, given) ?? null;
+  requireSchema(api, name, schema);
   await new ApiContainer(client, api, { ...name, container: '' }).create({});
   await new ApiContainer(client, api, name).create({
     partitionKey,
     schema: schema ?? null,
+    settings: settings ?? null,
     throughput: throughput === undefined ? null : { throughput },
   });
-}
-
-/** The first items, and all rows again. An error in reading the sample is thrown again at its place. */
-export function sampled(rows: Iterable<ItemRow | BadRow>): [JsonObject[], Iterable<ItemRow | BadRow>] {
-  const rest = rows[Symbol.iterator]();
-  const first: (ItemRow | BadRow)[] = [];
-  let failure: CommandError | undefined;
-  try {
-    for (let characters = 0; first.length < SAMPLE.rows && characters < SAMPLE.characters; ) {
-      const { done, value } = rest.next();
-      if (done) break;
-      first.push(value);
-      characters += 'text' in value ? value.text.length : 0;
-    }
-  } catch (error) {
-    if (!(error instanceof CommandError) || first.length === 0) throw error;
-    failure = error;
-  }
-  function* all(): Generator<ItemRow | BadRow> {
-    yield* first;
-    if (failure !== undefined) throw failure;
-    yield* { [Symbol.iterator]: () => rest };
-  }
-  return [first.flatMap((row) => ('item' in row ? [row.item] : [])), all()];
 }
 
 /**

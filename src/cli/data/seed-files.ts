@@ -1,12 +1,17 @@
-/** Reads what a seed file or folder declares; docs/start/data.md describes both. */
-import { readdirSync, statSync } from 'node:fs';
 import { basename, dirname, join, parse, resolve } from 'node:path';
 import { isJsonObject, type Json, type JsonObject, parseExact } from '../../base/index.ts';
-import { formatOf } from '../files/item-rows.ts';
+import { formatOf, hasItemsExtension } from '../files/item-rows.ts';
 import { TextFile } from '../files/text-file.ts';
 import { CommandError, messageOf } from '../terminal.ts';
 import { API_NAMES } from './api-container.ts';
-import { openFile } from './disk-file.ts';
+import { entriesOf, isFolder, openFile } from './disk-file.ts';
+import {
+  type DumpedCollection,
+  dumpedCollections,
+  dumpedDatabases,
+  isDump,
+  isDumpFile,
+} from './mongo-dump.ts';
 
 export interface SeedDatabase {
   readonly id: string;
@@ -27,10 +32,13 @@ export interface SeedContainer {
   readonly home?: string;
   /** The items, or the path of their file. */
   readonly items?: readonly Json[] | string;
+  /** Of a collection in a folder of mongodump. */
+  readonly dumped?: DumpedCollection;
 }
 
 type Named = JsonObject & { readonly id: string };
 
+const EXTENSIONS = '.json, .jsonl, .ndjson, .csv, .tsv, .xlsx, .bson, .graphml or .graphson';
 const DEFINITION = '.container.json';
 const CONTAINER_PROPERTY =
   /^(id|api|schema|partitionKey|throughput|home|items|computedProperties|_\w+|\w+(Policy|Ttl|Config))$/;
@@ -39,7 +47,10 @@ const SHAPE = '{"databases":[{"id":"shop","containers":[{"id":"orders","partitio
 /** A container may be listed more than once; its first entry defines it. */
 export function readSeed(path: string, note: (message: string) => void): SeedDatabase[] {
   if (!isFolder(path)) return readManifest(path);
-  const entries = entriesOf(path);
+  const dumps = dumpedDatabases(path, note);
+  const entries = entriesOf(path).filter((entry) =>
+    isDump(entry) ? dumps.includes(entry) : dumps.length === 0 || !isDumpFile(entry),
+  );
   const files = entries.filter((entry) => formatOf(entry) !== undefined && !isFolder(entry));
   const manifests = files.filter(isManifest);
   const declared = manifests.flatMap(readManifest);
@@ -50,21 +61,13 @@ export function readSeed(path: string, note: (message: string) => void): SeedDat
       `${stray} belongs to no database; move it to ${join(path, 'DATABASE', basename(stray))}`,
     );
   const folders = entries.filter(isFolder);
-  const databases = [...declared, ...folders.map(readDatabaseFolder)];
+  const databases = [...declared, ...folders.map((folder) => readDatabaseFolder(folder, note))];
   for (const file of [...entries, ...folders.flatMap(entriesOf)]) {
-    if (formatOf(file) === undefined && !isFolder(file) && !used.includes(resolve(file)))
-      note(`the seed skips ${file}; a file of items must end in .json, .jsonl, .ndjson, .csv, .tsv or .xlsx`);
+    const isRead = entries.includes(file) ? files.includes(file) : hasItemsExtension(file);
+    if (!isRead && !isFolder(file) && !used.includes(resolve(file)))
+      note(`the seed skips ${file}; a database's file of items must end in ${EXTENSIONS}`);
   }
   return databases;
-}
-
-function isFolder(path: string): boolean {
-  return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
-}
-
-function entriesOf(folder: string): string[] {
-  const visible = readdirSync(folder).filter((name) => !name.startsWith('.'));
-  return visible.sort().map((name) => join(folder, name));
 }
 
 function isManifest(path: string): boolean {
@@ -82,16 +85,18 @@ function readText(path: string, chunksMax = Number.POSITIVE_INFINITY): string {
   }
 }
 
-function readDatabaseFolder(folder: string): SeedDatabase {
-  const entries = entriesOf(folder);
+function readDatabaseFolder(folder: string, note: (message: string) => void): SeedDatabase {
+  const dump = isDump(folder) ? dumpedCollections(folder, note) : [];
+  const entries = entriesOf(folder).filter((path) => dump.length === 0 || !isDumpFile(path));
   const nested = entries.find(isFolder);
   if (nested !== undefined)
     throw new CommandError(`${nested} is a folder; the items of a container belong in ${nested}.json`);
   const definitions = entries.filter((path) => path.endsWith(DEFINITION));
-  const itemFiles = entries.filter((path) => formatOf(path) !== undefined && !definitions.includes(path));
+  const itemFiles = entries.filter((path) => hasItemsExtension(path) && !definitions.includes(path));
   const containers = [
     ...definitions.map((path) => containerOf({ ...readObject(path), id: basename(path, DEFINITION) }, path)),
     ...itemFiles.map((path) => ({ id: parse(path.replace(/\.gz$/i, '')).name, items: path })),
+    ...dump.map((dumped) => ({ id: dumped.id, api: 'mongo', items: dumped.file ?? [], dumped })),
   ];
   return { id: basename(folder), containers };
 }

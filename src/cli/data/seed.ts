@@ -3,14 +3,16 @@
 import { stringifyJson } from '../../base/index.ts';
 import type { NamedHome } from '../../deployment/index.ts';
 import type { OtherApi } from '../files/item-ids.ts';
-import { itemRows, openItems } from '../files/item-rows.ts';
+import { type ItemFile, itemRows, openItems } from '../files/item-rows.ts';
+import { SeenItems } from '../files/key-warnings.ts';
 import type { BadRow } from '../files/text-file.ts';
 import { CommandError, messageOf } from '../terminal.ts';
 import { ApiContainer, findContainer } from './api-container.ts';
 import { sha256, withUnpacked } from './disk-file.ts';
+import { addIndexes } from './mongo-dump.ts';
 import { apiMismatch, createInApi } from './new-container.ts';
 import { keyNamesOf, partitionKeyOf, readPartitionKey } from './partition-keys.ts';
-import { RowLoader, SeenItems } from './row-loader.ts';
+import { RowLoader } from './row-loader.ts';
 import { readSeed, type SeedContainer, type SeedDatabase } from './seed-files.ts';
 import { SqlClient } from './sql-client.ts';
 
@@ -98,6 +100,7 @@ async function ensureContainer(
   const {
     items: _,
     home: _home,
+    dumped,
     api: named,
     schema,
     throughput,
@@ -108,7 +111,7 @@ async function ensureContainer(
   const { api: found, paths } = await findContainer(client, name, named);
   const isText = typeof key === 'string' || Array.isArray(key);
   const keyText = key === undefined ? undefined : String(isText ? key : Object(key).paths);
-  const terms = { partitionKey: keyText, schema, throughput };
+  const terms = { partitionKey: keyText, schema, throughput, settings: dumped?.settings };
   const other = Object.keys(definition).find((property) => property !== 'id');
   const isInferred = named === undefined && paths === undefined && found !== undefined && found !== 'gremlin';
   const api = isInferred && (other ?? apiMismatch(found, terms)) !== undefined ? undefined : found;
@@ -139,17 +142,26 @@ async function seedContainer(
   const onBadRow = ({ line, problem }: BadRow) => {
     if (problems.length < PROBLEMS_SHOWN) problems.push(`${placeOf(line)}: ${problem}`);
   };
-  const loader = new RowLoader({ client, link, through, keepExisting: true, seen, onBadRow, note });
+  const load = ({ api, rows }: Pick<ItemFile, 'api' | 'rows'>) => {
+    const target = api && new ApiContainer(client, api, { database, container: container.id });
+    return new RowLoader({ client, link, through: target, keepExisting: true, seen, onBadRow, note }).load(
+      rows,
+      placeOf,
+    );
+  };
+  if (through && container.dumped)
+    for (const problem of await addIndexes(through, container.id, container.dumped.indexes)) note(problem);
   const options = { api: through?.api, note, sha256 };
   if (typeof items === 'string') {
     const keyNames = keyNamesOf((await readPartitionKey(client, link)).paths);
     const cqlColumns = (await through?.describe())?.columns;
+    const otherApis = (container.api ?? through) === undefined ? (['gremlin'] as const) : [];
     await withUnpacked(items, async (file) =>
-      loader.load((await openItems(file, { ...options, keyNames, cqlColumns })).rows, placeOf),
+      load(await openItems(file, { ...options, otherApis, keyNames, cqlColumns })),
     );
   } else {
     const texts = items.map((item, at) => ({ line: at + 1, text: stringifyJson(item) }));
-    await loader.load(itemRows(texts, options), placeOf);
+    await load({ api: through?.api, rows: itemRows(texts, options) });
   }
   if (problems.length > 0) throw new CommandError(problems.join('\n'));
 }

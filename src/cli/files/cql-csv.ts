@@ -90,7 +90,7 @@ function sampleOf(source: RecordSource, delimiter: string): CsvRecord[] {
 }
 
 function namesIn({ cells = [] }: CsvRecord): string[] {
-  const names = cells.map(({ text }) => text.trim());
+  const names = cells.map(({ text }) => unescapeFormula(text.trim()));
   return names.slice(0, names.findLastIndex((name) => name !== '') + 1);
 }
 

@@ -32,11 +32,12 @@ export class ColumnSurvey {
   #firstText: Located | undefined;
   #firstVersion: Located | undefined;
 
-  add(text: string, line: number): void {
+  /** `number` is that of a workbook's cell, which is no code however long it is. */
+  add(text: string, line: number, number?: number): void {
     if (text === '' || text === 'null') return;
-    this.hasCode ||= isCode(text);
+    this.hasCode ||= number === undefined && isCode(text);
     this.mark ??= decimalMarkIn(text);
-    if (numberIn(text, 'point') !== undefined) {
+    if ((number ?? numberIn(text, 'point')) !== undefined) {
       this.hasNumbers = true;
       this.hasFractions ||= text.includes('.');
       this.typedCount++;

@@ -18,6 +18,8 @@ export interface LayoutOptions {
   readonly headerLine?: number | undefined;
   /** The error for a header that looks like data. Without it, such a header only gets a note. */
   readonly headerlessError?: string | undefined;
+  /** Neither the file's name nor a flag says that it is CSV, so its text must show that. */
+  readonly isInDoubt?: boolean;
   /** Comma-separated names of the columns. The file then has no header, unless `headerLine` is given. */
   readonly columns?: string | undefined;
   /** Tells the user of a guess. */
@@ -42,6 +44,8 @@ interface Reading {
 }
 
 const SAMPLE_RECORDS = 50;
+/** A heading of at most four words. */
+const NAME = /^(?![#/-]|\[.*\]$)[^\s=<>{}]+(?<![:!])( [^\s=<>{}]+){0,3}(?<![:!])$/;
 /** A number, date, truth value or mail address. Years are left out: they often head columns. */
 const DATA_CELL =
   /^(?!(?:19|20)\d\d$)(?:-?\d[\d.,]*|\d+[-/]\d+[-/]\d.*|true|false|[^@\s]+@(?!odata\.type$)[^@\s]+\.\w+)$/i;
@@ -54,6 +58,10 @@ export function findLayout(file: RecordSource, options: LayoutOptions): CsvLayou
   const readings = delimiters.map((delimiter) => read(file, delimiter, options));
   const { delimiter, records, header, rows } = chooseReading(readings, note);
   if (header === undefined) throw new CommandError(`${file.path} has no header row`);
+  if (options.isInDoubt && !isTable(header, rows, records.length))
+    throw new CommandError(
+      `${file.path} is in no format that import reads; if it is delimited text, pass --format csv`,
+    );
   const { line, cells } = header;
   const startsQuoted = !file.isSheet && cells.every(({ text, isQuoted }) => isQuoted || text === '');
   if (columns !== undefined) {
@@ -77,6 +85,19 @@ export function findLayout(file: RecordSource, options: LayoutOptions): CsvLayou
       `the header in line ${line} has '${name}' twice; rename one, or see --header-line and --columns`,
   );
   return { delimiter, headerLine: line, names, startsQuoted };
+}
+
+/** Prose, code and settings have delimiters too, but no row of names above rows of the same width. */
+function isTable({ cells }: Sampled, rows: readonly Sampled[], recordCount: number): boolean {
+  const headings = cells.filter(({ text }) => text !== '');
+  const fitCount = rows.filter(
+    (row) => row.cells.length >= headings.length && filledCount(row) <= cells.length,
+  ).length;
+  if (rows.length === 0 && recordCount > 1) return false;
+  const isCode = headings.length === 1 && rows.some((row) => / = /.test(row.cells[0]?.text ?? ''));
+  if (!isCode && headings.every(({ text }) => NAME.test(text))) return fitCount * 2 >= rows.length;
+  const isSetting = /^[\w.-]+(: | ?= ?)\S/.test(cells[0]?.text ?? '');
+  return !isSetting && headings.length > 1 && fitCount > 0 && fitCount >= rows.length * 0.75;
 }
 
 export function givenDelimiter({ delimiter }: LayoutOptions): string | undefined {
@@ -136,7 +157,14 @@ function filledCount({ cells }: Sampled): number {
 }
 
 function medianWidth(records: readonly Sampled[]): number {
-  return records.map(filledCount).sort((a, b) => a - b)[(records.length - 1) >> 1] ?? 1;
+  // The comments above a short table can outnumber its rows.
+  const rows = records.slice(
+    Math.max(
+      0,
+      records.findIndex(({ cells }) => !cells[0]?.text.startsWith('# ')),
+    ),
+  );
+  return rows.map(filledCount).sort((a, b) => a - b)[(rows.length - 1) >> 1] ?? 1;
 }
 
 function hasData({ cells }: Sampled): boolean {
@@ -144,7 +172,7 @@ function hasData({ cells }: Sampled): boolean {
 }
 
 function hasIdHeading({ cells }: Sampled): boolean {
-  return cells.some(({ text }) => /^_?id$/i.test(text));
+  return cells.some(({ text }) => /^[_~]?id$/i.test(text));
 }
 
 /** Whether a cell of the record occurs again in its column, as values do and headings do not. */

@@ -7,6 +7,8 @@ import type { Located, TextFile } from './text-file.ts';
 export interface Cell {
   readonly text: string;
   readonly isQuoted: boolean;
+  /** Of a workbook's cell that holds a number. */
+  readonly number?: number;
 }
 
 export interface CsvRecord {

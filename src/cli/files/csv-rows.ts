@@ -1,8 +1,9 @@
 /** Reads a CSV file in two passes: the first decides how columns are typed, the second yields the rows. */
 
-import { type Json, stringifyJson } from '../../base/index.ts';
+import { type Json, parseExact, stringifyJson } from '../../base/index.ts';
 import { CommandError } from '../terminal.ts';
 import { BARE_EXPONENT, ColumnSurvey, SUM_LABEL } from './csv-columns.ts';
+import type { CellReader, CsvDialect } from './csv-dialect.ts';
 import { type CsvLayout, findLayout, type LayoutOptions } from './csv-layout.ts';
 import type { Cell, CsvRecord, RecordSource } from './csv-records.ts';
 import {
@@ -10,17 +11,22 @@ import {
   FORMATTED_NUMBER,
   groupedNumberIn,
   numberIn,
+  spellsNested,
   textOrNested,
   typedValue,
   unescapeFormula,
 } from './csv-values.ts';
+import type { GraphOptions } from './graph-rows.ts';
 import type { OtherApi } from './item-ids.ts';
-import { mongoDocument, OBJECT_ID } from './mongo-csv.ts';
-import type { BadRow, Located } from './text-file.ts';
+import { isMongoCsv, mongoDialect, OBJECT_ID } from './mongo-csv.ts';
+import { hasNeptuneHeadings, neptuneDialect } from './neptune-csv.ts';
+import { type BadRow, type Located, rowOrProblem } from './text-file.ts';
 
-export interface CsvOptions extends LayoutOptions {
+export interface CsvOptions extends LayoutOptions, GraphOptions {
   /** Undefined for NoSQL. */
   readonly api?: OtherApi | undefined;
+  /** The APIs that take the place of `api` if the file is in one of their formats. */
+  readonly otherApis?: readonly OtherApi[] | undefined;
   readonly decimal?: DecimalMark | undefined;
   /** Comma-separated names of the columns that stay text. */
   readonly text?: string | undefined;
@@ -28,7 +34,7 @@ export interface CsvOptions extends LayoutOptions {
   readonly keyNames?: readonly string[] | undefined;
 }
 
-export interface CsvTable {
+export interface CsvTable extends Pick<CsvDialect, 'maker' | 'api'> {
   /** The heading of the column that gives the ids: `id` in any letter case. */
   readonly idHeading: string | undefined;
   /** Each row as the JSON text of an object. An empty cell gives no property. */
@@ -38,6 +44,8 @@ export interface CsvTable {
 interface Column {
   /** The properties that get this column's value. */
   readonly names: readonly string[];
+  /** Set if the file's dialect gives the column a type. */
+  readonly read: CellReader | undefined;
   /** The survey of its unquoted cells. */
   readonly plain: ColumnSurvey;
   /** The survey of its quoted cells, for a file that quotes every cell. */
@@ -55,16 +63,39 @@ const TEXT_COLUMNS: Readonly<Record<string, readonly string[]>> = {
   gremlin: ['label', 'outV', 'inV'],
 };
 
+const PLAIN: CsvDialect = { readers: [], textOf: (entries) => stringifyJson(Object.fromEntries(entries)) };
+const JSON_NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/;
+
 /** @throws CommandError when the header is unusable. */
 export function openCsv(file: RecordSource, options: CsvOptions): CsvTable {
   const found = findLayout(file, options);
   const layout = options.api === 'table' ? { ...found, names: withTableNames(found.names) } : found;
   const { names } = layout;
-  const hasIds = options.api === undefined || options.api === 'gremlin' || isStoredForm(names);
+  const dialect = dialectOf(file, layout, options);
+  const { api = options.api } = dialect;
+  const hasIds = (dialect === PLAIN && (api === undefined || api === 'gremlin')) || isStoredForm(names);
   const idHeading = hasIds
     ? (names.find((name) => name === 'id') ?? names.find((name) => /^id$/i.test(name)))
     : undefined;
-  return { idHeading, rows: csvRows(file, layout, new Table(layout, idHeading, options, file.isSheet)) };
+  const table = new Table({ ...layout, idHeading, isSheet: file.isSheet }, dialect, { ...options, api });
+  return { ...dialect, idHeading, rows: csvRows(file, layout, table) };
+}
+
+function dialectOf(file: RecordSource, layout: CsvLayout, options: CsvOptions): CsvDialect {
+  const { api, otherApis = [] } = options;
+  const { names } = layout;
+  if ([api, ...otherApis].includes('gremlin') && names[0] !== 'id' && hasNeptuneHeadings(names))
+    return neptuneDialect(names, options);
+  function* rows(): Generator<readonly Cell[]> {
+    for (const { cells = [] } of dataRecords(file, layout)) {
+      const marksNothing =
+        file.isSheet || (layout.startsQuoted && cells.every((one) => one.isQuoted || !one.text));
+      yield marksNothing ? cells.map(({ text }) => ({ text, isQuoted: false })) : cells;
+    }
+  }
+  const [first = []] = rows();
+  const isMongo = api === 'mongo' || (otherApis.includes('mongo') && isMongoCsv(names, first));
+  return isMongo ? mongoDialect(names, rows) : PLAIN;
 }
 
 /** Spells the names that the Table API reserves as it does, unless another column has that spelling. */
@@ -89,7 +120,7 @@ function* csvRows(file: RecordSource, layout: CsvLayout, table: Table): Generato
   table.decide();
   for (const { line, cells } of dataRecords(file, layout)) {
     if (cells === undefined) yield { line, problem: 'its quotes do not match' };
-    else if (table.fits(cells)) yield { line, text: table.jsonOf(cells, line) };
+    else if (table.fits(cells)) yield rowOrProblem(line, () => table.jsonOf(cells, line));
     else
       yield {
         line,
@@ -118,20 +149,30 @@ class Table {
   #isAllQuoted: boolean;
   /** The first cell of the last row, with its line. */
   #lastLabel: Located | undefined;
+  /** As export writes it, the file quotes each id and all other text. Its bare numbers are then exact. */
+  #quotesAllText: boolean;
+  readonly #dialect: CsvDialect;
 
   constructor(
-    { names, startsQuoted, delimiter }: CsvLayout,
-    idHeading: string | undefined,
+    layout: CsvLayout & { idHeading: string | undefined; isSheet: boolean },
+    dialect: CsvDialect,
     options: CsvOptions,
-    isSheet: boolean,
   ) {
+    const { names, startsQuoted, delimiter, idHeading, isSheet } = layout;
+    this.#dialect = dialect;
+    this.#quotesAllText =
+      !isSheet &&
+      !startsQuoted &&
+      /[,\t]/.test(delimiter) &&
+      (names[0] === 'id' || names[0] === 'PartitionKey');
     const texts = options.text?.split(',').map((name) => name.trim()) ?? [];
     const unknown = texts.find((name) => !names.includes(name));
     if (unknown !== undefined)
       throw new CommandError(`--text names '${unknown}', but the columns are ${names.join(', ')}`);
     this.#options = options;
     this.#advice = isSheet ? 'format its cells as numbers, or see --text' : 'see --decimal and --text';
-    this.#columns = names.map((name) => ({
+    this.#columns = names.map((name, at) => ({
+      read: texts.includes(name) ? undefined : dialect.readers[at],
       names: name !== idHeading ? [name] : options.keyNames?.includes(name) ? ['id', name] : ['id'],
       plain: new ColumnSurvey(),
       quoted: new ColumnSurvey(),
@@ -152,11 +193,14 @@ class Table {
   survey(cells: readonly Cell[], line: number): void {
     this.#lastLabel = { line, text: cells.find(({ text }) => text !== '')?.text ?? '' };
     for (const [at, column] of this.#columns.entries()) {
-      const { text, isQuoted } = cells[at] as Cell;
+      const { text, isQuoted, number } = cells[at] as Cell;
       if (!isQuoted && text !== '') this.#isAllQuoted = false;
-      if (column.isVerbatim || (isQuoted && !this.#isAllQuoted)) continue;
+      if (!isQuoted)
+        this.#quotesAllText &&=
+          at > 0 && (JSON_NUMBER.test(text) || /^(true$|false$|null$|[[{]|$)/.test(text));
+      if (column.read || column.isVerbatim || (isQuoted && !this.#isAllQuoted)) continue;
       if (this.#options.api === 'mongo' && OBJECT_ID.test(text)) continue;
-      (isQuoted ? column.quoted : column.plain).add(text, line);
+      (isQuoted ? column.quoted : column.plain).add(text, line, number);
     }
   }
 
@@ -166,7 +210,7 @@ class Table {
       this.#options.note(`line ${this.#lastLabel.line} looks like a row of totals, and becomes an item too`);
     for (const column of this.#columns) {
       const { hasCode, proofOfText, typedCount, mark } = this.#surveyOf(column);
-      column.isVerbatim ||= hasCode;
+      column.isVerbatim ||= hasCode && !this.#quotesAllText;
       column.isText = column.isVerbatim || proofOfText !== undefined;
       if (!column.isText)
         column.mark = this.#options.decimal ?? (this.#mayHaveDecimalComma ? mark : undefined);
@@ -185,16 +229,29 @@ class Table {
   jsonOf(cells: readonly Cell[], line: number): string {
     const entries: [string, Json][] = [];
     for (const [at, column] of this.#columns.entries()) {
-      const { text, isQuoted } = cells[at] as Cell;
-      const isMarkedText = isQuoted && !this.#isAllQuoted;
-      if (text === '' && !isMarkedText) continue;
-      const value = this.#valueOf(text, column, isMarkedText);
-      if (!column.isText && !column.hasNote) this.#noteDoubt(column, { line, text }, value);
-      for (const name of column.names) entries.push([name, value]);
+      const cell = cells[at] as Cell;
+      const marked = this.#isAllQuoted ? { text: cell.text, isQuoted: false } : cell;
+      const value = column.read ? column.read(marked) : this.#inferred(marked, column, line);
+      if (value !== undefined) for (const name of column.names) entries.push([name, value]);
     }
-    return stringifyJson(
-      this.#options.api === 'mongo' ? mongoDocument(entries) : Object.fromEntries(entries),
-    );
+    return this.#dialect.textOf(entries);
+  }
+
+  #inferred({ text, isQuoted, number }: Cell, column: Column, line: number): Json | undefined {
+    if (text === '' && !isQuoted) return undefined;
+    if (isQuoted && text.startsWith("'") && spellsNested(text)) return text.slice(1);
+    const isMongo = this.#options.api === 'mongo';
+    const $oid = isMongo ? OBJECT_ID.exec(text)?.[1] : undefined;
+    if ($oid !== undefined) return { $oid };
+    if (!isQuoted && !column.isText && column.mark !== 'comma') {
+      if (number !== undefined) return number;
+      // MongoDB tells the double 5.0 from the integer.
+      const isExact = this.#quotesAllText || (isMongo && text.endsWith('.0'));
+      if (isExact && JSON_NUMBER.test(text) && Number.isFinite(Number(text))) return parseExact(text);
+    }
+    const value = this.#valueOf(text, column, isQuoted);
+    if (!column.isText && !column.hasNote) this.#noteDoubt(column, { line, text }, value);
+    return value;
   }
 
   #valueOf(text: string, column: Column, isMarkedText: boolean): Json {

@@ -27,6 +27,11 @@ export function unescapeFormula(text: string): string {
   return text.startsWith("'") && FORMULA.test(text) ? text.slice(1) : text;
 }
 
+/** Whether the text spells an array or object, after any apostrophes. */
+export function spellsNested(text: string): boolean {
+  return /^'*[[{]/.test(text) && typeof textOrNested(text.replace(/^'+/, '')) !== 'string';
+}
+
 /** Undefined unless the text is a number that loses no digit. */
 export function numberIn(text: string, mark: DecimalMark): number | undefined {
   if (!NUMBER[mark].test(text)) return undefined;

@@ -1,14 +1,34 @@
-/** Turns a JSON, JSON Lines, CSV or .xlsx file into items, each with its line. */
-import { isJsonObject, type Json, parseExact, stringifyJson } from '../../base/index.ts';
+/** Recognizes a file's format by its content and name, and turns the file into items, each with its line. */
+import {
+  isJsonObject,
+  isNested,
+  type Json,
+  type JsonObject,
+  parseExact,
+  stringifyJson,
+} from '../../base/index.ts';
 import { CommandError, messageOf } from '../terminal.ts';
+import { bsonDocuments, isBson } from './bson-documents.ts';
 import { type CqlColumn, cqlRecords, cqlRows } from './cql-csv.ts';
 import { csvSource, keepingApostrophes, type RecordSource } from './csv-records.ts';
 import { type CsvOptions, openCsv } from './csv-rows.ts';
 import { fromDynamo } from './dynamo-items.ts';
-import { type IdOptions, type ItemRow, withIds } from './item-ids.ts';
+import { refuseBySignature, refuseByText } from './foreign-formats.ts';
+import { graphsonRows, isGraphson } from './graphson.ts';
+import { type IdOptions, type ItemRow, type OtherApi, withIds } from './item-ids.ts';
 import { jsonValues, oneLine } from './json-values.ts';
-import { type BadRow, type FileBytes, type Located, signatureOf, TextFile } from './text-file.ts';
-import { readSheet, type SheetOptions } from './workbook.ts';
+import { BSON_TYPES } from './preview.ts';
+import { sampled } from './row-sample.ts';
+import {
+  type BadRow,
+  bytesInMemory,
+  CHUNK_BYTES,
+  type FileBytes,
+  type Located,
+  signatureOf,
+  TextFile,
+} from './text-file.ts';
+import type { SheetOptions } from './workbook.ts';
 import { type WrapOptions, wrappingName } from './wrapped-items.ts';
 
 export type Format = 'json' | 'jsonl' | 'csv';
@@ -36,48 +56,143 @@ export function formatOf(path: string): Format | undefined {
   return FORMATS.get(/\.(\w+?)(?:\.gz)?$/.exec(path.toLowerCase())?.[1]);
 }
 
+/** Whether the file's extension is that of a format that import reads. */
+export function hasItemsExtension(path: string): boolean {
+  return formatOf(path) !== undefined || /\.(bson|graphml|graphson)(\.gz)?$/i.test(path);
+}
+
+const GRAPHML = /^\s*(<[?!][\s\S]*?)?<(\w+:)?graphml[\s>]/;
+const CSV_OPTIONS = ['delimiter', 'headerLine', 'columns', 'decimal', 'text'] as const;
+
 export interface ItemFile {
+  /** The format's name, for the user. */
+  readonly format: string;
+  /** The API whose items the rows are; undefined for NoSQL. */
+  readonly api: OtherApi | undefined;
   /** How much of the file has been read, from 0 to 1. */
   readonly progress: () => number;
   /** The heading of the CSV column that gives the ids. */
-  readonly idHeading: string | undefined;
+  readonly idHeading?: string | undefined;
   /** Reads the file as it is iterated. */
   readonly rows: Iterable<ItemRow | BadRow>;
 }
 
 /** @throws CommandError when the file cannot be read, or an option does not apply to it. */
 export async function openItems(bytes: FileBytes, options: ReadOptions): Promise<ItemFile> {
-  if (signatureOf(bytes) !== '504b0304') return openText(bytes, options);
-  refuseOptions(options, ['encoding', 'delimiter', 'decimal', 'items'], 'does not apply to a workbook');
-  const { idHeading, rows } = openRecords(await readSheet(bytes, options), options);
-  return { progress: () => 0, idHeading, rows: itemRows(rows, options) };
+  if (isBson(bytes)) {
+    const kind = claim(bytes, 'BSON', 'mongo', options);
+    refuseOptions(options, ['encoding'], 'does not apply to BSON');
+    const { rows, progress } = bsonDocuments(bytes);
+    return { ...kind, progress, rows: withIds(parsedRows(rows), { ...options, ...kind }) };
+  }
+  if (signatureOf(bytes) === '504b0304') {
+    refuseOptions(options, ['encoding', 'delimiter', 'decimal', 'items'], 'does not apply to a workbook');
+    const { readSheet } = await import('./workbook.ts');
+    const { idHeading, rows, api = options.api } = openRecords(readSheet(bytes, options), options);
+    return {
+      format: 'XLSX',
+      api,
+      progress: () => 0,
+      idHeading,
+      rows: itemRows(rows, { ...options, api }),
+    };
+  }
+  refuseBySignature(bytes);
+  const [start = ''] = new TextFile(bytesInMemory(bytes.path, bytes.read(0, CHUNK_BYTES))).chunks();
+  if (!GRAPHML.test(start)) return openText(bytes, options);
+  const kind = claim(bytes, 'GraphML', 'gremlin', options);
+  const declared = /^<\?xml[^>]*encoding=["'](?!utf|us-ascii)([\w-]+)/i.exec(start)?.[1];
+  const file = new TextFile(bytes, options.encoding ?? declared);
+  const { graphmlRows } = await import('./graphml.ts');
+  return {
+    ...kind,
+    progress: progressOf(file),
+    rows: parsedRows(decodable(file, graphmlRows(file, options))),
+  };
 }
 
-/** As `openItems`, for a file that is not a workbook. */
+const progressOf = (file: TextFile) => () => file.position / Math.max(1, file.size);
+const allows = ({ api, otherApis = [] }: ReadOptions, wanted: OtherApi) =>
+  [api, ...otherApis].includes(wanted);
+
+/** For a format that only one API can take. @throws CommandError unless the options allow both. */
+function claim(
+  { path }: FileBytes,
+  format: string,
+  api: OtherApi,
+  options: ReadOptions,
+): Pick<ItemFile, 'format' | 'api'> {
+  if (!allows(options, api))
+    throw new CommandError(
+      `${path} is ${format}, which only ${api === 'mongo' ? 'a MongoDB collection' : 'a graph'} takes`,
+    );
+  refuseOptions(options, [...CSV_OPTIONS, 'format', 'items', 'sheet'], `does not apply to ${format}`);
+  if (options.formulaGuard === false) throw new CommandError('--no-formula-guard applies only to CSV');
+  return { format, api };
+}
+
+/** As `openItems`, for JSON and delimited text. */
 export function openText(bytes: FileBytes, options: ReadOptions): ItemFile {
   refuseOptions(options, ['sheet'], 'applies only to a workbook');
   const file = new TextFile(bytes, options.encoding);
-  const progress = () => file.position / Math.max(1, file.size);
+  const [start = ''] = file.chunks();
+  const named = formatOf(file.path);
+  const isTold = options.format !== undefined || CSV_OPTIONS.some((name) => options[name] !== undefined);
+  if (!isTold) refuseByText(file, start, named !== undefined);
   if (file.size === 0) options.note('the file is empty');
   if (options.encoding === undefined && file.encoding === 'windows-1252')
     options.note('the file is not UTF-8 and is read as Windows-1252; see --encoding');
-  const [start = ''] = file.chunks();
-  const format = options.format ?? formatOf(file.path) ?? (/^\s*[[{]/.test(start) ? 'json' : 'csv');
-  if (format === 'csv') {
-    refuseOptions(options, ['items'], 'applies only to JSON');
-    const { idHeading, rows } = openRecords(options.cqlColumns ? cqlRecords(file) : csvSource(file), options);
-    return { progress, idHeading, rows: itemRows(decodable(file, rows), options) };
-  }
+  const format = options.format ?? (isTold ? named : undefined) ?? textFormat(start, named);
+  if (format !== 'csv') return openJson(file, start, isJsonLines(start, format), options);
+  refuseOptions(options, ['items'], 'applies only to JSON');
+  const source = options.cqlColumns ? cqlRecords(file) : csvSource(file);
+  const table = openRecords(source, { ...options, isInDoubt: !isTold && named !== 'csv' });
+  const { maker, idHeading, api = options.api } = table;
+  const rows = itemRows(decodable(file, table.rows), { ...options, api });
+  return { format: maker ? `CSV of ${maker}` : 'CSV', api, progress: progressOf(file), idHeading, rows };
+}
+
+/** The extension decides, unless the text plainly contradicts it. */
+function textFormat(start: string, named: Format | undefined): Format {
+  if (named === 'csv') return /^\s*(\[\s*)?\{\s*"[^"]+"\s*:/.test(start) ? 'json' : 'csv';
+  if (named === undefined) return /^\s*(\{|\[(?!\p{L}))/u.test(start) ? 'json' : 'csv';
+  return /^\s*[[{]/m.test(start) || start.trim() === '' ? named : 'csv';
+}
+
+function openJson(file: TextFile, start: string, isLines: boolean, options: ReadOptions): ItemFile {
   refuseOptions(options, ['columns'], 'applies only to CSV');
   if (options.formulaGuard === false) throw new CommandError('--no-formula-guard applies only to CSV');
-  const texts = decodable(file, isJsonLines(start, format) ? file.lines() : jsonValues(file.chunks()));
-  const isAlone = /^\s*\{/.test(start) && hasOneValue(file);
-  return { progress, idHeading: undefined, rows: itemRows(texts, options, isAlone) };
+  const texts = () => decodable(file, isLines ? file.lines() : jsonValues(file.chunks()));
+  const progress = progressOf(file);
+  const objects = options.items === undefined ? sampled(parsedRows(texts()))[0] : [];
+  if (allows(options, 'gremlin') && isGraphson(objects, options.api === 'gremlin')) {
+    const rows = parsedRows(graphsonRows(() => parsedRows(texts()), options));
+    return { format: 'GraphSON', api: 'gremlin', progress, rows };
+  }
+  const isExtended = allows(options, 'mongo') && objects.some(isMongoDocument);
+  const api = isExtended ? 'mongo' : options.api;
+  const rows = itemRows(texts(), { ...options, api }, /^\s*\{/.test(start) && hasOneValue(file));
+  return {
+    format: `${isExtended ? 'Extended ' : ''}${isLines ? 'JSON Lines' : 'JSON'}`,
+    api,
+    progress,
+    rows,
+  };
+}
+
+/** An export of NoSQL items can have an `_id` too, but has an `id` before it. */
+function isMongoDocument(object: JsonObject): boolean {
+  const hasWrapper = (value: Json, depth: number): boolean =>
+    isNested(value) &&
+    depth > 0 &&
+    Object.entries(value).some(([name, one]) => BSON_TYPES.has(name) || hasWrapper(one, depth - 1));
+  return Object.keys(object).find((name) => /^_?id$/.test(name)) === '_id' && hasWrapper(object, 8);
 }
 
 function refuseOptions(options: ReadOptions, names: readonly (keyof ReadOptions)[], reason: string): void {
   const given = names.find((name) => options[name] !== undefined);
-  if (given !== undefined) throw new CommandError(`--${given} ${reason}`);
+  if (given !== undefined)
+    throw new CommandError(`--${given.replace(/[A-Z]/g, '-$&').toLowerCase()} ${reason}`);
 }
 
 function openRecords(source: RecordSource, options: ReadOptions): ReturnType<typeof openCsv> {
@@ -146,9 +261,7 @@ export function itemRows(
     return { line, item, text: stringifyJson(item) };
   };
   function* parsed(): Generator<ItemRow | BadRow> {
-    for (const text of texts) {
-      const row = 'problem' in text ? text : parseRow(text);
-      if (row === undefined) continue;
+    for (const row of parsedRows(texts)) {
       if ('problem' in row) {
         yield row;
         continue;
@@ -161,6 +274,13 @@ export function itemRows(
     }
   }
   return withIds(parsed(), options);
+}
+
+function* parsedRows(texts: Iterable<Located | BadRow>): Generator<ItemRow | BadRow> {
+  for (const text of texts) {
+    const row = 'problem' in text ? text : parseRow(text);
+    if (row !== undefined) yield row;
+  }
 }
 
 function parseRow({ line, text: padded }: Located): ItemRow | BadRow | undefined {

@@ -17,6 +17,20 @@ export interface BadRow {
   readonly problem: string;
 }
 
+/** One row cannot be read, but the others can. */
+export class RowError extends Error {
+  override name = 'RowError';
+}
+
+export function rowOrProblem(line: number, textOf: () => string): Located | BadRow {
+  try {
+    return { line, text: textOf() };
+  } catch (error) {
+    if (error instanceof RowError) return { line, problem: error.message };
+    throw error;
+  }
+}
+
 /** The content of a file on a disk or in a browser. The readers of this folder run in both places. */
 export interface FileBytes {
   readonly path: string;
@@ -31,7 +45,11 @@ export function bytesInMemory(path: string, bytes: Uint8Array): FileBytes {
 
 /** The first four bytes in hex, which tell most binary formats. */
 export function signatureOf(file: FileBytes): string {
-  return Array.from(file.read(0, 4), (byte) => byte.toString(16).padStart(2, '0')).join('');
+  return hexOf(file.read(0, 4));
+}
+
+export function hexOf(bytes: Uint8Array): string {
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
 /** A text file that is read in chunks, as often as needed. */

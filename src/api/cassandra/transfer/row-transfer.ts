@@ -12,6 +12,7 @@ import {
   textIn,
   writeEach,
 } from '../../protocol/index.ts';
+import { parseCql } from '../cql/parse.ts';
 import { quoteName } from '../cql/tokens.ts';
 import type { CqlNode } from '../cql-node.ts';
 import { CqlError, refuse } from '../errors.ts';
@@ -20,7 +21,8 @@ import type { QueryOptions, Request, Result, Session } from '../request.ts';
 import type { ItemKey } from '../rows/keys.ts';
 import { commitMutations, type Mutation } from '../rows/mutations.ts';
 import { describe } from '../schema/describe.ts';
-import { type Column, namesOf, type Table } from '../schema/table.ts';
+import { type Column, namesOf, Table } from '../schema/table.ts';
+import { checkTable, newTable } from '../schema/table-changes.ts';
 import { fromJson, jsonName, namedMembers, parseJson, toJsonObject } from '../types/json.ts';
 import { compareText } from '../types/values.ts';
 import { cellText, parseCell } from './cell-text.ts';
@@ -78,12 +80,11 @@ export class RowTransfer implements ItemTransfer {
     const statements = rows.map(([, , , text = '']) => text);
     if (container === '') return { statements };
     const table = this.#table;
-    const { columns, primaryKey, partitionKey, clustering, stored } = table;
+    const { columns, partitionKey, clustering, stored } = table;
     const definitions = columns.map(columnDefinition);
     const key = [`(${namesOf(partitionKey)})`, ...clustering.map(({ name }) => quoteName(name))];
     return {
-      keyFields: primaryKey.map(({ name }) => jsonName(name)),
-      columns: copyOrder(table).map(({ name, type }) => ({ name, member: jsonName(name), type: type.kind })),
+      ...columnsOf(table),
       schema: `${definitions.join(', ')}, PRIMARY KEY (${key.join(', ')})`,
       statements,
       parts: schemaParts(table, rows),
@@ -92,6 +93,17 @@ export class RowTransfer implements ItemTransfer {
         ...columns.map(({ property, name }) => [property, name]),
       ],
     };
+  }
+
+  describeSchema(schema: string): JsonObject {
+    const { database: name, container } = this.#statement;
+    const definition = finish(parseCql(this.#creation(schema)));
+    if (definition.kind !== 'create') return refuse('A schema lists the columns of a table');
+    const stored = { replication: {}, durableWrites: true, types: [] };
+    const keyspace = this.#node.catalog.keyspaces.get(name) ?? { name, stored, tables: new Map() };
+    const table = new Table(keyspace, container, newTable(definition));
+    checkTable(table);
+    return columnsOf(table);
   }
 
   async create(definition: JsonObject, throughput: Throughput | undefined): Promise<void> {
@@ -119,10 +131,10 @@ export class RowTransfer implements ItemTransfer {
   }
 
   async read(asCells: boolean) {
-    const { continuation } = this.#statement;
+    const { continuation, text: clauses } = this.#statement;
     const table = this.#table;
     const columns = asCells ? copyOrder(table) : table.columns;
-    const result = await this.#run(`SELECT ${namesOf(columns)} FROM ${quoteName(table.name)}`, {
+    const result = await this.#run(`SELECT ${namesOf(columns)} FROM ${quoteName(table.name)} ${clauses}`, {
       pageSize: PAGE_SIZE,
       pagingState: continuation ? Buffer.from(continuation, 'base64url') : undefined,
       needsValues: true,
@@ -218,6 +230,13 @@ function valueFrom({ type, name }: Column, json: unknown, nowMs: number): Json {
     if (error instanceof CqlError) refuse(`column ${name}: ${error.message}`);
     throw error;
   }
+}
+
+function columnsOf(table: Table): JsonObject {
+  return {
+    keyFields: table.primaryKey.map(({ name }) => jsonName(name)),
+    columns: copyOrder(table).map(({ name, type }) => ({ name, member: jsonName(name), type: type.kind })),
+  };
 }
 
 /** cqlsh lists the key, then all other columns by name. */

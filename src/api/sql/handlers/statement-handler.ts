@@ -62,7 +62,7 @@ function readStatement(api: string, bytes: Buffer, isKeyReadOnly: boolean): Stat
     continuation: field('continuation', '') || undefined,
   };
   if (isJsonObject(body) && body.items !== undefined)
-    return { ...place, text: '', transfer: readTransfer(api, body, flag) };
+    return { ...place, text: field('text', ''), transfer: readTransfer(api, body, flag) };
   const isTyped = flag('typed');
   const write = field('write', '') || undefined;
   if (isTyped && api !== 'mongo' && api !== 'table')

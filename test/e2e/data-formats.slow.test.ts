@@ -1,0 +1,101 @@
+import { cp, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { orrery } from './kit/copy-accounts.ts';
+import { ServerProcess } from './kit/server-process.ts';
+import { SqlClient } from './kit/sql-client.ts';
+
+const FILES = join(import.meta.dirname, '../fixtures/files');
+const folder = await mkdtemp(join(tmpdir(), 'orrery-formats-'));
+let server: ServerProcess;
+let client: SqlClient;
+let endpoint: string;
+
+async function save(name, content) {
+  await mkdir(dirname(join(folder, name)), { recursive: true });
+  await writeFile(join(folder, name), content);
+  return join(folder, name);
+}
+
+beforeAll(async () => {
+  const seed = join(folder, 'seed');
+  await cp(join(FILES, 'dump/store'), join(seed, 'seeded'), { recursive: true });
+  await save('seed/sky/~$orders.xlsx', 'a lock');
+  await cp(join(FILES, 'tinkerpop.graphml'), join(seed, 'sky/bodies.graphml'));
+  server = new ServerProcess(['--ephemeral', '--port=0', '--regions=One', '--json', '--seed', seed]);
+  ({ endpoint } = JSON.parse(await server.firstLine()));
+  client = new SqlClient(endpoint);
+});
+
+afterAll(async () => {
+  client?.close();
+  await server?.stop();
+  await rm(folder, { recursive: true });
+});
+
+async function load(exitCode, ...words) {
+  const { code, stdout, stderr } = await orrery('import', [...words, '--endpoint', endpoint]);
+  expect(code, stderr).toBe(exitCode);
+  return { out: stdout, err: stderr };
+}
+
+async function say(api, place, text) {
+  const [database, container] = place.split('/');
+  const body = { database, container, text, typed: api === 'mongo' };
+  const { json } = await client.ask('POST', `/_statements/${api}`, { body });
+  return json.rows?.sort() ?? expect.fail(json.message);
+}
+
+const exists = async (link) => (await client.ask('GET', `/dbs/${link}`)).status === 200;
+
+test("a dump gives the documents of mongoexport's file, and its indexes, options and views", async () => {
+  await load(0, 'exported/orders', join(FILES, 'mongoexport.jsonl'));
+  const documents = await say('mongo', 'exported/orders', '{}');
+  expect(documents).toHaveLength(2);
+  for (const place of [[], [], ['renamed']]) await load(0, ...place, join(FILES, 'dump'));
+  await load(0, 'sky/one', join(FILES, 'dump/store/orders.bson'));
+  expect(await say('mongo', 'sky/one', '{}')).toEqual(documents);
+  for (const database of ['store', 'renamed', 'seeded']) {
+    expect(await say('mongo', `${database}/orders`, '{}')).toEqual(documents);
+    expect(await say('mongo', database, '{"listIndexes":"orders"}')).toHaveLength(4);
+    expect(await say('mongo', `${database}/names`, '{"_id":2}')).toEqual(['{"_id":2,"name":"Bo"}']);
+    expect(String(await say('mongo', database, '{"collStats":"log/old"}'))).toContain('"capped":true');
+  }
+  expect(await exists('admin')).toBe(false);
+});
+
+test('graphs can be traversed, and no edge replaces a vertex', async () => {
+  await load(0, 'g/son', join(FILES, 'tinkerpop-v3.graphson'));
+  const edges = await save('neptune/edges.csv', '~id,~from,~to,~label\n1,2,1,orbits\n');
+  await save('neptune/nodes/a.csv', '~id,name\n1,Sun\n2,Earth\n');
+  await load(0, 'sky/neptune', dirname(edges));
+  expect((await load(1, 'sky/neptune', edges)).err).toContain("cannot share the id '1'");
+  for (const place of ['g/son', 'sky/neptune', 'sky/bodies'])
+    expect(await say('gremlin', place, "g.V('2').out('orbits').values('name')")).toEqual(['Sun']);
+  expect(JSON.stringify((await client.ask('GET', '/dbs/sky/colls')).json)).not.toContain('~$');
+});
+
+test('a refused file and a dry run create nothing', async () => {
+  const table = ['--api', 'cassandra', '--schema', 'id int PRIMARY KEY, b text, a date'];
+  const xml = await save('a.xml', '<items>\n<item id="1"/>\n</items>');
+  for (const flags of [[], table]) expect((await load(1, 'none/c', xml, ...flags)).err).toContain('is XML');
+  await load(1, 'none/c', await save('a.json', '[1,2]'));
+  await cp(join(FILES, 'dump/store'), join(folder, 'cut'), { recursive: true });
+  await load(1, 'none', dirname(await save('cut/z.bson', '\x20\0\0\0\x10_id\0')));
+  const csv = await save('a.csv', 'id,n\na,1\na,null\nb\n');
+  const { out, err } = await load(1, 'none/c', csv, '--dry-run', '--partition-key', '/pk');
+  expect(out).toMatch(/CSV.*n +2 +number \(1\), null \(1\).*{"id":"a","n":1}.*2 items; 1 row failed/s);
+  expect(err).toMatch(/would create.*lack the partition key.*line 3 has the id.*line 4/s);
+  const rows = await load(
+    0,
+    'none/c',
+    await save('t.csv', '1,2024-03-05,x\n'),
+    ...table,
+    '--dry-run',
+    '--json',
+  );
+  expect(JSON.parse(rows.out).columns[1]).toEqual({ name: 'a', types: { date: 1 } });
+  expect((await load(0, 'none', join(FILES, 'dump'), '--dry-run')).out).toContain('objectId (1)');
+  expect(await exists('none')).toBe(false);
+});
