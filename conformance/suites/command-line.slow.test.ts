@@ -9,7 +9,7 @@ describe('the command line', () => {
   test('help and version', async () => {
     const help = await runCommand(['--help']);
     expect(help.code).toBe(0);
-    expect((await runCommand(['start', '--help'])).stdout).toContain('--isolation none|process');
+    expect(help.stdout).toContain('--isolation none|process');
     expect((await runCommand([])).stdout).toBe(help.stdout);
     expect((await runCommand(['--version'])).stdout).toMatch(/^\d+\.\d+\.\d+$/);
     expect((await runCommand(['dance'])).code).toBe(2);

@@ -42,7 +42,7 @@ const LOADERS = new Map<string, () => Promise<Run>>([
 ]);
 
 async function run(words: readonly string[]): Promise<number> {
-  const help = helpFor(words);
+  const help = helpFor(words, process.stdout.isTTY);
   if (help !== undefined) {
     terminal.out(help);
     return 0;

@@ -101,7 +101,9 @@ function announce(server: RunningServer, options: StartOptions, terminal: Termin
   const { endpoint, management, apis, regions, down, readySeconds } = server;
   if (!options.json) {
     terminal.out(`orrery ready ${endpoint} (${readySeconds.toFixed(2)} s)`);
-    terminal.out(welcomeLines(server, options).join('\n'));
+    const { isTTY } = process.stdout;
+    const text = welcomeLines(server, options, isTTY).join('\n');
+    terminal.out(isTTY ? text : `\n${text}\n`);
     return;
   }
   // The ready line omits `down` when all regions are up.

@@ -17,14 +17,26 @@ test('with several regions, a line has the Cassandra port of each', () => {
   );
 });
 
-test('the lines name the certificate, and a connection string that needs none', () => {
+test('each language has one line that names the certificate', () => {
   const server = {
     endpoint: 'http://127.0.0.1:8081/',
     apis: {},
     regions: [],
     certificatePath: '/my data/ca.pem',
   };
-  expect(welcomeLines(server, {})).toContain('  Certificate  /my data/ca.pem');
+  const lines = welcomeLines(server, {}).filter((line) => line.includes('"/my data/ca.pem"'));
+  expect(lines.map((line) => line.trim().split(' ')[0])).toEqual([
+    'JavaScript',
+    '.NET',
+    'Java',
+    'Python',
+    'Go',
+    'Rust',
+  ]);
+  expect(welcomeLines(server, {}, true).filter((line) => line.includes('ca.pem'))).toEqual([
+    '  Certificate  /my data/ca.pem',
+  ]);
+  expect(lines[2]).toContain('https://localhost:8081/');
   expect(welcomeLines(server, {})).toContain(
     '  .NET string  AccountEndpoint=http://127.0.0.1:8081/;AccountKey=<key>;DisableServerCertificateValidation=True;',
   );

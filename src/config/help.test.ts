@@ -29,7 +29,7 @@ test.each(COMMANDS)(
 );
 
 test('the overview lists every command, and a group its own', () => {
-  for (const { name } of COMMANDS) expect(helpFor(['--help', '--all'])).toContain(`\norrery ${name} `);
+  for (const { name } of COMMANDS) expect(helpFor(['--help', '--all'], true)).toContain(`\norrery ${name} `);
   expect(helpFor(['cluster'])).toContain('orrery cluster init DIR');
   expect(helpFor(['cluster', '-h'])).not.toContain('orrery export');
 });
@@ -44,7 +44,7 @@ test('the management listener defaults to the port plus nine, unless its URL is 
 });
 
 test('orrery --help names every command on one screen', () => {
-  const lines = helpFor(['--help']).split('\n');
+  const lines = helpFor(['--help'], true).split('\n');
   expect(lines.flatMap(commandsIn).sort()).toEqual(COMMANDS.map(({ name }) => `orrery ${name}`).sort());
   expect(lines.length).toBeLessThan(24);
   expect(lines.filter(({ length }) => length > 80)).toEqual([]);

@@ -30,7 +30,7 @@ orrery --help --all              Every command's usage, and the flags of start
 orrery --version`;
 
 /** The help that a command line asks for, or undefined if it asks for none. */
-export function helpFor(argv: readonly string[]): string | undefined {
+export function helpFor(argv: readonly string[], isScreen = false): string | undefined {
   const words = argv[0] === 'help' ? argv.slice(1) : argv;
   const isBare = argv.length === 0 || argv.join(' ') === 'cluster';
   if (!isBare && words === argv && !argv.includes('--help') && !argv.includes('-h')) return undefined;
@@ -39,7 +39,8 @@ export function helpFor(argv: readonly string[]): string | undefined {
   if (command !== undefined) return describeCommand(command);
   const group = COMMANDS.filter(({ name }) => name.startsWith(`${words[0]} `));
   if (group.length > 0) return group.map(describeCommand).join('\n\n');
-  return argv.includes('--all') ? fullOverview() : OVERVIEW;
+  // A script may search the help for a flag.
+  return isScreen && !argv.includes('--all') ? OVERVIEW : fullOverview();
 }
 
 function fullOverview(): string {

@@ -210,7 +210,8 @@ test("query speaks each container's language, and never writes", async () => {
 });
 
 test('the start-up text fits a terminal of 24 lines and 80 columns', async () => {
-  const server = new ServerProcess(['--port=0', '--data', join(folder, 'screen')]);
+  const onTerminal = { NODE_OPTIONS: '--import=data:text/javascript,process.stdout.isTTY=true' };
+  const server = new ServerProcess(['--port=0', '--data', join(folder, 'screen')], onTerminal);
   await server.firstLine().finally(() => server.stop());
   const lines = server.stdout.replaceAll(folder, '/projects/shop').split('\n');
   expect(
