@@ -3,8 +3,8 @@
  *
  * A *chain* is an unbroken part of a backup. It has the account as it was at its start, and every later
  * change. An *origin* is the id under which a region numbers its writes. A restored account gets new origins,
- * so that its writes cannot be mistaken for those that the original made after the restored time. A *fence*
- * names writes that a failover has cancelled.
+ * so that its writes cannot be mistaken for those that the original made after the restored time. A *failover
+ * fence* names writes that a failover has cancelled.
  */
 
 import {

@@ -1,11 +1,11 @@
 /**
  * The client's side of a backup.
  *
- * A *pass* asks the server for a *listing* of its logs and checkpoints, appends what is new to the backup's
- * files (*blobs*), and commits by replacing the *catalog*, which says how much of each file counts. A *chain*
- * is an unbroken copy of one region's logs. If the server has trimmed entries that the chain lacks, or
- * answers from another region, a new chain begins from the server's *bases*: the checkpoints at which its
- * logs start. The backup's *hold* keeps the server from trimming what is not copied yet.
+ * A *backup pass* asks the server for a *listing* of its logs and checkpoints, appends what is new to the
+ * backup's files (*blobs*), and commits by replacing the *catalog*, which says how much of each file counts.
+ * A *chain* is an unbroken copy of one region's logs. If the server has trimmed entries that the chain lacks,
+ * or answers from another region, a new chain begins from the server's *log bases*: the checkpoints at which
+ * its logs start. The backup's *log hold* keeps the server from trimming what is not copied yet.
  *
  * Bytes are either *relayed* through this process, or *staged*: the server uploads them to its bucket, and
  * the object store copies them from there.

@@ -1,10 +1,10 @@
 /**
  * Makes a bucket look like a folder of files (*blobs*) that can be appended to.
  *
- * Each blob is a list of immutable objects (*pieces*), and a sync uploads one more. One object, the
- * *manifest*, lists the pieces of all blobs and contains the backup's *catalog*. It is replaced only by a
- * conditional write, which commits a pass of the backup. A new *run* of `orrery backup` replaces it first of
- * all, so that an earlier run can commit nothing more.
+ * Each blob is a list of immutable objects (*blob pieces*), and a sync uploads one more. One object, the
+ * *bucket manifest*, lists the pieces of all blobs and contains the backup's *catalog*. It is replaced only
+ * by a conditional write, which commits a pass of the backup. A new *backup run* of `orrery backup` replaces
+ * it first of all, so that an earlier run can commit nothing more.
  */
 import type { StagedBlocks } from '../api/management/index.ts';
 import { assert, SerialQueue } from '../base/index.ts';

@@ -5,9 +5,9 @@
  * while the server keeps writing, trimming and splitting, and must stay usable if it is interrupted.
  *
  * The log is the source of truth, so a backup is a copy of one region's checkpoints and logs, with the
- * history of the account's metadata. `orrery backup` pulls it in *passes*. Each pass appends what is new to
- * checksummed blobs, and then commits by replacing a catalog atomically. A *chain* is an unbroken copy of one
- * region's logs; a gap or a change of region begins a new chain.
+ * history of the account's metadata. `orrery backup` pulls it in *backup passes*. Each pass appends what is
+ * new to checksummed blobs, and then commits by replacing a catalog atomically. A *chain* is an unbroken copy
+ * of one region's logs; a gap or a change of region begins a new chain.
  *
  * - `backup-writer.ts` runs the passes, and `backup-service.ts` answers them on the server.
  * - `restore.ts` takes each partition's newest checkpoint before the requested time, and the later entries up

@@ -1,7 +1,7 @@
 /**
- * Pruning drops the history before the *horizon*, the earliest time that must stay restorable. For each
- * partition it keeps the checkpoint from which a restore to the horizon would start, and all that follows. It
- * writes only new blobs, so the backup stays intact until its catalog is replaced.
+ * Pruning drops the history before the *restore horizon*, the earliest time that must stay restorable. For
+ * each partition it keeps the checkpoint from which a restore to the horizon would start, and all that
+ * follows. It writes only new blobs, so the backup stays intact until its catalog is replaced.
  *
  * A backup consists of *chains*. Each is an unbroken copy of one region's logs, and a gap or a change of
  * region begins the next. Chains that end before the horizon are dropped whole.

@@ -3,8 +3,8 @@
  *
  * For each partition, the plan takes the newest checkpoint that has only writes from before that time, and
  * the files with the log after it. Both come from one *chain*, an unbroken copy of one region's logs. A
- * partition's *lineage* is the logs of the partitions that it was split from, followed by its own. A move to
- * another shard begins a further lineage. A checkpoint is unusable if it has writes that a failover later
+ * partition's *log lineage* is the logs of the partitions that it was split from, followed by its own. A move
+ * to another shard begins a further lineage. A checkpoint is unusable if it has writes that a failover later
  * cancelled (*fenced*).
  *
  * Partitions and fences are the latest that the backup knows, because a write can reach the log after a

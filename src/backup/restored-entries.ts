@@ -1,7 +1,7 @@
 /**
- * Selects the log entries that a restore includes. A transaction across partitions has one *part* in each,
- * and a restore includes all of its parts or none. For a commit across shards, it is enough to include each
- * part's prepare entry: the restored account finishes the rest.
+ * Selects the log entries that a restore includes. A transaction across partitions has one *transaction part*
+ * in each, and a restore includes all of its parts or none. For a commit across shards, it is enough to
+ * include each part's prepare entry: the restored account finishes the rest.
  *
  * A *dot* (origin and counter) identifies a write, and a *version vector* names a set of writes by the
  * highest counter of each origin. An entry's `context` is the set of writes that it depends on.

@@ -1,7 +1,7 @@
 /**
  * Session tokens of ranges that consist of several partitions, each with its own vector (decision 091). The
  * published format has room for them: a region id may be any number, and clients keep the highest position of
- * each. So each partition gets a *lane*: a block of ids above the real origins, one for each origin.
+ * each. So each partition gets a *token lane*: a block of ids above the real origins, one for each origin.
  */
 import type { Origin, VersionVector } from './version-vector.ts';
 

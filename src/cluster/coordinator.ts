@@ -1,10 +1,10 @@
 /**
  * Competes for the role of *coordinator*, and runs it after winning.
  *
- * The *directory* is the log that holds the accounts' metadata. Candidates poll it, and one claims it when it
- * is vacant. For that *term*, the node executes all changes of metadata, answers the other nodes' heartbeats
- * with write leases, drives failovers between regions, and serves the management API. The term ends when the
- * log fails or closes, and the node then competes again.
+ * The *account directory* is the log that holds the accounts' metadata. Candidates poll it, and one claims it
+ * when it is vacant. For that *leader term*, the node executes all changes of metadata, answers the other
+ * nodes' heartbeats with write leases, drives failovers between regions, and serves the management API. The
+ * term ends when the log fails or closes, and the node then competes again.
  *
  * An account or a node is *outdated* if its cluster version is older than this release can work with.
  */

@@ -1,7 +1,8 @@
 /**
  * Injects faults at one node, for tests of applications and of the cluster. The coordinator keeps the list of
- * faults, the *plan*, and sends it to every node. Each node applies what concerns its region: it disturbs its
- * links to other regions, skews the clock of its shards, and reports whether the region is paused or killed.
+ * faults, the *fault plan*, and sends it to every node. Each node applies what concerns its region: it
+ * disturbs its links to other regions, skews the clock of its shards, and reports whether the region is
+ * paused or killed.
  */
 import { RequestFaults } from '../api/protocol/index.ts';
 import { FaultRegistry, type ListedFault } from '../deployment/index.ts';

@@ -2,9 +2,9 @@
  * Decides which shards this node holds, and when it claims, hands over or drops one.
  *
  * A *shard* is a group of partitions with its own log. Every node of a region computes the same *placement*
- * from the list of nodes: for each shard its *holders*, the planned leader and then the standby. No node
- * gives orders. Each publishes its `Holdings`, and moves towards its own part:
- * 1. It follows the log of a shard that is planned for it, until it is *warm*: able to lead without a long
+ * from the list of nodes: for each shard its *shard holders*, the planned leader and then the standby. No
+ * node gives orders. Each publishes its `Holdings`, and moves towards its own part: 1. It follows the log of
+ * a shard that is planned for it, until it is *warm*: able to lead without a long
  *    replay.
  * 2. The present leader resigns once the planned leader is warm.
  * 3. A *vacant* shard, one without a leader, is claimed after a delay that is shortest for the best prepared

@@ -5,7 +5,7 @@
  * polls it in a loop. While another node leads, this node may run a `Standby`, which applies the log to the
  * local store. When the log is vacant and the `policy` allows it, the poll claims the log, which fences the
  * previous leader. `#lead` then opens the region's engine on the log and the standby's store, and serves for
- * one *term*: until the node resigns or the log fails.
+ * one *leader term*: until the node resigns or the log fails.
  *
  * The leader answers only while it holds the log's *lease*, during which no other node can be leading. That
  * differs from the `writeLease`, by which the coordinator lets a single write region take writes.

@@ -2,8 +2,8 @@
  * Tracks the open connections of one endpoint. Each is bound to the region that served the endpoint when it
  * opened.
  *
- * That region is the connection's *target*. When the endpoint leads to another one, as after a failover, the
- * connection is *stale*. It is then closed, so that its client connects again.
+ * That region is the connection's *routing target*. When the endpoint leads to another one, as after a
+ * failover, the connection is *stale*. It is then closed, so that its client connects again.
  */
 
 import type { ApiName } from '../api/protocol/index.ts';

@@ -5,7 +5,8 @@
  *
  * A client may send a write again when it has lost the reply. A `RetryKey` names the client's session,
  * command and statement, and the partition stores the write's result under it. Two *attempts* of one command
- * can overlap. A *fence* then stops the command in a region, and a *claim* lets only one attempt write.
+ * can overlap. An *attempt fence* then stops the command in a region, and an *attempt claim* lets only one
+ * attempt write.
  *
  * SQL's logic of undefined values and its limit of ten patch operations do not fit these languages. A
  * callback runs and commits in one synchronous step, so it needs no lock. A `Filter` is plain data, so a scan

@@ -6,8 +6,9 @@
  * many requests: it begins with a snapshot, *stages* writes in the shard's memory, and commits them at the
  * end.
  *
- * Across shards, the commit has two phases. Each shard first *prepares*: it logs its *parts*, one for each
- * partition, without applying them, and returns a *vote*. `finishTransaction` then applies or discards them.
+ * Across shards, the commit has two phases. Each shard first *prepares*: it logs its *transaction parts*, one
+ * for each partition, without applying them, and returns a *vote*. `finishTransaction` then applies or
+ * discards them.
  */
 import type { CommitDecision, Participant, RequiredPart, RetryKey, Vote } from '../partition/index.ts';
 import type { EpkRange, PartitionKey } from '../resource/index.ts';

@@ -1,13 +1,13 @@
 /**
  * The inverted index: turns items into sorted entries, and stores those compactly.
  *
- * By default every path of every item is indexed, so one write makes many entries. A *term* is a path's
- * 8-byte id followed by a value, encoded so that bytes sort as the values do. A *posting* pairs a term with
- * an item number. Equalities, ranges, prefixes and ORDER BY are then all scans over a range of terms.
+ * By default every path of every item is indexed, so one write makes many entries. An *index term* is a
+ * path's 8-byte id followed by a value, encoded so that bytes sort as the values do. A *posting* pairs a term
+ * with an item number. Equalities, ranges, prefixes and ORDER BY are then all scans over a range of terms.
  *
  * One store record per posting would be too costly, so `postings` works like a small LSM tree. The postings
- * of a batch of changes become one immutable, sorted *run* of packed blocks. A removal is a negative posting,
- * the index is the sum of its runs, and merging runs cancels the pairs.
+ * of a batch of changes become one immutable, sorted *posting run* of packed blocks. A removal is a negative
+ * posting, the index is the sum of its runs, and merging runs cancels the pairs.
  *
  * Long strings and large integers are encoded lossily, and a match on one must be checked against the item.
  *

@@ -1,6 +1,6 @@
 /**
- * Compiles a container's indexing policy to an `Indexer`, which gives the *terms* of an item: one for each
- * indexed value, made of the path's 8-byte id and the encoded value.
+ * Compiles a container's indexing policy to an `Indexer`, which gives the *index terms* of an item: one for
+ * each indexed value, made of the path's 8-byte id and the encoded value.
  *
  * To remove an item from the index, its terms must be computed under the rules that added it, even after the
  * policy has changed. So the rules have a canonical text, from which `compileIndexRules` rebuilds the

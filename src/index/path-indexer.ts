@@ -1,7 +1,7 @@
 /**
- * Computes an item's *terms*, the keys under which the index lists it: for each indexed value, the 8-byte id
- * of its path and the encoded value. `{"a": [1]}` gives one term for the array at `/a`, and one for 1 at
- * `/a/[]`.
+ * Computes an item's *index terms*, the keys under which the index lists it: for each indexed value, the
+ * 8-byte id of its path and the encoded value. `{"a": [1]}` gives one term for the array at `/a`, and one for
+ * 1 at `/a/[]`.
  *
  * This runs for every write, so it makes one pass over the item's JSON bytes, while it descends a tree that
  * has a node for each known path. Values are parsed only for indexes that derive their own terms from them. A

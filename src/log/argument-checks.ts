@@ -1,6 +1,6 @@
 /**
  * Checks the arguments of `Log.append` and `Log.read`. Each partition has its own log, whose entries are
- * numbered (LSN) from its *head*, the oldest that is retained, to its *tail*, the newest.
+ * numbered (LSN) from its *log head*, the oldest that is retained, to its *log tail*, the newest.
  */
 import { assert } from '../base/index.ts';
 import { LARGE_ENTRY_BYTES_MAX, type Lsn, type PartitionNumber } from './log.ts';

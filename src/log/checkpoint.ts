@@ -1,7 +1,7 @@
 /**
  * The file log is a series of *segment* files, which all partitions share. A segment consists of checksummed
- * *frames*, written in *groups* of one sync each. Its *extent* says which groups it holds and where they end.
- * A partition's *head* and *tail* are its oldest and newest retained entries.
+ * *log frames*, written in *commit groups* of one sync each. Its *segment extent* says which groups it holds
+ * and where they end. A partition's *log head* and *log tail* are its oldest and newest retained entries.
  */
 import { ByteReader, ByteWriter } from '../base/index.ts';
 import { PartitionTable } from './partition-table.ts';

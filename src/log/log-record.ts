@@ -1,6 +1,6 @@
 /**
  * The unit that group commit passes to an engine. In the file log, it becomes one or more checksummed
- * *frames* in the stream that all partitions share (frame.ts).
+ * *log frames* in the stream that all partitions share (frame.ts).
  */
 import { FRAME_HEADER_BYTES, type FrameKind } from './frame.ts';
 import type { PartitionState } from './partition-table.ts';

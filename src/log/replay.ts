@@ -1,10 +1,10 @@
 /**
  * Reads the frames of a segment file again, after a restart or to verify them.
  *
- * A *segment* is one file of the log. It holds *groups*, each written with one sync, and a group holds
- * *frames*: entries and control records. The first frame is a *checkpoint* with every partition's head and
- * tail at that point. `Replay` applies the later frames to it. `collectRows` rebuilds the *footer*, a full
- * segment's index of each partition's entries.
+ * A *segment* is one file of the log. It holds *commit groups*, each written with one sync, and a group holds
+ * *log frames*: entries and control records. The first frame is a *segment checkpoint* with every partition's
+ * head and tail at that point. `Replay` applies the later frames to it. `collectRows` rebuilds the *footer*,
+ * a full segment's index of each partition's entries.
  */
 import type { DiskFile } from '../runtime/index.ts';
 import { type Checkpoint, decodeCheckpoint, type SegmentRecord } from './checkpoint.ts';

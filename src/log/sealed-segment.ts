@@ -1,7 +1,7 @@
 /**
  * Finds entries in the full (*sealed*) files of the log. All partitions share a segment file, so it ends with
- * a *footer* that indexes them (segment-footer.ts). The footer has a *row* for each partition, with its first
- * and last LSN in the file, and *points*: the file offsets of some of its entries.
+ * a *footer* that indexes them (segment-footer.ts). The footer has a *footer row* for each partition, with
+ * its first and last LSN in the file, and *points*: the file offsets of some of its entries.
  */
 import { crc32 } from 'node:zlib';
 import type { Lsn, PartitionNumber } from './log.ts';

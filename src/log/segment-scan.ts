@@ -1,10 +1,10 @@
 /**
  * Scans the groups of a segment file, and classifies the bytes that follow the last valid one.
  *
- * A *segment* is one file of the log, and is allocated in advance. A *group* is what one write and
+ * A *segment* is one file of the log, and is allocated in advance. A *commit group* is what one write and
  * sync added to it. A crash can leave the last group incomplete (*torn*), which is harmless, since it was
  * never acknowledged. But if a later group follows an unreadable one, durable data is damaged. Every group
- * header has the segment's random *mark*, so a search for the mark finds later groups.
+ * header has the segment's random *segment mark*, so a search for the mark finds later groups.
  */
 
 import type { DiskFile } from '../runtime/index.ts';

@@ -2,9 +2,9 @@
  * Stores a large entry as references to the chunks that it shares with earlier entries of its partition, so
  * that a small update of a large item takes little log (decision 200). Readers get the original bytes.
  *
- * Layout: 255 | length | count | (distance, offset, length)* | own bytes. Each triple names a *span* of the
- * entry that is `distance` LSNs back, as that entry is stored, and counts `offset` from its end. Distance 0
- * is this entry. So no reference leads to a further one.
+ * Layout: 255 | length | count | (distance, offset, length)* | own bytes. Each triple names a *shared span*
+ * of the entry that is `distance` LSNs back, as that entry is stored, and counts `offset` from its end.
+ * Distance 0 is this entry. So no reference leads to a further one.
  */
 
 import { hash } from 'node:crypto';

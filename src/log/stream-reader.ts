@@ -1,12 +1,12 @@
 /**
  * Reads the file log. Its *segment* files hold the entries of all partitions, mixed in the order of arrival,
- * each in a checksummed *frame*.
+ * each in a checksummed *log frame*.
  *
  * To find one partition's entries, each segment has a sparse index of *points*: pairs of an LSN and a file
  * offset. Every entry begins less than `POINT_DISTANCE` bytes after a point of its partition. A read starts
  * at the last point before the wanted entry, walks the frames, and jumps to the next point when it leaves
- * that distance. Nearby points are fetched in one disk read (a *run*), and the newest bytes come from the
- * *tail cache* in memory. `harvest` collects the result.
+ * that distance. Nearby points are fetched in one disk read (a *read run*), and the newest bytes come from
+ * the *tail cache* in memory. `harvest` collects the result.
  */
 import { crc32 } from 'node:zlib';
 import { WeightedCache } from '../base/index.ts';

@@ -1,8 +1,8 @@
 /**
- * Writes the file log. All partitions append to one *active* segment file, in *groups* of one write and one
- * sync. When the segment is full, the writer continues in a preallocated one, whose first group begins with a
- * *checkpoint* of all partitions' heads and tails. It then *seals* the full segment with a *footer*: a row
- * for each partition, with the offsets (*points*) from which readers find its entries.
+ * Writes the file log. All partitions append to one *active* segment file, in *commit groups* of one write
+ * and one sync. When the segment is full, the writer continues in a preallocated one, whose first group
+ * begins with a *segment checkpoint* of all partitions' heads and tails. It then *seals* the full segment
+ * with a *footer*: a row for each partition, with the offsets (*points*) from which readers find its entries.
  */
 import { assert } from '../base/index.ts';
 import type { DiskFile } from '../runtime/index.ts';

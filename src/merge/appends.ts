@@ -1,8 +1,8 @@
 /**
  * Where patches merge by path, an array is one value, and the higher-ranked edit of it wins. But concurrent
  * appends must all stay, also those to arrays inside it. So an edit that appends also logs its value's
- * *tail*: which recent writes added the last elements of each array. If it wins, it takes from each loser's
- * tail the elements that it had not seen.
+ * *append tail*: which recent writes added the last elements of each array. If it wins, it takes from each
+ * loser's tail the elements that it had not seen.
  */
 import { cloneJson, isJsonObject, type Json, stringifyJson } from '../base/index.ts';
 import { compareDots, type Dot } from '../causality/index.ts';

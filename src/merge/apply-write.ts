@@ -1,8 +1,8 @@
 /**
  * How a put, a delete or an expiry changes the siblings of an item, and their lineages.
  *
- * A *lineage* is the patches that descend from one base; they merge with each other. Its *heads* are the
- * patches that no other patch of the lineage has seen.
+ * A *lineage* is the patches that descend from one base; they merge with each other. Its *lineage heads* are
+ * the patches that no other patch of the lineage has seen.
  *
  * Only two things break up a lineage: a full write that its patches had not seen, and, in a container that
  * keeps conflicts, two concurrent patches of one path. Its patches then compete like full writes, and each is
@@ -12,9 +12,9 @@
  * A lineage of upserts spans incarnations. A delete removes its own parts from a divisible lineage, and
  * breaks up an indivisible one whose patches had not seen the delete.
  *
- * A *sibling* is a put that no later write has seen, and a *base* the write at which the patching began. A
- * lineage of upserts is *divisible* if it keeps the edits of each incarnation apart, as a *part*
- * (lineage-parts.ts). register.ts defines the state and the other terms.
+ * A *sibling* is a put that no later write has seen, and a *merge base* the write at which the patching
+ * began. A lineage of upserts is *divisible* if it keeps the edits of each incarnation apart, as a *lineage
+ * part* (lineage-parts.ts). register.ts defines the state and the other terms.
  */
 
 import { assert } from '../base/index.ts';

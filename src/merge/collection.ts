@@ -1,8 +1,8 @@
 /**
  * Drops the merge state of an item that no future write can need. A *sibling* is a put that no later write
  * has seen; the best one wins, and its *rivals* lose. A *lineage* is the patches that began at one write and
- * merge with each other, and its *heads* are its latest patches. A head that was superseded is kept as
- * *withdrawn*, because a region that does not know that may still patch it. See register.ts for the state.
+ * merge with each other, and its *lineage heads* are its latest patches. A head that was superseded is kept
+ * as *withdrawn*, because a region that does not know that may still patch it. See register.ts for the state.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { assert, doubleOf } from '../base/index.ts';

@@ -3,13 +3,13 @@
  * creates, one would lose. So an upsert that inserts is logged as a patch of its *initial value*, and the two
  * merge to {n: 2}.
  *
- * Patches merge only if they have the same *base*, normally the dot of the write that they patch; they are
- * then a *lineage*. An absent item has no such write, so upserts use a *creation base*: a dot of origin 0,
- * which no write has. Regions choose the same one without coordination. The earliest upsert's initial value
- * stands in for the body of the base.
+ * Patches merge only if they have the same *merge base*, normally the dot of the write that they patch; they
+ * are then a *lineage*. An absent item has no such write, so upserts use a *creation base*: a dot of origin
+ * 0, which no write has. Regions choose the same one without coordination. The earliest upsert's initial
+ * value stands in for the body of the base.
  *
  * Each upsert begins an incarnation of its own. A *divisible* lineage keeps the edits of each incarnation as
- * a separate *part*, so that a delete can remove one and leave the others.
+ * a separate *lineage part*, so that a delete can remove one and leave the others.
  *
  * This applies wherever patches merge by path (decision 050). The initial value is the `_id`, the filter's
  * equalities and `$setOnInsert`. Treating it as a `$set` would lose the increments of a losing upsert. A

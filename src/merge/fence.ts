@@ -1,7 +1,7 @@
 /**
  * When the write region of a Strong account is lost, its successor records how many of that region's writes
- * it has. The later ones were never acknowledged, and must not appear if they arrive after all. A *fence*
- * names them. A fenced write stays in the log and is listed as a conflict, but changes no item.
+ * it has. The later ones were never acknowledged, and must not appear if they arrive after all. A *failover
+ * fence* names them. A fenced write stays in the log and is listed as a conflict, but changes no item.
  */
 import { compareDots, type Dot, type Origin, sameDot } from '../causality/index.ts';
 import type { EpkRange } from '../resource/index.ts';

@@ -3,8 +3,8 @@
  *
  * The state holds *siblings*, the puts that no later write has seen, best first. Usually there is one, and it
  * is the item. If the best is a patch, the item also gets the edits of the other patches of its *lineage*:
- * those that began at the same write, their *base*. A lineage's latest patches are its *heads*. Concurrent
- * versions of a Cassandra row are instead joined cell by cell. register.ts defines the fields.
+ * those that began at the same write, their *merge base*. A lineage's latest patches are its *lineage heads*.
+ * Concurrent versions of a Cassandra row are instead joined cell by cell. register.ts defines the fields.
  */
 import {
   asBuffer,

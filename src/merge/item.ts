@@ -2,8 +2,8 @@
  * The entry points of the merge module, over an item's whole state.
  *
  * Most items have only a *register*, which ranks concurrent writes and merges patches by path (register.ts).
- * An item with recent updates by operators, such as MongoDB's `$push`, also has a *history*, which keeps
- * those updates so that they can run again in an order that all regions share (replay/history.ts). Each
+ * An item with recent updates by operators, such as MongoDB's `$push`, also has a *replay history*, which
+ * keeps those updates so that they can run again in an order that all regions share (replay/history.ts). Each
  * function here passes the call to whichever of the two the item has.
  */
 import { assert, type ByteReader, type ByteWriter } from '../base/index.ts';

@@ -1,6 +1,6 @@
 /**
- * A divisible lineage of upserts keeps its pending edits in *parts*, one for each incarnation, so that a
- * delete drops the edits of its incarnations and no others.
+ * A divisible lineage of upserts keeps its pending edits in *lineage parts*, one for each incarnation, so
+ * that a delete drops the edits of its incarnations and no others.
  *
  * No edit removes an edit of another part, and the counters of a part hold only what that part added.
  * `joinParts` applies both effects across parts. A head stays for as long as it has seen the initial value of
@@ -9,7 +9,7 @@
  * For example, regions A and B each upsert the absent item with "add 1 to /n", and A deletes it before it
  * hears of B. A's part goes, and all regions end with B's item, in which /n has grown by 1.
  *
- * A *lineage* is the patches that merge with each other, and its *heads* are the latest of them. An
+ * A *lineage* is the patches that merge with each other, and its *lineage heads* are the latest of them. An
  * *incarnation* is one life of the item, here begun by one upsert from its *initial value*.
  *
  * Once all initial values are stable, every later delete has seen them all, so garbage collection joins the

@@ -130,7 +130,7 @@ export interface Patch {
 /**
  * What other regions need to run an update again; see replay/history.ts. Regions keep an update until it is
  * stable, since a concurrent one may be ordered before it. To keep that list short, an origin's consecutive
- * updates of the same shape, such as increments, form one *run*.
+ * updates of the same shape, such as increments, form one *update run*.
  */
 export interface Update {
   readonly program: UpdateProgram;

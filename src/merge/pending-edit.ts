@@ -1,9 +1,9 @@
 /**
  * Merges concurrent patches of one item, path by path.
  *
- * A patch descends from a *base*: the item as it was when it was first patched. All patches of one base take
- * effect (see apply-write.ts for the exceptions). Their edits are kept as *pending edits* until every region
- * has them. For edits of the same path, or of nested paths:
+ * A patch descends from a *merge base*: the item as it was when it was first patched. All patches of one base
+ * take effect (see apply-write.ts for the exceptions). Their edits are kept as *pending edits* until every
+ * region has them. For edits of the same path, or of nested paths:
  *
  * - An edit that has seen another replaces it if its path is the same or encloses it, and else applies on
  *   top.

@@ -6,8 +6,9 @@
  * - A *put* writes the item: a *full write* gives only the new body, and a *patch* also lists its edits by
  *   path.
  * - An *incarnation* is one life of the item, from a create to a delete.
- * - A patch's *base* is the write at which the patching began. All patches with one base are a *lineage*, and
- *   merge with each other. Its *heads* are the patches that no other patch of it has seen.
+ * - A patch's *merge base* is the write at which the patching began. All patches with one base are a
+ * *lineage*, and
+ *   merge with each other. Its *lineage heads* are the patches that no other patch of it has seen.
  * - A write is *stable* once every write that can still arrive has seen it.
  *
  * For example, after a create W, region A patches /x and region B concurrently patches /y. Both patches have

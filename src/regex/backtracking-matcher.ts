@@ -3,7 +3,7 @@
  * back-references, or atomic or possessive parts. It runs the instructions that `Assembler` emits.
  *
  * Backtracking can take exponential time. So the matcher counts its steps, keeps every step short, yields at
- * regular intervals, and fails with an error once it exceeds its budget. A *place* is an offset into the
+ * regular intervals, and fails with an error once it exceeds its budget. A *text place* is an offset into the
  * text, in UTF-16 code units.
  *
  * A pattern such as `(?=.*happy)(?=.*zebra)` would scan the rest of the line from each character. So if a

@@ -2,10 +2,10 @@
  * Compiles the tree of a pattern into a program for `BacktrackingMatcher`.
  *
  * A `fork` pushes a *choice point*, at which the matcher resumes when a later instruction fails. Registers
- * hold *places* (offsets into the text) and heights of the backtrack stack.
+ * hold *text places* (offsets into the text) and heights of the backtrack stack.
  *
- * A *run* is an unbounded repetition of one character class, such as `.*`. `(?=.*x)` would scan the rest of
- * the line again from each of its characters. So where a run begins a pattern or a lookahead, the
+ * A *character run* is an unbounded repetition of one character class, such as `.*`. `(?=.*x)` would scan the
+ * rest of the line again from each of its characters. So where a run begins a pattern or a lookahead, the
  * instructions `recall`, `end`, `found` and `missed` memoize the places from which it matched or failed (see
  * backtracking-matcher.ts).
  */

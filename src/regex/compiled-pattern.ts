@@ -1,7 +1,7 @@
 /**
  * Runs a regular expression at a bounded cost. A search whose worst case is short
- * goes to the library `re2js`. Any other runs on a matcher that is a generator, and yields after each *piece*
- * of work. This file counts those pieces, and refuses the search once they exceed its budget.
+ * goes to the library `re2js`. Any other runs on a matcher that is a generator, and yields after each *search
+ * piece* of work. This file counts those pieces, and refuses the search once they exceed its budget.
  */
 import type { Steps } from '../base/index.ts';
 import { refusePattern } from './pcre-pattern.ts';

@@ -2,7 +2,7 @@
  * Linear-time searches that yield. The library (`re2js`) cannot pause a search, so long texts are searched
  * here: a lazy DFA scans up to a match, and the NFA then finds its bounds and groups.
  *
- * A *place* is an offset in UTF-16 code units, and a *piece* is the work between two yields.
+ * A *text place* is an offset in UTF-16 code units, and a *search piece* is the work between two yields.
  *
  * A search for all matches may read the rest of the text again for each match, so the library runs it only if
  * that worst case is short too.

@@ -3,8 +3,8 @@
  *
  * Such a region starts empty, under a new *origin* (replica id). If it served at once, it would return stale
  * data, and its writes would not follow those whose merge state its peers have already dropped. So it asks
- * its peers for their positions, waits until replication has brought it that far, and leaves a *mark* on its
- * disk so that a restart need not wait again.
+ * its peers for their positions, waits until replication has brought it that far, and leaves an *admission
+ * mark* on its disk so that a restart need not wait again.
  */
 
 import {

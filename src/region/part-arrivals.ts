@@ -4,9 +4,9 @@
  * can still leave one behind. So a shard also tells the others which parts its commits require, until they
  * have them.
  *
- * A *part* is what the transaction wrote in one partition. A shard *holds* a part that it has received and
- * could apply, but has not. A *seed* is a copy of another region's checkpoint, which may include a part whose
- * companions have not arrived.
+ * A *transaction part* is what the transaction wrote in one partition. A shard *holds* a part that it has
+ * received and could apply, but has not. A *seed* is a copy of another region's checkpoint, which may include
+ * a part whose companions have not arrived.
  */
 import type { Directory } from '../account/index.ts';
 import type { Origin } from '../causality/index.ts';

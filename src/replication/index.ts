@@ -4,9 +4,10 @@
  *
  * Every region must get every write after the writes that it depends on, over links that lose, repeat,
  * reorder and delay frames. Regions order their logs differently, so no log position is shared. Instead a
- * *puller* sends its version vectors to a *source*, which streams the entries that the puller lacks. After
- * any failure the session is dropped, and a new one starts from the vectors. A puller normally asks each
- * source only for that source's own writes, and asks all sources for those of a region that it cannot reach.
+ * *puller* sends its version vectors to a *replication source*, which streams the entries that the puller
+ * lacks. After any failure the session is dropped, and a new one starts from the vectors. A puller normally
+ * asks each source only for that source's own writes, and asks all sources for those of a region that it
+ * cannot reach.
  *
  * Pullers also report what they hold durably. Those reports tell the write region when a Strong write is
  * committed, and how far a region lags, which paces the writers. At Strong and BoundedStaleness a region

@@ -1,5 +1,6 @@
 /**
- * The pulling side of replication: one `PullLink` to each region that this one pulls from (a *source*).
+ * The pulling side of replication: one `PullLink` to each region that this one pulls from (a *replication
+ * source*).
  *
  * Normally those are the neighbours in the account's topology, and each is asked only for its own writes. Two
  * things change that. `Reach` notices that a region is unreachable or that its writes are overdue, and all

@@ -1,7 +1,7 @@
 /**
  * Reads the entries of a sorted index (MongoDB's kind) that lie within bounds, and seeks past the others.
  *
- * An entry is a section byte followed by one sort key for each indexed path (*part*), held as a string of
+ * An entry is a section byte followed by one sort key for each indexed path (*key part*), held as a string of
  * bytes. `keyRangesOf` turns the bounds of the leading parts into ranges of entries: for an index on (a, b),
  * `a in (1, 2), b > 5` gives two ranges. Bounds after a part that is unbounded or a range cannot be expressed
  * so. `KeyWalk` checks those on each entry, and on a miss seeks to the next key that could match (an *edge*).

@@ -1,7 +1,7 @@
 /**
- * Lookups in full-text and spatial indexes, where an item has many *terms* at one path: the words of a text,
- * or the grid cells that a geometry touches. A cell's name is a prefix of the names of the cells inside it.
- * So a search reads the cells that cover its area by prefix (`inside`), and their ancestors, which hold
+ * Lookups in full-text and spatial indexes, where an item has many *index terms* at one path: the words of a
+ * text, or the grid cells that a geometry touches. A cell's name is a prefix of the names of the cells inside
+ * it. So a search reads the cells that cover its area by prefix (`inside`), and their ancestors, which hold
  * larger geometries, by equality (`around`).
  */
 import { equalRange, type IndexRange, prefixRange, type Shape, searchCells } from '../index/index.ts';

@@ -2,8 +2,8 @@
  * The shape of a store, as immutable values.
  *
  * A store is a list of *sorted runs*, and a key's value is that of the newest run that has the key. A run is
- * a list of disjoint *extents*, each the part of one file within a key range. So removing a range from a run
- * rewrites no file. Both a range deletion and a step of a compaction do just that.
+ * a list of disjoint *file extents*, each the part of one file within a key range. So removing a range from a
+ * run rewrites no file. Both a range deletion and a step of a compaction do just that.
  */
 import { assert, compareBytes } from '../base/index.ts';
 import type { RunFile } from './files/run-file.ts';

@@ -2,9 +2,9 @@
  * Fencing keeps Strong linearizable when the write region is lost (decision 073). Its successor records its
  * own position before it writes, and every write beyond that position is cancelled in all regions.
  *
- * A *fence* cancels the writes of one origin (a region's replica id) in one key range, from the counter
- * `after` on. It is *open* while it has no end. It is closed, at `until`, when that origin becomes the write
- * region again, so that its new writes count.
+ * A *failover fence* cancels the writes of one origin (a region's replica id) in one key range, from the
+ * counter `after` on. It is *open* while it has no end. It is closed, at `until`, when that origin becomes
+ * the write region again, so that its new writes count.
  */
 import { type Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';

@@ -1,6 +1,6 @@
 /**
- * Keeps the account's *terms* in step with its regions and homes. A term names the region that decides: one
- * for each container with a home, and one for the lightweight transactions on all other tables.
+ * Keeps the account's *writer terms* in step with its regions and homes. A term names the region that
+ * decides: one for each container with a home, and one for the lightweight transactions on all other tables.
  *
  * A command that changes who should decide also begins the next term, and lists its *predecessors*. The
  * coordinator empties that list once each of them is offline, or knows of the term and has passed on its

@@ -1,6 +1,6 @@
 /**
  * Chooses which partition key range to move to another shard next, by counting ranges. (weights.ts balances
- * by load and size.) A *gap* is the difference between the counts of two shards.
+ * by load and size.) A *balance gap* is the difference between the counts of two shards.
  *
  * Some ranges are not free to move. An operator may have *pinned* one to its shard. Cassandra tables that
  * share their keyspace's throughput stay together. So do the unsharded MongoDB collections of a database:

@@ -2,9 +2,9 @@
  * The rules for regions and failovers in an account with several shards (decision 151).
  *
  * Each shard can fail over alone, so it has its own write region, quorum set and fences, in a `ShardRecord`.
- * The rules themselves know nothing of shards. They are run on a shard's *view*: an account state with that
- * shard's values in place of the account's. The resulting views (`seen`) are then turned back into records. A
- * command for the whole account runs on the account, and then on every view that it affects.
+ * The rules themselves know nothing of shards. They are run on a shard's *account view*: an account state
+ * with that shard's values in place of the account's. The resulting views (`seen`) are then turned back into
+ * records. A command for the whole account runs on the account, and then on every view that it affects.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { DatabaseError } from '../../errors/index.ts';

@@ -1,7 +1,7 @@
 /**
  * Lets the code of a region run one shard as if that were the whole account. The state that it sees is the
- * shard's *view*: the shard's containers, write region and quorum set. Its commands about failovers and the
- * quorum set are wrapped so that they apply to this shard only.
+ * shard's *account view*: the shard's containers, write region and quorum set. Its commands about failovers
+ * and the quorum set are wrapped so that they apply to this shard only.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { AccountView } from '../account-view.ts';

@@ -3,8 +3,8 @@
  * first, so all regions log the writes in one order, and an LSN names the same writes in each of them.
  *
  * Regions name writes by version vectors, which count the writes of each region (*origin*). With the
- * succession, `writesUpTo` can turn a plain LSN that a client holds into such a vector. Each *term* records a
- * new write region, and how long each partition's log was when it began.
+ * succession, `writesUpTo` can turn a plain LSN that a client holds into such a vector. Each *writer term*
+ * records a new write region, and how long each partition's log was when it began.
  */
 
 import { type Origin, VersionVector } from '../../causality/index.ts';

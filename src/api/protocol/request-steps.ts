@@ -2,8 +2,9 @@
  * Keeps clients from retrying a request that has partly taken effect.
  *
  * Clients retry after certain errors, because those mean that the request had no effect. That holds for one
- * operation of the engine, but not for a request of several (its *steps*): an earlier one may have written.
- * So after the first write, a throttled step is retried here, and any other such error becomes a 408.
+ * operation of the engine, but not for a request of several (its *request steps*): an earlier one may have
+ * written. So after the first write, a throttled step is retried here, and any other such error becomes a
+ * 408.
  */
 import { isOverload } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';

@@ -1,9 +1,9 @@
 /**
  * The definitions of the containers in a plan, as the running account is to have them.
  *
- * A *plan* describes what a restore takes from a backup, and includes the account as it was at that time. The
- * *order* is the user's request, whose `as` gives the database or container a new name. `indexes` are global
- * secondary indexes, which are created anew instead of being restored.
+ * A *restore plan* describes what a restore takes from a backup, and includes the account as it was at that
+ * time. The *order* is the user's request, whose `as` gives the database or container a new name. `indexes`
+ * are global secondary indexes, which are created anew instead of being restored.
  */
 import { type AccountState, accessOf, type ContainerRecord } from '../../account/index.ts';
 import type { RestoredContainer, RestoredDatabase, RestoredUser } from '../../api/management/index.ts';

@@ -1,5 +1,6 @@
 /**
- * What the *coordinator* runs for one account while it leads the directory's log, that is, for one *term*.
+ * What the *coordinator* runs for one account while it leads the directory's log, that is, for one *leader
+ * term*.
  *
  * It executes changes of the account's metadata, and streams them to all nodes. It answers each node's
  * heartbeat (`renew`), which grants the write lease, and remembers when, so that a failover knows how long

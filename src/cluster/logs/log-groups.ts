@@ -4,7 +4,7 @@
  * A *log group* is one PostgreSQL of a region with the logs of some shards. The account names each shard's
  * group, but each node maps that name to a URL by its own flags, and may have a wrong one. So a node can
  * *probe* a group for the random identity of its database, and compare that with other nodes'. A *stream* is
- * the name of one log, and its *home* is the means to claim or follow it.
+ * the name of one log, and its *log home* is the means to claim or follow it.
  */
 import { DEFAULT_LOG_GROUP } from '../../account/index.ts';
 import { ClusterError, reasonOf } from '../cluster-error.ts';

@@ -2,7 +2,7 @@
  * Turns a node's --log and --log-group into the homes of its shards' logs, and watches their databases.
  *
  * A *log group* is a replicated database that stores the logs of several shards. `--log` names the default
- * group, and each `--log-group` a further one. A *home* is the place of one shard's log in its group.
+ * group, and each `--log-group` a further one. A *log home* is the place of one shard's log in its group.
  */
 import { DEFAULT_LOG_GROUP } from '../../account/index.ts';
 import type { Logger } from '../../base/index.ts';

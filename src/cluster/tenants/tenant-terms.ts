@@ -1,10 +1,10 @@
 /**
  * The coordinator's side of *tenants*, the accounts besides the cluster's default one.
  *
- * The *coordinator* is the node that leads the directory's log, for one *term*. It opens an `AccountTerm` for
- * each tenant in the *roster*, the stored list of tenants. It creates and deletes tenants for the resource
- * provider by changing that list, which the nodes follow. It also gives each tenant as many shards as the
- * default account has.
+ * The *coordinator* is the node that leads the directory's log, for one *leader term*. It opens an
+ * `AccountTerm` for each tenant in the *roster*, the stored list of tenants. It creates and deletes tenants
+ * for the resource provider by changing that list, which the nodes follow. It also gives each tenant as many
+ * shards as the default account has.
  */
 import {
   type AccountState,

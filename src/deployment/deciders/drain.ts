@@ -1,8 +1,8 @@
 /**
  * Waits until the regions of a term have the writes of its predecessors, to the containers concerned only.
  *
- * A *goal* is the set of writes that a predecessor reports once it knows of the term. If a predecessor is
- * offline or removed, the successor instead inherits what the other regions have.
+ * A *drain goal* is the set of writes that a predecessor reports once it knows of the term. If a predecessor
+ * is offline or removed, the successor instead inherits what the other regions have.
  */
 import {
   type ContainerRecord,

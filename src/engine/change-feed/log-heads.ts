@@ -1,7 +1,7 @@
 /**
  * A MongoDB change stream merges several logs by time, and must know that no earlier event can still come. So
- * it asks a shard, in this or another region, for its *heads*: the writes that each partition has so far, and
- * a time before which the shard will stamp no further write (`nextTime`).
+ * it asks a shard, in this or another region, for its *feed heads*: the writes that each partition has so
+ * far, and a time before which the shard will stamp no further write (`nextTime`).
  */
 import { type Directory, isInShard } from '../../account/index.ts';
 import { hybridTime, SPREAD_MS_MAX } from '../../causality/index.ts';

@@ -4,7 +4,7 @@
  * spells it, with a few more fields.
  *
  * - In the region that issued it, the number is exact. It means the first `count` entries of that region's
- *   log; or, for any other set, it has a *tag* under which the region remembers the position.
+ *   log; or, for any other set, it has a *position tag* under which the region remembers the position.
  * - Another region, or one that has forgotten the tag, knows only how many of the reader's writes every
  *   region has (`secured`). It resumes from the writes that the reader has had for certain, so the reader may
  *   get repeats, and misses nothing.

@@ -1,8 +1,8 @@
 /**
  * Some clients need a change feed ETag that is one integer. A count of entries says enough only if the reader
  * has consumed exactly the start of one log. Any other position is kept here, and the ETag refers to it by a
- * *tag* in its high bits. There are two *generations* of entries: when the newer is full, the older is
- * forgotten, and its readers resume from an earlier position.
+ * *position tag* in its high bits. There are two *cache generations* of entries: when the newer is full, the
+ * older is forgotten, and its readers resume from an earlier position.
  */
 import { murmur3x86Hash32 } from '../../base/index.ts';
 import type { Runtime } from '../../runtime/index.ts';

@@ -1,7 +1,7 @@
 /**
- * A query reads one partition's indexes and items through a *source*. Some APIs must show an item in another
- * form than the stored one: Cassandra hides expired cells, for example. This wrapper converts the items as
- * the query loads them.
+ * A query reads one partition's indexes and items through a *query source*. Some APIs must show an item in
+ * another form than the stored one: Cassandra hides expired cells, for example. This wrapper converts the
+ * items as the query loads them.
  */
 import type { QuerySource, SourceItem } from '../../scan/index.ts';
 

@@ -1,10 +1,10 @@
 /**
  * The continuation token of lists and queries, and the steps that remain after it.
  *
- * A token lists *segments*: ranges of effective partition keys (hashes, as hex text) that are still unread,
- * each with the query's position in it. It names no partitions, so it survives splits and merges. It is also
- * valid in other regions, because positions use item numbers, which are the same everywhere. The next request
- * maps the segments onto the partitions as they are then, which gives its *steps*.
+ * A token lists *token segments*: ranges of effective partition keys (hashes, as hex text) that are still
+ * unread, each with the query's position in it. It names no partitions, so it survives splits and merges. It
+ * is also valid in other regions, because positions use item numbers, which are the same everywhere. The next
+ * request maps the segments onto the partitions as they are then, which gives its *range steps*.
  *
  * A token is signed together with its container, query text and partition key, so no other request accepts
  * it.

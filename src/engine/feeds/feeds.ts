@@ -2,8 +2,8 @@
  * Serves lists and queries page by page. A list is the query `SELECT * FROM c`.
  *
  * For each page, `Feeds` compiles the query and turns the request's scope and continuation token into
- * *steps*: the key ranges that are left, each with its partitions. It runs the steps in key order, each on
- * one snapshot, until the page is full or its time is used. What remains goes into the next token.
+ * *range steps*: the key ranges that are left, each with its partitions. It runs the steps in key order, each
+ * on one snapshot, until the page is full or its time is used. What remains goes into the next token.
  *
  * Joining the rows of several steps is wrong for a query that sorts or aggregates. Such a query either reads
  * all its partitions in one step (`isWhole`), or is refused with a *query plan*, by which the client runs it

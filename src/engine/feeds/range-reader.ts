@@ -1,6 +1,6 @@
 /**
- * Runs a query on one *step* of a page: a key range, and the partitions that hold it. The reader opens their
- * snapshots, executes the query, and closes them.
+ * Runs a query on one *range step* of a page: a key range, and the partitions that hold it. The reader opens
+ * their snapshots, executes the query, and closes them.
  *
  * A scan that runs out of time ends its page with a position. A sort or an aggregate may have no position
  * until it has read everything. If the request allows it (`maySuspend`), such work is suspended in memory

@@ -1,8 +1,8 @@
 /**
  * Bulk writes: independent writes to the items of one partition, each with its own result.
  *
- * The request passes the engine's layers once, and up to 16 writes share a log entry, called a *block*. A
- * block takes one turn of the event loop, here and in every replica. The next block starts without waiting
+ * The request passes the engine's layers once, and up to 16 writes share a log entry, called a *write block*.
+ * A block takes one turn of the event loop, here and in every replica. The next block starts without waiting
  * for the disk, so that the blocks share their syncs.
  *
  * Each write gets the result that it would get alone. Where a block cannot promise that, as for an invalid

@@ -1,8 +1,8 @@
 /**
  * The rules of create, upsert, replace, patch and delete, shared by single requests, batches and scripts.
  *
- * Each `decide…` function returns a *decision*: a pure function from the item's visible version to a write.
- * The partition runs it atomically against its newest state. A decision refuses a write by throwing a
+ * Each `decide…` function returns an *item decision*: a pure function from the item's visible version to a
+ * write. The partition runs it atomically against its newest state. A decision refuses a write by throwing a
  * DatabaseError.
  */
 import { isUtf8 } from 'node:buffer';

@@ -2,8 +2,8 @@
  * Stops a late attempt of a command whose retry has gone to another region (decision 132).
  *
  * A client that has lost a reply sends its command again, with the same session and `sequence` number. If the
- * first attempt is still on its way, both could write. So the retry sets a *fence* where the first attempt
- * went: that shard then refuses the session's commands up to this sequence number.
+ * first attempt is still on its way, both could write. So the retry sets an *attempt fence* where the first
+ * attempt went: that shard then refuses the session's commands up to this sequence number.
  *
  * Fences live in memory for five minutes, and a restart loses them. A transaction may commit long after its
  * last use of the shard, so its commit also asks `isCompleteSince` whether a fence could have been lost.

@@ -1,10 +1,10 @@
 /**
  * Answers a scan from the indexes alone, for a caller that reads a few properties of many items.
  *
- * The answer is a *table*: a row for each candidate item, and a column for each requested path. An index does
- * not hold the exact value of an array, an object or a long string. A row with such a value is *opaque*, and
- * its whole item is sent with the table. `scanColumns` builds the answer in the shard, and `mapScanPage`
- * turns it back into items for the caller.
+ * The answer is a *column table*: a row for each candidate item, and a column for each requested path. An
+ * index does not hold the exact value of an array, an object or a long string. A row with such a value is
+ * *opaque*, and its whole item is sent with the table. `scanColumns` builds the answer in the shard, and
+ * `mapScanPage` turns it back into items for the caller.
  */
 import { assert, type JsonObject } from '../../base/index.ts';
 import {

@@ -2,10 +2,10 @@
  * Applies regular expressions to the entries of a sorted index, so that items that cannot match are not
  * loaded.
  *
- * An *entry* is a section byte and then one sort key for each indexed path (*part*), as a string of bytes. A
- * descending part is stored with its bytes *flipped*. A *branch* is one walk through the index. `patternTest`
- * rejects single entries. `spellingSkips` lets the walk seek: for `/^ab/i` it visits only the strings that
- * begin with `AB`, `Ab`, `aB` or `ab`.
+ * An *entry* is a section byte and then one sort key for each indexed path (*key part*), as a string of
+ * bytes. A descending part is stored with its bytes *flipped*. A *branch* is one walk through the index.
+ * `patternTest` rejects single entries. `spellingSkips` lets the walk seek: for `/^ab/i` it visits only the
+ * strings that begin with `AB`, `Ab`, `aB` or `ab`.
  */
 import {
   anchoredText,

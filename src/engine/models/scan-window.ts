@@ -1,6 +1,7 @@
 /**
- * A page of a scan ends at the edge of its shard, so that each shard filters its own items. A *window* is the
- * partitions that one page reads. Positions name keys and never shards, so they survive a partition's move.
+ * A page of a scan ends at the edge of its shard, so that each shard filters its own items. A *scan window*
+ * is the partitions that one page reads. Positions name keys and never shards, so they survive a partition's
+ * move.
  */
 
 import { type ContainerRecord, type PartitionRecord, shardOf } from '../../account/index.ts';

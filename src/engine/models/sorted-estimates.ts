@@ -1,7 +1,7 @@
 /**
  * Estimates how many index entries each of several candidate plans would read, so that the caller can choose
- * one. A plan is a *group* of key ranges. The index's statistics give a lower and an upper bound for each. A
- * plan that may be the smallest is counted; any other gets the middle of its bounds.
+ * one. A plan is a *range group* of key ranges. The index's statistics give a lower and an upper bound for
+ * each. A plan that may be the smallest is counted; any other gets the middle of its bounds.
  */
 import {
   type Estimate,

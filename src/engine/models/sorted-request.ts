@@ -1,6 +1,6 @@
 /**
  * What a scan over *sorted indexes* takes and returns. These are MongoDB's indexes: each entry has one sort
- * key for each indexed path (*part*), in MongoDB's order of values.
+ * key for each indexed path (*key part*), in MongoDB's order of values.
  *
  * The API plans the query, and sends the plan as *branches*, each a walk through some ranges of one index.
  * Which plans are correct depends on the data: an array, for example, gives one item several entries. The

@@ -2,11 +2,12 @@
  * One page of a scan over sorted indexes (MongoDB's), or over all items by order of insertion.
  *
  * The request is a plan of *branches*, each a walk through some key ranges of one index. An index entry has a
- * sort key for each indexed path (*part*), and an item number. `run` proceeds as follows:
+ * sort key for each indexed path (*key part*), and an item number. `run` proceeds as follows:
  * 1. It refuses the plan if an index is incomplete, or has *traits* that the plan did not assume. Traits are
  *    bits that say which kinds of value a part has held, such as arrays.
  * 2. If only estimates or a count are wanted, it answers from the index.
- * 3. It opens a *lane*, a branch with its cursor, for each branch. It takes entries from one lane after the
+ * 3. It opens a *scan lane*, a branch with its cursor, for each branch. It takes entries from one lane after
+ * the
  *    other, or merges the lanes by sort key, and loads their items in batches.
  *
  * The continuation is the position of every lane.

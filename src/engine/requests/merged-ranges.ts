@@ -4,7 +4,7 @@
  * A session token says, for each range, which writes a client has seen: as a version vector, the highest
  * counter of each region (*origin*). Merging two ranges moves no data. Their partitions remain, each with its
  * own counters, and are only listed as one range (decision 091). So one vector cannot describe a merged
- * range, and its token carries one for each partition: a *lane*.
+ * range, and its token carries one for each partition: a *token lane*.
  *
  * `inward` turns a request's lanes into tokens of partitions. `outward` turns the result's tokens into lanes.
  */

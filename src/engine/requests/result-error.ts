@@ -2,9 +2,9 @@ import { DatabaseError, type ErrorCode, type ErrorDetails } from '../../errors/i
 import type { ResultHead } from '../messages.ts';
 
 /**
- * An error of a request that reached a partition. Like a result, it has a *head*: the session token, the
- * charge and the range that the response's headers report. Clients keep the session token of such an error,
- * because a 404 or 409 also shows them a state of the data.
+ * An error of a request that reached a partition. Like a result, it has a *result head*: the session token,
+ * the charge and the range that the response's headers report. Clients keep the session token of such an
+ * error, because a 404 or 409 also shows them a state of the data.
  */
 export class ResultError extends DatabaseError {
   readonly head: ResultHead;

@@ -1,5 +1,5 @@
 /**
- * Routes a `transactMany`, a transaction over several logical partitions (its *parts*).
+ * Routes a `transactMany`, a transaction over several logical partitions (its *transaction parts*).
  *
  * If the parts lie in several shards, it commits in two phases. If they lie in one, it travels as an ordinary
  * `transact`, so that it can use the router's way of running a callback against another process. Each id is

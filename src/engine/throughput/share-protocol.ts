@@ -2,9 +2,9 @@
  * The messages by which the shards of a region divide a database's throughput.
  *
  * Containers that share one rate may lie in several shards, and no request should wait for another process.
- * So each of these shards, a *holder*, enforces a fraction of the rate by itself: its *share*. The holder
- * with the lowest number is the *divider*. Once a second it reads every holder's share and need, and grants
- * new shares.
+ * So each of these shards, a *share holder*, enforces a fraction of the rate by itself: its *share*. The
+ * holder with the lowest number is the *divider*. Once a second it reads every holder's share and need, and
+ * grants new shares.
  *
  * Shares live with their holders, and the divider stores nothing. A grant names the reading that it answers,
  * so a late one is ignored. Spending beyond a lowered share is debt, so that no second of throughput is spent

@@ -3,10 +3,10 @@
  * has durably prepared it, so a shard finds the outcome by asking the others. A shard that has not prepared
  * it promises, by its answer, that it never will.
  *
- * The *coordinator* is the caller that runs the two-phase commit across shards; it keeps no log. A shard's
- * *vote* is its logged promise to commit, and proposes a place in the global order of commits. The *decision*
- * is the highest proposal. At Strong, a failover can still cancel (*fence*) a vote that the quorum of regions
- * does not hold yet, so only *final* votes decide.
+ * The *transaction coordinator* is the caller that runs the two-phase commit across shards; it keeps no log.
+ * A shard's *vote* is its logged promise to commit, and proposes a place in the global order of commits. The
+ * *commit decision* is the highest proposal. At Strong, a failover can still cancel (*fence*) a vote that the
+ * quorum of regions does not hold yet, so only *final* votes decide.
  */
 
 import { type AccountState, isSealed, mustTakeOver, shardState, takesWrites } from '../../account/index.ts';

@@ -2,7 +2,8 @@
  * A transaction that reads several shards needs their snapshots to be one consistent state, but the shards
  * take them at different moments. A client could learn of a write that shard A's snapshot lacks, and then
  * make a write that shard B's includes. To rule that out, a shard that has taken its snapshot delays its
- * replies until all shards have theirs, or a timeout passes. That is a *hold*; see `BeginRequest.holdMs`.
+ * replies until all shards have theirs, or a timeout passes. That is a *reply hold*; see
+ * `BeginRequest.holdMs`.
  *
  * Operations still run during a hold. Only their replies wait, and only those about containers of the
  * transaction's API.

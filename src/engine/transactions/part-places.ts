@@ -1,9 +1,9 @@
 /**
  * Finds the partitions that hold the parts of a cross-partition transaction (decisions 133 and 197).
  *
- * A *part* is what a transaction wrote in one partition. The partition may have been split, moved to another
- * shard or dropped since, so a part does not name it. It names a range of keys and a *family*: the number of
- * the partition's oldest ancestor, which splits and moves keep. These functions map that to today's
+ * A *transaction part* is what a transaction wrote in one partition. The partition may have been split, moved
+ * to another shard or dropped since, so a part does not name it. It names a range of keys and a *family*: the
+ * number of the partition's oldest ancestor, which splits and moves keep. These functions map that to today's
  * partitions and shards. A part is *finished* once its partition has logged the commit or the abort.
  */
 

@@ -5,9 +5,9 @@
  * was read and written is unchanged, and logs the writes. With several shards, two-phase-steps.ts takes the
  * place of `commit`.
  *
- * A snapshot must not show half of an earlier transaction. A *part* is what one of those wrote in one
- * partition. `begin` returns the parts that this shard's commits *require* elsewhere, and `alignTransaction`
- * moves a snapshot forward until it has the parts that other shards require of it.
+ * A snapshot must not show half of an earlier transaction. A *transaction part* is what one of those wrote in
+ * one partition. `begin` returns the parts that this shard's commits *require* elsewhere, and
+ * `alignTransaction` moves a snapshot forward until it has the parts that other shards require of it.
  */
 import { demandWriteRole, type PartitionRecord } from '../../account/index.ts';
 import { epkOf, itemKey, type PartitionHost, type PartitionReader } from '../../partition/index.ts';

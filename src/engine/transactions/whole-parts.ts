@@ -1,7 +1,7 @@
 /**
- * Keeps readers from seeing half of a transaction. A transaction over several partitions has one *part* in
- * each. A region can have one part without another: its shards replicate separately, and a partition that is
- * copied from a checkpoint may be ahead of the rest. These functions wait for the missing parts.
+ * Keeps readers from seeing half of a transaction. A transaction over several partitions has one *transaction
+ * part* in each. A region can have one part without another: its shards replicate separately, and a partition
+ * that is copied from a checkpoint may be ahead of the rest. These functions wait for the missing parts.
  */
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionHost, RequiredPart } from '../../partition/index.ts';

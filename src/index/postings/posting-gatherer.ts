@@ -1,7 +1,7 @@
 /**
- * Turns the index changes of a batch of writes into a *run*: an immutable list of postings, sorted and cut
- * into blocks. A *posting* says that an item has a *term* (a path id and an encoded value). Removing one is a
- * posting too, with the item number stored as `-1 - number`.
+ * Turns the index changes of a batch of writes into a *posting run*: an immutable list of postings, sorted
+ * and cut into blocks. A *posting* says that an item has an *index term* (a path id and an encoded value).
+ * Removing one is a posting too, with the item number stored as `-1 - number`.
  *
  * Postings arrive by item. Each is linked to the previous posting of its term, so `build` only has to sort
  * the distinct terms, and can then follow each term's chain.

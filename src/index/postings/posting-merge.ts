@@ -1,10 +1,10 @@
 /**
  * Reads an index as one sorted sequence, for queries.
  *
- * An index is stored as several *runs*, each an immutable list of *terms* (path id and encoded value) with
- * their item numbers. A later run removes an earlier run's number by listing it as `-1 - number`. This is a
- * k-way merge of the runs' cursors by term. Where several are at the same term, their numbers are merged, and
- * an addition and its removal cancel.
+ * An index is stored as several *posting runs*, each an immutable list of *index terms* (path id and encoded
+ * value) with their item numbers. A later run removes an earlier run's number by listing it as `-1 - number`.
+ * This is a k-way merge of the runs' cursors by term. Where several are at the same term, their numbers are
+ * merged, and an addition and its removal cancel.
  */
 import { assert } from '../../base/index.ts';
 import type { TermText } from './posting-block.ts';

@@ -1,10 +1,10 @@
 /**
- * Reads a range of one *run* of the index: an immutable list of *terms* (path id and encoded value), each
- * with its item numbers. A negative number is a removal.
+ * Reads a range of one *posting run* of the index: an immutable list of *index terms* (path id and encoded
+ * value), each with its item numbers. A negative number is a removal.
  *
- * A run is stored in *blocks*, and its *fences* give each block's first entry, so the cursor finds its first
- * block without reading any. Within a block, terms are prefix-compressed in *groups*, which are decoded one
- * at a time. A term with many numbers may continue in the next block.
+ * A run is stored in *posting blocks*, and its *block fences* give each block's first entry, so the cursor
+ * finds its first block without reading any. Within a block, terms are prefix-compressed in *prefix groups*,
+ * which are decoded one at a time. A term with many numbers may continue in the next block.
  */
 import { type EntryGroup, PostingBlock, type TermText } from './posting-block.ts';
 import { blocksBefore, type Fences } from './posting-run.ts';

@@ -1,9 +1,9 @@
 /**
  * Merges runs of the index, for compaction and for scans of whole blocks.
  *
- * A *run* is an immutable, sorted list of *terms* (path id and encoded value), each with its item numbers. A
- * later run removes an earlier run's number by listing it as `-1 - number`, and the merge drops both. Unlike
- * posting-merge.ts, it reads forward only, and allocates nothing for a term or a list.
+ * A *posting run* is an immutable, sorted list of *index terms* (path id and encoded value), each with its
+ * item numbers. A later run removes an earlier run's number by listing it as `-1 - number`, and the merge
+ * drops both. Unlike posting-merge.ts, it reads forward only, and allocates nothing for a term or a list.
  */
 import { assert } from '../../base/index.ts';
 import {

@@ -1,7 +1,7 @@
 /**
  * Extra full-text terms for MongoDB's text search. The analyzer keeps `dell’arte` as one word, but MongoDB
  * splits it at the typographic apostrophe, so a search for `arte` must find it. The indexes of MongoDB
- * collections therefore also hold such *parts*, marked so that other searches do not match them.
+ * collections therefore also hold such *word parts*, marked so that other searches do not match them.
  */
 import type { TextAnalyzer } from './text-analyzer.ts';
 

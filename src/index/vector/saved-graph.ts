@@ -1,10 +1,10 @@
 /**
  * The stored form of the graph of a vector index (HNSW), which spares a restart from building it again.
  *
- * The graph links each vector to near ones, on one or more levels. It names vectors by *slot*, their position
- * in memory, which differs after a restart. So each is saved with its *fingerprint*, a hash of its elements,
- * and the graph needs no position in the log: a restore drops the vectors that are gone, and leaves new ones
- * to be inserted. All numbers are int32.
+ * The graph links each vector to near ones, on one or more levels. It names vectors by *vector slot*, their
+ * position in memory, which differs after a restart. So each is saved with its *vector fingerprint*, a hash
+ * of its elements, and the graph needs no position in the log: a restore drops the vectors that are gone, and
+ * leaves new ones to be inserted. All numbers are int32.
  *
  *   for each vector: its slot, its fingerprint, the number of its levels,
  *                    and for each level the number of its links and their slots

@@ -2,8 +2,8 @@
  * The memory and the inner loops of vector comparisons, in WebAssembly for its SIMD instructions.
  *
  * A *code* is a stored vector: a header, and its elements, either as given (*plain*) or rounded to bytes
- * (*quantized*). The memory holds the *probe*, a vector of doubles to compare plain codes with, then two
- * spare codes, and then one code for each *slot* from 0 on.
+ * (*quantized*). The memory holds the *search probe*, a vector of doubles to compare plain codes with, then
+ * two spare codes, and then one code for each *vector slot* from 0 on.
  */
 import { DISTANCE_WASM } from './distance-wasm.ts';
 import { HEADER, type VectorCodec } from './vector-codec.ts';

@@ -1,10 +1,10 @@
 /**
  * A nearest-neighbour search in a vector index that is not in memory (decision 040).
  *
- * The saved graph (HNSW) links each vector to near ones, on several levels, and is stored in small *pieces*.
- * The search descends greedily from the entry vector, and on the lowest level keeps the `width` nearest
- * vectors while it follows their links. It reads only the pieces and vectors on its way. A *slot* is a
- * vector's position in the graph. The caller collects the results in its `measure` function.
+ * The saved graph (HNSW) links each vector to near ones, on several levels, and is stored in small *graph
+ * pieces*. The search descends greedily from the entry vector, and on the lowest level keeps the `width`
+ * nearest vectors while it follows their links. It reads only the pieces and vectors on its way. A *vector
+ * slot* is a vector's position in the graph. The caller collects the results in its `measure` function.
  */
 import FlatQueue from 'flatqueue';
 import { type GraphDirectory, savedLinks } from './saved-graph.ts';

@@ -2,9 +2,9 @@
  * The in-memory index for nearest-neighbour searches over the vectors at one path.
  *
  * Each distinct vector is held as a *code*, which may be rounded to bytes (*quantized*), in a numbered
- * *slot*. A search either compares the query with every code, or, in a large `diskANN` index, follows a graph
- * of near neighbours (HNSW) and keeps the `beam` nearest that it meets. Rounding makes distances uncertain,
- * so the result is a list of candidates, whose true scores the query computes from the items.
+ * *vector slot*. A search either compares the query with every code, or, in a large `diskANN` index, follows
+ * a graph of near neighbours (HNSW) and keeps the `beam` nearest that it meets. Rounding makes distances
+ * uncertain, so the result is a list of candidates, whose true scores the query computes from the items.
  */
 import { StepCounter, type Steps } from '../../base/index.ts';
 import { type GraphDirectory, restoreGraphSteps, savedEntry, saveGraphSteps } from './saved-graph.ts';

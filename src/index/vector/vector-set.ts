@@ -8,8 +8,8 @@ export type Slot = number;
 /** The elements compared between two yields: a fraction of a millisecond. */
 const ELEMENTS_PER_STEP = 65_536;
 /**
- * Quantization rounds each element to a multiple of the vector's *step*. This is a likely bound on the
- * rounding error in one direction, in such steps. The errors of the elements are uniform, so it is 2.4
+ * Quantization rounds each element to a multiple of the vector's *quantization step*. This is a likely bound
+ * on the rounding error in one direction, in such steps. The errors of the elements are uniform, so it is 2.4
  * standard deviations. A search goes wrong only if the errors of two candidates add up to two bounds.
  */
 const LIKELY_STEPS = 0.7;

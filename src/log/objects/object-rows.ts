@@ -3,7 +3,7 @@
  *
  * A *blob*, such as a checkpoint, is stored as rows that each cover a range of its bytes. A *batch* is a row
  * with consecutive log entries, and a *pack* is an object with several batches. A *stream* is the log of one
- * shard, and a *claim* identifies its current leader.
+ * shard, and a *leader claim* identifies its current leader.
  */
 import { DatabaseError } from '../../errors/index.ts';
 import type { Batch } from '../log.ts';

@@ -3,8 +3,8 @@
  *
  * The database stores the log as *batches* of consecutive entries. Those older than `packAfterMs` are
  * uploaded together as a *pack*, and replaced by one row that refers to it. Batches carry no time, so the
- * offloader notes the tails of the logs at intervals (*rounds*): all up to an old round's tails is old
- * enough. It also moves out checkpoints (*blobs*) that the database still holds itself.
+ * offloader notes the tails of the logs at intervals (*offload rounds*): all up to an old round's tails is
+ * old enough. It also moves out checkpoints (*blobs*) that the database still holds itself.
  */
 import { crc32 } from 'node:zlib';
 import { plainNameOf } from '../encryption/stream-blobs.ts';

@@ -1,7 +1,7 @@
 /**
  * An object cannot be appended to. So a *blob* (a checkpoint or a backup file) in object storage consists of
- * several objects (*pieces*), and the writes since its last sync wait in memory to become the next one. Reads
- * must see both.
+ * several objects (*blob pieces*), and the writes since its last sync wait in memory to become the next one.
+ * Reads must see both.
  */
 import { assert } from '../../base/index.ts';
 

@@ -1,10 +1,10 @@
 /**
  * Leader election for a log in PostgreSQL or etcd (a *stream*).
  *
- * The stream has one *head* record, which its leader replaces with every commit and heartbeat, raising `seq`.
- * A candidate polls that record. If it stays unchanged for `silenceMs`, the leader's lease has ended, and the
- * candidate *claims* the stream: it swaps in a head with the next `term` and a random `claim` id. All later
- * commits of the old leader then fail their compare-and-swap.
+ * The stream has one *stream head* record, which its leader replaces with every commit and heartbeat, raising
+ * `seq`. A candidate polls that record. If it stays unchanged for `silenceMs`, the leader's lease has ended,
+ * and the candidate *claims* the stream: it swaps in a head with the next `term` and a random `claim` id. All
+ * later commits of the old leader then fail their compare-and-swap.
  */
 import { assert } from '../../base/index.ts';
 import { EMPTY_GROUP, LogEngineError, type StreamHead } from './log-engine.ts';

@@ -2,8 +2,8 @@
  * The contract between a remote log and the replicated database that stores it.
  *
  * A *stream* is one log in that database, such as a shard's, with all of its partitions. A *batch* is
- * consecutive entries of one partition. A node becomes the stream's leader by a *claim*. Each claim and each
- * commit is a compare-and-swap of the stream's head record, so a deposed leader can write nothing.
+ * consecutive entries of one partition. A node becomes the stream's leader by a *leader claim*. Each claim
+ * and each commit is a compare-and-swap of the stream's head record, so a deposed leader can write nothing.
  */
 import type { BlobStore } from '../blob-store.ts';
 import type { Batch, Lsn, PartitionNumber } from '../log.ts';

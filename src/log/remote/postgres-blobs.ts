@@ -2,8 +2,8 @@
  * Checkpoints in PostgreSQL, one row for each write. `$1` is the stream and `$2` the blob.
  *
  * A row holds the bytes from `start` to `stop`, or the key of an object that has them. In a change, `$3` is
- * the *claim*, the id of the writer's leadership. `LEADER` finds and locks the stream's row only if that
- * claim is still current, so a deposed leader changes nothing.
+ * the *leader claim*, the id of the writer's leadership. `LEADER` finds and locks the stream's row only if
+ * that claim is still current, so a deposed leader changes nothing.
  */
 
 import type { BlobStore } from '../blob-store.ts';

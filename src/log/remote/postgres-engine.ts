@@ -1,9 +1,9 @@
 /**
- * Stores one log (a *stream*) in PostgreSQL. A commit is one statement: it replaces the stream's *head* row
- * if that is still the expected one (`swap`), and inserts a row for each partition's *batch* of entries. It
- * also returns the server's replication settings, so that a commit without a majority is never acknowledged.
- * An *extent* records where a partition's log begins after a trim. A very large batch is stored in *slices*
- * (postgres-slices.ts).
+ * Stores one log (a *stream*) in PostgreSQL. A commit is one statement: it replaces the stream's *stream
+ * head* row if that is still the expected one (`swap`), and inserts a row for each partition's *batch* of
+ * entries. It also returns the server's replication settings, so that a commit without a majority is never
+ * acknowledged. A *partition extent* records where a partition's log begins after a trim. A very large batch
+ * is stored in *slices* (postgres-slices.ts).
  */
 import { assert } from '../../base/index.ts';
 import type { BlobStore } from '../blob-store.ts';

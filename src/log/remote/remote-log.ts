@@ -3,8 +3,8 @@
  *
  * Each group commit is a compare-and-swap of the log's head record. It fails once another node has *claimed*
  * the log, and each success renews this leader's lease. An empty group serves as a heartbeat. A group has one
- * *batch* of entries for each partition, and an *extent* for each partition whose first entry has changed. A
- * trim only changes the extent, and a later *purge* deletes the rows.
+ * *batch* of entries for each partition, and a *partition extent* for each partition whose first entry has
+ * changed. A trim only changes the extent, and a later *purge* deletes the rows.
  */
 import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';

@@ -1,6 +1,6 @@
 /**
  * Reads a log that is stored in PostgreSQL or etcd (the *engine*), as *batches* of consecutive entries. Each
- * partition's first and last LSN (*head* and *tail*) and the newest batches are kept in memory.
+ * partition's first and last LSN (*log head* and *log tail*) and the newest batches are kept in memory.
  */
 import { checkRead } from '../argument-checks.ts';
 import { type Batch, LogDamagedError, type Lsn, type PartitionNumber } from '../log.ts';

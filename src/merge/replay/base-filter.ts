@@ -1,12 +1,13 @@
 /**
  * An update and a full write (a replace) of one item may be concurrent. Replay then runs the update, a
- * *step*, on top of the full write, the *base*. An instruction is dropped if the full write changed its path,
- * and applies otherwise. For example, if the replace changed only /name, a concurrent "set /name, add 1 to
- * /n" still adds 1. A create changes nothing, so the updates of a create that lost apply to the winner.
- * An instruction on the whole item applies only if it is later than the base, as a full write would.
+ * *replay step*, on top of the full write, the *merge base*. An instruction is dropped if the full write
+ * changed its path, and applies otherwise. For example, if the replace changed only /name, a concurrent "set
+ * /name, add 1 to /n" still adds 1. A create changes nothing, so the updates of a create that lost apply to
+ * the winner. An instruction on the whole item applies only if it is later than the base, as a full write
+ * would.
  *
- * A *run* is repeats of one update that share a step, with their amounts summed. A full write's `Overwrite`
- * record lists the paths that it changed, and how much of each run its body already includes.
+ * An *update run* is repeats of one update that share a step, with their amounts summed. A full write's
+ * `Overwrite` record lists the paths that it changed, and how much of each run its body already includes.
  */
 import type { JsonObject } from '../../base/index.ts';
 import { sameDot } from '../../causality/index.ts';

@@ -1,7 +1,8 @@
 /**
  * The bytes of updates and overwrites in the log, and of histories in the store. An *update* is a write by
- * operators that regions may run again, and an item's *history* keeps recent ones as *steps*. An *overwrite*
- * is what a full write records about those steps. history.ts and ../operation.ts explain the fields.
+ * operators that regions may run again, and an item's *replay history* keeps recent ones as *replay steps*.
+ * An *overwrite* is what a full write records about those steps. history.ts and ../operation.ts explain the
+ * fields.
  */
 import type { ByteReader, ByteWriter } from '../../base/index.ts';
 import { VersionVector } from '../../causality/index.ts';

@@ -1,13 +1,13 @@
 /**
- * While a region is unreachable, no step can be folded. A *compaction* bounds such a history: it is a full
- * write of the visible item that makes every region drop the steps that it has seen.
+ * While a region is unreachable, no step can be folded. A *history compaction* bounds such a history: it is a
+ * full write of the visible item that makes every region drop the steps that it has seen.
  *
  * Of two concurrent full writes only one wins, and the steps that the loser dropped would be lost with it.
  * But a region receives those steps before the compaction that drops them, so at that moment it shows the
  * updates of both sides. It keeps that version by writing it as another compaction, which has seen both.
  *
- * A *step* is an update that the item keeps in its *history*, so that it can be run again after a concurrent
- * one. It is *folded* into the item, and dropped, once every region has it.
+ * A *replay step* is an update that the item keeps in its *replay history*, so that it can be run again after
+ * a concurrent one. It is *folded* into the item, and dropped, once every region has it.
  */
 import { type Origin, sameDot } from '../../causality/index.ts';
 import { type Correction, rewriteOf } from '../correction.ts';

@@ -1,6 +1,6 @@
 /**
  * Updates that a region writes by itself, without a client, for items that merge by replay: they keep their
- * recent updates as *steps*, each a program of instructions (history.ts). There are two cases:
+ * recent updates as *replay steps*, each a program of instructions (history.ts). There are two cases:
  *
  * - Two regions upserted an item for the same unique value, and only one item can be visible. The other's
  *   steps are run on it (`absorbSteps`). From cluster version 3 on, ../revision.ts joins the two instead.

@@ -1,13 +1,13 @@
 /**
  * Computes an item's visible version from its history, by running its recent updates again.
  *
- * The *base* is the winning full write. The updates that it does not include, the *steps*, run on it in the
- * order of their *turns*: timestamps that are the same in every region. So concurrent updates end as if one
- * server had run them one after another. A step *loses* if the base has changed its paths, its item is gone,
- * or one of its operators fails.
+ * The *merge base* is the winning full write. The updates that it does not include, the *replay steps*, run
+ * on it in the order of their *replay turns*: timestamps that are the same in every region. So concurrent
+ * updates end as if one server had run them one after another. A step *loses* if the base has changed its
+ * paths, its item is gone, or one of its operators fails.
  *
- * A *run* is repeats of one update that share a step. A *checkpoint* is a step that carries its resulting
- * body, so replay can start there. See history.ts.
+ * An *update run* is repeats of one update that share a step. A *replay checkpoint* is a step that carries
+ * its resulting body, so replay can start there. See history.ts.
  */
 import { compareDots, type Dot, sameDot } from '../../causality/index.ts';
 import type { Interpreters } from '../../resource/index.ts';

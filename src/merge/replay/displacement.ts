@@ -2,9 +2,9 @@
  * Only steps of cluster version 2 need this file. Later ones have addresses (see elements/tracker.ts).
  *
  * An update may address an array element that its origin found by a filter, as MongoDB's `$` does. When
- * regions replay the update (a *step*) after concurrent ones, no element may match any more. Either the
- * element was changed in place, and the update should use its old index; or another has taken that index, and
- * the update must not touch it. Values alone do not tell these apart. The steps do: the second can have
+ * regions replay the update (a *replay step*) after concurrent ones, no element may match any more. Either
+ * the element was changed in place, and the update should use its old index; or another has taken that index,
+ * and the update must not touch it. Values alone do not tell these apart. The steps do: the second can have
  * happened only if an earlier step that this one had not seen may have moved or removed elements. This step
  * is then *displaced*.
  */

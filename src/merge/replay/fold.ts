@@ -1,11 +1,11 @@
 /**
  * Garbage collection of a history. It changes no visible version, now or after any future operation.
  *
- * An item's history is a *base* (its winning full write, kept in a *register* with any rivals) and *steps*:
- * the updates that are replayed on the base in the order of their *turns*. Once a step is *stable*, every
- * write that can still arrive has seen it, so nothing can be ordered before it. To *fold* is to replace the
- * base by the result of the oldest such steps, and drop them. A *run*, which is repeats of one update in one
- * step, must also have been closed by a stable write. See history.ts.
+ * An item's history is a *merge base* (its winning full write, kept in a *register* with any rivals) and
+ * *replay steps*: the updates that are replayed on the base in the order of their *replay turns*. Once a step
+ * is *stable*, every write that can still arrive has seen it, so nothing can be ordered before it. To *fold*
+ * is to replace the base by the result of the oldest such steps, and drop them. An *update run*, which is
+ * repeats of one update in one step, must also have been closed by a stable write. See history.ts.
  */
 
 import { assert } from '../../base/index.ts';

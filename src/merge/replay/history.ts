@@ -1,17 +1,17 @@
 /**
  * Concurrent updates by operators end as if one server had run them one after another (decision 054).
  *
- * An item's *register* decides between its full writes and deletes, and its winner is the *base*. The item
- * also keeps each unstable update as a *step*. The visible item is the base, with the steps that the base has
- * not seen replayed in the order of their *turns*. A turn is a timestamp that respects causality and is the
- * same in every region. Garbage collection folds stable steps into the base, because nothing can be ordered
- * before them.
+ * An item's *register* decides between its full writes and deletes, and its winner is the *merge base*. The
+ * item also keeps each unstable update as a *replay step*. The visible item is the base, with the steps that
+ * the base has not seen replayed in the order of their *replay turns*. A turn is a timestamp that respects
+ * causality and is the same in every region. Garbage collection folds stable steps into the base, because
+ * nothing can be ordered before them.
  *
- * While a region is unreachable, nothing becomes stable. Repeats of one update then share one step, a *run*:
- * replay sums its additions as far as their order does not matter, and applies its latest assignments at its
- * last turn. That can differ from what its origin wrote, for example in the rounding of a sum. So no region
- * folds a run until a stable write has *closed* it, and a *checkpoint* update gives all regions the same
- * bytes to continue from.
+ * While a region is unreachable, nothing becomes stable. Repeats of one update then share one step, an
+ * *update run*: replay sums its additions as far as their order does not matter, and applies its latest
+ * assignments at its last turn. That can differ from what its origin wrote, for example in the rounding of a
+ * sum. So no region folds a run until a stable write has *closed* it, and a *replay checkpoint* update gives
+ * all regions the same bytes to continue from.
  */
 import { type Dot, type HybridTime, sameDot, type VersionVector } from '../../causality/index.ts';
 import { type Instruction, isAtOrAbove, type UpdateProgram } from '../../resource/index.ts';

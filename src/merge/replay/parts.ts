@@ -1,7 +1,7 @@
 /**
  * Puts the instructions of an item's steps into the order of replay (see history.ts). A single update is one
- * *part*. A run has a part for its latest assignments, and one for each stretch of its additions between two
- * writes that do not commute with them.
+ * *step part*. A run has a part for its latest assignments, and one for each stretch of its additions between
+ * two writes that do not commute with them.
  */
 import { addAmounts, type Instruction, negateAmount } from '../../resource/index.ts';
 import type { BaseFilter, Filtered } from './base-filter.ts';

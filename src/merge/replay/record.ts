@@ -1,11 +1,11 @@
 /**
  * Adds one operation to an item's history (see history.ts), without running any update.
  *
- * An update by operators becomes a *step*, inserted in the order of replay, or is added to a *run*: a step
- * that stands for repeats of one update. Full writes and deletes go to the *register*, which picks the
- * version on which the steps are replayed, and they drop the steps that they make obsolete. If the operation
- * was concurrent with something in the history, the state is left *stale*, and `derive` must replay it before
- * it is read.
+ * An update by operators becomes a *replay step*, inserted in the order of replay, or is added to an *update
+ * run*: a step that stands for repeats of one update. Full writes and deletes go to the *register*, which
+ * picks the version on which the steps are replayed, and they drop the steps that they make obsolete. If the
+ * operation was concurrent with something in the history, the state is left *stale*, and `derive` must replay
+ * it before it is read.
  */
 import { assert } from '../../base/index.ts';
 import { type Dot, sameDot } from '../../causality/index.ts';

@@ -1,7 +1,8 @@
 /**
- * A *run* is repeats of one update that share a step, with their amounts summed (see history.ts). Its *trail*
- * keeps the write number, the turn and the amounts of each, in about ten bytes, so that replay can order them
- * against a concurrent reset. A trail is bounded, and the updates beyond it are the run's *tail*.
+ * An *update run* is repeats of one update that share a step, with their amounts summed (see history.ts). Its
+ * *write trail* keeps the write number, the turn and the amounts of each, in about ten bytes, so that replay
+ * can order them against a concurrent reset. A trail is bounded, and the updates beyond it are the run's
+ * *unlisted tail*.
  *
  * The trail is text, because appending to a string copies nothing and leaves the earlier state as it was.
  */

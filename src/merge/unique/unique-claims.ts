@@ -44,9 +44,9 @@ export function losingClaims(claims: readonly Claim[]): ReadonlySet<string> {
 }
 
 /**
- * A *holder* is an item that a rival had seen get its values, and not lose them. If that rival is of cluster
- * version 3, the holder is a *senior*, and the earlier of two seniors wins. A *winner* was written while a
- * rival was hidden. Items without an acquisition rank as inserts.
+ * A *value holder* is an item that a rival had seen get its values, and not lose them. If that rival is of
+ * cluster version 3, the holder is a *senior*, and the earlier of two seniors wins. A *winner* was written
+ * while a rival was hidden. Items without an acquisition rank as inserts.
  */
 const RANKS = { insert: 0, update: 1, winner: 2, holder: 3, senior: 4 } as const;
 

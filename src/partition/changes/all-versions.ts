@@ -9,7 +9,7 @@
  * Each page scans the log, collects what to report (`Told`), and then looks back in the log for three things:
  * each item's previous version; deletes that the reader already has and that a late write must not seem to
  * undo (`Doubt`); and updates that overwrote a concurrent write, which must be reported whole
- * (crossed-updates.ts). The log's *base* is the checkpoint up to which it is trimmed.
+ * (crossed-updates.ts). The log's *log base* is the checkpoint up to which it is trimmed.
  */
 
 import { type Dot, type HybridTime, sameDot, tickOf, type VersionVector } from '../../causality/index.ts';

@@ -2,8 +2,9 @@
  * Expands a transaction into its individual writes, in statement order, for change streams.
  *
  * A log entry has one *change* for each item, with the item's final state. If a transaction wrote an item
- * more than once, the entry also records each write as a *step*. A `ToldStep` is a step as a change stream
- * reports it: with its body, and linked to the step before it. `assigned` has the paths that a patch set.
+ * more than once, the entry also records each write as a *transaction step*. A `ToldStep` is a step as a
+ * change stream reports it: with its body, and linked to the step before it. `assigned` has the paths that a
+ * patch set.
  */
 import type { Entry } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';

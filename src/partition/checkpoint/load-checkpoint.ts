@@ -1,8 +1,8 @@
 /**
- * Fills the store with a partition's records (its *views*) from a checkpoint. A partition's own checkpoint in
- * the current format is copied as it is. One from an ancestor of a split, or of another store format, is
- * filtered to the partition's keys, and its indexes are built again. codec/store-key.ts explains the letters
- * that name the kinds of record.
+ * Fills the store with a partition's records (its *stored views*) from a checkpoint. A partition's own
+ * checkpoint in the current format is copied as it is. One from an ancestor of a split, or of another store
+ * format, is filtered to the partition's keys, and its indexes are built again. codec/store-key.ts explains
+ * the letters that name the kinds of record.
  */
 import { type Indexer, PostingGatherer } from '../../index/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';

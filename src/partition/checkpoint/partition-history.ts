@@ -1,7 +1,7 @@
 /**
  * A partition's past is its checkpoints and its log. The log is trimmed up to a checkpoint, whose position is
- * then its *base*. A *fence* names the writes that a failover has cancelled; a checkpoint that already
- * includes one of them is of no use for undoing it.
+ * then its *log base*. A *failover fence* names the writes that a failover has cancelled; a checkpoint that
+ * already includes one of them is of no use for undoing it.
  */
 import { assert } from '../../base/index.ts';
 import { VersionVector } from '../../causality/index.ts';

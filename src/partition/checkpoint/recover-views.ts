@@ -1,7 +1,7 @@
 /**
- * A partition's *views* are its items and indexes in the store. They are derived from the log, and can be
- * missing, outdated or half written after a crash. A *checkpoint* is a copy of them at one LSN, and a *seed*
- * is a checkpoint from another region that is waiting to replace the log.
+ * A partition's *stored views* are its items and indexes in the store. They are derived from the log, and can
+ * be missing, outdated or half written after a crash. A *checkpoint* is a copy of them at one LSN, and a
+ * *seed* is a checkpoint from another region that is waiting to replace the log.
  */
 import { LogDamagedError } from '../../log/index.ts';
 import { indexedLsn } from '../changes/change-index.ts';

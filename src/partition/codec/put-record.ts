@@ -1,7 +1,7 @@
 /**
- * The stored form of a *put*: one version of an item. Its *head* has what a merge needs, such as the write's
- * id (`dot`), time and conflict priority, and optional flags (*marks*). Its *body* is the item's JSON text.
- * The item number (`incarnation`) is not part of this form, so the reader supplies it.
+ * The stored form of a *put*: one version of an item. Its *put head* has what a merge needs, such as the
+ * write's id (`dot`), time and conflict priority, and optional flags (*put marks*). Its *body* is the item's
+ * JSON text. The item number (`incarnation`) is not part of this form, so the reader supplies it.
  */
 import type { ByteReader, ByteWriter } from '../../base/index.ts';
 import {

@@ -1,9 +1,10 @@
 /**
  * What a partition logs and stores for the transactions that commit across shards (decision 197).
  *
- * In the first phase, each partition that the transaction writes logs a *prepare* record with its *part*: the
- * writes, not yet applied. In the second, it logs a *commit* with those writes, or an *abort*; the part is
- * then *finished*. A *family* is a partition with all that descend from it by splits and moves.
+ * In the first phase, each partition that the transaction writes logs a *prepare* record with its
+ * *transaction part*: the writes, not yet applied. In the second, it logs a *commit* with those writes, or an
+ * *abort*; the part is then *finished*. A *family* is a partition with all that descend from it by splits and
+ * moves.
  */
 import type { ByteReader, ByteWriter } from '../../base/index.ts';
 import type { ItemKey } from './item-key.ts';

@@ -2,9 +2,9 @@
  * Carries out the deletions of logical partitions in the background. One region logs the deletes. Each
  * region checks that no item is left, and forgets the deletion once no failover can undo those deletes.
  *
- * A deletion first only hides its items. A *pass* goes through them in key order. A region that has not heard
- * of the deletion may still write such items, so a last pass runs once the deletion is *stable*: applied in
- * every region.
+ * A deletion first only hides its items. A *deletion pass* goes through them in key order. A region that has
+ * not heard of the deletion may still write such items, so a last pass runs once the deletion is *stable*:
+ * applied in every region.
  */
 import type { Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';

@@ -6,7 +6,8 @@
  * Its records hold float64 numbers. Place 0 is the head, then come the slots' items, then the list.
  *
  * The *graph* belongs to a vector index: it links each vector to near ones, and a search walks it from the
- * `entry` node. Its nodes are numbered *slots*. It is saved only now and then, so items change after it.
+ * `entry` node. Its nodes are numbered *vector slots*. It is saved only now and then, so items change after
+ * it.
  */
 import { assert } from '../../base/index.ts';
 import type { GraphDirectory, VectorRule } from '../../index/index.ts';

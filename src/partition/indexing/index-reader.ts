@@ -2,9 +2,9 @@
  * Reads a partition's inverted index. The index is a list of immutable runs of posting blocks, and a later
  * run can remove postings that an earlier one added, so every read merges all runs.
  *
- * A *posting* pairs a *term* (a path and a value) with the number of an item that has it. The *manifest*
- * lists the runs. A run's *fences* are a small index of its blocks, with a term and a count of postings for
- * each, so that a read fetches only the blocks that it needs.
+ * A *posting* pairs an *index term* (a path and a value) with the number of an item that has it. The *index
+ * manifest* lists the runs. A run's *block fences* are a small index of its blocks, with a term and a count
+ * of postings for each, so that a read fetches only the blocks that it needs.
  */
 
 import { assert, unsharedBytes, type WeightedCache } from '../../base/index.ts';

@@ -1,7 +1,8 @@
 /**
  * What a vector index reads from a query's snapshot. An item's *code* is its vector in the index's encoding.
- * The *graph* links each vector to near ones; its *directory* lets a search walk it in the store. *Unstored*
- * (dirty) items are newer in memory than in the store, so their codes are computed from their text.
+ * The *graph* links each vector to near ones; its *graph directory* lets a search walk it in the store.
+ * *Unstored* (dirty) items are newer in memory than in the store, so their codes are computed from their
+ * text.
  */
 import type { StoredGraph } from '../../index/index.ts';
 import type { Lsn } from '../../log/index.ts';

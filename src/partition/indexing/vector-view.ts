@@ -19,8 +19,8 @@
  * `turn` yields to the event loop.
  *
  * An *unstored* item has changed since its last flush, so the store lacks its current code. A saved graph's
- * *directory* has the graph's entry point and the item number of each vector. Only with it can a search walk
- * the graph in the store.
+ * *graph directory* has the graph's entry point and the item number of each vector. Only with it can a search
+ * walk the graph in the store.
  */
 import { finishInTurns } from '../../base/index.ts';
 import { VectorIndex, type VectorRule, type VectorSearch } from '../../index/index.ts';

@@ -1,4 +1,4 @@
-/** The vector indexes of a partition in memory (*views*), one for each rule; see vector-view.ts. */
+/** The vector indexes of a partition in memory (*vector views*), one for each rule; see vector-view.ts. */
 import type { VectorRule } from '../../index/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import type { Incarnation } from '../../merge/index.ts';

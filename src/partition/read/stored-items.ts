@@ -1,9 +1,9 @@
 /**
  * Reads a partition's items straight from the key-value store, without opening the partition.
  *
- * The store has a *position* record with the partition's totals, and a record of kind `d` for each item. A
- * deletion of a whole partition key takes effect before its items are removed, so the reader skips the items
- * that such a deletion has ended. `fences` name the writes that a failover has cancelled.
+ * The store has a *stored position* record with the partition's totals, and a record of kind `d` for each
+ * item. A deletion of a whole partition key takes effect before its items are removed, so the reader skips
+ * the items that such a deletion has ended. `fences` name the writes that a failover has cancelled.
  */
 import type { PartitionNumber } from '../../log/index.ts';
 import { type Fence, isOlderItem, type StoredPut } from '../../merge/index.ts';

@@ -1,8 +1,8 @@
 /**
  * Gathers, over all open partitions of a shard, the state of transactions that commit across shards, and
- * tells listeners when it changes. A *part* is what such a transaction writes in one partition. Once this
- * shard shows a commit, the transaction's other parts are *required*: a reader that saw one without the
- * others would see half a transaction.
+ * tells listeners when it changes. A *transaction part* is what such a transaction writes in one partition.
+ * Once this shard shows a commit, the transaction's other parts are *required*: a reader that saw one without
+ * the others would see half a transaction.
  */
 import type { PartitionNumber } from '../../log/index.ts';
 import type { CommitRecord, TwoPhaseRecord } from '../codec/two-phase-record.ts';

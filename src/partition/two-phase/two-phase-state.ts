@@ -2,11 +2,11 @@
  * A partition's two-phase state is a pure function of the unfenced records in its log. It is part of the
  * position, so checkpoints carry it to restarts, splits, moves and seeds.
  *
- * A transaction across shards has a *part* in each partition that it writes. The state lists the parts that
- * are prepared here and not yet *finished* (committed or aborted), and recent commits, about which another
- * shard may still ask. A commit is forgotten once all its parts are known to be finished. Later commits tell
- * that: each of their parts has a *floor*, below which its partition had finished everything. A record is
- * *fenced* if a forced failover has cancelled it.
+ * A transaction across shards has a *transaction part* in each partition that it writes. The state lists the
+ * parts that are prepared here and not yet *finished* (committed or aborted), and recent commits, about which
+ * another shard may still ask. A commit is forgotten once all its parts are known to be finished. Later
+ * commits tell that: each of their parts has a *decision floor*, below which its partition had finished
+ * everything. A record is *fenced* if a forced failover has cancelled it.
  */
 import type { Origin } from '../../causality/index.ts';
 import type { Position } from '../codec/record.ts';

@@ -2,9 +2,9 @@
  * Adds and drops the unique keys of a model while the partition is open. A new key's claims are built from
  * the items in the background, and writes keep them current. The key takes effect in one step at the end.
  *
- * A *model key* is a unique index of an API such as MongoDB. A *claim* records that an item has a value of
- * the key; a value with several claimants is *contested*. A new key is first *proposed*: that fails if items
- * already violate it, and makes this region refuse new duplicates. Once the account has *declared* it,
+ * A *model key* is a unique index of an API such as MongoDB. A *key claim* records that an item has a value
+ * of the key; a value with several claimants is *contested*. A new key is first *proposed*: that fails if
+ * items already violate it, and makes this region refuse new duplicates. Once the account has *declared* it,
  * duplicates from other regions are resolved by hiding (*suppressing*) all items but one. A *prepared* key
  * (`isPrepared`) refuses new duplicates, but tolerates the existing ones.
  */

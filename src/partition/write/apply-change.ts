@@ -1,6 +1,7 @@
 /**
- * Applies one write of a log entry to an item's merge state. A *fence* names the writes that a failover at
- * Strong has cancelled. A fenced put or delete never becomes visible, and is kept as a conflict instead.
+ * Applies one write of a log entry to an item's merge state. A *failover fence* names the writes that a
+ * failover at Strong has cancelled. A fenced put or delete never becomes visible, and is kept as a conflict
+ * instead.
  */
 import { applyFenced, type Fence, type ItemState, isFenced, recordOperation } from '../../merge/index.ts';
 import type { Change } from '../codec/entry.ts';

@@ -3,9 +3,10 @@
  * synchronous step. Each physical partition gets one entry. All entries share a timestamp and a group commit.
  * For a transaction across shards (decision 197), one instance prepares the writes, and another applies them.
  *
- * Each partition's entry is a *part*, and lists all parts, so that other regions can apply them together.
- * *Steps* are the transaction's individual writes, which are logged for change streams if it wrote an item
- * twice. A *notice* is a change without effect, for an entry that has nothing else to change.
+ * Each partition's entry is a *transaction part*, and lists all parts, so that other regions can apply them
+ * together. *Transaction steps* are the transaction's individual writes, which are logged for change streams
+ * if it wrote an item twice. A *notice* is a change without effect, for an entry that has nothing else to
+ * change.
  */
 import { assert } from '../../base/index.ts';
 import type { HybridTime } from '../../causality/index.ts';

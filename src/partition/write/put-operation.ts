@@ -3,7 +3,7 @@
  *
  * The main choice is how other regions are to merge a put with concurrent writes. It is logged as one of:
  * - an *update*, with its operators, if the container merges by *replay*: regions run concurrent updates
- *   again in a shared order, and the item keeps them meanwhile in a *history*;
+ *   again in a shared order, and the item keeps them meanwhile in a *replay history*;
  * - a *patch*, with its edits by path, if the container does not;
  * - a full write, which wins or loses as a whole. Over an item with a history, it records what it changed.
  *   An account's only region logs every put in this way, because nothing is concurrent with it.

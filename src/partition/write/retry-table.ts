@@ -3,8 +3,8 @@
  * is a view of the log: it is flushed with them, and checkpoints carry it to rebuilds, splits and seeds.
  *
  * Any command may be the retry of a write that another region holds. So a session's earlier commands stay in
- * its *trail*, without their results, until they are stable. The table then recognizes the other attempt when
- * that arrives. Of untracked commands it keeps only those on both sides of a change of regions.
+ * its *retry trail*, without their results, until they are stable. The table then recognizes the other
+ * attempt when that arrives. Of untracked commands it keeps only those on both sides of a change of regions.
  *
  * A flush writes a session's whole entry again. So a long command keeps its later statements in *pages*,
  * which are entries under names of their own. The session's entry has the first statement that arrives.

@@ -1,8 +1,9 @@
 /**
  * A region sometimes writes an item again, unchanged.
  *
- * An item keeps recent updates as *steps* in a *history* until every region has them. While a region is away,
- * a full history is bounded by a *compaction*: a full write that lets all regions drop those steps.
+ * An item keeps recent updates as *replay steps* in a *replay history* until every region has them. While a
+ * region is away, a full history is bounded by a *history compaction*: a full write that lets all regions
+ * drop those steps.
  *
  * Another region's entry can also discard this region's version by accident: a compaction that competes with
  * a write here, or a deleted conflict (a *settle*) that names the last version left. The region then writes

@@ -2,9 +2,9 @@
  * Undoes writes that a partition had applied before they were fenced (decision 073). The log stays as it is:
  * the items that those writes changed are computed again from it.
  *
- * A forced failover at Strong cancels the lost write region's unacknowledged writes. A *fence* names them,
- * and the account's fence *generation* rises. A partition whose own generation is lower finds the cancelled
- * entries that it has applied, and replays their items from a checkpoint that has none of them.
+ * A forced failover at Strong cancels the lost write region's unacknowledged writes. A *failover fence* names
+ * them, and the account's fence *generation* rises. A partition whose own generation is lower finds the
+ * cancelled entries that it has applied, and replays their items from a checkpoint that has none of them.
  */
 import type { Lsn } from '../../log/index.ts';
 import { EMPTY_ITEM, type Fence, type ItemState, isFenced } from '../../merge/index.ts';

@@ -10,7 +10,8 @@
  * writes to one item are joined into one `ItemDraft`. A put is a full write, or a *patch*: a partial write
  * that other regions merge with concurrent ones. A patch can have two descriptions, of which the log keeps at
  * most one: `edits`, the paths that it set, removed or incremented; and an `update`, whose `program` lists
- * the operators that regions can run again. For that, an item keeps its recent updates as *steps*.
+ * the operators that regions can run again. For that, an item keeps its recent updates as *transaction
+ * steps*.
  *
  * An item is *suppressed* while it is hidden because another has won one of its unique values. *Prepared*
  * writes are those that a shard has promised to make, in the first phase of a commit across shards.

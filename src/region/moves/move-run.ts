@@ -1,10 +1,11 @@
 /**
- * Moves a range from one shard (the *source*) to another (the *target*) while it serves. Every region does
- * that for its own copy, and reports to the account directory, which begins the next step when all have:
+ * Moves a range from one shard (the *move source*) to another (the *move target*) while it serves. Every
+ * region does that for its own copy, and reports to the account directory, which begins the next step when
+ * all have:
  *
  * 1. `copying`: the target copies the source's checkpoints and log, and keeps following it.
  * 2. `sealing`: the source takes no more writes, and each region reports its last one. Together those are the
- *    *goal*.
+ *    *drain goal*.
  * 3. `draining`: the target copies until it has the goal. The directory then switches the range to it.
  *
  * Requests wait during the last two steps, so a move that stalls there is soon aborted.

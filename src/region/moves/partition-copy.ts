@@ -1,8 +1,8 @@
 /**
  * Copies a partition's checkpoints and log between two shards of a region. Every entry keeps its LSN.
  *
- * The target shard of a move pulls them from the source shard, piece by piece. The *base* is the checkpoint
- * up to which the source's log is trimmed.
+ * The target shard of a move pulls them from the source shard, piece by piece. The *log base* is the
+ * checkpoint up to which the source's log is trimmed.
  */
 import type { ListedCheckpoint } from '../../api/management/index.ts';
 import type { EngineParts, FenceCopy } from '../../engine/index.ts';

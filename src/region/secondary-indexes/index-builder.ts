@@ -1,11 +1,11 @@
 /**
- * Keeps one global secondary index. Change feeds only name the items to look at, and a *pass* looks at all of
- * them: at first, and whenever a feed may have missed something.
+ * Keeps one global secondary index. Change feeds only name the items to look at, and a *build pass* looks at
+ * all of them: at first, and whenever a feed may have missed something.
  *
- * The index is a container with one *row* for each item of its *source* container, under another partition
- * key. To *reconcile* an item is to read it and make its row agree. The builder's state (`IndexBuild`) holds
- * its positions in both containers' change feeds, and a *basis*: a text that changes with any event that
- * makes those positions untrustworthy.
+ * The index is a container with one *index row* for each item of its *source* container, under another
+ * partition key. To *reconcile* an item is to read it and make its row agree. The builder's state
+ * (`IndexBuild`) holds its positions in both containers' change feeds, and a *basis*: a text that changes
+ * with any event that makes those positions untrustworthy.
  *
  * As an ordinary container, the index replicates, splits, moves and is backed up like any other. One builder
  * writes it, beside its first partition in the write region or hub, which bounds its write rate. Reconciling

@@ -1,7 +1,8 @@
 /**
  * A write reaches a global secondary index in two hops: from its region to the builder's, and from there as a
  * row to the reader's. The builder's own lag includes neither. So each region tells the account when a hop
- * that ends there stalls, and when it flows again. The lag that clients see includes these *gaps*.
+ * that ends there stalls, and when it flows again. The lag that clients see includes these *replication
+ * gaps*.
  */
 import {
   type AccountState,

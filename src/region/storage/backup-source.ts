@@ -1,7 +1,7 @@
 /**
  * The region's side of a backup. The backup lists the logs and checkpoints, and then reads them piece by
  * piece, or has the region *stage* them: upload them to object storage itself. Each request renews the
- * backup's *hold*, which keeps the entries that it has not copied from being trimmed.
+ * backup's *log hold*, which keeps the entries that it has not copied from being trimmed.
  */
 
 import { movesOf, partsOf } from '../../account/index.ts';

@@ -4,8 +4,8 @@
  * not serve their partitions until they come, from whichever region. The region's other shards tell it the
  * parts that their transactions have in this shard (decision 197).
  *
- * A *part* is what a transaction wrote in one partition. A *seed* is another region's checkpoint of one
- * partition, so it can be ahead of the other partitions here.
+ * A *transaction part* is what a transaction wrote in one partition. A *seed* is another region's checkpoint
+ * of one partition, so it can be ahead of the other partitions here.
  */
 import type { AccountState } from '../../account/index.ts';
 import type { Dot } from '../../causality/index.ts';

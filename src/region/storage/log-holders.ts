@@ -1,5 +1,5 @@
 /**
- * A *holder* is whatever keeps a log from being trimmed: a region or standby that lacks its entries, a
+ * A *log holder* is whatever keeps a log from being trimmed: a region or standby that lacks its entries, a
  * backup, a retention period, a failover, a split or a move. The trimmer notes the holders anew in each pass.
  */
 import type { LogHolder } from '../../api/management/index.ts';

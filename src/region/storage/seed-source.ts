@@ -5,7 +5,7 @@
  *
  * The checkpoint must include the writes that the receiver already has. The receiver's log will begin there,
  * so a seed acts like a trim: if a third region lacks writes of it, the receiver may have to *announce* it in
- * the account directory first (trim-announcer.ts). A log's *base* is the checkpoint at which it begins.
+ * the account directory first (trim-announcer.ts). A log's *log base* is the checkpoint at which it begins.
  */
 import { type Origin, VersionVector } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';

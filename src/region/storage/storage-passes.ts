@@ -1,5 +1,5 @@
 /**
- * The background work that keeps a shard's disk use bounded. About once a second, a *pass*:
+ * The background work that keeps a shard's disk use bounded. About once a second, a *storage pass*:
  *
  * 1. copies *seeds*: checkpoints of other regions, for partitions whose missing entries those have trimmed;
  * 2. trims each log, up to a checkpoint before which nothing needs its entries (`Trimmer`);

@@ -20,11 +20,11 @@ export interface TrimPacerOptions {
 /**
  * Slows writers when they outrun checkpoints (decision 142).
  *
- * A *pass* is one cycle of checkpoints, trims and compaction, and the log may grow by a quota from the end of
- * one pass to the end of the next. The first half of the quota is admitted without delay. The second half is
- * admitted at a falling rate, so that a long pass slows writers without stopping them. Every pass renews the
- * quota, even if it freed nothing, so writers never wait for a region or backup that holds the log. Growth of
- * the items themselves is live data, and does not count.
+ * A *storage pass* is one cycle of checkpoints, trims and compaction, and the log may grow by a quota from
+ * the end of one pass to the end of the next. The first half of the quota is admitted without delay. The
+ * second half is admitted at a falling rate, so that a long pass slows writers without stopping them. Every
+ * pass renews the quota, even if it freed nothing, so writers never wait for a region or backup that holds
+ * the log. Growth of the items themselves is live data, and does not count.
  */
 export class TrimPacer {
   readonly #options: TrimPacerOptions;

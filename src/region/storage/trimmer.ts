@@ -1,8 +1,8 @@
 /**
- * Deletes the start of each log, up to a checkpoint, which is then the log's *base*. It also deletes the
+ * Deletes the start of each log, up to a checkpoint, which is then the log's *log base*. It also deletes the
  * checkpoints that are no longer needed, and the logs of ancestors once no split child reads them.
  *
- * Anything that still needs the entries *holds* the log. To trim past a region that lacks entries, this
+ * Anything that still needs the entries *log holds* the log. To trim past a region that lacks entries, this
  * region must first *announce* that in the account directory; see trim-announcer.ts.
  */
 import { type ContainerRecord, moveOf } from '../../account/index.ts';

@@ -25,7 +25,7 @@ const MARKS_MAX = 1_024;
 /**
  * The commit point of one partition in one region: the writes that the whole quorum set holds durably. The
  * commit point is a version vector, but readers wait for an LSN of their own region's log. So each group
- * commit leaves a *mark* that pairs its LSN with its vector.
+ * commit leaves a *commit mark* that pairs its LSN with its vector.
  */
 export class CommitPositions {
   readonly vector = new VersionVector();

@@ -19,7 +19,7 @@ interface Mark {
  * another region lacks: never too low, and at most 4 % and a millisecond too high. Pure.
  *
  * A time for each write would take unbounded memory while a region is away. So consecutive writes share a
- * *mark* with the time of the first, and old marks are merged into ever coarser ones.
+ * *commit mark* with the time of the first, and old marks are merged into ever coarser ones.
  */
 export class OwnWrites {
   #marks: Mark[] = [];

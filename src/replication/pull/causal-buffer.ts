@@ -35,9 +35,9 @@ export interface Batch<Owner> {
  * is kept until the last of them ends, because a live session never sends an entry twice. So the windows of
  * the live sessions bound the size of the buffer.
  *
- * For example, if B's write 1 was made after A's write 7, it waits until A's 7 is delivered. A *window* is
- * the bytes that one session, the entry's `Owner`, may have outstanding. A *part* is one partition's entry of
- * a transaction over several: it waits for the other parts too, until `releasePart`.
+ * For example, if B's write 1 was made after A's write 7, it waits until A's 7 is delivered. A *flow window*
+ * is the bytes that one session, the entry's `Owner`, may have outstanding. A *transaction part* is one
+ * partition's entry of a transaction over several: it waits for the other parts too, until `releasePart`.
  */
 export class CausalBuffer<Owner> {
   /** The partition's writes, plus those that this buffer has released for delivery. */

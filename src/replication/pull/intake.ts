@@ -1,11 +1,11 @@
 /**
  * The receiving end of all replication sessions. Entries of one partition may come from several regions and
- * in any order, so each partition has a *lane* (`PartitionLane`) that holds them until their dependencies
- * have arrived. A transaction over several partitions has one entry in each, called a *part*; `JointDelivery`
- * applies those together.
+ * in any order, so each partition has a *partition lane* (`PartitionLane`) that holds them until their
+ * dependencies have arrived. A transaction over several partitions has one entry in each, called a
+ * *transaction part*; `JointDelivery` applies those together.
  *
- * A session may have only so many bytes outstanding: its *window*. The session *owns* the entries that it
- * brought, and gets their bytes back in its window once they are durable or turn out to be duplicates.
+ * A session may have only so many bytes outstanding: its *flow window*. The session *owns* the entries that
+ * it brought, and gets their bytes back in its window once they are durable or turn out to be duplicates.
  */
 import { ORIGIN_MAX, type Origin } from '../../causality/index.ts';
 import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';

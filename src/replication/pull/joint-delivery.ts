@@ -1,11 +1,12 @@
 /**
- * Replication is by partition, so the entries (*parts*) of one transaction arrive separately (decision 133).
- * Each is held until all are deliverable; then their partitions receive them in one step and one group
- * commit. A transaction across shards (decision 197) also waits until the region's other shards hold their
- * parts. Each shard logged such transactions in one global order, so the waits form no cycle.
+ * Replication is by partition, so the entries (*transaction parts*) of one transaction arrive separately
+ * (decision 133). Each is held until all are deliverable; then their partitions receive them in one step and
+ * one group commit. A transaction across shards (decision 197) also waits until the region's other shards
+ * hold their parts. Each shard logged such transactions in one global order, so the waits form no cycle.
  *
- * A *lane* is one partition's queue of arriving entries. A *seed* is a copy of another region's checkpoint,
- * which a partition needs when the entries that it lacks have been trimmed from that region's log.
+ * A *partition lane* is one partition's queue of arriving entries. A *seed* is a copy of another region's
+ * checkpoint, which a partition needs when the entries that it lacks have been trimmed from that region's
+ * log.
  */
 import { assert } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';

@@ -1,10 +1,10 @@
 /**
- * A *lane* carries replicated entries into one partition. Its `CausalBuffer` holds each entry until the
- * writes that it depends on have arrived; the lane then hands the ready ones to the partition as a batch.
- * When the batch is durable, the sessions that sent it may send that many bytes more (their *window*).
+ * A *partition lane* carries replicated entries into one partition. Its `CausalBuffer` holds each entry until
+ * the writes that it depends on have arrived; the lane then hands the ready ones to the partition as a batch.
+ * When the batch is durable, the sessions that sent it may send that many bytes more (their *flow window*).
  *
- * A *part* is one partition's entry of a transaction over several. It is *held* in the buffer until
- * `JointDelivery` releases all parts together.
+ * A *transaction part* is one partition's entry of a transaction over several. It is *held* in the buffer
+ * until `JointDelivery` releases all parts together.
  */
 import type { Dot, Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';

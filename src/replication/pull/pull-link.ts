@@ -62,8 +62,8 @@ export interface PullLinkOptions {
  * member. When one ends, the next starts from the partitions' vectors, after an exponential backoff.
  *
  * `PullSession` is the protocol, without I/O. An `Attempt` gives it a channel, and passes the arriving
- * entries to the `Intake`, which applies them. The *window* is the bytes that the source may send before this
- * region *releases* some, by reporting them as durable.
+ * entries to the `Intake`, which applies them. The *flow window* is the bytes that the source may send before
+ * this region *releases* some, by reporting them as durable.
  */
 export class PullLink {
   readonly #options: PullLinkOptions;

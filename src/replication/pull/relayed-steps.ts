@@ -1,6 +1,7 @@
 /**
  * A region that relays another's writes also relays that region's positions (version vectors), so that a
- * writer can measure how long its writes took to get there. A *step* is one such position with its time.
+ * writer can measure how long its writes took to get there. A *relayed step* is one such position with its
+ * time.
  */
 import type { Origin, VersionVector } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';

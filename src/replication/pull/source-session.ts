@@ -63,10 +63,10 @@ export interface SourceRead {
  * Pure, except that it inspects the partitions: it reads no clock, opens no socket, awaits nothing. The shell
  * performs the reads that `nextRead` asks for, one at a time, and sends the frames of `outbox`.
  *
- * The *source* is the region that sends log entries, and the *puller* the one that asks for them. The
- * *window* limits the bytes that the puller has not yet made durable. A *row* is one region's version vector
- * in one partition: the session also sends this region's rows, and relays those of the regions whose writes
- * it relays.
+ * The *replication source* is the region that sends log entries, and the *puller* the one that asks for them.
+ * The *flow window* limits the bytes that the puller has not yet made durable. A *position row* is one
+ * region's version vector in one partition: the session also sends this region's rows, and relays those of
+ * the regions whose writes it relays.
  */
 export class SourceSession {
   /** The partitions that `nextRead` passes over, because their logs cannot be read at present. */

@@ -1,6 +1,6 @@
 /**
- * The positions that have advanced since a source last told one puller of them: the *rows* (version vectors)
- * of this region and of those whose writes it relays, and the commit points.
+ * The positions that have advanced since a source last told one puller of them: the *position rows* (version
+ * vectors) of this region and of those whose writes it relays, and the commit points.
  */
 import type { Origin, VersionVector } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';

@@ -1,5 +1,6 @@
 /**
- * The frames that two regions exchange on a channel between a *puller* and the *source* it pulls from.
+ * The frames that two regions exchange on a channel between a *puller* and the *replication source* it pulls
+ * from.
  *
  * A frame starts with its lane and its sequence number in that lane (from 1, per direction and channel):
  *   control: lane 0, number, kind, fields                     both directions

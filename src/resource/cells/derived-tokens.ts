@@ -3,8 +3,8 @@
  * the key columns, so that no row has to be written again.
  *
  * Cassandra orders partitions by their *token*, a hash of the partition key. A row's `_pk` is its partition
- * key as one string, and its `_token` is its *position* in the index that serves scans in token order: the
- * token, followed by digits that break ties.
+ * key as one string, and its `_token` is its *ring position* in the index that serves scans in token order:
+ * the token, followed by digits that break ties.
  *
  * Writing `_token` into those rows would replay the change feed, and miss the rows of a region that is cut
  * off.

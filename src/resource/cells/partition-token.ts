@@ -1,9 +1,9 @@
 /**
  * Cassandra's token of a partition key, and the position in its table's token index.
  *
- * A *token* is the 64-bit hash by which Cassandra orders partitions. A *position* is a text that sorts in
- * that order: the token in hex, then digits that tell apart keys with one token. Each row stores its position
- * as `_token`, and its partition key as the string `_pk`.
+ * A *token* is the 64-bit hash by which Cassandra orders partitions. A *ring position* is a text that sorts
+ * in that order: the token in hex, then digits that tell apart keys with one token. Each row stores its
+ * position as `_token`, and its partition key as the string `_pk`.
  *
  * Drivers compute tokens themselves, and applications page by them. NoSQL clients compute the effective
  * partition key themselves, and route by it. One order of the store cannot serve both, so a range index on

@@ -2,11 +2,11 @@
  * Stores a Cassandra row as a JSON item: key properties, then column values, then `_cql` with timestamps and
  * tombstones.
  *
- * A row consists of *cells*, each with a value, a write timestamp and an expiry. A *group* is a column with
- * one cell for each element, such as a collection, and the *marker* is a cell that makes a row exist without
- * values. The item shows the values as plain properties, so that queries and indexes can read them. `_cql`
- * adds only what those lack, and states the row's first timestamp and expiry once for all cells that share
- * them.
+ * A row consists of *cells*, each with a value, a write timestamp and an expiry. A *cell group* is a column
+ * with one cell for each element, such as a collection, and the *marker* is a cell that makes a row exist
+ * without values. The item shows the values as plain properties, so that queries and indexes can read them.
+ * `_cql` adds only what those lack, and states the row's first timestamp and expiry once for all cells that
+ * share them.
  */
 import type { Json, JsonObject } from '../../base/index.ts';
 import {

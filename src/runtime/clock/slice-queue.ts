@@ -4,7 +4,7 @@
  * Beside light work, at most one short slice runs in a turn of the event loop, however many tasks wait, and
  * none runs while other work is queued behind it. A request therefore waits for one slice at most.
  *
- * So that no task starves, each has a *claim*: the time that it gets for each millisecond of other work.
+ * So that no task starves, each has a *time claim*: the time that it gets for each millisecond of other work.
  * Under sustained load, slices grow to meet the claims: a lagging region must apply more writes in a turn
  * than clients make.
  */

@@ -2,7 +2,7 @@
  * Compiles and caches a whole query. The result depends on no container: `execution` combines it with
  * parameter values and indexes for each page.
  *
- * `compileSteps` is the outline. It compiles each SELECT (a *block*) to closures, analyzes WHERE into a
+ * `compileSteps` is the outline. It compiles each SELECT (a *query block*) to closures, analyzes WHERE into a
  * `Condition` that indexes could answer, compiles ORDER BY, and notes which item properties the query reads.
  * It is a generator, so that compiling a very long text can yield to other requests.
  */

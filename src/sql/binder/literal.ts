@@ -1,8 +1,8 @@
 /**
  * Tells whether an expression is the same for all rows, so that it can be folded or looked up in an index.
  *
- * Each expression has a *level*, the highest of its parts: `1 + 2` depends on nothing, `@a + 1` on
- * parameters, a call of a `stable` function on the execution, and `c.a` on the row.
+ * Each expression has an *expression level*, the highest of its parts: `1 + 2` depends on nothing, `@a + 1`
+ * on parameters, a call of a `stable` function on the execution, and `c.a` on the row.
  */
 import { findFunction } from '../functions/function-table.ts';
 import { type Expression, partsOf } from '../syntax/syntax.ts';

@@ -1,6 +1,6 @@
 /**
  * The terms of ORDER BY, and how rows compare by them. A continuation token stores the sort values of its
- * last row as *places*: bytes in the index's encoding, which sort like the values.
+ * last row as *sort places*: bytes in the index's encoding, which sort like the values.
  */
 import { ARRAY_ELEMENT, type PathStep } from '../../index/index.ts';
 import { compareForOrder, type SortPosition, type Value } from '../../scan/index.ts';

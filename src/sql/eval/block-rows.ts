@@ -1,5 +1,5 @@
 /**
- * Runs a subquery (a *block*) for one row of the outer query.
+ * Runs a subquery (a *query block*) for one row of the outer query.
  *
  * Expressions are closures that cannot yield to the event loop, but a subquery over a large array may be
  * long. So there are two ways to run it. `read` is synchronous, and gives up with `LATER` when its time slice

@@ -1,6 +1,6 @@
 /**
- * Compiles expressions to closures. A closure computes a value from a `Frame`, whose numbered *slots* hold
- * the current item, the other aliases, group keys and aggregates. The `Binder` assigns the slots.
+ * Compiles expressions to closures. A closure computes a value from a `Frame`, whose numbered *frame slots*
+ * hold the current item, the other aliases, group keys and aggregates. The `Binder` assigns the slots.
  *
  * Undefined is the language's "no value". An operand of the wrong type gives undefined, and AND, OR and NOT
  * use three-valued logic.

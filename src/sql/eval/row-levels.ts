@@ -1,6 +1,6 @@
 /**
  * Iterates over the rows of FROM and JOIN. In `FROM c JOIN t IN c.tags JOIN p IN t.parts`, `t` and `p` are
- * two *levels*: nested loops, each of which puts its current value into a slot of the frame.
+ * two *loop levels*: nested loops, each of which puts its current value into a slot of the frame.
  *
  * An expression may abort because its work is too long to do at once (it is *deferred*). The caller then does
  * that work and calls `next` again (a *replay*), so the cursor moves only after an evaluation has ended.

@@ -1,10 +1,10 @@
 /**
  * Serves conditions on several properties from one range of a composite index.
  *
- * An entry of such an index is the encoded values of its paths (*places*), concatenated; a descending one has
- * its bytes inverted. So equalities on the leading paths give a prefix, and a range on the next path narrows
- * it. With an index on (a, b), `c.a = 1 AND c.b > 5` is one scan, in place of the intersection of two. The
- * input and the result are an `Access`: a tree of index scans that finds a query's candidate items.
+ * An entry of such an index is the encoded values of its paths (*key places*), concatenated; a descending one
+ * has its bytes inverted. So equalities on the leading paths give a prefix, and a range on the next path
+ * narrows it. With an index on (a, b), `c.a = 1 AND c.b > 5` is one scan, in place of the intersection of
+ * two. The input and the result are an `Access`: a tree of index scans that finds a query's candidate items.
  */
 import { prefixEnd } from '../../base/index.ts';
 import { type CompositeIndex, compositeValue, placeBytesMax } from '../../index/index.ts';

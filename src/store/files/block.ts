@@ -1,5 +1,5 @@
 /**
- * A *block* is the unit that a run file reads and verifies. All numbers are little-endian 32-bit words.
+ * A *store block* is the unit that a run file reads and verifies. All numbers are little-endian 32-bit words.
  *
  *   head       bytes whose meaning depends on the kind of block
  *   records    each a key and its value, in key order
@@ -127,7 +127,7 @@ export class BlockEncoder {
     this.#append(bytes, keyAt, end);
   }
 
-  /** Ends a block that has records. Returns its *fence*: a record of its last key and its handle. */
+  /** Ends a block that has records. Returns its *block fence*: a record of its last key and its handle. */
   endBlock(): StoredRecord {
     const table = this.#table;
     const start = this.#blockAt;

@@ -1,9 +1,10 @@
 /**
  * Decodes the parts of LevelDB's file formats that are needed to verify every table block.
  *
- * LevelDB keeps its records in immutable sorted files (*tables*). A table consists of checksummed *blocks*,
- * and ends with index blocks and a footer that locate them. The *manifest* is a log of *edits*, each of which
- * adds or deletes tables. LevelDB does not verify block checksums on reads, so this program does.
+ * LevelDB keeps its records in immutable sorted files (*sorted tables*). A table consists of checksummed
+ * *store blocks*, and ends with index blocks and a footer that locate them. The *store manifest* is a log of
+ * *manifest edits*, each of which adds or deletes tables. LevelDB does not verify block checksums on reads,
+ * so this program does.
  */
 import { maskedCrc32c } from '../../base/index.ts';
 import { StoreDamagedError } from '../store.ts';

@@ -2,7 +2,7 @@
  * Reads the records of a store that data directories up to format 5 kept in LevelDB.
  *
  * Each value ends with a checksum of its key and itself. The store's own keys begin with eight 0xFF bytes:
- * the format version, and the *mark* of the last batch. Each batch deleted its predecessor's mark, so a
+ * the format version, and the *batch mark* of the last batch. Each batch deleted its predecessor's mark, so a
  * second mark shows that LevelDB's recovery has skipped a damaged batch.
  */
 import { ClassicLevel } from 'classic-level';

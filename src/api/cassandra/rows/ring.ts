@@ -1,6 +1,6 @@
 /**
  * Cassandra scans a table in the order of its *token ring*: by a 64-bit hash of the partition key, the token.
- * Here a partition's *position* is a string that sorts as its token does.
+ * Here a partition's *ring position* is a string that sorts as its token does.
  *
  * In a table with Cassandra's tokens, the position is `_token`, which each item stores or the reader derives.
  * In other tables the position is the engine's own hash, the effective partition key, and the token is its

@@ -31,8 +31,8 @@ export class SharedCommits<W extends SharedWrite, R> {
   }
 
   /**
-   * `name` identifies a *lane*: a set of writes that may share a commit. A write starts at once, unless a
-   * running commit of its lane has one of its partitions.
+   * `name` identifies a *commit lane*: a set of writes that may share a commit. A write starts at once,
+   * unless a running commit of its lane has one of its partitions.
    */
   submit(name: string, write: W): Promise<R> {
     const lane = this.#lanes.get(name) ?? { running: new Set(), waiting: [] };

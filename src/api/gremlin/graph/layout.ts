@@ -6,8 +6,8 @@
  * (`_sink…`).
  *
  * An edge can outlive its vertex, for example if one region adds it while another drops the vertex. It must
- * not attach to a later vertex with the same id. So it records each end's rid and a *mark*, a point in that
- * vertex's history that `isReborn` compares with the current vertex's `_birth`.
+ * not attach to a later vertex with the same id. So it records each end's rid and a *vertex mark*, a point in
+ * that vertex's history that `isReborn` compares with the current vertex's `_birth`.
  */
 
 import { isJsonObject, isLong, type Json, type JsonObject, plainScalar } from '../../../base/index.ts';

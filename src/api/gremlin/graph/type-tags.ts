@@ -1,7 +1,7 @@
 /**
- * JSON has only one type of number, but Gremlin has many. So an item stores a *tag* beside each number whose
- * type cannot be inferred from its value (see `typed-number.ts`): a type such as `Int64`, or a type with
- * exact digits such as `BigDecimal:1.50`. The tag of a list is the list of its members' tags.
+ * JSON has only one type of number, but Gremlin has many. So an item stores a *type tag* beside each number
+ * whose type cannot be inferred from its value (see `typed-number.ts`): a type such as `Int64`, or a type
+ * with exact digits such as `BigDecimal:1.50`. The tag of a list is the list of its members' tags.
  */
 import { isJsonObject, isNested, isNumeric, type Json, plainScalar } from '../../../base/index.ts';
 import {

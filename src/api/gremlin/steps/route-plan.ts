@@ -1,7 +1,8 @@
 /**
  * Prunes the search of a `repeat()` that tracks paths. There can be exponentially many paths, but only as
  * many distinct values as the graph has elements. A cheap search over the values gives each its distance to a
- * *goal*, a value that can be a result. The loop then abandons the paths that cannot reach a goal in time.
+ * *route goal*, a value that can be a result. The loop then abandons the paths that cannot reach a goal in
+ * time.
  */
 import { Predicate } from '../language/predicate.ts';
 import { type Argument, allCalls, asPredicate, type Call, type Step, Traversal } from '../language/syntax.ts';

@@ -1,8 +1,8 @@
 /**
  * Lets a step that needs only part of its input, such as `limit()`, keep the earlier steps from doing
  * needless work. At compile time, `wantedResults` estimates how many results each step must give. At run
- * time, a `Demand` tells the earlier steps when to stop. An *origin* is one parent traverser of a child
- * traversal; each has its own limit (see `flow.ts`).
+ * time, a `Demand` tells the earlier steps when to stop. A *traverser origin* is one parent traverser of a
+ * child traversal; each has its own limit (see `flow.ts`).
  */
 
 import { isNumeric } from '../../../base/index.ts';

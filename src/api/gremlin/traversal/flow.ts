@@ -3,8 +3,9 @@
  * stream of batches of traversers, a *flow*, into another.
  *
  * A child traversal, such as the argument of `where()`, runs once for a whole batch of parents, so that they
- * share reads. That run has its own *frame*, and each parent is one of the frame's *origins*. Every traverser
- * carries the number of its origin, and steps such as `count()` keep their state for each origin.
+ * share reads. That run has its own *traversal frame*, and each parent is one of the frame's *traverser
+ * origins*. Every traverser carries the number of its origin, and steps such as `count()` keep their state
+ * for each origin.
  */
 
 import { type Steps, WORK_PER_TURN } from '../../../base/index.ts';

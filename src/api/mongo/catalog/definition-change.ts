@@ -1,6 +1,6 @@
 /**
  * One change of a collection's definition, such as a new index or a rename. A collection stores its recent
- * changes as its *history*, from which change streams make their events.
+ * changes as its *definition history*, from which change streams make their events.
  */
 import { type Doc, doc } from '../bson/index.ts';
 import { Fields } from '../fields.ts';

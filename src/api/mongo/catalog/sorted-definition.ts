@@ -1,9 +1,9 @@
 /**
  * Derives the engine's sorted-index definition for each MongoDB index whose fields are all indexed by value.
  *
- * A *sorted index* keeps its keys in BSON order. With a collation, its definition stores a *table* of the
- * order of characters, taken from ICU when the index was made. A `SortedView` tells the query planner whether
- * the container has that index, and whether its table still agrees with this process's ICU.
+ * A *sorted index* keeps its keys in BSON order. With a collation, its definition stores a *collation table*
+ * of the order of characters, taken from ICU when the index was made. A `SortedView` tells the query planner
+ * whether the container has that index, and whether its table still agrees with this process's ICU.
  */
 import { KEY_TAGS, pointOf, type SortedIndex, sortedIndex } from '../../../index/index.ts';
 import type { KeyCondition, SortedIndexDefinition } from '../../../resource/index.ts';

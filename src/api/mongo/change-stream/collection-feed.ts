@@ -6,8 +6,9 @@
  * name may arrive afterwards. The ending is held back until all of them have been delivered.
  *
  * The account records an ending as a `FormerName`, to which each region adds the last writes that it made
- * under that name. The `position` is shared with the stream, and becomes its resume token. A *round* is one
- * pass of the stream over its collections, and `seen` has the version vectors of the writes that were read.
+ * under that name. The `position` is shared with the stream, and becomes its resume token. A *stream round*
+ * is one pass of the stream over its collections, and `seen` has the version vectors of the writes that were
+ * read.
  *
  * If ranges or regions mix the writes under two names, the feed reads across the rename twice. It passes over
  * the writes under the new name until the rename is due, returns to the first of them, and then passes over

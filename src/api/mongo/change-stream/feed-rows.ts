@@ -1,9 +1,10 @@
 /**
  * Parses the rows of a collection's change feed, and gives each its event key.
  *
- * A *row* is one write. Its *event key* orders it among all events: by cluster time, and within a transaction
- * by its *turn* (a run of writes to one collection) and its number. The turns are stored in the `result` of
- * the commit's retry record. An ordered insert has such a record too, but is no transaction.
+ * A *feed row* is one write. Its *event key* orders it among all events: by cluster time, and within a
+ * transaction by its *collection turn* (a run of writes to one collection) and its number. The turns are
+ * stored in the `result` of the commit's retry record. An ordered insert has such a record too, but is no
+ * transaction.
  */
 
 import { createHash } from 'node:crypto';

@@ -72,7 +72,9 @@ export interface DecodedToken {
 type Collections = ReadonlyMap<string, CollectionPosition>;
 type Field = keyof CollectionPosition;
 
-/** A token stores each field of the collections' positions as a *table* by rid, under these names. */
+/**
+ * A token stores each field of the collections' positions as a *position table* by rid, under these names.
+ */
 const TABLES: readonly {
   readonly name: string;
   readonly field: Field;

@@ -1,6 +1,6 @@
 /**
  * Lets the change streams of a node share their reading. Streams that have consumed the same writes of a
- * collection are at one *place*, and need the same batch next.
+ * collection are at one *feed place*, and need the same batch next.
  *
  * A batch with writes stays valid, so it is kept for the streams that come later. A stream that is further
  * behind reads the log on its own, and holds nobody up. An empty batch says that nothing has been written

@@ -4,8 +4,8 @@
  * has, and from which time its next ones date. The lowest of these times then stands for each collection
  * that the stream has read to its end. While a region does not answer, the floor stays where it is.
  *
- * That time is the *floor*. A resume token lists only the collections that the floor does not describe, and a
- * resumed stream reads all others from the floor on.
+ * That time is the *stream floor*. A resume token lists only the collections that the floor does not
+ * describe, and a resumed stream reads all others from the floor on.
  *
  * A shard answers with the time after its last logged write, or a minute ago if that is later, which holds
  * after a restart too. So an idle shard holds the floor back by a minute.

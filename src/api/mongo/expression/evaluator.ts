@@ -1,9 +1,9 @@
 /**
  * Lets the expressions of one command yield to other requests (decision 211).
  *
- * A *step* is synchronous code without side effects that evaluates expressions, such as the projection of one
- * document. If those take long, the step is aborted with `Deferred`. The evaluator finishes the expression in
- * slices and repeats the step, whose expressions then take their results from a journal.
+ * An *evaluation step* is synchronous code without side effects that evaluates expressions, such as the
+ * projection of one document. If those take long, the step is aborted with `Deferred`. The evaluator finishes
+ * the expression in slices and repeats the step, whose expressions then take their results from a journal.
  */
 import { finish, type Steps, WORK_PER_TURN, type WorkBudget } from '../../../base/index.ts';
 import type { Doc, MaybeValue, Value } from '../bson/index.ts';

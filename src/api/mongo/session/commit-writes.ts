@@ -1,12 +1,11 @@
 /**
  * Commits the staged writes of a MongoDB transaction.
  *
- * A commit has one *part* in each partition that it writes to. It also stores a *retry record*, from which a
- * repeated commit learns the outcome. There are three cases:
- * - All writes are in one shard, which commits what it has staged.
- * - The writes are in several shards, which commit in two phases.
- * - A *move* has taken the documents to another shard, which lacks the staged writes. They are sent again,
- *   and commit only if each document still has the *fingerprint* that the transaction saw.
+ * A commit has one *transaction part* in each partition that it writes to. It also stores a *retry record*,
+ * from which a repeated commit learns the outcome. There are three cases: - All writes are in one shard,
+ * which commits what it has staged. - The writes are in several shards, which commit in two phases. - A
+ * *move* has taken the documents to another shard, which lacks the staged writes. They are sent again,
+ *   and commit only if each document still has the *document fingerprint* that the transaction saw.
  *
  * The error tells the driver what to do. After `WriteConflict` it runs the whole transaction again, so
  * that error must never follow a successful commit. After `HostUnreachable` it repeats only the commit, so

@@ -2,9 +2,9 @@
  * Shards apply their parts of a commit at different moments (decision 197). So each shard's snapshot names
  * the parts that it requires of the others, and a snapshot of several shards is whole once none is lacking.
  *
- * A transaction across shards has one *part* in each partition that it writes to. A snapshot that shows one
- * part must show them all. A part's `order` rises within its range and its region (`origin`), so only the
- * highest one of each needs to be tracked.
+ * A transaction across shards has one *transaction part* in each partition that it writes to. A snapshot that
+ * shows one part must show them all. A part's `order` rises within its range and its region (`origin`), so
+ * only the highest one of each needs to be tracked.
  */
 import type { AccountState } from '../../../account/index.ts';
 import { type BeginResult, rangeNameOf, shardsOfPart } from '../../../engine/index.ts';

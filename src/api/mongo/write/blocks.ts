@@ -1,6 +1,6 @@
 /**
- * Commits neighbouring statements of a batch together, as a *block*, if each names its document (decision
- * 132). They share one request to the engine and one log entry.
+ * Commits neighbouring statements of a batch together, as a *write block*, if each names its document
+ * (decision 132). They share one request to the engine and one log entry.
  *
  * A block runs in one turn of the event loop, here and in every other region, so it is small. The next block
  * starts once the shard has applied this one, and many share a disk sync. A shard in another process answers

@@ -4,8 +4,8 @@
  *
  * The record lies in the partition that was written to. In a sharded collection a retry may choose another
  * partition, so it searches all of them first. With several shards, an earlier attempt may also still be
- * running elsewhere. So each attempt makes a *claim*, a number that it registers in the shards during that
- * search, and a shard accepts only the write of the highest claim.
+ * running elsewhere. So each attempt makes an *attempt claim*, a number that it registers in the shards
+ * during that search, and a shard accepts only the write of the highest claim.
  */
 
 import { asBuffer } from '../../../base/index.ts';

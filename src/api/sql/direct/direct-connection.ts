@@ -47,7 +47,10 @@ import type { Asked } from './responses.ts';
 interface Shared {
   readonly clock: Pick<Runtime, 'after'>;
   readonly activityIds: ActivityIds;
-  /** Schedules the connection for the next *turn*: one batch in which all connections read and then write. */
+  /**
+   * Schedules the connection for the next *batch turn*: one batch in which all connections read and then
+   * write.
+   */
   plan(connection: DirectConnection): void;
 }
 

@@ -1,10 +1,10 @@
 /**
  * Finds the element that an index named in its writer's version of an array.
  *
- * The writer's *view* is the slots whose insertion it had seen, and whose removal it had not (see shadow.ts).
- * The view can be wrong, because an operator such as `$pop` may take another element in a replay than it did
- * in its own region. So the anchor's hash must confirm the slot at the index. Failing that, a unique key or
- * value finds the element, or nothing does.
+ * The writer's *array view* is the slots whose insertion it had seen, and whose removal it had not (see
+ * shadow.ts). The view can be wrong, because an operator such as `$pop` may take another element in a replay
+ * than it did in its own region. So the anchor's hash must confirm the slot at the index. Failing that, a
+ * unique key or value finds the element, or nothing does.
  *
  * Only events from the writer's first unseen one on may affect the result: some regions have folded the rest.
  */

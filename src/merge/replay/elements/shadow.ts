@@ -1,7 +1,7 @@
 /**
  * The identities of array elements during one replay. The *shadow* is a tree with the shape of the item, in
- * which each element is a *slot* that knows which events inserted, changed and removed it. A removed slot
- * stays in its place, because a concurrent writer still counted it. Nodes are made at their first use.
+ * which each element is an *element slot* that knows which events inserted, changed and removed it. A removed
+ * slot stays in its place, because a concurrent writer still counted it. Nodes are made at their first use.
  */
 import { hashOfKey, idNamesOf, isArrayIndex, type ValueTree } from '../../../resource/index.ts';
 import type { ElementKey, Exchanges, Replacement } from './exchanges.ts';

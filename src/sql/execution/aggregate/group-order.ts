@@ -2,7 +2,7 @@
  * ORDER BY with GROUP BY. The groups are sorted once all are known. A continuation stores the sort values of
  * the last group returned, so groups that appear or vanish before that position do not shift the later ones.
  *
- * It stores them as *places*: short encodings that sort like the values, but may be truncated or rounded
+ * It stores them as *sort places*: short encodings that sort like the values, but may be truncated or rounded
  * (*lossy*). Several groups can therefore tie, and the continuation's `rank` counts those already returned.
  */
 import { compareBytes } from '../../../base/index.ts';

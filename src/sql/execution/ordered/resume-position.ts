@@ -2,8 +2,8 @@
  * Decides which items an earlier page of a multi-property ORDER BY has already returned.
  *
  * The order is by the sort keys, then by item number. A continuation holds the last item's keys only as
- * *places*: short encodings that sort like the values, but may be truncated or rounded (*lossy*). The true
- * keys are known only if that item can still be loaded unchanged.
+ * *sort places*: short encodings that sort like the values, but may be truncated or rounded (*lossy*). The
+ * true keys are known only if that item can still be loaded unchanged.
  */
 import { compareBytes } from '../../../base/index.ts';
 import { placesOf } from '../../../index/index.ts';
