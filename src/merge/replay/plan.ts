@@ -5,8 +5,8 @@
  * - An update gets a *replay turn*, its place in the order of replay, and hashes of the values that it found,
  * which
  *   later show whether a concurrent full write changed them. It also gets a *role*. Once an item has many
- *   steps, repeats of one update share a step, an *update run*. A *replay checkpoint* closes the runs, so that they can be
- *   dropped.
+ *   steps, repeats of one update share a step, an *update run*. A *replay checkpoint* closes the runs, so
+ *   that they can be dropped.
  * - A full write over an item with steps gets an `Overwrite`: the paths that it changed, and how much of each
  *   run it includes.
  *

@@ -4,7 +4,7 @@
  * An *ordered* batch stops at its first error, and an unordered one goes on. Running each statement *alone*
  * would cost a disk sync for each, so there are two faster ways with the same results:
  * - Neighbours that each name their document commit together in one log entry, a *write block* (blocks.ts). A
- *   *write window* is the up to `WRITES_AT_ONCE` statements that are prepared together and then cut into blocks.
+ *   *write window* is the up to `WRITES_AT_ONCE` statements that are prepared together and cut into blocks.
  * - In an unordered batch, other neighbours run concurrently if they are independent (independence.ts).
  */
 import { mayShareEntries } from '../../../account/index.ts';
