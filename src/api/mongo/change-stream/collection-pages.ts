@@ -80,7 +80,8 @@ export async function nextBatch(
   // The `seen` of a resume token is the client's word, so only the engine's names a place.
   const own = etag === undefined ? ms : etag === last?.etag ? [last.place] : etag;
   const place = JSON.stringify([record.rid, services.engine.account.revision, range, own]);
-  const isAlone = isResumed || services.catalog.streams.size < 2;
+  // A kept batch may be old. As a stream's first reply, it would make the client think that it has caught up.
+  const isAlone = isResumed || last === undefined || services.catalog.streams.size < 2;
   const batch = await (isAlone ? load(waitMs) : sharedReadsOf(services).read(place, waitMs, fenceTime, load));
   if (batch === undefined) return undefined;
   operation.charge += batch.charge;
