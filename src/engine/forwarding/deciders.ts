@@ -1,5 +1,11 @@
 /** How a request finds the region that decides it, and waits while that duty moves. */
-import { type AccountState, type ContainerRecord, type Decider, deciderOf } from '../../account/index.ts';
+import {
+  type AccountState,
+  type ContainerRecord,
+  type Decider,
+  deciderOf,
+  RareContainers,
+} from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 import { numbersOf } from '../catalog/region-partitions.ts';
@@ -10,13 +16,15 @@ const RETRY_MS = 20;
 /** How long a request tries to reach a region, which may just be restarting or reconnecting. */
 const REACH_MS = 900;
 
+const withTerm = new RareContainers(({ term }) => term !== undefined);
 const homed = new WeakMap<AccountState['containers'], ReadonlyMap<number, ContainerRecord>>();
 
 /** The containers that have a home, or are losing it, by the numbers of their partitions. */
-export function homedPartitions({ containers }: AccountState): ReadonlyMap<number, ContainerRecord> {
+export function homedPartitions(account: AccountState): ReadonlyMap<number, ContainerRecord> {
+  const { containers } = account;
   let known = homed.get(containers);
   if (known === undefined) {
-    const records = Object.values(containers).filter(({ term }) => term !== undefined);
+    const records = withTerm.of(account);
     known = new Map(records.flatMap((record) => [...numbersOf(record)].map((number) => [number, record])));
     homed.set(containers, known);
   }
