@@ -31,6 +31,8 @@ export interface StreamBatch extends Pick<Batch, 'etag' | 'seen'> {
   readonly isModified: boolean;
   readonly bytes: number;
   readonly charge: number;
+  /** When its read began, by the monotonic clock. */
+  readonly readMs: number;
   /** Whether a stream has taken the batch. The engine has charged the container only for that one. */
   isTaken: boolean;
 }
@@ -80,9 +82,10 @@ export async function nextBatch(
   // The `seen` of a resume token is the client's word, so only the engine's names a place.
   const own = etag === undefined ? ms : etag === last?.etag ? [last.place] : etag;
   const place = JSON.stringify([record.rid, services.engine.account.revision, range, own]);
-  // A kept batch may be old. As a stream's first reply, it would make the client think that it has caught up.
-  const isAlone = isResumed || last === undefined || services.catalog.streams.size < 2;
-  const batch = await (isAlone ? load(waitMs) : sharedReadsOf(services).read(place, waitMs, fenceTime, load));
+  const isAlone = isResumed || services.catalog.streams.size < 2;
+  let batch = await (isAlone ? load(waitMs) : sharedReadsOf(services).read(place, waitMs, fenceTime, load));
+  // A first batch from before the stream opened would make its client think that it has caught up.
+  if (last === undefined && batch !== undefined && batch.readMs < operation.arrivedMs) batch = await load(0);
   if (batch === undefined) return undefined;
   operation.charge += batch.charge;
   operation.work.matchedBytes += batch.bytes;
@@ -96,6 +99,7 @@ export async function nextBatch(
 }
 
 async function readBatch(read: BatchRead, times: PageTimes): Promise<StreamBatch | undefined> {
+  const readMs = read.services.runtime.monotonicMs();
   const page = await readPage(read, read.start, times);
   const batch = page && (await batchFrom(read, page));
   if (page === undefined || batch === undefined) return undefined;
@@ -110,6 +114,7 @@ async function readBatch(read: BatchRead, times: PageTimes): Promise<StreamBatch
     isModified: page.isModified,
     bytes: rows.reduce((sum, { bytes }) => sum + bytes, 0),
     charge: read.charge,
+    readMs,
     isTaken: false,
   };
 }
