@@ -103,6 +103,7 @@ test('a connection string of Azure gives an endpoint, with a key or a signature'
   expect(signed).toEqual({ ...place, sharedAccessSignature: 'sv=1&sig=a%3D' });
   for (const one of [keyed, signed])
     expect(read(objectVariablesOf(one).AZURE_STORAGE_CONNECTION_STRING)).toEqual(one);
-  for (const text of ['', 'AccountKey=hidden', 'SharedAccessSignature=hidden', 'UseDevelopmentStorage=true'])
+  for (const text of ['', 'AccountKey=hidden', 'SharedAccessSignature=hidden'])
     expect(read(text)).toEqual([expect.not.stringContaining('hidden')]);
+  expect(read('UseDevelopmentStorage=true')).toMatchObject({ account: 'devstoreaccount1' });
 });
