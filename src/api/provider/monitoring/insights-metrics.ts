@@ -57,9 +57,9 @@ async function metrics(call: Call): Promise<HttpResponse> {
   // The Azure CLI encodes the time span twice.
   const timespan = query.get('timespan')?.replaceAll(/%(3A|2F|2B)/gi, decodeURIComponent);
   const [start, end] = timespan?.split('/') ?? [];
+  await hosted.monitor.refresh();
   const span = spanOf(provider.options.runtime.nowMs(), interval, start, end);
   const names = listOf(METRIC_NAMES, query.get('metricnames') || 'TotalRequests', 'metric');
-  await hosted.monitor.refresh();
   return ok({
     cost: 0,
     timespan: `${isoTime(span.fromMs)}/${isoTime(span.toMs)}`,

@@ -137,10 +137,10 @@ function definitions(call: Call): HttpResponse {
 async function metrics(call: Call, splitBy: readonly string[] = []): Promise<HttpResponse> {
   const { monitor } = call.account().hosted;
   const scope = scopeOf(call);
+  await monitor.refresh();
   const { names, span, head } = filterOf(call);
   const views = new Map(viewsWith([...Object.keys(scope), ...splitBy]));
   const wanted = names.map((name) => oneOf([...views.keys()], name, 'metric of this resource'));
-  await monitor.refresh();
   const rows = [...views].flatMap(([name, view]) => {
     if (wanted.length > 0 && !wanted.includes(name)) return [];
     const all = monitor.history.query(view.metric, {
@@ -182,10 +182,10 @@ function partitionFields(range: string | undefined): JsonObject {
 
 async function staleness(call: Call): Promise<HttpResponse> {
   const { monitor } = call.account().hosted;
+  await monitor.refresh();
   const { names, span, head } = filterOf(call);
   for (const name of names) oneOf([STALENESS], name, 'percentile metric');
   const query = { ...span, dimensions: scopeOf(call), splitBy: ['SourceRegion', 'TargetRegion'] };
-  await monitor.refresh();
   const rows = monitor.history
     .query('ReplicationLatency', query)
     .map(({ labels: [source, target], points }) => ({
