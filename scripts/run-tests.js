@@ -1,13 +1,11 @@
 // `node scripts/run-tests.js quick|slow|gate` and `… full [--list | PART...]` run stages of `test-plan.js`.
 // It prints a line for each stage and then a summary, and keeps the stages' own output in files.
 import { mkdirSync } from 'node:fs';
-import { PARTS, PREPARATION, RUNS } from './test-plan.js';
+import { NOT_RUN, PARTS, PREPARATION, RUNS } from './test-plan.js';
 import { runStage } from './test-stage.js';
 import { summaryOf } from './test-summary.js';
 
 const PART_SECONDS = 25 * 60;
-/** The exit code of an external suite that lacks a program or its data. */
-const NOT_RUN = 77;
 
 const [name, ...parts] = process.argv.slice(2);
 

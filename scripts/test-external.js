@@ -4,8 +4,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
-import { NOT_RUN } from '../conformance/harness/requirements.mjs';
-import { EXTERNAL_SUITES as names } from './test-plan.js';
+import { NOT_RUN, EXTERNAL_SUITES as names } from './test-plan.js';
 
 const FOLDER = 'conformance/external';
 /** The comparison with mongod covers the most, so a run that is cut short has done it. */

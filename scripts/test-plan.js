@@ -73,6 +73,9 @@ export const PREPARATION = [
   { ...script('installing the clients', 'install:clients'), isRequired: true },
 ];
 
+/** The exit code of an external suite that lacks a program or its data. */
+export const NOT_RUN = 77;
+
 export const EXTERNAL_SUITES = readdirSync('conformance/external')
   .filter((name) => existsSync(`conformance/external/${name}/run.mjs`))
   .sort();

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
 /** The exit code of a suite that lacks something. Its last line on stderr says what. */
-export const NOT_RUN = 77;
+const NOT_RUN = 77;
 
 export function notRun(reason) {
   console.error(reason);
