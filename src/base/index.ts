@@ -89,6 +89,7 @@ export { WeightedCache } from './weighted-cache.ts';
 export {
   finish,
   finishInTurns,
+  forEachSteps,
   mapSteps,
   StepCounter,
   type Steps,

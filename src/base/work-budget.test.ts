@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { WORK_PER_TURN, WorkBudget } from './index.ts';
+import { WORK_PER_UNIT } from './work-budget.ts';
 
 test('a budget offers to yield after each share of work, and then checks its request', async () => {
   const events = [];
@@ -15,4 +16,11 @@ test('a budget offers to yield after each share of work, and then checks its req
   expect(budget.isDue).toBe(false);
   await expect(budget.spend(WORK_PER_TURN)).rejects.toThrow('late');
   expect(events).toEqual(['begin', 'turn', 'turn']);
+});
+
+test('a request that has already worked long gets no first slice', async () => {
+  const slices = [];
+  const begin = (ms) => slices.push(ms) && (async () => {});
+  for (const work of [WORK_PER_UNIT / 2, WORK_PER_UNIT]) await new WorkBudget({ begin }).spend(work);
+  expect(slices).toEqual([undefined, 0]);
 });

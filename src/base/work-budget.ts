@@ -12,7 +12,7 @@ type Turn = () => Promise<void>;
 
 /** The part of a `CooperativeScheduler` that a budget uses. */
 interface Scheduler {
-  begin(): Turn;
+  begin(firstSliceMs?: number): Turn;
 }
 
 export class WorkBudget {
@@ -59,7 +59,8 @@ export class WorkBudget {
   turn(): Promise<void> {
     this.#beforeTurn += this.#sinceTurn;
     this.#sinceTurn = 0;
-    this.#turn ??= this.#scheduler.begin();
+    // A request that has worked for a whole unit before its first offer has had its first slice.
+    this.#turn ??= this.#scheduler.begin(this.#beforeTurn >= WORK_PER_UNIT ? 0 : undefined);
     return this.#check === undefined ? this.#turn() : this.#turn().then(this.#check);
   }
 }
@@ -122,4 +123,18 @@ export function* mapSteps<T, R>(list: readonly T[], work: number, change: (membe
     results.push(change(member));
   }
   return results;
+}
+
+/** A loop in steps. `work` is that of one member. */
+export function* forEachSteps<T>(
+  members: Iterable<T>,
+  work: number,
+  visit: (member: T) => void,
+): Steps<void> {
+  const counter = new StepCounter(WORK_PER_TURN);
+  for (const member of members) {
+    if (counter.isDue()) yield;
+    counter.add(work);
+    visit(member);
+  }
 }
