@@ -102,6 +102,7 @@ export type { PartitionVersion } from './models/container-versions.ts';
 export { nearestRows } from './models/nearest-scan.ts';
 export type { IndexTraits, SortedBranch, SortedRequest } from './models/sorted-request.ts';
 export { defineItems, isReadOperation, operationOf } from './operations.ts';
+export { REPEAT } from './requests/callback-errors.ts';
 export { refusalCharge } from './requests/charge.ts';
 export { ITEM_QUOTA, itemUsage } from './requests/item-quota.ts';
 export type { OperationCounts } from './requests/meter.ts';

@@ -295,7 +295,8 @@ function rowMutation(
         value !== undefined && (writes[index]?.mayRefuse?.(value) || sizeOf(value) > LARGE_VALUE_BYTES),
     );
   const writesStatics = writes.some(({ column }) => isStatic(column));
-  return { table, key, timestamp, condition, writesStatics, mayBeRefused, apply };
+  const valueBytes = values.reduce<number>((sum, value) => sum + sizeOf(value ?? null), 0);
+  return { table, key, timestamp, condition, writesStatics, valueBytes, mayBeRefused, apply };
 }
 
 function rangeDeletion(

@@ -1,8 +1,8 @@
 /** Commits writes: one engine transaction for each partition or for a whole logged batch. */
 
 import { mayShareEntries } from '../../../account/index.ts';
-import { assert } from '../../../base/index.ts';
-import { type ItemTransaction, shardFor } from '../../../engine/index.ts';
+import { assert, type Steps } from '../../../base/index.ts';
+import { shardFor } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { CellTime } from '../../../resource/index.ts';
 import type { BatchType } from '../cql/syntax.ts';
@@ -10,8 +10,9 @@ import { refuse } from '../errors.ts';
 import { type Node, type Request, type Result, VOID } from '../request.ts';
 import { Conditions, type Failure, type Guarded } from './conditions.ts';
 import { checkWriteLevel } from './consistency.ts';
+import { commitEdits } from './drafted-commit.ts';
 import type { Slice } from './keys.ts';
-import { PartitionWriter } from './partition-writer.ts';
+import { PartitionWriter, type RowStore } from './partition-writer.ts';
 import { SharedCommits, type SharedWrite } from './shared-commits.ts';
 import { type Group, groupBy, transact } from './transactions.ts';
 import { isDueToTruncation } from './truncation.ts';
@@ -20,6 +21,8 @@ import { isDueToTruncation } from './truncation.ts';
 export interface Mutation extends Guarded {
   /** From USING TIMESTAMP. */
   readonly timestamp: CellTime | undefined;
+  /** An estimate of the size of the written values. */
+  readonly valueBytes?: number;
   readonly deletedSlices?: readonly Slice[];
   /**
    * Whether a dry run is needed: `apply` may throw, as for a list index out of bounds, or overfill the row.
@@ -77,24 +80,14 @@ export async function commitMutations(
     const [{ table, key }] = group;
     const conditions = isConditional ? new Conditions(group) : undefined;
     let failure: Failure | undefined;
-    const body = (transaction: ItemTransaction) => {
-      const writer = new PartitionWriter(table, transaction, request);
-      failure = conditions?.check(writer);
-      if (failure) return;
-      // A write that depends on what it read needs a later timestamp than those cells, whatever the clocks
-      // say.
-      const time =
-        isConditional || table.hasCounters
-          ? writer.timeAfter(
-              group.map((mutation) => mutation.key.id),
-              now - CLOCK_RESOLUTION,
-              table.hasCounters ? Number.POSITIVE_INFINITY : now + CLOCK_SKEW_MAX,
-            )
-          : (request.options.timestamp ?? now);
-      apply(writer, group, time);
-      writer.flush(isConditional ? 'condition' : undefined);
-    };
-    await transact(request, table, key._pk, body, isConditional);
+    const steps = ([store]: readonly RowStore[]) =>
+      writeGroup(request, store as RowStore, group, { now, conditions });
+    await commitEdits(request.budget, { partitions: [group], steps }, (edit) => {
+      const body = (store: RowStore) => {
+        failure = edit([store]);
+      };
+      return transact(request, table, key._pk, body, isConditional);
+    });
     if (conditions) result = await conditions.outcome(request, failure, batch !== undefined);
     if (!failure) await sweepAll(request, group);
   };
@@ -105,21 +98,51 @@ export async function commitMutations(
   return result;
 }
 
-function apply(writer: PartitionWriter, group: Group<Mutation>, time: CellTime): void {
-  for (const mutation of group) mutation.apply(writer, mutation.timestamp ?? time);
+/** Writes the mutations of one partition, unless a condition fails. */
+function* writeGroup(
+  request: Request,
+  store: RowStore,
+  group: Group<Mutation>,
+  { now, conditions }: { readonly now: number; readonly conditions: Conditions | undefined },
+): Steps<Failure | undefined> {
+  const [{ table }] = group;
+  const writer = new PartitionWriter(table, store, request);
+  const failure = conditions?.check(writer);
+  if (failure) return failure;
+  // A write that depends on what it read needs a later timestamp than those cells, whatever the clocks say.
+  const time =
+    conditions || table.hasCounters
+      ? writer.timeAfter(
+          group.map((mutation) => mutation.key.id),
+          now - CLOCK_RESOLUTION,
+          table.hasCounters ? Number.POSITIVE_INFINITY : now + CLOCK_SKEW_MAX,
+        )
+      : (request.options.timestamp ?? now);
+  yield* apply(writer, group, time);
+  yield* writer.flush(conditions && 'condition');
+  return undefined;
+}
+
+function* apply(writer: PartitionWriter, group: Group<Mutation>, time: CellTime): Steps<void> {
+  for (const mutation of group) {
+    if (mutation !== group[0]) yield;
+    mutation.apply(writer, mutation.timestamp ?? time);
+  }
 }
 
 /** A dry run of the mutations that may be refused, so that they fail before any partition has committed. */
 async function rehearse(request: Request, groups: readonly Group<Mutation>[], time: CellTime): Promise<void> {
   const doubtful = groups.filter((group) => group.some((mutation) => mutation.mayBeRefused?.()));
   await forEachPartition(request, doubtful, async (group) => {
-    const body = (transaction: ItemTransaction) => {
-      const writer = new PartitionWriter(group[0].table, transaction, request);
-      apply(writer, group, time);
-      writer.check();
-    };
+    function* steps([store]: readonly RowStore[]): Steps<void> {
+      const writer = new PartitionWriter(group[0].table, store as RowStore, request);
+      yield* apply(writer, group, time);
+      yield* writer.check();
+    }
     const { items } = request.node.context.engine;
-    const { charge } = await request.steps.admit(() => items.transact(scopeOf(group), body));
+    const { charge } = await commitEdits(request.budget, { partitions: [group], steps }, (edit) =>
+      request.steps.admit(() => items.transact(scopeOf(group), (store) => edit([store]))),
+    );
     request.charge += charge;
   });
 }
@@ -204,24 +227,17 @@ async function commitJointly(parts: readonly BatchPart[], earlier?: ListKeys): P
   assert(first !== undefined, 'a part of a batch has a partition');
   /** Set once the rows have proved valid. */
   let chosen: ListKeys | undefined;
-  const body = (transactions: readonly ItemTransaction[]) => {
-    chosen = undefined;
-    const keys = writes.map((ofPartition, index) => {
-      const [{ table }] = ofPartition[0].group;
-      const writer = new PartitionWriter(
-        table,
-        transactions[index] as ItemTransaction,
-        request,
-        earlier?.[index],
-      );
-      for (const { group, time } of ofPartition) apply(writer, group, time);
-      writer.flush();
-      return writer.listKeys;
-    });
-    chosen = keys;
+  const edits = {
+    partitions: writes.map((all) => (all.length === 1 ? all[0].group : all.flatMap(({ group }) => group))),
+    steps: (stores: readonly RowStore[]) => writeJointly(request, stores, writes, earlier),
   };
   try {
-    const { charge } = await context.engine.items.transactMany({ ...first, others }, body);
+    const { charge } = await commitEdits(request.budget, edits, (edit) =>
+      context.engine.items.transactMany({ ...first, others }, (stores) => {
+        chosen = undefined;
+        chosen = edit(stores);
+      }),
+    );
     const count = writes.flat().length;
     for (const part of parts) part.request.charge += charge * (part.groups.length / count);
     return true;
@@ -236,6 +252,23 @@ async function commitJointly(parts: readonly BatchPart[], earlier?: ListKeys): P
     const message = 'A table of the batch was truncated or dropped while it ran.';
     throw new DatabaseError('RequestTimeout', message, { cause: error });
   }
+}
+
+function* writeJointly(
+  request: Request,
+  stores: readonly RowStore[],
+  writes: readonly Group<{ readonly group: Group<Mutation>; readonly time: CellTime }>[],
+  earlier: ListKeys | undefined,
+): Steps<ListKeys> {
+  const keys: string[][] = [];
+  for (const [index, ofPartition] of writes.entries()) {
+    const [{ table }] = ofPartition[0].group;
+    const writer = new PartitionWriter(table, stores[index] as RowStore, request, earlier?.[index]);
+    for (const { group, time } of ofPartition) yield* apply(writer, group, time);
+    yield* writer.flush();
+    keys.push(writer.listKeys);
+  }
+  return keys;
 }
 
 async function sweepAll(request: Request, group: Group<Mutation>): Promise<void> {

@@ -1,4 +1,5 @@
-import type { ItemTransaction } from '../../../engine/index.ts';
+import type { Steps } from '../../../base/index.ts';
+import type { Change } from '../../../engine/index.ts';
 import {
   type CellRow,
   type CellTime,
@@ -23,10 +24,19 @@ import { type ItemKey, STATIC_ID } from './keys.ts';
 import { liveItem, parsedRow, parseItem, parseStaticItem, type Row } from './row.ts';
 import { checkRowSize } from './row-size.ts';
 
+/** The work of editing, encoding or validating a typical row. */
+export const ROW_WORK = 4_096;
+
+/** What a writer uses of an engine transaction. */
+export interface RowStore {
+  get(id: string): { readonly body: Buffer } | undefined;
+  write(id: string, put: Extract<Change, { kind: 'put' }>): void;
+}
+
 /** Reads and edits the rows of one partition inside an engine transaction. Reads do not see the edits. */
 export class PartitionWriter {
   readonly #table: Table;
-  readonly #transaction: ItemTransaction;
+  readonly #transaction: RowStore;
   readonly #request: Request;
   /** The new range tombstones. Adding them together takes one pass over the old ones. */
   readonly #ranges: RangeTombstone[] = [];
@@ -45,7 +55,7 @@ export class PartitionWriter {
   /** `earlierListKeys`: the `listKeys` of an attempt at the same edits that may have been committed. */
   constructor(
     table: Table,
-    transaction: ItemTransaction,
+    transaction: RowStore,
     request: Request,
     earlierListKeys: readonly string[] = [],
   ) {
@@ -142,12 +152,12 @@ export class PartitionWriter {
   }
 
   /** Throws what `flush` would throw, but writes nothing. */
-  check(): void {
-    for (const row of this.#editedRows().values()) this.#encode(row);
+  *check(): Steps<void> {
+    for (const row of this.#editedRows().values()) yield* this.#encode(row);
   }
 
   /** Writes the edited rows to the transaction. */
-  flush(guard?: 'condition'): void {
+  *flush(guard?: 'condition'): Steps<void> {
     for (const [id, row] of this.#editedRows()) {
       const { graceSeconds } = this.#table;
       const { ttl: cellsTtl, isUnindexed } = retentionOf(row, this.#retentionSeconds, graceSeconds);
@@ -155,13 +165,18 @@ export class PartitionWriter {
         cellsTtl < 0
           ? cellsTtl
           : Math.max(cellsTtl, tombstoneSecondsOf(row, this.#retentionSeconds, graceSeconds));
-      this.#transaction.write(id, { kind: 'put', body: this.#encode(row), ttl, isUnindexed, guard });
+      this.#transaction.write(id, { kind: 'put', body: yield* this.#encode(row), ttl, isUnindexed, guard });
     }
   }
 
-  #encode(row: CellRow): Buffer {
+  /** Each pass over a row is a step, since a row may have many megabytes. */
+  *#encode(row: CellRow): Steps<Buffer> {
+    yield;
     const after = encodeRow(row) as ItemKey;
-    const body = Buffer.from(JSON.stringify(after));
+    yield;
+    const text = JSON.stringify(after);
+    yield;
+    const body = Buffer.from(text);
     checkRowSize(this.#request, this.#table, {
       before: this.#load(after.id),
       after,

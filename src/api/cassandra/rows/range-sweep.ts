@@ -5,6 +5,7 @@
  * `gc_grace_seconds`.
  */
 import { isWriteRegion } from '../../../account/index.ts';
+import { finish } from '../../../base/index.ts';
 import type { ScanRequest, ScanResult } from '../../../engine/index.ts';
 import {
   cellTimeOf,
@@ -109,7 +110,7 @@ export class RangeSweep {
     await transact(request, table, this.key, (transaction) => {
       const writer = new PartitionWriter(table, transaction, request);
       for (const id of ids) writer.sweep(id);
-      writer.flush();
+      finish(writer.flush());
     });
   }
 
@@ -157,7 +158,7 @@ export class RangeSweep {
       const writer = new PartitionWriter(table, transaction, request);
       const row = writer.edit(parseStaticItem(body));
       row.ranges = row.ranges.filter((range) => !retired.has(textOf(range)));
-      writer.flush();
+      finish(writer.flush());
     });
   }
 }

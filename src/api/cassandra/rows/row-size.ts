@@ -18,6 +18,8 @@ const LARGE_ROWS_VERSION = 3;
 function valueBytesOf({ columns }: Table, item: JsonObject = {}): number {
   return columns.reduce((sum, { type, property }) => {
     const value = item[property] ?? null;
+    // A blob is stored as `0x` and two digits for each byte.
+    if (type.kind === 'blob' && typeof value === 'string') return sum + Math.max(0, value.length / 2 - 1);
     return value === null ? sum : sum + serialize(type, value).length;
   }, 0);
 }
