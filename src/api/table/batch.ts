@@ -1,6 +1,7 @@
 /** `POST /$batch`: one entity-group transaction, or one read. */
 
-import type { HttpResponse } from '../../runtime/index.ts';
+import { WorkBudget } from '../../base/index.ts';
+import { CooperativeScheduler, type HttpResponse } from '../../runtime/index.ts';
 import { refusesStrictly } from '../protocol/index.ts';
 import { commitWrites } from './commit.ts';
 import { errorResponse, hasCode, TableError } from './errors.ts';
@@ -19,6 +20,8 @@ import { header, readRequest, type TableRequest } from './request.ts';
 import { readWrite, type Write, writeResponse } from './writes.ts';
 
 const OPERATIONS_MAX = 100;
+/** The work of reading one byte of an operation. */
+const BYTE_WORK = 8;
 const STRICT_BYTES_MAX = 2 << 20;
 
 export async function runBatch(exchange: Exchange): Promise<HttpResponse> {
@@ -82,11 +85,14 @@ async function runChangeset(exchange: Exchange, parts: readonly Part[]): Promise
     if (parts.length === 0 || parts.length > OPERATIONS_MAX)
       throw new TableError('InvalidInput', `A transaction has 1 to ${OPERATIONS_MAX} operations.`);
     const writes: Write[] = [];
+    const budget = new WorkBudget(new CooperativeScheduler(exchange.context.runtime));
     for (const part of parts) {
       index = writes.length;
       const write = readWrite(operationOf(exchange, part));
       for (const earlier of writes) checkSameGroup(earlier, write);
       writes.push(write);
+      budget.add(BYTE_WORK * part.content.length);
+      if (budget.isDue) await budget.turn();
     }
     index = 0;
     const { table } = (writes[0] as Write).exchange.request;

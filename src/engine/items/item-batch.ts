@@ -1,5 +1,5 @@
 import type { Directory, PartitionRecord } from '../../account/index.ts';
-import { assert } from '../../base/index.ts';
+import { assert, WORK_PER_UNIT } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { ENTRY_BYTES_MAX } from '../../log/index.ts';
 import { itemKey, type Transaction, type TransactionOutcome } from '../../partition/index.ts';
@@ -73,9 +73,11 @@ interface BatchContext {
 
 /**
  * After patching this many bytes, a batch yields between operations, and a concurrent write may invalidate
- * it. Only a batch that patches large items repeatedly gets this far, and it would block for many seconds.
+ * it. Each further attempt patches more at once, so that the batch does not starve.
  */
-const PATCHED_AT_ONCE_BYTES = ENTRY_BYTES_MAX;
+const PATCHED_AT_ONCE_BYTES = { first: 256 << 10, growth: 8, max: ENTRY_BYTES_MAX };
+/** A batch offers to yield before it validates an item of this size. */
+const LARGE_BODY_BYTES = 8 << 10;
 /** The most attempts of a yielding batch that concurrent writes keep invalidating. */
 const ATTEMPTS_MAX = 10;
 
@@ -109,22 +111,26 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
   const partitionKey = requireKey(definition, request.partitionKey);
   const epk = effectivePartitionKey(definition, partitionKey);
   const record = partitionFor(handle, epk);
-  const prepared = request.operations.map((operation) =>
-    prepareOperation({ handle, partitionKey, items }, operation),
-  );
+  const turn = items.yieldingWrites.begin(request.requestedAtMs);
+  const prepared: Prepared[] = [];
+  for (const operation of request.operations) {
+    if ('body' in operation && operation.body.length >= LARGE_BODY_BYTES) await turn();
+    prepared.push(prepareOperation({ handle, partitionKey, items }, operation));
+  }
   const { partition } = await items.openForTransaction(handle, record, epk, request);
   const requireOpen = () => containers.requireOpen(handle, record, partition);
-  const turn = items.yieldingWrites.begin(request.requestedAtMs);
   const context: BatchContext = {
     handle,
     head: (charge) => headOf(directory.state, handle, record, partition, charge),
-    pause: () => turn().then(requireOpen),
+    pause: () => turn(WORK_PER_UNIT).then(requireOpen),
   };
+  const { first, growth, max } = PATCHED_AT_ONCE_BYTES;
   for (let attempt = 1; ; attempt++) {
+    const atOnceBytes = Math.min(max, first * growth ** (attempt - 1));
     try {
       return await items.yieldingWrites.decide(() => {
         requireOpen();
-        return decideBatch(partition.writes.begin(epk), prepared, context);
+        return decideBatch(partition.writes.begin(epk), prepared, context, atOnceBytes);
       });
     } catch (error) {
       const isVoid = error instanceof DatabaseError && error.code === 'RetryWith';
@@ -134,14 +140,15 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
 }
 
 /**
- * Runs and commits the operations in one synchronous step, so that no other write intervenes. Only a very
- * large batch yields.
+ * Runs and commits the operations in one synchronous step, so that no other write intervenes. Only a batch
+ * that has patched over `atOnceBytes` yields.
  * @throws DatabaseError `RetryWith` if the batch yielded and another write changed what it had read.
  */
 async function decideBatch(
   transaction: Transaction,
   prepared: readonly Prepared[],
   { handle, head, pause }: BatchContext,
+  atOnceBytes: number,
 ): Promise<BatchResult> {
   transaction.isExplicit = true;
   const done: Success[] = [];
@@ -154,7 +161,7 @@ async function decideBatch(
   };
   let hasWaited = false;
   for (const operation of prepared) {
-    if (attempt.patchedBytes > PATCHED_AT_ONCE_BYTES) {
+    if (attempt.patchedBytes > atOnceBytes) {
       hasWaited = true;
       await pause();
     }

@@ -87,12 +87,15 @@ export class YieldingWrites {
    * Returns a function that yields to other requests, for a write that arrived at `requestedAtMs`.
    * @throws DatabaseError `RequestTimeout` from that function, once the deadline has passed.
    */
-  begin(requestedAtMs = this.#runtime.monotonicMs()): () => Promise<void> {
+  begin(requestedAtMs = this.#runtime.monotonicMs()): (work?: number) => Promise<void> {
     const endMs = requestedAtMs + this.#timeoutMs;
     const budget = new WorkBudget(this.#turns, () => {
       if (this.#runtime.monotonicMs() > endMs) throw tooLate(this.#timeoutMs);
     });
-    return () => budget.turn();
+    return (work = 0) => {
+      budget.add(work);
+      return budget.turn();
+    };
   }
 
   /**

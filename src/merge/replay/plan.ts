@@ -13,13 +13,16 @@
  * These choices may depend on what this region knows to be *stable* (seen by every region), because all
  * regions read them from the write.
  */
+
 import { type Dot, type HybridTime, sameDot } from '../../causality/index.ts';
 import {
   hashOfValue,
   type Instruction,
+  isAtOrAbove,
   isSamePath,
   RULES_VERSION,
   type UpdateProgram,
+  valueAt,
 } from '../../resource/index.ts';
 import { valueInBody } from '../body-value.ts';
 import { type ItemState, parseItem, visiblePut } from '../item-state.ts';
@@ -81,12 +84,26 @@ export function planUpdate(
   const turn = Math.max(time, (state.history?.lastTurn ?? 0) + 1, (visiblePut(state)?.time ?? 0) + 1);
   const role = given ?? roleOf(write, program, isLong);
   const isContinuation = role.kind === 'run' && role.first !== write.dot.n;
-  const foundHashes: number[] = [];
-  if (shown !== undefined && !isContinuation)
-    for (const { paths } of program.instructions)
-      for (const path of paths)
-        foundHashes.push(path.length === 0 ? 0 : hashOfValue(valueInBody(shown.body, path)));
+  const foundHashes = shown === undefined || isContinuation ? [] : hashesAtPaths(shown.body, program);
   return { program, turn, foundHashes, assigned, role };
+}
+
+/** For more instructions, parsing the whole item costs less than a pass over it for each path. */
+const SEPARATE_READS_MAX = 8;
+
+function hashesAtPaths(body: Uint8Array, { instructions }: UpdateProgram): number[] {
+  const item = instructions.length > SEPARATE_READS_MAX ? parseItem(body) : undefined;
+  const hashes: number[] = [];
+  let last: readonly string[] = [];
+  for (const { paths } of instructions)
+    for (const path of paths) {
+      if (path.length === 0) hashes.push(0);
+      // Operations on the elements of one array all name that array.
+      else if (path.length === last.length && isAtOrAbove(path, last)) hashes.push(hashes.at(-1) as number);
+      else hashes.push(hashOfValue(item === undefined ? valueInBody(body, path) : valueAt(item, path)));
+      last = path;
+    }
+  return hashes;
 }
 
 const PLAIN: UpdateRole = { kind: 'plain' };

@@ -5,13 +5,15 @@
 import { WeightedCache } from '../../base/index.ts';
 import type { ChunkIndex, Lsn, PartitionNumber } from '../../log/index.ts';
 import type { Put } from '../../merge/index.ts';
-import { decodeEntry } from '../codec/entry.ts';
+import { decodeEntry, type Entry } from '../codec/entry.ts';
 
 const BODY_BYTES_MIN = 32 << 10;
 const ITEMS_MAX = 4_096;
 /** Of replacements, the first may be an insert, and only the second is hashed for others to share. */
 const COPIES_NEEDED = 2;
 const RETRY_COPIES = 16;
+
+export type DecodedEntries = readonly Pick<Entry, 'changes' | 'twoPhase'>[];
 
 export class ChunkSharing {
   /** The bytes of the whole copies with which sharing has begun again since the last checkpoint. */
@@ -30,14 +32,16 @@ export class ChunkSharing {
   }
 
   /** The bytes to append after `tail`, which is an LSN of the partition's own log. */
-  encode(tail: Lsn, entries: readonly Uint8Array[]): readonly Uint8Array[] {
+  encode(tail: Lsn, entries: readonly Uint8Array[], decoded?: DecodedEntries): readonly Uint8Array[] {
     const index = this.#isSuspended || !entries.some(isLong) ? undefined : this.#index();
     if (index === undefined) return entries;
-    return entries.map((entry, at) => (isLong(entry) ? this.#encode(index, tail + 1 + at, entry) : entry));
+    return entries.map((entry, at) =>
+      isLong(entry) ? this.#encode(index, tail + 1 + at, entry, decoded?.[at]) : entry,
+    );
   }
 
-  #encode(index: ChunkIndex, lsn: Lsn, entry: Uint8Array): Uint8Array {
-    const { changes, twoPhase } = decodeEntry(entry);
+  #encode(index: ChunkIndex, lsn: Lsn, entry: Uint8Array, decoded?: DecodedEntries[number]): Uint8Array {
+    const { changes, twoPhase } = decoded ?? decodeEntry(entry);
     const puts = changes.flatMap(({ itemKey, operation }) =>
       operation.kind === 'put' && isLong(operation.body)
         ? { itemKey, put: operation, copies: this.#copiesOf(itemKey) }

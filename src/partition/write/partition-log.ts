@@ -3,7 +3,7 @@ import { type ChunkIndex, type Log, type Lsn, type PartitionNumber, readEntries 
 import type { EpkRange } from '../../resource/index.ts';
 import { withoutOthers } from '../codec/entry.ts';
 import { holds } from '../host/split-lineage.ts';
-import { ChunkSharing } from './chunk-sharing.ts';
+import { ChunkSharing, type DecodedEntries } from './chunk-sharing.ts';
 
 const SCAN_BYTES = 256 << 10;
 /**
@@ -170,11 +170,11 @@ export class PartitionLog {
   }
 
   /** See Log.append, except that the result is unspecified. Call it only after `settle`. */
-  append(expectedTail: Lsn, entries: readonly Uint8Array[]): Promise<unknown> {
+  append(expectedTail: Lsn, entries: readonly Uint8Array[], decoded?: DecodedEntries): Promise<unknown> {
     assert(this.#inherited !== undefined, 'a split child appends only after its ancestors are sealed');
     if (this.#marks.length === 0) this.#marks.push({ lsn: expectedTail, appendedBytes: 0 });
     const tail = expectedTail - this.#inherited;
-    const stored = this.chunks.encode(tail, entries);
+    const stored = this.chunks.encode(tail, entries, decoded);
     let bytes = 0;
     for (const entry of stored) bytes += entry.length;
     this.appendedBytes += bytes;

@@ -17,6 +17,7 @@ import { isWitness } from '../codec/retry-record.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import type { PartitionReader } from '../partition-reader.ts';
 import type { AppliedPosition } from './applied-position.ts';
+import type { DecodedEntries } from './chunk-sharing.ts';
 import type { Delivery } from './delivery.ts';
 import { DurableLog, interruptedAppend } from './durable-log.ts';
 import { KeyWatches } from './key-watches.ts';
@@ -86,12 +87,17 @@ export class Sequencer {
     const expectedTail = this.applied.lsn;
     this.#items.inBatch(entries, (entry) => this.applyEntry(entry));
     const encoded = entries.map(({ bytes }) => bytes);
-    return this.append(expectedTail, encoded, undefined);
+    return this.append(expectedTail, encoded, undefined, entries);
   }
 
   /** Resolves to `outcome` once the entries are durable. Uses a single `then`: every write passes here. */
-  append<T>(expectedTail: Lsn, entries: readonly Uint8Array[], outcome: T): Promise<T> {
-    return this.#options.history.log.append(expectedTail, entries).then(
+  append<T>(
+    expectedTail: Lsn,
+    entries: readonly Uint8Array[],
+    outcome: T,
+    decoded?: DecodedEntries,
+  ): Promise<T> {
+    return this.#options.history.log.append(expectedTail, entries, decoded).then(
       () => {
         this.logAdvanced();
         return outcome;

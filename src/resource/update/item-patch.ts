@@ -163,6 +163,9 @@ export function applyPatch(
       throw new DatabaseError(error.code, `For Operation(${place + 1}): ${error.message}`);
     }
   }
+  for (const [at, edit] of edits.entries())
+    if (edit.kind === 'set' && Array.isArray(edit.value))
+      edits[at] = { ...edit, value: asLogged(edit.value) };
   return { item, edits };
 }
 
@@ -209,10 +212,16 @@ export function applyInPlace(item: JsonObject, operation: PatchOperation, undo?:
 function editOf(item: JsonObject, path: readonly string[]): PathEdit {
   const place = arrayAround(item, path) ?? path;
   const value = pointedValue(item, place);
-  // A copy through JSON, as other regions will read it: a later operation may change the original.
+  // A later operation may change the original. If that is an array, the operation also replaces this edit, so
+  // `applyPatch` copies arrays only once, at its end.
   return value === undefined
     ? { kind: 'remove', path: place }
-    : { kind: 'set', path: place, value: parseExact(stringifyJson(value)) };
+    : { kind: 'set', path: place, value: Array.isArray(value) ? value : asLogged(value) };
+}
+
+/** A copy through JSON, as other regions will read it. */
+function asLogged(value: Json): Json {
+  return parseExact(stringifyJson(value));
 }
 
 /**
