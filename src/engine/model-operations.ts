@@ -246,6 +246,8 @@ export interface IdRange {
 }
 
 export interface ScanRequest extends FeedScope, InTransaction {
+  /** How long the scan is repeated while it indexes recent writes; see requests/indexing-backlog.ts. */
+  readonly waitMsMax?: number;
   readonly filter?: Filter | undefined;
   /**
    * One path needs its range index and several need a composite index; see `ScanResult.isOrdered`. Values

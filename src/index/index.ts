@@ -27,8 +27,8 @@ export {
   placesOf,
   toldLength,
 } from './composite.ts';
-export { compileIndexingPolicy, compileIndexRules, type Indexer } from './indexer.ts';
-export { findTerms, NO_TERMS, type PackedTerms, packTerms } from './packed-terms.ts';
+export { compileIndexingPolicy, compileIndexRules, type Indexer, STEPPED_BYTES_MIN } from './indexer.ts';
+export { NO_TERMS, type PackedTerms, type PathRange, packTerms, TermSearch } from './packed-terms.ts';
 export {
   ARRAY_ELEMENT,
   DERIVED_NAME,

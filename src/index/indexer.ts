@@ -6,7 +6,7 @@
  * policy has changed. So the rules have a canonical text, from which `compileIndexRules` rebuilds the
  * indexer.
  */
-import { isJsonObject } from '../base/index.ts';
+import { isJsonObject, type Steps } from '../base/index.ts';
 import {
   type IndexingPolicy,
   type SearchPolicies,
@@ -22,6 +22,9 @@ import { type SortedIndex, sortedIndex } from './sorted/sorted-index.ts';
 import { TermList } from './term-list.ts';
 import { parseVectorRule, type VectorRule, vectorRule } from './vector/vector-rule.ts';
 
+/** From this size on, an item's terms take long enough to be computed in steps. */
+export const STEPPED_BYTES_MIN = 32 << 10;
+
 export interface Indexer {
   /** The canonical text of the rules. Indexers with the same text give every item the same terms. */
   readonly rules: string;
@@ -33,6 +36,9 @@ export interface Indexer {
   termsOf(text: Buffer): TermList;
   /** `termsOf` for just these two versions of an item. It may leave out terms that both of them have. */
   touchedTerms(old: Buffer, now: Buffer): (text: Buffer) => TermList;
+  /** The same terms in steps, perhaps in another order. The caller may keep these lists. */
+  termSteps(text: Buffer): Steps<TermList>;
+  touchedTermSteps(old: Buffer, now: Buffer): (text: Buffer) => Steps<TermList>;
   coverage(segments: readonly PathSegment[]): Coverage;
   /** The policy's vector indexes. They have codes in place of terms. */
   readonly vectors: readonly VectorRule[];
@@ -147,10 +153,17 @@ export function compileIndexRules(rules: string): Indexer {
 
 const NO_TERMS = new TermList();
 
+function* noTermSteps(): Steps<TermList> {
+  yield;
+  return NO_TERMS;
+}
+
 const NO_INDEX: Indexer = {
   rules: NO_RULES,
   termsOf: () => NO_TERMS,
   touchedTerms: () => () => NO_TERMS,
+  termSteps: noTermSteps,
+  touchedTermSteps: () => noTermSteps,
   coverage: () => ({ indexed: false, explicit: false }),
   vectors: [],
   composites: [],

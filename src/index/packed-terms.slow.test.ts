@@ -2,12 +2,16 @@ import { expect, test } from 'vitest';
 import { itemTerms } from '../../test/kit/item-terms.ts';
 import type { JsonObject } from '../base/index.ts';
 import { compileIndexingPolicy } from './indexer.ts';
-import { findTerms, NO_TERMS, packTerms } from './packed-terms.ts';
+import { NO_TERMS, packTerms, TermSearch } from './packed-terms.ts';
 import { TermList } from './term-list.ts';
 
 function unpackTerms(packed: string) {
   const found: string[] = [];
-  for (let byte = 0; byte < 256; byte++) findTerms(packed, String.fromCharCode(byte), found);
+  for (let byte = 0; byte < 256; byte++) {
+    const path = String.fromCharCode(byte);
+    const search = new TermSearch({ path, from: path, to: `${path}\u0100` });
+    while (search.next(packed, (term) => found.push(term)));
+  }
   return found.sort();
 }
 

@@ -28,26 +28,60 @@ export function packTerms(terms: TermList): PackedTerms {
   return bytes.toString('latin1', 0, at);
 }
 
-/** Calls `visit` with the offset and length of each term, in order. */
-function visitTerms(packed: PackedTerms, visit: (from: number, length: number) => void): void {
-  if (packed === NO_TERMS) return;
-  const countAt = packed.length - COUNT_CHARACTERS;
-  const count = numberAt(packed, countAt) * 65_536 + numberAt(packed, countAt + 2);
-  let from = 0;
-  for (let at = countAt - LENGTH_CHARACTERS * count; at < countAt; at += LENGTH_CHARACTERS) {
-    const length = numberAt(packed, at);
-    visit(from, length);
-    from += length;
-  }
+/** The terms of one path from `from` to before `to`. Both bounds begin with `path`. */
+export interface PathRange {
+  readonly path: TermText;
+  readonly from: TermText;
+  readonly to: TermText;
 }
 
-/** Adds to `found` those of the terms that begin with `start`. */
-export function findTerms(packed: PackedTerms, start: string, found: TermText[]): void {
-  const first = start.charCodeAt(0);
-  visitTerms(packed, (from, length) => {
-    if (packed.charCodeAt(from) === first && packed.startsWith(start, from))
-      found.push(standalone(packed.slice(from, from + length)));
-  });
+/** The terms that one call of `TermSearch.next` visits. */
+const TERMS_PER_STEP = 1_024;
+
+/** Finds the terms of a range in one item after another. It copies no other term. */
+export class TermSearch {
+  /** How many of the visited terms belong to the range's path. */
+  pathCount = 0;
+  readonly #range: PathRange;
+  /** In the current item: the number of visited terms, and the offset of the next. */
+  #place = 0;
+  #start = 0;
+
+  constructor(range: PathRange) {
+    this.#range = range;
+  }
+
+  /** Passes the item's next terms in the range to `take`. If it returns true, call it again for that item. */
+  next(packed: PackedTerms, take: (term: TermText) => void): boolean {
+    if (packed === NO_TERMS) return false;
+    const { path, from, to } = this.#range;
+    const first = path.charCodeAt(0);
+    const countAt = packed.length - COUNT_CHARACTERS;
+    const count = numberAt(packed, countAt) * 65_536 + numberAt(packed, countAt + 2);
+    const last = Math.min(count, this.#place + TERMS_PER_STEP);
+    let end = this.#start;
+    for (let place = this.#place; place < last; place++) {
+      const start = end;
+      end += numberAt(packed, countAt - LENGTH_CHARACTERS * (count - place));
+      if (packed.charCodeAt(start) !== first || !packed.startsWith(path, start)) continue;
+      this.pathCount++;
+      if (this.#isBelow(packed, start, end, to) && !this.#isBelow(packed, start, end, from))
+        take(standalone(packed.slice(start, end)));
+    }
+    const hasMore = last < count;
+    this.#place = hasMore ? last : 0;
+    this.#start = hasMore ? end : 0;
+    return hasMore;
+  }
+
+  #isBelow(packed: PackedTerms, start: number, end: number, bound: TermText): boolean {
+    const length = Math.min(end - start, bound.length);
+    for (let at = this.#range.path.length; at < length; at++) {
+      const order = packed.charCodeAt(start + at) - bound.charCodeAt(at);
+      if (order !== 0) return order < 0;
+    }
+    return end - start < bound.length;
+  }
 }
 
 const scratch = Buffer.alloc(TERM_LENGTH_MAX);

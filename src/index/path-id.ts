@@ -9,7 +9,7 @@ export const TEXT_WORDS: unique symbol = Symbol('words');
 /** A path suffix for the number of words in the text at the path. */
 export const TEXT_LENGTH: unique symbol = Symbol('length');
 
-/** A path suffix for the words that occur more than once, with their counts (see `repeatedWords`). */
+/** A path suffix for the words that occur more than once, with their counts (see text/word-counts.ts). */
 export const TEXT_REPEATS: unique symbol = Symbol('repeats');
 
 /** A path suffix for the grid cells of the geometry at the path. */

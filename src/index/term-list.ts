@@ -8,6 +8,9 @@ import type { ByteSink } from './value-encoding.ts';
 /** Comparing a term with this many others costs less than making a string of it. */
 const FEW = 12;
 
+/** The work of making, comparing or filing one term. */
+export const TERM_WORK = 256;
+
 /** A list of terms in one reusable buffer. To add a term, write its bytes and then call `end`. */
 export class TermList implements ByteSink {
   bytes: Buffer = Buffer.allocUnsafe(256);
@@ -121,6 +124,10 @@ export class TermList implements ByteSink {
   /** A copy that the caller may keep. */
   textOf(place: number): TermText {
     return this.bytes.toString('latin1', this.startOf(place), this.startOf(place + 1));
+  }
+
+  *places(): Iterable<number> {
+    for (let place = 0; place < this.count; place++) yield place;
   }
 
   texts(): TermText[] {

@@ -33,6 +33,7 @@ export {
 export { DirtyLookup, impliedValues } from './cache/dirty-lookup.ts';
 export type { HeldItem } from './cache/held-item.ts';
 export type { KeyRange } from './cache/key-list.ts';
+export { LazyTerms } from './cache/lazy-terms.ts';
 export type { Loss, OnLoss } from './cache/losses.ts';
 export type { ItemVersion } from './changes/all-versions.ts';
 export { extendChangeIndex, indexedLsn, latestTimeIn } from './changes/change-index.ts';

@@ -4,7 +4,7 @@
  * `UNKNOWN`, which allows every item, so that the caller tests the items themselves.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { finish } from '../base/index.ts';
+import { finish, StepCounter, type Steps } from '../base/index.ts';
 import {
   ARRAY_ELEMENT,
   analyzePhraseSteps,
@@ -36,11 +36,14 @@ import {
   type TextFilter,
   type ValueFilter,
 } from '../resource/index.ts';
-import { type Access, intersection, UNKNOWN, union } from './access.ts';
-import { equalTo, equalToAny, scanPath } from './equal-access.ts';
+import { type Access, intersection, UNKNOWN, union, unionSteps } from './access.ts';
+import { equalTo, equalToAny, equalToManySteps, scanPath } from './equal-access.ts';
 import { type IndexCoverage, type IndexedPath, indexedPath } from './indexed-path.ts';
 import { nearShape, termScan } from './term-access.ts';
 import { type RegexCompiler, textPredicate } from './text-match.ts';
+
+/** The conditions, or values of a list, that one step plans. */
+const TERMS_PER_STEP = 256;
 
 /** What binding needs to know of a container. */
 export interface FilterTarget {
@@ -58,11 +61,28 @@ export interface FilterPlan {
 
 /** The index lookups that find at least the items that match. */
 export function planFilter(filter: Filter, target: FilterTarget): FilterPlan {
+  return finish(planFilterSteps(filter, target));
+}
+
+/** Like `planFilter`, but a long filter takes many steps. */
+export function* planFilterSteps(
+  filter: Filter,
+  target: FilterTarget,
+  steps = new StepCounter(TERMS_PER_STEP),
+): Steps<FilterPlan> {
+  steps.add();
+  if (steps.isDue()) yield;
+  if (filter.kind === 'in' && filter.values.length > TERMS_PER_STEP) {
+    const { path, values } = filter;
+    return planOf(yield* equalToManySteps(pathOf(path), values, { indexes: target.indexes, steps }), [path]);
+  }
   if (!('terms' in filter)) return planOf(leafAccess(filter, target), [filter.path]);
   const isAnd = filter.kind === 'and';
   const terms = isAnd ? pairBounds(conjuncts(filter)) : filter.terms;
-  const plans = terms.map((term) => planFilter(term, target));
-  const access = (isAnd ? intersection : union)(plans.map((plan) => plan.access));
+  const plans: FilterPlan[] = [];
+  for (const term of terms) plans.push(yield* planFilterSteps(term, target, steps));
+  const accesses = plans.map((plan) => plan.access);
+  const access = isAnd ? intersection(accesses) : yield* unionSteps(accesses);
   return planOf(
     access,
     plans.flatMap((plan) => plan.paths),

@@ -36,7 +36,7 @@ export { type Candidates, chooseCandidates, mayGather } from './candidates.ts';
 export { listRows, readColumns } from './column-reader.ts';
 export { type Column, type ColumnTable, itemOfRow, RowMemo } from './columns.ts';
 export { equalTo, equalToAny, equalToManySteps, scanPath } from './equal-access.ts';
-export { conjuncts, type FilterTarget, planFilter, valueRangeOf } from './filter-access.ts';
+export { conjuncts, type FilterTarget, planFilter, planFilterSteps, valueRangeOf } from './filter-access.ts';
 export { filterPaths, filterPredicate, isDecidable, isWithin } from './filter-match.ts';
 export {
   type CandidateScope,

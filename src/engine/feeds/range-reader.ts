@@ -33,6 +33,7 @@ import type { OtherShards } from '../items-interface.ts';
 import type { QueryRequest } from '../messages.ts';
 import { RemoteSource } from '../remote/remote-source.ts';
 import { LOOKUP_CHARGE, roundCharge } from '../requests/charge.ts';
+import { indexingLimit } from '../requests/indexing-backlog.ts';
 import type { Pace } from '../requests/pace.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { ResumableWork, SUSPENDED } from '../requests/resumable-work.ts';
@@ -133,10 +134,14 @@ export class RangeReader {
     // A listing shows the items as they are stored.
     const cells = withUnindexed ? undefined : cellViewOf(handle, compiled, runtime);
     const scope = { handle, request, records: step.records, parts, withUnindexed, cells };
+    const onIndexing = indexingLimit(this.#options, pace);
     const open = (one: PartitionReader) =>
       cells === undefined
-        ? openSource(one, { withUnindexed })
-        : openLiveCells(handle, one, cells, { open: (view) => openSource(one, view), turn: pace.turn });
+        ? openSource(one, { withUnindexed, onIndexing })
+        : openLiveCells(handle, one, cells, {
+            open: (view) => openSource(one, { onIndexing, ...view }),
+            turn: pace.turn,
+          });
     const opened = await openParts(scope, open, otherShards);
     const { source, remoteTokens } = opened;
     // An explanation lists the reads of one execution.

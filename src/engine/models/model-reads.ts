@@ -11,12 +11,12 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Directory, PartitionRecord } from '../../account/index.ts';
-import { asBuffer, assert } from '../../base/index.ts';
+import { asBuffer, assert, finishInTurns } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { itemKey, type PartitionHost, type PartitionReader } from '../../partition/index.ts';
+import { itemKey, type PartitionHost, type PartitionReader, type SourceView } from '../../partition/index.ts';
 import { type EpkRange, type FilterPath, TOKEN_PROPERTY } from '../../resource/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
-import { isDecidable, planFilter, type QuerySource } from '../../scan/index.ts';
+import { isDecidable, planFilterSteps, type QuerySource } from '../../scan/index.ts';
 import {
   type ContainerHandle,
   effectiveKeyOf,
@@ -44,6 +44,7 @@ import type {
   ScanResult,
 } from '../model-operations.ts';
 import { scanCharge } from '../requests/charge.ts';
+import { indexingLimit } from '../requests/indexing-backlog.ts';
 import { beginPace } from '../requests/pace.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
@@ -305,7 +306,8 @@ export class ModelReads {
     const { otherShards } = this.#options;
     const isFiltered = sorted === undefined && nearest === undefined && page.columns === undefined;
     const view = isFiltered ? { matching: page.filter } : requiredFilter(sorted);
-    const open = (one: PartitionReader) => this.#openSource(one, context, view);
+    const onIndexing = indexingLimit(this.#options, page.pace);
+    const open = (one: PartitionReader) => this.#openSource(one, context, { onIndexing, ...view });
     const opened = await openParts(Object.assign(context, view), open, otherShards);
     const { source, remoteTokens } = opened;
     context.remoteTokens.push(...remoteTokens);
@@ -322,7 +324,7 @@ export class ModelReads {
       const indexes = source.indexer;
       const isEarth = handle.geospatialType === 'Geography';
       const target = { indexes, search: handle.search, isEarth, compileRegex };
-      const { access, paths } = planFilter(page.filter, target);
+      const { access, paths } = await finishInTurns(planFilterSteps(page.filter, target), page.pace.turn);
       const indexPaths = distinct([...order.map(({ path }) => path), ...paths]);
       const scope = {
         source,
@@ -365,7 +367,7 @@ export class ModelReads {
   #openSource(
     partition: PartitionReader,
     { transaction, page }: ScanContext,
-    view: Pick<PartsScope, 'matching'>,
+    view: Pick<SourceView, 'matching' | 'onIndexing'>,
   ): Promise<QuerySource> {
     const { host, transactions } = this.#options;
     const backpressure = () => host.scanBackpressure(partition)?.then(page.pace.resume);

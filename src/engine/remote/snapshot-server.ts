@@ -19,6 +19,7 @@ import { groupPartition } from '../feeds/partition-groups.ts';
 import type { Forwarder } from '../forwarding/forwarder.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import type { FeedResult } from '../messages.ts';
+import { indexingLimit } from '../requests/indexing-backlog.ts';
 import { beginPace, type Pace } from '../requests/pace.ts';
 import { ResumableWork, SUSPENDED } from '../requests/resumable-work.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
@@ -104,6 +105,7 @@ export class SnapshotServer {
   async #open(request: OpenRequest, items: ItemOperations): Promise<SnapshotResult> {
     const { runtime, region, directory, containers, host, transactions, operationTimeoutMs } = this.#options;
     const { path, epkRange, withUnindexed, transaction } = request;
+    const onIndexing = indexingLimit(this.#options, beginPace(this.#options, this.#turns));
     const handle = items.owner(path, request);
     const record = partitionFor(handle, epkRange.min);
     if (record.range.min !== epkRange.min || record.range.max !== epkRange.max) throw rangeGone();
@@ -120,6 +122,7 @@ export class SnapshotServer {
       host.openSource(partition, {
         ...view,
         withUnindexed,
+        onIndexing,
         ...(transaction && {
           overlayNow: () => transactions.get(transaction).overlay(partition, request.matching),
         }),

@@ -10,6 +10,7 @@ import type { Items, OtherShards } from '../items-interface.ts';
 import { defineItems, OPERATIONS, operationOf } from '../operations.ts';
 import { rethrowUnwrapped, wrappingErrors } from './callback-errors.ts';
 import { rowsCharge } from './charge.ts';
+import { throughIndexing } from './indexing-backlog.ts';
 import type { OperationRunner } from './operation-runner.ts';
 
 /** Admits, times and counts every operation of `inner`. */
@@ -22,6 +23,7 @@ export function withDeadlines(inner: Items, runner: OperationRunner): Items {
       return runner.run(name, dated, (inward) => operation(inward, argument), isRead);
     };
   });
+  const scan = throughIndexing(runner.runtime, timed.scan);
   const parts = chargedParts(inner, runner);
   return {
     ...timed,
@@ -42,10 +44,11 @@ export function withDeadlines(inner: Items, runner: OperationRunner): Items {
     finishTransaction: inner.finishTransaction,
     renewTransaction: inner.renewTransaction,
     endTransaction: inner.endTransaction,
+    query: throughIndexing(runner.runtime, timed.query),
     scan(request) {
       // A later page waits for its budget: otherwise a scan that costs more than the budget could never end.
       const refill = request.continuation === undefined ? undefined : runner.awaitBudget(request);
-      return refill?.then(() => timed.scan(request)) ?? timed.scan(request);
+      return refill?.then(() => scan(request)) ?? scan(request);
     },
     modify: (target, change) => timed.modify(target, wrappingErrors(change)).catch(rethrowUnwrapped),
     transact: (scope, body) => timed.transact(scope, wrappingErrors(body)).catch(rethrowUnwrapped),

@@ -29,6 +29,7 @@ import type { PartitionLoads } from '../throughput/partition-loads.ts';
 import { isRepeated } from './callback-errors.ts';
 import { refusalCharge } from './charge.ts';
 import { type Deadlines, readTooLate, tooLate, tooLateToBegin } from './deadlines.ts';
+import { isIndexingBacklog } from './indexing-backlog.ts';
 import type { MergedRanges } from './merged-ranges.ts';
 import type { Meter, OperationMeter } from './meter.ts';
 import { ResultError } from './result-error.ts';
@@ -73,6 +74,10 @@ export class OperationRunner {
   constructor(options: OperationRunnerOptions) {
     this.#options = options;
     this.#reads = options.meter.of('read');
+  }
+
+  get runtime(): OperationRunnerOptions['runtime'] {
+    return this.#options.runtime;
   }
 
   /** A point read. If `inner` answers synchronously, so does this, without a deadline. */
@@ -252,7 +257,7 @@ export class OperationRunner {
 
   #failed({ meter, startMs, ticket }: Running, error: unknown): void {
     const nowMs = this.#options.runtime.monotonicMs();
-    if (isRedirect(error) || isRepeated(error)) {
+    if (isRedirect(error) || isRepeated(error) || isIndexingBacklog(error)) {
       if (ticket !== undefined) refund(ticket, nowMs);
       return;
     }

@@ -1,5 +1,6 @@
 import { AssertionError } from '../../base/index.ts';
 import type { PartitionWriter } from '../../partition/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
 import { AccessResources } from '../catalog/access-resources.ts';
 import { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
@@ -10,6 +11,7 @@ import type { Items } from '../items-interface.ts';
 import type { ResultHead } from '../messages.ts';
 import { modifyBy } from '../models/model-writes.ts';
 import { defineItems } from '../operations.ts';
+import { throughIndexing } from '../requests/indexing-backlog.ts';
 import { TokenSeal } from '../requests/token-seal.ts';
 import type { CrossShardOptions } from './cross-shard-writes.ts';
 import { routeJoint } from './joint-calls.ts';
@@ -49,7 +51,7 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
     },
     region,
     resources,
-    items: routedItems(router, () => ({ ...options, engine })),
+    items: routedItems(options.runtime, router, () => ({ ...options, engine })),
     access: new AccessResources({ ...options, seal: new TokenSeal(directory.state.tokenSecret) }),
     scripts: {
       ...createScriptResources({ ...options, containers }),
@@ -76,18 +78,18 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
   return engine;
 }
 
-function routedItems(router: ShardRouter, acrossShards: () => CrossShardOptions): Items {
+function routedItems(runtime: Runtime, router: ShardRouter, acrossShards: () => CrossShardOptions): Items {
   const call = router.call.bind(router) as (name: keyof Items, ...all: unknown[]) => Promise<ResultHead>;
   return {
     ...defineItems((name) => call.bind(undefined, name)),
-    async query(request) {
+    query: throughIndexing(runtime, async (request) => {
       demandShallow(request.spec.parameters);
       return router.call('query', request);
-    },
-    async scan(request) {
+    }),
+    scan: throughIndexing(runtime, async (request) => {
       demandShallow(request.filter);
       return router.call('scan', request);
-    },
+    }),
     readMany: (request) => throughSplits(() => readMany(router, request)),
     readRetry: (request) => readRetry(router, request),
     transact: (scope, body) => router.transact(scope, body),

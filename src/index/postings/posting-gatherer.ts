@@ -6,10 +6,10 @@
  * Postings arrive by item. Each is linked to the previous posting of its term, so `build` only has to sort
  * the distinct terms, and can then follow each term's chain.
  */
-import { sortInTurns } from '../../base/index.ts';
+import { forEachSteps, type Steps, sortInTurns } from '../../base/index.ts';
 import { PATH_ID_BYTES } from '../path-id.ts';
 import { differingTerms } from '../term-difference.ts';
-import { TermList } from '../term-list.ts';
+import { TERM_WORK, TermList } from '../term-list.ts';
 import type { TermText } from './posting-block.ts';
 import { type Fences, RunBuilder } from './posting-run.ts';
 import { compareSigned, type SignedNumber } from './signed-numbers.ts';
@@ -72,6 +72,21 @@ export class PostingGatherer {
     const [gone, fresh] = differingTerms(this.#old, now);
     for (const place of gone) this.#addOne(this.#old, place, -1 - number);
     for (const place of fresh) this.#addOne(now, place, number);
+  }
+
+  /** Like `replaceAll`, for a large item. An item that is new or gone lacks one of the lists. */
+  *replaceSteps(number: number, old = new TermList(), now = new TermList()): Steps<void> {
+    const isKept = (place: number) =>
+      place < old.count && place < now.count && old.isSameAs(place, now, place);
+    const gone = new Map<TermText, number>();
+    yield* forEachSteps(old.places(), TERM_WORK, (place) => {
+      if (!isKept(place)) gone.set(old.textOf(place), place);
+    });
+    yield* forEachSteps(now.places(), TERM_WORK, (place) => {
+      const isOld = isKept(place) || (gone.size > 0 && gone.delete(now.textOf(place)));
+      if (!isOld) this.#addOne(now, place, number);
+    });
+    yield* forEachSteps(gone.values(), TERM_WORK, (place) => this.#addOne(old, place, -1 - number));
   }
 
   #addOne(terms: TermList, place: number, number: SignedNumber): void {

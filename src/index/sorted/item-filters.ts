@@ -2,7 +2,7 @@
  * The filters of partial indexes, and the rules of derived keys, are in the language of their API, which this
  * module cannot import. So each process that hosts partitions defines the languages at its start.
  */
-import { assert, type JsonObject } from '../../base/index.ts';
+import { assert, type JsonObject, type Steps } from '../../base/index.ts';
 import type { Model } from '../../resource/index.ts';
 
 export type ItemTest = (item: JsonObject) => boolean;
@@ -25,7 +25,7 @@ export function filterLanguageOf(api: Model['api']): FilterLanguage {
   return language;
 }
 
-export type ItemKeys = (item: JsonObject) => string[];
+export type ItemKeys = (item: JsonObject) => Steps<string[]>;
 
 /**
  * Compiles a stored rule. Like a filter's test, it must never throw, and must give the same keys

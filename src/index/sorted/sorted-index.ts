@@ -3,7 +3,7 @@
  * followed by a zero byte. A descending part has all its bits flipped.
  */
 import { createHash } from 'node:crypto';
-import { type JsonObject, MemberCursor } from '../../base/index.ts';
+import { finish, forEachSteps, type JsonObject, MemberCursor, type Steps } from '../../base/index.ts';
 import {
   ANNOTATION,
   type KeyCondition,
@@ -14,6 +14,7 @@ import {
 } from '../../resource/index.ts';
 import { NameTable } from '../name-table.ts';
 import { pathId, SORT_KEYS } from '../path-id.ts';
+import { TERM_WORK } from '../term-list.ts';
 import { type CollationKeys, collationKeys } from './collation-keys.ts';
 import { EqualityKeys } from './equality-keys.ts';
 import { filterLanguageOf, type ItemKeys, type ItemTest, keyDerivationOf } from './item-filters.ts';
@@ -96,15 +97,23 @@ export class SortedIndex {
 
   /** The item's entries, each once; none if the index leaves the item out. */
   entriesOf(item: JsonObject): string[] {
+    return this.definition.derived === undefined
+      ? this.#entriesOfValues(item)
+      : finish(this.entrySteps(item));
+  }
+
+  /** Like `entriesOf`, but derives keys in steps. */
+  *entrySteps(item: JsonObject): Steps<string[]> {
     const { derived, parts } = this.definition;
     if (derived === undefined) return this.#entriesOfValues(item);
     this.#derive ??= keyDerivationOf(derived.api)(derived.rule);
-    const values = this.#derive(item);
+    const values = yield* this.#derive(item);
     if (values.length === 0) return [];
     if (parts.length > 1) return this.#entriesOfValues({ ...item, [DERIVED_MEMBER]: values });
     const encoder = new SortKeyEncoder();
-    const entries = new Set(
-      values.map((value) => SECTIONS.regular + this.stored(encoder.keyOf({ value }), 0)),
+    const entries = new Set<string>();
+    yield* forEachSteps(values, TERM_WORK, (value) =>
+      entries.add(SECTIONS.regular + this.stored(encoder.keyOf({ value }), 0)),
     );
     if (entries.size > 1) entries.add(SECTIONS.traits + String.fromCharCode(0, TRAITS.array));
     return [...entries];

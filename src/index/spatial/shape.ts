@@ -117,14 +117,7 @@ export function* parseShapeSteps(value: Json, surface: Surface, positionsMax?: n
   }
 }
 
-/**
- * Like `parseShape`, but does not check that rings are simple and disjoint. Takes a few milliseconds at most.
- */
-export function readShape(value: Json, surface: Surface): ParsedShape {
-  return finish(readShapeSteps(value, surface));
-}
-
-/** Like `readShape`, but yields between steps. */
+/** Like `parseShapeSteps`, but does not check that rings are simple and disjoint. */
 export function* readShapeSteps(
   value: Json,
   surface: Surface,
@@ -188,7 +181,9 @@ class ShapeReader {
   }
 
   *#areasSteps(polygons: readonly (readonly Ring[])[]): Steps<Shape> {
-    const segments = polygons.flatMap((rings) => rings.flatMap((ring) => ring.segments));
+    const segments: Segment[] = [];
+    for (const rings of polygons)
+      for (const ring of rings) for (const one of ring.segments) segments.push(one);
     const tree = new SegmentTree(segments, yield* boxesSteps(segments));
     let from = 0;
     const areas = polygons.map(([outer, ...holes]): Area => {

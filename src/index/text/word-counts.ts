@@ -8,17 +8,6 @@ import { encodeIndexValue } from '../value-encoding.ts';
 /** Counts saturate at this value; the true count must then be read from the text. */
 export const COUNT_MAX = 0xff;
 
-/** The words that occur more than once, with their counts capped at COUNT_MAX. */
-export function repeatedWords(words: readonly (string | undefined)[]): Map<string, number> {
-  const counts = new Map<string, number>();
-  for (const word of words) if (word !== undefined) counts.set(word, (counts.get(word) ?? 0) + 1);
-  for (const [word, count] of counts) {
-    if (count === 1) counts.delete(word);
-    else if (count > COUNT_MAX) counts.set(word, COUNT_MAX);
-  }
-  return counts;
-}
-
 /** Entries of one word, whatever the count. */
 export function repeatsRange(word: string): { readonly from: Buffer; readonly to: Buffer } {
   const from = encodeIndexValue(word);

@@ -3,6 +3,8 @@
  * splits it at the typographic apostrophe, so a search for `arte` must find it. The indexes of MongoDB
  * collections therefore also hold such *word parts*, marked so that other searches do not match them.
  */
+
+import type { Steps } from '../../base/index.ts';
 import type { TextAnalyzer } from './text-analyzer.ts';
 
 const APOSTROPHES = /[’＇]/g;
@@ -11,11 +13,11 @@ const APOSTROPHES = /[’＇]/g;
 export const partTerm = (term: string): string => `'${term}`;
 
 /** The terms that a text has only if it is split at typographic apostrophes, each once. */
-export function partTermsOf(analyzer: TextAnalyzer, text: string): string[] {
+export function* partTermSteps(analyzer: TextAnalyzer, text: string): Steps<string[]> {
   const split = text.replace(APOSTROPHES, ' ');
   if (split === text) return [];
-  const words = new Set(analyzer.analyze(text));
-  return [...new Set(analyzer.analyze(split))].flatMap((term) =>
+  const words = new Set(yield* analyzer.analyzeSteps(text));
+  return [...new Set(yield* analyzer.analyzeSteps(split))].flatMap((term) =>
     term === undefined || words.has(term) ? [] : partTerm(term),
   );
 }

@@ -4,12 +4,12 @@
  */
 
 import { asBuffer, assert, type Json, type JsonObject } from '../../base/index.ts';
-import { type Indexer, NO_TERMS, type PackedTerms, packTerms } from '../../index/index.ts';
-import type { Incarnation, StoredPut } from '../../merge/index.ts';
+import type { Incarnation } from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { DirtyLookup, type FieldValues } from './dirty-lookup.ts';
 import type { HeldItem } from './held-item.ts';
 import type { PartitionCache } from './item-cache.ts';
+import type { LazyTerms } from './lazy-terms.ts';
 import { PackedItem, settledPut } from './packed-item.ts';
 
 /** With fewer dirty items than this, listing all of them is faster than using the lookup. */
@@ -41,8 +41,8 @@ export class DirtyItem {
    * object when the object's own flush begins.
    */
   feeding: DirtyItem | undefined;
-  /** The index terms of the visible version, cached by `termsBy`. */
-  terms: KnownTerms | undefined;
+  /** The index terms of the visible version, once a query has met it. */
+  terms: LazyTerms | undefined;
   /** Undefined after `release`. */
   #form: HeldItem | PackedItem | undefined;
 
@@ -89,22 +89,6 @@ export class DirtyItem {
     if (this.#form instanceof PackedItem) this.#form.release();
     this.#form = undefined;
   }
-
-  /**
-   * The index terms of the visible version. They are computed on demand, so that of an item that is written
-   * repeatedly only the last version is indexed.
-   */
-  termsBy(indexer: Indexer): PackedTerms {
-    if (this.terms?.indexer !== indexer)
-      this.terms = { indexer, packed: termsOf(this.view().visible, indexer) };
-    return this.terms.packed;
-  }
-}
-
-/** Index terms, and the indexer that produced them. */
-interface KnownTerms {
-  readonly indexer: Indexer;
-  readonly packed: PackedTerms;
 }
 
 /** The dirty items of one partition. */
@@ -249,11 +233,6 @@ export class DirtyItems {
     if (dirty.listsBefore < this.#lists || dirty.isFound) dirty.hold();
     else dirty.release();
   }
-}
-
-export function termsOf(put: StoredPut | undefined, indexer: Indexer): PackedTerms {
-  if (put === undefined || put.isUnindexed === true) return NO_TERMS;
-  return packTerms(indexer.termsOf(asBuffer(put.body)));
 }
 
 /** Bodies were checked to be JSON objects before they entered any log. */

@@ -1,5 +1,6 @@
 /** Turns what the flusher has taken from a partition into the writes of a store batch. */
 import { isDeepStrictEqual } from 'node:util';
+import { finishInTurns } from '../../base/index.ts';
 import { type Indexer, PostingGatherer } from '../../index/index.ts';
 import type { Store, StoreBatch } from '../../store/index.ts';
 import type { DirtyItem } from '../cache/dirty-item.ts';
@@ -14,7 +15,7 @@ import type { FlushablePartition } from '../partition-interfaces.ts';
 import { LinkChanges } from '../read/inherited-links.ts';
 import type { RetryChanges } from '../write/retry-table.ts';
 import { type ClaimChanges, writeClaims } from '../write/unique-index.ts';
-import { RUN_POSTINGS, writeRun, writeViews } from './view-writes.ts';
+import { isLarge, postingSteps, RUN_POSTINGS, writePostings, writeRun, writeViews } from './view-writes.ts';
 
 type Turn = () => Promise<void>;
 
@@ -72,7 +73,10 @@ export class BatchWriter {
     const indexing = { indexerOf: indexerAt, expiry, postings, links };
     for (const change of changes) {
       await turn();
-      writeViews(number, { before: change.stored, after: change.view() }, indexing, batch);
+      const versions = { before: change.stored, after: change.view() };
+      writeViews(number, versions, indexing, batch);
+      if (!isLarge(versions)) writePostings(versions, indexing);
+      else await finishInTurns(postingSteps({ ...versions, after: change.peek() }, indexing), turn);
       if (postings.size >= RUN_POSTINGS) added.push(await this.#writeRun(partition, postings, batch, turn));
     }
     if (!postings.isEmpty) added.push(await this.#writeRun(partition, postings, batch, turn));

@@ -1,6 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
-import { asBuffer } from '../../base/index.ts';
-import { encodeFences, type Indexer, type PostingGatherer, type TermText } from '../../index/index.ts';
+import { asBuffer, type Steps } from '../../base/index.ts';
+import {
+  encodeFences,
+  type Indexer,
+  type PostingGatherer,
+  STEPPED_BYTES_MIN,
+  type TermText,
+} from '../../index/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import { type Incarnation, isEmpty, isSettled, type StoredPut } from '../../merge/index.ts';
 import type { StoreBatch } from '../../store/index.ts';
@@ -37,7 +43,7 @@ export interface Indexing {
   readonly links: LinkChanges;
 }
 
-/** Appends the store writes that bring the views of one item from `before` to `after`. */
+/** Appends the store writes that bring the views of one item, but not its terms, from `before` to `after`. */
 export function writeViews(
   partition: PartitionNumber,
   change: ItemChange,
@@ -67,7 +73,6 @@ export function writeViews(
       for (const term of standingTerms(now, after.key)) postings.add(term, now.incarnation);
     }
   }
-  writePostings(change, indexing);
   const vectorsOf = ({ incarnation }: StoredPut) => indexing.indexerOf(incarnation).vectors;
   if (old !== undefined && (now === undefined || changesSides))
     deleteCodes(partition, vectorsOf(old), old, batch);
@@ -108,10 +113,16 @@ function writeState(
   }
 }
 
-function writePostings({ before, after }: ItemChange, { indexerOf, postings }: Indexing): void {
+export function isLarge({ before, after }: ItemChange): boolean {
+  return Math.max(before?.visible?.body.length ?? 0, after.visible?.body.length ?? 0) >= STEPPED_BYTES_MIN;
+}
+
+/** Collects the postings of the terms that the change removes and adds. */
+export function writePostings({ before, after }: ItemChange, { indexerOf, postings }: Indexing): void {
   const termsOf = ({ incarnation, body }: StoredPut) => indexerOf(incarnation).termsOf(asBuffer(body));
   const old = isIndexed(before?.visible) ? before?.visible : undefined;
   const now = isIndexed(after.visible) ? after.visible : undefined;
+  if (old === now) return;
   if (old !== undefined && old.incarnation === now?.incarnation) {
     const [oldText, text] = [asBuffer(old.body), asBuffer(now.body)];
     const touchedTerms = indexerOf(now.incarnation).touchedTerms(oldText, text);
@@ -120,6 +131,21 @@ function writePostings({ before, after }: ItemChange, { indexerOf, postings }: I
   }
   if (old !== undefined) postings.removeAll(termsOf(old), old.incarnation);
   if (now !== undefined) postings.addAll(termsOf(now), now.incarnation);
+}
+
+/** `writePostings` for a large item. */
+export function* postingSteps({ before, after }: ItemChange, { indexerOf, postings }: Indexing): Steps<void> {
+  const termsOf = ({ incarnation, body }: StoredPut) => indexerOf(incarnation).termSteps(asBuffer(body));
+  const [old, now] = [before?.visible, after.visible].map((put) => (isIndexed(put) ? put : undefined));
+  if (old === now) return;
+  yield;
+  if (old !== undefined && old.incarnation === now?.incarnation) {
+    const [oldText, text] = [asBuffer(old.body), asBuffer(now.body)];
+    const touched = indexerOf(now.incarnation).touchedTermSteps(oldText, text);
+    return yield* postings.replaceSteps(now.incarnation, yield* touched(oldText), yield* touched(text));
+  }
+  if (old !== undefined) yield* postings.replaceSteps(old.incarnation, yield* termsOf(old));
+  if (now !== undefined) yield* postings.replaceSteps(now.incarnation, undefined, yield* termsOf(now));
 }
 
 /** Whether the item has no state left, not even a tombstone. */

@@ -39,6 +39,12 @@ function withAdded(inner: Indexer, rules: string, add: (text: Buffer) => Buffer)
       const termsOf = inner.touchedTerms(before, after);
       return (text) => termsOf(text === old ? before : after);
     },
+    termSteps: (text) => inner.termSteps(add(text)),
+    touchedTermSteps(old, now) {
+      const [before, after] = [add(old), add(now)];
+      const stepsOf = inner.touchedTermSteps(before, after);
+      return (text) => stepsOf(text === old ? before : after);
+    },
     coverage: (segments) => inner.coverage(segments),
     vectors: inner.vectors,
     composites: inner.composites,

@@ -5,8 +5,14 @@
  *
  * Meanwhile queries use only the paths that the old and new rules treat alike, which are always complete.
  */
-import { asBuffer } from '../../base/index.ts';
-import type { Coverage, Indexer, PathSegment, PostingGatherer } from '../../index/index.ts';
+import { asBuffer, finishInTurns } from '../../base/index.ts';
+import {
+  type Coverage,
+  type Indexer,
+  type PathSegment,
+  type PostingGatherer,
+  STEPPED_BYTES_MIN,
+} from '../../index/index.ts';
 import type { Store, StoreBatch } from '../../store/index.ts';
 import { decodeDocument } from '../codec/record.ts';
 import { documentKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
@@ -91,7 +97,13 @@ export async function convertSome(
         const { put } = decodeDocument(value, upTo);
         if (put.isUnindexed === true) continue;
         const text = asBuffer(put.body);
-        postings.replaceAll(from.termsOf(text), () => to.termsOf(text), upTo);
+        if (text.length < STEPPED_BYTES_MIN)
+          postings.replaceAll(from.termsOf(text), () => to.termsOf(text), upTo);
+        else {
+          const old = await finishInTurns(from.termSteps(text), turn);
+          const now = await finishInTurns(to.termSteps(text), turn);
+          await finishInTurns(postings.replaceSteps(upTo, old, now), turn);
+        }
         deleteCodes(number, gone, put, batch);
         writeCodes(number, added, put, batch);
       }

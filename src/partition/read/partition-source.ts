@@ -2,7 +2,7 @@
  * The `QuerySource` of a partition: a store snapshot, overlaid with the items that were dirty at that moment.
  * A dirty item hides the stored version under its old number, and appears under its new number.
  */
-import { ARRAY_ELEMENT, type Indexer, type PackedTerms } from '../../index/index.ts';
+import { ARRAY_ELEMENT, type Indexer } from '../../index/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
 import type { EpkRange, Filter, FilterPath } from '../../resource/index.ts';
@@ -21,8 +21,9 @@ import type {
   ValueCursor,
 } from '../../scan/index.ts';
 import type { Store, StoreSnapshot } from '../../store/index.ts';
-import { type DirtyItem, termsOf } from '../cache/dirty-item.ts';
+import type { DirtyItem } from '../cache/dirty-item.ts';
 import { impliedValues } from '../cache/dirty-lookup.ts';
+import { LazyTerms } from '../cache/lazy-terms.ts';
 import { documentKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
 import { StoredDocument } from '../codec/stored-document.ts';
 import { endedBy } from '../deletion/key-deletions.ts';
@@ -71,6 +72,8 @@ export interface SourceView {
   readonly matching?: Filter;
   /** Awaited first if the source has to visit every dirty item. */
   readonly backpressure?: () => Promise<void> | undefined;
+  /** Called after each step of computing dirty items' terms. It may throw to end the read. */
+  readonly onIndexing?: () => void;
 }
 
 /** What all sources of a host share. */
@@ -184,7 +187,15 @@ class PartitionSource implements QuerySource {
     this.#hidden = new HiddenNumbers(view.withExpired === true ? [] : expired);
     this.#passing = { hidden: this.#hidden, turn };
     const [number, snapshot, dirty, hidden] = [this.#number, this.#snapshot, this.#dirty, this.#hidden];
-    this.#index = new SnapshotIndex({ number, snapshot, manifests, blocks, dirty, passing: this.#passing });
+    this.#index = new SnapshotIndex({
+      number,
+      snapshot,
+      manifests,
+      blocks,
+      dirty,
+      passing: this.#passing,
+      onIndexing: view.onIndexing,
+    });
     const parts = { number, lsn: this.lsn, snapshot, hidden, unstored: [dirty, this.#expired] };
     this.#vectors = new SnapshotVectors(partition.indexes.vectors, parts);
     const { indexer } = partition.indexes;
@@ -214,10 +225,9 @@ class PartitionSource implements QuerySource {
       if (feeding?.number !== undefined) this.#hidden.add(feeding.number);
       const { visible } = item;
       if (visible === undefined || this.#isLeftOut(visible)) continue;
-      const isKnown = dirty.terms?.indexer === indexer;
-      const terms = isKnown ? dirty.termsBy(indexer) : () => dirty.termsBy(indexer);
+      if (dirty.terms?.indexer !== indexer) dirty.terms = new LazyTerms(visible, indexer);
       const items = isShown(item.key, visible) ? this.#dirty : this.#expired;
-      items.set(visible.incarnation, new UnstoredItem(item.key, visible, terms));
+      items.set(visible.incarnation, new UnstoredItem(item.key, visible, dirty.terms));
     }
   }
 
@@ -230,7 +240,7 @@ class PartitionSource implements QuerySource {
     }
     for (const { key, put } of shown) {
       if (this.#isLeftOut(put)) continue;
-      const terms = () => overlaidTermsOf(put, indexer);
+      const terms = overlaidTermsOf(put, indexer);
       this.#dirty.set(put.incarnation, new UnstoredItem(key, put, terms));
     }
   }
@@ -335,12 +345,12 @@ class PartitionSource implements QuerySource {
 }
 
 /** Caches terms, because every query of a transaction overlays the same versions again. */
-const overlaidTerms = new WeakMap<StoredPut, { readonly indexer: Indexer; readonly terms: PackedTerms }>();
+const overlaidTerms = new WeakMap<StoredPut, LazyTerms>();
 
-function overlaidTermsOf(put: StoredPut, indexer: Indexer): PackedTerms {
+function overlaidTermsOf(put: StoredPut, indexer: Indexer): LazyTerms {
   const known = overlaidTerms.get(put);
-  if (known?.indexer === indexer) return known.terms;
-  const terms = termsOf(put, indexer);
-  overlaidTerms.set(put, { indexer, terms });
+  if (known?.indexer === indexer) return known;
+  const terms = new LazyTerms(put, indexer);
+  overlaidTerms.set(put, terms);
   return terms;
 }

@@ -41,6 +41,7 @@ interface IndexParts {
   /** The dirty items that are visible, by number. */
   readonly dirty: ReadonlyMap<ItemNumber, UnstoredItem>;
   readonly passing: Passing;
+  readonly onIndexing: (() => void) | undefined;
 }
 
 export class SnapshotIndex {
@@ -50,7 +51,7 @@ export class SnapshotIndex {
 
   constructor(parts: IndexParts) {
     this.#parts = parts;
-    this.#postings = new MemoryPostings(parts.dirty, parts.passing.turn);
+    this.#postings = new MemoryPostings(parts.dirty, parts.passing.turn, parts.onIndexing);
   }
 
   /** Reads the stored runs alone. */

@@ -1,8 +1,8 @@
 import { asBuffer } from '../../base/index.ts';
-import type { PackedTerms } from '../../index/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
 import type { EffectivePartitionKey } from '../../resource/index.ts';
 import type { ItemNumber, SourceItem } from '../../scan/index.ts';
+import type { LazyTerms } from '../cache/lazy-terms.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 
 /**
@@ -13,14 +13,13 @@ export class UnstoredItem implements SourceItem {
   readonly number: ItemNumber;
   readonly #key: ItemKey;
   readonly #body: Uint8Array;
-  #terms: PackedTerms | (() => PackedTerms);
+  readonly terms: LazyTerms;
 
-  /** `terms` is the item's index terms, or a function that computes them. */
-  constructor(key: ItemKey, { incarnation, body }: StoredPut, terms: PackedTerms | (() => PackedTerms)) {
+  constructor(key: ItemKey, { incarnation, body }: StoredPut, terms: LazyTerms) {
     this.number = incarnation;
     this.#key = key;
     this.#body = body;
-    this.#terms = terms;
+    this.terms = terms;
   }
 
   get text(): Buffer {
@@ -29,14 +28,5 @@ export class UnstoredItem implements SourceItem {
 
   get epk(): EffectivePartitionKey {
     return epkOf(this.#key);
-  }
-
-  get hasTerms(): boolean {
-    return typeof this.#terms === 'string';
-  }
-
-  get terms(): PackedTerms {
-    if (typeof this.#terms !== 'string') this.#terms = this.#terms();
-    return this.#terms;
   }
 }

@@ -35,6 +35,7 @@ export {
 } from './item-mapping.ts';
 export { type FieldSelection, transcodeItem } from './item-transcoder.ts';
 export { CODES, type CodeName, fail, MongoError, unsupported } from './mongo-error.ts';
+export { ReceivedDocument } from './received-document.ts';
 export {
   Binary,
   BsonSymbol,

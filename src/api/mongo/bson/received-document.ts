@@ -21,6 +21,11 @@ export class ReceivedDocument extends Map<string, Value> {
     this.#offset = offset;
   }
 
+  /** The bytes of its BSON as the client sent it. */
+  get sentBytes(): number {
+    return this.#bytes.readInt32LE(this.#offset);
+  }
+
   override get(name: string): MaybeValue {
     const known = super.get(name);
     if (known !== undefined || this.#isWhole) return known;

@@ -75,6 +75,14 @@ export function gathered<T, R>(
 export const computedOnce = <T>(work: number, compute: () => T): T =>
   Evaluation.running ? Evaluation.running.once(work, compute) : compute();
 
+/**
+ * Runs steps between which code that runs `resumably` may be suspended. Their result is not computed again.
+ */
+export function inSteps<T>(steps: Steps<T>): T {
+  const { running } = Evaluation;
+  return running ? (running.call(() => running.finish(steps) as MaybeValue, NO_ROOT) as T) : finish(steps);
+}
+
 /** Runs a costly test, which a step may defer. `work` is that of `start`. */
 export function passesInSteps(work: number, start: () => boolean | Steps<boolean>): boolean {
   if (Evaluation.running !== undefined) return Evaluation.running.decide(work, start);

@@ -33,6 +33,7 @@ export {
   Evaluator,
   gathered,
   indexWhere,
+  inSteps,
   type Journal,
   keptAcrossAttempts,
   passesInSteps,

@@ -1,4 +1,6 @@
 /** Compiles a MongoDB query filter to a predicate on documents. */
+
+import { mapSteps, StepCounter, type Steps } from '../../../base/index.ts';
 import {
   type Doc,
   doc,
@@ -8,6 +10,7 @@ import {
   isNullish,
   isTruthy,
   keyOf,
+  MongoError,
   Regex,
   toNumber,
   unsupported,
@@ -29,7 +32,7 @@ import {
   splitPath,
   TEXT_SCORES,
 } from '../expression/index.ts';
-import { geoTest, type Nearness, nearOperator } from './geo-tests.ts';
+import { geoTest, type Nearness, nearOperator, prepareRegion } from './geo-tests.ts';
 import { compileSchema } from './json-schema.ts';
 import {
   alongPath,
@@ -123,6 +126,44 @@ export function compileFilter(filter: Doc, context: Context, isNested = false): 
   };
 }
 
+/**
+ * The parts of a filter that `prepareFilters` visits in one step, and the fewest branches that it compiles.
+ */
+const PARTS_PER_STEP = 256;
+const COMPILING_WORK = 2_048;
+const LOGICAL = ['$and', '$or', '$nor'];
+/** The branches of logical operators, compiled without a collation. */
+const preparedBranches = new WeakMap<Value[], { readonly branches: Predicate[]; readonly work: number }>();
+
+/**
+ * Compiles the long lists of branches and the large geometries within a value in steps. `compileFilter`,
+ * which cannot yield, then finds them ready. Errors are left to that.
+ */
+export function* prepareFilters(
+  part: Doc | Value[],
+  context: Pick<Context, 'nowMs' | 'random'>,
+  visited = new StepCounter(PARTS_PER_STEP),
+): Steps<void> {
+  for (const [name, operand] of part.entries()) {
+    visited.add();
+    if (visited.isDue()) yield;
+    if (name === '$in' || name === '$expr' || !(isDoc(operand) || Array.isArray(operand))) continue;
+    if (name === '$geometry' && isDoc(operand)) yield* prepareRegion(operand);
+    else yield* prepareFilters(operand, context, visited);
+    if (isDoc(operand) || operand.length < PARTS_PER_STEP || !LOGICAL.includes(name as string)) continue;
+    // A nested filter refuses the operators that depend on the collection or on variables.
+    const compiler = new FilterCompiler(context, true);
+    try {
+      const branches = yield* mapSteps(operand, COMPILING_WORK, (one) =>
+        compiler.filter(needDoc(one, name as string, 2)),
+      );
+      preparedBranches.set(operand, { branches, work: compiler.work });
+    } catch (error) {
+      if (!(error instanceof MongoError)) throw error;
+    }
+  }
+}
+
 /** Whether a condition holds operators on a value, rather than a filter on its fields. */
 export const isValueCondition = (condition: Doc): boolean =>
   isOperatorDoc(condition) && !PATHLESS.has(firstName(condition));
@@ -208,7 +249,10 @@ class FilterCompiler {
 
   #logical(name: string, operand: Value): Predicate {
     const nearBefore = this.near;
-    const branches = needArray(operand, name, 2).map((branch) => this.filter(needDoc(branch, name, 2)));
+    const list = needArray(operand, name, 2);
+    const prepared = this.#context.collation ? undefined : preparedBranches.get(list);
+    this.work += prepared?.work ?? 0;
+    const branches = prepared?.branches ?? list.map((branch) => this.filter(needDoc(branch, name, 2)));
     if (branches.length === 0) fail('BadValue', '$and/$or/$nor must be a nonempty array');
     if (name === '$and' || (name === '$or' && branches.length === 1)) return allOf(branches);
     if (this.near !== nearBefore) fail('BadValue', `$near is not allowed inside ${name}`);

@@ -10,19 +10,22 @@ import {
   type Value,
   valueAtPath,
 } from '../bson/index.ts';
-import { splitPath } from '../expression/index.ts';
-import { membersOf, pairIn, STRICT_WINDING, shapesIn } from './geometry.ts';
+import { inSteps, resumably, splitPath } from '../expression/index.ts';
+import { isLargeGeometry, membersOf, pairIn, STRICT_WINDING, shapesIn, shapesInSteps } from './geometry.ts';
 import { valuesAlong } from './path-walk.ts';
 
 const isContainer = (value: Value): boolean => isDoc(value) || Array.isArray(value);
 const isEmpty = (value: Value): boolean =>
   isNullish(value) || (isContainer(value) && membersOf(value).length === 0);
 
+const shapesOf = (value: Value): ReturnType<typeof shapesIn> =>
+  isLargeGeometry(value) ? resumably('2dsphere', () => inSteps(shapesInSteps(value))) : shapesIn(value);
+
 function checkOnSphere(value: Value, id: string): void {
   const isStrict = valueAtPath(value, ['crs', 'properties', 'name']) === STRICT_WINDING;
   const reason = isStrict
     ? 'a polygon with strict winding cannot be indexed'
-    : shapesIn(value).find((shape) => typeof shape === 'string');
+    : shapesOf(value).find((shape) => typeof shape === 'string');
   if (reason !== undefined)
     fail(16755, `Can't extract geo keys: { _id: ${id} } has an invalid geometry: ${reason}`);
 }

@@ -1,3 +1,4 @@
+import type { Steps } from '../../../base/index.ts';
 import {
   isShapeWithinSteps,
   PLANE,
@@ -21,6 +22,7 @@ import {
 import {
   allPass,
   computedOnce,
+  inSteps,
   mismatch,
   type Named,
   needDoc,
@@ -34,6 +36,7 @@ import {
   angleTo,
   chainsOf,
   EARTH_RADIUS,
+  isLargeGeometry,
   isOnEarth,
   membersOf,
   type Pair,
@@ -41,6 +44,7 @@ import {
   pointIn,
   shapeOf,
   shapesIn,
+  shapesInSteps,
   storedShapes,
 } from './geometry.ts';
 import { type ValueTest, valuesAlong } from './path-walk.ts';
@@ -114,6 +118,13 @@ function withinLegacy(kind: string, members: Value[]): ValueTest {
   return ofPoint((point) => shapesIntersect(needShape(shapeOf('Point', point, PLANE)), area));
 }
 
+const preparedRegions = new WeakMap<Doc, ReturnType<typeof shapesIn>>();
+
+/** Reads the operand of a `$geometry` in steps, so that `geoTest` need not. */
+export function* prepareRegion(region: Doc): Steps<void> {
+  if (isLargeGeometry(region)) preparedRegions.set(region, yield* shapesInSteps(region));
+}
+
 /** Compiles `$geoWithin` or `$geoIntersects`. */
 export function geoTest(name: string, operand: Value): ValueTest {
   const [kind = '', region] =
@@ -121,13 +132,15 @@ export function geoTest(name: string, operand: Value): ValueTest {
   const isWithin = name !== '$geoIntersects';
   if (kind !== '$geometry')
     return isWithin ? withinLegacy(kind, membersOf(region)) : fail('BadValue', `${name} requires $geometry`);
-  const regions = shapesIn(region).map(needShape);
+  const regions = ((isDoc(region) && preparedRegions.get(region)) || shapesIn(region)).map(needShape);
   const relates = (shape: Shape): boolean => {
     const relation = isWithin && shape.points.length === 0 ? isShapeWithinSteps : shapesIntersectSteps;
     return somePass(regions, (other) => passesInSteps(RELATION_WORK, () => relation(shape, other)));
   };
   const shapesOf = (value: MaybeValue): Shape[] =>
-    computedOnce(PARSING_WORK * heapSize(value), () => storedShapes(value));
+    isLargeGeometry(value)
+      ? storedShapes(value, inSteps(shapesInSteps(value)))
+      : computedOnce(PARSING_WORK * heapSize(value), () => storedShapes(value));
   if (!isWithin) return (value) => somePass(shapesOf(value), relates);
   if (regions.every((shape) => shape.areas.length === 0))
     fail('BadValue', `${name} requires a geometry with an area`);

@@ -1,8 +1,16 @@
 /** Reads GeoJSON and legacy coordinate pairs into the shapes of the spatial index. */
 
-import type { Json } from '../../../base/index.ts';
-import { EARTH, parseShape, type Shape, shapesIntersect } from '../../../index/index.ts';
-import { compareValues, isDoc, type MaybeValue, toNumber, type Value, valueAtPath } from '../bson/index.ts';
+import { finish, type Json, type Steps } from '../../../base/index.ts';
+import { EARTH, parseShape, parseShapeSteps, type Shape, shapesIntersect } from '../../../index/index.ts';
+import {
+  compareValues,
+  heapSize,
+  isDoc,
+  type MaybeValue,
+  toNumber,
+  type Value,
+  valueAtPath,
+} from '../bson/index.ts';
 
 export type Pair = [number, number];
 
@@ -38,11 +46,12 @@ export function angleBetween(a: Pair, b: Pair): number {
 }
 
 function coordinatesOf(value: MaybeValue): Json {
-  if (!Array.isArray(value)) return pairIn(value) ?? null;
+  const pair = pairIn(value);
+  if (pair || !Array.isArray(value)) return pair ?? null;
   const withoutRepeats = value.filter(
     (member, at) => !pairIn(member) || compareValues(member, value[at - 1]) !== 0,
   );
-  return pairIn(value) ?? withoutRepeats.map(coordinatesOf);
+  return withoutRepeats.map(coordinatesOf);
 }
 
 /** A shape, or the reason why there is none. */
@@ -51,16 +60,34 @@ export function shapeOf(type: string, coordinates: Json, surface = EARTH): Shape
   return parsed.kind === 'shape' ? parsed.shape : parsed.reason;
 }
 
-/** MongoDB takes the smaller side of a ring, unless the geometry asks for strict winding. */
-function polygonOf(rings: Json, isStrict: boolean): Shape | string {
-  if (isStrict || !Array.isArray(rings) || !Array.isArray(rings[0])) return shapeOf('Polygon', rings);
-  const outer = shapeOf('Polygon', [rings[0]]);
-  if (typeof outer === 'string' || (rings.length === 1 && !outer.areas[0]?.isInverse)) return outer;
-  return shapeOf('Polygon', outer.areas[0]?.isInverse ? rings.with(0, rings[0].toReversed()) : rings);
+function* shapeSteps(type: string, coordinates: Json): Steps<Shape | string> {
+  const parsed = yield* parseShapeSteps({ type, coordinates }, EARTH, Infinity);
+  return parsed.kind === 'shape' ? parsed.shape : parsed.reason;
 }
 
+/** MongoDB takes the smaller side of a ring, unless the geometry asks for strict winding. */
+function* polygonSteps(rings: Json, isStrict: boolean): Steps<Shape | string> {
+  if (isStrict || !Array.isArray(rings) || !Array.isArray(rings[0]))
+    return yield* shapeSteps('Polygon', rings);
+  const outer = yield* shapeSteps('Polygon', [rings[0]]);
+  if (typeof outer === 'string' || (rings.length === 1 && !outer.areas[0]?.isInverse)) return outer;
+  return yield* shapeSteps(
+    'Polygon',
+    outer.areas[0]?.isInverse ? rings.with(0, rings[0].toReversed()) : rings,
+  );
+}
+
+/** The heap of a geometry with some hundred corners. */
+const LARGE_GEOMETRY_BYTES = 32 << 10;
+
+/** Whether a geometry is worth reading in steps. */
+export const isLargeGeometry = (value: MaybeValue): boolean =>
+  heapSize(value, LARGE_GEOMETRY_BYTES) > LARGE_GEOMETRY_BYTES;
+
 /** The simple shapes of a geometry; an invalid one is replaced by the reason. */
-export function shapesIn(value: MaybeValue): (Shape | string)[] {
+export const shapesIn = (value: MaybeValue): (Shape | string)[] => finish(shapesInSteps(value));
+
+export function* shapesInSteps(value: MaybeValue): Steps<(Shape | string)[]> {
   const pair = pairIn(value);
   if (pair) return [shapeOf('Point', pair)];
   const type = valueAtPath(value, ['type']);
@@ -71,20 +98,20 @@ export function shapesIn(value: MaybeValue): (Shape | string)[] {
   if (system === STRICT_WINDING && type !== 'Polygon') return ['only a polygon can have strict winding'];
   const simple = type.replace(/^Multi/, '');
   const parts = simple === type ? [value.get('coordinates')] : membersOf(value.get('coordinates'));
-  const shapes =
-    type === 'GeometryCollection'
-      ? membersOf(value.get('geometries')).flatMap(shapesIn)
-      : parts
-          .map(coordinatesOf)
-          .map((part) =>
-            simple === 'Polygon' ? polygonOf(part, system === STRICT_WINDING) : shapeOf(simple, part),
-          );
+  const shapes: (Shape | string)[] = [];
+  const isCollection = type === 'GeometryCollection';
+  for (const part of isCollection ? membersOf(value.get('geometries')) : parts) {
+    if (shapes.length > 0) yield;
+    if (isCollection) for (const shape of yield* shapesInSteps(part)) shapes.push(shape);
+    else if (simple === 'Polygon')
+      shapes.push(yield* polygonSteps(coordinatesOf(part), system === STRICT_WINDING));
+    else shapes.push(yield* shapeSteps(simple, coordinatesOf(part)));
+  }
   return shapes.length > 0 ? shapes : ['it is empty'];
 }
 
 /** The shapes of a stored value; none unless it is a valid geometry. */
-export function storedShapes(value: MaybeValue): Shape[] {
-  const shapes = shapesIn(value);
+export function storedShapes(value: MaybeValue, shapes = shapesIn(value)): Shape[] {
   return shapes.every((shape) => typeof shape !== 'string') ? shapes : [];
 }
 

@@ -1,5 +1,11 @@
 /** Query filters and sort orders. */
-export { compileElementTest, compileFilter, isValueCondition, type Matcher } from './filter.ts';
+export {
+  compileElementTest,
+  compileFilter,
+  isValueCondition,
+  type Matcher,
+  prepareFilters,
+} from './filter.ts';
 export { explainMismatch } from './filter-report.ts';
 export { type Ball, coverOf, SHAPE_MARK } from './geo-cells.ts';
 export { checkGeoKeys } from './geo-keys.ts';

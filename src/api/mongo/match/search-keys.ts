@@ -2,11 +2,15 @@
  * Derives the keys of text and geospatial indexes from an item (decision 212). The keys of a rule must never
  * change, because they also find the entries to remove: give other keys another `kind`.
  */
+
+import { forEachSteps } from '../../../base/index.ts';
 import type { KeyDerivation } from '../../../index/index.ts';
 import { fromItem } from '../bson/index.ts';
 import { geoKeysOf, type Plane } from './geo-cells.ts';
 import { comparedValues } from './path-walk.ts';
-import { indexedTermsOf } from './text-search.ts';
+import { indexedTermSteps } from './text-search.ts';
+
+const GEOMETRY_WORK = 4_096;
 
 export type SearchRule =
   | {
@@ -28,8 +32,14 @@ export const compileSearchKeys: KeyDerivation = (text) => {
   const fields = fieldsOfRule(rule);
   if (rule.kind === 'terms') {
     const weights = new Map(rule.fields.map((field) => [field, 1]));
-    return (item) => indexedTermsOf(fromItem(item, fields), weights, rule);
+    return (item) => indexedTermSteps(fromItem(item, fields), weights, rule);
   }
   const valuesOf = comparedValues(rule.field.split('.'));
-  return (item) => valuesOf(fromItem(item, fields)).flatMap((value) => geoKeysOf(value, rule.plane));
+  return function* (item) {
+    const keys: string[] = [];
+    yield* forEachSteps(valuesOf(fromItem(item, fields)), GEOMETRY_WORK, (value) => {
+      for (const key of geoKeysOf(value, rule.plane)) keys.push(key);
+    });
+    return keys;
+  };
 };

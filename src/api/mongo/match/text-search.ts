@@ -1,10 +1,22 @@
 /**
  * The `$text` operator: matches a document's indexed strings against a search, and computes MongoDB's score.
  */
+
+import { StepCounter, type Steps } from '../../../base/index.ts';
 import { type Doc, fail, isDoc, type MaybeValue, type Value } from '../bson/index.ts';
-import { type Context, needBoolean, needString, optionsOf, TEXT_SCORES } from '../expression/index.ts';
+import {
+  type Context,
+  inSteps,
+  needBoolean,
+  needString,
+  optionsOf,
+  TEXT_SCORES,
+} from '../expression/index.ts';
 import type { ValueTest } from './path-walk.ts';
-import { folded, INSENSITIVE, isTextLanguage, termsIn } from './text-terms.ts';
+import { folded, INSENSITIVE, isTextLanguage, termSteps, termsIn } from './text-terms.ts';
+
+/** The strings of a document that one step reads. */
+const PARTS_PER_STEP = 32;
 
 type Weights = ReadonlyMap<string, number>;
 
@@ -45,14 +57,19 @@ export function* ownLanguagesOf(root: Doc, weights: Weights, override: string): 
 }
 
 /** The terms under which a text index holds a document. */
-export function indexedTermsOf(
+export function* indexedTermSteps(
   root: Doc,
   weights: Weights,
   index: { readonly language: string; readonly override: string },
-): string[] {
+): Steps<string[]> {
   const terms = new Set<string>();
-  for (const { value, language = index.language } of partsOf(root, weights, index.override))
-    if (typeof value === 'string') for (const term of termsIn(language, INSENSITIVE)(value)) terms.add(term);
+  const parts = new StepCounter(PARTS_PER_STEP);
+  for (const { value, language = index.language } of partsOf(root, weights, index.override)) {
+    parts.add();
+    if (parts.isDue()) yield;
+    if (typeof value === 'string')
+      yield* termSteps(value, termsIn(language, INSENSITIVE), (term) => terms.add(term));
+  }
   return [...terms];
 }
 
@@ -68,12 +85,17 @@ export function searchedTermsOf(operand: Doc, language: string): string[] {
 }
 
 /** MongoDB's score: each repeat of a term counts half as much, and short fields count more. */
-function scoreOf(text: string, terms: string[], wanted: ReadonlySet<string>): number {
+function* scoreSteps(text: string, language: MaybeValue, wanted: ReadonlySet<string>): Steps<number> {
   const counts = new Map<string, number>();
-  for (const term of terms) if (wanted.has(term)) counts.set(term, (counts.get(term) ?? 0) + 1);
+  let total = 0;
+  yield* termSteps(text, termsIn(language, INSENSITIVE), (term) => {
+    total++;
+    if (wanted.has(term)) counts.set(term, (counts.get(term) ?? 0) + 1);
+  });
+  const lower = text.toLowerCase();
   let score = 0;
   for (const [term, count] of counts)
-    score += (2 - 2 ** (1 - count)) * (0.5 + (0.5 * count) / terms.length) * (term === text ? 1.1 : 1);
+    score += (2 - 2 ** (1 - count)) * (0.5 + (0.5 * count) / total) * (term === lower ? 1.1 : 1);
   return score;
 }
 
@@ -102,20 +124,23 @@ export function textTest(operand: Value, context: Context): ValueTest {
   const isSensitive = sensitivity.keepsCase || sensitivity.keepsMarks;
   // MongoDB scores the indexed terms. It then looks for exact and negated ones, also among the stop words.
   const exactly = { ...sensitivity, keepsStopWords: true };
-  return (root) => {
+  function* matchSteps(root: MaybeValue, weights: Weights): Steps<boolean> {
+    const parts = new StepCounter(PARTS_PER_STEP);
+    let hasBanned = false;
     const texts: string[] = [];
     let score = 0;
     let hasWanted = !isSensitive;
-    for (const { value, weight, language = textLanguage } of partsOf(
-      root,
-      textFields,
-      String(textOverride),
-    )) {
+    for (const { value, weight, language = textLanguage } of partsOf(root, weights, String(textOverride))) {
+      parts.add();
+      if (parts.isDue()) yield;
       if (typeof value !== 'string') continue;
-      const exact = hasWanted && banned.size === 0 ? [] : termsIn(language, exactly)(value);
-      if (exact.some((term) => banned.has(term))) return false;
-      hasWanted ||= exact.some((term) => wanted.has(term));
-      score += weight * scoreOf(value.toLowerCase(), termsIn(language, INSENSITIVE)(value), indexed);
+      if (!hasWanted || banned.size > 0)
+        yield* termSteps(value, termsIn(language, exactly), (term) => {
+          hasBanned ||= banned.has(term);
+          hasWanted ||= wanted.has(term);
+        });
+      if (hasBanned) return false;
+      score += weight * (yield* scoreSteps(value, language, indexed));
       if (phrases.length > 0) texts.push(folded(value, sensitivity));
     }
     TEXT_SCORES.set(root as Doc, score);
@@ -124,5 +149,6 @@ export function textTest(operand: Value, context: Context): ValueTest {
       hasWanted &&
       phrases.every(({ phrase, isWanted }) => texts.some((text) => text.includes(phrase)) === isWanted)
     );
-  };
+  }
+  return (root) => inSteps(matchSteps(root, textFields));
 }

@@ -13,6 +13,7 @@ import { stemmer as russian } from '@orama/stemmers/russian';
 import { stemmer as spanish } from '@orama/stemmers/spanish';
 import { stemmer as swedish } from '@orama/stemmers/swedish';
 import { stemmer as turkish } from '@orama/stemmers/turkish';
+import type { Steps } from '../../../base/index.ts';
 import { analyzerFor, stopWordsOf } from '../../../index/index.ts';
 import { fail, type MaybeValue, show } from '../bson/index.ts';
 import { porterStemsOf, stemEnglish } from './english-stemmer.ts';
@@ -117,6 +118,25 @@ export function termsIn(language: MaybeValue, sensitivity: Sensitivity): (text: 
   const known = languages.get(code) ?? new Language(code);
   languages.set(code, known);
   return (text) => known.termsOf(text, sensitivity);
+}
+
+/** The characters of a text that one step splits into terms. */
+const PIECE_LENGTH = 2_048;
+const WORD_END = new RegExp(`(?!')[${DELIMITERS}]`, 'gu');
+
+/** Passes the terms of a text to `take`, and yields between the pieces of a long one. */
+export function* termSteps(
+  text: string,
+  termsOf: (text: string) => string[],
+  take: (term: string) => void,
+): Steps<void> {
+  for (let from = 0; from < text.length; ) {
+    if (from > 0) yield;
+    WORD_END.lastIndex = from + PIECE_LENGTH;
+    const to = WORD_END.exec(text)?.index ?? text.length;
+    for (const term of termsOf(text.slice(from, to))) take(term);
+    from = to;
+  }
 }
 
 export function folded(text: string, { keepsCase, keepsMarks }: Sensitivity): string {

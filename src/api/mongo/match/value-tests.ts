@@ -71,11 +71,26 @@ function hashKeyOf(value: Value): string | number {
   return isNumeric(value) && compareValues(value, toNumber(value)) === 0 ? toNumber(value) : keyOf(value);
 }
 
+function textOf(value: Value): string | undefined {
+  if (typeof value === 'string') return value;
+  return value instanceof BsonSymbol ? value.text : undefined;
+}
+
 /** Whether a value equals one of a list: by hashing, or under a collation by binary search. */
 export function memberOf(values: Value[], collation?: Collation): ValueTest {
   if (collation === undefined && values.length > SORTED_MEMBERS_MAX) {
-    const [ranks, keys] = [new Set(values.map(rankOf)), new Set(values.map(hashKeyOf))];
-    return (value) => value !== undefined && ranks.has(rankOf(value)) && keys.has(hashKeyOf(value));
+    const [ranks, keys, texts] = [new Set<number>(), new Set<string | number>(), new Set<string>()];
+    for (const value of values) {
+      const text = textOf(value);
+      if (text === undefined) keys.add(hashKeyOf(value));
+      else texts.add(text);
+      ranks.add(rankOf(value));
+    }
+    return (value) => {
+      if (value === undefined || !ranks.has(rankOf(value))) return false;
+      const text = textOf(value);
+      return text === undefined ? keys.has(hashKeyOf(value)) : texts.has(text);
+    };
   }
   const sorted = values.toSorted((a, b) => compareValues(a, b, collation));
   return (value) => {

@@ -16,7 +16,7 @@ import { dispatch, isSecondary, isSignedIn } from '../commands/dispatch.ts';
 import { errorReply, isEngineError, toMongoError } from '../error-reply.ts';
 import type { Operation, Services } from '../operation.ts';
 import { mayEnd } from '../users/rights.ts';
-import { readCommandInTurns } from '../wire/message.ts';
+import { readCommandInTurns } from '../wire/command-reader.ts';
 import {
   answerOf,
   listOf,
@@ -172,7 +172,7 @@ export async function serveForwarded(
   services: Services,
   { payload, client }: ForwardedCommand,
 ): Promise<Served> {
-  const command = await readCommandInTurns({ payload, isLegacy: false }, services.scheduler);
+  const command = await readCommandInTurns({ payload, isLegacy: false }, services);
   let operation: Operation | undefined;
   let reply = await runHere({ services, client, command, payload }, (begun) => {
     operation = begun;

@@ -16,7 +16,7 @@ import { countsOf, ownOperations } from '../commands/operations.ts';
 import { errorReply } from '../error-reply.ts';
 import type { Services } from '../operation.ts';
 import { forgetUses, usesOf } from '../query/index-usage.ts';
-import { readCommandInTurns } from '../wire/message.ts';
+import { readCommandInTurns } from '../wire/command-reader.ts';
 import { runInItsRegion } from './homes.ts';
 import type { NodeMessage } from './region-nodes.ts';
 import {
@@ -163,7 +163,7 @@ export async function answerNode(services: Services, message: NodeMessage): Prom
   switch (message.kind) {
     case 'run': {
       const { client, payload } = message;
-      const command = await readCommandInTurns({ payload, isLegacy: false }, services.scheduler);
+      const command = await readCommandInTurns({ payload, isLegacy: false }, services);
       return answerOf(await runInSession({ services, client, command, payload }), client);
     }
     case 'await':

@@ -70,6 +70,8 @@ export interface IndexAccess {
 
 /** At most this many ranges are merged for a sort, as in MongoDB. */
 const MERGED_MAX = 200;
+/** Each pass over more intervals is a step of its own. */
+const INTERVALS_PER_STEP = 1_024;
 /** The keys whose order depends on the collation. */
 const TEXT_KEYS: KeyIntervals = [[KEY_TAGS.string, KEY_TAGS.binData]];
 
@@ -133,6 +135,7 @@ export function* accessOf(
     order: order.parts,
   }));
   const leading = bounds.findIndex((own) => !arePoints(own));
+  if (bounds.some((own) => own !== null && own.length > INTERVALS_PER_STEP)) yield;
   const boundedAt = (_: string, part: number) => bounds[part] !== null;
   const isCut = order?.parts.some(({ part }) => (traits[part] ?? 0) & TRAITS.cut);
   return {
@@ -196,6 +199,7 @@ function* boundsOf(
       intervals = intersectionOf(intervals ?? ALL_KEYS, keys.intervals);
       isExact &&= keys.isExact;
       used.push(condition);
+      if (intervals.length > INTERVALS_PER_STEP) yield;
     }
     const cut = intervals && cutIntervals(intervals, sorted.partBytesMax);
     isExact &&= cut === intervals;

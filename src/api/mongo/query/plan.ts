@@ -153,8 +153,13 @@ export class Plan {
   #lowerOr(branches: Value): Filter | undefined {
     if (!Array.isArray(branches)) return undefined;
     const usedCount = this.used.length;
-    const terms = branches.map((branch) => (isDoc(branch) ? this.#lower(conjunctsOf(branch)) : undefined));
-    if (terms.every((term) => term !== undefined)) return anyOf(terms);
+    const terms: Filter[] = [];
+    for (const branch of branches) {
+      const term = isDoc(branch) ? this.#lower(conjunctsOf(branch)) : undefined;
+      if (term === undefined) break;
+      terms.push(term);
+    }
+    if (terms.length === branches.length) return anyOf(terms);
     this.used.length = usedCount;
     return undefined;
   }

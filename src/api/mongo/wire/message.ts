@@ -1,7 +1,6 @@
 /** Framing of the MongoDB wire protocol: OP_MSG, OP_COMPRESSED, and OP_QUERY for the handshake. */
 import { deflateSync, inflateSync } from 'node:zlib';
-import { crc32c, finish, finishInTurns, StepCounter, type Steps } from '../../../base/index.ts';
-import type { CooperativeScheduler } from '../../../runtime/index.ts';
+import { crc32c, finish, StepCounter, type Steps } from '../../../base/index.ts';
 import {
   type DecodeBudget,
   type Doc,
@@ -111,21 +110,14 @@ function sliceAt(bytes: Buffer, at: number, sizeMax = COMMAND_BYTES_MAX): Buffer
   return bytes.subarray(at, at + size);
 }
 
-type Encoded = Pick<Frame, 'payload' | 'isLegacy'>;
+export type Encoded = Pick<Frame, 'payload' | 'isLegacy'>;
 
 /** Decodes a request's command, with its document sequences as array fields. */
 export function readCommand(frame: Encoded): Doc {
-  return finish(commandOf(frame));
+  return finish(commandSteps(frame));
 }
 
-/** Like `readCommand`, but decodes a long message in slices. */
-export function readCommandInTurns(frame: Encoded, scheduler: CooperativeScheduler): Doc | Promise<Doc> {
-  return frame.payload.length <= STEP_BYTES
-    ? readCommand(frame)
-    : finishInTurns(commandOf(frame), scheduler.begin());
-}
-
-function* commandOf({ payload, isLegacy }: Encoded): Steps<Doc> {
+export function* commandSteps({ payload, isLegacy }: Encoded): Steps<Doc> {
   if (isLegacy) return readLegacyCommand(payload);
   const budget = { containers: CONTAINERS_MAX };
   let command: Doc | undefined;

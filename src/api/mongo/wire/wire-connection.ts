@@ -6,6 +6,7 @@ import { errorReply } from '../error-reply.ts';
 import { runCommand } from '../nodes/relay.ts';
 import type { Reply, Request } from '../nodes/relayed-command.ts';
 import type { Services } from '../operation.ts';
+import { readCommandInTurns } from './command-reader.ts';
 import { runUnderFaults } from './faulty-command.ts';
 import {
   type Frame,
@@ -13,7 +14,6 @@ import {
   HEADER_BYTES,
   MESSAGE_BYTES_MAX,
   readCommand,
-  readCommandInTurns,
   readFrame,
   writeReply,
 } from './message.ts';
@@ -166,7 +166,7 @@ export class WireConnection implements ConnectionHandler {
   async #run(frame: Frame): Promise<Reply | undefined> {
     this.#services.activity.network.numRequests++;
     try {
-      const reading = readCommandInTurns(frame, this.#services.scheduler);
+      const reading = readCommandInTurns(frame, this.#services);
       const command = reading instanceof Promise ? await reading : reading;
       this.#hasSeenPrimary ||= !isSecondary(this.#services);
       if (frame.wantsReply && command.has('txnNumber')) this.#unanswered = { frame, command };
