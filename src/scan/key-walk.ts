@@ -138,7 +138,8 @@ export class KeyWalk {
     this.#isAtEnd = this.#postings.length < count;
     await this.#options.meter.read(this.#postings.length);
     this.#settle();
-    if (steps && this.position === position) this.#seeksBeforeStep = SEEKS_PER_STEP;
+    if (steps && this.head === undefined && this.position === position)
+      this.#seeksBeforeStep = SEEKS_PER_STEP;
   }
 
   /** Consumes the head; with `prefix`, also all entries that start with it. */
