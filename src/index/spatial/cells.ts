@@ -23,6 +23,7 @@ const LEVELS = 16;
 const SEARCH_CELLS_MAX = 24;
 /** The name of the root cell, which is the whole space. */
 const WHOLE = '';
+const DIGIT_ZERO = '0'.charCodeAt(0);
 
 /** The names of the cells that a geometry is in. */
 export function cellsOf(shape: Shape, grid: CellGrid): string[] {
@@ -153,11 +154,11 @@ function coverAt({ min, max }: Box, { low, high }: CellGrid, level: number): Cov
 
 /** A cell's name, coarsest level first: one digit for each level, with one bit for each axis. */
 function nameOf(at: readonly number[], level: number): string {
-  let name = '';
+  const codes: number[] = [];
   for (let bit = level - 1; bit >= 0; bit--) {
     let digit = 0;
-    for (const place of at) digit = digit * 2 + (Math.floor(place / 2 ** bit) % 2);
-    name += digit;
+    for (const place of at) digit = digit * 2 + ((place >> bit) & 1);
+    codes.push(DIGIT_ZERO + digit);
   }
-  return name;
+  return String.fromCharCode(...codes);
 }

@@ -31,6 +31,7 @@ interface Cell {
 const LEVELS = 22;
 /** Covers rounding errors: under a metre on the Earth. */
 const MARGIN = 1e-7;
+const DIGIT_ZERO = '0'.charCodeAt(0);
 const STORED_CELLS_MAX = 8;
 /** A geometry with more parts gets one ball around them all. */
 const PARTS_MAX = 32;
@@ -102,10 +103,24 @@ function gapOf(place: Place, centre: Place, half: number): number {
   return sum;
 }
 
+/** A bit for each axis on which no ball reaches the lower half of a cell, or with a `side` of 1 the upper. */
+function emptyHalvesOf({ centre, balls }: Cell, side: -1 | 1): number {
+  let empty = (1 << centre.length) - 1;
+  for (const ball of balls)
+    for (let axis = 0; axis < centre.length; axis++) {
+      const gap = side * ((centre[axis] as number) - (ball.centre[axis] as number));
+      if (!(gap > ball.radius + 2 * MARGIN)) empty &= ~(1 << axis);
+    }
+  return empty;
+}
+
 function addChildren(parent: Cell, half: number, into: Cell[]): void {
   const axes = parent.centre.length;
   const padded = half + MARGIN;
+  const emptyLower = emptyHalvesOf(parent, -1);
+  const emptyUpper = emptyHalvesOf(parent, 1);
   for (let digit = 0; digit < 1 << axes; digit++) {
+    if ((digit & emptyUpper) | (~digit & emptyLower)) continue;
     const centre = parent.centre.map((at, axis) => at + ((digit >> axis) & 1 ? half : -half));
     const origin = WHOLE_SPHERE.centre;
     if (axes === 3 && (gapOf(origin, centre, padded) > 1 || gapOf(origin, centre, -padded) < 1)) continue;
@@ -131,11 +146,13 @@ export function coverOf(balls: readonly Ball[], countMax: number): string[] {
 }
 
 function cellOf(place: Place): string {
-  const steps = place.map((at) => Math.min(2 ** LEVELS - 1, Math.floor((at + 1) * 2 ** (LEVELS - 1))));
-  let name = rootOf(place);
+  const [x = 0, y = 0, z = 0] = place.map((at) =>
+    Math.min(2 ** LEVELS - 1, Math.floor((at + 1) * 2 ** (LEVELS - 1))),
+  );
+  const codes = [rootOf(place).charCodeAt(0)];
   for (let bit = LEVELS - 1; bit >= 0; bit--)
-    name += steps.reduce((digit, step, axis) => digit | (((step >> bit) & 1) << axis), 0);
-  return name;
+    codes.push(DIGIT_ZERO + ((x >> bit) & 1) + 2 * ((y >> bit) & 1) + 4 * ((z >> bit) & 1));
+  return String.fromCharCode(...codes);
 }
 
 /**

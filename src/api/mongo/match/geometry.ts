@@ -27,9 +27,14 @@ export const isOnEarth = ([x, y]: Pair): boolean => Math.abs(x) <= 180 && Math.a
 
 /** A legacy pair: the first two members of an array or a document. */
 export function pairIn(value: MaybeValue): Pair | undefined {
-  const [x, y] = isDoc(value) || Array.isArray(value) ? value.values() : [];
-  const pair: Pair = [toNumber(x), toNumber(y)];
-  return pair.every(Number.isFinite) ? pair : undefined;
+  if (isDoc(value)) {
+    const [x = null, y = null] = value.values();
+    return pairIn([x, y]);
+  }
+  if (!Array.isArray(value)) return undefined;
+  const x = toNumber(value[0]);
+  const y = toNumber(value[1]);
+  return Number.isFinite(x) && Number.isFinite(y) ? [x, y] : undefined;
 }
 
 /** A legacy pair or a GeoJSON point. */
