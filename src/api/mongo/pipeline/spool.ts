@@ -58,7 +58,10 @@ export class Spool {
   }
 
   async *pages(): AsyncGenerator<Keyed[]> {
-    for (const { block } of this.#pages) yield await this.#file.read(block);
+    for (const page of this.#pages) {
+      if (!this.#loaded.has(page)) await this.#load(page);
+      yield this.#loaded.get(page) as Keyed[];
+    }
     yield this.#tail;
   }
 

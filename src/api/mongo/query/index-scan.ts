@@ -124,11 +124,11 @@ async function choose(
 ): Promise<Choice | ScanResult | undefined> {
   if (given !== undefined) return { access: given, fallback: undefined };
   const { plan, collection } = query;
-  const mayReadAll = plan?.filter === undefined && !(isDistinct && query.options.filter.size > 0);
-  const helps = (access: IndexAccess) => planning.isHinted || isNarrow(access) || mayReadAll;
+  const mayReadAll = () => plan?.filter === undefined && !(isDistinct && query.options.filter.size > 0);
+  const helps = (access: IndexAccess) => planning.isHinted || isNarrow(access) || mayReadAll();
   const accesses = (await query.operation.budget.finish(candidatesOf(planning))).filter(helps);
   const searches = ({ views }: IndexAccess) => views.some(({ sorted }) => sorted.definition.derived);
-  if (plan?.isSearch && !accesses.some(searches)) return undefined;
+  if (!accesses.some(searches) && plan?.isSearch) return undefined;
   const [first] = accesses;
   if (first === undefined) return refreshTraits(query, planning);
   const shardKey = plan?.partitionKey && !planning.isHinted ? collection?.shardKey : undefined;

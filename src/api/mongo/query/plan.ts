@@ -24,6 +24,11 @@ import { allOf, anyOf, conjunctsOf, lowerField, type Operator, scalarOf } from '
 import { withSearchKeys } from './search-bounds.ts';
 import { circleOf, lowerCircle, lowerText, RADIUS_METERS_MAX } from './search-lowering.ts';
 
+interface Lowered {
+  readonly filter: Filter | undefined;
+  readonly used: Index[];
+}
+
 export class Plan {
   /** The indexes that the plan may use. */
   readonly usable: readonly Index[];
@@ -38,13 +43,12 @@ export class Plan {
   readonly within: KeyInterval | undefined;
   /** Set if the query sees only the documents that its hinted index has. */
   readonly confinesTo: SortedView | undefined;
-  /** The path indexes that it uses. */
-  readonly used: Index[] = [];
   /** Set if the filter confines the query to one logical partition of a sharded collection. */
   readonly partitionKey: PartitionKey | undefined;
   /** Set if the filter names one document. */
   readonly key: DocumentKey | undefined;
-  readonly filter: Filter | undefined;
+  readonly #used: Index[] = [];
+  #lowered: Lowered | undefined;
   readonly #isCollated: boolean;
   readonly #conjuncts: Map<string, Operator[]>;
   readonly #implied: Doc;
@@ -81,8 +85,25 @@ export class Plan {
     const id = this.#equalValue(conjuncts.get('_id'));
     if (id !== undefined && partitionKey !== undefined && this.usable.length > 0) {
       this.key = { partitionKey, id: itemIdOf(id) };
-      this.used.push(ID_INDEX);
-    } else this.filter = this.#lower(conjuncts);
+      this.#used.push(ID_INDEX);
+    }
+    // Lowering refuses a `$near` without an index. A plain text search seldom needs `filter`.
+    if (!conjuncts.has('$text') || conjuncts.size > 1) this.#lowerOnce();
+  }
+
+  /** The conditions that the path indexes can test. */
+  get filter(): Filter | undefined {
+    return this.#lowerOnce().filter;
+  }
+
+  /** The path indexes that it uses. */
+  get used(): Index[] {
+    return this.#lowerOnce().used;
+  }
+
+  #lowerOnce(): Lowered {
+    this.#lowered ??= { filter: this.key ? undefined : this.#lower(this.#conjuncts), used: this.#used };
+    return this.#lowered;
   }
 
   /** Whether `filter` searches the engine's full-text or spatial index. */
@@ -152,7 +173,7 @@ export class Plan {
 
   #lowerOr(branches: Value): Filter | undefined {
     if (!Array.isArray(branches)) return undefined;
-    const usedCount = this.used.length;
+    const usedCount = this.#used.length;
     const terms: Filter[] = [];
     for (const branch of branches) {
       const term = isDoc(branch) ? this.#lower(conjunctsOf(branch)) : undefined;
@@ -160,7 +181,7 @@ export class Plan {
       terms.push(term);
     }
     if (terms.length === branches.length) return anyOf(terms);
-    this.used.length = usedCount;
+    this.#used.length = usedCount;
     return undefined;
   }
 
@@ -190,7 +211,7 @@ export class Plan {
   }
 
   #use<T>(index: Index, access: T): T {
-    if (access !== undefined && !this.used.includes(index)) this.used.push(index);
+    if (access !== undefined && !this.#used.includes(index)) this.#used.push(index);
     return access;
   }
 }

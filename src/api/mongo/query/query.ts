@@ -374,6 +374,9 @@ export class Query {
     if (operation.transaction && !options.isOnlySent) kept = undefined;
     // While a hinted index is being built, its fields order the documents.
     if (options.isOnlySent && plan?.hinted) kept = undefined;
+    // Within exact bounds nearly every row matches, so one decoding serves the filter and the caller.
+    if (tested && this.stats.access?.isExact)
+      return new RowMatcher(matcher, undefined, kept && new Set([...kept, ...topFieldsOf(tested)]));
     return new RowMatcher(matcher, tested && topFieldsOf(tested), kept);
   }
 
