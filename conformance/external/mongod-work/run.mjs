@@ -26,6 +26,8 @@ const { values: options } = parseArgs({
     queries: { type: 'string', default: '200' },
     /** A pattern for the names of the fixed shapes to run. */
     shapes: { type: 'string', default: '' },
+    /** Each fixed shape first runs this long: until V8 has compiled its path, it costs several times as much. */
+    'warm-seconds': { type: 'string', default: '0' },
   },
 });
 
@@ -130,6 +132,9 @@ const growsFaster = ([small, large]) =>
 
 /** Prints a line for a named shape, and for any other that has a finding. */
 async function compare(commands, name) {
+  const warmMs = name ? 1000 * Number(options['warm-seconds']) : 0;
+  for (const endMs = performance.now() + warmMs; performance.now() < endMs; )
+    await atBothSizes(commands, { rounds: 1, roundMs: 500 });
   let pairs = name ? undefined : await atBothSizes(commands, { rounds: 1, roundMs: 0 });
   if (name || growsFaster(pairs)) pairs = await atBothSizes(commands, { rounds: 3, roundMs: name ? 250 : 0 });
   const findings = Object.entries({
