@@ -105,11 +105,17 @@ export async function measureGremlin(edges, settings) {
   for (const [name, read] of Object.entries({ ...point, ...query }))
     assert.deepEqual((await read(ours, 7)).sort(), (await read(theirs, 7)).sort(), name);
   // The JVM compiles late, and a comparison warms only Orrery by count.
-  for (const { client } of targets) {
+  const warmUp = async (operations) => {
     for (let n = 0; n < settings.seconds * WARM_CALLS; n += 50)
-      await Promise.all(range(50).map((at) => warmUps[at % warmUps.length](client, n + at)));
-  }
+      await Promise.all(
+        targets.flatMap(({ client }) =>
+          range(50).map((at) => operations[at % operations.length](client, n + at)),
+        ),
+      );
+  };
+  await warmUp(warmUps);
   await comparison.measure(targets, { point, query }, { callers: 8 });
+  await warmUp([mixed['a write, then two hops']]);
   await comparison.measure(targets, { query: mixed }, { callers: 8, isWrite: true });
   const figures = comparison.finish(targets);
   await Promise.all(remotes.map((remote) => remote.close()));

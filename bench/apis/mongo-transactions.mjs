@@ -40,6 +40,19 @@ async function measure({ client, pid }, { accounts, hasCounter }, count) {
   return { attempts: attempts / count, cpuUs };
 }
 
+/** The server's CPU in milliseconds for each of `runs` transactions, which upsert `count` new values of a unique field. */
+async function measureUpserts({ client, pid }, count, runs) {
+  const items = client.db('bench').collection('upserted');
+  await items.createIndex({ k: 1 }, { unique: true });
+  let k = await items.estimatedDocumentCount();
+  const upsert = () => ({ updateOne: { filter: { k: k++ }, update: { $set: { n: 1 } }, upsert: true } });
+  const load = (session) => items.bulkWrite(Array.from({ length: count }, upsert), { session });
+  const pids = processTree(pid);
+  const before = cpuSeconds(pids);
+  for (let run = 0; run < runs; run++) await client.withSession((session) => session.withTransaction(load));
+  return (1000 * (cpuSeconds(pids) - before)) / runs;
+}
+
 /** @param {import('../parts.mjs').Settings} settings */
 export async function measureTransactions({ sized }) {
   const commits = sized(400, CALLERS);
@@ -65,4 +78,10 @@ export async function measureTransactions({ sized }) {
     ['', 'attempts per commit', 'mongod', 'ratio', 'server CPU us per commit', 'mongod'],
     rows,
   );
+  const [upserts, loads] = [sized(2_000, 1), []];
+  for (const [name, runs] of Object.entries({ first: 1, 'next five': 5, 'next ten': 10 })) {
+    const figures = await Promise.all(sides.map((side) => measureUpserts(side, upserts, runs)));
+    loads.push([name, ...figures.map((ms) => number(ms, 0))]);
+  }
+  printTable(`Transactions of ${upserts} upserts`, ['', 'server CPU ms', 'mongod'], loads);
 }
