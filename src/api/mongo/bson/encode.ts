@@ -218,6 +218,8 @@ export function bsonSize(value: MaybeValue, limit = Infinity, depth = 0): number
 const NOTED_LENGTH_MIN = 64;
 const notedSizes = new WeakMap<Value[], number>();
 
+const scalarHeapSize = (value: MaybeValue): number => (typeof value === 'string' ? 16 + value.length : 16);
+
 /** Spares `heapSize` the walk through an array that will not change. */
 export function noteHeapSize<T extends Value[]>(array: T, bytes: number): T {
   if (array.length >= NOTED_LENGTH_MIN) notedSizes.set(array, bytes);
@@ -226,15 +228,14 @@ export function noteHeapSize<T extends Value[]>(array: T, bytes: number): T {
 
 /** An estimate of the heap that a value takes, for memory limits. Counting stops soon after `limit`. */
 export function heapSize(value: MaybeValue, limit = Infinity, depth = 0): number {
-  if (typeof value === 'string') return 16 + value.length;
-  if (typeof value !== 'object' || value === null) return 16;
+  if (typeof value !== 'object' || value === null) return scalarHeapSize(value);
   if (!isDoc(value) && !Array.isArray(value)) return 32 + bsonSize(value);
   checkDepth(depth);
   const noted = Array.isArray(value) && value.length >= NOTED_LENGTH_MIN && notedSizes.get(value);
   if (noted) return noted;
   let size = isDoc(value) ? 64 + 16 * value.size : 32;
   for (const field of value.values()) {
-    size += heapSize(field, limit - size, depth + 1);
+    size += typeof field === 'object' ? heapSize(field, limit - size, depth + 1) : scalarHeapSize(field);
     if (size > limit) break;
   }
   return size;

@@ -6,6 +6,7 @@ import {
   isIdentical,
   isNullish,
   isNumeric,
+  type MaybeValue,
   show,
   type Value,
   valueAtPath,
@@ -21,28 +22,28 @@ const isEmpty = (value: Value): boolean =>
 const shapesOf = (value: Value): ReturnType<typeof shapesIn> =>
   isLargeGeometry(value) ? resumably('2dsphere', () => inSteps(shapesInSteps(value))) : shapesIn(value);
 
-function checkOnSphere(value: Value, id: string): void {
+function checkOnSphere(value: Value, id: MaybeValue): void {
   const isStrict = valueAtPath(value, ['crs', 'properties', 'name']) === STRICT_WINDING;
   const reason = isStrict
     ? 'a polygon with strict winding cannot be indexed'
     : shapesOf(value).find((shape) => typeof shape === 'string');
   if (reason !== undefined)
-    fail(16755, `Can't extract geo keys: { _id: ${id} } has an invalid geometry: ${reason}`);
+    fail(16755, `Can't extract geo keys: { _id: ${show(id)} } has an invalid geometry: ${reason}`);
 }
 
 type Bounds = { readonly min: number; readonly max: number };
 
-function checkOnPlane(value: Value, id: string, { min, max }: Bounds): void {
+function checkOnPlane(value: Value, id: MaybeValue, { min, max }: Bounds): void {
   const members = membersOf(value);
   if (members.length === 0) return;
   for (const point of isNumeric(members[0]) ? [value] : members) {
     if (!isContainer(point)) fail(16804, 'location object expected, location array not in correct format');
     if (isEmpty(point)) continue;
     if (membersOf(point).length === 1)
-      fail(13068, `geo field only has 1 element :: caused by :: { _id: ${id} }`);
+      fail(13068, `geo field only has 1 element :: caused by :: { _id: ${show(id)} }`);
     const pair = pairIn(point) ?? fail(13026, `geo values must be 'legacy coordinate pairs' for 2d indexes`);
     if (pair.some((coordinate) => coordinate < min || coordinate > max))
-      fail(13027, `point not in interval of [ ${min}, ${max} ] :: caused by :: { _id: ${id} }`);
+      fail(13027, `point not in interval of [ ${min}, ${max} ] :: caused by :: { _id: ${show(id)} }`);
   }
 }
 
@@ -57,6 +58,6 @@ export function checkGeoKeys(key: Doc, bounds: Bounds, document: Doc, before?: D
     const values = valuesAlong(document, parts);
     if (before !== undefined && isIdentical(values, valuesAlong(before, parts))) continue;
     const check = type === '2d' ? checkOnPlane : checkOnSphere;
-    for (const value of values) if (!isEmpty(value)) check(value, show(document.get('_id')), bounds);
+    for (const value of values) if (!isEmpty(value)) check(value, document.get('_id'), bounds);
   }
 }
