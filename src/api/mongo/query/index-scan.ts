@@ -75,8 +75,8 @@ export interface IndexScan {
  * repeats.
  */
 const SKIPPED_MAX = 65_536;
-/** Loading fewer documents costs less than the further request that skips them. */
-const SKIP_MIN = 32;
+/** Fewer documents are loaded and dropped, which saves the further request that skips them. */
+const SKIP_MIN = 10;
 const SKIPPED_PAGE_MAX = 16_384;
 /** A `Set` holds at most 2^24 values. */
 const SET_SIZE_MAX = 1 << 23;
