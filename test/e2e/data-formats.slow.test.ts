@@ -1,6 +1,7 @@
-import { cp, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { orrery } from './kit/copy-accounts.ts';
 import { ServerProcess } from './kit/server-process.ts';
@@ -63,6 +64,28 @@ test("a dump gives the documents of mongoexport's file, and its indexes, options
     expect(String(await say('mongo', database, '{"collStats":"log/old"}'))).toContain('"capped":true');
   }
   expect(await exists('admin')).toBe(false);
+});
+
+test('an archive gives its collections, indexes and views, also compressed or in part', async () => {
+  const archive = join(FILES, 'store.archive');
+  await load(0, 'packed', await save('any.gz', gzipSync(await readFile(archive))));
+  expect(await say('mongo', 'packed/names', '{"_id":2}')).toEqual(['{"_id":2,"n":{"$numberLong":"5"}}']);
+  expect(await say('mongo', 'packed', '{"listIndexes":"orders"}')).toHaveLength(2);
+  await load(0, 'part/people', archive);
+  expect(await say('mongo', 'part/people', '{}')).toEqual(['{"_id":"ada"}']);
+  expect(await exists('part/colls/orders')).toBe(false);
+});
+
+const OID = '65a1b2c3d4e5f60718293a4b';
+test.each([
+  ['id.json', `{"_id":{"$oid":"${OID}"},"id":"1","pk":"a"}`, '/id'],
+  ['id.csv', `_id,ID,pk\n${OID},1,a`, '/id'],
+  ['key.json', `{"_id":{"$oid":"${OID}"},"pk":"a"}`, '/pk'],
+  ['key.csv', `_id,pk\n${OID},a`, '/pk'],
+])("MongoDB's text with an id or a partition key goes to NoSQL: %s", async (name, text, key) => {
+  await load(0, `moved/${name}`, await save(name, text), ...(key === '/id' ? [] : ['--partition-key', key]));
+  const { json, headers } = await client.ask('GET', `/dbs/moved/colls/${name}`);
+  expect([headers['x-orrery-api'], json.partitionKey.paths]).toEqual([undefined, [key]]);
 });
 
 test('graphs can be traversed, and no edge replaces a vertex', async () => {

@@ -62,6 +62,8 @@ test.each([
   ['a.md', '| id | n |\n|---|---|\n| 1 | 2 |', 'Markdown'],
   ['a.txt', 'It was late in the day and nobody came.\nThen, at last, somebody did.\nThe end.', 'no format'],
   ['a.js', "import a from 'a';\nconst b = a(1, 2);\nexport { b };", 'no format'],
+  ['a.gml', 'graph [\n  node [\n    id 0\n  ]\n]', 'GML'],
+  ['a.net', '*Vertices 2\n1 a\n2 b', 'Pajek'],
   ['a.csv', 'PAR1\x15\x04', 'Parquet'],
   ['a', Buffer.from('6de299815f000000', 'hex'), 'archive of mongodump'],
   ['a.csv', createHash('shake128', { outputLength: 2000 }).digest(), 'binary'],
@@ -93,6 +95,11 @@ test('BSON is recognized under any name, and a damaged document spoils no other'
     items: ['it is not valid BSON', { _id: 2 }],
   });
   await expect(read('a', bytes, { otherApis: [] })).rejects.toThrow('only a MongoDB collection');
+});
+
+test('a field of BSON that is named like a wrapper does not become another type', async () => {
+  const { items } = await read('a.bson', '\x1a\0\0\0\x03_id\0\x10\0\0\0\x10$date\0\x01\0\0\0\0\0');
+  expect(items).toEqual([expect.stringContaining('named "$date"')]);
 });
 
 test.each(['.graphml', '-v1.graphson', '-v2.graphson', '-v3.graphson', '-object.graphson'])(

@@ -6,7 +6,8 @@ import { containerCommand } from './container-command.ts';
 import { isFolder, withUnpacked } from './disk-file.ts';
 import { type Import, type ImportPlan, planImport } from './import-plan.ts';
 import { showPreview } from './import-preview.ts';
-import { type Source, sourcesOf } from './import-sources.ts';
+import { archivedSources, type Source, sourcesOf } from './import-sources.ts';
+import { isArchive } from './mongo-archive.ts';
 import { addIndexes } from './mongo-dump.ts';
 import { createInApi, keyForApi } from './new-container.ts';
 import { counted, noteLine, type Progress, startProgress } from './output.ts';
@@ -18,7 +19,7 @@ export const importItems = containerCommand({
   usage: 'orrery import DATABASE/CONTAINER FILE [flags]',
   options: IMPORT_OPTIONS,
   takesArgument: true,
-  namesContainers: isFolder,
+  namesContainers: (path) => isFolder(path) || isArchive(path),
   run,
 });
 
@@ -27,7 +28,15 @@ type FileImport = Import & Source;
 
 async function run(invocation: Import): Promise<number> {
   const { argument, json, terminal } = invocation;
-  const sources = await sourcesOf(argument, invocation, (message) => terminal.err(noteLine(json, message)));
+  const note = (message: string) => terminal.err(noteLine(json, message));
+  return isArchive(argument)
+    ? withUnpacked(argument, async (archive) =>
+        importAll(invocation, archivedSources(archive, invocation, note)),
+      )
+    : importAll(invocation, await sourcesOf(argument, invocation, note));
+}
+
+async function importAll(invocation: Import, sources: readonly Source[]): Promise<number> {
   const imports = sources.map(
     (source): FileImport => ({
       ...invocation,
@@ -44,7 +53,8 @@ async function run(invocation: Import): Promise<number> {
   return failed === 0 ? 0 : 1;
 }
 
-function withBytes<T>({ file, container }: Source, use: (bytes: FileBytes) => Promise<T>): Promise<T> {
+function withBytes<T>({ file, container, bytes }: Source, use: (bytes: FileBytes) => Promise<T>): Promise<T> {
+  if (bytes !== undefined) return use(bytes);
   return file === undefined
     ? use(bytesInMemory(`${container}.bson`, new Uint8Array()))
     : withUnpacked(file, use);

@@ -2,6 +2,7 @@
 import type { JsonObject } from '../../base/index.ts';
 import type { IMPORT_OPTIONS } from '../../config/index.ts';
 import { splitPath } from '../../resource/index.ts';
+import { isBson } from '../files/bson-documents.ts';
 import type { OtherApi } from '../files/item-ids.ts';
 import { type ItemFile, openItems, type ReadOptions } from '../files/item-rows.ts';
 import { flatElement } from '../files/preview.ts';
@@ -65,12 +66,14 @@ export async function planImport(
   /** The notes wait until the API is certain, because the file may have to be read again for another. */
   let held: string[] | undefined = isInferred ? [] : undefined;
   const description = await describe(invocation, found);
+  // Text with a partition key is how documents move from MongoDB to NoSQL.
+  const mayBeMongo = isNew && (values.partitionKey === undefined || isBson(bytes));
   const file = await openItems(bytes, {
     ...values,
     ...reading,
     api: found.api,
     // Any NoSQL container can serve as a graph.
-    otherApis: (values.api ?? found.api) !== undefined ? [] : isNew ? ['gremlin', 'mongo'] : ['gremlin'],
+    otherApis: (values.api ?? found.api) !== undefined ? [] : mayBeMongo ? ['gremlin', 'mongo'] : ['gremlin'],
     note: (message) => void (held?.push(message) ?? reading.note(message)),
     sha256,
     keyNames: keyNamesOf(found.paths ?? []),

@@ -2,15 +2,25 @@
 import { basename, dirname, resolve } from 'node:path';
 import { openItems } from '../files/item-rows.ts';
 import { sampled } from '../files/row-sample.ts';
+import type { FileBytes } from '../files/text-file.ts';
 import { CommandError } from '../terminal.ts';
 import type { ContainerName } from './api-container.ts';
 import { entriesOf, isFolder, sha256, withUnpacked } from './disk-file.ts';
-import { type DumpedCollection, dumpedCollections, dumpedDatabases, isDump } from './mongo-dump.ts';
+import { archivedCollections } from './mongo-archive.ts';
+import {
+  type DumpedCollection,
+  dumpedCollections,
+  dumpedDatabases,
+  isDump,
+  refuseBuckets,
+} from './mongo-dump.ts';
 
 export interface Source extends ContainerName {
   /** Undefined for a view in a dump. */
   readonly file: string | undefined;
   readonly dumped?: DumpedCollection | undefined;
+  /** Set for a collection in an archive, whose `file` is only a name. */
+  readonly bytes?: FileBytes;
 }
 
 /** For a dump, the names that the user has left out are empty. @throws CommandError */
@@ -42,6 +52,26 @@ export async function sourcesOf(
       dumped,
     })),
   );
+}
+
+/** As `sourcesOf`, for an open archive of mongodump. */
+export function archivedSources(
+  archive: FileBytes,
+  { database, container }: ContainerName,
+  note: (message: string) => void,
+): Source[] {
+  const all = archivedCollections(archive, note);
+  if (all.length === 0) throw new CommandError(`${archive.path} has no collection`);
+  return chosen([...new Set(all.map((one) => one.database))], database, String).flatMap((name) => {
+    const own = all.filter((one) => one.database === name);
+    return chosen(own, container, ({ id }) => id).map((dumped) => ({
+      database: database || name,
+      container: container || dumped.id,
+      file: dumped.file,
+      bytes: dumped.isTimeSeries ? refuseBuckets(dumped.bytes.path) : dumped.bytes,
+      dumped,
+    }));
+  });
 }
 
 /** A name picks one of several, or renames the only one. */

@@ -17,10 +17,17 @@ export interface DumpedCollection {
   readonly indexes: readonly JsonObject[];
 }
 
+interface Metadata {
+  readonly collectionName?: string;
+  readonly options?: JsonObject;
+  readonly indexes?: readonly JsonObject[];
+}
+
 const DOCUMENTS = /\.bson(\.gz)?$/i;
 const METADATA = /\.metadata\.json(\.gz)?$/i;
 const OF_THE_SERVER = /^(prelude\.json|oplog\.bson)(\.gz)?$/;
 const SERVER_DATABASES = ['admin', 'config', 'local'];
+const SERVER_COLLECTION = /^(system\.|(\$|%24)admin\.)/;
 
 const stemOf = (path: string) => basename(path).replace(DOCUMENTS.test(path) ? DOCUMENTS : METADATA, '');
 
@@ -58,31 +65,41 @@ export function dumpedCollections(
   return [...stems].flatMap((stem) => {
     const find = (kind: RegExp) => files.find((path) => kind.test(path) && stemOf(path) === stem);
     const file = find(DOCUMENTS);
-    if (stem.startsWith('system.buckets.'))
-      throw new CommandError(
-        `${file} holds the compressed buckets of a time series; ` +
-          'take its files out of the dump, and move that collection with mongoexport',
-      );
-    if (only === undefined && /^(system\.|(\$|%24)admin\.)/.test(stem)) {
+    if (stem.startsWith('system.buckets.')) refuseBuckets(file ?? stem);
+    if (only === undefined && SERVER_COLLECTION.test(stem)) {
       note(`${file ?? stem} is skipped, because it belongs to MongoDB's server`);
       return [];
     }
-    const { collectionName = stem, options = {}, indexes = [] } = readMetadata(find(METADATA));
-    return {
-      // The MongoDB API escapes what a container's id cannot have.
-      id: collectionName.replace(/[/\\?#]| $/g, (one) => encodeURIComponent(one).replace('%', '$')),
-      file,
-      settings: JSON.stringify({ options }),
-      indexes: indexes.filter(({ name }) => name !== '_id_'),
-    };
+    return dumpedCollection(stem, file, readMetadata(find(METADATA)));
   });
 }
 
-function readMetadata(path: string | undefined): {
-  collectionName?: string;
-  options?: JsonObject;
-  indexes?: JsonObject[];
-} {
+export function isOfServer(database: string, collection: string): boolean {
+  return SERVER_DATABASES.includes(database) || SERVER_COLLECTION.test(collection);
+}
+
+export function refuseBuckets(path: string): never {
+  throw new CommandError(
+    `${path} holds the compressed buckets of a time series; ` +
+      'leave that collection out of the dump, and move it with mongoexport',
+  );
+}
+
+export function dumpedCollection(
+  name: string,
+  file: string | undefined,
+  { collectionName = name, options = {}, indexes = [] }: Metadata,
+): DumpedCollection {
+  return {
+    // The MongoDB API escapes what a container's id cannot have.
+    id: collectionName.replace(/[/\\?#]| $/g, (one) => encodeURIComponent(one).replace('%', '$')),
+    file,
+    settings: JSON.stringify({ options }),
+    indexes: indexes.filter((index) => index.name !== '_id_'),
+  };
+}
+
+function readMetadata(path: string | undefined): Metadata {
   if (path === undefined) return {};
   try {
     const bytes = readFileSync(path);

@@ -3,6 +3,7 @@
  * first, which reorders numeric field names and loses distant dates and deprecated types.
  */
 import { CommandError } from '../terminal.ts';
+import { BSON_TYPES } from './preview.ts';
 import { type BadRow, type FileBytes, hexOf, type Located, RowError, rowOrProblem } from './text-file.ts';
 
 const DOCUMENT_BYTES = { min: 5, max: 17 << 20 };
@@ -15,7 +16,7 @@ const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 const viewOf = (bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
 /** Undefined unless a whole document can begin at this position. */
-function lengthAt(file: FileBytes, at: number): number | undefined {
+export function lengthAt(file: FileBytes, at: number): number | undefined {
   if (at + DOCUMENT_BYTES.min > file.size) return undefined;
   const length = viewOf(file.read(at, 4)).getInt32(0, true);
   const fits = length >= DOCUMENT_BYTES.min && length <= Math.min(DOCUMENT_BYTES.max, file.size - at);
@@ -24,6 +25,7 @@ function lengthAt(file: FileBytes, at: number): number | undefined {
 
 /** BSON has no signature, so this looks at the first field, or at the frame of the first document. */
 export function isBson(file: FileBytes): boolean {
+  if (file.isBson) return true;
   if (file.size === 0) return /\.bson(\.gz)?$/i.test(file.path);
   if (/^.{6}0[01]..5f696400/.test(hexOf(file.read(0, 9)))) return true;
   const length = lengthAt(file, 0);
@@ -52,6 +54,11 @@ export function bsonDocuments(file: FileBytes): { rows: Iterable<Located | BadRo
     }
   }
   return { rows: rows(), progress: () => position / Math.max(1, file.size) };
+}
+
+/** The document at this position, as Extended JSON. @throws RowError */
+export function documentAt(file: FileBytes, at: number): string {
+  return new Transcoder(file.read(at, lengthAt(file, at) ?? 0)).document(false, 0);
 }
 
 /** A double in Extended JSON. A whole one keeps its point, and so its type. */
@@ -96,6 +103,9 @@ class Transcoder {
     const members: string[] = [];
     for (let type = this.#byte(); type !== 0; type = this.#byte()) {
       const name = this.#name();
+      // Extended JSON cannot escape such a name, so the server would read another type.
+      if (members.length === 0 && name[1] === '$' && BSON_TYPES.has(name.slice(1, -1)))
+        throw new RowError(`it has a field named ${name}; restore it with mongorestore`);
       members.push((isArray ? '' : `${name}:`) + this.#value(type, depth + 1));
     }
     if (this.#at !== end) throw malformed();

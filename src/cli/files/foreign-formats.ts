@@ -7,7 +7,7 @@ const UNPACK = 'unpack it first';
 
 /** By the bytes with which a file begins. Where those are letters, a later byte tells it from a heading. */
 const SIGNATURES: readonly (readonly [hex: RegExp, what: string])[] = [
-  [/^6de29981/, 'an archive of mongodump; restore it with mongorestore, or dump to a folder'],
+  [/^6de29981/, 'an archive of mongodump, which only the command orrery import reads'],
   [/^5041523115/, `a Parquet file; ${CONVERT}`],
   [/^4f626a01/, `an Avro file; ${CONVERT}`],
   [/^4152524f573100/, `an Arrow file; ${CONVERT}`],
@@ -31,6 +31,8 @@ const LANGUAGES: readonly (readonly [RegExp, string])[] = [
     /^(\s|--.*[\r\n]|\/\*.*[\r\n])*(INSERT INTO \S+ ?(\(|VALUES)|CREATE TABLE .*\(|(DROP|SET|PRAGMA) .*;\s)/,
     'a script of SQL',
   ],
+  [/^(\s|(Creator|Version|#).*[\r\n])*graph\s*\[\s/, 'a graph in GML'],
+  [/^\s*\*(vertices \d|network\s)/i, 'a graph of Pajek'],
   [/^\s*g\.(add[VE]|V)\(/, 'a script of Gremlin'],
   [/^[^"]*?\n\| ?:?-{3,}:? ?\| ?:?-{3}/, 'a Markdown table'],
 ];

@@ -180,13 +180,13 @@ function openJson(file: TextFile, start: string, isLines: boolean, options: Read
   };
 }
 
-/** An export of NoSQL items can have an `_id` too, but has an `id` before it. */
+/** An object with an `id` is a whole NoSQL item, even if it has an `_id` too. */
 function isMongoDocument(object: JsonObject): boolean {
   const hasWrapper = (value: Json, depth: number): boolean =>
     isNested(value) &&
     depth > 0 &&
     Object.entries(value).some(([name, one]) => BSON_TYPES.has(name) || hasWrapper(one, depth - 1));
-  return Object.keys(object).find((name) => /^_?id$/.test(name)) === '_id' && hasWrapper(object, 8);
+  return '_id' in object && !('id' in object) && hasWrapper(object, 8);
 }
 
 function refuseOptions(options: ReadOptions, names: readonly (keyof ReadOptions)[], reason: string): void {

@@ -26,8 +26,8 @@ const COMPASS_TYPES: readonly (readonly [fits: (text: string) => boolean, (text:
 
 /** Whether the headings or the first row's `_id` show that the file is meant for MongoDB. */
 export function isMongoCsv(names: readonly string[], first: readonly Cell[]): boolean {
-  // An export of NoSQL items begins with `id`, and can have any other heading.
-  if (names[0] === 'id') return false;
+  // NoSQL items have an `id`, and can have any other heading.
+  if (names.some((name) => /^id$/i.test(name))) return false;
   const id = first[names.indexOf('_id')]?.text ?? '';
   return names.some((name) => TYPED_HEADING.test(name)) || OBJECT_ID.test(id) || HEX_ID.test(id);
 }

@@ -35,6 +35,8 @@ export function rowOrProblem(line: number, textOf: () => string): Located | BadR
 export interface FileBytes {
   readonly path: string;
   readonly size: number;
+  /** Set where the format is certain, as for a collection in an archive of mongodump. */
+  readonly isBson?: boolean;
   /** The result is valid until the next call. */
   read(from: number, count: number): Uint8Array;
 }
