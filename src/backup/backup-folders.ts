@@ -18,7 +18,7 @@ import { type BackupProgress, throttled } from './backup-progress.ts';
 import { type BackupSummary, BackupWriter } from './backup-writer.ts';
 import { withTtlDisabled } from './disable-ttl.ts';
 import { decrypted, encryptedForWriting } from './encrypted-backup.ts';
-import { type BackupSource, type LiveRestore, readBackup, restoreIntoAccount } from './live/live-restore.ts';
+import { type BackupSource, type LiveRestore, readBackup, restoreAnnounced } from './live/live-restore.ts';
 import { OrderedRestores } from './live/ordered-restores.ts';
 import { type BackedUpDrop, listDrops } from './live/selection.ts';
 import { planRestore, type RestorePlan, restoreRegion } from './restore.ts';
@@ -147,12 +147,12 @@ async function makePasses(
 /** The backup that a command reads. */
 type Reading = Pick<BackupSource, 'from' | 'keyFile'>;
 
-/** See `restoreIntoAccount`. */
+/** See `restoreAnnounced`. */
 export function restoreIntoServer(
   options: Reading & Pick<LiveRestore, 'order' | 'onProgress'> & Pick<FolderBackup, 'ask'>,
 ): Promise<RestoreResult> {
   const [runtime, disk] = [createNodeRuntime(), createNodeDisk()];
-  return restoreIntoAccount({
+  return restoreAnnounced({
     ...options,
     runtime,
     disk,

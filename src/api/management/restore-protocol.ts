@@ -8,7 +8,7 @@ import type {
   ScriptDefinition,
   Throughput,
 } from '../../resource/index.ts';
-import type { RestoreJob } from '../protocol/index.ts';
+import type { RestoreJob, RestoreOrder } from '../protocol/index.ts';
 
 export interface RestoredItem {
   /** With its system properties. */
@@ -80,6 +80,8 @@ export interface RestoreCalls {
   /** Creates a user and its permissions, as far as the database lacks them. Returns warnings. */
   addUser(restored: { readonly database: string; readonly user: RestoredUser }): string[];
   discard(rids: readonly string[]): JsonObject;
+  /** Lists a restore that the server has not ordered. A repeat says that its process is still alive. */
+  announce(job: { readonly id: string; readonly order: RestoreOrder }): JsonObject;
   progress(job: Required<Pick<RestoreJob, 'id' | 'progress'>>): JsonObject;
   report(outcome: Pick<RestoreJob, 'id' | 'result' | 'error'>): JsonObject;
 }

@@ -20,7 +20,7 @@ export interface RestoreResult {
   readonly warnings: readonly string[];
 }
 
-/** A restore that the console or the resource provider has ordered, and that a continuous backup runs. */
+/** A restore that a continuous backup runs for the console or the provider, or one of `orrery restore`. */
 export interface RestoreJob extends RestoreOrder {
   readonly id: string;
   readonly requestedMs: number;

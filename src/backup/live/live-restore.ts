@@ -62,10 +62,38 @@ export async function readBackup<T>(source: BackupSource, use: (blobs: BlobStore
   return whileReading(runtime, disk, from, async (stored) => use(await decrypted(runtime, stored, keys)));
 }
 
+/** As `restoreIntoAccount`, and tells the server how far it is. A lost report stops nothing. */
+export async function restoreAnnounced(options: LiveRestore): Promise<RestoreResult> {
+  const { runtime, order } = options;
+  const [id, once] = [runtime.uuid(), callsThrough(runtime, options.ask, nameOf(order))];
+  const announce = () => once('announce', { id, order });
+  const ignore = () => undefined;
+  // The server of an earlier release refuses the call.
+  if ((await announce().catch(ignore)) === undefined) return restoreIntoAccount(options, once);
+  const stopAnnouncing = every(runtime, RENEW_MS, announce);
+  const onProgress = (progress: BackupProgress) => {
+    options.onProgress(progress);
+    once('progress', { id, progress }).catch(ignore);
+  };
+  try {
+    const result = await restoreIntoAccount({ ...options, onProgress }, once);
+    await once('report', { id, result }).catch(ignore);
+    return result;
+  } catch (error) {
+    // The message can name the backup's place, which the server does not learn.
+    await once('report', { id, error: 'orrery restore has failed; see its output' }).catch(ignore);
+    throw error;
+  } finally {
+    stopAnnouncing();
+  }
+}
+
 /** The containers appear all or none, and then the users. @throws BackupError, and the errors of `ask` */
-export async function restoreIntoAccount(options: LiveRestore): Promise<RestoreResult> {
+export async function restoreIntoAccount(
+  options: LiveRestore,
+  once: CallServer = callsThrough(options.runtime, options.ask, nameOf(options.order)),
+): Promise<RestoreResult> {
   const { runtime, order, read } = options;
-  const once = callsThrough(runtime, options.ask, nameOf(order));
   const call = patient(runtime, once);
   const report = throttled(runtime, options.onProgress);
   const during = (phase: string) => (doneBytes: number, totalBytes: number) =>

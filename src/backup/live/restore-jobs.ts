@@ -1,6 +1,7 @@
 /**
  * The restores that the console and the resource provider order. The server has no access to a backup, so it
  * hands each to a continuous backup of the account, which has. Jobs end with the server's process or term.
+ * `orrery restore` needs no order, but announces its job so that the console shows it.
  */
 import type { BackupRequest } from '../../api/management/index.ts';
 import type { RestoreJob, RestoreOrder, RestoreOrders } from '../../api/protocol/index.ts';
@@ -26,8 +27,8 @@ export class RestoreJobs implements RestoreOrders {
   readonly #runtime: Runtime;
   /** The continuous backups, by their `run`. */
   readonly #runs = new Map<string, Run>();
-  /** Oldest first, each with the run that has or gets it. */
-  #jobs: { job: RestoreJob; readonly run: string }[] = [];
+  /** Oldest first, each with the run that has or gets it, or else with the time of its last announcement. */
+  #jobs: { job: RestoreJob; readonly run: string | undefined; heardMs?: number }[] = [];
 
   constructor(runtime: Runtime) {
     this.#runtime = runtime;
@@ -40,6 +41,9 @@ export class RestoreJobs implements RestoreOrders {
   list(): RestoreJob[] {
     for (const [run, { heardMs }] of this.#runs)
       if (this.#runtime.monotonicMs() - heardMs > LOST_MS) this.#end(run);
+    for (const { job, heardMs } of this.#jobs)
+      if (heardMs !== undefined && isOpen(job) && this.#runtime.monotonicMs() - heardMs > LOST_MS)
+        this.finish({ id: job.id, error: 'orrery restore has ended without a result' });
     return this.#jobs.map(({ job }) => job).reverse();
   }
 
@@ -50,10 +54,20 @@ export class RestoreJobs implements RestoreOrders {
         'BadRequest',
         'No continuous backup is running. Start orrery backup --continuous, or use orrery restore.',
       );
+    return this.#enter(this.#runtime.uuid(), order, run);
+  }
+
+  /** See `RestoreCalls.announce`. */
+  announce(id: string, order: RestoreOrder): void {
+    if (!this.#jobs.some(({ job }) => job.id === id)) this.#enter(id, order, undefined);
+    for (const one of this.#jobs) if (one.job.id === id) one.heardMs = this.#runtime.monotonicMs();
+  }
+
+  #enter(id: string, order: RestoreOrder, run: string | undefined): RestoreJob {
     if (this.list().filter(isOpen).length >= JOBS_MAX)
       throw new DatabaseError('TooManyRequests', `At most ${JOBS_MAX} restores can wait.`);
     const requestedMs = Math.floor(this.#runtime.nowMs());
-    const job: RestoreJob = { ...order, id: this.#runtime.uuid(), requestedMs, state: 'waiting' };
+    const job: RestoreJob = { ...order, id, requestedMs, state: run === undefined ? 'running' : 'waiting' };
     const recent = this.#jobs.length - JOBS_MAX;
     this.#jobs = [...this.#jobs.filter((one, at) => at > recent || isOpen(one.job)), { job, run }];
     return job;

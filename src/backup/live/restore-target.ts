@@ -66,6 +66,7 @@ export class RestoreTarget {
       publish: (restored) => this.#publish(restored),
       addUser: ({ database, user }) => restoreUser(this.#staging, database, user),
       discard: (rids) => this.#discard(rids).then(done),
+      announce: async ({ id, order }) => done(this.jobs.announce(id, order)),
       progress: async (job) => done(this.jobs.advance(job)),
       report: async (outcome) => done(this.jobs.finish(outcome)),
     });

@@ -126,3 +126,16 @@ test("a tenant's backup has its own key, age, drops and policy, and restores int
   expect(await run(restore, 'd/c', '--from', path, at, `--key=${key}`)).toMatchObject({ code: 0 });
   expect((await client.ask('GET', '/dbs/d/colls/c/docs/a', { key, headers })).status).toBe(200);
 });
+
+test("the server lists the command's restores with their outcomes", async () => {
+  const server = await serve('--ephemeral', '--regions=A', '--apis=sql');
+  await server.client.makeContainer('d', 'c');
+  const [path, flags] = [folder(), ['--management', server.management]];
+  await run(backup, '--to', path, ...flags);
+  for (const code of [0, 1])
+    expect(await run(restore, 'd/c', '--as', 'copy', '--from', path, ...flags)).toMatchObject({ code });
+  expect(JSON.parse((await server.ask('GET /backups')).body)).toMatchObject({
+    takesRestores: false,
+    restores: [{ state: 'failed' }, { state: 'succeeded', containers: ['d/copy'] }],
+  });
+});
