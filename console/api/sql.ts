@@ -132,7 +132,11 @@ export async function transfer<Row>(
   ).body;
 }
 
-type Description = { keyFields: string[]; columns?: CqlColumn[] };
+type Description = {
+  keyFields: string[];
+  columns?: CqlColumn[];
+  indexes?: { name: string; column: string; path: string }[];
+};
 
 export async function describeContainer(region: string, container: Container): Promise<Description> {
   return (await transfer(region, container, 'describe')).rows[0] as Description;

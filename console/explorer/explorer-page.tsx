@@ -12,10 +12,11 @@ import { ContainerTree } from './container-tree.tsx';
 import { ItemsTab } from './items-tab.tsx';
 import { IndexesTab, SchemaTab } from './mongo-tabs.tsx';
 import { apiOf, detectGraph, graphs, showAsGraph, useSource } from './open-source.ts';
+import { PolicyIndexesTab } from './policy-indexes.tsx';
 import { ScriptsTab } from './scripts-tab.tsx';
 import { SettingsTab, Throughput } from './settings-tab.tsx';
 
-const TABS = { items: 'Items', query: 'Query', scripts: 'Scripts', settings: 'Settings' };
+const TABS = { items: 'Items', query: 'Query', indexes: 'Indexes', scripts: 'Scripts', settings: 'Settings' };
 const MONGO_TABS = {
   items: 'Items',
   query: 'Query',
@@ -99,6 +100,7 @@ function ContainerView({ scope, topology }: { scope: Scope; topology: Topology }
   const home = homeOf(topology, scope);
   const { tab: wanted = '', elements } = useStore(route).params;
   const tabs = scope.api === 'mongo' ? MONGO_TABS : TABS;
+  const Indexes = scope.api === 'mongo' ? IndexesTab : PolicyIndexesTab;
   const tab = Object.hasOwn(tabs, wanted) ? wanted : 'items';
   const source = useSource(scope, elements === 'edges');
   return (
@@ -139,7 +141,7 @@ function ContainerView({ scope, topology }: { scope: Scope; topology: Topology }
       <div class="stack" hidden={tab !== 'query'}>
         <QueryTab scope={scope} source={source.data} isShown={tab === 'query'} />
       </div>
-      {tab === 'indexes' && <IndexesTab key={scope.rid} scope={scope} />}
+      {tab === 'indexes' && <Indexes key={scope.rid} scope={scope} />}
       {tab === 'schema' && <SchemaTab key={scope.rid} scope={scope} />}
       {tab === 'scripts' && <ScriptsTab key={scope.rid} scope={scope} />}
       {tab === 'settings' && <SettingsTab key={scope.rid} topology={topology} scope={scope} />}

@@ -40,10 +40,12 @@ function rowOf({
     <code key="shape" class="wrapping wide">
       {shape}
     </code>,
-    cancellable && (
+    cancellable ? (
       <Button key={id} label={title} onClick={() => perform(title, () => manage('DELETE', `running/${id}`))}>
         Cancel
       </Button>
+    ) : (
+      <span class="muted">Cannot be cancelled</span>
     ),
   ];
 }

@@ -100,6 +100,27 @@ test("the indexes of an uploaded dump's collection show their size and use", asy
   await inspect(page, 'index-figures');
 });
 
+test.each([
+  ['sql', [], /^\/zip\/\* Range 1 \d+ B 0/],
+  ['table', ['d eq 5.0'], /^\/d\/\* Range \d+ \d+ B [1-9]/],
+  ['gremlin', ["g.V().has('name', 'Earth')"], /^\/name\/\* Range \d+ \d+ B [1-9]/],
+  [
+    'cassandra',
+    ['CREATE INDEX IF NOT EXISTS by_d ON things (d)', 'SELECT * FROM things WHERE d = 1'],
+    /^by_d \(d\) Range \d+ \d+ B [1-9]/,
+  ],
+])('the indexes of %s show their size and use', async (api, statements, name) => {
+  const countRows = async () => {
+    for (const text of statements) await say(api, { text });
+    await visit('data', { ...placeOf(api), tab: 'indexes' });
+    await page.getByRole('columnheader', { name: 'Uses' }).waitFor();
+    return page.getByRole('row', { name }).count();
+  };
+  // A new index serves queries only once it is built.
+  await expect.poll(countRows).toBe(1);
+  await inspect(page, `indexes-${api}`);
+});
+
 test('a running traversal is listed, and can be cancelled', async () => {
   await visit('operations', { tab: 'running' });
   await see('Nothing is running');

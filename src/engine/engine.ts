@@ -6,6 +6,7 @@
 
 import type { AccountState, ContainerRecord, DatabaseRecord } from '../account/index.ts';
 import type { Json, JsonObject } from '../base/index.ts';
+import type { IndexFigures } from '../index/index.ts';
 import type { ContainerModel, Filter, Model, PartitionKey, Throughput } from '../resource/index.ts';
 import type { MissingIndexes, QuerySpec } from '../sql/index.ts';
 import type { AccessResources } from './catalog/access-resources.ts';
@@ -83,6 +84,8 @@ export interface Resources {
   missingIndexes(path: ContainerPath, query: QuerySpec | Filter): MissingIndexes;
   /** The usage of a container, or of one of its ranges. */
   usage(path: ContainerPath, rangeId?: string): ContainerUsage | Promise<ContainerUsage>;
+  /** The size and use in this region of each index of the container's policy. */
+  indexFigures(path: ContainerPath): Promise<IndexFigures[]>;
 }
 
 /** A stored procedure call. ScriptResources manages the procedures themselves. */

@@ -75,7 +75,7 @@ const NAMES = Object.keys(OPERATIONS) as (keyof Items)[];
 /** The reads of `Items`, of usage, conflicts and positions, and proposals of unique keys. */
 const READS: ReadonlySet<string> = new Set([
   ...NAMES.filter((name) => OPERATIONS[name].isRead),
-  ...['usage', 'listConflicts', 'readConflict', 'awaitsCorrection'],
+  ...['usage', 'indexFigures', 'listConflicts', 'readConflict', 'awaitsCorrection'],
   ...['proposeKeys', 'renewKeys', 'withdrawKeys'],
   ...['positions', 'reach'],
 ]);

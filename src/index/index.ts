@@ -27,6 +27,7 @@ export {
   placesOf,
   toldLength,
 } from './composite.ts';
+export { type IndexFigures, IndexTally, sumOfFigures } from './index-tally.ts';
 export { compileIndexingPolicy, compileIndexRules, type Indexer, STEPPED_BYTES_MIN } from './indexer.ts';
 export { NO_TERMS, type PackedTerms, type PathRange, packTerms, TermSearch } from './packed-terms.ts';
 export {

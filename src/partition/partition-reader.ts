@@ -42,7 +42,7 @@ export interface PartitionReader
   /** See `Rollback`. */
   readonly rollback: { readonly fences: readonly Fence[]; readonly isDue: boolean };
   readonly items: ReadableItems;
-  readonly indexes: Pick<PartitionIndexes, 'indexer' | 'vectors'>;
+  readonly indexes: Pick<PartitionIndexes, 'indexer' | 'vectors' | 'uses'>;
   readonly expiry: ExpiryRule;
   readonly deletions: KeyDeletions;
   readonly retries: RetryTable;

@@ -46,6 +46,7 @@ export function guardDefinitions(engine: Engine): Engine {
       readOffer: (rid) => resources.readOffer(rid),
       missingIndexes: (path, query) => resources.missingIndexes(path, query),
       usage: (path, rangeId) => resources.usage(path, rangeId),
+      indexFigures: (path) => resources.indexFigures(path),
     },
     scripts: {
       ...scripts,

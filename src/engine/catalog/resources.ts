@@ -18,6 +18,7 @@ import {
 } from '../../account/index.ts';
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import type { IndexFigures } from '../../index/index.ts';
 import { conversionPercent } from '../../partition/index.ts';
 import {
   type ContainerModel,
@@ -41,12 +42,13 @@ import type { Resources } from '../engine.ts';
 import type { ContainerPath, ContainerUsage } from '../messages.ts';
 import { computedPropertiesOf } from './container-handle.ts';
 import type { Containers } from './containers.ts';
+import { indexFigures, type Sampling } from './index-figures.ts';
 import { missingIndexes } from './missing-indexes.ts';
 import { findOffer, offerBody } from './offers.ts';
 import { ownerNotFound, type RegionPartitions } from './region-partitions.ts';
 import { type ProposalOptions, withUniqueKeys } from './unique-key-proposal.ts';
 
-export interface ResourcesOptions extends ProposalOptions {
+export interface ResourcesOptions extends ProposalOptions, Sampling {
   readonly runtime: Runtime;
   /** The region that this engine serves. */
   readonly region: string;
@@ -65,6 +67,7 @@ class AccountResources implements Resources {
   readonly #directory: Directory;
   readonly #containers: Containers;
   readonly #partitions: ResourcesOptions['partitions'];
+  readonly #sampling: Sampling;
   readonly #proposing: ProposalOptions;
 
   constructor(options: ResourcesOptions) {
@@ -72,6 +75,7 @@ class AccountResources implements Resources {
     this.#region = options.region;
     this.#directory = options.directory;
     this.#containers = options.containers;
+    this.#sampling = options;
     this.#partitions = options.partitions;
     this.#proposing = options;
   }
@@ -304,6 +308,11 @@ class AccountResources implements Resources {
       indexPercent = Math.min(indexPercent, conversionPercent(partition));
     }
     return { itemCount, itemBytes, indexPercent };
+  }
+
+  async indexFigures(path: ContainerPath): Promise<IndexFigures[]> {
+    const handle = this.#containers.owner(path);
+    return indexFigures(this.#sampling, handle, [...this.#partitions.servingOf(handle.record)]);
   }
 
   #owner(database: string): DatabaseRecord {

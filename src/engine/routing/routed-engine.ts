@@ -1,4 +1,6 @@
+import { clusterVersionOf } from '../../account/index.ts';
 import { AssertionError } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionWriter } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { AccessResources } from '../catalog/access-resources.ts';
@@ -16,7 +18,15 @@ import { TokenSeal } from '../requests/token-seal.ts';
 import type { CrossShardOptions } from './cross-shard-writes.ts';
 import { routeJoint } from './joint-calls.ts';
 import { demandFit, demandShallow } from './message-size.ts';
-import { awaitsCorrection, listConflicts, readMany, readRetry, usage, whereFound } from './scatter-gather.ts';
+import {
+  awaitsCorrection,
+  indexFigures,
+  listConflicts,
+  readMany,
+  readRetry,
+  usage,
+  whereFound,
+} from './scatter-gather.ts';
 import { ShardRouter, type ShardRouterOptions } from './shard-router.ts';
 import { withKeysInAllShards } from './unique-keys.ts';
 import { decodeError, withErrors } from './wire-error.ts';
@@ -37,7 +47,17 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
   const { directory, region } = options;
   const router = new ShardRouter(options);
   const containers = new Containers(directory, NO_PARTITIONS);
-  const resources = createResources({ ...options, containers, partitions: NO_PARTITIONS });
+  const host = { openSource: noPartition };
+  const resources = createResources({ ...options, containers, partitions: NO_PARTITIONS, host });
+  resources.indexFigures = async (path) => {
+    // A node of an earlier release does not know the call.
+    if (clusterVersionOf(directory.state) < 3)
+      throw new DatabaseError(
+        'BadRequest',
+        'The figures of indexes need cluster version 3; finish the upgrade.',
+      );
+    return indexFigures(router, path);
+  };
   resources.usage = (path, rangeId) => usage(router, path, rangeId);
   resources.replaceContainer = async (path, body, ifMatch, model) => {
     containers.container(path);

@@ -3,6 +3,7 @@
 import { shardOf, shardsOf } from '../../account/index.ts';
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import { type IndexFigures, sumOfFigures } from '../../index/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import type { ContainerPath, ContainerUsage } from '../messages.ts';
@@ -38,6 +39,10 @@ export async function usage(
     itemBytes: a.itemBytes + b.itemBytes,
     indexPercent: Math.min(a.indexPercent, b.indexPercent),
   }));
+}
+
+export async function indexFigures(router: ShardRouter, path: ContainerPath): Promise<IndexFigures[]> {
+  return sumOfFigures((await askAll(router, path, (one) => router.call('indexFigures', one))).flat());
 }
 
 /** The conflicts of all shards, oldest first. */

@@ -44,6 +44,7 @@ export function shardOperations({
       return result;
     },
     usage: ({ path }: Addressed, rangeId?: string) => resources.usage(path, rangeId),
+    indexFigures: ({ path }: Addressed) => resources.indexFigures(path),
     async listConflicts({ path }: Addressed, withDetails?: boolean, withHidden?: boolean) {
       const rows = await conflicts.list(path, withDetails, withHidden);
       demandFit(rows.map((row) => JSON.stringify(row)));

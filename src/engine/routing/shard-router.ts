@@ -66,6 +66,7 @@ const GRACE_MS = 1_000;
 /** The operations that `unserved` does not count, because they are not requests for items. */
 const METADATA: readonly OperationName[] = [
   'usage',
+  'indexFigures',
   'replaceContainer',
   'proposeKeys',
   'renewKeys',

@@ -2,11 +2,13 @@
 import type { Indexer } from '../../index/index.ts';
 import type { Position } from '../codec/record.ts';
 import type { PartitionOptions } from '../partition-options.ts';
+import { IndexUses } from './index-uses.ts';
 import { VectorViews } from './vector-views.ts';
 
 type Options = Pick<PartitionOptions, 'indexer' | 'vectorViews'>;
 
 export class PartitionIndexes {
+  readonly uses = new IndexUses();
   readonly #options: Options;
   readonly #applied: Pick<Position, 'lsn' | 'itemCount'>;
   readonly #onGraph: () => void;

@@ -187,6 +187,7 @@ class PartitionSource implements QuerySource {
     this.#hidden = new HiddenNumbers(view.withExpired === true ? [] : expired);
     this.#passing = { hidden: this.#hidden, turn };
     const [number, snapshot, dirty, hidden] = [this.#number, this.#snapshot, this.#dirty, this.#hidden];
+    const { indexer, uses } = partition.indexes;
     this.#index = new SnapshotIndex({
       number,
       snapshot,
@@ -195,10 +196,10 @@ class PartitionSource implements QuerySource {
       dirty,
       passing: this.#passing,
       onIndexing: view.onIndexing,
+      uses,
     });
     const parts = { number, lsn: this.lsn, snapshot, hidden, unstored: [dirty, this.#expired] };
-    this.#vectors = new SnapshotVectors(partition.indexes.vectors, parts);
-    const { indexer } = partition.indexes;
+    this.#vectors = new SnapshotVectors(partition.indexes.vectors, uses, parts);
     this.indexer = commonCoverage(manifests, indexer);
   }
 

@@ -15,6 +15,7 @@ import type { StoreSnapshot } from '../../store/index.ts';
 import { manifestKey } from '../codec/store-key.ts';
 import { type BlockCache, IndexReader } from '../indexing/index-reader.ts';
 import { ALL_RANGE, decodeManifest, type Manifest } from '../indexing/index-runs.ts';
+import type { IndexUses } from '../indexing/index-uses.ts';
 import { MemoryPostings } from '../indexing/memory-postings.ts';
 import { MissingItems } from '../indexing/missing-items.ts';
 import {
@@ -42,12 +43,14 @@ interface IndexParts {
   readonly dirty: ReadonlyMap<ItemNumber, UnstoredItem>;
   readonly passing: Passing;
   readonly onIndexing: (() => void) | undefined;
+  readonly uses: IndexUses;
 }
 
 export class SnapshotIndex {
   readonly #parts: IndexParts;
   readonly #postings: MemoryPostings;
   #reader: IndexReader | undefined;
+  #usedPaths: Set<TermText> | undefined;
 
   constructor(parts: IndexParts) {
     this.#parts = parts;
@@ -70,6 +73,15 @@ export class SnapshotIndex {
     return stored !== undefined && decodeManifest(stored).version === pending.version ? pending : committed;
   }
 
+  /** The terms of a range that is about to be read. The snapshot counts as one use of each path. */
+  #use(scope: IndexScope): ReturnType<typeof termRange> {
+    const range = termRange(scope);
+    this.#usedPaths ??= new Set();
+    if (!this.#usedPaths.has(range.path)) this.#parts.uses.add(range.path);
+    this.#usedPaths.add(range.path);
+    return range;
+  }
+
   scan(scan: IndexScan): PostingCursor {
     if (scan.withMissing !== true || UNDEFINED.compare(scan.range.from) < 0) return this.#scanPostings(scan);
     const { pathId, reverse = false, after } = scan;
@@ -84,7 +96,7 @@ export class SnapshotIndex {
   }
 
   #scanMissing({ pathId, reverse = false }: IndexScan, after?: ItemNumber): PostingCursor {
-    const defined = termRange({ pathId, range: definedRange() });
+    const defined = this.#use({ pathId, range: definedRange() });
     const compare = (a: ItemNumber, b: ItemNumber) => (reverse ? b - a : a - b);
     const isAhead = (number: ItemNumber) => after === undefined || compare(number, after) > 0;
     const added = async () => (await this.#postings.missing(defined)).filter(isAhead).sort(compare);
@@ -98,7 +110,7 @@ export class SnapshotIndex {
 
   #scanPostings(scan: IndexScan): PostingCursor {
     const reverse = scan.reverse === true;
-    const range = termRange(scan);
+    const range = this.#use(scan);
     const after = positionAfter(scan);
     const added = () => this.#postings.scan({ after, reverse, ...range });
     const parts = this.reader.scan({ reverse, ...range, ...(after === undefined ? {} : { after }) });
@@ -108,7 +120,7 @@ export class SnapshotIndex {
   }
 
   scanNumbers(scan: IndexScope & { after?: Posting }): NumberCursor {
-    const range = termRange(scan);
+    const range = this.#use(scan);
     const after = positionAfter(scan);
     const parts = this.reader.scan(after === undefined ? range : { ...range, after });
     const stored = new StoredNumbers(parts, this.#parts.passing);
@@ -119,13 +131,13 @@ export class SnapshotIndex {
   }
 
   scanValues(scan: IndexScope): ValueCursor {
-    const range = termRange(scan);
+    const range = this.#use(scan);
     const added = () => this.#postings.scan(range);
     return new StoredValues((builder) => this.reader.scanBlocks(range, builder), this.#parts.passing, added);
   }
 
   async count(scope?: IndexScope): Promise<number> {
-    const range = scope === undefined ? ALL_RANGE : termRange(scope);
+    const range = scope === undefined ? ALL_RANGE : this.#use(scope);
     const stored = await countOf(this.reader, range, this.#parts.passing);
     if (scope === undefined) return stored + this.#parts.dirty.size;
     return stored + (await this.#postings.scan(termRange(scope))).length;

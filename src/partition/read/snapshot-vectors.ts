@@ -1,19 +1,22 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { VectorRule } from '../../index/index.ts';
 import type { Nearest, NearestRequest } from '../../scan/index.ts';
+import type { IndexUses } from '../indexing/index-uses.ts';
 import type { VectorViews } from '../indexing/vector-views.ts';
 import { type SnapshotParts, snapshotCodes } from './snapshot-codes.ts';
 
 /** The vector searches of a query's snapshot. A search or a load may read it after the query has ended. */
 export class SnapshotVectors {
   readonly #parts: Omit<SnapshotParts, 'keepFor'>;
+  readonly #uses: IndexUses;
   #views: VectorViews | undefined;
   #search: { readonly ticket: string | undefined; readonly answer: Promise<Nearest | undefined> } | undefined;
   /** A vector index that is being loaded from this snapshot. */
   #loading: Promise<unknown> | undefined;
 
-  constructor(views: VectorViews | undefined, parts: Omit<SnapshotParts, 'keepFor'>) {
+  constructor(views: VectorViews | undefined, uses: IndexUses, parts: Omit<SnapshotParts, 'keepFor'>) {
     this.#views = views;
+    this.#uses = uses;
     this.#parts = parts;
   }
 
@@ -31,6 +34,7 @@ export class SnapshotVectors {
         this.#loading = Promise.allSettled([this.#loading, work]);
       },
     });
+    if (this.#search === undefined) this.#uses.add(rule.id.toString('latin1'));
     const { ticket } = request;
     if (ticket === undefined || this.#search?.ticket !== ticket)
       this.#search = { ticket, answer: this.#views.nearest(codes, rule, request) };

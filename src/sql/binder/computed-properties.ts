@@ -46,6 +46,8 @@ export interface ComputedProperty {
 export interface ComputedProperties {
   /** The derived names of those that have an index. */
   readonly indexed: readonly string[];
+  /** The same names, by the name of their property. */
+  readonly derivedNames: ReadonlyMap<string, string>;
   /** Like `compileQuery`, with the properties inlined. @throws DatabaseError `BadRequest` */
   compile(text: string, parameters?: QuerySpec['parameters']): CompiledQuery;
   /** As `prepareQuery`. */
@@ -97,8 +99,11 @@ export function compileComputedProperties(
     cache.set(key, compiled, Math.min(CACHE_WEIGHT_MAX, key.length + rewriter.insertedLength + 200));
     return compiled;
   };
+  const derivedNames = new Map<string, string>();
+  for (const [name, { derivedName }] of definitions) if (derivedName) derivedNames.set(name, derivedName);
   return {
-    indexed: [...new Set([...definitions.values()].flatMap(({ derivedName }) => derivedName ?? []))],
+    indexed: [...new Set(derivedNames.values())],
+    derivedNames,
     compile(text, parameters = []) {
       const names = nameParametersOf(text, parameters);
       const key = cacheKeyOf(text, names);

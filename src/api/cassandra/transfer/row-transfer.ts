@@ -88,6 +88,11 @@ export class RowTransfer implements ItemTransfer {
       schema: `${definitions.join(', ')}, PRIMARY KEY (${key.join(', ')})`,
       statements,
       parts: schemaParts(table, rows),
+      indexes: stored.indexes.map(({ name, column }) => ({
+        name,
+        column,
+        path: `/${table.column(column).property}/*`,
+      })),
       properties: [
         ...stored.droppedProperties.map((property) => [property, null]),
         ...columns.map(({ property, name }) => [property, name]),

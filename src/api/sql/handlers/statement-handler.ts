@@ -5,6 +5,7 @@ import type { HttpResponse } from '../../../runtime/index.ts';
 import { type Statement, StatementError, StatementWriteError, type Transfer } from '../../protocol/index.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
+import { objectBody } from '../http/request-headers.ts';
 import { commonHeaders } from '../http/response.ts';
 import { writeCopiedItems } from './copied-items.ts';
 
@@ -16,6 +17,7 @@ export async function handleStatement(exchange: Exchange): Promise<HttpResponse>
   const run = exchange.service.runStatement;
   if (run === undefined) throw new DatabaseError('NotFound', 'This endpoint runs no statements.');
   if (request.method !== 'POST') throw methodNotAllowed(request);
+  if (route.id === 'indexes') return listIndexes(exchange);
   try {
     const statement = readStatement(route.id, request.body, isReadOnly);
     const running =
@@ -36,6 +38,17 @@ export async function handleStatement(exchange: Exchange): Promise<HttpResponse>
     const body = JSON.stringify({ code: 'BadRequest', message, position, writes });
     return { status: 400, headers: commonHeaders(exchange, 0), body };
   }
+}
+
+async function listIndexes(exchange: Exchange): Promise<HttpResponse> {
+  const { resources } = exchange.service.engine;
+  const { database, container } = objectBody(exchange.request);
+  if (typeof database !== 'string' || typeof container !== 'string')
+    throw new DatabaseError('BadRequest', "The body's 'database' and 'container' must be strings.");
+  if (resources.containerOf({ database, container }).definition.model?.api === 'mongo')
+    throw new DatabaseError('BadRequest', 'For a MongoDB collection, use collStats and $indexStats.');
+  const rows = await resources.indexFigures({ database, container });
+  return { status: 200, headers: commonHeaders(exchange, 0), body: JSON.stringify({ rows, charge: 0 }) };
 }
 
 function readStatement(api: string, bytes: Buffer, isKeyReadOnly: boolean): Statement {
