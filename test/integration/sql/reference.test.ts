@@ -39,6 +39,9 @@ function renderFunctions(): string {
   return [
     '# SQL functions',
     '',
+    'Look up a built-in function of the NoSQL API here, such as those of ' +
+      '`SELECT UPPER(c.name) FROM c WHERE ARRAY_LENGTH(c.tags) > 1`.',
+    '',
     'Names are case-insensitive. Arguments in brackets are optional, and `...` stands for any number more.',
     'An undefined argument, or one of the wrong type, makes the result undefined unless the table says otherwise;',
     'type checks return `false`. A wrong number of arguments is error SC2050, and an unknown function SC2005.',
