@@ -20,24 +20,32 @@ export interface MemoryBudget {
 interface Cap {
   /** Without a budget. Only the caps of a server can exceed it, under an explicit one. */
   readonly mib: number;
-  /** Of the budget beyond `PROCESS_BASE_BYTES`. */
+  /** Of the budget beyond `PROCESS_BASE_BYTES`, and for what is kept also beyond `TRANSIENT_BYTES`. */
   readonly share: number;
   readonly of: 'server' | 'process' | 'region';
   /** A lower cap only slows requests down, so it shrinks under memory pressure. */
   readonly isElastic?: true;
 }
 
-const CAPS = {
+/** Caches and buffers, which fill up and stay full. */
+const KEPT = {
   itemCache: { mib: 512, share: 0.15, of: 'server' },
   vectors: { mib: 1024, share: 0.2, of: 'server' },
   dirtyItems: { mib: 96, share: 0.08, of: 'process' },
   storeCache: { mib: 256, share: 0.06, of: 'process' },
+  spareBuffers: { mib: 32, share: 0.04, of: 'process' },
   objectCache: { mib: 96, share: 0.05, of: 'process' },
   standbyCache: { mib: 64, share: 0.02, of: 'process' },
   remoteLogTails: { mib: 128, share: 0.03, of: 'process' },
   logTail: { mib: 16, share: 0.03, of: 'region' },
+  logOffsets: { mib: 8, share: 0.01, of: 'region' },
+  sendWindow: { mib: Infinity, share: 0.02, of: 'region' },
   sharedChunks: { mib: 16, share: 0.02, of: 'region' },
   hopCache: { mib: 64, share: 0.04, of: 'region' },
+} satisfies Record<string, Cap>;
+
+const CAPS = {
+  ...KEPT,
   carryOvers: { mib: 32, share: 0.03, of: 'region' },
   earlierVersions: { mib: 128, share: 0.2, of: 'region' },
   queries: { mib: 512, share: 0.2, of: 'process' },
@@ -51,6 +59,8 @@ const CAPS = {
 } satisfies Record<string, Cap>;
 
 const USABLE_BYTES_MIN = 32 * MIB;
+/** What full load takes outside all caps: buffers in transit, garbage, and the allocator's free memory. */
+const TRANSIENT_BYTES = 192 * MIB;
 const PRESSURE_DIVISOR = 4;
 
 type MemoryUse = keyof typeof CAPS;
@@ -66,7 +76,8 @@ export function memoryCap(use: MemoryUse, { budget, isUnderPressure } = processM
   const { mib, share, of, isElastic }: Cap = CAPS[use];
   if (budget === undefined) return mib * MIB;
   const usable = Math.max(USABLE_BYTES_MIN, budget.bytes / budget.processes - PROCESS_BASE_BYTES);
+  const room = use in KEPT ? Math.max(usable / 2, usable - TRANSIENT_BYTES) : usable;
   const scale = of === 'server' ? budget.processes : of === 'region' ? 1 / budget.regions : 1;
-  const bytes = Math.floor((usable * share * scale) / (isElastic && isUnderPressure ? PRESSURE_DIVISOR : 1));
+  const bytes = Math.floor((room * share * scale) / (isElastic && isUnderPressure ? PRESSURE_DIVISOR : 1));
   return of === 'server' && budget.isExplicit ? bytes : Math.min(mib * MIB, bytes);
 }

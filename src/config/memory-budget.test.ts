@@ -30,3 +30,11 @@ test('pressure shrinks only the caps that refuse nothing', () => {
   expect(mib('stage', true)).toBeLessThan(mib('stage') / 2);
   expect(mib('transactions', true)).toBe(mib('transactions'));
 });
+
+test('under a small budget, the caches leave room for buffers in transit and garbage', () => {
+  const { mib } = choose({ memoryBytes: 512 * MIB });
+  const ofProcess = ['itemCache', 'dirtyItems', 'storeCache', 'spareBuffers'].map((use) => mib(use));
+  const ofRegions = ['logTail', 'logOffsets', 'sendWindow', 'sharedChunks'].map((use) => 3 * mib(use));
+  expect([...ofProcess, ...ofRegions].reduce((sum, cap) => sum + cap)).toBeLessThan(512 / 6);
+  expect(mib('transactions')).toBeGreaterThan(48);
+});

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import type { DiskFile } from '../runtime/index.ts';
-import type { SegmentMark } from './frame.ts';
+import { MARK_BYTES, type SegmentMark } from './frame.ts';
 import { LogDamagedError, LogVersionError } from './log.ts';
 import type { SegmentExtent } from './segment-footer.ts';
 
@@ -89,7 +89,8 @@ function headerCrc(bytes: Buffer): number {
 /** Eight random bytes from a UUID: its first 4 and last 4, which have no fixed bits. */
 export function markOf(uuid: string): Buffer {
   const digits = uuid.replaceAll('-', '');
-  return Buffer.from(digits.slice(0, 8) + digits.slice(24), 'hex');
+  // Not from the pool, of which each segment would keep a slab alive.
+  return Buffer.alloc(MARK_BYTES, digits.slice(0, 8) + digits.slice(24), 'hex');
 }
 
 /** Ends the name of a file that is not a segment yet, or no longer. */

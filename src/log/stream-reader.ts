@@ -9,7 +9,7 @@
  * the *tail cache* in memory. `harvest` collects the result.
  */
 import { crc32 } from 'node:zlib';
-import { WeightedCache } from '../base/index.ts';
+import { memoryCap, WeightedCache } from '../base/index.ts';
 import { CooperativeScheduler, type Runtime } from '../runtime/index.ts';
 import {
   FRAME_HEADER_BYTES,
@@ -36,7 +36,6 @@ const READ_BYTES_MAX = 1 << 20;
 const GAP_BYTES_MAX = 32 << 10;
 /** The most chunks that one `read` asks the disk for at once. */
 const CHUNKS_AHEAD_MAX = 64;
-const POINTS_CACHE_BYTES = 8 << 20;
 /** A read asks the scheduler whether to yield each time it has verified this many bytes from the disk. */
 const PIECE_BYTES = 64 << 10;
 
@@ -82,7 +81,7 @@ export class StreamReader {
   readonly #cache: TailCache;
   readonly #segments: Pick<StreamWriter, 'sealed' | 'active'>;
   readonly #scheduler: CooperativeScheduler;
-  readonly #points = new WeightedCache<SealedSegment, Buffer>(POINTS_CACHE_BYTES);
+  readonly #points = new WeightedCache<SealedSegment, Buffer>(memoryCap('logOffsets'));
   #replacing: Promise<unknown> | undefined;
   #replacements = 0;
 
@@ -177,7 +176,8 @@ export class StreamReader {
     if (cached !== undefined) return cached;
     const stored = await this.#files.read(segment.number, segment.pointsStart, segment.pointsBytes);
     const points = crc32(stored) === segment.pointsCrc ? stored : await this.#findPoints(segment);
-    this.#points.set(segment, points, points.length);
+    // A small buffer keeps its whole slab of Node.js's pool alive.
+    this.#points.set(segment, points, points.buffer.byteLength);
     return points;
   }
 

@@ -1,3 +1,4 @@
+import { memoryCap } from '../../base/index.ts';
 import { ProtocolError } from './frame-sequence.ts';
 
 const LIMIT_BYTES_INITIAL = 16 * 1024;
@@ -77,7 +78,8 @@ export class SendWindow {
   #adapt(delayMs: number, bytes: number, isTogether: boolean): void {
     this.#delayMsMin = Math.min(this.#delayMsMin, delayMs);
     if (delayMs <= 2 * this.#delayMsMin + (isTogether ? 750 : 100)) {
-      this.#limit = Math.max(this.#limit, Math.min(WINDOW_BYTES_MAX, this.#limit + bytes));
+      const grown = Math.min(WINDOW_BYTES_MAX, memoryCap('sendWindow'), this.#limit + bytes);
+      this.#limit = Math.max(this.#limit, grown);
     } else if (delayMs > 2 * this.#delayMsMin + 1_000 && this.#released > this.#halvedAt) {
       if (this.#limit === WINDOW_BYTES_MIN) this.#delayMsMin = delayMs;
       this.#limit = Math.max(WINDOW_BYTES_MIN, this.#limit >> 1);

@@ -40,8 +40,12 @@ export function guardMemory(budget: MemoryBudget | undefined): void {
     if (factor !== youngFactor) setFlagsFromString(`--semi-space-growth-factor=${factor}`);
     youngFactor = factor;
     const used = usedBytes();
-    processMemory.isUnderPressure = used > limit * PRESSURE_SHARE;
-    if (!processMemory.isUnderPressure) return;
+    const isUnderPressure = used > limit * PRESSURE_SHARE;
+    // Otherwise V8 leaves the pages of its old generation almost half empty.
+    if (isUnderPressure !== processMemory.isUnderPressure)
+      setFlagsFromString(isUnderPressure ? '--optimize-for-size' : '--no-optimize-for-size');
+    processMemory.isUnderPressure = isUnderPressure;
+    if (!isUnderPressure) return;
     const held = heldBytes();
     leastHeld = Math.min(leastHeld, held);
     if (held - leastHeld < Math.max(limit * GARBAGE_SHARE, limit * FULL_SHARE - used)) return;
