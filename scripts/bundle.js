@@ -10,7 +10,6 @@ import { chmod, copyFile, readdir, readFile, rm, writeFile } from 'node:fs/promi
 import { relative } from 'node:path';
 import { build } from 'rolldown';
 import { licencesOf } from './bundled-licences.js';
-import { fastSpreads } from './fast-spreads.js';
 
 const INSTALLED = Object.keys(JSON.parse(await readFile('package.json', 'utf8')).dependencies);
 /** A process loads these files only if it uses their exports, and not because an index.ts names them. */
@@ -39,7 +38,7 @@ const { output } = await build({
   platform: 'node',
   external: (id, importer) => isInstalled(id) && !isInPackage(importer),
   treeshake: { moduleSideEffects: (id) => !ONLY_IF_USED.test(id) },
-  plugins: [{ name: 'escape-chunks', generateBundle: escapeChunks }, fastSpreads],
+  plugins: [{ name: 'escape-chunks', generateBundle: escapeChunks }],
   output: {
     dir: 'dist/cli',
     chunkFileNames: '[name].js',

@@ -198,11 +198,11 @@ export class Feeds {
       const times = { startMs: pace.startMs(), compiledMs, endMs: runtime.monotonicMs() };
       const rest = { startedMs: environment.startedMs, segments: segmentsOf(left), runName: run.name };
       answer = {
+        rows: page.rows,
         ...(heads[0] as ResultHead),
         // The token covers every range that was read, so that later reads show nothing older in any of them.
         sessionToken: page.tokens.join(','),
         chargedElsewhere: page.chargedElsewhere,
-        rows: page.rows,
         scan: page.scan,
         isUnselective: page.isUnselective,
         examinedCount: page.retrievedCount,

@@ -101,7 +101,7 @@ export async function renameItem(
   const [result] = results;
   assert(typeof result === 'object', 'a single operation depends on no other');
   if ('error' in result) throw ResultError.withHead(result.error, head);
-  return { ...head, ...result };
+  return Object.assign({}, head, result);
 }
 
 async function runOnce(options: BatchOptions, request: BatchRequest): Promise<BatchResult> {

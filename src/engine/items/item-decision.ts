@@ -142,7 +142,7 @@ export function decidePatch(
       status: 200,
       terms: read.terms,
       patchOperations: patch.operations.length,
-      intent: { ...whole, edits, update: program && { program }, guard },
+      intent: { edits, update: program && { program }, ...whole, guard },
     };
   };
 }

@@ -194,7 +194,7 @@ export class ItemOperations {
     const head = headOf(state, place.handle, place.record, place.partition, charge, basedOn);
     const body = isUnchanged ? undefined : asBuffer(visible.body);
     const itemLsn = item?.lsn || storedLsn(place, visible.dot);
-    return { ...head, status: isUnchanged ? 304 : 200, etag, body, itemLsn };
+    return { status: isUnchanged ? 304 : 200, etag, body, itemLsn, ...head };
   }
 
   // --- writes ------------------------------------------------------------------------------------------
@@ -310,7 +310,7 @@ export class ItemOperations {
       const { put } = outcome;
       const charge = writeCharge(handle, old, put, facts);
       const head = headOf(this.#options.directory.state, handle, record, partition, charge);
-      return { ...head, status, etag: put && etagOf(put), body: put && asBuffer(put.body) };
+      return { status, etag: put && etagOf(put), body: put && asBuffer(put.body), ...head };
     } catch (error) {
       // The partition was split, and nothing was written.
       if (isGone(error)) return this.#commit(await this.#follow(place), decide);

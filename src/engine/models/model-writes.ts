@@ -46,7 +46,7 @@ export async function modifyBy(
     item = transaction.write(target.id, change);
   });
   if (head.earlier !== undefined) return { ...head, status: 304, etag: undefined, body: undefined };
-  return { ...head, status, etag: item?.etag, body: item?.body };
+  return { status, etag: item?.etag, body: item?.body, ...head };
 }
 
 /** See `ModelOperations.transact`. */
@@ -85,7 +85,7 @@ export function transact(
       // The entry is applied by now, and no other has followed it yet.
       const lastTime = partition.applied.time;
       await running;
-      return { ...head(transaction.charge), lastTime };
+      return { lastTime, ...head(transaction.charge) };
     } catch (error) {
       throw ResultError.withHead(error, head(refusalCharge(error)));
     }

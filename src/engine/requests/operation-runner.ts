@@ -227,7 +227,7 @@ export class OperationRunner {
       if (running.ticket !== undefined) refund(running.ticket, this.#options.runtime.monotonicMs());
     } else if ('error' in result) {
       this.#failed(running, ResultError.at(result.error, { ...head, ...refusalCharge(result.error) }));
-    } else this.#succeeded(running, { ...head, ...result });
+    } else this.#succeeded(running, Object.assign({}, head, result));
     return result;
   }
 

@@ -122,11 +122,11 @@ export class SnapshotIndex {
   scanNumbers(scan: IndexScope & { after?: Posting }): NumberCursor {
     const range = this.#use(scan);
     const after = positionAfter(scan);
-    const parts = this.reader.scan(after === undefined ? range : { ...range, after });
+    const parts = this.reader.scan(after === undefined ? range : { after, ...range });
     const stored = new StoredNumbers(parts, this.#parts.passing);
     if (this.#parts.dirty.size === 0) return stored;
     // The merge orders by number, which is also the order of the postings if the scan has a single value.
-    const added = async () => (await this.#postings.scan({ ...range, after })).map(({ number }) => number);
+    const added = async () => (await this.#postings.scan({ after, ...range })).map(({ number }) => number);
     return new MergedCursor(stored, added, compareNumbers);
   }
 

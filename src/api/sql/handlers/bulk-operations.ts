@@ -154,7 +154,7 @@ async function runShared(
     for (const [at, result] of results.entries()) {
       const { place, operation } = group[at] as Planned;
       if (result !== 'deferred' && !('error' in result)) {
-        outcomes[place] = withinBudget(room, operation, { ...head, ...result });
+        outcomes[place] = withinBudget(room, operation, Object.assign({}, head, result));
         continue;
       }
       if (result !== 'deferred') outcomes[place] = { error: result.error, head };

@@ -84,7 +84,7 @@ export function handleItemQuery(exchange: Exchange): Reply {
 function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
   const { request, route } = exchange;
   checkQueryStrictly(exchange, spec);
-  const query: Mutable<QueryRequest> = { ...feedScope(request, route), spec, maySuspend: true };
+  const query: Mutable<QueryRequest> = { spec, maySuspend: true, ...feedScope(request, route) };
   exchange.query = spec;
   const { retriesGoneRange, ignoresPlanRanges } = clientOf(request);
   if (retriesGoneRange) query.followsSplits = true;
