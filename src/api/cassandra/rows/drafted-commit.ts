@@ -23,6 +23,8 @@ type RowPut = Parameters<RowStore['write']>[1];
 /** Edits of some partitions. They may depend only on the rows that they read. */
 export interface Edits<T> {
   readonly partitions: readonly (readonly { readonly key: ItemKey; readonly valueBytes?: number }[])[];
+  /** A failed condition leaves some rows unread, so their sizes must not be looked up: a read is charged. */
+  readonly mayLeaveRowsUnread?: boolean;
   /** `stores` has one member for each partition. */
   steps(stores: readonly RowStore[]): Steps<T>;
 }
@@ -126,7 +128,9 @@ export async function commitEdits<T, R>(
   const edit = (stores: readonly RowStore[]): T => {
     const draft = drafts.find(({ parts }) => parts.every((part, at) => part.holdsIn(stores[at] as RowStore)));
     if (draft !== undefined) return written(draft, stores);
-    const isShort = bytes < DRAFTED_BYTES_MIN && bytes + storedBytesOf(edits, stores) < DRAFTED_BYTES_MIN;
+    const isShort =
+      bytes < DRAFTED_BYTES_MIN &&
+      (edits.mayLeaveRowsUnread || bytes + storedBytesOf(edits, stores) < DRAFTED_BYTES_MIN);
     if (isShort || isLastAttempt) return finish(edits.steps(stores));
     found = bodiesOf(edits, stores);
     throw REPEAT;

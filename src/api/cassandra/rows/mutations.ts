@@ -82,7 +82,8 @@ export async function commitMutations(
     let failure: Failure | undefined;
     const steps = ([store]: readonly RowStore[]) =>
       writeGroup(request, store as RowStore, group, { now, conditions });
-    await commitEdits(request.budget, { partitions: [group], steps }, (edit) => {
+    const mayLeaveRowsUnread = isConditional && group.length > 1;
+    await commitEdits(request.budget, { partitions: [group], mayLeaveRowsUnread, steps }, (edit) => {
       const body = (store: RowStore) => {
         failure = edit([store]);
       };

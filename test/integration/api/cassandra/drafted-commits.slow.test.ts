@@ -50,3 +50,13 @@ test('concurrent writes of a large row lose nothing, and only one meets its cond
   const [[n, list]] = await run(`SELECT n, l FROM ks.t ${where}`);
   expect([n, list.sort()]).toEqual([applied.indexOf(true) + 1, [1, 2, 3, 4]]);
 });
+
+test('a batch whose condition fails is not charged for its other rows', async () => {
+  const [guarded, other] = ['c = 0 IF n = 7', 'c = 1'].map(
+    (end) => `UPDATE ks.t SET n = 1 WHERE p = -3 AND ${end}`,
+  );
+  await run(`UPDATE ks.t SET v = '${'x'.repeat(100_000)}' WHERE p = -3 AND c = 1`);
+  const chargeOf = async (text) =>
+    (await regions.until(endpoint('A').runStatement({ database: 'ks', container: '', text }))).charge;
+  expect(await chargeOf(`BEGIN BATCH ${guarded}; ${other} APPLY BATCH`)).toBe(await chargeOf(guarded));
+});
