@@ -42,8 +42,8 @@ export class SqlClient {
     return body.Documents ?? [body];
   }
 
-  /** Checks that the response is complete, and successful or one of `expected`. Returns its status. */
-  async send(request, expected = []) {
+  /** Returns the status, which must be successful or one of `expected`. */
+  async send(request, expected = [], mayBePartial = false) {
     const line = this.#idle.pop() ?? this.#connect();
     const status = await new Promise((resolve, reject) => {
       Object.assign(line, { resolve, reject });
@@ -52,7 +52,7 @@ export class SqlClient {
     this.#idle.push(line);
     if (status >= 300 && !expected.includes(status))
       throw new Error(`${request.method} ${request.target}: ${status}`);
-    if (/^x-ms-continuation:/im.test(line.connection.head))
+    if (!mayBePartial && /^x-ms-continuation:/im.test(line.connection.head))
       throw new Error(`${request.body}: a partial page`);
     return status;
   }

@@ -33,7 +33,9 @@ function loadsOf(sql, collection, count) {
     ...Array(4).fill(() => upsert(randomInt(count), 1_000)),
     ...Array(8).fill(() => upsert(count + randomInt(100), 1_000_000)),
     () => sql.send(sql.readRequest(randomInt(count)), [404, ...OVERLOAD]),
-    () => sql.send(sql.queryRequest('SELECT TOP 2 * FROM c WHERE c.n >= @p', randomInt(count)), OVERLOAD),
+    // A busy server ends a page early.
+    () =>
+      sql.send(sql.queryRequest('SELECT TOP 2 * FROM c WHERE c.n >= @p', randomInt(count)), OVERLOAD, true),
     () => collection.updateMany(some(50), { $inc: { n: 1 } }),
     () => collection.find(some(1_000)).toArray(),
     () => collection.aggregate([{ $match: some(5_000) }, { $sort: { text: 1 } }, { $skip: 4_990 }]).toArray(),
