@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { TableClient } from '@azure/data-tables';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { CREATE_KEYSPACE, cassandraClients } from '../harness/cassandra.ts';
 import * as graphs from '../harness/gremlin.mjs';
 import { mongoClients } from '../harness/mongo.ts';
@@ -13,6 +13,23 @@ import { launch, makeDataFolder, runCommand, ServerProcess } from '../harness/se
 const openMongo = mongoClients();
 const openCassandra = cassandraClients();
 const eventually = (check) => vi.waitFor(check, { timeout: 20_000, interval: 100 });
+
+test('the list of drops warns of a container that no backup has copied', async () => {
+  const server = await ServerProcess.start({ flags: ['--regions=A'] });
+  onTestFinished(() => server.dispose());
+  const folder = await makeDataFolder();
+  const { database } = await connect(SDKS[0].sdk, server).databases.create({ id: 'shop' });
+  const ids = ['missed', 'copied'];
+  for (const id of ids) await database.containers.create({ id, partitionKey: '/id' });
+  for (const id of ids) {
+    await database.container(id).delete();
+    await runCommand(['backup', '--to', folder, '--management', server.management]);
+  }
+  const { stdout, stderr } = await runCommand(['restore', '--list', '--from', folder]);
+  expect(stdout).toContain('shop/copied');
+  expect(stderr).toContain('shop/missed cannot be restored');
+  expect(stderr).not.toContain('shop/copied');
+});
 
 describe.concurrent('in two regions with two workers each', () => {
   let server: ServerProcess;

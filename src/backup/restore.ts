@@ -187,7 +187,7 @@ async function findDamage(
 }
 
 /** When a pass last copied the container; 0 for never. */
-function copiedUntilMs({ logs }: Chain, { partitions }: ContainerRecord): number {
+export function copiedUntilMs({ logs }: Chain, { partitions }: ContainerRecord): number {
   return Math.max(
     ...partitions
       .flatMap(lineagesOf)

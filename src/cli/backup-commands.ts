@@ -230,6 +230,10 @@ function printDrops(reporter: Reporter, drops: Awaited<ReturnType<typeof listBac
   const lines = rows.map((row) =>
     printable(`${row.database}/${row.container}  ${row.cause}  --at ${row.restoreAt}`),
   );
+  for (const { database, container, atMs } of drops.filter(({ isCopied }) => !isCopied)) {
+    const name = printable(`${database}/${container}`);
+    reporter.warn(`${name} cannot be restored to ${iso(atMs - 1)}: it was deleted before a backup copied it`);
+  }
   reporter.result({ event: 'drops', drops: rows }, lines.join('\n') || 'the backup has no drop');
 }
 

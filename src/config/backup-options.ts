@@ -43,7 +43,7 @@ export const RESTORE_OPTIONS = {
     type: 'switch',
     default: false,
     variable: false,
-    help: 'List the drops that the backup can undo, each with its --at.',
+    help: 'List the drops that the backup has recorded, each with its --at.',
   },
   disableTtl: {
     type: 'switch',

@@ -12,20 +12,25 @@ import { TEMPORARY_COLLECTION } from '../../api/protocol/index.ts';
 import type { BlobStore } from '../../log/index.ts';
 import { changeTime, readHistory } from '../account-at.ts';
 import { BackupError, type Chain, readCatalog } from '../backup-catalog.ts';
-import { type OnProgress, planRestore, type RestorePlan } from '../restore.ts';
+import { copiedUntilMs, type OnProgress, planRestore, type RestorePlan } from '../restore.ts';
 
-export type BackedUpDrop = ContainerDrop & { readonly atMs: number };
+export type BackedUpDrop = ContainerDrop & {
+  readonly atMs: number;
+  /** False if the container was dropped before a pass copied it, so that no restore can bring it back. */
+  readonly isCopied: boolean;
+};
 
 type Name = Pick<RestoreOrder, 'database' | 'container'>;
 
 export const nameOf = ({ database, container }: Name): string =>
   container === undefined ? database : `${database}/${container}`;
 
-/** The drops that the backup can undo, oldest first. */
+/** The drops that the backup has recorded, oldest first. */
 export async function listDrops(blobs: BlobStore): Promise<BackedUpDrop[]> {
   const drops = new Map<string, BackedUpDrop>();
   for (const chain of (await readCatalog(blobs)).chains)
-    for (const drop of (await readChain(blobs, chain)).drops) drops.set(drop.rid, drop);
+    for (const drop of (await readChain(blobs, chain)).drops)
+      if (!drops.get(drop.rid)?.isCopied) drops.set(drop.rid, drop);
   return [...drops.values()];
 }
 
@@ -38,7 +43,10 @@ async function readChain(
   let end = start;
   for (const change of changes) {
     const atMs = changeTime(change);
-    if (atMs > chain.fromMs) drops.push(...dropsBy(end, change).map((drop) => ({ ...drop, atMs })));
+    for (const drop of atMs > chain.fromMs ? dropsBy(end, change) : []) {
+      const record = end.containers[drop.rid];
+      drops.push({ ...drop, atMs, isCopied: record !== undefined && copiedUntilMs(chain, record) > 0 });
+    }
     end = stateAfter(end, [change]);
   }
   return { end, drops };
