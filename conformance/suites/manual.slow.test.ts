@@ -1,7 +1,7 @@
 /** Runs the manual's programs and commands as they stand, with the default ports replaced by free ones. */
 import { exec } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { symlink, writeFile } from 'node:fs/promises';
+import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -96,6 +96,18 @@ test('the examples that open the pages of the APIs, and the page on scripts, run
       .map(({ code }) => code)
       .join(''),
   );
+});
+
+test('the suite on the page about testing passes', async () => {
+  const cwd = await makeDataFolder();
+  await mkdir(join(cwd, 'node_modules'));
+  await symlink(pathOf('../node_modules/@azure'), join(cwd, 'node_modules/@azure'));
+  await symlink(pathOf('../..'), join(cwd, 'node_modules/orrery'));
+  const [seed, suite] = blocksOf('docs/start/testing.md');
+  await writeFile(join(cwd, 'seed.json'), seed.code);
+  await writeFile(join(cwd, 'shop.test.mjs'), suite.code);
+  const { stdout } = await promisify(exec)('node --test shop.test.mjs', { cwd, timeout: 60_000 });
+  expect(stdout).toContain('pass 2');
 });
 
 test('the programs for a default start do what their pages say', async () => {

@@ -1,4 +1,4 @@
-/** Histories of registers as JSON Lines, for outside checkers. CONTRIBUTING.md has the format. */
+/** Histories of registers as JSON Lines, for outside checkers. conformance/README.md has the format. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { CompareAndSet } from './linearizability.ts';

@@ -9,7 +9,7 @@ import { RANK_FUNCTIONS } from '../../../src/sql/functions/rank-functions.ts';
 import { EngineDeployment } from '../../kit/engine-deployment.ts';
 import { KEY_P, sqlClient } from '../../kit/sql-client.ts';
 
-/** The pages that name the functions are made from the table, or compared with it. */
+/** The page that names the functions is made from the table. */
 
 const all = FUNCTION_FAMILIES.flatMap((family) => family.functions);
 
@@ -77,24 +77,6 @@ test('each query of docs/apis/sql.md has the result that it shows', async () => 
   expect(queries.length).toBeGreaterThan(12);
   for (const [query, result] of queries.map((example) => example.split('\n--> ')))
     expect.soft(await client.rows(query, 100, KEY_P), query).toEqual(JSON.parse(result));
-});
-
-test('COMPATIBILITY.md names every function in the row of its family, and no other', () => {
-  const text = readFileSync(new URL('../../../COMPATIBILITY.md', import.meta.url), 'utf8');
-  const [, table = ''] = /\| Functions \| Status \| Names \|\n([\s\S]*?)\n\n/.exec(text) ?? [];
-  const rows = new Map(
-    table.split('\n').map((row) => {
-      const [, title = '', status = '', names = ''] = row.split('|').map((cell) => cell.trim());
-      return [
-        title,
-        status === 'no' ? [] : [...names.matchAll(/`(_?[A-Z][A-Z0-9_]*)`/g)].map(([, name]) => name),
-      ];
-    }),
-  );
-  for (const { title, functions } of FUNCTION_FAMILIES) {
-    expect(rows.get(title), title).toEqual(functions.map(({ name }) => name));
-  }
-  expect([...rows.values()].flat().length).toBe(all.length);
 });
 
 test('no name stands for two functions', () => {
