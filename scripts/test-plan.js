@@ -119,6 +119,10 @@ export const PARTS = {
   'older-sdk': clients('the older NoSQL client', 'full', ['older-sdk', 'one-process']),
   chaos: clients('real processes under random faults', 'full', ['chaos']),
   console: vitest('the console in a browser', 'all', ['console']),
+  memory: {
+    ...script('1 GB and ten minutes of load within --memory', 'bench', '--', '--parts', 'memory'),
+    isVerbose: true,
+  },
   'cluster-faults': cluster('each fault of a cluster, three times', ...clusterFiles('faults')),
   'cluster-engines': cluster(
     'etcd, PostgreSQL, and the commands of a cluster',

@@ -1,4 +1,4 @@
-// Whether three regions stay within --memory: while they take 1 GB of items, and then under a mixed load.
+// Fails unless three regions stay within --memory: while they take 1 GB of items, and then under a mixed load.
 import { randomBytes, randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { MongoClient } from '../../conformance/harness/mongo-servers.mjs';
@@ -77,6 +77,9 @@ export async function measureMemory({ sized, minutes = 10 }) {
       ['', 'most anonymous MiB'],
       phases.map((name, at) => [name, number(peaks[at], 0)]),
     );
+    const peak = Math.max(...peaks);
+    if (peak > BUDGET_MB)
+      throw new Error(`the server took ${Math.ceil(peak)} MiB of anonymous memory, above its ${BUDGET_MB}`);
   } finally {
     clearInterval(sampling);
     await Promise.all(clients.map((client) => client.close()));
