@@ -45,7 +45,7 @@ export async function send<T>(
     const response = await fetch(path, {
       method,
       headers,
-      body: JSON.stringify(body),
+      body: body instanceof Blob ? body : JSON.stringify(body),
       cache: 'no-store',
     }).catch(() => {
       throw new ApiError('The server does not answer.');

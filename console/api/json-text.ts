@@ -1,12 +1,25 @@
 /** Works on JSON as text, because parsing would reorder integer-like names and turn 5.0 into 5. */
 
-const TOKENS = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]|[^\s"[\]{},:]+|"/g;
+import { endOfDecodedString } from '../../src/base/json-text.ts';
+
 /** An Extended JSON value such as `{"$oid":"…"}`. */
 const WRAPPER_NAME = /^"\$(oid|date|number\w+|uuid)"$/;
 
+function tokensOf(json: string): string[] {
+  const pattern = /["[\]{},:]|[^\s"[\]{},:]+/g;
+  const tokens: string[] = [];
+  for (let found = pattern.exec(json); found !== null; found = pattern.exec(json)) {
+    // Millions of escapes in a string would overflow the stack of a regular expression.
+    if (found[0] === '"')
+      pattern.lastIndex = Math.max(pattern.lastIndex, endOfDecodedString(json, found.index));
+    tokens.push(json.slice(found.index, pattern.lastIndex));
+  }
+  return tokens;
+}
+
 /** Formats valid JSON with two spaces. */
 export function indent(json: string): string {
-  const tokens = json.match(TOKENS) ?? [];
+  const tokens = tokensOf(json);
   let text = '';
   let depth = 0;
   const newLine = () => `\n${'  '.repeat(depth)}`;
@@ -33,5 +46,5 @@ export function indent(json: string): string {
 
 /** Puts valid JSON on one line. */
 export function compact(json: string): string {
-  return json.match(TOKENS)?.join('') ?? '';
+  return tokensOf(json).join('');
 }

@@ -123,8 +123,8 @@ export async function runStatement(
 /** A step of `orrery import` or `export`. Not for NoSQL. */
 export async function transfer<Row>(
   region: string,
-  { api, database, container }: Container,
-  items: 'describe' | 'read' | 'write',
+  { api, database, container }: ContainerName & { api: Api },
+  items: 'describe' | 'create' | 'read',
   fields?: object,
 ): Promise<Page<Row>> {
   return (
@@ -134,6 +134,7 @@ export async function transfer<Row>(
 
 type Description = {
   keyFields: string[];
+  settings?: string;
   columns?: CqlColumn[];
   indexes?: { name: string; column: string; path: string }[];
 };

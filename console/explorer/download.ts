@@ -2,7 +2,7 @@
 import type { Format } from '../../src/cli/files/item-rows.ts';
 import { ask } from '../ui/dialog.tsx';
 import { formatBytes, formatCount } from '../ui/format.ts';
-import { FILE_BYTES_MAX } from './upload.ts';
+import { FILE_BYTES_MAX } from './upload/upload.ts';
 import type { Download } from './write-items.ts';
 
 const FORMATS = { jsonl: 'JSON Lines', json: 'JSON', csv: 'CSV, for a spreadsheet' };

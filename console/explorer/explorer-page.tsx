@@ -1,4 +1,4 @@
-import { useLayoutEffect, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Scope } from '../api/items.ts';
 import { chooseRegions } from '../api/sql.ts';
 import { API_NAMES, type Overview, type Topology } from '../api/types.ts';
@@ -15,6 +15,7 @@ import { apiOf, detectGraph, graphs, showAsGraph, useSource } from './open-sourc
 import { PolicyIndexesTab } from './policy-indexes.tsx';
 import { ScriptsTab } from './scripts-tab.tsx';
 import { SettingsTab, Throughput } from './settings-tab.tsx';
+import { askToUpload } from './upload/upload.ts';
 
 const TABS = { items: 'Items', query: 'Query', indexes: 'Indexes', scripts: 'Scripts', settings: 'Settings' };
 const MONGO_TABS = {
@@ -58,7 +59,9 @@ export function ExplorerPage({ topology, overview }: { topology: Topology; overv
       );
     return (
       <>
-        <Heading title="Data explorer" text="Browse, edit and query the containers of all five APIs." />
+        <Heading title="Data explorer" text="Browse, edit and query the containers of all five APIs.">
+          <ArchiveUpload writer={regions.writer} />
+        </Heading>
         {overview.databases.length === 0 ? (
           <Welcome topology={topology} overview={overview} />
         ) : (
@@ -92,6 +95,21 @@ export function ExplorerPage({ topology, overview }: { topology: Topology; overv
       </div>
       <div class="stack">{content()}</div>
     </div>
+  );
+}
+
+function ArchiveUpload({ writer }: { writer: string }) {
+  const picker = useRef<HTMLInputElement>(null);
+  return (
+    <>
+      <input
+        ref={picker}
+        type="file"
+        hidden
+        onChange={(event) => askToUpload(event.currentTarget, { writer })}
+      />
+      <Button onClick={() => picker.current?.click()}>Upload a MongoDB archive</Button>
+    </>
   );
 }
 

@@ -8,7 +8,7 @@ import { ItemGrid } from './item-grid.tsx';
 import { type ItemList, isSameAddress, useItemList } from './item-list.ts';
 import { type ItemSource, isId } from './item-source.ts';
 import { RegionComparison } from './region-comparison.tsx';
-import { askToUpload } from './upload.ts';
+import { askToUpload } from './upload/upload.ts';
 
 const ELEMENTS = Object.entries({ vertices: 'Vertices', edges: 'Edges' });
 
@@ -64,10 +64,12 @@ function Toolbar({ list }: { list: ItemList }) {
     if (text === filter) void list.restart();
     else setParams({ filter: text });
   };
-  const upload = (input: HTMLInputElement) => {
-    if (input.files?.[0]) askToUpload(source.scope, input.files[0], () => void list.restart());
-    input.value = '';
-  };
+  const upload = (input: HTMLInputElement) =>
+    askToUpload(input, {
+      writer: source.scope.writer,
+      scope: source.scope,
+      onEnd: () => void list.restart(),
+    });
   const download = () =>
     askToDownload(source.scope.container, filter ? 'All items that match the filter.' : 'All items.', {
       kind: 'items',

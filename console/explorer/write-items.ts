@@ -1,9 +1,10 @@
 /** Runs the file writer of `orrery export` in the browser. It loads with the first download. */
-import { doubleText } from '../../src/cli/files/bson-documents.ts';
+
 import { cqlRecord } from '../../src/cli/files/cql-csv.ts';
 import { escapeFormula } from '../../src/cli/files/csv-values.ts';
 import type { Format } from '../../src/cli/files/item-rows.ts';
 import { cqlLines, csvText, jsonText, type Pages } from '../../src/cli/files/item-writer.ts';
+import { doubleText } from '../../src/cli/files/mongodump/bson-documents.ts';
 import { fieldsOf, isItem, jsonOf, parseItem } from '../api/json.ts';
 import { compact } from '../api/json-text.ts';
 import { describeContainer, type Page, transfer } from '../api/sql.ts';

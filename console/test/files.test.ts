@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { afterAll, afterEach, expect, test } from 'vitest';
 import { start } from '../../dist/cli/library.js';
 import { keyHeader, SqlClient } from '../../test/e2e/kit/sql-client.ts';
+import { largestDocument } from '../../test/kit/large-documents.ts';
 import { actionsOn } from './actions.ts';
 import { inspect, launchBrowser, openPage } from './browser.ts';
 
@@ -14,7 +15,7 @@ await client.makeContainer('sql', 'things');
 afterEach(() => expect(problems.splice(0)).toEqual([]));
 afterAll(() => Promise.all([client.close(), browser.close(), server.stop()]));
 
-const { click, see, confirm, act } = actionsOn(() => page);
+const { click, see, fill, confirm, act } = actionsOn(() => page);
 const placeOf = (api) => ({ database: api === 'table' ? 'TablesDB' : api, container: 'things' });
 const say = async (api, body) =>
   (await client.ask('POST', `/_statements/${api}`, { body: { ...placeOf(api), ...body } })).json;
@@ -131,3 +132,46 @@ test('a running traversal is listed, and can be cancelled', async () => {
   expect((await reply).message).toContain('cancelled');
   await see('Nothing is running');
 });
+
+test('an archive of mongodump is uploaded whole, or one collection of it, after a preview', async () => {
+  const rowsOf = async (database, container, text = '{}') =>
+    (await say('mongo', { database, container, text })).rows;
+  await visit('data', {});
+  await page.getByRole('button', { name: 'Upload a MongoDB archive' }).waitFor();
+  await inspect(page, 'upload-archive-button');
+  await pick('series.gz', await readFile('test/fixtures/files/series.archive.gz'));
+  await page.getByRole('row', { name: /weather \/ readings Time series 902 .*int_1/ }).waitFor();
+  await inspect(page, 'upload-archive');
+  await confirm();
+  expect(await rowsOf('weather', 'readings', '[{"$count":"n"}]')).toEqual([{ n: 902 }]);
+  expect(await rowsOf('weather', '', '{"listIndexes":"readings"}')).toHaveLength(2);
+  const archive = await readFile('test/fixtures/files/store.archive');
+  await visit('data', placeOf('mongo'));
+  await pick('store.archive', archive);
+  await fill({ Collections: ['store / people'] });
+  await page.getByRole('row', { name: '_id 1 string' }).waitFor();
+  await inspect(page, 'upload-archived-collection');
+  await confirm();
+  expect(await stored('mongo')).toContain('{"_id":"ada"}');
+  expect((await client.ask('GET', '/dbs/store')).status).toBe(404);
+  await pick('store.archive', archive);
+  await confirm();
+  expect(await rowsOf('store', 'names')).toHaveLength(2);
+  await pick('cut.archive', archive.subarray(0, -20));
+  await see('cut off or damaged');
+});
+
+test.each(['binary', 'escapes'])(
+  'a document of 16 MiB is uploaded, and downloaded unchanged: %s',
+  async (container) => {
+    const { bson, text } = largestDocument(container);
+    await say('mongo', { container, items: 'create' });
+    await visit('data', { database: 'mongo', container });
+    page.setDefaultTimeout(90_000);
+    await pick('large.bson', bson);
+    await confirm();
+    const [file] = await Promise.all([page.waitForEvent('download'), act('Download')]);
+    expect((await readFile(await file.path(), 'utf8')) === `${text}\n`).toBe(true);
+  },
+  180_000,
+);

@@ -19,8 +19,8 @@ interface Question<Name extends string> {
   text?: string;
   /** What the user should know before confirming. */
   notes?: readonly string[];
-  /** Shown below the notes. */
-  details?: ComponentChildren;
+  /** Shown below the fields. */
+  details?(values: Record<Name, string>): ComponentChildren;
   /** The label of the confirming button. */
   action: string;
   isDestructive?: boolean;
@@ -90,7 +90,6 @@ function Form({ question }: { question: Question<string> }) {
             Note: {note}
           </p>
         ))}
-        {question.details}
         {question
           .fields?.(values)
           .map(
@@ -104,6 +103,7 @@ function Form({ question }: { question: Question<string> }) {
                 />
               ),
           )}
+        {question.details?.(values)}
         <Problem error={error} />
         <div class="row">
           <span class="grow">{progress && <Progress text={progress} />}</span>

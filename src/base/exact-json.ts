@@ -1,12 +1,12 @@
 /** JSON whose numbers keep their digits, for code that parses an item and writes it again. */
 import { isJsonObject, type Json, type JsonObject, NumberText } from './json.ts';
+import { endOfDecodedString } from './json-text.ts';
 
 /**
  * Matches every number that a double might print differently. It also matches in some strings, but no ISO
  * time.
  */
 const DOUBTFUL_NUMBER = /(?:^|[:,[])\s*-?(?:[\d.]{16}|\d+\.\d*0(?![^\s,\]}])|[\d.]+[eE]|0\.0{6})/;
-const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g;
 const LONG_INTEGER = /^-?\d{16,20}$/;
 
 /** The number that a JSON literal spells: a `NumberText` unless a double holds it and prints it the same. */
@@ -42,12 +42,17 @@ export function convertNumbers(parsed: Json, text: string, convert: (literal: st
 
 /** Puts quotes around each number for which `convert` does not return a double. */
 function withQuotedNumbers(text: string, convert: (literal: string) => Json): string {
-  let isInString = false;
-  return text.replace(TOKEN, (token) => {
-    if (token !== '"') return isInString || typeof convert(token) === 'number' ? token : `"${token}"`;
-    isInString = !isInString;
-    return token;
-  });
+  const tokens = /"|-?\d[\d.eE+-]*/g;
+  let [quoted, from] = ['', 0];
+  for (let found = tokens.exec(text); found !== null; found = tokens.exec(text)) {
+    const [token] = found;
+    if (token === '"') tokens.lastIndex = endOfDecodedString(text, found.index);
+    else if (typeof convert(token) !== 'number') {
+      quoted += `${text.slice(from, found.index)}"${token}"`;
+      from = tokens.lastIndex;
+    }
+  }
+  return quoted + text.slice(from);
 }
 
 /** The nearest double; undefined unless the value is a number. */

@@ -10,13 +10,15 @@
  *   requests. `sorting.ts` and `text-pieces.ts` build on that.
  * - Memory: `byte-slabs.ts`, `slots.ts` and `spread-map.ts` avoid pauses of V8's garbage collector and maps.
  * - Bytes: `byte-codec.ts` encodes the fields of stored and transmitted records. Hashes, a Bloom filter and a
- *   weighted cache are here too.
+ *   weighted cache are here too, and in `bson` the compression of MongoDB's time series.
  *
  * Read `assert.ts` first, then `byte-codec.ts` and `steps.ts`, which most other modules use.
  */
 
 export { AssertionError, assert, unreachable } from './assert.ts';
 export { BloomFilter } from './bloom-filter.ts';
+export { isBucket, measurementsOf, type SeriesFields } from './bson/bucket.ts';
+export { BsonError } from './bson/elements.ts';
 export { ByteReader, ByteWriter } from './byte-codec.ts';
 export { ByteSlabs } from './byte-slabs.ts';
 export {

@@ -13,7 +13,7 @@ import {
   listenHttp,
   type Runtime,
 } from '../runtime/index.ts';
-import { BODY_BYTES_MAX } from './limits.ts';
+import { BODY_LIMITS } from './limits.ts';
 
 export interface ApiHttpOptions extends Omit<HttpListenOptions, 'tls' | 'bodyBytesMax' | 'provesSignIn'> {
   readonly tls: ListenerTls;
@@ -41,7 +41,7 @@ const PROBES: Readonly<Record<HttpApiName, RegExp | undefined>> = {
 export function listenHttpApi(api: HttpApiName, options: ApiHttpOptions): Promise<HttpListener> {
   const isTlsRequired = options.tls.isRequired === true && options.allowsPlain !== true;
   const handler = isTlsRequired ? requiringTls(api, options.handler) : options.handler;
-  return listenHttp({ ...options, handler, bodyBytesMax: BODY_BYTES_MAX, provesSignIn });
+  return listenHttp({ ...options, handler, ...BODY_LIMITS, provesSignIn });
 }
 
 /** Opens a port of the NoSQL API: HTTP, and direct mode beside it. Rejects as `listenHttpApi`. */

@@ -31,7 +31,7 @@ export { endpointsFor, urlHost } from './endpoints.ts';
 export { type FaultEffects, FaultRegistry, type ListedFault } from './fault-registry.ts';
 export { listenHttpApi, listenSql, provesSignIn } from './http-listener.ts';
 export { latencyOf } from './latency.ts';
-export { BODY_BYTES_MAX } from './limits.ts';
+export { BODY_LIMITS } from './limits.ts';
 export { LocalDeployment, type RegionListening } from './local-deployment.ts';
 export { createLogger, type LoggingOptions } from './logging.ts';
 export { openTelemetry } from './process-telemetry.ts';

@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -24,6 +25,9 @@ beforeAll(async () => {
   await cp(join(FILES, 'dump/store'), join(seed, 'seeded'), { recursive: true });
   await save('seed/sky/~$orders.xlsx', 'a lock');
   await cp(join(FILES, 'tinkerpop.graphml'), join(seed, 'sky/bodies.graphml'));
+  for (const to of ['series.gz', 'unpacked/any']) await cp(join(FILES, 'series.archive.gz'), join(seed, to));
+  const containers = [{ id: 'people', items: join(FILES, 'store.archive') }];
+  await save('seed/seed.json', JSON.stringify({ databases: [{ id: 'listed', containers }] }));
   server = new ServerProcess(['--ephemeral', '--port=0', '--regions=One', '--json', '--seed', seed]);
   ({ endpoint } = JSON.parse(await server.firstLine()));
   client = new SqlClient(endpoint);
@@ -74,6 +78,60 @@ test('an archive gives its collections, indexes and views, also compressed or in
   await load(0, 'part/people', archive);
   expect(await say('mongo', 'part/people', '{}')).toEqual(['{"_id":"ada"}']);
   expect(await exists('part/colls/orders')).toBe(false);
+});
+
+test('a seed takes an archive as its file, in its folders, or as the items of a container', async () => {
+  for (const database of ['weather', 'unpacked'])
+    expect(await say('mongo', `${database}/shared`, '{}')).toHaveLength(3);
+  expect(await say('mongo', 'listed/people', '{}')).toEqual(['{"_id":"ada"}']);
+  const other = new ServerProcess([
+    '--ephemeral',
+    '--port=0',
+    '--regions=One',
+    '--json',
+    '--seed',
+    join(FILES, 'store.archive'),
+  ]);
+  const flags = ['store/people', '--endpoint', JSON.parse(await other.firstLine()).endpoint];
+  expect((await orrery('export', flags).finally(() => other.stop())).stdout).toBe('{"_id":"ada"}\n');
+});
+
+test('a dumped time series gives its measurements, options and indexes, also a second time', async () => {
+  const exported = async (place) =>
+    (await orrery('export', [place, '--endpoint', endpoint])).stdout.split('\n').sort();
+  await load(0, 'found/readings', join(FILES, 'series-found.bson.gz'));
+  await load(0, 'series', join(FILES, 'series'));
+  const { out } = await load(
+    0,
+    'series/readings',
+    join(FILES, 'series/weather/system.buckets.readings.bson.gz'),
+  );
+  expect(out).toContain('902 of them replaced');
+  for (const database of ['series', 'weather']) {
+    expect(await exported(`${database}/readings`)).toEqual(await exported('found/readings'));
+    expect(String(await say('mongo', database, '{"listIndexes":"readings"}'))).toMatch(/int_1.*tag_1_at_1/);
+  }
+  const later = await save('later.json', '{"_id":"a","at":{"$date":5}}');
+  expect((await load(1, 'weather/shared', later)).err).toContain('duplicate key');
+});
+
+test('the input can be a pipe', async () => {
+  const piped = (input, ...place) =>
+    spawnSync(process.execPath, ['dist/cli/launch.cjs', 'import', ...place, '-', '--endpoint', endpoint], {
+      input,
+      encoding: 'utf8',
+    });
+  expect(piped(gzipSync(await readFile(join(FILES, 'store.archive'))), 'piped').status).toBe(0);
+  expect(await say('mongo', 'piped/people', '{}')).toEqual(['{"_id":"ada"}']);
+  expect(piped('id,n\na,1\n', 'sky/piped').stdout).toBe('imported 1 item\n');
+  expect(piped('id,n\na,1\n').stderr).toContain('name DATABASE/CONTAINER');
+});
+
+test('an object that wraps over 16 MB of items gives them all', async () => {
+  const items = Array.from({ length: 20 }, (_, id) => ({ id, text: 'x'.repeat(1e6) }));
+  expect((await load(0, 'sky/wrapped', await save('wrapped.json', JSON.stringify({ items })))).out).toBe(
+    'imported 20 items\n',
+  );
 });
 
 const OID = '65a1b2c3d4e5f60718293a4b';

@@ -85,3 +85,18 @@ test.each([
   expect(await running()).toEqual([]);
   expect(await cancel(seen[0].id)).toBe(404);
 });
+
+test('a CQL write is listed as not cancellable, and an attempt neither succeeds nor harms it', async () => {
+  const updates = range(50).map((n) => `UPDATE things SET v = 2 WHERE n = ${n};`);
+  let seen: { id: string } | undefined;
+  const writers = range(8).map(async () => {
+    while (seen === undefined)
+      expect(
+        (await say('cassandra', { text: `BEGIN UNLOGGED BATCH ${updates.join('')} APPLY BATCH` })).status,
+      ).toBe(200);
+  });
+  while (seen === undefined) [seen] = await running();
+  expect(seen).toMatchObject({ api: 'cassandra', cancellable: false });
+  expect(await cancel(seen.id)).toBeGreaterThanOrEqual(400);
+  await Promise.all(writers);
+});

@@ -137,7 +137,7 @@ export class DocumentTransfer implements ItemTransfer {
     const rows = texts.map((text) => this.#rowOf(text, isStored));
     const open = () => rows.filter(({ outcome }) => outcome === undefined);
     await this.#insert(open(), true);
-    if (keepsExisting || collection.timeSeries) await this.#insert(open(), false);
+    if (keepsExisting) await this.#insert(open(), false);
     else await this.#replace(collection, open());
     if (collection.record.definition.defaultTtl !== undefined)
       await Promise.all(rows.map((row) => this.#setTtl(collection, row)));
@@ -174,6 +174,9 @@ export class DocumentTransfer implements ItemTransfer {
     const updates = rows.map(({ document }) => {
       const q = new Map([['_id', equalTo(document.get('_id'))]]);
       if (collection.shardKey) q.set(collection.shardKey, equalTo(collection.shardValueOf(document)));
+      // In MongoDB, measurements can share an `_id`. Another one is refused, and replaces nothing.
+      for (const field of [collection.timeSeries?.timeField, collection.timeSeries?.metaField])
+        if (field !== undefined) q.set(field, equalTo(document.get(field)));
       return doc({ q, u: document, upsert: true });
     });
     const command = { update: this.#name, updates, ordered: false, bypassEmptyTsReplacement: true };

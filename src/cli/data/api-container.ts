@@ -2,6 +2,7 @@
 import type { Json, JsonObject } from '../../base/index.ts';
 import type { CqlColumn } from '../files/cql-csv.ts';
 import type { OtherApi } from '../files/item-ids.ts';
+import { statementBody, TOO_LARGE } from '../files/large-rows.ts';
 import { CommandError } from '../terminal.ts';
 import { describeRefusal, Refusal, type SqlClient, type SqlResponse } from './sql-client.ts';
 
@@ -20,6 +21,8 @@ export interface Description {
   readonly throughput?: Json;
   /** MongoDB and Cassandra only. A part comes after those that it needs. */
   readonly parts?: readonly SchemaPart[];
+  /** MongoDB only: its `options` and `indexes`, in Extended JSON. */
+  readonly settings?: string;
   /** Cassandra only. */
   readonly properties?: Json;
   readonly columns?: readonly CqlColumn[];
@@ -43,10 +46,10 @@ export class ApiContainer<Api extends OtherApi | 'nosql' = OtherApi> {
     this.#name = { database, container };
   }
 
-  send(items: string | undefined, fields: object = {}): Promise<SqlResponse> {
-    const body = JSON.stringify({ ...this.#name, items, ...fields });
-    const headers = { 'content-type': 'application/json' };
-    return this.#client.send({ method: 'POST', path: `_statements/${this.api}`, headers, body });
+  async send(items: string | undefined, fields: object = {}): Promise<Pick<SqlResponse, 'status' | 'text'>> {
+    const request = await statementBody({ ...this.#name, items, ...fields });
+    if (request === undefined) return { status: 413, text: TOO_LARGE };
+    return this.#client.send({ method: 'POST', path: `_statements/${this.api}`, ...request });
   }
 
   async #demand<Row>(items: string, fields?: object): Promise<{ rows: Row[]; continuation?: string }> {

@@ -81,6 +81,8 @@ export function identityOf(definition: PartitionKeyDefinition, key: PartitionKey
 export class BulkWriter<T extends Write> {
   readonly #options: WriterOptions<T>;
   readonly #limiter: Limiter;
+  /** A large row takes many times its size of the server's memory. */
+  readonly #largeRows = new Limiter(1);
   readonly #batchSize: number;
   readonly #inFlight = new Set<{ readonly identities: ReadonlySet<string>; readonly done: Promise<void> }>();
   #ranges: Promise<KeyRange[]> | undefined;
@@ -189,7 +191,10 @@ export class BulkWriter<T extends Write> {
 
   async #send(batch: readonly T[], range: KeyRange): Promise<WriteResult[]> {
     const { client, link, operationType, through } = this.#options;
-    if (through) return sendThrough(through, batch, operationType === 'Create');
+    if (through) {
+      const send = () => sendThrough(through, batch, operationType === 'Create');
+      return batch.some(({ body }) => body.length > REQUEST_BYTES_MAX) ? this.#largeRows.run(send) : send();
+    }
     if (batch.every(({ body }) => body.length <= BATCH_BYTES)) {
       const headers = { ...BULK_HEADERS, [RANGE_HEADER]: range.id };
       const body = bulkBody(batch, operationType);
@@ -228,12 +233,8 @@ async function sendThrough(
   keepExisting: boolean,
 ): Promise<WriteResult[]> {
   const request = { ...fields, keepExisting, rows: batch.map(({ body }) => body.toString()) };
-  // Only a single row can be that large. The request needs a little room for the container's name.
-  if (batch.length === 1 && Buffer.byteLength(JSON.stringify(request)) > REQUEST_BYTES_MAX - 2048)
-    return [
-      { statusCode: 413, message: "it is larger than 4 MB as JSON; write it with the API's own client" },
-    ];
   const response = await container.send('write', request);
+  if (response.status === 413 && batch.length === 1) return [resultOf(response)];
   if (response.status !== 200) throw new Refusal(response.status, describeRefusal(response));
   return JSON.parse(response.text).rows;
 }
@@ -247,7 +248,7 @@ function isOutage({ statusCode, subStatusCode }: WriteResult): boolean {
   return isTransient(statusCode) || isWrongRegion(statusCode, subStatusCode);
 }
 
-function resultOf(response: SqlResponse): WriteResult {
+function resultOf(response: Pick<SqlResponse, 'status' | 'text'>): WriteResult {
   return {
     statusCode: response.status,
     ...(response.status >= 400 && { message: describeRefusal(response) }),

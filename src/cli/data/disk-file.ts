@@ -9,6 +9,7 @@ import {
   readdirSync,
   readSync,
   statSync,
+  type WriteStream,
 } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -18,10 +19,16 @@ import { createGunzip } from 'node:zlib';
 import { CHUNK_BYTES, type FileBytes, signatureOf } from '../files/text-file.ts';
 import { CommandError, messageOf } from '../terminal.ts';
 
+const STANDARD_INPUT = ['-', '/dev/stdin'];
+
 export const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
 export function isFolder(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+}
+
+export function isPipe(path: string): boolean {
+  return STANDARD_INPUT.includes(path) || statSync(path, { throwIfNoEntry: false })?.isFIFO() === true;
 }
 
 /** The paths in a folder, without hidden files, Excel's lock files and what file managers leave. */
@@ -50,22 +57,30 @@ export function openFile(path: string, shownPath = path): FileBytes & { close():
   };
 }
 
-/** Readers make several passes, so a gzip file is first unpacked to a temporary one. That also checks it. */
+/** Readers make several passes, so a pipe or a gzip file first goes to a temporary file. That also checks it. */
 export async function withUnpacked<T>(path: string, use: (file: FileBytes) => Promise<T>): Promise<T> {
-  let file = openFile(path);
-  if (signatureOf(file).startsWith('1f8b')) {
-    file.close();
-    const folder = await mkdtemp(join(tmpdir(), 'orrery-import-'));
-    try {
-      const unpacked = join(folder, 'items');
-      await pipeline(createReadStream(path), createGunzip(), createWriteStream(unpacked));
-      file = openFile(unpacked, path);
-    } catch (error) {
-      throw new CommandError(`cannot unpack ${path}: ${messageOf(error)}`);
-    } finally {
-      // The open file stays readable, and leaves nothing behind if the process is killed.
-      await rm(folder, { recursive: true, force: true }).catch(() => undefined);
-    }
+  const input = () => (STANDARD_INPUT.includes(path) ? process.stdin : createReadStream(path));
+  const file = isPipe(path) ? await spooled(path, (to) => pipeline(input(), to)) : openFile(path);
+  if (!signatureOf(file).startsWith('1f8b')) return use(file).finally(file.close);
+  function* chunks(): Generator<Buffer> {
+    for (let at = 0; at < file.size; at += CHUNK_BYTES) yield Buffer.from(file.read(at, CHUNK_BYTES));
   }
-  return use(file).finally(file.close);
+  const unpacked = await spooled(path, (to) => pipeline(chunks(), createGunzip(), to)).finally(file.close);
+  return use(unpacked).finally(unpacked.close);
+}
+
+async function spooled(
+  path: string,
+  write: (to: WriteStream) => Promise<void>,
+): Promise<ReturnType<typeof openFile>> {
+  const folder = await mkdtemp(join(tmpdir(), 'orrery-import-'));
+  try {
+    await write(createWriteStream(join(folder, 'items')));
+    return openFile(join(folder, 'items'), path);
+  } catch (error) {
+    throw new CommandError(`cannot unpack ${path}: ${messageOf(error)}`);
+  } finally {
+    // The open file stays readable, and leaves nothing behind if the process is killed.
+    await rm(folder, { recursive: true, force: true }).catch(() => undefined);
+  }
 }

@@ -98,8 +98,8 @@ test('BSON is recognized under any name, and a damaged document spoils no other'
 });
 
 test('a field of BSON that is named like a wrapper does not become another type', async () => {
-  const { items } = await read('a.bson', '\x1a\0\0\0\x03_id\0\x10\0\0\0\x10$date\0\x01\0\0\0\0\0');
-  expect(items).toEqual([expect.stringContaining('named "$date"')]);
+  const { texts } = await read('a.bson', '\x1a\0\0\0\x03_id\0\x10\0\0\0\x10$date\0\x01\0\0\0\0\0');
+  expect(texts).toEqual(['{"_id":{"\\u0024date":1}}']);
 });
 
 test.each(['.graphml', '-v1.graphson', '-v2.graphson', '-v3.graphson', '-object.graphson'])(
@@ -188,4 +188,13 @@ test.each([
   const options = { format: 'csv', api, firstNames: [], markText: true, note: expect.fail };
   const csv = await readText(formatItems(Readable.from([[text]]), options));
   expect((await read('a.csv', csv, { api })).texts).toEqual([text]);
+});
+
+test("as in mongoimport, a long in mongoexport's CSV is a long, and a date is text", async () => {
+  const at = '2024-03-05T06:07:08.000Z';
+  const csv = `_id,n,at,code\nObjectId(${ID}),9007199254740993,${at},007\n2,1.5,,9007199254740993\n`;
+  expect((await read('a.csv', csv)).items).toEqual([
+    { _id: { $oid: ID }, n: { $numberLong: '9007199254740993' }, at, code: '007' },
+    { _id: 2, n: 1.5, code: '9007199254740993' },
+  ]);
 });

@@ -1,14 +1,15 @@
 import { IMPORT_OPTIONS } from '../../config/index.ts';
+import { isArchive } from '../files/mongodump/archive.ts';
+import { addIndexes } from '../files/mongodump/collections.ts';
 import { type BadRow, bytesInMemory, type FileBytes } from '../files/text-file.ts';
-import { printable } from '../terminal.ts';
+import { CommandError, printable } from '../terminal.ts';
 import { API_NAMES, ApiContainer } from './api-container.ts';
 import { containerCommand } from './container-command.ts';
-import { isFolder, withUnpacked } from './disk-file.ts';
+import { isFolder, isPipe, withUnpacked } from './disk-file.ts';
 import { type Import, type ImportPlan, planImport } from './import-plan.ts';
 import { showPreview } from './import-preview.ts';
 import { archivedSources, type Source, sourcesOf } from './import-sources.ts';
-import { isArchive } from './mongo-archive.ts';
-import { addIndexes } from './mongo-dump.ts';
+import { isArchiveFile } from './mongo-dump.ts';
 import { createInApi, keyForApi } from './new-container.ts';
 import { counted, noteLine, type Progress, startProgress } from './output.ts';
 import { partitionKeyOf } from './partition-keys.ts';
@@ -19,7 +20,7 @@ export const importItems = containerCommand({
   usage: 'orrery import DATABASE/CONTAINER FILE [flags]',
   options: IMPORT_OPTIONS,
   takesArgument: true,
-  namesContainers: (path) => isFolder(path) || isArchive(path),
+  namesContainers: (path) => isFolder(path) || isPipe(path) || isArchiveFile(path),
   run,
 });
 
@@ -27,13 +28,16 @@ export const importItems = containerCommand({
 type FileImport = Import & Source;
 
 async function run(invocation: Import): Promise<number> {
-  const { argument, json, terminal } = invocation;
+  const { database, container, argument, json, terminal } = invocation;
   const note = (message: string) => terminal.err(noteLine(json, message));
-  return isArchive(argument)
-    ? withUnpacked(argument, async (archive) =>
-        importAll(invocation, archivedSources(archive, invocation, note)),
-      )
-    : importAll(invocation, await sourcesOf(argument, invocation, note));
+  if (!isPipe(argument) && !isArchiveFile(argument))
+    return importAll(invocation, await sourcesOf(argument, invocation, note));
+  return withUnpacked(argument, async (bytes) => {
+    if (isArchive(bytes)) return importAll(invocation, archivedSources(bytes, invocation, note));
+    if (container === '')
+      throw new CommandError('the input is no archive of mongodump; name DATABASE/CONTAINER');
+    return importAll(invocation, [{ database, container, file: argument, bytes }]);
+  });
 }
 
 async function importAll(invocation: Import, sources: readonly Source[]): Promise<number> {

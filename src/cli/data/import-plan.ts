@@ -2,9 +2,10 @@
 import type { JsonObject } from '../../base/index.ts';
 import type { IMPORT_OPTIONS } from '../../config/index.ts';
 import { splitPath } from '../../resource/index.ts';
-import { isBson } from '../files/bson-documents.ts';
 import type { OtherApi } from '../files/item-ids.ts';
 import { type ItemFile, openItems, type ReadOptions } from '../files/item-rows.ts';
+import { isBson } from '../files/mongodump/bson-documents.ts';
+import { seriesOf } from '../files/mongodump/collections.ts';
 import { flatElement } from '../files/preview.ts';
 import { sampled } from '../files/row-sample.ts';
 import type { FileBytes } from '../files/text-file.ts';
@@ -12,6 +13,7 @@ import { CommandError } from '../terminal.ts';
 import { API_NAMES, ApiContainer, type Description, type Found, findContainer } from './api-container.ts';
 import type { Invocation } from './container-command.ts';
 import { sha256 } from './disk-file.ts';
+import type { Source } from './import-sources.ts';
 import {
   apiMismatch,
   checkKeySpelling,
@@ -41,7 +43,7 @@ const HEADERLESS_IN_KEYSPACE =
 
 /** @throws CommandError */
 export async function planImport(
-  invocation: Import,
+  invocation: Import & Pick<Source, 'dumped'>,
   bytes: FileBytes,
   reading: Reading,
 ): Promise<ImportPlan> {
@@ -77,6 +79,7 @@ export async function planImport(
     note: (message) => void (held?.push(message) ?? reading.note(message)),
     sha256,
     keyNames: keyNamesOf(found.paths ?? []),
+    series: seriesOf(invocation.dumped, description),
     cqlColumns: description?.columns,
   });
   const [sample, rows] = isNew ? sampled(file.rows) : [[], file.rows];

@@ -1,25 +1,20 @@
 /** Finds the files that an import reads, and the container of each. */
 import { basename, dirname, resolve } from 'node:path';
 import { openItems } from '../files/item-rows.ts';
+import { archivedCollections } from '../files/mongodump/archive.ts';
+import type { DumpedCollection } from '../files/mongodump/collections.ts';
 import { sampled } from '../files/row-sample.ts';
 import type { FileBytes } from '../files/text-file.ts';
 import { CommandError } from '../terminal.ts';
 import type { ContainerName } from './api-container.ts';
 import { entriesOf, isFolder, sha256, withUnpacked } from './disk-file.ts';
-import { archivedCollections } from './mongo-archive.ts';
-import {
-  type DumpedCollection,
-  dumpedCollections,
-  dumpedDatabases,
-  isDump,
-  refuseBuckets,
-} from './mongo-dump.ts';
+import { dumpedCollections, dumpedDatabases, isDump } from './mongo-dump.ts';
 
 export interface Source extends ContainerName {
   /** Undefined for a view in a dump. */
   readonly file: string | undefined;
   readonly dumped?: DumpedCollection | undefined;
-  /** Set for a collection in an archive, whose `file` is only a name. */
+  /** Set for a pipe and for a collection in an archive, whose `file` is only a name. */
   readonly bytes?: FileBytes;
 }
 
@@ -68,7 +63,7 @@ export function archivedSources(
       database: database || name,
       container: container || dumped.id,
       file: dumped.file,
-      bytes: dumped.isTimeSeries ? refuseBuckets(dumped.bytes.path) : dumped.bytes,
+      bytes: dumped.bytes,
       dumped,
     }));
   });

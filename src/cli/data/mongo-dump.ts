@@ -1,35 +1,44 @@
 /** The folders of mongodump: one for each database, with `NAME.bson` and `NAME.metadata.json` in it. */
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
-import { gunzipSync } from 'node:zlib';
-import type { JsonObject } from '../../base/index.ts';
+import { constants, gunzipSync } from 'node:zlib';
+import { isArchive } from '../files/mongodump/archive.ts';
+import {
+  type DumpedCollection,
+  dumpedCollection,
+  type Metadata,
+  SERVER_COLLECTION,
+  SERVER_DATABASES,
+} from '../files/mongodump/collections.ts';
+import { bytesInMemory, signatureOf } from '../files/text-file.ts';
 import { CommandError, messageOf } from '../terminal.ts';
-import type { ApiContainer } from './api-container.ts';
-import { entriesOf, isFolder } from './disk-file.ts';
-
-export interface DumpedCollection {
-  /** The id of its container. */
-  readonly id: string;
-  /** The path of its documents. A view has none. */
-  readonly file: string | undefined;
-  /** For `ApiDefinition`. */
-  readonly settings: string;
-  readonly indexes: readonly JsonObject[];
-}
-
-interface Metadata {
-  readonly collectionName?: string;
-  readonly options?: JsonObject;
-  readonly indexes?: readonly JsonObject[];
-}
+import { entriesOf, isFolder, openFile } from './disk-file.ts';
 
 const DOCUMENTS = /\.bson(\.gz)?$/i;
 const METADATA = /\.metadata\.json(\.gz)?$/i;
 const OF_THE_SERVER = /^(prelude\.json|oplog\.bson)(\.gz)?$/;
-const SERVER_DATABASES = ['admin', 'config', 'local'];
-const SERVER_COLLECTION = /^(system\.|(\$|%24)admin\.)/;
 
-const stemOf = (path: string) => basename(path).replace(DOCUMENTS.test(path) ? DOCUMENTS : METADATA, '');
+/** The documents of a time series are in `system.buckets.NAME.bson`. */
+const stemOf = (path: string) =>
+  basename(path)
+    .replace(DOCUMENTS.test(path) ? DOCUMENTS : METADATA, '')
+    .replace(/^system\.buckets\./, '');
+
+/** Also if it is compressed. False for a file that cannot be read, which the import then reports. */
+export function isArchiveFile(path: string): boolean {
+  let file: ReturnType<typeof openFile> | undefined;
+  try {
+    file = openFile(path);
+    if (!signatureOf(file).startsWith('1f8b')) return isArchive(file);
+    return isArchive(
+      bytesInMemory(path, gunzipSync(file.read(0, 4096), { finishFlush: constants.Z_SYNC_FLUSH })),
+    );
+  } catch {
+    return false;
+  } finally {
+    file?.close();
+  }
+}
 
 /** Whether the folder holds a dumped database. */
 export function isDump(folder: string): boolean {
@@ -65,38 +74,12 @@ export function dumpedCollections(
   return [...stems].flatMap((stem) => {
     const find = (kind: RegExp) => files.find((path) => kind.test(path) && stemOf(path) === stem);
     const file = find(DOCUMENTS);
-    if (stem.startsWith('system.buckets.')) refuseBuckets(file ?? stem);
     if (only === undefined && SERVER_COLLECTION.test(stem)) {
       note(`${file ?? stem} is skipped, because it belongs to MongoDB's server`);
       return [];
     }
     return dumpedCollection(stem, file, readMetadata(find(METADATA)));
   });
-}
-
-export function isOfServer(database: string, collection: string): boolean {
-  return SERVER_DATABASES.includes(database) || SERVER_COLLECTION.test(collection);
-}
-
-export function refuseBuckets(path: string): never {
-  throw new CommandError(
-    `${path} holds the compressed buckets of a time series; ` +
-      'leave that collection out of the dump, and move it with mongoexport',
-  );
-}
-
-export function dumpedCollection(
-  name: string,
-  file: string | undefined,
-  { collectionName = name, options = {}, indexes = [] }: Metadata,
-): DumpedCollection {
-  return {
-    // The MongoDB API escapes what a container's id cannot have.
-    id: collectionName.replace(/[/\\?#]| $/g, (one) => encodeURIComponent(one).replace('%', '$')),
-    file,
-    settings: JSON.stringify({ options }),
-    indexes: indexes.filter((index) => index.name !== '_id_'),
-  };
 }
 
 function readMetadata(path: string | undefined): Metadata {
@@ -107,19 +90,4 @@ function readMetadata(path: string | undefined): Metadata {
   } catch (error) {
     throw new CommandError(`cannot read ${path}: ${messageOf(error)}`);
   }
-}
-
-/** Returns what the server has refused, each with its reason. */
-export async function addIndexes(
-  through: ApiContainer,
-  container: string,
-  indexes: readonly JsonObject[],
-): Promise<string[]> {
-  const createIndexes = container.replace(/\$(\w\w)/g, (_, hex) => decodeURIComponent(`%${hex}`));
-  const problems: string[] = [];
-  for (const { ns: _, ...index } of indexes) {
-    const reason = await through.run(JSON.stringify({ createIndexes, indexes: [index] }));
-    if (reason !== undefined) problems.push(`the index ${index.name} was not created: ${reason}`);
-  }
-  return problems;
 }

@@ -1,17 +1,12 @@
 import { basename, dirname, join, parse, resolve } from 'node:path';
 import { isJsonObject, type Json, type JsonObject, parseExact } from '../../base/index.ts';
 import { formatOf, hasItemsExtension } from '../files/item-rows.ts';
-import { TextFile } from '../files/text-file.ts';
+import type { DumpedCollection } from '../files/mongodump/collections.ts';
+import { type FileBytes, TextFile } from '../files/text-file.ts';
 import { CommandError, messageOf } from '../terminal.ts';
 import { API_NAMES } from './api-container.ts';
 import { entriesOf, isFolder, openFile } from './disk-file.ts';
-import {
-  type DumpedCollection,
-  dumpedCollections,
-  dumpedDatabases,
-  isDump,
-  isDumpFile,
-} from './mongo-dump.ts';
+import { dumpedCollections, dumpedDatabases, isArchiveFile, isDump, isDumpFile } from './mongo-dump.ts';
 
 export interface SeedDatabase {
   readonly id: string;
@@ -32,8 +27,16 @@ export interface SeedContainer {
   readonly home?: string;
   /** The items, or the path of their file. */
   readonly items?: readonly Json[] | string;
-  /** Of a collection in a folder of mongodump. */
-  readonly dumped?: DumpedCollection;
+  /** Of a collection that mongodump has written. */
+  readonly dumped?: DumpedCollection | undefined;
+  /** Of a collection in an open archive, whose `items` is only a name. */
+  readonly bytes?: FileBytes | undefined;
+}
+
+export interface Seed {
+  readonly databases: readonly SeedDatabase[];
+  /** The archives of mongodump. With an empty `database`, one names its databases itself. */
+  readonly archives: readonly { readonly path: string; readonly database: string }[];
 }
 
 type Named = JsonObject & { readonly id: string };
@@ -45,8 +48,9 @@ const CONTAINER_PROPERTY =
 const SHAPE = '{"databases":[{"id":"shop","containers":[{"id":"orders","partitionKey":"/id","items":[]}]}]}';
 
 /** A container may be listed more than once; its first entry defines it. */
-export function readSeed(path: string, note: (message: string) => void): SeedDatabase[] {
-  if (!isFolder(path)) return readManifest(path);
+export function readSeed(path: string, note: (message: string) => void): Seed {
+  if (isArchiveFile(path)) return { databases: [], archives: [{ path, database: '' }] };
+  if (!isFolder(path)) return { databases: readManifest(path), archives: [] };
   const dumps = dumpedDatabases(path, note);
   const entries = entriesOf(path).filter((entry) =>
     isDump(entry) ? dumps.includes(entry) : dumps.length === 0 || !isDumpFile(entry),
@@ -61,13 +65,21 @@ export function readSeed(path: string, note: (message: string) => void): SeedDat
       `${stray} belongs to no database; move it to ${join(path, 'DATABASE', basename(stray))}`,
     );
   const folders = entries.filter(isFolder);
-  const databases = [...declared, ...folders.map((folder) => readDatabaseFolder(folder, note))];
+  const archives: Seed['archives'][number][] = [];
   for (const file of [...entries, ...folders.flatMap(entriesOf)]) {
     const isRead = entries.includes(file) ? files.includes(file) : hasItemsExtension(file);
-    if (!isRead && !isFolder(file) && !used.includes(resolve(file)))
-      note(`the seed skips ${file}; a database's file of items must end in ${EXTENSIONS}`);
+    if (isRead || isFolder(file) || used.includes(resolve(file))) continue;
+    if (isArchiveFile(file))
+      archives.push({ path: file, database: entries.includes(file) ? '' : basename(dirname(file)) });
+    else note(`the seed skips ${file}; a database's file of items must end in ${EXTENSIONS}`);
   }
-  return databases;
+  // An archive creates its database for MongoDB, so a folder that has nothing else must not create it first.
+  const inFolders = folders
+    .map((folder) => readDatabaseFolder(folder, note))
+    .filter(
+      ({ id, containers }) => containers.length > 0 || !archives.some(({ database }) => database === id),
+    );
+  return { databases: [...declared, ...inFolders], archives };
 }
 
 function isManifest(path: string): boolean {
@@ -122,7 +134,10 @@ function containerOf(container: Named, path: string): SeedContainer {
   const apis = ['nosql', ...Object.keys(API_NAMES)];
   if (!apis.includes(String(container.api ?? 'nosql')))
     throw new CommandError(`${path}: the api of '${container.id}' must be one of ${apis.join(', ')}`);
-  if (typeof items === 'string') return { ...container, items: resolve(dirname(path), items) };
+  if (typeof items === 'string') {
+    const file = resolve(dirname(path), items);
+    return { ...(isArchiveFile(file) && { api: 'mongo' }), ...container, items: file };
+  }
   if (Array.isArray(items)) return { ...container, items };
   throw new CommandError(`${path}: the items of '${container.id}' must be an array or the name of a file`);
 }

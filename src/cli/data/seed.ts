@@ -5,11 +5,13 @@ import type { NamedHome } from '../../deployment/index.ts';
 import type { OtherApi } from '../files/item-ids.ts';
 import { type ItemFile, itemRows, openItems } from '../files/item-rows.ts';
 import { SeenItems } from '../files/key-warnings.ts';
-import type { BadRow } from '../files/text-file.ts';
+import { addIndexes, seriesOf } from '../files/mongodump/collections.ts';
+import type { BadRow, FileBytes } from '../files/text-file.ts';
 import { CommandError, messageOf } from '../terminal.ts';
 import { ApiContainer, findContainer } from './api-container.ts';
 import { sha256, withUnpacked } from './disk-file.ts';
-import { addIndexes } from './mongo-dump.ts';
+import { archivedSources, type Source } from './import-sources.ts';
+import { isArchiveFile } from './mongo-dump.ts';
 import { apiMismatch, createInApi } from './new-container.ts';
 import { keyNamesOf, partitionKeyOf, readPartitionKey } from './partition-keys.ts';
 import { RowLoader } from './row-loader.ts';
@@ -44,8 +46,13 @@ export async function applySeed(
   note: (message: string) => void,
 ): Promise<void> {
   if (target.path === undefined) return;
-  const databases = readSeed(target.path, note);
+  const { databases, archives } = readSeed(target.path, note);
   await createMissing(target, databases, note);
+  for (const { path, database } of archives)
+    await withUnpacked(path, async (archive) => {
+      for (const source of archivedSources(archive, { database, container: '' }, note))
+        await createMissing(target, [{ id: source.database, containers: [archivedContainer(source)] }], note);
+    });
   const add = async (owner: Omit<NamedHome, 'region'>, region: string | undefined) => {
     try {
       if (region !== undefined) await addHome({ ...owner, region });
@@ -91,6 +98,10 @@ export async function createMissing(
   }
 }
 
+function archivedContainer({ container, file, dumped, bytes }: Source): SeedContainer {
+  return { id: container, api: 'mongo', items: file ?? [], dumped, bytes };
+}
+
 /** Returns the container's API, unless that is NoSQL. */
 async function ensureContainer(
   client: SqlClient,
@@ -100,6 +111,7 @@ async function ensureContainer(
   const {
     items: _,
     home: _home,
+    bytes: _bytes,
     dumped,
     api: named,
     schema,
@@ -134,7 +146,12 @@ async function seedContainer(
   container: SeedContainer,
   { seen, note }: { readonly seen: SeenItems; readonly note: (message: string) => void },
 ): Promise<void> {
-  const { items = [] } = container;
+  const { items = [], bytes, dumped } = container;
+  if (typeof items === 'string' && container.api === 'mongo' && isArchiveFile(items))
+    return withUnpacked(items, async (archive) => {
+      for (const source of archivedSources(archive, { database, container: container.id }, note))
+        await seedContainer(client, database, { ...container, ...archivedContainer(source) }, { seen, note });
+    });
   const through = await ensureContainer(client, database, container);
   const link = `dbs/${database}/colls/${container.id}`;
   const placeOf = (line: number) => `${typeof items === 'string' ? `${items}, line` : 'item'} ${line}`;
@@ -149,16 +166,17 @@ async function seedContainer(
       placeOf,
     );
   };
-  if (through && container.dumped)
-    for (const problem of await addIndexes(through, container.id, container.dumped.indexes)) note(problem);
+  if (through && dumped)
+    for (const problem of await addIndexes(through, container.id, dumped.indexes)) note(problem);
   const options = { api: through?.api, note, sha256 };
   if (typeof items === 'string') {
     const keyNames = keyNamesOf((await readPartitionKey(client, link)).paths);
-    const cqlColumns = (await through?.describe())?.columns;
+    const description = await through?.describe();
+    const [cqlColumns, series] = [description?.columns, seriesOf(dumped, description)];
     const otherApis = (container.api ?? through) === undefined ? (['gremlin'] as const) : [];
-    await withUnpacked(items, async (file) =>
-      load(await openItems(file, { ...options, otherApis, keyNames, cqlColumns })),
-    );
+    const loadFile = async (file: FileBytes) =>
+      load(await openItems(file, { ...options, otherApis, keyNames, cqlColumns, series }));
+    await (bytes ? loadFile(bytes) : withUnpacked(items, loadFile));
   } else {
     const texts = items.map((item, at) => ({ line: at + 1, text: stringifyJson(item) }));
     await load({ api: through?.api, rows: itemRows(texts, options) });

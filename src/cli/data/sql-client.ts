@@ -11,7 +11,7 @@ export interface SqlRequest {
   /** Unescaped, without a leading slash: `dbs/shop/colls/orders/docs`. */
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: string | Buffer;
+  readonly body?: string | Uint8Array;
 }
 
 export interface SqlResponse {
@@ -74,7 +74,7 @@ export function backOff(attempt: number, retryAfterMs: number): Promise<void> {
 }
 
 /** The status and the message of an error response. */
-export function describeRefusal({ status, text }: SqlResponse): string {
+export function describeRefusal({ status, text }: Pick<SqlResponse, 'status' | 'text'>): string {
   return `the server answered ${status}: ${innermostMessage(text)}`;
 }
 

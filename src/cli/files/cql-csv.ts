@@ -2,9 +2,9 @@
 
 import { CommandError } from '../terminal.ts';
 import { givenDelimiter, type LayoutOptions } from './csv-layout.ts';
-import type { Cell, CsvRecord, RecordSource } from './csv-records.ts';
+import { type Cell, type CsvRecord, RECORD_CHARACTERS_MAX, type RecordSource } from './csv-records.ts';
 import { escapeFormula, unescapeFormula } from './csv-values.ts';
-import { type BadRow, type Located, ROW_CHARACTERS_MAX, type TextFile } from './text-file.ts';
+import type { BadRow, Located, TextFile } from './text-file.ts';
 
 /** A column of a Cassandra table. `member` is its name in a row's JSON. */
 export interface CqlColumn {
@@ -52,8 +52,9 @@ export function cqlRecords(file: TextFile): RecordSource {
     let open: Located | undefined;
     for (const { line, text } of file.lines()) {
       const record = { line: open?.line ?? line, text: (open?.text ?? '') + text };
-      const cells = open && !text.includes('"') ? undefined : cellsOf(record.text, delimiter);
-      open = cells === undefined && record.text.length < ROW_CHARACTERS_MAX ? record : undefined;
+      const staysOpen = open !== undefined && cellsOf(`"${text}`, delimiter) === undefined;
+      const cells = staysOpen ? undefined : cellsOf(record.text, delimiter);
+      open = cells === undefined && record.text.length < RECORD_CHARACTERS_MAX ? record : undefined;
       if (open === undefined && cells?.every((cell) => cell.text.trim() === '') !== true)
         yield { line: record.line, cells };
     }
@@ -65,6 +66,7 @@ export function cqlRecords(file: TextFile): RecordSource {
 /** Undefined if a quote is open at the end. Spreadsheets double a quote, and escape no backslash. */
 function cellsOf(record: string, delimiter: string): Cell[] | undefined {
   const line = record.replace(/\r?\n$|\r$/, '');
+  const isPlain = (character?: string) => character !== '"' && character !== '\\' && character !== delimiter;
   const cells: Cell[] = [];
   let [text, isQuoted, isOpen] = ['', false, false];
   for (let at = 0; at < line.length; at++) {
@@ -74,8 +76,11 @@ function cellsOf(record: string, delimiter: string): Cell[] | undefined {
     else if (character === '"' && isOpen) isOpen = false;
     else if (character === '"' && !isQuoted && text.trim() === '')
       [text, isQuoted, isOpen] = ['', true, true];
-    else if (character !== delimiter || isOpen) text += character;
-    else {
+    else if (character !== delimiter || isOpen) {
+      const from = at;
+      while (at + 1 < line.length && isPlain(line[at + 1])) at++;
+      text += line.slice(from, at + 1);
+    } else {
       cells.push({ text, isQuoted });
       [text, isQuoted] = ['', false];
     }

@@ -39,8 +39,8 @@ export function keepingApostrophes(source: RecordSource): RecordSource {
   return { ...source, records };
 }
 
-/** No item is larger, even with its quotes doubled. A quote that is still open at this length is stray. */
-const RECORD_CHARACTERS_MAX = 4 << 20;
+/** Four times the largest row of any API. A quote that is still open at this length is stray. */
+export const RECORD_CHARACTERS_MAX = 64 << 20;
 
 /** The records that have content. After a malformed one, reading continues in the line below its first. */
 function* csvRecords(lines: Generator<Located>, delimiter: string): Generator<CsvRecord> {

@@ -18,7 +18,7 @@ import {
 } from './csv-values.ts';
 import type { GraphOptions } from './graph-rows.ts';
 import type { OtherApi } from './item-ids.ts';
-import { isMongoCsv, mongoDialect, OBJECT_ID } from './mongo-csv.ts';
+import { isMongoCsv, longIn, mongoDialect, OBJECT_ID } from './mongo-csv.ts';
 import { hasNeptuneHeadings, neptuneDialect } from './neptune-csv.ts';
 import { type BadRow, type Located, rowOrProblem } from './text-file.ts';
 
@@ -200,7 +200,8 @@ class Table {
           at > 0 && (JSON_NUMBER.test(text) || /^(true$|false$|null$|[[{]|$)/.test(text));
       if (column.read || column.isVerbatim || (isQuoted && !this.#isAllQuoted)) continue;
       if (this.#options.api === 'mongo' && OBJECT_ID.test(text)) continue;
-      (isQuoted ? column.quoted : column.plain).add(text, line, number);
+      const isLong = this.#options.api === 'mongo' && longIn(text) !== undefined;
+      (isQuoted ? column.quoted : column.plain).add(text, line, isLong ? Number(text) : number);
     }
   }
 
@@ -243,6 +244,8 @@ class Table {
     const isMongo = this.#options.api === 'mongo';
     const $oid = isMongo ? OBJECT_ID.exec(text)?.[1] : undefined;
     if ($oid !== undefined) return { $oid };
+    const long = isMongo && !isQuoted && !column.isText && number === undefined ? longIn(text) : undefined;
+    if (long !== undefined) return long;
     if (!isQuoted && !column.isText && column.mark !== 'comma') {
       if (number !== undefined) return number;
       // MongoDB tells the double 5.0 from the integer.

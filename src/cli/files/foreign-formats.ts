@@ -7,7 +7,7 @@ const UNPACK = 'unpack it first';
 
 /** By the bytes with which a file begins. Where those are letters, a later byte tells it from a heading. */
 const SIGNATURES: readonly (readonly [hex: RegExp, what: string])[] = [
-  [/^6de29981/, 'an archive of mongodump, which only the command orrery import reads'],
+  [/^6de29981/, 'an archive of mongodump, which holds collections and not items'],
   [/^5041523115/, `a Parquet file; ${CONVERT}`],
   [/^4f626a01/, `an Avro file; ${CONVERT}`],
   [/^4152524f573100/, `an Arrow file; ${CONVERT}`],

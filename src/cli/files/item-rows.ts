@@ -8,7 +8,6 @@ import {
   stringifyJson,
 } from '../../base/index.ts';
 import { CommandError, messageOf } from '../terminal.ts';
-import { bsonDocuments, isBson } from './bson-documents.ts';
 import { type CqlColumn, cqlRecords, cqlRows } from './cql-csv.ts';
 import { csvSource, keepingApostrophes, type RecordSource } from './csv-records.ts';
 import { type CsvOptions, openCsv } from './csv-rows.ts';
@@ -17,6 +16,9 @@ import { refuseBySignature, refuseByText } from './foreign-formats.ts';
 import { graphsonRows, isGraphson } from './graphson.ts';
 import { type IdOptions, type ItemRow, type OtherApi, withIds } from './item-ids.ts';
 import { jsonValues, oneLine } from './json-values.ts';
+import { fittingRows } from './large-rows.ts';
+import { bsonDocuments, isBson } from './mongodump/bson-documents.ts';
+import { bucketReader, type SeriesOptions } from './mongodump/measurements.ts';
 import { BSON_TYPES } from './preview.ts';
 import { sampled } from './row-sample.ts';
 import {
@@ -33,7 +35,7 @@ import { type WrapOptions, wrappingName } from './wrapped-items.ts';
 
 export type Format = 'json' | 'jsonl' | 'csv';
 
-export interface ReadOptions extends CsvOptions, WrapOptions, SheetOptions, IdOptions {
+export interface ReadOptions extends CsvOptions, WrapOptions, SheetOptions, IdOptions, SeriesOptions {
   readonly format?: Format | undefined;
   readonly encoding?: string | undefined;
   /** False: an apostrophe before a formula is data. */
@@ -82,7 +84,7 @@ export async function openItems(bytes: FileBytes, options: ReadOptions): Promise
   if (isBson(bytes)) {
     const kind = claim(bytes, 'BSON', 'mongo', options);
     refuseOptions(options, ['encoding'], 'does not apply to BSON');
-    const { rows, progress } = bsonDocuments(bytes);
+    const { rows, progress } = bsonDocuments(bytes, bucketReader(bytes, options));
     return { ...kind, progress, rows: withIds(parsedRows(rows), { ...options, ...kind }) };
   }
   if (signatureOf(bytes) === '504b0304') {
@@ -273,7 +275,7 @@ export function itemRows(
       else yield* elementsOf(row, name, (inner) => (name === 'Items' ? unwrapped(line, inner) : undefined));
     }
   }
-  return withIds(parsed(), options);
+  return withIds(fittingRows(parsed(), options.api), options);
 }
 
 function* parsedRows(texts: Iterable<Located | BadRow>): Generator<ItemRow | BadRow> {

@@ -17,7 +17,15 @@ export function* jsonValues(chunks: Iterable<string>): Generator<Located> {
 /** Valid JSON on one line. Strings and numbers stay as they are written. */
 export function oneLine(json: string): string {
   if (!json.includes('\n') && !json.includes('\r')) return json;
-  return json.replace(/("[^"\\]*(?:\\.[^"\\]*)*")|[ \t\r\n]+/g, '$1');
+  // Millions of escapes in a string would overflow the stack of a regular expression.
+  let line = '';
+  for (let from = 0; ; ) {
+    const quote = json.indexOf('"', from);
+    line += json.slice(from, quote < 0 ? undefined : quote).replace(/\s+/g, '');
+    from = quote < 0 ? quote : endOfDecodedString(json, quote);
+    if (from < 0) return line;
+    line += json.slice(quote, from);
+  }
 }
 
 /** The JSON texts of the rows in a page of a feed, each on one line. */
@@ -81,7 +89,7 @@ class Splitter {
       value.text += chunk.slice(value.from);
       value.from = 0;
       if (value.text.length > ROW_CHARACTERS_MAX)
-        throw new CommandError(`the value in line ${value.line} is longer than 16 MB`);
+        throw new CommandError(`the value in line ${value.line} is longer than 256 MB`);
     }
     return this.#done.splice(0);
   }

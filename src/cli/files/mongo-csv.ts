@@ -24,6 +24,11 @@ const COMPASS_TYPES: readonly (readonly [fits: (text: string) => boolean, (text:
   [(text) => /^\$M(in|ax)Key$/.test(text), (text) => ({ [text.replace('M', 'm')]: 1 })],
 ];
 
+/** The long that a cell of over 15 digits spells. `mongoimport` reads it so, where plain CSV has a code. */
+export function longIn(text: string): Json | undefined {
+  return /^-?[1-9]\d{15,18}$/.test(text) && integerIn(text, 64) ? { $numberLong: text } : undefined;
+}
+
 /** Whether the headings or the first row's `_id` show that the file is meant for MongoDB. */
 export function isMongoCsv(names: readonly string[], first: readonly Cell[]): boolean {
   // NoSQL items have an `id`, and can have any other heading.

@@ -1,8 +1,8 @@
 import { CommandError } from '../terminal.ts';
 
 export const CHUNK_BYTES = 1 << 16;
-/** Bounds the memory that one row takes. Items have at most 2 MB, without their white space. */
-export const ROW_CHARACTERS_MAX = 16 << 20;
+/** Bounds the memory that one row takes. It has room for the JSON of any MongoDB document. */
+export const ROW_CHARACTERS_MAX = 256 << 20;
 
 const TAR_MAGIC_AT = 257;
 
@@ -91,15 +91,18 @@ export class TextFile {
   *lines(): Generator<Located> {
     let line = 1;
     let text = '';
+    // A look at the end of `text` would copy all its pieces each time.
+    let previous = '';
     for (const chunk of this.chunks()) {
       for (const piece of piecesOf(chunk)) {
-        if (isLineEnd(text, piece)) {
+        if (isLineEnd(previous, piece)) {
           yield { line: line++, text };
           text = '';
         }
         text += piece;
+        previous = piece;
       }
-      if (text.length > ROW_CHARACTERS_MAX) throw new CommandError(`line ${line} is longer than 16 MB`);
+      if (text.length > ROW_CHARACTERS_MAX) throw new CommandError(`line ${line} is longer than 256 MB`);
     }
     if (text !== '') yield { line, text };
   }

@@ -7,7 +7,7 @@
  */
 import { spellingAmong } from '../../account/index.ts';
 import { MANAGEMENT_OFFSET, WELL_KNOWN_KEY } from '../../config/index.ts';
-import { BODY_BYTES_MAX, provesSignIn } from '../../deployment/index.ts';
+import { BODY_LIMITS, provesSignIn } from '../../deployment/index.ts';
 import {
   type CertificateWithKey,
   type HttpHandler,
@@ -85,7 +85,7 @@ export class LoadBalancer {
       return jsonResponse(200, { ...endpoints, resourceId });
     };
     const port = this.#portAt(MANAGEMENT_OFFSET);
-    const limits = { bodyBytesMax: BODY_BYTES_MAX, provesSignIn };
+    const limits = { ...BODY_LIMITS, provesSignIn };
     const management = await listenHttp({ host: LOOPBACK, port, tls, handler, ...limits });
     this.#listeners.push(management);
     return `http://${LOOPBACK}:${management.port}/`;

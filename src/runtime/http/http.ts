@@ -77,6 +77,8 @@ export interface HttpListenOptions {
   readonly proxies?: readonly string[] | undefined;
   /** The request body limit in bytes. Larger bodies get 413 without being read in full. */
   readonly bodyBytesMax: number;
+  /** A higher limit for the body of one request, or undefined. */
+  readonly largeBodyBytesMax?: (head: Pick<HttpRequest, 'target' | 'headers'>) => number | undefined;
   /** False leaves every connection to `node:http`; see plain-connections.ts. */
   readonly fastPath?: boolean | undefined;
   readonly secondProtocol?: SecondProtocol | undefined;

@@ -235,15 +235,21 @@ class NodeHttpListener {
       return;
     }
     const expected = length === undefined ? undefined : Number(length);
-    if (expected !== undefined && expected > this.#options.bodyBytesMax * DRAIN_FACTOR) {
+    const { bodyBytesMax, largeBodyBytesMax } = this.#options;
+    const max = largeBodyBytesMax?.({ target: message.url ?? '/', headers: message.headers }) ?? bodyBytesMax;
+    if (expected !== undefined && expected > max * DRAIN_FACTOR) {
       this.#send(response, this.#refusal(413), true);
       return;
     }
-    this.#collect(message, response, expected);
+    this.#collect(message, response, expected, max);
   }
 
-  #collect(message: IncomingMessage, response: ServerResponse, expected: number | undefined): void {
-    const max = this.#options.bodyBytesMax;
+  #collect(
+    message: IncomingMessage,
+    response: ServerResponse,
+    expected: number | undefined,
+    max: number,
+  ): void {
     let chunks: Buffer[] = [];
     let bytes = 0;
     const anonymous = anonymousOf(message.socket);

@@ -7,7 +7,7 @@ import { collectionOf, type Entry, formatValue, parseValue } from '../types/valu
 
 const BRACKETS: Partial<Record<CqlType['kind'], string>> = { list: '[]', vector: '[]', tuple: '()' };
 const QUOTED = ['ascii', 'text', 'inet', 'timestamp', 'date', 'time'];
-const STRING = /'(?:[^']|'')*'|"(?:[^"\\]|\\.)*"/y;
+const STRING = /'[^']*(?:''[^']*)*'|"[^"\\]*(?:\\.[^"\\]*)*"/y;
 /** A bare time or address has colons. Only one before a space ends the key of a map. */
 const BARE = { key: /(?:[^,:\])}]|:(?=[\da-f:]))*/y, name: /[^,:}]*/y, value: /[^,\])}]*/y };
 

@@ -1,9 +1,12 @@
 /** The JSON forms of `SELECT JSON`, `INSERT JSON`, `toJson` and `fromJson`. */
 import { LosslessNumber, parse } from 'lossless-json';
-import type { Json } from '../../../base/index.ts';
+import { convertNumbers, type Json } from '../../../base/index.ts';
 import { refuse } from '../errors.ts';
 import { type CqlType, isNumeric, isSequence, partOf } from './cql-type.ts';
 import { collectionOf, type Entry, formatValue, isNow, parseValue } from './values.ts';
+
+/** The library builds a string character by character, which takes 32 bytes of memory for each. */
+const LIBRARY_CHARACTERS_MAX = 1 << 20;
 
 /** As in Cassandra, NaN and the infinities become null. With `isExact` they become strings. */
 export function toJson(type: CqlType, value: Json = null, isExact = false): string {
@@ -54,7 +57,10 @@ export function jsonName(name: string): string {
 /** Keeps all digits of numbers. */
 export function parseJson(text: string): unknown {
   try {
-    const value = parse(text);
+    const value =
+      text.length <= LIBRARY_CHARACTERS_MAX
+        ? parse(text)
+        : convertNumbers(JSON.parse(text), text, (digits) => Object(new LosslessNumber(digits)));
     // The library would take this member for the object's prototype and lose it.
     if (/[{,]\s*"__proto__"\s*:/.test(text)) refuse('the member name __proto__ is not supported');
     return value;

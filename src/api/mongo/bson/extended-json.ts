@@ -1,4 +1,4 @@
-import type { Json } from '../../../base/index.ts';
+import { endOfDecodedString, type Json } from '../../../base/index.ts';
 import { Decimal128 } from './decimal128.ts';
 import { DEPTH_MAX, decodeDocument } from './decode.ts';
 import { fail } from './mongo-error.ts';
@@ -93,7 +93,7 @@ export function toExtendedJson(value: Value, isRelaxed = true): Json {
 export function toTypedText(value: Value): string {
   if (Array.isArray(value)) return `[${value.map(toTypedText).join(',')}]`;
   if (isDoc(value)) {
-    const fields = [...value].map(([name, field]) => `${JSON.stringify(name)}:${toTypedText(field)}`);
+    const fields = [...value].map(([name, field], at) => `${nameText(name, at === 0)}:${toTypedText(field)}`);
     return `{${fields.join(',')}}`;
   }
   if (value instanceof DateTime && value.ms >= ISO_MS_MIN && value.ms <= ISO_MS_MAX)
@@ -107,12 +107,17 @@ export function toFileText(value: Value): string {
   if (Array.isArray(value)) return `[${value.map(toFileText).join(',')}]`;
   if (isDoc(value)) {
     let text = '';
-    for (const [name, field] of value) text += `,${JSON.stringify(name)}:${toFileText(field)}`;
+    for (const [name, field] of value) text += `,${nameText(name, text === '')}:${toFileText(field)}`;
     return `{${text.slice(1)}}`;
   }
   const json = toExtendedJson(value, typeof value !== 'bigint' && !(value instanceof ScopedCode));
   if (typeof json !== 'number' || isInt32(value)) return JSON.stringify(json);
   return Object.is(json, -0) ? '-0.0' : String(json).replace(/^-?\d+$/, '$&.0');
+}
+
+/** A first field such as `$date` would give its document another type. `parseExtendedJson` heeds this escape. */
+function nameText(name: string, isFirst: boolean): string {
+  return isFirst && WRAPPERS.has(name) ? `"\\u0024${name.slice(1)}"` : JSON.stringify(name);
 }
 
 /** A value as error messages show it, cut if long. */
@@ -187,8 +192,15 @@ export function parseExtendedJson(text: string): Value {
     fail('FailedToParse', (error as Error).message);
   }
   // The text is valid, so commas and colons can be skipped.
-  const tokens = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}]|[\w.+-]+/g;
-  const next = (): string => tokens.exec(text)?.[0] ?? '';
+  const tokens = /"[^"\\]*"|["[\]{}]|[\w.+-]+/g;
+  const next = (): string => {
+    const token = tokens.exec(text)?.[0] ?? '';
+    if (token !== '"') return token;
+    // Millions of escapes would overflow the stack of a regular expression.
+    const start = tokens.lastIndex - 1;
+    tokens.lastIndex = endOfDecodedString(text, start);
+    return text.slice(start, tokens.lastIndex);
+  };
   const read = (first: string, depth: number): Value => {
     if (depth > DEPTH_MAX) fail('Overflow', `JSON is nested deeper than ${DEPTH_MAX} levels`);
     if (first === '[') {
@@ -198,8 +210,10 @@ export function parseExtendedJson(text: string): Value {
     }
     if (first !== '{') return scalarOf(first);
     const fields: Doc = new Map();
-    for (let token = next(); token !== '}'; token = next())
+    const opening = next();
+    for (let token = opening; token !== '}'; token = next())
       fields.set(stringOf(token), read(next(), depth + 1));
+    if (opening[1] !== '$') return fields;
     const name = firstName(fields);
     return WRAPPERS.get(name)?.(fields.get(name) as Value, fields) ?? fields;
   };

@@ -4,12 +4,13 @@
  * own, and an inserted bucket is unpacked into documents.
  */
 import { createHash } from 'node:crypto';
+import { BsonError, measurementsOf } from '../../../base/index.ts';
 import {
-  Binary,
   DateTime,
   type Doc,
+  decodeDocument,
   doc,
-  isDoc,
+  encodeDocument,
   keyOf,
   MongoError,
   ObjectId,
@@ -17,7 +18,6 @@ import {
 } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { type TimeSeries, timeOf } from '../catalog/time-series.ts';
-import { Fields } from '../fields.ts';
 import { compileFilter } from '../match/index.ts';
 import type { Command, Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
@@ -85,21 +85,14 @@ function bucketOf(series: TimeSeries, document: Doc): Doc {
   });
 }
 
-function documentsOf({ timeField, metaField }: TimeSeries, bucket: Fields): Doc[] {
-  const data = bucket.nested('data') ?? bucket.missing('data');
-  if (data.value(timeField) instanceof Binary)
-    throw unsupported('A compressed bucket, which mongoexport and mongoimport avoid,');
-  const meta = bucket.body.get('meta');
-  return [...(data.document(timeField) ?? data.missing(timeField)).keys()].map((position) => {
-    const document: Doc = new Map();
-    if (metaField !== undefined && meta !== undefined) document.set(metaField, meta);
-    for (const [field, column] of data.body) {
-      if (!isDoc(column)) throw new MongoError('BadValue', `The column ${field} of a bucket is no document`);
-      const value = column.get(position);
-      if (value !== undefined) document.set(field, value);
-    }
-    return document;
-  });
+function documentsOf(series: TimeSeries, bucket: Doc): Doc[] {
+  try {
+    return Array.from(measurementsOf(encodeDocument(bucket), series), (one) =>
+      decodeDocument(Buffer.from(one)),
+    );
+  } catch (error) {
+    throw error instanceof BsonError ? new MongoError('BadValue', `Invalid bucket: ${error.message}`) : error;
+  }
 }
 
 async function insertBuckets(operation: Operation, collection: Collection, series: TimeSeries): Promise<Doc> {
@@ -107,7 +100,7 @@ async function insertBuckets(operation: Operation, collection: Collection, serie
   const insertOne = async (document: Doc) =>
     insertDocument(operation, collection, withId(operation, document));
   await batch.run(
-    async (bucket) => settleAll(documentsOf(series, new Fields('bucket', bucket)).map(insertOne)),
+    async (bucket) => settleAll(documentsOf(series, bucket).map(insertOne)),
     () => ({ kind: 'insert' }),
   );
   return batch.reply(doc({ n: batch.results.size }));

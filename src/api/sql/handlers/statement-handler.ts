@@ -8,6 +8,7 @@ import { methodNotAllowed } from '../http/method.ts';
 import { objectBody } from '../http/request-headers.ts';
 import { commonHeaders } from '../http/response.ts';
 import { writeCopiedItems } from './copied-items.ts';
+import { tooLarge, USUAL_BYTES_MAX, unpackedBody } from './statement-body.ts';
 
 const ACTIONS = ['describe', 'create', 'read', 'write'] as const;
 const ROWS_MAX = 1000;
@@ -19,7 +20,10 @@ export async function handleStatement(exchange: Exchange): Promise<HttpResponse>
   if (request.method !== 'POST') throw methodNotAllowed(request);
   if (route.id === 'indexes') return listIndexes(exchange);
   try {
-    const statement = readStatement(route.id, request.body, isReadOnly);
+    const bytes = unpackedBody(request, isReadOnly);
+    const statement = readStatement(route.id, bytes, isReadOnly);
+    const { action, rows } = statement.transfer ?? {};
+    if (bytes.length > USUAL_BYTES_MAX && (action !== 'write' || rows?.length !== 1)) throw tooLarge();
     const running =
       route.id === 'nosql' ? writeCopiedItems(exchange.service.engine, statement) : run(route.id, statement);
     const result = await running.catch((error: unknown) => {

@@ -34,6 +34,23 @@ test('the buckets of a time series restore its documents', async () => {
   expect((await run({ count: 'system.buckets.copy' })).n).toBe(2);
 });
 
+test('a compressed bucket restores its documents, unless it is cut off', async () => {
+  await run({ create: 'c', timeseries });
+  const insert = (hex) => {
+    const t = { $binary: { base64: Buffer.from(hex, 'hex').toString('base64'), subType: '07' } };
+    return run({ insert: 'system.buckets.c', documents: [{ meta: 'a', data: { t } }] });
+  };
+  // The date 5 as a literal, and then one word with the delta 1.
+  const column = '09000500000000000000802e00000000000000';
+  await expect(insert(column)).rejects.toMatchObject({ code: 2 });
+  await insert(`${column}00`);
+  const ms = { $project: { _id: 0, m: 1, ms: { $millisecond: '$t' } } };
+  expect(await rows({ aggregate: 'c', pipeline: [ms, { $sort: { ms: 1 } }], cursor: {} })).toEqual([
+    { m: 'a', ms: 5 },
+    { m: 'a', ms: 6 },
+  ]);
+});
+
 test('a clustered collection expires by an _id that is a date, unless a restore disables expiry', async () => {
   await run({ create: 'c', clusteredIndex, expireAfterSeconds: 100 });
   expect(await rows({ listIndexes: 'c' })).toMatchObject([{ clustered: true, expireAfterSeconds: 100 }]);

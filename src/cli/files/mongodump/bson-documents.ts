@@ -2,9 +2,9 @@
  * Turns the BSON files of mongodump into Extended JSON, from bytes to text. The `bson` package builds objects
  * first, which reorders numeric field names and loses distant dates and deprecated types.
  */
-import { CommandError } from '../terminal.ts';
-import { BSON_TYPES } from './preview.ts';
-import { type BadRow, type FileBytes, hexOf, type Located, RowError, rowOrProblem } from './text-file.ts';
+import { CommandError } from '../../terminal.ts';
+import { BSON_TYPES } from '../preview.ts';
+import { type BadRow, type FileBytes, hexOf, type Located, RowError } from '../text-file.ts';
 
 const DOCUMENT_BYTES = { min: 5, max: 17 << 20 };
 const DEPTH_MAX = 200;
@@ -35,8 +35,14 @@ export function isBson(file: FileBytes): boolean {
   return type > 0 && type <= LAST_TYPE && letter > 0 && file.read(length - 1, 1)[0] === 0;
 }
 
-/** A document's `line` is its position in the file. @throws CommandError at once if the file is cut off. */
-export function bsonDocuments(file: FileBytes): { rows: Iterable<Located | BadRow>; progress: () => number } {
+/**
+ * A row's `line` is the position of its document in the file. `textsOf` gives the rows of one document.
+ * @throws CommandError at once if the file is cut off.
+ */
+export function bsonDocuments(
+  file: FileBytes,
+  textsOf = (document: Uint8Array): string[] => [extendedJsonOf(document)],
+): { rows: Iterable<Located | BadRow>; progress: () => number } {
   for (let at = 0, count = 1; at < file.size; count++) {
     const length = lengthAt(file, at);
     if (length === undefined)
@@ -50,15 +56,20 @@ export function bsonDocuments(file: FileBytes): { rows: Iterable<Located | BadRo
       if (length === undefined) throw new CommandError(`${file.path} has changed while it was read`);
       const bytes = file.read(position, length);
       position += length;
-      yield rowOrProblem(line, () => new Transcoder(bytes).document(false, 0));
+      try {
+        for (const text of textsOf(bytes)) yield { line, text };
+      } catch (error) {
+        if (!(error instanceof RowError)) throw error;
+        yield { line, problem: error.message };
+      }
     }
   }
   return { rows: rows(), progress: () => position / Math.max(1, file.size) };
 }
 
-/** The document at this position, as Extended JSON. @throws RowError */
-export function documentAt(file: FileBytes, at: number): string {
-  return new Transcoder(file.read(at, lengthAt(file, at) ?? 0)).document(false, 0);
+/** `idOf` maps the text of the document's `_id`. @throws RowError */
+export function extendedJsonOf(document: Uint8Array, idOf?: (id: string) => string): string {
+  return new Transcoder(document).document(false, 0, idOf);
 }
 
 /** A double in Extended JSON. A whole one keeps its point, and so its type. */
@@ -97,16 +108,17 @@ class Transcoder {
     this.#view = viewOf(bytes);
   }
 
-  document(isArray: boolean, depth: number): string {
+  document(isArray: boolean, depth: number, idOf?: (id: string) => string): string {
     if (depth > DEPTH_MAX) throw malformed();
     const end = this.#at + this.#int32();
     const members: string[] = [];
     for (let type = this.#byte(); type !== 0; type = this.#byte()) {
-      const name = this.#name();
-      // Extended JSON cannot escape such a name, so the server would read another type.
+      let name = this.#name();
+      // The server takes a first name such as `$date` for a type, unless its dollar sign is escaped.
       if (members.length === 0 && name[1] === '$' && BSON_TYPES.has(name.slice(1, -1)))
-        throw new RowError(`it has a field named ${name}; restore it with mongorestore`);
-      members.push((isArray ? '' : `${name}:`) + this.#value(type, depth + 1));
+        name = `"\\u0024${name.slice(2)}`;
+      const value = this.#value(type, depth + 1);
+      members.push(isArray ? value : `${name}:${idOf && name === '"_id"' ? idOf(value) : value}`);
     }
     if (this.#at !== end) throw malformed();
     return isArray ? `[${members.join()}]` : `{${members.join()}}`;

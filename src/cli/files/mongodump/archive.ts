@@ -3,16 +3,19 @@
  * documents, and a terminator. The first block lists the collections. Each later one continues the collection
  * that its header names, or ends it with a checksum. The blocks of several collections alternate.
  */
-import { constants, gunzipSync } from 'node:zlib';
-import { documentAt, lengthAt } from '../files/bson-documents.ts';
-import { type FileBytes, hexOf, signatureOf } from '../files/text-file.ts';
-import { CommandError } from '../terminal.ts';
-import { openFile } from './disk-file.ts';
-import { type DumpedCollection, dumpedCollection, isOfServer } from './mongo-dump.ts';
+
+import { CommandError } from '../../terminal.ts';
+import { type FileBytes, hexOf, signatureOf } from '../text-file.ts';
+import { extendedJsonOf, lengthAt } from './bson-documents.ts';
+import {
+  type DumpedCollection,
+  dumpedCollection,
+  SERVER_COLLECTION,
+  SERVER_DATABASES,
+} from './collections.ts';
 
 export interface ArchivedCollection extends DumpedCollection {
   readonly database: string;
-  readonly isTimeSeries: boolean;
   /** The documents, as in a `.bson` file. Valid while the archive is open. */
   readonly bytes: FileBytes;
 }
@@ -37,20 +40,7 @@ const SIGNATURE = '6de29981';
 const TERMINATOR = 'ffffffff';
 const MARK_BYTES = 4;
 
-/** Also if it is compressed. False for a file that cannot be read, which the import then reports. */
-export function isArchive(path: string): boolean {
-  let file: ReturnType<typeof openFile> | undefined;
-  try {
-    file = openFile(path);
-    if (!signatureOf(file).startsWith('1f8b')) return signatureOf(file) === SIGNATURE;
-    const start = gunzipSync(file.read(0, 4096), { finishFlush: constants.Z_SYNC_FLUSH });
-    return hexOf(start.subarray(0, MARK_BYTES)) === SIGNATURE;
-  } catch {
-    return false;
-  } finally {
-    file?.close();
-  }
-}
+export const isArchive = (file: FileBytes): boolean => signatureOf(file) === SIGNATURE;
 
 const nameOf = ({ db, collection }: Header) => (db === '' ? collection : `${db}.${collection}`);
 const damaged = ({ path }: FileBytes) =>
@@ -70,7 +60,8 @@ export function archivedCollections(
   };
   const listed: Header[] = [];
   const contents = new Map<string, { extents: Extent[]; checksum: Crc64; isWhole?: boolean }>();
-  const headerAt = (at: number): Header => parsed(() => documentAt(archive, at));
+  const headerAt = (at: number): Header =>
+    parsed(() => extendedJsonOf(archive.read(at, lengthAt(archive, at) ?? 0)));
   let at = readBlock(archive, MARK_BYTES, (start) => listed.push(headerAt(start))).next;
   while (at < archive.size) {
     const header = headerAt(at);
@@ -88,10 +79,11 @@ export function archivedCollections(
   return [...listed.filter((one) => !isView(one)), ...listed.filter(isView)].flatMap((header) => {
     const { db: database, collection, metadata } = header;
     const path = `${archive.path} (${nameOf(header)})`;
-    const isTimeSeries = header.type === 'timeseries';
-    const content = contents.get(isTimeSeries ? `${database}.system.buckets.${collection}` : nameOf(header));
+    const buckets =
+      header.type === 'timeseries' ? contents.get(`${database}.system.buckets.${collection}`) : undefined;
+    const content = buckets ?? contents.get(nameOf(header));
     if (!(content?.isWhole ?? isView(header))) throw damaged(archive);
-    if (database === '' || isOfServer(database, collection)) {
+    if (database === '' || SERVER_DATABASES.includes(database) || SERVER_COLLECTION.test(collection)) {
       note(`${path} is skipped, because it belongs to MongoDB's server`);
       return [];
     }
@@ -100,7 +92,7 @@ export function archivedCollections(
       isView(header) ? undefined : path,
       parsed(() => metadata || '{}'),
     );
-    return { ...dumped, database, isTimeSeries, bytes: joined(archive, path, content?.extents ?? []) };
+    return { ...dumped, database, bytes: joined(archive, path, content?.extents ?? []) };
   });
 }
 

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { bsonDocuments } from '../files/bson-documents.ts';
-import { bytesInMemory } from '../files/text-file.ts';
-import { CommandError } from '../terminal.ts';
-import { archivedCollections } from './mongo-archive.ts';
+import { CommandError } from '../../terminal.ts';
+import { bytesInMemory } from '../text-file.ts';
+import { archivedCollections } from './archive.ts';
+import { bsonDocuments } from './bson-documents.ts';
 
 const ARCHIVE = readFileSync('test/fixtures/files/store.archive');
 const BSON = readFileSync('test/fixtures/files/dump/store/orders.bson');
