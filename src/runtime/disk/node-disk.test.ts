@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { mkdtemp, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -65,13 +66,11 @@ test('names: sorted, renamed, removed, and empty for a missing folder', async ()
   expect(await disk.list(inner)).toEqual([]);
 });
 
-test('a lock has one holder at a time, also within a process and through a symlink', async () => {
+test('a lock has one holder at a time, also within a process', async () => {
   const path = join(directory, 'lock');
   const release = await disk.lock(path);
   expect(release).toBeDefined();
   expect(await disk.lock(path)).toBeUndefined();
-  await symlink(directory, join(directory, 'other'), 'junction');
-  expect(await disk.lock(join(directory, 'other', 'lock'))).toBeUndefined();
   const another = await disk.lock(join(directory, 'another'));
   expect(another).toBeDefined();
   await another?.();
@@ -79,6 +78,16 @@ test('a lock has one holder at a time, also within a process and through a symli
   const again = await disk.lock(path);
   expect(again).toBeDefined();
   await again?.();
+});
+
+// Wine cannot create a junction.
+const isWine = existsSync('C:/windows/system32/wineboot.exe');
+
+test.runIf(!isWine)('a lock is also held through a symlink', async () => {
+  const release = await disk.lock(join(directory, 'lock'));
+  await symlink(directory, join(directory, 'other'), 'junction');
+  expect(await disk.lock(join(directory, 'other', 'lock'))).toBeUndefined();
+  await release?.();
 });
 
 test('of many concurrent attempts exactly one gets the lock', async () => {
