@@ -11,10 +11,12 @@ import {
   decodeDocument,
   doc,
   encodeDocument,
+  isDoc,
   keyOf,
   MongoError,
   ObjectId,
   unsupported,
+  valueAtPath,
 } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { type TimeSeries, timeOf } from '../catalog/time-series.ts';
@@ -25,7 +27,7 @@ import { sliced } from '../query/ordering.ts';
 import { wholeCollection } from '../query/query.ts';
 import { sourceOf } from '../session/cursors.ts';
 import { insertDocument, withId } from '../write/documents.ts';
-import { settleAll, WriteBatch } from '../write/write-batch.ts';
+import { settleAll, WRITES_AT_ONCE, WriteBatch } from '../write/write-batch.ts';
 
 const PREFIX = 'system.buckets.';
 
@@ -85,11 +87,9 @@ function bucketOf(series: TimeSeries, document: Doc): Doc {
   });
 }
 
-function documentsOf(series: TimeSeries, bucket: Doc): Doc[] {
+function unpacked(series: TimeSeries, bucket: Doc): Uint8Array[] {
   try {
-    return Array.from(measurementsOf(encodeDocument(bucket), series), (one) =>
-      decodeDocument(Buffer.from(one)),
-    );
+    return [...measurementsOf(encodeDocument(bucket), series)];
   } catch (error) {
     throw error instanceof BsonError ? new MongoError('BadValue', `Invalid bucket: ${error.message}`) : error;
   }
@@ -97,11 +97,21 @@ function documentsOf(series: TimeSeries, bucket: Doc): Doc[] {
 
 async function insertBuckets(operation: Operation, collection: Collection, series: TimeSeries): Promise<Doc> {
   const batch = new WriteBatch<void>(operation, 'documents');
-  const insertOne = async (document: Doc) =>
-    insertDocument(operation, collection, withId(operation, document));
-  await batch.run(
-    async (bucket) => settleAll(documentsOf(series, bucket).map(insertOne)),
-    () => ({ kind: 'insert' }),
-  );
+  const insertOne = async (bytes: Uint8Array) =>
+    insertDocument(operation, collection, withId(operation, decodeDocument(Buffer.from(bytes))));
+  const insertAll = async (bucket: Doc) => {
+    const writes: Promise<unknown>[] = [];
+    for (const measurement of unpacked(series, bucket)) {
+      if (writes.push(insertOne(measurement)) % WRITES_AT_ONCE !== 0) continue;
+      await Promise.allSettled(writes.slice(-WRITES_AT_ONCE));
+      await operation.pause();
+    }
+    await settleAll(writes);
+  };
+  // Full buckets that ran side by side would start more writes than can end before their deadline.
+  await batch.run(insertAll, (bucket) => {
+    const times = valueAtPath(bucket, ['data', series.timeField]);
+    return isDoc(times) && times.size === 1 ? { kind: 'insert' } : undefined;
+  });
   return batch.reply(doc({ n: batch.results.size }));
 }
