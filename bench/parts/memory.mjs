@@ -1,4 +1,4 @@
-// Fails unless three regions stay within --memory: while they take 1 GB of items, and then under a mixed load.
+// Fails unless three regions stay within --memory: while they take 1 GB, and then under a mixed load.
 import { randomBytes, randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { MongoClient } from '../../conformance/harness/mongo-servers.mjs';

@@ -60,7 +60,7 @@ export function ExplorerPage({ topology, overview }: { topology: Topology; overv
     return (
       <>
         <Heading title="Data explorer" text="Browse, edit and query the containers of all five APIs.">
-          <ArchiveUpload writer={regions.writer} />
+          {!database && <ArchiveUpload writer={regions.writer} />}
         </Heading>
         {overview.databases.length === 0 ? (
           <Welcome topology={topology} overview={overview} />

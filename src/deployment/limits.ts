@@ -1,8 +1,7 @@
 import type { HttpListenOptions } from '../runtime/index.ts';
 
 /** The management listener passes this route on below `/sql/REGION`. */
-const STATEMENTS =
-  /^((\/subscriptions\/[^?]+\/management)?\/sql\/[^/?]+)?\/_statements\/(mongo|cassandra|gremlin|table|nosql)$/;
+const STATEMENTS = /^((\/subscriptions\/[^?]+\/management)?\/sql\/[^/?]+)?\/_statements\/(?!indexes)\w+$/;
 
 export const BODY_LIMITS: Pick<HttpListenOptions, 'bodyBytesMax' | 'largeBodyBytesMax'> = {
   // An item of 2 MiB in a batch, with room for the rest of the request.

@@ -2,11 +2,11 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { afterAll, expect, test, vi } from 'vitest';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { doc, encodeDocument } from '../../src/api/mongo/bson/index.ts';
 import { SqlClient } from '../../src/cli/data/sql-client.ts';
 import { largestDocument, noise } from '../kit/large-documents.ts';
-import { KEY, orrery } from './kit/copy-accounts.ts';
+import { connectionTo, KEY, orrery } from './kit/copy-accounts.ts';
 import { ServerProcess } from './kit/server-process.ts';
 
 vi.setConfig({ testTimeout: 240_000 });
@@ -78,6 +78,22 @@ test.each([
   await load(0, place, 'in.jsonl', text, ...flags);
   await load(0, `${place}2`, 'in.csv', await exported(place, 'out.csv'), ...flags);
   expect((await exported(`${place}2`)) === text).toBe(true);
+});
+
+test('a copy carries them to another account', async () => {
+  const other = new ServerProcess(['--ephemeral', '--port=0', '--regions=One', '--json']);
+  onTestFinished(async () => void (await other.stop()));
+  const sides = [
+    '--from',
+    connectionTo(endpoint),
+    '--to',
+    connectionTo(JSON.parse(await other.firstLine()).endpoint),
+  ];
+  for (const place of ['m/binary', 'k/blob'])
+    for (const flag of [`--state=${join(folder, place.slice(2))}`, '--verify']) {
+      const { code, stderr } = await orrery('copy', [place, ...sides, flag]);
+      expect(code, stderr.slice(0, 1000)).toBe(0);
+    }
 });
 
 test('a larger document fails alone', async () => {

@@ -11,7 +11,7 @@ export interface SeriesFields {
 }
 
 const COLUMN_SUBTYPE = 7;
-/** MongoDB's buckets have 1,000 measurements and 16 MiB at most. A few damaged bytes can stand for far more. */
+/** MongoDB's buckets have 1,000 measurements and 16 MiB at most. A few damaged bytes can mean far more. */
 const UNPACKED_MAX = { measurements: 100_000, bytes: 128 << 20 };
 
 /** Whether the document has just the fields of a bucket. @throws BsonError */

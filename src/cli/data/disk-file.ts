@@ -57,7 +57,7 @@ export function openFile(path: string, shownPath = path): FileBytes & { close():
   };
 }
 
-/** Readers make several passes, so a pipe or a gzip file first goes to a temporary file. That also checks it. */
+/** Readers make several passes, so a pipe or a gzip file first goes to a temporary file. */
 export async function withUnpacked<T>(path: string, use: (file: FileBytes) => Promise<T>): Promise<T> {
   const input = () => (STANDARD_INPUT.includes(path) ? process.stdin : createReadStream(path));
   const file = isPipe(path) ? await spooled(path, (to) => pipeline(input(), to)) : openFile(path);

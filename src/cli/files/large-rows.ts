@@ -1,4 +1,4 @@
-/** Rows above the 4 MiB of an ordinary request: MongoDB and Cassandra take 16 MiB, and JSON takes more room. */
+/** Rows above the 4 MiB of an ordinary request: MongoDB and Cassandra take 16 MiB, and their JSON more. */
 import { isNested, type Json } from '../../base/index.ts';
 import type { ItemRow, OtherApi } from './item-ids.ts';
 import { BSON_TYPES } from './preview.ts';
@@ -38,7 +38,7 @@ export function* fittingRows(
   }
 }
 
-/** A lower bound of the row's size in its API. A string may spell a shorter value, such as bytes or a time. */
+/** A lower bound of the row's size in its API. A string may spell a shorter value, such as a time. */
 function leastBytes(item: Json, api: OtherApi): number {
   let bytes = 0;
   for (const open = [item]; open.length > 0 && bytes <= ROW_BYTES_MAX; ) {

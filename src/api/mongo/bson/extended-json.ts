@@ -115,7 +115,7 @@ export function toFileText(value: Value): string {
   return Object.is(json, -0) ? '-0.0' : String(json).replace(/^-?\d+$/, '$&.0');
 }
 
-/** A first field such as `$date` would give its document another type. `parseExtendedJson` heeds this escape. */
+/** A first field such as `$date` gives its document another type, unless its dollar sign is escaped. */
 function nameText(name: string, isFirst: boolean): string {
   return isFirst && WRAPPERS.has(name) ? `"\\u0024${name.slice(1)}"` : JSON.stringify(name);
 }

@@ -1,5 +1,5 @@
 /**
- * The body of `POST /_statements` may be compressed with gzip. A document or row of 16 MiB can take many times
+ * The body of `POST /_statements` may be compressed with gzip. A row of 16 MiB can take many times
  * that as JSON, but compressed it fits what a listener reads before it knows the caller.
  */
 import { gunzipSync } from 'node:zlib';
