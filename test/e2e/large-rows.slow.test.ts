@@ -3,11 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
-import { doc, encodeDocument } from '../../src/api/mongo/bson/index.ts';
-import { SqlClient } from '../../src/cli/data/sql-client.ts';
-import { largestDocument, noise } from '../kit/large-documents.ts';
-import { connectionTo, KEY, orrery } from './kit/copy-accounts.ts';
+import { bsonOf, largestDocument, noise } from '../kit/large-documents.ts';
+import { connectionTo, orrery } from './kit/copy-accounts.ts';
 import { ServerProcess } from './kit/server-process.ts';
+import { SqlClient } from './kit/sql-client.ts';
 
 vi.setConfig({ testTimeout: 240_000 });
 const folder = await mkdtemp(join(tmpdir(), 'orrery-large-'));
@@ -61,7 +60,7 @@ test('a document with a long text of many lines comes back through CSV', async (
 });
 
 test('a field with the name of a type stays a field', async () => {
-  await load(0, 'm/names', 'in.bson', encodeDocument(doc({ _id: 1, at: { $date: 'soon' } })));
+  await load(0, 'm/names', 'in.bson', bsonOf('{"_id":1,"at":{"\\u0024date":"soon"}}'));
   await load(0, 'm/renamed', 'in.jsonl', await exported('m/names'));
   expect(JSON.parse(await exported('m/renamed'))).toEqual({ _id: 1, at: { $date: 'soon' } });
 });
@@ -103,9 +102,10 @@ test('a larger document fails alone', async () => {
 });
 
 test('only the compressed write of one row may exceed 4 MiB', async () => {
-  const client = new SqlClient(endpoint, KEY);
+  const client = new SqlClient(endpoint);
+  onTestFinished(() => client.close());
   const statusOf = async (body, path = '_statements/mongo', headers = { 'content-encoding': 'gzip' }) =>
-    (await client.send({ method: 'POST', path, headers, body })).status;
+    (await client.ask('POST', `/${path}`, { headers, body: Buffer.from(body) })).status;
   const write = (rows) => JSON.stringify({ database: 'm', container: 'names', items: 'write', rows });
   const text = `{}${' '.repeat(5 << 20)}`;
   expect(await statusOf(gzipSync(write([text])))).toBe(200);
