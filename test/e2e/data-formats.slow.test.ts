@@ -1,5 +1,7 @@
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { createServer, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -125,6 +127,24 @@ test('the input can be a pipe', async () => {
   expect(await say('mongo', 'piped/people', '{}')).toEqual(['{"_id":"ada"}']);
   expect(piped('id,n\na,1\n', 'sky/piped').stdout).toBe('imported 1 item\n');
   expect(piped('id,n\na,1\n').stderr).toContain('name DATABASE/CONTAINER');
+});
+
+test('an import goes on after a dropped connection', async () => {
+  let writes = 0;
+  const proxy = createServer((incoming, outgoing) => {
+    const { url, method, headers } = incoming;
+    if (url.endsWith('/docs') && ++writes === 1) return incoming.socket.destroy();
+    const forward = (reply) => reply.pipe(outgoing.writeHead(reply.statusCode, reply.headers));
+    incoming.pipe(request(new URL(url, endpoint), { method, headers }, forward));
+  });
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  const words = ['sky/dropped', await save('one.json', '{"id":"a"}')];
+  const { stdout } = await orrery('import', [
+    ...words,
+    `--endpoint=http://127.0.0.1:${proxy.address().port}`,
+  ]);
+  proxy.close();
+  expect([stdout, writes]).toEqual(['imported 1 item\n', 2]);
 });
 
 test('an object that wraps over 16 MB of items gives them all', async () => {

@@ -3,6 +3,7 @@
 import { DATA_OPTIONS, environment, type OptionTable, readFlags, type Values } from '../../config/index.ts';
 import { findEndpoint } from '../sql-endpoint.ts';
 import { messageOf, refuse, type Terminal } from '../terminal.ts';
+import { noteLine } from './output.ts';
 import { SqlClient } from './sql-client.ts';
 
 export interface Invocation<T extends OptionTable> {
@@ -24,6 +25,8 @@ interface Definition<T extends OptionTable> {
   readonly takesArgument: boolean;
   /** Whether the argument names databases and containers itself. The user may then leave those out. */
   readonly namesContainers?: (argument: string) => boolean;
+  /** How long a request is repeated if the server stops answering. A cursor's next page must not be. */
+  readonly outageMs?: number;
   readonly run: (invocation: Invocation<T>) => Promise<number>;
 }
 
@@ -33,6 +36,7 @@ export function containerCommand<T extends OptionTable>({
   options,
   takesArgument,
   namesContainers,
+  outageMs,
   run,
 }: Definition<T>): (argv: readonly string[], terminal: Terminal) => Promise<number> {
   const table = { ...options, ...DATA_OPTIONS };
@@ -54,7 +58,9 @@ export function containerCommand<T extends OptionTable>({
       return 2;
     }
     try {
-      const client = new SqlClient(await findEndpoint(values, sources), values.key);
+      const onOutage = (reason: string) => terminal.err(noteLine(json, `trying again: ${reason}`));
+      const patience = outageMs === undefined ? undefined : { outageMs, onOutage };
+      const client = new SqlClient(await findEndpoint(values, sources), values.key, patience);
       const link = `dbs/${database}/colls/${container}`;
       return await run({
         client,

@@ -21,6 +21,8 @@ export const importItems = containerCommand({
   options: IMPORT_OPTIONS,
   takesArgument: true,
   namesContainers: (path) => isFolder(path) || isPipe(path) || isArchiveFile(path),
+  // A load balancer drops its connections when it changes nodes.
+  outageMs: 30_000,
   run,
 });
 
