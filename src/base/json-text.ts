@@ -76,18 +76,32 @@ export function endOfScalar(text: Buffer, from: number): number {
   return at;
 }
 
+/** Finding the end of a value in a shorter text takes only milliseconds. */
+export const SKIMMED_BYTES_MIN = 2 << 20;
+/** For the texts that `skimAhead` has passed: the ends of their large values, by their starts. */
+export const knownEnds = new WeakMap<Buffer, ReadonlyMap<number, number>>();
+
 /** The end of the value of any type that begins at `from`. */
 export function endOfValue(text: Buffer, from: number): number {
   if (!isNestedAt(text, from)) return endOfScalar(text, from);
+  const known = text.length < SKIMMED_BYTES_MIN ? undefined : knownEnds.get(text)?.get(from);
+  const end = known ?? endOfValueBefore(text, from, text.length);
+  if (end < 0) throw new SyntaxError(`an array or object without an end at ${from}`);
+  return end;
+}
+
+/** As `endOfValue`, but -1 for an array or object that is still open at `limit`. */
+export function endOfValueBefore(text: Buffer, from: number, limit: number): number {
+  if (!isNestedAt(text, from)) return endOfScalar(text, from);
   let depth = 0;
-  for (let at = from; at < text.length; ) {
+  for (let at = from; at < limit; ) {
     const byte = text[at] as number;
     at = byte === QUOTE ? endOfString(text, at) : at + 1;
     const brace = byte | BRACE_BIT;
     if (brace === OPENING_BRACE) depth++;
     else if (brace === CLOSING_BRACE && --depth === 0) return at;
   }
-  throw new SyntaxError(`an array or object without an end at ${from}`);
+  return -1;
 }
 
 /** Visits the members of an object in the order of the text. */

@@ -15,7 +15,11 @@ export function nextNameHash(hash: number, byte: number): number {
  */
 export class NameStack {
   size = 0;
-  readonly #hashes: number[] = [];
+  #hashes: number[] = [];
+
+  swap(other: NameStack): void {
+    [this.#hashes, other.#hashes] = [other.#hashes, this.#hashes];
+  }
 
   /** `first` is `size` when the object was opened. False if the object has this hash, or too many. */
   add(first: number, hash: number): boolean {

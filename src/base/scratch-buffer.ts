@@ -60,6 +60,13 @@ export class ScratchBuffer {
     if (this.bytes.length > KEPT_BYTES_MAX) this.#use(Buffer.allocUnsafeSlow(FIRST_BYTES));
   }
 
+  /** Exchanges the contents of two buffers, so that a transcoder can pause. */
+  swap(other: ScratchBuffer): void {
+    [this.bytes, other.bytes] = [other.bytes, this.bytes];
+    [this.view, other.view] = [other.view, this.view];
+    [this.length, other.length] = [other.length, this.length];
+  }
+
   #grow(count: number): void {
     const needed = this.length + count;
     const larger = Buffer.allocUnsafeSlow(needed + (needed >> 1));

@@ -99,6 +99,7 @@ export type {
 export type { FenceCopy } from './models/attempt-fences.ts';
 export { mapScanPage } from './models/column-page.ts';
 export type { PartitionVersion } from './models/container-versions.ts';
+export { WRITE_WORK, withYields } from './models/long-transaction.ts';
 export { nearestRows } from './models/nearest-scan.ts';
 export type { IndexTraits, SortedBranch, SortedRequest } from './models/sorted-request.ts';
 export { defineItems, isReadOperation, operationOf } from './operations.ts';

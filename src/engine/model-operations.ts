@@ -18,7 +18,7 @@
  * after splits and merges, and each page reads a new snapshot. An API keeps its schema in the `model` of a
  * database or container.
  */
-import type { Json } from '../base/index.ts';
+import type { Json, Steps } from '../base/index.ts';
 import type { HybridTime } from '../causality/index.ts';
 import type { EarlierOutcome, Guard, RetryKey } from '../partition/index.ts';
 import type {
@@ -194,6 +194,8 @@ export interface ItemTransaction {
    * Absent if the shard is in another process.
    */
   whenApplied?(listener: () => void): void;
+  /** Use `withYields`. Absent if the transaction cannot yield. */
+  postpone?<T>(steps: Steps<T>): T;
 }
 
 /** Reads from an open transaction's snapshot; see `TransactionOperations`. Not for scans in key order. */

@@ -156,10 +156,10 @@ export interface TransactionOperations {
    * Keeps a write for the commit, and locks its key and unique values. It keeps an update that changed
    * nothing only if `logIdleUpdate` would log it, and then neither checks nor locks its item.
    * @throws DatabaseError `PreconditionFailed` if the item has changed since the snapshot, or another writer
-   * holds a lock; UniqueViolation.
+   * holds a lock, or the item exists despite `isNew`; UniqueViolation.
    */
   stage(
-    target: ModifyTarget & OpenTransactionRequest,
+    target: ModifyTarget & OpenTransactionRequest & { readonly isNew?: boolean },
     change: Change,
   ): Promise<ResultHead & { readonly isSkipped?: boolean }>;
   /**

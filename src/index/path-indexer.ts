@@ -24,6 +24,7 @@ import {
   type Json,
   type JsonObject,
   type Steps,
+  skimAhead,
   spells,
   valueIn,
 } from '../base/index.ts';
@@ -147,6 +148,7 @@ export class PathIndexer {
 
   *#termSteps(text: Buffer): Steps<TermList> {
     const terms = this.#terms;
+    yield* skimAhead(text);
     let objectsBefore = yield* this.#inSteps(() => this.#walk(text, true));
     if (this.#hasGivenUp)
       objectsBefore = yield* this.#inSteps(() => this.#walk(withoutDuplicateNames(text), false));
@@ -287,10 +289,10 @@ export class PathIndexer {
   #enterArray(node: PathNode, text: Buffer, from: number): number {
     const child = node.element ?? this.#tree.learn(node, ARRAY_ELEMENT);
     if (child === undefined) return endOfValue(text, from);
-    let at = this.#enterElements(child, text, behindSpace(text, from + 1));
-    if (isElementAt(text, at)) this.#runOrQueue(this.#elementSteps(child, text, at));
-    while (isElementAt(text, at)) at = behindComma(text, endOfValue(text, at));
-    return at + 1;
+    const at = this.#enterElements(child, text, behindSpace(text, from + 1));
+    if (!isElementAt(text, at)) return at + 1;
+    this.#runOrQueue(this.#elementSteps(child, text, at));
+    return endOfValue(text, from);
   }
 
   /** Returns the offset of the closing bracket, or of the first element beyond this step. */

@@ -82,4 +82,4 @@ export {
 export { loadLogEngine } from './remote/open-engine.ts';
 export type { Durability } from './remote/postgres-durability.ts';
 export { StandbyLog } from './remote/standby-log.ts';
-export { ChunkIndex, readEntries } from './shared-chunks.ts';
+export { ChunkIndex, hashChunksAhead, readEntries } from './shared-chunks.ts';

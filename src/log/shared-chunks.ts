@@ -8,7 +8,7 @@
  */
 
 import { hash } from 'node:crypto';
-import { ByteReader, ByteWriter, memoryCap, WeightedCache } from '../base/index.ts';
+import { asBuffer, ByteReader, ByteWriter, memoryCap, type Steps, WeightedCache } from '../base/index.ts';
 import { type Log, LogDamagedError, type Lsn, type PartitionNumber } from './log.ts';
 
 interface Span {
@@ -39,11 +39,18 @@ export class ChunkIndex {
 
   /**
    * The bytes to append for `entry` at `lsn`; `entry` itself if it shares nothing. They refer to no entry
-   * before `firstLsn`. The caller must never trim the log between `firstLsn` and `lsn`.
+   * before `firstLsn`. The caller must never trim the log between `firstLsn` and `lsn`. `bodies` are parts
+   * of the entry, in order, for which `hashChunksAhead` may have run.
    */
-  encode(partition: PartitionNumber, firstLsn: Lsn, lsn: Lsn, entry: Uint8Array): Uint8Array {
-    const chunks = split(entry).map((bytes): Chunk => {
-      const key = `${partition} ${hash('sha256', bytes, 'binary')}`;
+  encode(
+    partition: PartitionNumber,
+    firstLsn: Lsn,
+    lsn: Lsn,
+    entry: Uint8Array,
+    bodies: readonly Uint8Array[] = [],
+  ): Uint8Array {
+    const chunks = chunksOf(asBuffer(entry), bodies).map(({ bytes, digest }): Chunk => {
+      const key = `${partition} ${digest}`;
       const known = this.#spans.get(key);
       return {
         key,
@@ -76,18 +83,53 @@ export class ChunkIndex {
   }
 }
 
-/** The content chooses the boundaries, so an insertion changes only the chunks around it. */
-function split(entry: Uint8Array): Uint8Array[] {
+interface HashedChunk {
+  readonly bytes: Uint8Array;
+  readonly digest: string;
+}
+
+/** The end of a body has its system properties, which identify it, and may change until it is logged. */
+const BODY_TAIL_BYTES = 256;
+const hashedAhead = new WeakMap<Uint8Array, readonly HashedChunk[]>();
+
+/** Does most of the work of `ChunkIndex.encode` for an entry that will contain `body`, if that is large. */
+export function* hashChunksAhead(body: Uint8Array): Steps<void> {
+  if (body.length < CHUNKS_PER_ENTRY * CHUNK_BYTES.max) return;
+  const chunks: HashedChunk[] = [];
+  for (const chunk of split(body.subarray(0, -BODY_TAIL_BYTES), CHUNK_BYTES.max)) {
+    chunks.push(chunk);
+    yield;
+  }
+  hashedAhead.set(body, chunks);
+}
+
+function chunksOf(entry: Buffer, bodies: readonly Uint8Array[]): HashedChunk[] {
   const wanted = 2 ** Math.floor(Math.log2(entry.length / CHUNKS_PER_ENTRY));
   const mean = Math.min(CHUNK_BYTES.max, Math.max(CHUNK_BYTES.min, wanted));
-  const chunks: Uint8Array[] = [];
-  for (let start = 0; start < entry.length; ) {
+  let chunks: HashedChunk[] = [];
+  let done = 0;
+  for (const body of bodies) {
+    const known = hashedAhead.get(body);
+    if (known === undefined) continue;
+    hashedAhead.delete(body);
+    const length = body.length - BODY_TAIL_BYTES;
+    const from = entry.indexOf(body.subarray(length), done + length) - length;
+    if (from < done || entry.compare(body, 0, length, from, from + length) !== 0) continue;
+    chunks = [...chunks, ...split(entry.subarray(done, from), mean), ...known];
+    done = from + length;
+  }
+  return [...chunks, ...split(entry.subarray(done), mean)];
+}
+
+/** The content chooses the boundaries, so an insertion changes only the chunks around it. */
+function* split(whole: Uint8Array, mean: number): Generator<HashedChunk> {
+  for (let start = 0; start < whole.length; ) {
     const limit = start + mean + mean / 2;
-    const end = limit >= entry.length ? entry.length : peakOf(entry, start + mean / 4, limit);
-    chunks.push(entry.subarray(start, end));
+    const end = limit >= whole.length ? whole.length : peakOf(whole, start + mean / 4, limit);
+    const bytes = whole.subarray(start, end);
+    yield { bytes, digest: hash('sha256', bytes, 'binary') };
     start = end;
   }
-  return chunks;
 }
 
 /** Where the rolling hash of the last 32 bytes is highest. Unlike a threshold, that suits periodic data. */

@@ -27,6 +27,7 @@ export {
   type DiscardCause,
   editsBetween,
   etagOf,
+  hashAhead,
   registerOf,
   type StoredPut,
 } from '../merge/index.ts';
@@ -35,6 +36,7 @@ export type { HeldItem } from './cache/held-item.ts';
 export type { KeyRange } from './cache/key-list.ts';
 export { LazyTerms } from './cache/lazy-terms.ts';
 export type { Loss, OnLoss } from './cache/losses.ts';
+export type { Pins } from './cache/pinned-items.ts';
 export type { ItemVersion } from './changes/all-versions.ts';
 export { extendChangeIndex, indexedLsn, latestTimeIn } from './changes/change-index.ts';
 export { writesBefore } from './changes/time-search.ts';
@@ -55,8 +57,8 @@ export {
   peekDot,
   peekEntry,
   peekLinks,
-  withoutOthers,
 } from './codec/entry.ts';
+export { withoutOthers } from './codec/entry-filter.ts';
 export { epkOf, type ItemKey, idIn, itemKey } from './codec/item-key.ts';
 export type { JointPart, OtherPart, WriteStep } from './codec/joint-record.ts';
 export type { RetryKey } from './codec/retry-record.ts';

@@ -21,7 +21,10 @@ import type { RetryTable } from './write/retry-table.ts';
 
 export interface ReadableItems
   extends Readonly<
-    Pick<PartitionItems, 'cache' | 'unique' | 'unsettled' | 'keyOf' | 'lookup' | 'losses' | 'keepsHistory'>
+    Pick<
+      PartitionItems,
+      'cache' | 'unique' | 'unsettled' | 'keyOf' | 'lookup' | 'pin' | 'losses' | 'keepsHistory'
+    >
   > {
   readonly dirty: Pick<
     DirtyItems,

@@ -74,7 +74,15 @@ export {
   tokenOfParts,
   tokenPosition,
 } from './cells/partition-token.ts';
-export { cellTimeOf, decodeRow, encodeRow, jsonInteger, metadataOf } from './cells/row-item.ts';
+export {
+  cellTimeOf,
+  decodeRow,
+  decodeRowSteps,
+  encodeRow,
+  encodeRowSteps,
+  jsonInteger,
+  metadataOf,
+} from './cells/row-item.ts';
 export {
   checkReplacement,
   containerBody,
@@ -131,6 +139,7 @@ export {
   inheritedRid,
   itemTtl,
   LARGE_ITEM_LIMITS,
+  overwriteVersion,
   ownTtl,
   type ReadItem,
   readItem,
@@ -251,6 +260,7 @@ export {
   INITIAL_VALUE,
   type InitialValueEdit,
   isAtOrAbove,
+  joinedEdits,
   numberAt,
   type PathEdit,
   removeAt,
@@ -274,4 +284,4 @@ export {
   type UpdateProgram,
   type Workspace,
 } from './update/update-program.ts';
-export { hashOfValue } from './update/value-hash.ts';
+export { hashOfValue, valueHashSteps } from './update/value-hash.ts';

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import {
   asBuffer,
+  assert,
   ByteSlabs,
   behindSpace,
   doubleOf,
@@ -9,6 +10,7 @@ import {
   valueIn,
 } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
+import { type EtagSource, formatEtag } from './etag.ts';
 import { checkJson, invalidContent, type JsonListener, type MemberVisitor } from './json-check.ts';
 import { checkItemId } from './resource-id.ts';
 import { defineMember } from './update/path-edit.ts';
@@ -279,6 +281,23 @@ export function systemTailOf(complete: Buffer): number {
   return start > 0 && spells(complete, start, RID_MEMBER) && spells(complete, etagEnd, TS_MEMBER)
     ? start
     : -1;
+}
+
+/** All items of a commit get the same version, whose time decides `_ts`. */
+let lastVersion: { readonly source: EtagSource; readonly text: Buffer } | undefined;
+
+/** Gives a result of `withSystemProperties` another version, in place unless its `_ts` gains a digit. */
+export function overwriteVersion(complete: Buffer, source: EtagSource, ts: number): Buffer {
+  const known = lastVersion?.source;
+  if (!lastVersion || known?.time !== source.time || known.n !== source.n || known.origin !== source.origin)
+    lastVersion = { source, text: Buffer.from(`${formatEtag(source).slice(1, -1)}${TS_MEMBER}${ts}}`) };
+  const { text } = lastVersion;
+  const from = systemTailOf(complete) + TAIL_ETAG_OFFSET;
+  assert(from >= TAIL_ETAG_OFFSET, 'a complete item ends with its system properties');
+  const length = from + text.length;
+  const result = length === complete.length ? complete : Buffer.concat([complete], length);
+  result.set(text, from);
+  return result;
 }
 
 /** The `_ts` that ends a complete item; NaN in other texts. */

@@ -118,12 +118,17 @@ export interface SessionTable {
 }
 
 /** A statement's effect on a document: returns the change, and the document after it. */
-export type Modification = (current: Doc | undefined) => readonly [Change, Doc | undefined];
+export type Modification = (item: Buffer | undefined) => readonly [Change, Doc | undefined];
 
 /** What a statement may do with its transaction; see session/transaction.ts. */
 export interface OpenTransaction {
   noteRead(place: DocumentPlace): void;
-  modify(operation: Operation, place: DocumentPlace, modification: Modification): Promise<void>;
+  modify(
+    operation: Operation,
+    place: DocumentPlace,
+    modification: Modification,
+    isNew?: boolean,
+  ): Promise<void>;
   commit(operation: Operation): Promise<void>;
   abort(): void;
 }

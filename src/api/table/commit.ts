@@ -1,6 +1,8 @@
 /** Commits the authorized writes of one request, in the region that decides them. */
+
+import { finish, mapSteps, WORK_PER_TURN } from '../../base/index.ts';
 import type { ItemTransaction, Served } from '../../engine/index.ts';
-import { decodeError, encodeError, type WireError } from '../../engine/index.ts';
+import { decodeError, encodeError, type WireError, withYields } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
 import type { ApiContext } from '../protocol/index.ts';
@@ -9,6 +11,9 @@ import { TableError } from './errors.ts';
 import type { Exchange } from './exchange.ts';
 import { writeScope } from './tables.ts';
 import { decide, readWrite, type Stored, targetOf, type Write, writeResponse } from './writes.ts';
+
+/** An entity may have a megabyte, which takes milliseconds to merge. */
+const YIELDING_WRITES_MIN = 8;
 
 type PlainWrite = Omit<Write, 'exchange'>;
 
@@ -73,11 +78,12 @@ async function commitHere({ engine }: ApiContext, commit: Commit, onWrite?: OnWr
   }
   let stored: Stored[] = [];
   const writeAll = (transaction: ItemTransaction): void => {
-    stored = writes.map((write, index) => {
+    const steps = mapSteps([...writes.entries()], WORK_PER_TURN, ([index, write]) => {
       onWrite?.(index);
       const id = idOf(write.key.rowKey);
       return transaction.write(id, decide(write, transaction.get(id), 'transaction'));
     });
+    stored = writes.length < YIELDING_WRITES_MIN ? finish(steps) : withYields(transaction, steps);
   };
   const { charge } = await engine.items.transact(scopeOf(commit), writeAll);
   return { charge, stored };

@@ -24,16 +24,18 @@ import {
   parseJson,
   readOwn,
 } from './item-decision.ts';
+import type { PatchDecision } from './patch-decision.ts';
 import { writeCharge } from './write-charge.ts';
 
 export interface PatchDecider {
-  decidePatch(handle: ContainerHandle, patch: Patch, target: Preconditions & IndexingChoice): Decide;
+  decidePatch(handle: ContainerHandle, patch: Patch, target: Preconditions & IndexingChoice): PatchDecision;
 }
 
 export interface Write {
   readonly kind: 'write';
   readonly id: string;
   readonly decide: Decide;
+  readonly patch?: PatchDecision;
 }
 
 /** An operation that was parsed and validated, as far as that is possible without the partition. */
@@ -91,7 +93,8 @@ function prepareOne({ handle, partitionKey, items }: Scope, operation: BatchOper
     }
     case 'patch': {
       const patch = parsePatch(parseJson(operation.body), handle.keyPaths);
-      return { kind: 'write', id: operation.id, decide: items.decidePatch(handle, patch, operation) };
+      const decision = items.decidePatch(handle, patch, operation);
+      return { kind: 'write', id: operation.id, decide: decision.decide, patch: decision };
     }
     case 'delete':
       return { kind: 'write', id: operation.id, decide: decideDelete(operation) };

@@ -1,9 +1,9 @@
 import type { Directory, PartitionRecord } from '../../account/index.ts';
-import { assert, WORK_PER_UNIT } from '../../base/index.ts';
+import { assert, finish, finishInTurns, type Steps, WORK_PER_UNIT } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { ENTRY_BYTES_MAX } from '../../log/index.ts';
 import { itemKey, type Transaction, type TransactionOutcome } from '../../partition/index.ts';
-import { effectivePartitionKey, requireKey, withVersionOf } from '../../resource/index.ts';
+import { effectivePartitionKey, requireKey, uniqueKeysOf, withVersionOf } from '../../resource/index.ts';
 import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
@@ -31,6 +31,7 @@ import {
 } from './batch-operation.ts';
 import { type Decide, type ItemLocation, requireVisible } from './item-decision.ts';
 import { ConditionPostponed, type YieldingWrites } from './patch-condition.ts';
+import { LARGE_PATCHED_BYTES, type PatchedItem } from './patch-decision.ts';
 import { ResponseBudget } from './response-budget.ts';
 
 /** What a batch uses of `ItemOperations`. */
@@ -59,6 +60,8 @@ interface Attempt {
   readonly allEdits: BatchEdits;
   /** The total size of the items that patches have parsed and rewritten so far. */
   patchedBytes: number;
+  /** By id, the large items whose last write was a patch. */
+  readonly patched: Map<string, PatchedItem>;
 }
 
 interface BatchContext {
@@ -158,6 +161,7 @@ async function decideBatch(
     room: new ResponseBudget(),
     allEdits: new BatchEdits(),
     patchedBytes: 0,
+    patched: new Map(),
   };
   let hasWaited = false;
   for (const operation of prepared) {
@@ -165,8 +169,12 @@ async function decideBatch(
       hasWaited = true;
       await pause();
     }
+    const large = largePatchOf(attempt, prepared, done.length);
+    const yields = large !== undefined && attempt.patchedBytes + large.bytes > atOnceBytes;
+    hasWaited ||= yields;
+    const decided = large && (yields ? await finishInTurns(large.steps, pause) : finish(large.steps));
     try {
-      done.push(perform(attempt, operation, prepared.slice(0, done.length)));
+      done.push(perform(attempt, decided ?? operation, prepared.slice(0, done.length)));
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error;
       const isOutdated = hasWaited && transaction.isOutdated;
@@ -178,12 +186,55 @@ async function decideBatch(
       return { ...head(refusalCharge(error)), isCommitted: false, results };
     }
   }
+  if (hasWaited) await finishInTurns(transaction.lookAhead(), pause);
   try {
     const outcome = await transaction.commit({ hasWaited });
     const results = hasWaited ? asCommitted(done, prepared, outcome) : done;
     return { ...head(totalCharge(done)), isCommitted: true, results };
   } catch (error) {
     throw ResultError.withHead(error, head(refusalCharge(error)));
+  }
+}
+
+/** For a patch of a large item: the steps that decide it, and give an operation with that outcome. */
+function largePatchOf(
+  { handle, transaction, room, patched }: Attempt,
+  prepared: readonly Prepared[],
+  at: number,
+): { readonly bytes: number; readonly steps: Steps<Write> } | undefined {
+  const operation = prepared[at] as Prepared;
+  if (operation.kind === 'rename') patched.clear();
+  if (operation.kind !== 'write') return undefined;
+  const { id, patch } = operation;
+  const current = patch && transaction.get(itemKey(transaction.epk, id));
+  if (patch === undefined || current === undefined || current.body.length < LARGE_PATCHED_BYTES) {
+    patched.delete(id);
+    return undefined;
+  }
+  const carried = patched.get(id) ?? { addedBytes: 0 };
+  patched.set(id, carried);
+  const next = prepared
+    .slice(at + 1)
+    .find((one) => one.kind === 'faulty' || one.kind === 'rename' || one.id === id);
+  const isFollowed = next?.kind === 'write' && next.patch !== undefined && next.patch.condition === undefined;
+  const hasUniqueKeys = uniqueKeysOf(handle.record.definition) !== undefined;
+  const bytes = current.body.length;
+  const isUnseen = isFollowed && !hasUniqueKeys && !room.hasRoomForPatch(bytes);
+  return { bytes, steps: decidedWrite(id, patch.steps(current, carried, isUnseen)) };
+}
+
+function* decidedWrite(id: string, steps: Steps<ReturnType<Decide>>): Steps<Write> {
+  try {
+    const decision = yield* steps;
+    return { kind: 'write', id, decide: () => decision };
+  } catch (error) {
+    return {
+      kind: 'write',
+      id,
+      decide() {
+        throw error;
+      },
+    };
   }
 }
 

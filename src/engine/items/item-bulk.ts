@@ -23,6 +23,7 @@ import type { ItemLocation } from './item-decision.ts';
 import type { ItemOperations } from './item-operations.ts';
 import { isByRid } from './item-rid.ts';
 import { ConditionPostponed } from './patch-condition.ts';
+import { LARGE_PATCHED_BYTES } from './patch-decision.ts';
 import { ResponseBudget } from './response-budget.ts';
 
 const BLOCK_WRITES = 16;
@@ -134,6 +135,7 @@ class BulkRun {
     const key = itemKey(epk, prepared.id);
     const visible = transaction.get(key);
     const oldBytes = visible?.body.length ?? 0;
+    if (prepared.patch !== undefined && oldBytes >= LARGE_PATCHED_BYTES) return 'deferred';
     block.bytes += oldBytes + ('body' in write ? write.body.length : 0);
     try {
       const decision = prepared.decide(visible);

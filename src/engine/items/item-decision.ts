@@ -7,15 +7,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import type { PartitionRecord } from '../../account/index.ts';
-import {
-  asBuffer,
-  assert,
-  type Json,
-  type JsonObject,
-  parseExact,
-  parseWithLongs,
-  stringifyJson,
-} from '../../base/index.ts';
+import { asBuffer, assert, type Json, type JsonObject, parseExact } from '../../base/index.ts';
 import { unixMs } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
@@ -28,7 +20,6 @@ import {
   type StoredPut,
 } from '../../partition/index.ts';
 import {
-  applyPatch,
   childSelfLink,
   documentRid,
   etagWithin,
@@ -37,12 +28,11 @@ import {
   inheritedRid,
   itemTtl,
   matchPartitionKey,
+  overwriteVersion,
   ownTtl,
   type PartitionKey,
-  type Patch,
   type ReadItem,
   readItem,
-  recordPatch,
   traitsOf,
   withSystemProperties,
   withTimestampOf,
@@ -51,7 +41,6 @@ import {
 import { type ContainerHandle, priorityOf } from '../catalog/container-handle.ts';
 import type { IndexingChoice, Preconditions } from '../messages.ts';
 import type { PutChange } from '../model-operations.ts';
-import type { PatchCondition } from './patch-condition.ts';
 import type { WriteFacts } from './write-charge.ts';
 
 export interface ItemDecision extends WriteFacts {
@@ -113,36 +102,6 @@ export function decideReplace(
       status: 200,
       terms: item.terms,
       intent: putIntent(handle, item, conditions, inheritedRid(current.body)),
-    };
-  };
-}
-
-/** `condition` is the filter in the patch's body, if it has one. */
-export function decidePatch(
-  handle: ContainerHandle,
-  patch: Patch,
-  conditions: Preconditions & IndexingChoice,
-  condition: PatchCondition | undefined,
-): Decide {
-  return (visible) => {
-    const current = requireVisible(visible);
-    checkMatch(current, conditions);
-    const text = asBuffer(current.body).toString();
-    condition?.require(parseWithLongs(text) as JsonObject, etagOf(current));
-    const item = parseExact(text) as JsonObject;
-    const { edits, program } = handle.mayReplay
-      ? recordPatch(item, patch.operations, handle.hasAddresses)
-      : { edits: applyPatch(item, patch.operations).edits, program: undefined };
-    const read = readFor(handle, Buffer.from(stringifyJson(item)));
-    // Concurrent increments may have added up to an invalid `ttl`. Check it only if this patch edits it.
-    const ttlCheck = edits.some(({ path }) => path[0] === 'ttl') ? 'checked' : 'unchecked';
-    const whole = putIntent(handle, read, conditions, inheritedRid(current.body), ttlCheck);
-    const guard = condition === undefined ? whole.guard : 'condition';
-    return {
-      status: 200,
-      terms: read.terms,
-      patchOperations: patch.operations.length,
-      intent: { edits, update: program && { program }, ...whole, guard },
     };
   };
 }
@@ -212,9 +171,10 @@ export function putIntent(
     ttl: isInvalid && ttlCheck === 'checked' && handle.refusesInvalidTtl() ? itemTtl(members) : ttl,
     isUnindexed: isLeftOut(handle, choice) ? true : undefined,
     guard: guardOf(choice),
-    render: (stamp: Stamp) => {
-      const itemRid = documentRid(rid, stamp.incarnation, stamp.partition);
+    render: (stamp: Stamp, earlier?: Uint8Array) => {
       const ts = Math.floor(unixMs(stamp.time) / 1000);
+      if (earlier !== undefined) return overwriteVersion(asBuffer(earlier), stamp, ts);
+      const itemRid = documentRid(rid, stamp.incarnation, stamp.partition);
       const self = childSelfLink('document', handle.selfLink, linkedRid ?? itemRid);
       return withSystemProperties(text, { rid: itemRid, self, etag: formatEtag(stamp), ts });
     },
@@ -248,7 +208,7 @@ function isLeftOut({ indexing: mode }: ContainerHandle, { indexing }: IndexingCh
 }
 
 /** @throws DatabaseError `PreconditionFailed` if `ifMatch` names another version. */
-function checkMatch(visible: StoredPut, { ifMatch }: Preconditions): void {
+export function checkMatch(visible: StoredPut, { ifMatch }: Preconditions): void {
   if (ifMatch === undefined || ifMatch === '*' || ifMatch === etagOf(visible)) return;
   // A restored Table entity shows the etag that it had.
   if (ifMatch === etagWithin(visible.body)) return;

@@ -63,7 +63,6 @@ import {
   type Decide,
   decideCreate,
   decideDelete,
-  decidePatch,
   decideReplace,
   decideUpsert,
   type ItemLocation,
@@ -74,7 +73,9 @@ import {
   requireVisible,
 } from './item-decision.ts';
 import { isByRid, keyByRid } from './item-rid.ts';
+import { commitPatch } from './large-patch.ts';
 import { PatchCondition, YieldingWrites } from './patch-condition.ts';
+import { PatchDecision } from './patch-decision.ts';
 import { type WriteFacts, writeCharge } from './write-charge.ts';
 
 export interface ItemOperationsOptions extends SessionWaitOptions {
@@ -245,16 +246,20 @@ export class ItemOperations {
     const { handle, record, key } = this.#locate(target);
     const patch = parsePatch(parseJson(body), handle.keyPaths);
     const place = await this.#openTarget(handle, record, key, target);
-    const decide = this.decidePatch(handle, patch, target);
-    return this.yieldingWrites.decide(() => this.#commit(place, decide));
+    return commitPatch(this.yieldingWrites, {
+      place,
+      patch: this.decidePatch(handle, patch, target),
+      requestedAtMs: target.requestedAtMs,
+      commit: (decide) => this.#commit(place, decide),
+    });
   }
 
   /** Run through `YieldingWrites.decide`, which yields while a slow condition is evaluated. */
-  decidePatch(handle: ContainerHandle, patch: Patch, target: Preconditions & IndexingChoice): Decide {
+  decidePatch(handle: ContainerHandle, patch: Patch, target: Preconditions & IndexingChoice): PatchDecision {
     const { condition } = patch;
     const own =
       condition === undefined ? undefined : new PatchCondition(condition, handle, this.#options.runtime);
-    return decidePatch(handle, patch, target, own);
+    return new PatchDecision(handle, patch, target, own);
   }
 
   async delete(target: ItemTarget): Promise<ItemResult> {

@@ -6,7 +6,14 @@
  * not block the event loop. It therefore aborts the step with `ConditionPostponed`. `YieldingWrites.decide`
  * catches that, finishes the evaluation with yields, and repeats the step.
  */
-import { finishInTurns, type JsonObject, type Steps, WorkBudget } from '../../base/index.ts';
+import {
+  finish,
+  finishInTurns,
+  type JsonObject,
+  KeyedQueue,
+  type Steps,
+  WorkBudget,
+} from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import { beginEnvironment, matchesCondition } from '../../sql/index.ts';
@@ -72,6 +79,8 @@ export class PatchCondition {
 
 /** Lets a slow write yield to the event loop, within the operation's deadline. */
 export class YieldingWrites {
+  /** By partition and item key. Concurrent patches of a large item would invalidate each other. */
+  readonly queue = new KeyedQueue();
   readonly #runtime: Runtime;
   readonly #timeoutMs: number;
   readonly #turns: CooperativeScheduler;
@@ -99,14 +108,30 @@ export class YieldingWrites {
   }
 
   /**
+   * Runs the steps of a write, with `check` after each yield. Once half of the write's time has passed, it
+   * runs the rest at once, so that a busy process does not make it time out.
+   */
+  async finish<T>(steps: Steps<T>, requestedAtMs: number, check?: () => void): Promise<T> {
+    const hurryMs = requestedAtMs + this.#timeoutMs / 2;
+    const budget = new WorkBudget(this.#turns);
+    while (this.#runtime.monotonicMs() < hurryMs) {
+      const step = steps.next();
+      if (step.done) return step.value;
+      await budget.turn();
+      check?.();
+    }
+    return finish(steps);
+  }
+
+  /**
    * Runs `step`, and repeats it after evaluating each condition that it deferred.
    * @throws DatabaseError `RequestTimeout` at the deadline, and whatever `step` throws.
    */
-  async decide<T>(step: () => Promise<T>): Promise<T> {
+  async decide<T>(step: (startMs: number) => Promise<T>): Promise<T> {
     const startMs = this.#runtime.monotonicMs();
     for (;;) {
       try {
-        return await step();
+        return await step(startMs);
       } catch (error) {
         if (!(error instanceof ConditionPostponed)) throw error;
         await error.settle(this.begin(startMs));

@@ -21,6 +21,10 @@ export class ResponseBudget {
     return answer;
   }
 
+  hasRoomForPatch(bytes: number): boolean {
+    return this.#patchedBytes + bytes <= ITEMS_BYTES_MAX;
+  }
+
   /** Omits the item if there is no room for it. An error would make the client send the patch again. */
   forPatch<T extends Pick<ItemResult, 'body'>>(answer: T): T {
     const bytes = this.#patchedBytes + (answer.body?.length ?? 0);

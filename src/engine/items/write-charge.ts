@@ -11,6 +11,8 @@ const NO_TERMS: ChargedTerms = [];
 export interface WriteFacts {
   /** Those of the new version, if the pass that validated it has listed them. */
   readonly terms?: ChargedTerms | undefined;
+  /** Those of the replaced version, if they are known. */
+  readonly oldTerms?: ChargedTerms | undefined;
   readonly patchOperations?: number;
 }
 
@@ -19,10 +21,10 @@ export function writeCharge(
   handle: ContainerHandle,
   old: StoredPut | undefined,
   now: StoredPut | undefined,
-  { terms, patchOperations = 0 }: WriteFacts,
+  { terms, oldTerms, patchOperations = 0 }: WriteFacts,
 ): Charged {
   const sizes = (old ? sizeCharge(old.body.length) : 0) + (now ? sizeCharge(now.body.length) : 0);
-  const count = termCount(handle, ifIndexed(old), ifIndexed(now), terms);
+  const count = termCount(handle, ifIndexed(old), ifIndexed(now), terms, oldTerms);
   const base = baseWriteCharge(Math.max(old?.body.length ?? 0, now?.body.length ?? 0));
   return charged(
     sizes + TERM_CHARGE * count + PATCH_OPERATION_CHARGE * patchOperations,
@@ -39,6 +41,7 @@ function termCount(
   old: StoredPut | undefined,
   now: StoredPut | undefined,
   known: ChargedTerms | undefined,
+  knownOld: ChargedTerms | undefined,
 ): number {
   if (counter === undefined) return 0;
   const timestamps = Number(old !== undefined) + Number(now !== undefined);
@@ -47,7 +50,7 @@ function termCount(
     return timestamps === 1 ? 1 + 2 * counter.namedPaths : timestamps;
   indexUse?.written(counter, old && asBuffer(old.body), now && asBuffer(now.body));
   const ofComputed = timestamps === 1 ? 2 * (computed?.indexed.length ?? 0) : 0;
-  const before = old ? counter.termsOf(asBuffer(old.body)) : NO_TERMS;
+  const before = old ? (knownOld ?? counter.termsOf(asBuffer(old.body))) : NO_TERMS;
   return (
     timestamps +
     ofComputed +

@@ -2,12 +2,13 @@
  * Adapts a partition's transaction to the `ItemTransaction` of the model operations, and adds up its charge.
  */
 
-import { asBuffer } from '../../base/index.ts';
+import { asBuffer, finish, forEachSteps, type Steps } from '../../base/index.ts';
 import { LARGE_ENTRY_BYTES_MAX } from '../../log/index.ts';
 import {
   etagOf,
   itemKey,
   logIdleUpdate,
+  type Pins,
   type PutIntent,
   type StoredPut,
   type Transaction,
@@ -29,6 +30,7 @@ import { type WriteFacts, writeCharge } from '../items/write-charge.ts';
 import type { ItemResult } from '../messages.ts';
 import type { Change, Item, ItemTransaction, PartitionScope, PutChange } from '../model-operations.ts';
 import { atLeast, type Charged, LOOKUP_CHARGE, readCharge, totalCharge } from '../requests/charge.ts';
+import { type LongTransaction, WRITE_WORK } from './long-transaction.ts';
 import type { Claimant, Reservations } from './reservations.ts';
 
 const NO_RESULT = Buffer.alloc(0);
@@ -54,6 +56,10 @@ function itemOf(put: StoredPut | undefined): Item | undefined {
 export class ModelTransaction implements ItemTransaction {
   /** `transact` and `transactMany` call this once the partition has applied the writes. */
   onApplied: (() => void) | undefined;
+  /** Set if the transaction may yield. */
+  long: LongTransaction | undefined;
+  /** While it yields: the result of each item's last write. */
+  #written: Map<string, Item | undefined> | undefined;
   readonly #handle: ContainerHandle;
   readonly #scope: Scope;
   readonly #inner: Transaction;
@@ -80,12 +86,16 @@ export class ModelTransaction implements ItemTransaction {
 
   /**
    * Runs `body` and commits its writes, unless another writer has reserved their keys. An error is reported
-   * only once the state that caused it is durable.
+   * only once the state that caused it is durable. Undefined if `body` has postponed its steps.
    */
-  run(body: (transaction: ItemTransaction) => void, reservations: Reservations): Promise<unknown> {
+  run(
+    body: (transaction: ItemTransaction) => void,
+    reservations: Reservations,
+  ): Promise<unknown> | undefined {
     try {
       body(this);
     } catch (error) {
+      if (this.long?.isPostponed) return undefined;
       return this.#inner.rollBack().then(() => Promise.reject(error));
     }
     if (reservations.isEmpty || !reservations.blocks([this.claimant])) return this.#inner.commit();
@@ -98,6 +108,32 @@ export class ModelTransaction implements ItemTransaction {
 
   whenApplied(listener: () => void): void {
     this.onApplied = listener;
+  }
+
+  postpone<T>(steps: Steps<T>): T {
+    return this.long === undefined ? finish(steps) : this.long.postpone(steps);
+  }
+
+  usePins(pins: Pins): void {
+    this.#inner.pins = pins;
+    this.#written = new Map();
+  }
+
+  lookAhead(): Steps<void> {
+    return this.#inner.lookAhead();
+  }
+
+  /** After a commit that has yielded, gives the results of its writes their final version. */
+  updateResults(): Steps<void> {
+    return forEachSteps(this.#written ?? [], WRITE_WORK, ([key, item]) => {
+      if (item !== undefined) Object.assign(item, itemOf(this.#inner.get(key)));
+    });
+  }
+
+  #resultOf(key: string, put: StoredPut | undefined): Item | undefined {
+    const item = itemOf(put);
+    this.#written?.set(key, item);
+    return item;
   }
 
   get(id: string): Item | undefined {
@@ -121,7 +157,7 @@ export class ModelTransaction implements ItemTransaction {
       logIdleUpdate(this.#inner, key, change.program, change, record);
       if (change.result !== undefined) this.#recordRetry(change);
     }
-    if (status === 304 || change.kind === 'keep') return itemOf(this.#inner.get(key));
+    if (status === 304 || change.kind === 'keep') return this.#resultOf(key, this.#inner.get(key));
     const put = this.#inner.write(
       key,
       change.kind === 'put'
@@ -132,7 +168,7 @@ export class ModelTransaction implements ItemTransaction {
     this.#charges.set(id, writeCharge(this.#handle, old, put, this.#lastRead));
     this.#onStep?.({ itemKey: key, ...stepOf(change, status), body: put?.body ?? NO_RESULT });
     this.#recordRetry(change);
-    return itemOf(put);
+    return this.#resultOf(key, put);
   }
 
   #recordRetry(change: Change): void {

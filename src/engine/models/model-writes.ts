@@ -1,6 +1,7 @@
 /** `modify` and `transact`: callback and commit run in one synchronous step, so no lock is needed. */
 
 import type { Directory } from '../../account/index.ts';
+import { LARGE_TEXT_BYTES, type Steps } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { EarlierOutcome, PartitionWriter, RetryKey } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
@@ -21,6 +22,7 @@ import type {
 import { type Charged, LOOKUP_CHARGE, refusalCharge } from '../requests/charge.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { AttemptFences } from './attempt-fences.ts';
+import { LongTransaction, withYields } from './long-transaction.ts';
 import { ModelTransaction, statusOf } from './model-transaction.ts';
 
 export interface ModelWritesOptions {
@@ -39,32 +41,45 @@ export async function modifyBy(
 ): Promise<ItemResult & Retried> {
   let status: ItemResult['status'] = 304;
   let item: Item | undefined;
-  const head = await run((transaction) => {
-    const current = transaction.get(target.id);
+  let isLarge = false;
+  const write = (transaction: ItemTransaction, current: Item | undefined): void => {
     const change = decide(current);
     status = statusOf(change, current !== undefined);
     item = transaction.write(target.id, change);
+  };
+  const head = await run((transaction) => {
+    const current = transaction.get(target.id);
+    // The commit compares and hashes a large item, which a long transaction does ahead.
+    isLarge ||= current !== undefined && current.body.length >= LARGE_TEXT_BYTES;
+    if (isLarge)
+      withYields(
+        transaction,
+        asStep(() => write(transaction, current)),
+      );
+    else write(transaction, current);
   });
   if (head.earlier !== undefined) return { ...head, status: 304, etag: undefined, body: undefined };
   return { status, etag: item?.etag, body: item?.body, ...head };
 }
 
+function* asStep(work: () => void): Steps<void> {
+  work();
+  yield;
+}
+
 /** See `ModelOperations.transact`. */
 export function transact(
-  { runtime, attempts, directory, containers, items }: ModelWritesOptions,
+  options: ModelWritesOptions,
   scope: PartitionScope,
   body: (transaction: ItemTransaction) => void,
+  mayYield = true,
 ): Promise<Retried> {
+  const { runtime, attempts, directory, containers, items } = options;
   return throughSplits(async () => {
     const owner = items.owner(scope.path, scope);
     const epk = effectiveKeyOf(owner, scope.partitionKey);
-    const { handle, record, partition } = await items.openForTransaction(
-      owner,
-      partitionFor(owner, epk),
-      epk,
-      scope,
-      true,
-    );
+    const place = await items.openForTransaction(owner, partitionFor(owner, epk), epk, scope, true);
+    const { handle, record, partition } = place;
     const head = (charge: number | Charged) => headOf(directory.state, handle, record, partition, charge);
     containers.requireOpen(handle, record, partition);
     const earlier = scope.retry && findEarlier(partition, scope.retry, scope.statements?.[0])?.earlier;
@@ -74,20 +89,38 @@ export function transact(
     }
     requireUnfenced(runtime, attempts, scope);
     partition.writes.follow(scope.afterTime);
-    const transaction = new ModelTransaction(handle, scope, partition.writes.begin(epk));
-    try {
-      const { lsn } = partition.applied;
-      const running = partition.history.log.atomically(
+    const inner = partition.writes.begin(epk);
+    const transaction = new ModelTransaction(handle, scope, inner);
+    const long = new LongTransaction();
+    if (mayYield) transaction.long = long;
+    let lsn = 0;
+    const run = () => {
+      lsn = partition.applied.lsn;
+      return partition.history.log.atomically(
         () => transaction.run(body, attempts.reservations),
         () => transaction.onApplied !== undefined,
       );
+    };
+    try {
+      let running = run();
+      if (running === undefined) {
+        const hasSameRules = await long.run(options, scope, [place], [transaction]);
+        containers.requireOpen(handle, record, partition);
+        const isRetried = scope.retry && findEarlier(partition, scope.retry, scope.statements?.[0]);
+        if (isRetried || !hasSameRules() || !inner.moveTo(partition.writes.commitPoint()))
+          return transact(options, scope, body, false);
+        requireUnfenced(runtime, attempts, scope);
+        running = run();
+      }
       if (partition.applied.lsn > lsn) transaction.onApplied?.();
       // The entry is applied by now, and no other has followed it yet.
       const lastTime = partition.applied.time;
-      await running;
+      await long.withResults(running);
       return { lastTime, ...head(transaction.charge) };
     } catch (error) {
       throw ResultError.withHead(error, head(refusalCharge(error)));
+    } finally {
+      long.release();
     }
   });
 }

@@ -7,6 +7,7 @@
  */
 import { DatabaseError } from '../../errors/index.ts';
 import type { ItemTransaction } from '../model-operations.ts';
+import { withYields } from '../models/long-transaction.ts';
 import type { JointResult, JointScope, LogicalPartition } from '../transaction-operations.ts';
 import { type CrossShardOptions, transactAcrossShards } from './cross-shard-writes.ts';
 import { type ShardRouter, shardFor } from './shard-router.ts';
@@ -30,6 +31,7 @@ export function asParts(scope: JointScope, whole: ItemTransaction): ItemTransact
   return [scope, ...scope.others].map((_, part) => ({
     get: (id) => whole.get(`${part} ${id}`),
     write: (id, change) => whole.write(`${part} ${id}`, change),
+    postpone: (steps) => withYields(whole, steps),
     ...(whole.whenApplied && { whenApplied: (listener) => whole.whenApplied?.(listener) }),
   }));
 }

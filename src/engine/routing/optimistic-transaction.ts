@@ -5,10 +5,12 @@
  */
 
 import { createHash } from 'node:crypto';
+import { finish, LARGE_TEXT_BYTES, type Steps } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Items } from '../items-interface.ts';
 import type { ResultHead } from '../messages.ts';
 import type { Change, Item, ItemTransaction, PartitionScope } from '../model-operations.ts';
+import { LONG_WRITES_MIN, withYields } from '../models/long-transaction.ts';
 import { REPEAT } from '../requests/callback-errors.ts';
 import { demandFit } from './message-size.ts';
 import { decodeError, encodeError, type WireError } from './wire-error.ts';
@@ -57,12 +59,13 @@ export async function replay(
 ): Promise<Verdict> {
   const written = new Map<number, Item | undefined>();
   const corrections = new Map<number, StepOutcome>();
-  const body = (transaction: ItemTransaction) => {
+  function* repeat(transaction: ItemTransaction): Steps<void> {
     corrections.clear();
     const changed = new Set<string>();
     for (const [index, { id, change, assumed }] of attempt.steps.entries()) {
       // The write before this read was assumed to fail, so the attempt is already wrong.
       if (change === undefined && changed.has(id)) continue;
+      yield;
       let outcome: StepOutcome = {};
       try {
         if (change === undefined) outcome = { item: transaction.get(id) };
@@ -78,7 +81,14 @@ export async function replay(
     }
     if (corrections.size > 0) throw REPEAT;
     if (attempt.isAborted) throw ABORT;
-  };
+  }
+  const bytes = attempt.steps.reduce(
+    (sum, { change }) => sum + (change?.kind === 'put' ? change.body.length : 0),
+    0,
+  );
+  const isLong = attempt.steps.length >= LONG_WRITES_MIN || bytes >= LARGE_TEXT_BYTES;
+  const body = (transaction: ItemTransaction) =>
+    isLong ? withYields(transaction, repeat(transaction)) : finish(repeat(transaction));
   try {
     return { head: await items.transact(scope, body), written, corrections };
   } catch (error) {

@@ -6,6 +6,7 @@ import type { Engine, ScriptExecution } from '../engine.ts';
 import type { Items } from '../items-interface.ts';
 import type { BatchRequest, BulkRequest, ContainerPath, RequestContext } from '../messages.ts';
 import type { ItemTransaction, PartitionScope, ReadManyRequest } from '../model-operations.ts';
+import { withYields } from '../models/long-transaction.ts';
 import type { JointScope } from '../transaction-operations.ts';
 import { demandFit } from './message-size.ts';
 import { type Attempt, replay } from './optimistic-transaction.ts';
@@ -80,6 +81,7 @@ function asOne(parts: readonly ItemTransaction[]): ItemTransaction {
   return {
     get: (name) => partOf(name).get(idOf(name)),
     write: (name, change) => partOf(name).write(idOf(name), change),
+    postpone: (steps) => withYields(parts[0], steps),
     whenApplied: (listener) => parts[0]?.whenApplied?.(listener),
   };
 }

@@ -27,7 +27,6 @@ import { pricePage } from '../feeds/page-price.ts';
 import {
   decideCreate,
   decideDelete,
-  decidePatch,
   decideRenamed,
   decideReplace,
   decideUpsert,
@@ -35,6 +34,7 @@ import {
   requireVisible,
 } from '../items/item-decision.ts';
 import { ConditionPostponed, PatchCondition } from '../items/patch-condition.ts';
+import { PatchDecision } from '../items/patch-decision.ts';
 import { writeCharge } from '../items/write-charge.ts';
 import type { IndexingChoice, Preconditions } from '../messages.ts';
 import { atLeast, type Charged, LOOKUP, LOOKUP_CHARGE, readCharge, totalCharge } from '../requests/charge.ts';
@@ -215,7 +215,7 @@ export class ScriptTransaction {
     const patch = parsePatch(body ?? null, handle.keyPaths);
     const condition =
       patch.condition === undefined ? undefined : new PatchCondition(patch.condition, handle, runtime);
-    const decide = decidePatch(handle, patch, conditionsIn(options), condition);
+    const { decide } = new PatchDecision(handle, patch, conditionsIn(options), condition);
     for (;;) {
       try {
         const decision = decide(this.get(key));

@@ -16,6 +16,7 @@ import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import type { ItemTransaction } from '../model-operations.ts';
+import { LONG_WRITES_MIN, LongTransaction } from '../models/long-transaction.ts';
 import { ModelTransaction } from '../models/model-transaction.ts';
 import { findEarlier, type ModelWritesOptions, requireUnfenced } from '../models/model-writes.ts';
 import type { Claimant } from '../models/reservations.ts';
@@ -47,46 +48,40 @@ export function transactMany(
   scope: JointScope,
   body: (parts: readonly ItemTransaction[]) => void,
   end = ({ joint }: JointStep): Promise<unknown> => joint.commit(),
+  mayYield = true,
 ): Promise<JointResult> {
-  const { runtime, attempts, directory, containers } = options;
-  const { retry, reserver } = scope;
+  const { attempts } = options;
+  const { reserver } = scope;
   const { reservations } = attempts;
   return throughSplits(async () => {
     const places = await openAll(options, scope);
     const physical = [...new Map(places.toReversed().map((one) => [one.partition, one])).values()];
     const timesNow = () => physical.map(({ partition }) => partition.applied.time);
-    const resultOf = (charge: number | Charged, lastTimes = timesNow(), time?: HybridTime): JointResult => {
-      const headAt = ({ handle, record, partition }: Place, own: number | Charged) =>
-        headOf(directory.state, handle, record, partition, own);
-      const parts = physical.map((place, at) => ({
-        scope: place.scope,
-        head: { time, lastTime: lastTimes[at], ...headAt(place, 0) },
-      }));
-      return { parts, ...headAt(places[0] as Place, charge) };
-    };
-    for (const { handle, record, partition } of physical) containers.requireOpen(handle, record, partition);
+    const resultOf = (charge: number | Charged, lastTimes = timesNow(), time?: HybridTime): JointResult =>
+      jointResultOf(options, places[0] as Place, physical, { charge, lastTimes, time });
+    requireOpen(options, physical);
     const earlier = findEarlierInAny(scope, places, physical);
     if (earlier !== undefined) {
       await Promise.all(physical.map(({ partition }) => partition.settled(partition.applied.lsn)));
       return { ...resultOf(LOOKUP_CHARGE), ...earlier };
     }
-    // An earlier attempt is prepared, and may still commit.
-    if (retry !== undefined && options.prepared.attemptOf(retry) !== undefined)
-      throw overloaded('contention', RETRY_AFTER_MS);
-    requireUnfenced(runtime, attempts, scope);
+    requireOnlyAttempt(options, scope);
     physical[0]?.partition.writes.follow(scope.afterTime);
     const joint = new JointCommit();
+    const long = new LongTransaction();
     try {
-      const parts = places.map(
-        ({ handle, record, partition, epk, scope: { partitionKey } }) =>
-          new ModelTransaction(
-            handle,
-            { partitionKey, retry },
-            joint.join(partition, epk, record.range),
-            (step) => joint.noteStep(partition, step),
-          ),
-      );
-      body(parts);
+      const parts = places.map((place) => partOf(joint, place, scope, mayYield ? long : undefined));
+      try {
+        body(parts);
+      } catch (error) {
+        if (!long.isPostponed) throw error;
+        const hasSameRules = await long.run(options, scope, places, parts);
+        requireOpen(options, physical);
+        if (findEarlierInAny(scope, places, physical) || !hasSameRules() || !joint.moveToNow())
+          return transactMany(options, scope, body, end, false);
+        requireOnlyAttempt(options, scope);
+        body(parts);
+      }
       const claimants = parts.map(({ claimant }) => claimant);
       if (reservations.blocks(claimants, reserver)) await reservations.refuse(claimants, reserver);
       if (physical.length > 1) options.prepared.demandInOrder(physical.map(({ partition }) => partition));
@@ -97,7 +92,7 @@ export function transactMany(
       );
       if (physical.some(({ partition }, at) => partition.applied.lsn !== lsns[at])) parts[0]?.onApplied?.();
       const lastTimes = timesNow();
-      await committing;
+      await long.withResults(committing);
       if (reserver !== undefined) reservations.end(reserver);
       return resultOf(totalCharge(parts.map(({ charge }) => charge)), lastTimes, joint.time);
     } catch (error) {
@@ -106,8 +101,54 @@ export function transactMany(
       // An error may reveal stored data, so it waits until that data is durable.
       await joint.settled();
       throw ResultError.withHead(error, resultOf(LOOKUP_CHARGE));
+    } finally {
+      long.release();
     }
   });
+}
+
+function partOf(
+  joint: JointCommit,
+  { handle, record, partition, epk, scope: { partitionKey } }: Place,
+  { retry }: JointScope,
+  long: LongTransaction | undefined,
+): ModelTransaction {
+  const inner = joint.join(partition, epk, record.range);
+  const part = new ModelTransaction(handle, { partitionKey, retry }, inner, (step) =>
+    joint.noteStep(partition, step),
+  );
+  part.long = long;
+  return part;
+}
+
+function jointResultOf(
+  { directory }: JointOptions,
+  first: Place,
+  physical: readonly Place[],
+  {
+    charge,
+    lastTimes,
+    time,
+  }: { charge: number | Charged; lastTimes: readonly HybridTime[]; time: HybridTime | undefined },
+): JointResult {
+  const headAt = ({ handle, record, partition }: Place, own: number | Charged) =>
+    headOf(directory.state, handle, record, partition, own);
+  const parts = physical.map((place, at) => ({
+    scope: place.scope,
+    head: { time, lastTime: lastTimes[at], ...headAt(place, 0) },
+  }));
+  return { parts, ...headAt(first, charge) };
+}
+
+function requireOpen({ containers }: JointOptions, physical: readonly Place[]): void {
+  for (const { handle, record, partition } of physical) containers.requireOpen(handle, record, partition);
+}
+
+function requireOnlyAttempt({ runtime, attempts, prepared }: JointOptions, scope: JointScope): void {
+  // An earlier attempt is prepared, and may still commit.
+  if (scope.retry !== undefined && prepared.attemptOf(scope.retry) !== undefined)
+    throw overloaded('contention', RETRY_AFTER_MS);
+  requireUnfenced(runtime, attempts, scope);
 }
 
 function findEarlierInAny(
@@ -129,7 +170,9 @@ async function openAll({ items }: ModelWritesOptions, joint: JointScope): Promis
   const first = { path, partitionKey, ...(intendedContainerRid && { intendedContainerRid }) };
   const opened = new Map<PartitionWriter['number'], Opened>();
   const places: Place[] = [];
+  const turn = others.length < LONG_WRITES_MIN ? undefined : items.yieldingWrites.begin(joint.requestedAtMs);
   for (const scope of [first, ...others]) {
+    if (turn !== undefined && places.length % LONG_WRITES_MIN === 0) await turn();
     const context = scope === first ? joint : scope;
     const owner = items.owner(scope.path, context);
     const epk = effectiveKeyOf(owner, scope.partitionKey);

@@ -8,6 +8,7 @@
  * conflict.
  */
 
+import { finish, LARGE_TEXT_BYTES, type Steps } from '../../base/index.ts';
 import { DatabaseError, uniqueViolationOf } from '../../errors/index.ts';
 import {
   type ItemKey,
@@ -23,11 +24,14 @@ import {
 import type { Filter } from '../../resource/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Change, ItemTransaction, ModifyTarget } from '../model-operations.ts';
+import { LONG_WRITES_MIN, withYields } from '../models/long-transaction.ts';
 import { ModelTransaction } from '../models/model-transaction.ts';
 import type { Claimant } from '../models/reservations.ts';
 import type { LogicalPartition } from '../transaction-operations.ts';
 import type { PreparedWrite } from './prepared-writes.ts';
 import { StagedItems } from './staged-items.ts';
+
+const WRITES_PER_STEP = 16;
 
 /** A logical partition, with the physical partition that now serves it. */
 export interface Place {
@@ -67,6 +71,7 @@ export class OpenTransaction {
   readonly #staged = new Map<number, StagedItems>();
   /** In the order of staging, which matters when one item frees a unique value that another takes. */
   readonly #writes: (Omit<PreparedWrite, 'scope'> & { readonly draft: Draft })[] = [];
+  #stagedBytes = 0;
 
   /** `lock` returns false if another writer holds one of the keys or unique values. */
   constructor(snapshot: ShardSnapshot, lock: (claimant: Claimant) => boolean) {
@@ -127,7 +132,11 @@ export class OpenTransaction {
   }
 
   /** See `TransactionOperations.stage`. Returns false if it has skipped the change. */
-  stage(place: Place, { path, partitionKey, id }: ModifyTarget, change: Change): boolean {
+  stage(
+    place: Place,
+    { path, partitionKey, id, isNew }: ModifyTarget & { readonly isNew?: boolean },
+    change: Change,
+  ): boolean {
     const { handle, partition, epk } = place;
     const key = itemKey(epk, id);
     if (change.kind === 'keep' && !logsIdleUpdates(partition.writes.begin(epk), key)) return false;
@@ -150,6 +159,7 @@ export class OpenTransaction {
     const staged = this.#staged.get(partition.family) ?? new StagedItems();
     const { replaces } = staged.get(key) ?? { replaces: inner.get(key) };
     const hasItem = inner.get(key) !== undefined;
+    if (hasItem && isNew) throw writeConflict();
     try {
       model.write(id, change);
     } catch (error) {
@@ -161,6 +171,7 @@ export class OpenTransaction {
     }
     if (!this.#lock({ containerRid, transaction: { epk, taken: () => inner.taken([key]) } }))
       throw writeConflict();
+    if (change.kind === 'put') this.#stagedBytes += change.body.length;
     draft.keys.add(key);
     this.#drafts.set(name, draft);
     staged.set(key, { replaces, put: inner.get(key) });
@@ -175,7 +186,7 @@ export class OpenTransaction {
     const inner = partition.writes.begin(epk);
     const model = new ModelTransaction(handle, draft.scope, inner);
     for (const key of draft.keys) this.demandUnchanged(partition, key);
-    if (draft.keys.size > 0) this.#repeatWrites((one) => (one === draft ? model : undefined));
+    if (draft.keys.size > 0) finish(this.#repeatWrites((one) => (one === draft ? model : undefined)));
     draft.scratch = { partition, inner, model };
     return draft.scratch;
   }
@@ -185,14 +196,26 @@ export class OpenTransaction {
     parts: readonly ItemTransaction[],
     partitionOf: (containerRid: string, key: ItemKey) => PartitionReader,
   ): void {
-    for (const { containerRid, keys } of this.#drafts.values())
-      for (const key of keys) this.demandUnchanged(partitionOf(containerRid, key), key);
-    this.#repeatWrites(({ index }) => parts[index]);
+    const steps = this.#repeatWrites(({ index }) => parts[index]);
+    const isLong = this.#writes.length >= LONG_WRITES_MIN || this.#stagedBytes >= LARGE_TEXT_BYTES;
+    for (const { containerRid, keys } of this.#drafts.values()) {
+      let partition: PartitionReader | undefined;
+      for (const key of keys) {
+        partition ??= partitionOf(containerRid, key);
+        this.demandUnchanged(partition, key);
+      }
+    }
+    if (isLong) withYields(parts[0], steps);
+    else finish(steps);
   }
 
-  #repeatWrites(targetOf: (draft: Draft) => ItemTransaction | undefined): void {
+  *#repeatWrites(targetOf: (draft: Draft) => ItemTransaction | undefined): Steps<void> {
     try {
-      for (const { draft, id, change } of this.#writes) targetOf(draft)?.write(id, change);
+      for (const [at, { draft, id, change }] of this.#writes.entries()) {
+        targetOf(draft)?.write(id, change);
+        if (at % WRITES_PER_STEP === 0 || (change.kind === 'put' && change.body.length >= LARGE_TEXT_BYTES))
+          yield;
+      }
     } catch (error) {
       // Another writer has taken the value since it was staged.
       throw uniqueViolationOf(error) === undefined ? error : writeConflict();

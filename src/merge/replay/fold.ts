@@ -8,7 +8,7 @@
  * repeats of one update in one step, must also have been closed by a stable write. See history.ts.
  */
 
-import { assert } from '../../base/index.ts';
+import { assert, LARGE_TEXT_BYTES } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
 import type { Interpreters } from '../../resource/index.ts';
 import { collect } from '../collection.ts';
@@ -17,6 +17,7 @@ import type { StoredPut } from '../register.ts';
 import { expired, Findings, replay } from './derive.ts';
 import { displacersOf } from './displacement.ts';
 import {
+  bytesOfSteps,
   hasAddresses,
   type IsStable,
   isRevoked,
@@ -97,6 +98,7 @@ function folded(history: UpdateHistory, visible: StoredPut | undefined, options:
   const { register, steps } = history;
   if (!isQuiet(register, options.isStable)) return history;
   const isAllFinal = steps.every((step) => isFinal(step, options.isStable));
+  if (!isAllFinal && waitsForAll(steps, visible)) return history;
   const ends = isAllFinal ? [steps.length] : finalPrefixes(steps, options.isStable);
   const count = isAllFinal ? steps.length : foldableCount(history, ends);
   if (count === 0) return history;
@@ -114,6 +116,14 @@ function folded(history: UpdateHistory, visible: StoredPut | undefined, options:
   const next = { siblings: base === undefined ? [] : [base], tombstones: [], ...book };
   const rest = pinned(history, count, ends.at(-1) as number, options.interpreters);
   return { ...history, register: next, steps: rest, overwrites: [] };
+}
+
+const WAITING_STEPS_MAX = 100;
+
+/** Folding only some steps takes a replay, which cannot yield. So a large item waits for all. */
+function waitsForAll(steps: readonly Step[], visible: StoredPut | undefined): boolean {
+  const bytes = visible?.body.length ?? 0;
+  return bytes >= LARGE_TEXT_BYTES && steps.length < WAITING_STEPS_MAX && bytesOfSteps(steps) < bytes;
 }
 
 /** The steps from `count` on. Those before `end` are final, and get the pins for their addresses. */

@@ -15,17 +15,8 @@
  */
 
 import { type Dot, type HybridTime, sameDot } from '../../causality/index.ts';
-import {
-  hashOfValue,
-  type Instruction,
-  isAtOrAbove,
-  isSamePath,
-  RULES_VERSION,
-  type UpdateProgram,
-  valueAt,
-} from '../../resource/index.ts';
-import { valueInBody } from '../body-value.ts';
-import { type ItemState, parseItem, visiblePut } from '../item-state.ts';
+import { type Instruction, isSamePath, RULES_VERSION, type UpdateProgram } from '../../resource/index.ts';
+import { type ItemState, visiblePut } from '../item-state.ts';
 import type { IncludedUpdate, Overwrite, PathChange, Update, UpdateRole } from '../operation.ts';
 import type { StoredPut } from '../register.ts';
 import { HISTORY_MAX } from './compaction.ts';
@@ -40,7 +31,7 @@ import {
   type Step,
   type UpdateHistory,
 } from './history.ts';
-import { changedPaths } from './value-changes.ts';
+import { changedPathsOf, hashesAtPaths } from './value-changes.ts';
 
 /**
  * Until a history reaches one of these sizes, every update is a step of its own and is ordered exactly by its
@@ -53,6 +44,7 @@ const RUNS_FROM = [
   { steps: 1, bytes: 1 << 20 },
 ];
 const RUNS_MAX = 4096;
+const COMPARED_INSTRUCTIONS_MAX = 512;
 /** For the trails of one origin's runs. A compaction keeps runs, so trails alone must not fill a history. */
 const TRAILS_MAX = { count: HISTORY_MAX.steps, bytes: HISTORY_MAX.bytes / 32 };
 
@@ -88,24 +80,6 @@ export function planUpdate(
   return { program, turn, foundHashes, assigned, role };
 }
 
-/** For more instructions, parsing the whole item costs less than a pass over it for each path. */
-const SEPARATE_READS_MAX = 8;
-
-function hashesAtPaths(body: Uint8Array, { instructions }: UpdateProgram): number[] {
-  const item = instructions.length > SEPARATE_READS_MAX ? parseItem(body) : undefined;
-  const hashes: number[] = [];
-  let last: readonly string[] = [];
-  for (const { paths } of instructions)
-    for (const path of paths) {
-      if (path.length === 0) hashes.push(0);
-      // Operations on the elements of one array all name that array.
-      else if (path.length === last.length && isAtOrAbove(path, last)) hashes.push(hashes.at(-1) as number);
-      else hashes.push(hashOfValue(item === undefined ? valueInBody(body, path) : valueAt(item, path)));
-      last = path;
-    }
-  return hashes;
-}
-
 const PLAIN: UpdateRole = { kind: 'plain' };
 
 function roleOf(
@@ -126,12 +100,15 @@ function roleOf(
   )?.run;
   const isInTrail = program.version !== undefined && hasRoomInTrails(runs, dot);
   if (own !== undefined) return { kind: 'run', first: own.first, isInTrail };
-  const { instructions } = program;
-  const canRun =
-    isLong &&
-    runs.length < RUNS_MAX &&
-    instructions.every((a) => instructions.every((b) => !interferes(a, b)));
+  const canRun = isLong && runs.length < RUNS_MAX && isRepeatable(program);
   return canRun ? { kind: 'run', first: dot.n, isInTrail } : PLAIN;
+}
+
+/** Whether no instruction interferes with another or itself. A wide update needs a single effect. */
+function isRepeatable({ instructions }: UpdateProgram): boolean {
+  if (instructions.length > COMPARED_INSTRUCTIONS_MAX)
+    return instructions.every(({ effect }) => effect !== 'other' && effect === instructions[0]?.effect);
+  return instructions.every((a) => instructions.every((b) => !interferes(a, b)));
 }
 
 function hasRoomInTrails(runs: readonly Step[], { origin }: Dot): boolean {
@@ -179,7 +156,7 @@ export function planOverwrite(
     }));
   const included = write.version >= RULES_VERSION ? includedUpdates(history, write.isStable) : undefined;
   if (shown === undefined) return { changes: undefined, runs, included, isCompaction };
-  const own = isCompaction ? [] : changedPaths(parseItem(shown.body), parseItem(body));
+  const own = isCompaction ? [] : changedPathsOf(shown.body, body);
   const byPath = new Map<string, PathChange>();
   for (const change of [
     ...inheritedChanges(history, write.isStable),

@@ -186,9 +186,9 @@ export class DirtyItems {
    * Replaces `before` by `after`. Returns true if the item was not already waiting for the next flush: either
    * it was clean, or the running flush is writing its previous version.
    */
-  replace(before: HeldItem | undefined, after: HeldItem): boolean {
+  replace(before: HeldItem | undefined, after: HeldItem, mayPack = true): boolean {
     const old = this.#items.get(after.key);
-    const dirty = this.#enter(old?.key ?? after.key, after, old === undefined ? before : old.stored);
+    const dirty = this.#enter(old?.key ?? after.key, after, old === undefined ? before : old.stored, mayPack);
     dirty.feeding = old?.feeding;
     if (old === undefined || old.feeding === old) return true;
     this.#leave(old);
@@ -218,10 +218,10 @@ export class DirtyItems {
     this.#leave(given);
   }
 
-  #enter(key: ItemKey, item: HeldItem, stored: HeldItem | undefined): DirtyItem {
+  #enter(key: ItemKey, item: HeldItem, stored: HeldItem | undefined, mayPack = true): DirtyItem {
     // After garbage collection the document is unchanged. The flusher detects that by object identity, which
     // packing would lose.
-    const packed = item.visible === stored?.visible ? undefined : this.#cache.waiting.pack(item);
+    const packed = !mayPack || item.visible === stored?.visible ? undefined : this.#cache.waiting.pack(item);
     const dirty = new DirtyItem(key, packed ?? item, stored, this.#lists);
     this.#items.set(key, dirty);
     this.#lookup?.stale.add(key);

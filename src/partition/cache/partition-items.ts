@@ -37,6 +37,7 @@ import { type DirtyItem, DirtyItems } from './dirty-item.ts';
 import type { HeldItem } from './held-item.ts';
 import { candidateOf, isSuppressed, type PartitionCache } from './item-cache.ts';
 import { Losses } from './losses.ts';
+import { PinnedItems, type Pins } from './pinned-items.ts';
 import { StoredKeys } from './stored-keys.ts';
 
 const NOTICES_IN_ENTRY = 1000;
@@ -78,6 +79,7 @@ export class PartitionItems {
   readonly #options: PartitionItemsOptions;
   readonly dirty: DirtyItems;
   readonly #storedKeys: StoredKeys;
+  readonly #pinned = new PinnedItems();
   readonly cache: PartitionCache;
   /** The items that have merge state besides their visible version. */
   readonly unsettled: UnsettledItems;
@@ -115,7 +117,13 @@ export class PartitionItems {
 
   readonly #candidateOf = (key: ItemKey): StoredPut | undefined => candidateOf(this.lookup(key));
 
+  pin(): Pins {
+    return this.#pinned.open((key) => this.lookup(key));
+  }
+
   lookup(key: ItemKey): HeldItem | undefined {
+    const pinned = this.#pinned.get(key);
+    if (pinned !== undefined) return pinned ?? undefined;
     const dirty = this.dirty.get(key);
     if (dirty !== undefined) return dirty;
     if (this.#isStoreEmpty || this.#storedKeys.lacks(key)) return undefined;
@@ -279,6 +287,8 @@ export class PartitionItems {
 
   #replace(before: HeldItem | undefined, after: HeldItem): void {
     const { applied, onReplaced } = this.#options;
+    // Packing would lengthen the atomic step of a large write.
+    const mayPack = !this.#pinned.forget(after.key);
     const old = before?.visible;
     const now = after.visible;
     applied.itemCount += (now === undefined ? 0 : 1) - (old === undefined ? 0 : 1);
@@ -286,7 +296,7 @@ export class PartitionItems {
     this.unsettled.note(before, after);
     applied.unsettled = this.unsettled.size;
     this.cache.keyLists.note(after.key, now !== undefined);
-    onReplaced(after.key, old, now, this.dirty.replace(before, after));
+    onReplaced(after.key, old, now, this.dirty.replace(before, after, mayPack));
   }
 
   /** Reports that the store now holds this version of the item. */

@@ -8,16 +8,17 @@
  *   z 2 <origin> <n> <item key>  the time of that write, and its `keptEtagOf`
  *   z 3 <item key>               the item may be deleted: check once its writes are stable
  */
-import { ByteReader, ByteWriter, sortInTurns } from '../../base/index.ts';
+import { ByteReader, ByteWriter, finish, finishInTurns, type Steps, sortInTurns } from '../../base/index.ts';
 import type { Dot, HybridTime, Origin, VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import { type ItemOperation, keptEtagOf } from '../../merge/index.ts';
 import { type Store, type StoreBatch, type StoreSnapshot, scanBatches } from '../../store/index.ts';
 import { candidateOf } from '../cache/item-cache.ts';
 import type { Checkpoint } from '../checkpoint/checkpoint-file.ts';
-import { decodeEntry, peekEntry } from '../codec/entry.ts';
+import { entrySteps, peekEntry } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { textKey } from '../codec/store-key.ts';
+import { isLargeEntry } from '../look-ahead/received-entries.ts';
 import type { PartitionReader } from '../partition-reader.ts';
 import { loadItem } from '../read/item-loader.ts';
 import { IndexedItem } from './indexed-item.ts';
@@ -112,7 +113,8 @@ export async function extendChangeIndex(extension: Extension): Promise<void> {
   for await (const entries of partition.history.log.scan(lsn + 1, last)) {
     for (const [place, entry] of entries.entries()) {
       if (place % ITEMS_PER_TURN === 0) await turn();
-      time = Math.max(time, noteEntry(entry, partition, window));
+      const steps = noteEntry(entry, partition, window);
+      time = Math.max(time, isLargeEntry(entry) ? await finishInTurns(steps, turn) : finish(steps));
     }
     lsn += entries.length;
     partition.demandOpen();
@@ -128,10 +130,13 @@ export async function extendChangeIndex(extension: Extension): Promise<void> {
 }
 
 /** Returns the entry's time. */
-function noteEntry(entry: Uint8Array, partition: PartitionReader, window: Window): HybridTime {
-  const { changes } = decodeEntry(entry);
-  for (const { itemKey, operation } of changes)
+function* noteEntry(entry: Uint8Array, partition: PartitionReader, window: Window): Steps<HybridTime> {
+  const { changes } = yield* entrySteps(entry);
+  let count = 0;
+  for (const { itemKey, operation } of changes) {
+    if (++count % ITEMS_PER_TURN === 0) yield;
     if (partition.holds(itemKey)) window.set(itemKey, withWrite(window.get(itemKey), operation));
+  }
   return (changes[0]?.operation ?? peekEntry(entry)).time;
 }
 

@@ -2,7 +2,8 @@ import { expect, test } from 'vitest';
 import { VersionVector } from '../../causality/index.ts';
 import { LogDamagedError } from '../../log/index.ts';
 import type { Delete, Put } from '../../merge/index.ts';
-import { decodeEntry, encodeEntry, itemKeysIn, peekDot, peekEntry, withoutOthers } from './entry.ts';
+import { decodeEntry, encodeEntry, itemKeysIn, peekDot, peekEntry } from './entry.ts';
+import { withoutOthers } from './entry-filter.ts';
 
 const HEAD = { dot: { origin: 3, n: 7 }, context: new VersionVector([[2, 5]]), time: 4096 };
 const DELETE: Delete = { kind: 'delete', ...HEAD, incarnations: [1027, 2051] };

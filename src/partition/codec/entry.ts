@@ -1,4 +1,4 @@
-import { assert, ByteReader, ByteSlabs, ByteWriter } from '../../base/index.ts';
+import { assert, ByteReader, ByteSlabs, ByteWriter, mapSteps, type Steps } from '../../base/index.ts';
 import { type Dot, type HybridTime, VersionVector } from '../../causality/index.ts';
 import { LogDamagedError } from '../../log/index.ts';
 import {
@@ -121,6 +121,7 @@ const KINDS = {
 
 /** Buffer's own pool holds only six entries of a kilobyte, and a new pool costs more than they do. */
 const entries = new ByteSlabs();
+const CHANGE_WORK = 2_048;
 const NO_BODY = new Uint8Array();
 
 export function encodeEntry({ changes, replaced, retry, joint, twoPhase }: Entry): Buffer {
@@ -153,15 +154,19 @@ export function encodeEntry({ changes, replaced, retry, joint, twoPhase }: Entry
     return writer.raw(bodyOf(operation)).take();
   }
   writer.uint(changes.length);
+  const fields = new ByteWriter(64);
   for (const change of changes) {
     assert(change.operation.dot.n === operation.dot.n, 'the changes of a transaction are one write');
-    encodeChange(writer, change);
+    encodeChange(writer, fields.clear(), change);
   }
   return writer.take();
 }
 
-function encodeChange(writer: ByteWriter, { itemKey, operation, statement }: Change): void {
-  const fields = new ByteWriter(64);
+function encodeChange(
+  writer: ByteWriter,
+  fields: ByteWriter,
+  { itemKey, operation, statement }: Change,
+): void {
   if (statement !== undefined) fields.uint(statement.statement).bytes(statement.result);
   encodeFields(fields, operation);
   const body = bodyOf(operation);
@@ -331,20 +336,6 @@ export function itemKeysIn(bytes: Uint8Array): Iterable<string> {
   }
 }
 
-/**
- * Returns the entry unchanged if it changes an item that `holds` accepts. Otherwise returns a no-op entry
- * with the same dot, context, time and two-phase record.
- * @throws LogDamagedError as `peekEntry`.
- */
-export function withoutOthers(bytes: Uint8Array, holds: (itemKey: string) => boolean): Uint8Array {
-  let itemKey = '';
-  for (itemKey of itemKeysIn(bytes)) if (holds(itemKey)) return bytes;
-  return encodeEntry({
-    changes: [{ itemKey, operation: { kind: 'settle', ...peekEntry(bytes), conflicts: [] } }],
-    twoPhase: peekLinks(bytes).twoPhase,
-  });
-}
-
 /** The entry; its bodies are views of `bytes`, not copies. @throws LogDamagedError as `peekEntry`. */
 export function decodeEntry(bytes: Uint8Array): Entry {
   try {
@@ -366,17 +357,30 @@ function readEntry(bytes: Uint8Array): Entry {
   const { kind, head } = parts;
   if (kind !== KIND_TRANSACTION) return entryOf([decodeChange(reader, reader, kind, head)], parts);
   const changes: Change[] = [];
-  for (let left = reader.uint(); left > 0; left--) {
-    const each = reader.u8();
-    const itemKey = reader.string();
-    const fields = new ByteReader(reader.bytes());
-    if (each < WITH_STATEMENT) changes.push({ itemKey, operation: decodeFields(fields, each, head) });
-    else {
-      const statement = { statement: fields.uint(), result: fields.bytes() };
-      changes.push({ itemKey, operation: decodeFields(fields, each - WITH_STATEMENT, head), statement });
-    }
-  }
+  for (let left = reader.uint(); left > 0; left--) changes.push(readChange(reader, head));
   return entryOf(changes, parts);
+}
+
+/** `decodeEntry` in steps. */
+export function* entrySteps(bytes: Uint8Array): Steps<Entry> {
+  if (bytes[1] !== KIND_TRANSACTION) return decodeEntry(bytes);
+  try {
+    const reader = new ByteReader(bytes);
+    const parts = readHead(reader);
+    const places = new Array(Math.min(reader.uint(), bytes.length));
+    return entryOf(yield* mapSteps(places, CHANGE_WORK, () => readChange(reader, parts.head)), parts);
+  } catch (error) {
+    throw damaged(error);
+  }
+}
+
+function readChange(reader: ByteReader, head: EntryHead): Change {
+  const kind = reader.u8();
+  const itemKey = reader.string();
+  const fields = new ByteReader(reader.bytes());
+  if (kind < WITH_STATEMENT) return { itemKey, operation: decodeFields(fields, kind, head) };
+  const statement = { statement: fields.uint(), result: fields.bytes() };
+  return { itemKey, operation: decodeFields(fields, kind - WITH_STATEMENT, head), statement };
 }
 
 function entryOf(

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { asBuffer, type Steps } from '../../base/index.ts';
+import { asBuffer, type Steps, skimAhead } from '../../base/index.ts';
 import {
   encodeFences,
   type Indexer,
@@ -141,6 +141,8 @@ export function* postingSteps({ before, after }: ItemChange, { indexerOf, postin
   yield;
   if (old !== undefined && old.incarnation === now?.incarnation) {
     const [oldText, text] = [asBuffer(old.body), asBuffer(now.body)];
+    yield* skimAhead(oldText);
+    yield* skimAhead(text);
     const touched = indexerOf(now.incarnation).touchedTermSteps(oldText, text);
     return yield* postings.replaceSteps(now.incarnation, yield* touched(oldText), yield* touched(text));
   }

@@ -58,7 +58,10 @@ export class PartitionHost implements PartitionTable {
 
   async receiveTogether(batches: ReadonlyMap<ReplicatedPartition, readonly Uint8Array[]>): Promise<void> {
     for (const [{ number }, entries] of batches) await awaitRoom(this.#shared, number, entries);
-    return receiveTogether(batches as ReadonlyMap<Partition, readonly Uint8Array[]>);
+    return receiveTogether(
+      batches as ReadonlyMap<Partition, readonly Uint8Array[]>,
+      this.#shared.dependencies.turn,
+    );
   }
 
   get(number: PartitionNumber): Partition | undefined {

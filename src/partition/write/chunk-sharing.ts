@@ -13,7 +13,7 @@ const ITEMS_MAX = 4_096;
 const COPIES_NEEDED = 2;
 const RETRY_COPIES = 16;
 
-export type DecodedEntries = readonly Pick<Entry, 'changes' | 'twoPhase'>[];
+export type DecodedEntries = readonly Pick<Entry, 'changes' | 'retry' | 'twoPhase'>[];
 
 export class ChunkSharing {
   /** The bytes of the whole copies with which sharing has begun again since the last checkpoint. */
@@ -41,17 +41,18 @@ export class ChunkSharing {
   }
 
   #encode(index: ChunkIndex, lsn: Lsn, entry: Uint8Array, decoded?: DecodedEntries[number]): Uint8Array {
-    const { changes, twoPhase } = decoded ?? decodeEntry(entry);
-    const puts = changes.flatMap(({ itemKey, operation }) =>
-      operation.kind === 'put' && isLong(operation.body)
-        ? { itemKey, put: operation, copies: this.#copiesOf(itemKey) }
-        : [],
-    );
+    const { changes, retry, twoPhase } = decoded ?? decodeEntry(entry);
+    const puts: { itemKey: string; put: Put; copies: number }[] = [];
+    for (const { itemKey, operation: put } of changes)
+      if (put.kind === 'put' && isLong(put.body))
+        puts.push({ itemKey, put, copies: this.#copiesOf(itemKey) });
     const mayShare =
       twoPhase?.phase === 'prepare' ||
       puts.some(({ put, copies }) => isUpdate(put) || isWorthHashing(copies));
     this.#firstLsn ??= lsn;
-    const stored = mayShare ? index.encode(this.#number, this.#firstLsn, lsn, entry) : entry;
+    const bodies = puts.map(({ put }) => put.body);
+    if (retry !== undefined) bodies.unshift(retry.result);
+    const stored = mayShare ? index.encode(this.#number, this.#firstLsn, lsn, entry, bodies) : entry;
     const isWhole = 2 * stored.length > entry.length;
     for (const { itemKey, put, copies } of puts) {
       this.#copies.set(itemKey, { count: isWhole ? copies + 1 : COPIES_NEEDED, lsn }, 1);

@@ -27,8 +27,8 @@ export type Guard = 'condition' | 'transaction';
 export interface PutIntent {
   readonly kind: 'put';
   readonly guard?: Guard | undefined;
-  /** The complete item as JSON text. */
-  readonly render: (stamp: Stamp) => Buffer;
+  /** The complete item as JSON text. It may overwrite `earlier`, its own result for another stamp. */
+  readonly render: (stamp: Stamp, earlier?: Uint8Array) => Buffer;
   /** See merge's Put. */
   readonly priority: number | bigint | undefined;
   /** See merge's Put. */

@@ -1,7 +1,7 @@
-/** What a transaction hands to the partition when it commits; see transaction.ts for the terms. */
+/** What a transaction keeps of each item, and hands over when it commits; see transaction.ts. */
 import type { Dot } from '../../causality/index.ts';
-import type { StoredPut } from '../../merge/index.ts';
-import type { PathEdit } from '../../resource/index.ts';
+import type { Incarnation, StoredPut } from '../../merge/index.ts';
+import type { Instruction, PathEdit } from '../../resource/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { StatementRecord } from '../codec/retry-record.ts';
@@ -31,4 +31,68 @@ export interface ItemDraft {
   readonly statement?: StatementRecord | undefined;
   readonly guard?: Guard | undefined;
   readonly previousValues?: PutIntent['previousValues'];
+}
+
+/** An item that the transaction has read or written. Most fields become those of its `ItemDraft`. */
+export interface Touched {
+  readonly before: HeldItem | undefined;
+  /** The visible version when the transaction first read the item. */
+  initial: StoredPut | undefined;
+  /** What the transaction sees now. */
+  shown: StoredPut | undefined;
+  endsOld: boolean;
+  isExpiry: boolean;
+  /** The item's number if this transaction creates it; undefined if it keeps the existing number. */
+  created: Incarnation | undefined;
+  intent: PutIntent | undefined;
+  edits: readonly PathEdit[] | undefined;
+  update: JoinedUpdate | undefined;
+  verdict: Verdict | undefined;
+  statement: StatementRecord | undefined;
+  guard: Guard | undefined;
+}
+
+type JoinedUpdate = UpdateIntent & { readonly program: { readonly instructions: Instruction[] } };
+
+export function isUnchanged({ shown, intent }: Touched): boolean {
+  return shown !== undefined && intent === undefined;
+}
+
+export function endOld(touched: Touched, isExpiry: boolean): void {
+  touched.endsOld = true;
+  touched.isExpiry = isExpiry;
+}
+
+/** Joins an item's updates into one. Undefined if the transaction also writes it whole or deletes it. */
+export function joinedUpdate(
+  { intent, update, endsOld, created }: Touched,
+  next: UpdateIntent | undefined,
+): JoinedUpdate | undefined {
+  if (next === undefined || endsOld) return undefined;
+  const { language, instructions } = next.program;
+  if (intent === undefined) return { ...next, program: { language, instructions: [...instructions] } };
+  if (update?.program.language !== language) return undefined;
+  for (const instruction of instructions) update.program.instructions.push(instruction);
+  return update.uniqueKey === next.uniqueKey || created !== undefined ? update : { program: update.program };
+}
+
+export function writtenBytes({ intent, shown }: Touched): number {
+  return intent === undefined ? 0 : (shown?.body.length ?? 0);
+}
+
+export function untouched(before: HeldItem | undefined, initial: StoredPut | undefined): Touched {
+  return {
+    before,
+    initial,
+    shown: initial,
+    endsOld: false,
+    isExpiry: false,
+    created: undefined,
+    intent: undefined,
+    edits: undefined,
+    update: undefined,
+    verdict: undefined,
+    statement: undefined,
+    guard: undefined,
+  };
 }

@@ -1,6 +1,7 @@
 /**
- * A transaction over logical partitions of one shard (decision 133). It is begun, filled and committed in one
- * synchronous step. Each physical partition gets one entry. All entries share a timestamp and a group commit.
+ * A transaction over logical partitions of one shard (decision 133). It is begun or moved, and
+ * committed, in one synchronous step. Each physical partition gets one entry.
+ * All entries share a timestamp and a group commit.
  * For a transaction across shards (decision 197), one instance prepares the writes, and another applies them.
  *
  * Each partition's entry is a *transaction part*, and lists all parts, so that other regions can apply them
@@ -8,9 +9,9 @@
  * if it wrote an item twice. A *notice* is a change without effect, for an entry that has nothing else to
  * change.
  */
-import { assert } from '../../base/index.ts';
-import type { HybridTime } from '../../causality/index.ts';
-import type { EffectivePartitionKey, EpkRange } from '../../resource/index.ts';
+import { asBuffer, assert } from '../../base/index.ts';
+import { type HybridTime, unixMs } from '../../causality/index.ts';
+import { type EffectivePartitionKey, type EpkRange, overwriteVersion } from '../../resource/index.ts';
 import { recorded } from '../changes/history.ts';
 import { type Change, type Entry, encodeEntry } from '../codec/entry.ts';
 import { itemKey } from '../codec/item-key.ts';
@@ -31,10 +32,12 @@ const NO_BODY = new Uint8Array();
 
 /** The transaction's work in one physical partition. */
 interface Share {
-  readonly at: CommitPoint;
+  at: CommitPoint;
   readonly range: EpkRange;
   readonly transactions: Map<EffectivePartitionKey, Transaction>;
   readonly steps: WriteStep[];
+  /** Whether the bodies of `steps` may have the version of an earlier commit point. */
+  isMoved?: true;
 }
 
 interface Written {
@@ -62,15 +65,29 @@ export class JointCommit {
   join(partition: PartitionWriter, epk: EffectivePartitionKey, range: EpkRange): Transaction {
     let share = this.#shares.get(partition);
     if (share === undefined) {
-      const at = partition.writes.commitPoint();
-      this.#time ??= at.stamp.time;
-      const stamp = { ...at.stamp, time: this.#time };
-      share = { at: { ...at, stamp }, range, transactions: new Map(), steps: [] };
+      share = { at: this.#pointIn(partition), range, transactions: new Map(), steps: [] };
       this.#shares.set(partition, share);
     }
     const transaction = share.transactions.get(epk) ?? partition.writes.begin(epk, share.at);
     share.transactions.set(epk, transaction);
     return transaction;
+  }
+
+  #pointIn(partition: PartitionWriter): CommitPoint {
+    const at = partition.writes.commitPoint();
+    this.#time ??= at.stamp.time;
+    return { ...at, stamp: { ...at.stamp, time: this.#time } };
+  }
+
+  /** After a yield, lets it commit in this step. See `Transaction.moveTo`. */
+  moveToNow(): boolean {
+    this.#time = undefined;
+    for (const [partition, share] of this.#shares) {
+      share.at = this.#pointIn(partition);
+      for (const transaction of share.transactions.values()) if (!transaction.moveTo(share.at)) return false;
+      share.isMoved = true;
+    }
+    return true;
   }
 
   /** Records a write that a joined transaction has made, for change streams. */
@@ -172,7 +189,7 @@ function entryOf(
   const retry = changes.some(({ statement }) => statement) ? loggedRetry(record, changes, partition) : record;
   const encode = (steps: readonly WriteStep[]) =>
     encodeEntry({ changes, replaced, retry, joint: { parts, steps }, twoPhase });
-  const bytes = encode(stepsToLog(share.steps));
+  const bytes = encode(stepsToLog(share));
   const joint = { parts, steps: [] };
   return {
     changes,
@@ -218,9 +235,14 @@ function preparedPartOf(written: Written): PreparedPart {
   return { ...part, origin, floor: own?.[0]?.n ?? n };
 }
 
-function stepsToLog(steps: readonly WriteStep[]): readonly WriteStep[] {
+function stepsToLog({ steps, at: { stamp }, isMoved }: Share): readonly WriteStep[] {
   const last = new Map(steps.map((step) => [step.itemKey, step]));
   if (last.size === steps.length) return [];
-  const logged = steps.map((step) => (last.get(step.itemKey) === step ? { ...step, body: NO_BODY } : step));
+  const logged = steps.map((step) => {
+    if (last.get(step.itemKey) === step) return { ...step, body: NO_BODY };
+    if (!isMoved || step.body.length === 0) return step;
+    const ts = Math.floor(unixMs(stamp.time) / 1000);
+    return { ...step, body: overwriteVersion(asBuffer(step.body), stamp, ts) };
+  });
   return logged.reduce((sum, { body }) => sum + body.length, 0) > STEP_BYTES_MAX ? [] : logged;
 }

@@ -179,7 +179,7 @@ export class LocalWrites implements TransactionHost {
     const expectedTail = sequencer.applied.lsn;
     if (entry.length > bytesMax) return this.#refuse(tooLarge(), expectedTail);
     sequencer.applyEntry({ changes, retry });
-    return sequencer.append(expectedTail, [entry], sequencer.applied.lsn, [{ changes }]);
+    return sequencer.append(expectedTail, [entry], sequencer.applied.lsn, [{ changes, retry }]);
   }
 
   /**

@@ -1,7 +1,7 @@
 import { assert } from '../../base/index.ts';
 import { type ChunkIndex, type Log, type Lsn, type PartitionNumber, readEntries } from '../../log/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
-import { withoutOthers } from '../codec/entry.ts';
+import { withoutOthers } from '../codec/entry-filter.ts';
 import { holds } from '../host/split-lineage.ts';
 import { ChunkSharing, type DecodedEntries } from './chunk-sharing.ts';
 

@@ -9,6 +9,7 @@
  */
 import type { Lsn } from '../../log/index.ts';
 import { peekChangeCount } from '../codec/entry.ts';
+import { isLargeEntry, ReceivedEntries } from '../look-ahead/received-entries.ts';
 import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import { type Delivery, deliverable } from './delivery.ts';
@@ -40,17 +41,23 @@ export async function receive(
     if (from > 0) await turn();
     const some = pieceAt(entries, from);
     from += some.length;
-    for (let wait = obstacleOf(partition, some); wait !== undefined; wait = obstacleOf(partition, some))
-      await wait;
-    const fresh = admit(partition, some);
-    // A duplicate of an entry may arrive while the entry itself is not durable yet.
-    if (fresh.length < some.length) basedOn = partition.applied.lsn;
-    const hasMore = from < entries.length;
-    durable =
-      partition.history.log.atomically(
-        () => apply(partition, fresh),
-        () => hasMore,
-      ) ?? durable;
+    const ahead = some.some(isLargeEntry) ? new ReceivedEntries() : undefined;
+    try {
+      if (ahead !== undefined) await ahead.load(partition, some, turn);
+      for (let wait = obstacleOf(partition, some); wait !== undefined; wait = obstacleOf(partition, some))
+        await wait;
+      const fresh = admit(partition, some, ahead);
+      // A duplicate of an entry may arrive while the entry itself is not durable yet.
+      if (fresh.length < some.length) basedOn = partition.applied.lsn;
+      const hasMore = from < entries.length;
+      durable =
+        partition.history.log.atomically(
+          () => apply(partition, fresh),
+          () => hasMore,
+        ) ?? durable;
+    } finally {
+      ahead?.release();
+    }
   }
   await durable;
   await partition.settled(basedOn);
@@ -68,21 +75,33 @@ export function pieceAt(entries: readonly Uint8Array[], from: number): Uint8Arra
 }
 
 /** See `PartitionTable.receiveTogether`. The caller has waited for backpressure. */
-export async function receiveTogether(batches: ReadonlyMap<Receiver, readonly Uint8Array[]>): Promise<void> {
+export async function receiveTogether(
+  batches: ReadonlyMap<Receiver, readonly Uint8Array[]>,
+  turn: PartitionOptions['turn'],
+): Promise<void> {
   const partitions = [...batches.keys()];
   const obstacle = (): Promise<void> | undefined =>
     [...batches].reduce<Promise<void> | undefined>(
       (found, batch) => found ?? obstacleOf(...batch),
       undefined,
     );
-  for (let wait = obstacle(); wait !== undefined; wait = obstacle()) await wait;
-  const admitted = [...batches].map(
-    ([partition, entries]) => [partition, admit(partition, entries)] as const,
-  );
-  const durable = partitions[0]?.history.log.atomically(() =>
-    admitted.map(([partition, fresh]) => apply(partition, fresh) ?? partition.settled(partition.applied.lsn)),
-  );
-  await Promise.all(durable ?? []);
+  const ahead = new ReceivedEntries();
+  try {
+    for (const [partition, entries] of batches)
+      if (entries.some(isLargeEntry)) await ahead.load(partition, entries, turn);
+    for (let wait = obstacle(); wait !== undefined; wait = obstacle()) await wait;
+    const admitted = [...batches].map(
+      ([partition, entries]) => [partition, admit(partition, entries, ahead)] as const,
+    );
+    const durable = partitions[0]?.history.log.atomically(() =>
+      admitted.map(
+        ([partition, fresh]) => apply(partition, fresh) ?? partition.settled(partition.applied.lsn),
+      ),
+    );
+    await Promise.all(durable ?? []);
+  } finally {
+    ahead.release();
+  }
 }
 
 /** What the entries must wait for; undefined if the partition can apply or refuse them in this step. */
@@ -92,9 +111,9 @@ function obstacleOf(partition: Receiver, entries: readonly Uint8Array[]): Promis
 }
 
 /** The entries that are new. Every refusal happens here, before anything is applied. */
-function admit(partition: Receiver, entries: readonly Uint8Array[]): Delivery[] {
+function admit(partition: Receiver, entries: readonly Uint8Array[], ahead?: ReceivedEntries): Delivery[] {
   partition.demandOpen();
-  const fresh = deliverable(partition.applied.vector, entries);
+  const fresh = deliverable(partition.applied.vector, entries, ahead?.decoded);
   if (fresh.length > 0) partition.stored.horizon.admit(fresh, partition.applied.lsn, partition.number);
   return fresh;
 }

@@ -17,26 +17,31 @@
  * writes are those that a shard has promised to make, in the first phase of a commit across shards.
  */
 
-import { assert } from '../../base/index.ts';
+import { asBuffer, assert, type Steps } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
 import { DatabaseError, HIDDEN_ID, UniqueViolation } from '../../errors/index.ts';
-import { ENTRY_BYTES_MAX, LARGE_ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
+import { ENTRY_BYTES_MAX, hashChunksAhead, LARGE_ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import { etagOf, type Incarnation, isUnmarked, marksOf, type StoredPut } from '../../merge/index.ts';
-import {
-  appendEdit,
-  type EffectivePartitionKey,
-  hasInitialValue,
-  type Instruction,
-  type PathEdit,
-} from '../../resource/index.ts';
+import { type EffectivePartitionKey, hasInitialValue, joinedEdits } from '../../resource/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
+import { candidateOf } from '../cache/item-cache.ts';
+import type { Pins } from '../cache/pinned-items.ts';
 import { epkOf, type ItemKey, idIn } from '../codec/item-key.ts';
 import type { RetryRecord, StatementRecord } from '../codec/retry-record.ts';
 import type { KeyDeletions } from '../deletion/key-deletions.ts';
+import { planAhead } from '../look-ahead/own-writes.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
 import { hiddenOlderVersion } from '../unique/lost-values.ts';
-import type { Guard, Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
-import type { ItemDraft, Verdict } from './item-draft.ts';
+import type { Intent, PutIntent, Stamp } from './intent.ts';
+import {
+  endOld,
+  type ItemDraft,
+  isUnchanged,
+  joinedUpdate,
+  type Touched,
+  untouched,
+  writtenBytes,
+} from './item-draft.ts';
 import type { KeyWatch, KeyWatches } from './key-watches.ts';
 import type { ReplayRules } from './replay-rules.ts';
 import { TakenValues } from './taken-values.ts';
@@ -85,27 +90,6 @@ export interface TransactionOverlay {
   }[];
 }
 
-/** An item that the transaction has read or written. Most fields become those of its `ItemDraft`. */
-interface Touched {
-  readonly before: HeldItem | undefined;
-  /** The visible version when the transaction first read the item. */
-  initial: StoredPut | undefined;
-  /** What the transaction sees now. */
-  shown: StoredPut | undefined;
-  endsOld: boolean;
-  isExpiry: boolean;
-  /** The item's number if this transaction creates it; undefined if it keeps the existing number. */
-  created: Incarnation | undefined;
-  intent: PutIntent | undefined;
-  edits: readonly PathEdit[] | undefined;
-  update: JoinedUpdate | undefined;
-  verdict: Verdict | undefined;
-  statement: StatementRecord | undefined;
-  guard: Guard | undefined;
-}
-
-type JoinedUpdate = UpdateIntent & { readonly program: { readonly instructions: Instruction[] } };
-
 export interface TransactionOutcome {
   readonly lsn: Lsn;
   /** The logged version of each written item; undefined for a deleted item. */
@@ -122,6 +106,8 @@ export class Transaction {
   allowsDuplicates = false;
   /** Set if a client asked for the transaction, as opposed to writes that merely share an entry. */
   isExplicit = false;
+  /** Set by a writer that fills the transaction in steps. */
+  pins: Pins | undefined;
   readonly #host: TransactionHost;
   readonly #touched = new Map<ItemKey, Touched>();
   #values: TakenValues | undefined;
@@ -261,22 +247,8 @@ export class Transaction {
     let touched = this.#touched.get(key);
     if (touched === undefined) {
       assert(epkOf(key) === this.epk, 'a transaction stays in its logical partition');
-      const before = this.#host.lookup(key);
-      const initial = this.#host.shown(before);
-      touched = {
-        before,
-        initial,
-        shown: initial,
-        endsOld: false,
-        isExpiry: false,
-        created: undefined,
-        intent: undefined,
-        edits: undefined,
-        update: undefined,
-        verdict: undefined,
-        statement: undefined,
-        guard: undefined,
-      };
+      const before = (this.pins ?? this.#host).lookup(key);
+      touched = untouched(before, this.#host.shown(before));
       this.#touched.set(key, touched);
     }
     return touched;
@@ -317,7 +289,33 @@ export class Transaction {
       .then((lsn) => ({ lsn, puts }));
   }
 
-  /** Ends a transaction that was begun in this same step, for a caller that logs its drafts. */
+  /** Does the commit's work on large items in advance. */
+  *lookAhead(): Steps<void> {
+    yield* planAhead(this.#touched.values(), this.#host.replay);
+    if (this.retry !== undefined) yield* hashChunksAhead(this.retry.result);
+  }
+
+  /**
+   * Makes a transaction that has yielded equal to one that was begun and filled at `now`. The bodies of its
+   * writes are overwritten. False if another write has intervened: it must then be discarded.
+   */
+  moveTo(now: CommitPoint): boolean {
+    const host = this.#host;
+    const unique = now.lsn === this.#commitPoint.lsn ? undefined : host.unique;
+    this.#commitPoint = now;
+    for (const [key, touched] of this.#touched) {
+      const { before, initial, intent, shown } = touched;
+      const present = host.lookup(key);
+      if (!hasSameBody(host.shown(present), initial)) return false;
+      if (present !== before && !hasSameBody(candidateOf(present), candidateOf(before))) return false;
+      if (intent === undefined || shown === undefined) continue;
+      if (unique && this.#values?.of(key).some((value) => this.#isTaken(value, unique))) return false;
+      touched.shown = rendered(now, shown.incarnation, intent, shown.body);
+    }
+    return true;
+  }
+
+  /** Ends a transaction that was begun or moved in this same step, for a caller that logs its drafts. */
   finish(): readonly ItemDraft[] {
     this.#end();
     return this.#outcome().drafts;
@@ -427,50 +425,18 @@ export class Transaction {
   }
 }
 
-function isUnchanged({ shown, intent }: Touched): boolean {
-  return shown !== undefined && intent === undefined;
-}
-
-function endOld(touched: Touched, isExpiry: boolean): void {
-  touched.endsOld = true;
-  touched.isExpiry = isExpiry;
-}
-
 function rendered(
   { stamp }: CommitPoint,
   incarnation: Incarnation | undefined,
   intent: PutIntent,
+  earlier?: Uint8Array,
 ): StoredPut {
   assert(incarnation !== undefined, 'a replaced item exists');
   const { origin, n, time, partition } = stamp;
-  const body = intent.render({ origin, n, time, partition, incarnation });
+  const body = intent.render({ origin, n, time, partition, incarnation }, earlier);
   const { priority, ttl } = intent;
   const put = { dot: { origin, n }, time, incarnation, priority, ttl, body };
   return isUnmarked(intent) ? put : Object.assign(put, marksOf(intent));
-}
-
-function joinedEdits(first: readonly PathEdit[] = [], more: readonly PathEdit[] = []): readonly PathEdit[] {
-  if (first.length === 0) return more;
-  const edits = [...first];
-  for (const edit of more) appendEdit(edits, edit);
-  return edits;
-}
-
-/** Joins an item's updates into one. Undefined if the transaction also writes it whole or deletes it. */
-function joinedUpdate(
-  { intent, update, endsOld, created }: Touched,
-  next: UpdateIntent | undefined,
-): JoinedUpdate | undefined {
-  if (next === undefined || endsOld) return undefined;
-  const { language, instructions } = next.program;
-  if (intent === undefined) return { ...next, program: { language, instructions: [...instructions] } };
-  if (update?.program.language !== language) return undefined;
-  for (const instruction of instructions) update.program.instructions.push(instruction);
-  return update.uniqueKey === next.uniqueKey || created !== undefined ? update : { program: update.program };
-}
-
-function writtenBytes({ intent, shown }: Touched): number {
-  return intent === undefined ? 0 : (shown?.body.length ?? 0);
 }
 
 /** The error for writes that do not fit into one log entry. */
@@ -481,4 +447,8 @@ export function tooLarge(): DatabaseError {
 function isSame(a: StoredPut | undefined, b: StoredPut | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
   return etagOf(a) === etagOf(b);
+}
+
+function hasSameBody(a: StoredPut | undefined, b: StoredPut | undefined): boolean {
+  return a === b || (a !== undefined && b !== undefined && asBuffer(a.body).equals(b.body));
 }

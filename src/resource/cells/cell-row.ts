@@ -189,7 +189,8 @@ export function retentionOf(
  */
 export function tombstoneSecondsOf(row: CellRow, nowSeconds: number, graceSeconds: number): number {
   const cells = setsOf(row).flatMap((set) => [...set.cells.values()]);
-  const times = new Set(cells.filter(({ value }) => value !== null).map(({ time }) => BigInt(time)));
+  const live = new Set(cells.filter(({ value }) => value !== null).map(({ time }) => time));
+  const times = new Set(Array.from(live, BigInt));
   let seconds = 0;
   for (const { value, time, expiry } of cells)
     if (value === null && !times.has(BigInt(time)))

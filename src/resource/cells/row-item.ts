@@ -8,7 +8,15 @@
  * `_cql` adds only what those lack, and states the row's first timestamp and expiry once for all cells that
  * share them.
  */
-import type { Json, JsonObject } from '../../base/index.ts';
+import {
+  finish,
+  forEachSteps,
+  type Json,
+  type JsonObject,
+  mapSteps,
+  type Steps,
+  sortSteps,
+} from '../../base/index.ts';
 import {
   type Cell,
   type CellGroup,
@@ -41,6 +49,8 @@ export interface RowMetadata {
   groups?: [name: string, shape: CellGroup['shape'], deleted: StoredTime | null, cells: StoredCell[]][];
   ranges?: [from: string, to: string, time: StoredTime, writtenAt?: number][];
 }
+
+const CELL_WORK = 128;
 
 const storeTime = (time: CellTime): StoredTime => (typeof time === 'bigint' ? String(time) : time);
 const byName = (a: [string, unknown], b: [string, unknown]) => (a[0] < b[0] ? -1 : 1);
@@ -81,6 +91,10 @@ export function latestTimeOf(item: JsonObject): CellTime {
 
 /** Equal rows give equal JSON text. */
 export function encodeRow(row: CellRow): JsonObject {
+  return finish(encodeRowSteps(row));
+}
+
+export function* encodeRowSteps(row: CellRow): Steps<JsonObject> {
   const item: JsonObject = {};
   const metadata: RowMetadata = { keys: 0 };
   for (const name in row.key) {
@@ -98,10 +112,12 @@ export function encodeRow(row: CellRow): JsonObject {
   for (const [name, { shape, deletedAt, cells }] of [...row.groups].sort(byName)) {
     const deleted = deletedAt > row.deletedAt ? storeTime(deletedAt) : null;
     if (deleted === null && cells.size === 0) continue;
-    const sorted = [...cells].sort(byName);
+    const entries: [string, Cell][] = [];
+    yield* forEachSteps(cells, CELL_WORK, (entry) => entries.push(entry));
+    const sorted = yield* sortSteps(entries, byName);
     const live = sorted.filter(([, cell]) => cell.value !== null);
     if (live.length > 0) item[name] = valueOfGroup(shape, live);
-    const stored = sorted.map(([key, cell]) =>
+    const stored = yield* mapSteps(sorted, CELL_WORK, ([key, cell]) =>
       storeCell(metadata, key, cell, cell.value !== null && shape !== 'sum'),
     );
     metadata.groups ??= [];
@@ -156,6 +172,10 @@ function valueOfGroup(shape: CellGroup['shape'], live: [string, Cell][]): Json {
 
 /** The inverse of `encodeRow`. Ignores system properties. */
 export function decodeRow(item: JsonObject): CellRow {
+  return finish(decodeRowSteps(item));
+}
+
+export function* decodeRowSteps(item: JsonObject): Steps<CellRow> {
   const metadata = metadataOf(item);
   const { time: rowTime = 0, expiry: rowExpiry = 0 } = metadata;
   const load = ([, time = rowTime, expiry = rowExpiry, value]: StoredCell, shown: Json = null): Cell => ({
@@ -176,10 +196,10 @@ export function decodeRow(item: JsonObject): CellRow {
     const cells = new Map<string, Cell>();
     const values = item[name] as Json[];
     let next = 0;
-    for (const cell of stored) {
+    yield* forEachSteps(stored, CELL_WORK, (cell) => {
       const shown = cell.length === 4 ? null : values[shape === 'fields' ? Number(cell[0]) : next++];
       cells.set(cell[0], load(cell, shown));
-    }
+    });
     row.groups.set(name, { shape, deletedAt: deleted === null ? row.deletedAt : cellTimeOf(deleted), cells });
   }
   if (metadata.marker) row.cells.set(ROW_MARKER, load([ROW_MARKER], true));

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { Json, JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { applyPatch, parsePatch } from './item-patch.ts';
-import { type PathEdit, removeAt, setAt, valueAt } from './path-edit.ts';
+import { appendEdit, joinedEdits, type PathEdit, removeAt, setAt, valueAt } from './path-edit.ts';
 
 const KEYS = [['pk'], ['deep', 'key']];
 
@@ -229,4 +229,14 @@ describe('the edits that replicate', () => {
       { kind: 'set', path: ['b'], value: { x: 1 } },
     ]);
   });
+});
+
+test('many edits are joined as if they were appended one by one', () => {
+  const edits = Array.from({ length: 200 }, (_, n) => ({
+    kind: ['set', 'increment', 'remove'][n % 3],
+    path: [`a${n % 37}`, `b${n % 2}`].slice(0, n % 5 ? 2 : 1),
+  }));
+  const expected = edits.slice(0, 100);
+  for (const edit of edits.slice(100)) appendEdit(expected, edit);
+  expect(joinedEdits(edits.slice(0, 100), edits.slice(100))).toEqual(expected);
 });

@@ -152,6 +152,7 @@ export function applyPatch(
   item: JsonObject,
   operations: readonly PatchOperation[],
   beforeEach?: (operation: PatchOperation) => void,
+  sharesArrays = false,
 ): { readonly item: JsonObject; readonly edits: PathEdit[] } {
   const edits: PathEdit[] = [];
   for (const [place, operation] of operations.entries()) {
@@ -163,6 +164,8 @@ export function applyPatch(
       throw new DatabaseError(error.code, `For Operation(${place + 1}): ${error.message}`);
     }
   }
+  // A caller that changes the item only by further patches of the same write needs no copies.
+  if (sharesArrays) return { item, edits };
   for (const [at, edit] of edits.entries())
     if (edit.kind === 'set' && Array.isArray(edit.value))
       edits[at] = { ...edit, value: asLogged(edit.value) };

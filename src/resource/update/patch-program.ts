@@ -36,11 +36,17 @@ export function recordPatch(
   item: JsonObject,
   operations: readonly PatchOperation[],
   hasAddresses: boolean,
+  sharesArrays = false,
 ): Pick<ReturnType<typeof applyPatch>, 'edits'> & { readonly program: UpdateProgram } {
   const instructions: Instruction[] = [];
-  const { edits } = applyPatch(item, operations, (operation) => {
-    instructions.push((hasAddresses ? patchInstruction : unaddressed)(item, operation));
-  });
+  const { edits } = applyPatch(
+    item,
+    operations,
+    (operation) => {
+      instructions.push((hasAddresses ? patchInstruction : unaddressed)(item, operation));
+    },
+    sharesArrays,
+  );
   return { edits, program: { language: 'patch', instructions } };
 }
 

@@ -98,6 +98,32 @@ export function appendEdit(edits: PathEdit[], edit: PathEdit): void {
   edits.push(isAssigned && edit.kind === 'set' ? { ...edit, isAppend: false } : edit);
 }
 
+/** Each call of `appendEdit` passes over all edits. */
+const APPENDED_SINGLY_MAX = 32;
+
+/** The edits of two consecutive writes, as `appendEdit` joins them. */
+export function joinedEdits(
+  first: readonly PathEdit[] = [],
+  more: readonly PathEdit[] = [],
+): readonly PathEdit[] {
+  if (first.length === 0) return more;
+  const edits = [...first];
+  if (more.length <= APPENDED_SINGLY_MAX || more.some((edit) => edit.kind === 'set' && edit.isAppend)) {
+    for (const edit of more) appendEdit(edits, edit);
+    return edits;
+  }
+  const lastAssigned = new Map<string, number>();
+  for (const edit of more) {
+    if (edit.kind !== 'increment') lastAssigned.set(JSON.stringify(edit.path), edits.length);
+    edits.push(edit);
+  }
+  return edits.filter(({ path }, at) => {
+    for (let depth = 0; depth <= path.length; depth++)
+      if ((lastAssigned.get(JSON.stringify(path.slice(0, depth))) ?? 0) > at) return false;
+    return true;
+  });
+}
+
 /** The value at a path; undefined if there is none. Arrays are not entered. */
 export function valueAt(item: Json, path: readonly string[]): Json | undefined {
   let value: Json | undefined = item;

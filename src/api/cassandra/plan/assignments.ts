@@ -3,7 +3,7 @@
  * a value with a write timestamp and an expiry. A column has one cell, or one for each element if it is a
  * collection or user-defined type that is not frozen. A cell with a null value is a tombstone.
  */
-import type { Json } from '../../../base/index.ts';
+import { forEachSteps, type Json, type Steps } from '../../../base/index.ts';
 import {
   type Cell,
   type CellGroup,
@@ -26,7 +26,7 @@ import type { PartitionWriter } from '../rows/partition-writer.ts';
 import type { Column } from '../schema/table.ts';
 import { isCollection, partOf } from '../types/cql-type.ts';
 import { hexOf } from '../types/scalar.ts';
-import { compareText, elementKey, sortKey } from '../types/values.ts';
+import { compareText, ELEMENT_WORK, elementKey, sortKey } from '../types/values.ts';
 import { compileOptional, compileSubscript, type Evaluate, type Scope } from './terms.ts';
 
 /** The row that a statement is changing. */
@@ -40,7 +40,8 @@ export interface Edit {
   readonly listWrites: [column: Column, key: string, cell: Cell][];
 }
 
-type Apply = (edit: Edit, value: Json) => void;
+/** For many elements, it returns the steps that write them. */
+type Apply = (edit: Edit, value: Json) => Steps<void> | void;
 
 export interface ColumnWrite {
   readonly column: Column;
@@ -82,15 +83,16 @@ function originOf({ request }: Edit): number {
  * Writes one cell for each element. The key of a list element is made of the time, the region and its
  * position in `value`. Prepending counts the time backwards, so that later elements sort first.
  */
-function addElements(edit: Edit, column: Column, value: Json, isPrepended = false): void {
+function addElements(edit: Edit, column: Column, value: Json, isPrepended = false): Steps<void> {
   const { type } = column;
   let keyOf = (element: Json, index: number) => (type.udt ? String(index) : elementKey(type, element));
   if (type.kind === 'list') {
     const prefix = edit.writer.chooseListKey(() => freePrefix(edit, column, isPrepended));
     keyOf = (_, index) => prefix + hexOf(index, 5);
   }
-  for (const [index, element] of ((value ?? []) as Json[]).entries())
+  return forEachSteps(((value ?? []) as Json[]).entries(), ELEMENT_WORK, ([index, element]) => {
     if (element !== null) putElement(edit, column, keyOf(element, index), element);
+  });
 }
 
 function freePrefix(edit: Edit, column: Column, isPrepended: boolean): string {
@@ -120,7 +122,7 @@ export function setterOf(column: Column): Apply {
   return (edit, value) => {
     // The tombstone for the old elements is one microsecond earlier, so that it does not delete the new ones.
     deleteCells(groupIn(edit, column), cellTimeOf(jsonInteger(BigInt(edit.time) - 1n)));
-    addElements(edit, column, value);
+    return addElements(edit, column, value);
   };
 }
 
@@ -140,15 +142,18 @@ function removalOf(column: Column): Operation {
   const element = partOf(type, 0);
   return {
     receiver: type.kind === 'map' ? { name, type: { kind: 'set', parts: [element] } } : column,
-    apply(edit, value) {
-      const removed = new Set(((value ?? []) as Json[]).map((each) => sortKey(element, each)));
+    *apply(edit, value) {
+      const removed = new Set<string>();
+      yield* forEachSteps((value ?? []) as Json[], ELEMENT_WORK, (each) =>
+        removed.add(sortKey(element, each)),
+      );
       const keys =
         type.kind === 'list'
           ? listCells(edit, column)
               .filter(([, cell]) => removed.has(sortKey(element, cell.value)))
               .map(([key]) => key)
           : removed;
-      for (const key of keys) putElement(edit, column, key, null);
+      yield* forEachSteps(keys, ELEMENT_WORK, (key) => putElement(edit, column, key, null));
     },
   };
 }

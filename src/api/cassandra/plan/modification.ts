@@ -276,17 +276,19 @@ function rowMutation(
     refuse(`Column ${table.columns.at(-1)?.name} is mandatory for this COMPACT STORAGE table`);
   // Evaluated now, so that a bad value refuses a whole batch before any of it is written.
   const values = writes.map(({ value }) => value(request));
-  const apply: Mutation['apply'] = (writer, time) => {
+  const apply: Mutation['apply'] = function* (writer, time) {
+    yield* writer.load(key);
     const edit = { request, writer, row: writer.edit(key), time, expiry, listWrites: [] };
     if (hasMarker) putCell(edit.row, ROW_MARKER, cellOf(edit, true));
     if (kind === 'delete' && writes.length === 0) deleteCells(edit.row, time);
     for (const [index, write] of writes.entries()) {
       const value = values[index];
       if (value === undefined) continue;
-      write.apply(
+      const steps = write.apply(
         isStatic(write.column) ? { ...edit, row: writer.edit(itemKeyOf(table, partition)) } : edit,
         value,
       );
+      if (steps) yield* steps;
     }
   };
   const mayBeRefused = () =>
@@ -308,7 +310,8 @@ function rangeDeletion(
   const key = itemKeyOf(table, partition);
   const writtenAt = Math.floor(nowMsOf(request) / 1000);
   const deletedSlices = slicesOf(table, prefixes, bounds, request);
-  const apply: Mutation['apply'] = (writer, time) => {
+  const apply: Mutation['apply'] = function* (writer, time) {
+    yield* writer.load(key);
     const row = writer.edit(key);
     if (prefix.length === 0 && bounds.length === 0) deleteCells(row, time);
     for (const { from, to } of deletedSlices) writer.deleteRange(key, { from, to, time, writtenAt });

@@ -1,14 +1,22 @@
 /**
- * Keeps the merging and encoding of many or large rows out of their transaction, which cannot yield.
+ * Keeps the merging and encoding of many or large rows out of their transaction, whose time is limited.
  *
  * The edits first run in steps on assumed rows, and give a *draft*: what they read, and what they would
  * write. The transaction then only compares those reads with the stored rows, and makes the writes. The first
  * draft assumes that no row exists, and the next has the rows that the transaction found. If another writer
  * has changed even those, the edits run inside the transaction, so that they do not starve.
  */
-import { finish, forEachSteps, type Steps, WORK_PER_UNIT, type WorkBudget } from '../../../base/index.ts';
-import { REPEAT } from '../../../engine/index.ts';
+import {
+  finish,
+  forEachSteps,
+  KeyedQueue,
+  type Steps,
+  WORK_PER_UNIT,
+  type WorkBudget,
+} from '../../../base/index.ts';
+import { REPEAT, WRITE_WORK, withYields } from '../../../engine/index.ts';
 import { LARGE_ITEM_LIMITS, MODEL_ID_BYTES_MAX, readItem } from '../../../resource/index.ts';
+import type { Node, Request } from '../request.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
 import { ROW_WORK, type RowStore } from './partition-writer.ts';
 
@@ -48,11 +56,14 @@ class PartitionDraft implements RowStore {
     this.writes.push({ id, put });
   }
 
-  holdsIn(store: RowStore): boolean {
-    return this.#readIds.every((id) => {
+  *holdsIn(store: RowStore): Steps<boolean> {
+    let holds = true;
+    yield* forEachSteps(this.#readIds, WRITE_WORK, (id) => {
+      if (!holds) return;
       const [assumed, stored] = [this.#assumed?.get(id), store.get(id)?.body];
-      return assumed && stored ? assumed.equals(stored) : assumed === stored;
+      holds = assumed && stored ? assumed.equals(stored) : assumed === stored;
     });
+    return holds;
   }
 }
 
@@ -89,11 +100,30 @@ async function draftInTurns<T>(
   return budget.finish(draftOf(edits, assumed));
 }
 
-function written<T>({ parts, outcome }: Draft<T>, stores: readonly RowStore[]): T {
-  if ('error' in outcome) throw outcome.error;
-  for (const [at, { writes }] of parts.entries())
-    for (const { id, put } of writes) stores[at]?.write(id, put);
-  return outcome.result;
+function* holds({ parts }: Draft<unknown>, stores: readonly RowStore[]): Steps<boolean> {
+  for (const [at, part] of parts.entries()) {
+    if (!(yield* part.holdsIn(stores[at] as RowStore))) return false;
+    yield;
+  }
+  return true;
+}
+
+/** Writes the first draft that holds. Without one, returns the stored rows. */
+function* writeDraft<T>(
+  edits: Edits<T>,
+  drafts: readonly Draft<T>[],
+  stores: readonly RowStore[],
+): Steps<{ readonly result: T } | { readonly found: Bodies[] }> {
+  for (const draft of drafts) {
+    if (!(yield* holds(draft, stores))) continue;
+    if ('error' in draft.outcome) throw draft.outcome.error;
+    for (const [at, { writes }] of draft.parts.entries()) {
+      yield* forEachSteps(writes, WRITE_WORK, ({ id, put }) => stores[at]?.write(id, put));
+      yield;
+    }
+    return draft.outcome;
+  }
+  return { found: yield* bodiesOf(edits, stores) };
 }
 
 function storedBytesOf({ partitions }: Edits<unknown>, stores: readonly RowStore[]): number {
@@ -103,17 +133,23 @@ function storedBytesOf({ partitions }: Edits<unknown>, stores: readonly RowStore
   return bytes;
 }
 
-function bodiesOf({ partitions }: Edits<unknown>, stores: readonly RowStore[]): Bodies[] {
-  return partitions.map((edits, at) => {
+function* bodiesOf({ partitions }: Edits<unknown>, stores: readonly RowStore[]): Steps<Bodies[]> {
+  const all: Bodies[] = [];
+  for (const [at, edits] of partitions.entries()) {
     const bodies = new Map<string, Buffer | undefined>();
-    for (const { key } of edits) bodies.set(key.id, stores[at]?.get(key.id)?.body);
-    return bodies.set(STATIC_ID, stores[at]?.get(STATIC_ID)?.body);
-  });
+    yield* forEachSteps(edits, WRITE_WORK, ({ key }) => bodies.set(key.id, stores[at]?.get(key.id)?.body));
+    all.push(bodies.set(STATIC_ID, stores[at]?.get(STATIC_ID)?.body));
+    yield;
+  }
+  return all;
 }
 
-/** Calls `commit`, at most twice. That must run a transaction whose body calls `edit`. */
+/** By their first row, the edits that have found large rows. They would invalidate each other's drafts. */
+const QUEUES = new WeakMap<Node, KeyedQueue>();
+
+/** Calls `commit`, up to three times. That must run a transaction whose body calls `edit`. */
 export async function commitEdits<T, R>(
-  budget: WorkBudget,
+  { budget, node }: Request,
   edits: Edits<T>,
   commit: (edit: (stores: readonly RowStore[]) => T) => Promise<R>,
 ): Promise<R> {
@@ -126,13 +162,14 @@ export async function commitEdits<T, R>(
   let found: readonly Bodies[] = [];
   let isLastAttempt = false;
   const edit = (stores: readonly RowStore[]): T => {
-    const draft = drafts.find(({ parts }) => parts.every((part, at) => part.holdsIn(stores[at] as RowStore)));
-    if (draft !== undefined) return written(draft, stores);
     const isShort =
-      bytes < DRAFTED_BYTES_MIN &&
+      drafts.length === 0 &&
       (edits.mayLeaveRowsUnread || bytes + storedBytesOf(edits, stores) < DRAFTED_BYTES_MIN);
-    if (isShort || isLastAttempt) return finish(edits.steps(stores));
-    found = bodiesOf(edits, stores);
+    if (isShort) return finish(edits.steps(stores));
+    const outcome = withYields(stores[0], writeDraft(edits, drafts, stores));
+    if ('result' in outcome) return outcome.result;
+    if (isLastAttempt) return finish(edits.steps(stores));
+    ({ found } = outcome);
     throw REPEAT;
   };
   try {
@@ -140,7 +177,16 @@ export async function commitEdits<T, R>(
   } catch (error) {
     if (error !== REPEAT) throw error;
   }
-  drafts.push(await draftInTurns(budget, edits, found));
-  isLastAttempt = true;
-  return commit(edit);
+  const redraft = async (error: unknown): Promise<R> => {
+    if (error !== REPEAT) throw error;
+    drafts.push(await draftInTurns(budget, edits, found));
+    isLastAttempt = true;
+    return commit(edit);
+  };
+  const queue = QUEUES.get(node) ?? new KeyedQueue();
+  QUEUES.set(node, queue);
+  const first = edits.partitions[0]?.[0]?.key;
+  const name = `${first?._pk} ${first?.id}`;
+  const mustReadAgain = queue.isBusy(name);
+  return queue.take(name, () => (mustReadAgain ? commit(edit).catch(redraft) : redraft(REPEAT)));
 }

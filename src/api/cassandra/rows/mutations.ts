@@ -28,7 +28,7 @@ export interface Mutation extends Guarded {
    * Whether a dry run is needed: `apply` may throw, as for a list index out of bounds, or overfill the row.
    */
   mayBeRefused?(): boolean;
-  apply(writer: PartitionWriter, time: CellTime): void;
+  apply(writer: PartitionWriter, time: CellTime): Steps<void>;
 }
 
 /** What a logged batch writes in one transaction. */
@@ -70,6 +70,7 @@ export async function commitMutations(
   checkWriteLevel(request, isConditional);
   request.partitions = mutations;
   const groups = groupBy(mutations, partitionOf);
+  if (mutations.length > CONCURRENT_ROWS) await request.budget.turn();
   if (isConditional && groups.length > 1)
     refuse('Batch with conditions cannot span multiple partitions or tables');
   if (isConditional && mutations.some(({ timestamp }) => timestamp !== undefined))
@@ -83,7 +84,7 @@ export async function commitMutations(
     const steps = ([store]: readonly RowStore[]) =>
       writeGroup(request, store as RowStore, group, { now, conditions });
     const mayLeaveRowsUnread = isConditional && group.length > 1;
-    await commitEdits(request.budget, { partitions: [group], mayLeaveRowsUnread, steps }, (edit) => {
+    await commitEdits(request, { partitions: [group], mayLeaveRowsUnread, steps }, (edit) => {
       const body = (store: RowStore) => {
         failure = edit([store]);
       };
@@ -108,6 +109,7 @@ function* writeGroup(
 ): Steps<Failure | undefined> {
   const [{ table }] = group;
   const writer = new PartitionWriter(table, store, request);
+  if (conditions && group.length === 1) yield* writer.load(group[0].key);
   const failure = conditions?.check(writer);
   if (failure) return failure;
   // A write that depends on what it read needs a later timestamp than those cells, whatever the clocks say.
@@ -127,7 +129,7 @@ function* writeGroup(
 function* apply(writer: PartitionWriter, group: Group<Mutation>, time: CellTime): Steps<void> {
   for (const mutation of group) {
     if (mutation !== group[0]) yield;
-    mutation.apply(writer, mutation.timestamp ?? time);
+    yield* mutation.apply(writer, mutation.timestamp ?? time);
   }
 }
 
@@ -141,7 +143,7 @@ async function rehearse(request: Request, groups: readonly Group<Mutation>[], ti
       yield* writer.check();
     }
     const { items } = request.node.context.engine;
-    const { charge } = await commitEdits(request.budget, { partitions: [group], steps }, (edit) =>
+    const { charge } = await commitEdits(request, { partitions: [group], steps }, (edit) =>
       request.steps.admit(() => items.transact(scopeOf(group), (store) => edit([store]))),
     );
     request.charge += charge;
@@ -188,6 +190,7 @@ async function commitLogged(request: Request, groups: Group<Mutation>[], time: C
     ...[...new Set(groups.map(shardOf))].sort(),
     request.options.nowSeconds,
   ].join();
+  if (groups.length > CONCURRENT_ROWS) await request.budget.turn();
   const partitions = groups.map(([mutation]) => partitionOf(mutation));
   const part = { request, groups, time, partitions };
   const submit = () => (mayShareEntries(account) ? commits.submit(lane, part) : commitJointly([part]));
@@ -233,7 +236,7 @@ async function commitJointly(parts: readonly BatchPart[], earlier?: ListKeys): P
     steps: (stores: readonly RowStore[]) => writeJointly(request, stores, writes, earlier),
   };
   try {
-    const { charge } = await commitEdits(request.budget, edits, (edit) =>
+    const { charge } = await commitEdits(request, edits, (edit) =>
       context.engine.items.transactMany({ ...first, others }, (stores) => {
         chosen = undefined;
         chosen = edit(stores);

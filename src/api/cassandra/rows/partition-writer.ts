@@ -1,14 +1,15 @@
-import type { Steps } from '../../../base/index.ts';
-import type { Change } from '../../../engine/index.ts';
+import { isHeavy, LARGE_TEXT_BYTES, parseSteps, type Steps, stringifySteps } from '../../../base/index.ts';
+import type { Change, ItemTransaction } from '../../../engine/index.ts';
 import {
   type CellRow,
   type CellTime,
   cellTimeOf,
   decodeRow,
+  decodeRowSteps,
   deleteCells,
   deleteRanges,
   emptyRow,
-  encodeRow,
+  encodeRowSteps,
   jsonInteger,
   purgeCells,
   type RangeTombstone,
@@ -28,7 +29,7 @@ import { checkRowSize } from './row-size.ts';
 export const ROW_WORK = 4_096;
 
 /** What a writer uses of an engine transaction. */
-export interface RowStore {
+export interface RowStore extends Pick<ItemTransaction, 'postpone'> {
   get(id: string): { readonly body: Buffer } | undefined;
   write(id: string, put: Extract<Change, { kind: 'put' }>): void;
 }
@@ -47,6 +48,8 @@ export class PartitionWriter {
    */
   readonly #retentionSeconds: number;
   readonly #stored = new Map<string, ItemKey | undefined>();
+  /** The large row that `load` has last decoded, for `edit`. */
+  #decoded: { readonly item: ItemKey; readonly row: CellRow } | undefined;
   readonly #edited = new Map<string, CellRow>();
   /** The keys of list elements that the edits have chosen, in order. */
   readonly listKeys: string[] = [];
@@ -77,6 +80,18 @@ export class PartitionWriter {
     return this.#stored.get(id);
   }
 
+  /** Reads a row ahead of its use, in steps if it is large. */
+  *load({ id }: ItemKey): Steps<void> {
+    if (id === STATIC_ID || this.#stored.has(id)) return;
+    const body = this.#transaction.get(id)?.body;
+    if (body === undefined || body.length < LARGE_TEXT_BYTES) this.#stored.set(id, body && parseItem(body));
+    else {
+      const item = (yield* parseSteps(body)) as ItemKey;
+      this.#stored.set(id, item);
+      this.#decoded = { item, row: yield* decodeRowSteps(item) };
+    }
+  }
+
   #rangeDeletion(id: string): CellTime {
     return rangeDeletionOf(this.#load(STATIC_ID), id);
   }
@@ -99,13 +114,13 @@ export class PartitionWriter {
     let latest = floor;
     for (const id of new Set([STATIC_ID, ...ids])) {
       const item = this.#load(id);
-      const sets = item ? setsOf(decodeRow(item)) : [];
-      const times = sets.flatMap(({ deletedAt, cells }) => [
-        deletedAt,
-        ...[...cells.values()].map(({ time }) => time),
-      ]);
-      for (const time of [this.#rangeDeletion(id), ...times])
-        if (time > latest && time <= ceiling) latest = time;
+      const row = item && (item === this.#decoded?.item ? this.#decoded.row : decodeRow(item));
+      const times = new Set([this.#rangeDeletion(id)]);
+      for (const { deletedAt, cells } of row ? setsOf(row) : []) {
+        times.add(deletedAt);
+        for (const { time } of cells.values()) times.add(time);
+      }
+      for (const time of times) if (time > latest && time <= ceiling) latest = time;
     }
     return cellTimeOf(jsonInteger(BigInt(latest) + 1n));
   }
@@ -125,7 +140,8 @@ export class PartitionWriter {
     const edited = this.#edited.get(key.id);
     if (edited !== undefined) return edited;
     const item = this.#load(key.id);
-    const row = item === undefined ? emptyRow(key) : decodeRow(item);
+    const row =
+      item === undefined ? emptyRow(key) : item === this.#decoded?.item ? this.#decoded.row : decodeRow(item);
     deleteCells(row, this.#rangeDeletion(key.id));
     purgeCells(row, this.#retentionSeconds - this.#table.graceSeconds);
     removeDroppedColumns(this.#table.stored, row);
@@ -169,15 +185,11 @@ export class PartitionWriter {
     }
   }
 
-  /** Each pass over a row is a step, since a row may have many megabytes. */
   *#encode(row: CellRow): Steps<Buffer> {
     yield;
-    const after = encodeRow(row) as ItemKey;
-    yield;
-    const text = JSON.stringify(after);
-    yield;
-    const body = Buffer.from(text);
-    checkRowSize(this.#request, this.#table, {
+    const after = (yield* encodeRowSteps(row)) as ItemKey;
+    const body = isHeavy(after) ? yield* stringifySteps(after) : Buffer.from(JSON.stringify(after));
+    yield* checkRowSize(this.#request, this.#table, {
       before: this.#load(after.id),
       after,
       storedBytes: body.length,

@@ -9,9 +9,10 @@ export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Gro
   if (items.length === 1) return [items as Group<T>];
   const groups = new Map<string, Group<T>>();
   for (const item of items) {
-    const group = groups.get(keyOf(item));
+    const key = keyOf(item);
+    const group = groups.get(key);
     if (group) group.push(item);
-    else groups.set(keyOf(item), [item]);
+    else groups.set(key, [item]);
   }
   return [...groups.values()];
 }

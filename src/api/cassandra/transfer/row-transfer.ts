@@ -166,10 +166,10 @@ export class RowTransfer implements ItemTransfer {
           : this.#changeOf(request, row);
       const first = change(undefined);
       let outcome = CREATED;
-      const apply: Mutation['apply'] = (writer, time) => {
+      const apply: Mutation['apply'] = function* (writer, time) {
         const live = writer.live(first.key.id);
         outcome = live === undefined ? CREATED : keepsExisting ? KEPT : REPLACED;
-        if (outcome !== KEPT) (live === undefined ? first : change(live)).apply(writer, time);
+        if (outcome !== KEPT) yield* (live === undefined ? first : change(live)).apply(writer, time);
       };
       await commitMutations(request, [{ ...first, apply }], undefined);
       this.charge += request.charge;

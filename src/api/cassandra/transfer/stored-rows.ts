@@ -72,7 +72,8 @@ function mutationOf(table: Table, row: CellRow, names: ColumnNames): Mutation {
     time: checkedTime(time),
     writtenAt: Number.isSafeInteger(writtenAt) ? writtenAt : undefined,
   }));
-  const apply: Mutation['apply'] = (writer) => {
+  const apply: Mutation['apply'] = function* (writer) {
+    yield* writer.load(key);
     const target = writer.edit(key);
     deleteCells(target, deletedAt);
     for (const [name, cell] of cells) putCell(target, name, cell);

@@ -1,9 +1,11 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { finish } from '../../../base/index.ts';
 import { CqlError } from '../errors.ts';
+import { Writer } from './bytes.ts';
 import { TYPES } from './cql-type.ts';
 import { invertKey } from './scalar.ts';
-import { formatValue, parseValue, readValue, serialize, sortKey } from './values.ts';
+import { formatValue, parseValue, readValue, readValueSteps, serialize, sortKey } from './values.ts';
 
 test.each(
   Object.entries({
@@ -44,4 +46,29 @@ test('random bytes are refused, or give a value that survives JSON, text and ser
     expect(readValue(type, serialize(type, JSON.parse(JSON.stringify(value))))).toEqual(value);
     if (type.scalar) expect(parseValue(type, formatValue(type, value))).toEqual(value);
   }
+});
+
+test.each(['list', 'set', 'map'])('a long %s is read in steps', (kind) => {
+  const type = { kind, parts: kind === 'map' ? [TYPES.int, TYPES.int] : [TYPES.int] };
+  const keys = Array.from({ length: 3_000 }, (_, n) => (n * 7_919) % 2_001);
+  const bytes = serialize(type, kind === 'map' ? keys.map((key, value) => ({ key, value })) : keys);
+  expect(finish(readValueSteps(type, bytes))).toEqual(readValue(type, bytes));
+  expect([...readValueSteps(type, bytes)].length).toBeGreaterThan(10);
+  for (const faulty of [
+    bytes.subarray(0, -1),
+    Buffer.concat([bytes, bytes]),
+    Buffer.from(bytes).fill(255, 0, 1),
+  ])
+    expect(() => finish(readValueSteps(type, faulty))).toThrow(CqlError);
+});
+
+test('the digits of a long blob are decoded', () => {
+  const blob = Buffer.alloc(40_001, 'a blob.');
+  const digits = Buffer.from(`0x${blob.toString('hex')}ff`);
+  expect(
+    new Writer()
+      .hex(digits, 2, digits.length - 2)
+      .finish()
+      .equals(blob),
+  ).toBe(true);
 });

@@ -2,7 +2,14 @@
  * Serialization and order of values of any type. Collections, tuples and user-defined values are arrays;
  * a map is an array of entries. A zero-length value of a native type other than blob is the empty string.
  */
-import type { Json } from '../../../base/index.ts';
+import {
+  forEachSteps,
+  type Json,
+  mapSteps,
+  type Steps,
+  sortSteps,
+  WORK_PER_TURN,
+} from '../../../base/index.ts';
 import { refuse } from '../errors.ts';
 import { Reader, Writer } from './bytes.ts';
 import { type CqlType, isCollection, isSequence, partOf } from './cql-type.ts';
@@ -20,17 +27,56 @@ export function readValue(type: CqlType, bytes: Buffer): Json {
     return scalar.read(bytes) ?? refuse(`The bytes are not a valid ${kind} value`);
   }
   const reader = new Reader(bytes, 'invalid');
-  const next = (index: number): Json => {
-    const part = reader.value();
-    return part ? readValue(partOf(type, index), part) : null;
-  };
-  const element = () => (kind === 'map' ? { key: next(0), value: next(1) } : next(0));
+  const element = () => readElement(type, reader);
   let value: Json[];
   if (kind === 'vector') value = readVector(type, reader);
   else if (isCollection(type)) value = collectionOf(type, reader.list(element, reader.int()));
-  else value = type.parts.map((_, index) => (reader.remaining > 0 ? next(index) : null));
+  else value = type.parts.map((_, index) => (reader.remaining > 0 ? readPart(type, reader, index) : null));
   if (reader.remaining > 0) refuse(`Unexpected extraneous bytes after ${kind} value`);
   return value;
+}
+
+/** The work of one pass over an element of a collection. */
+export const ELEMENT_WORK = 256;
+
+/** `readValue` in steps. */
+export function* readValueSteps(type: CqlType, bytes: Buffer): Steps<Json> {
+  if (type.kind === 'vector' || !isCollection(type)) return readValue(type, bytes);
+  const reader = new Reader(bytes, 'invalid');
+  const elements: Json[] = [];
+  for (const count = reader.int(); elements.length !== count; yield) {
+    const some = Math.min(count - elements.length, WORK_PER_TURN / ELEMENT_WORK);
+    elements.push(
+      ...withoutNulls(
+        type,
+        reader.list(() => readElement(type, reader), some),
+      ),
+    );
+  }
+  if (reader.remaining > 0) refuse(`Unexpected extraneous bytes after ${type.kind} value`);
+  if (type.kind === 'list') return elements;
+  const byKey = new Map<string, Json>();
+  yield* forEachSteps(elements, ELEMENT_WORK, (element) => byKey.set(elementKey(type, element), element));
+  const keys = yield* sortSteps([...byKey.keys()], compareText);
+  return yield* mapSteps(keys, ELEMENT_WORK, (key) => byKey.get(key) as Json);
+}
+
+function readPart(type: CqlType, reader: Reader, index: number): Json {
+  const part = reader.value();
+  return part ? readValue(partOf(type, index), part) : null;
+}
+
+function readElement(type: CqlType, reader: Reader): Json {
+  const first = readPart(type, reader, 0);
+  return type.kind === 'map' ? { key: first, value: readPart(type, reader, 1) } : first;
+}
+
+function withoutNulls(type: CqlType, elements: Json[]): Json[] {
+  const hasNull =
+    type.kind === 'map'
+      ? (elements as Entry[]).some(({ key, value }) => key === null || value === null)
+      : elements.includes(null);
+  return hasNull ? refuse('null is not supported inside collections') : elements;
 }
 
 function readVector(type: CqlType, reader: Reader): Json[] {
@@ -50,9 +96,7 @@ function writeVector(out: Writer, type: CqlType, elements: Json[]): void {
 /** Refuses nulls; sorts a set or map and removes its duplicates. */
 export function collectionOf(type: CqlType, elements: Json[]): Json[] {
   if (type.kind === 'vector') return vectorOf(type, elements);
-  const parts =
-    type.kind === 'map' ? (elements as Entry[]).flatMap(({ key, value }) => [key, value]) : elements;
-  if (parts.includes(null)) refuse('null is not supported inside collections');
+  withoutNulls(type, elements);
   if (type.kind === 'list') return elements;
   const byKey = new Map(elements.map((element) => [elementKey(type, element), element]));
   return [...byKey.keys()].sort().map((key) => byKey.get(key) as Json);

@@ -91,7 +91,7 @@ function* bindStatement(
   const plan = yield* planOf(node, source, parameters.keyspace ?? session.keyspace);
   attempt.consistency = parameters.consistency;
   attempt.writeType = plan.isRead ? undefined : 'SIMPLE';
-  const request = node.request(plan, session, parameters, bindValues(plan.variables, parameters));
+  const request = node.request(plan, session, parameters, yield* bindValues(plan.variables, parameters));
   if (trace !== undefined) request.trace = trace;
   // Only results with fixed columns can skip their metadata. Those of a conditional write depend on its
   // outcome.
@@ -139,7 +139,7 @@ function* bindBatch(
     const { variables, mutations } = plan;
     if (mutations === undefined)
       refuse('Invalid statement in batch: only UPDATE, INSERT and DELETE statements are allowed.');
-    const bound = bindValues(variables, { values });
+    const bound = yield* bindValues(variables, { values });
     statements.push({ plan, values: bound, bind: () => mutations({ ...request, values: bound }) });
   }
   const binds = statements.map(({ bind }) => bind);

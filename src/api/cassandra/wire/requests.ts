@@ -1,10 +1,11 @@
 /** Decodes the bodies of QUERY, PREPARE, EXECUTE and BATCH. */
 import { isUtf8 } from 'node:buffer';
+import type { Steps } from '../../../base/index.ts';
 import { cellTimeOf, jsonInteger } from '../../../resource/index.ts';
 import { CqlError, refuse } from '../errors.ts';
 import { CONSISTENCY_LEVELS, type ColumnSpec, type QueryOptions, type Request } from '../request.ts';
 import type { Reader } from '../types/bytes.ts';
-import { readValue } from '../types/values.ts';
+import { readValue, readValueSteps } from '../types/values.ts';
 
 type RawValue = Buffer | null | undefined;
 
@@ -84,16 +85,24 @@ export function readParameters(reader: Reader, version: number): Parameters {
   };
 }
 
+const LONG_VALUE_BYTES = 32 << 10;
+
 /** Decodes the values by the types of their bind markers. */
-export function bindValues(
+export function* bindValues(
   variables: readonly ColumnSpec[],
   { values, names }: Parameters,
-): Request['values'] {
+): Steps<Request['values']> {
   if (names === undefined && values.length !== variables.length)
     refuse(`There were ${variables.length} markers(?) in CQL but ${values.length} bound variables`);
   const positions = names && new Map(names.map((name, index) => [name, index]));
-  return variables.map(({ name, type }, index) => {
+  const bound: Request['values'][number][] = [];
+  for (const { name, type } of variables) {
+    const index = bound.length;
     const bytes = values[positions ? (positions.get(name) ?? refuse(`No value is bound to ${name}`)) : index];
-    return bytes && readValue(type, bytes);
-  });
+    bound.push(
+      bytes &&
+        (bytes.length < LONG_VALUE_BYTES ? readValue(type, bytes) : yield* readValueSteps(type, bytes)),
+    );
+  }
+  return bound;
 }

@@ -2,12 +2,13 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { spelledObject } from '../../../../test/kit/json-spellings.ts';
 import { runs } from '../../../../test/kit/properties.ts';
-import { withSystemProperties } from '../../../resource/index.ts';
+import { hashOfValue, valueHashSteps, withSystemProperties } from '../../../resource/index.ts';
 import { compileSelection } from '../projection/index.ts';
 import {
   Binary,
   BsonSymbol,
   bsonSize,
+  bsonSizeSteps,
   Code,
   checkStorable,
   compareValues,
@@ -15,10 +16,13 @@ import {
   DbPointer,
   Decimal128,
   decodeDocument,
+  decodeSteps,
   doc,
   double,
   encodeDocument,
+  encodeSteps,
   fromItem,
+  fromItemSteps,
   fromItemText,
   itemIdOf,
   keyOf,
@@ -29,12 +33,15 @@ import {
   parseExtendedJson,
   Regex,
   receiveDocument,
+  receiveSteps,
   ScopedCode,
   Timestamp,
   toExtendedJson,
   toItem,
+  toItemSteps,
   toItemText,
   transcodeItem,
+  transcodeItemSteps,
   UNDEFINED,
 } from './index.ts';
 
@@ -427,3 +434,46 @@ test('deep nesting is refused', () => {
 test('the key of binary data stays as item ids and retry records have stored it', () => {
   expect(keyOf(new Binary(Buffer.from('01ff', 'hex'), 4))).toBe('r7[2,4,s4:01ff]');
 });
+
+/** Runs the steps, and uses the shared buffers of the codecs between them. */
+function interrupted(steps) {
+  for (let count = 0; ; count++) {
+    const { done, value } = steps.next();
+    if (done) {
+      if (value !== undefined) expect(count).toBeGreaterThan(1);
+      return value;
+    }
+    transcodeItem(
+      receiveDocument(encodeDocument(doc({ _id: 1, a: { b: [2n] } })), 0, { containers: 9 }).item,
+    );
+  }
+}
+
+test('a codec gives the same result in steps', () => {
+  const dates = Array.from({ length: 4_000 }, (_, n) => (n % 3 ? new DateTime(n) : n));
+  const plain = doc({ a: 1n, b: [id, { c: 'é"' }] });
+  const { selection } = compileSelection(doc({ 'many.a': 1, nested: 1 }), {});
+  for (const member of [plain, ...fc.sample(fields, { seed: 1, numRuns: 6 })]) {
+    const many = Array(4_000).fill(member);
+    const document = doc({
+      _id: id,
+      many,
+      dates,
+      nested: doc({ lists: [dates, 1n, many], member }),
+      end: 1n,
+    });
+    const [bytes, text] = [encodeDocument(document), toItemText(document)];
+    const same = (actual, expected) => expect(actual === expected || actual.equals(expected)).toBe(true);
+    const budgets = [{ containers: 1e6 }, { containers: 1e6 }];
+    same(interrupted(receiveSteps(bytes, 0, budgets[0]))?.item, receiveDocument(bytes, 0, budgets[1])?.item);
+    expect(budgets[0]).toEqual(budgets[1]);
+    for (const some of [undefined, selection])
+      same(interrupted(transcodeItemSteps(stored(text), some)), transcodeItem(stored(text), some));
+    same(interrupted(encodeSteps(document)), bytes);
+    same(encodeDocument(interrupted(decodeSteps(bytes, budgets[0], 'document'))), bytes);
+    same(interrupted(toItemSteps(document)), Buffer.from(text));
+    same(encodeDocument(interrupted(fromItemSteps(stored(text)))), bytes);
+    expect(interrupted(bsonSizeSteps(document))).toBe(bytes.length);
+    expect(interrupted(valueHashSteps(JSON.parse(text)))).toBe(hashOfValue(JSON.parse(text)));
+  }
+}, 120_000);

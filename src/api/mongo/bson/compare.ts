@@ -157,5 +157,15 @@ function numberKey(value: Numeric): string {
 export function isIdentical(a: MaybeValue, b: MaybeValue): boolean {
   if (Object.is(a, b)) return true;
   if (typeof a !== 'object' || typeName(a) !== typeName(b)) return false;
+  // An update shares the members that it has not changed, so these loops seldom descend.
+  if (Array.isArray(a) && Array.isArray(b))
+    return a.length === b.length && a.every((element, at) => isIdentical(element, b[at]));
+  if (isDoc(a) && isDoc(b)) {
+    const names = b.keys();
+    for (const [name, value] of a)
+      if (name !== names.next().value || !isIdentical(value, b.get(name))) return false;
+    return a.size === b.size;
+  }
+  if (a instanceof ObjectId && b instanceof ObjectId) return a.hex === b.hex;
   return encodeDocument(doc({ value: a })).equals(encodeDocument(doc({ value: b })));
 }

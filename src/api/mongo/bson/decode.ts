@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { asBuffer, type Steps, spells } from '../../../base/index.ts';
+import { asBuffer, LARGE_TEXT_BYTES, type Steps, spells } from '../../../base/index.ts';
 import { textWithStrays } from '../../../index/index.ts';
 import { Decimal128 } from './decimal128.ts';
 import { fail } from './mongo-error.ts';
@@ -49,20 +49,28 @@ export function decodeDocument(
 }
 
 /** An alternative decoder for the document at `offset`. It returns undefined to use the general decoder. */
-type Receive = (bytes: Buffer, offset: number, budget: DecodeBudget) => Doc | undefined;
+interface Receive {
+  atOnce(bytes: Buffer, offset: number, budget: DecodeBudget): Doc | undefined;
+  inSteps(bytes: Buffer, offset: number, budget: DecodeBudget): Steps<Doc | undefined>;
+}
 
 /**
- * Decodes a command, and yields within its long arrays. Each element of its array `documents` is first
+ * Decodes a command, and yields within its long values. Each element of its array `documents` is first
  * offered to `receive`. Of two fields with one name the last counts, except in an inserted or replacing
  * document.
  */
 export function decodeCommand(bytes: Buffer, budget: DecodeBudget, receive: Receive): Steps<Doc> {
-  return new Decoder(bytes, 0, budget, receive, false).command();
+  return new Decoder(bytes, 0, budget, receive, false).fieldSteps<Doc>(new Map(), 0);
 }
 
 /** Decodes one statement of a command, by the same rule for repeated names. */
 export function decodeStatement(bytes: Buffer, budget: DecodeBudget): Doc {
   return new Decoder(bytes, 0, budget, undefined, false).fields<Doc>(new Map(), 0);
+}
+
+/** `decodeDocument` or `decodeStatement` in steps. */
+export function decodeSteps(bytes: Buffer, budget: DecodeBudget, kind: 'document' | 'statement'): Steps<Doc> {
+  return new Decoder(bytes, 0, budget, undefined, kind === 'document').fieldSteps<Doc>(new Map(), 0);
 }
 
 /** Decodes only the first top-level field of this name, of the document at `offset`. */
@@ -147,31 +155,34 @@ class Decoder {
     return into;
   }
 
-  *command(): Steps<Doc> {
-    const command: Doc = new Map();
-    const last = this.#open(0);
-    for (let stepEnd = STEP_BYTES; this.#at < last; ) {
-      if (this.#bytes[this.#at] !== TYPE_CODES.array) {
-        this.#field(command, 0);
-        continue;
+  *fieldSteps<T extends Doc | Value[]>(into: T, depth: number): Steps<T> {
+    const last = this.#open(depth);
+    for (let stepEnd = this.#at + STEP_BYTES; this.#at < last; ) {
+      if (this.#at >= stepEnd) {
+        stepEnd = this.#at + STEP_BYTES;
+        yield;
       }
-      this.#at++;
-      const [name, values] = [this.#cstring(), [] as Value[]];
-      this.#isReceiving = this.#keepsRepeats = name === 'documents';
-      const lastOfArray = this.#open(1);
-      while (this.#at < lastOfArray) {
-        if (this.#at >= stepEnd) {
-          stepEnd = this.#at + STEP_BYTES;
-          yield;
-        }
-        this.#field(values, 1);
+      const type = this.#bytes[this.#at++] as number;
+      const name = this.#cstring();
+      const isArray = type === TYPE_CODES.array;
+      const isOutside = !this.#keepsRepeats;
+      if (isOutside && depth <= 2) this.#keepsRepeats = this.#holdsDocuments(type, name);
+      if (depth === 0) this.#isReceiving = isArray && name === 'documents' && this.#receive !== undefined;
+      const isNested = (isArray || type === TYPE_CODES.object) && this.#at + 4 <= last;
+      const length = isNested ? this.#bytes.readInt32LE(this.#at) : 0;
+      const isReceived = !isArray && this.#isReceiving && depth === 1;
+      let value: MaybeValue;
+      if (length <= (isReceived ? LARGE_TEXT_BYTES : STEP_BYTES)) value = this.value(type, depth + 1);
+      else {
+        if (isReceived)
+          value = yield* (this.#receive as Receive).inSteps(this.#bytes, this.#at, this.#budget);
+        if (value !== undefined) this.#at += length;
+        else value = yield* this.fieldSteps<Doc | Value[]>(isArray ? [] : new Map(), depth + 1);
       }
-      this.#close(lastOfArray);
-      this.#isReceiving = this.#keepsRepeats = false;
-      command.set(name, values);
+      this.#add(into, name, value, isOutside);
     }
     this.#close(last);
-    return command;
+    return into;
   }
 
   /** Enters a document or array, and returns the offset of its terminator. */
@@ -192,7 +203,10 @@ class Decoder {
     const name = this.#cstring();
     const isOutside = !this.#keepsRepeats;
     if (isOutside && depth <= 2) this.#keepsRepeats = this.#holdsDocuments(type, name);
-    const value = this.value(type, depth + 1);
+    this.#add(into, name, this.value(type, depth + 1), isOutside);
+  }
+
+  #add(into: Doc | Value[], name: string, value: Value, isOutside: boolean): void {
     this.#keepsRepeats = !isOutside;
     if (Array.isArray(into)) into.push(value);
     else if (isOutside || !into.has(name) || name === '_id') into.set(name, value);
@@ -273,7 +287,7 @@ class Decoder {
   }
 
   #received(): Doc | undefined {
-    const document = this.#receive?.(this.#bytes, this.#at, this.#budget);
+    const document = this.#receive?.atOnce(this.#bytes, this.#at, this.#budget);
     if (document !== undefined) this.#at += this.#bytes.readInt32LE(this.#at);
     return document;
   }

@@ -8,6 +8,7 @@ import {
   NameStack,
   nextNameHash,
   ScratchBuffer,
+  type Steps,
   spells,
   writeDigits,
   writeIsoTime,
@@ -27,6 +28,7 @@ import {
 import { MongoError } from './mongo-error.ts';
 import { ReceivedDocument } from './received-document.ts';
 import { writeBase64 } from './text-values.ts';
+import { type Frame, NEVER, pausingSteps } from './transcoder-pauses.ts';
 import { TYPE_CODES } from './values.ts';
 
 const SPACE = 0x20;
@@ -79,17 +81,37 @@ export function receiveDocument(
 ): ReceivedDocument | undefined {
   out.clear();
   names.size = 0;
+  return transcode(new Transcoder(bytes), bytes, offset, budget);
+}
+
+/** `receiveDocument` in steps. */
+export function receiveSteps(
+  bytes: Buffer,
+  offset: number,
+  budget: DecodeBudget,
+): Steps<ReceivedDocument | undefined> {
+  const transcoder = new Transcoder(bytes);
+  const input = { from: offset, length: Math.min(bytes.length, bytes.readInt32LE(offset)) };
+  return pausingSteps(transcoder, { out, names }, input, () => transcode(transcoder, bytes, offset, budget));
+}
+
+function transcode(
+  transcoder: Transcoder,
+  bytes: Buffer,
+  offset: number,
+  budget: DecodeBudget,
+): ReceivedDocument | undefined {
   try {
     const id = decodeField(bytes, offset, ID, { containers: budget.containers });
     if (id === undefined) return undefined;
-    const transcoder = new Transcoder(bytes);
     out.copy(OPENING);
     out.text(JSON.stringify(itemIdOf(id)));
     transcoder.root(offset);
-    if (transcoder.containers > budget.containers) return undefined;
+    if (transcoder.frames.length > 0 || transcoder.containers > budget.containers) return undefined;
     budget.containers -= transcoder.containers;
     return new ReceivedDocument(bytes, offset, id, out.take());
   } catch (error) {
+    transcoder.frames.length = 0;
     if (error === UNUSUAL || error instanceof MongoError) return undefined;
     throw error;
   }
@@ -111,6 +133,11 @@ function writeNumber(number: number): void {
 class Transcoder {
   /** The number of documents and arrays read so far. */
   containers = 0;
+  pauseAt = NEVER;
+  readonly frames: Frame<string>[] = [];
+  /** Where the top-level `_id` begins and ends. */
+  #id = -1;
+  #idEnd = -1;
   #at = 0;
   readonly #bytes: Buffer;
   readonly #view: DataView;
@@ -125,20 +152,47 @@ class Transcoder {
     const bytes = this.#bytes;
     this.#at = offset;
     const last = this.#open(bytes.length, 1);
-    let id = this.#at;
-    while (!spells(bytes, id + 1, ID_NAME)) id = endOfElement(bytes, id);
-    this.#at = id;
-    out.byte(COMMA);
-    this.#member(last, 1, 0);
-    const idEnd = this.#at;
-    for (this.#at = offset + 4; this.#at < last; ) {
-      if (this.#at === id) this.#at = idEnd;
-      else {
-        out.byte(COMMA);
-        this.#member(last, 1, 0);
+    if (this.frames.length === 0) {
+      const { pauseAt } = this;
+      while (!spells(bytes, this.#at + 1, ID_NAME)) this.#at = endOfElement(bytes, this.#at);
+      this.#id = this.#at;
+      this.pauseAt = NEVER;
+      out.byte(COMMA);
+      this.#member(last, 1, 0);
+      this.pauseAt = pauseAt;
+      this.#idEnd = this.#at;
+      this.#at = offset + 4;
+    }
+    this.#members(last, 1, 0);
+  }
+
+  /** Writes the rest of a document, unless it pauses. */
+  #members(last: number, depth: number, firstName: number): void {
+    if (this.frames.length > 0) names.size = this.#resume().count;
+    for (let at = this.#at; at < last; at = this.#at) {
+      if (at === this.#id) {
+        this.#at = this.#idEnd;
+        continue;
+      }
+      const { length } = out;
+      const count = names.size;
+      if (count > firstName) out.byte(COMMA);
+      if (at <= this.pauseAt) this.#member(last, depth, firstName);
+      if (at > this.pauseAt || this.frames.length > 0) {
+        this.frames.push({ at, length, count, notes: NO_NOTE });
+        return;
       }
     }
     out.byte(CLOSING_BRACE);
+    names.size = firstName;
+    this.#at++;
+  }
+
+  #resume(): Frame<string> {
+    const frame = this.frames.pop() as Frame<string>;
+    this.#at = frame.at;
+    out.length = frame.length;
+    return frame;
   }
 
   /** Consumes bytes that lie before `limit`, and returns where they start. */
@@ -155,21 +209,14 @@ class Transcoder {
     const last = start + this.#view.getInt32(start, true) - 1;
     if (last < this.#at || last >= limit || this.#bytes[last] !== 0 || depth > STORED_DEPTH_MAX)
       throw UNUSUAL;
-    this.containers++;
+    if (this.frames.length === 0) this.containers++;
     return last;
   }
 
   #object(limit: number, depth: number): string {
     const last = this.#open(limit, depth);
-    const firstName = names.size;
     out.byte(BRACE);
-    while (this.#at < last) {
-      if (names.size > firstName) out.byte(COMMA);
-      this.#member(last, depth, firstName);
-    }
-    out.byte(CLOSING_BRACE);
-    names.size = firstName;
-    this.#at++;
+    this.#members(last, depth, names.size);
     return NO_NOTE;
   }
 
@@ -178,13 +225,21 @@ class Transcoder {
     const last = this.#open(limit, depth);
     let notes = NO_NOTE;
     out.byte(BRACKET);
-    for (let index = 0; this.#at < last; index++) {
+    let index = 0;
+    if (this.frames.length > 0) ({ count: index, notes } = this.#resume());
+    for (; this.#at < last; index++) {
+      const from = this.#at;
+      const { length } = out;
       const type = bytes[this.#at] as number;
       let at = this.#at + 1;
       while (bytes[at] !== 0) if ((bytes[at++] as number) >= ASCII_END) throw UNUSUAL;
       this.#take(at + 1 - this.#at, last);
       if (index > 0) out.byte(COMMA);
-      const note = this.#value(type, last, depth);
+      const note = from > this.pauseAt ? NO_NOTE : this.#value(type, last, depth);
+      if (from > this.pauseAt || this.frames.length > 0) {
+        this.frames.push({ at: from, length, count: index, notes });
+        return NO_NOTE;
+      }
       if (notes !== NO_NOTE) notes += `,${note || 'null'}`;
       else if (note !== NO_NOTE) notes = `[${'null,'.repeat(index)}${note}`;
     }

@@ -1,3 +1,4 @@
+import { memberSteps, type Steps } from '../../../base/index.ts';
 import { byteLengthOf, bytesOfText, hasStrays } from '../../../index/index.ts';
 import { DEPTH_MAX } from './decode.ts';
 import { fail } from './mongo-error.ts';
@@ -32,6 +33,14 @@ export function encodeDocument(document: Doc, gap = 0): Buffer {
   return encoder.bytes === scratch ? Buffer.from(bytes) : bytes;
 }
 
+/** `encodeDocument` in steps. */
+export function* encodeSteps(document: Doc): Steps<Buffer> {
+  const encoder = new Encoder();
+  encoder.bytes = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
+  yield* encoder.fieldSteps(document, 0);
+  return encoder.bytes.subarray(0, encoder.at);
+}
+
 function checkDepth(depth: number): void {
   if (depth > DEPTH_MAX) fail('Overflow', `A value is nested deeper than ${DEPTH_MAX} levels`);
 }
@@ -57,6 +66,25 @@ class Encoder {
       for (let index = 0; index < fields.length; index++)
         this.#field(`${index}`, fields[index] ?? null, depth);
     }
+    this.bytes[this.at++] = 0;
+    this.bytes.writeInt32LE(this.at - start, start);
+  }
+
+  *fieldSteps(fields: Doc | Value[], depth: number): Steps<void> {
+    checkDepth(depth);
+    const start = this.at;
+    this.at += 4;
+    let index = 0;
+    const nameOf = (name: string): string => (isDoc(fields) ? writtenName(name) : `${index++}`);
+    yield* memberSteps<Value>(
+      fields,
+      (value, name) => this.#field(nameOf(name), value, depth),
+      (value, name) => {
+        this.bytes[this.at++] = isDoc(value) ? TYPE_CODES.object : TYPE_CODES.array;
+        this.#cstring(nameOf(name));
+        return this.fieldSteps(value as Doc | Value[], depth + 1);
+      },
+    );
     this.bytes[this.at++] = 0;
     this.bytes.writeInt32LE(this.at - start, start);
   }
@@ -211,6 +239,22 @@ export function bsonSize(value: MaybeValue, limit = Infinity, depth = 0): number
     size += 2 + Buffer.byteLength(writtenName(`${name}`)) + bsonSize(field, limit - size, depth + 1);
     if (size > limit) break;
   }
+  return size;
+}
+
+/** `bsonSize` in steps, for a document of legal depth. */
+export function* bsonSizeSteps(fields: Doc | Value[]): Steps<number> {
+  let [size, index] = [5, 0];
+  const add = (bytes: number, name: string): void => {
+    size += 2 + bytes + (isDoc(fields) ? Buffer.byteLength(writtenName(name)) : `${index++}`.length);
+  };
+  yield* memberSteps<Value>(
+    fields,
+    (value, name) => add(bsonSize(value), name),
+    function* (value, name) {
+      add(yield* bsonSizeSteps(value as Doc | Value[]), name);
+    },
+  );
   return size;
 }
 

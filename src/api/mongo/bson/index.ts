@@ -12,28 +12,32 @@ export {
   decodeCommand,
   decodeDocument,
   decodeStatement,
+  decodeSteps,
   STEP_BYTES,
 } from './decode.ts';
-export { receiveDocument } from './document-transcoder.ts';
-export { bsonSize, encodeDocument, heapSize, noteHeapSize } from './encode.ts';
+export { receiveDocument, receiveSteps } from './document-transcoder.ts';
+export { bsonSize, bsonSizeSteps, encodeDocument, encodeSteps, heapSize, noteHeapSize } from './encode.ts';
 export { parseExtendedJson, show, toExtendedJson, toFileText, toTypedText } from './extended-json.ts';
 export {
   ANNOTATION,
   annotationOf,
   checkStorable,
   fromItem,
+  fromItemSteps,
   fromItemText,
   fromProperties,
   itemIdOf,
   itemPath,
   jsonOf,
+  jsonSteps,
   toItem,
   toItemBytes,
+  toItemSteps,
   toItemText,
   toProperties,
   withTimestamps,
 } from './item-mapping.ts';
-export { type FieldSelection, transcodeItem } from './item-transcoder.ts';
+export { type FieldSelection, transcodeItem, transcodeItemSteps } from './item-transcoder.ts';
 export { CODES, type CodeName, fail, MongoError, unsupported } from './mongo-error.ts';
 export { ReceivedDocument } from './received-document.ts';
 export {

@@ -5,7 +5,19 @@
  */
 
 import { createHash } from 'node:crypto';
-import { isNested, type Json, type JsonObject, plainScalar, spells } from '../../../base/index.ts';
+import {
+  isNested,
+  type Json,
+  type JsonObject,
+  mapSteps,
+  memberSteps,
+  parseSteps,
+  plainScalar,
+  type Steps,
+  spells,
+  stringifySteps,
+  WORK_PER_TURN,
+} from '../../../base/index.ts';
 import { bytesOfText } from '../../../index/index.ts';
 import { keyOf } from './compare.ts';
 import { Decimal128 } from './decimal128.ts';
@@ -252,15 +264,18 @@ function exactValue(annotation: string, json: Json | undefined): MaybeValue {
   }
 }
 
-/** Checks the `_id` and the depth of a document, and returns it with `_id` first. */
-export function checkStorable(document: Doc): Doc {
+/**
+ * Checks the `_id` and the depth of a document, and returns it with `_id` first. What it shares with
+ * `stored` is not checked again.
+ */
+export function checkStorable(document: Doc, stored?: Doc): Doc {
   const id = document.get('_id');
   if (Array.isArray(id) || id instanceof Regex || id === UNDEFINED)
     fail('InvalidIdField', `The '_id' value cannot be of type ${typeName(id)}`);
   if (isDoc(id) && [...id.keys()].some((name) => /^\$(?!(ref|id|db)$)/.test(name)))
     fail('DollarPrefixedFieldName', "_id fields may not contain '$'-prefixed fields");
   if (document instanceof ReceivedDocument) return document;
-  checkStoredDepth(document, 1);
+  checkStoredDepth(document, 1, stored);
   return id === undefined || firstName(document) === '_id' ? document : new Map([['_id', id], ...document]);
 }
 
@@ -275,9 +290,98 @@ export function withTimestamps(document: Doc, next: () => Timestamp): Doc {
   return result;
 }
 
-function checkStoredDepth(value: Value, depth: number): void {
-  if (!isDoc(value) && !Array.isArray(value)) return;
+function checkStoredDepth(value: Value, depth: number, stored: MaybeValue): void {
+  if (value === stored || (!isDoc(value) && !Array.isArray(value))) return;
   if (depth > STORED_DEPTH_MAX)
     fail('Overflow', `Document exceeds maximum nesting depth of ${STORED_DEPTH_MAX}`);
-  for (const field of value.values()) if (typeof field === 'object') checkStoredDepth(field, depth + 1);
+  if (isDoc(value)) {
+    for (const [name, field] of value)
+      if (typeof field === 'object')
+        checkStoredDepth(field, depth + 1, isDoc(stored) ? stored.get(name) : undefined);
+  } else
+    for (let at = 0; at < value.length; at++)
+      checkStoredDepth(value[at] as Value, depth + 1, Array.isArray(stored) ? stored[at] : undefined);
+}
+
+const ANNOTATION_WORK = 256;
+
+/** `jsonOf` in steps. With `root`, it adds the fields of a document to that item. */
+export function* jsonSteps(value: Doc | Value[], root?: JsonObject): Steps<JsonObject | Json[]> {
+  const into: JsonObject | Json[] = Array.isArray(value) ? [] : (root ?? {});
+  const add = (json: Json, member: Value, field: string): void => {
+    if (Array.isArray(into)) into.push(json);
+    else {
+      const [name, annotation] = [itemName(field, root !== undefined), annotationOf(member)];
+      into[name] = json;
+      if (annotation !== undefined) into[name + ANNOTATION] = annotation;
+    }
+  };
+  yield* memberSteps<Value>(
+    value,
+    (member, field) => add(jsonOf(member), member, field),
+    function* (member, field) {
+      add(yield* jsonSteps(member as Doc | Value[]), member, field);
+    },
+  );
+  return into;
+}
+
+/** `toItemBytes` in steps. */
+export function* toItemSteps(document: Doc): Steps<Buffer> {
+  return yield* stringifySteps(yield* jsonSteps(document, { id: itemIdOf(document.get('_id') ?? null) }));
+}
+
+/** `fromItemText` in steps. `wanted` are the item's properties that hold `fields`. */
+export function* fromItemSteps(
+  text: Buffer,
+  fields?: ReadonlySet<string>,
+  wanted?: ReadonlySet<string>,
+): Steps<Doc> {
+  const item = yield* parseSteps(text, { wanted });
+  const root = fromItem({ id: item.id as Json, ...(item._id !== undefined && { _id: null }) }, fields);
+  const isField = (name: string) => !SYSTEM_NAMES.has(name) && fields?.has(fieldName(name)) !== false;
+  return yield* valueSteps(item, root, isField);
+}
+
+function* valueSteps<T extends Doc | Value[]>(
+  json: JsonObject | Json[],
+  into: T,
+  isField?: (name: string) => boolean,
+): Steps<T> {
+  const annotated: string[] = [];
+  const add = (value: Value, name: string): void => {
+    if (Array.isArray(into)) into.push(value);
+    else if (name.endsWith(ANNOTATION)) annotated.push(name.slice(0, -ANNOTATION.length));
+    else if (isField?.(name) !== false) into.set(fieldName(name), value);
+  };
+  yield* memberSteps<Json>(
+    json,
+    (member, name) => add(plainValue(member), name),
+    function* (member, name) {
+      add(
+        yield* valueSteps<Doc | Value[]>(
+          member as JsonObject | Json[],
+          Array.isArray(member) ? [] : new Map(),
+        ),
+        name,
+      );
+    },
+  );
+  if (Array.isArray(into) || Array.isArray(json)) return into;
+  for (const [at, name] of annotated.entries()) {
+    const plain = into.get(fieldName(name));
+    if (plain !== undefined)
+      into.set(fieldName(name), yield* annotatedSteps(plain, json[name], json[name + ANNOTATION]));
+    if (at % (WORK_PER_TURN / ANNOTATION_WORK) === 0) yield;
+  }
+  return into;
+}
+
+function* annotatedSteps(plain: Value, json: Json | undefined, annotation: Json | undefined): Steps<Value> {
+  if (!Array.isArray(annotation) || !Array.isArray(plain) || !Array.isArray(json))
+    return annotatedValue(plain, json, annotation);
+  let at = 0;
+  return yield* mapSteps(plain, ANNOTATION_WORK, (element) =>
+    annotatedValue(element, json[at], annotation[at++]),
+  );
 }

@@ -13,6 +13,7 @@ import {
   NameStack,
   nextNameHash,
   ScratchBuffer,
+  type Steps,
   spells,
 } from '../../../base/index.ts';
 import { bytesOfText, hasStrays } from '../../../index/index.ts';
@@ -20,6 +21,7 @@ import { systemTailOf } from '../../../resource/index.ts';
 import { encodeDocument } from './encode.ts';
 import { ANNOTATION, fromProperties, isSystemNameAt, STORED_DEPTH_MAX } from './item-mapping.ts';
 import { base64At, hexByteAt, numberAt, subtypeAt, timeAt } from './text-values.ts';
+import { type Frame, NEVER, pausingSteps } from './transcoder-pauses.ts';
 import { isInt32, TYPE_CODES } from './values.ts';
 
 const QUOTE = 0x22;
@@ -50,7 +52,7 @@ const DOUBLE = Buffer.from('"double"');
 const LONG = Buffer.from('"long"');
 const OID = Buffer.from('"oid"');
 const DATE = Buffer.from('"date"');
-/** Returned instead of a type code: only the general decoder can read the item. */
+/** Returned instead of a type code: only the general decoder can read the item, or else a pause. */
 const UNUSUAL = -1;
 /** Returned instead of a type code: this member has a rare annotation, and needs the general decoder. */
 const RARE = -2;
@@ -80,6 +82,13 @@ export function transcodeItem(text: Buffer, selection?: FieldSelection): Buffer 
   out.clear();
   names.size = 0;
   return new Transcoder(text).item(selection) ? out.take() : undefined;
+}
+
+/** `transcodeItem` in steps. */
+export function transcodeItemSteps(text: Buffer, selection?: FieldSelection): Steps<Buffer | undefined> {
+  const transcoder = new Transcoder(text, new Map());
+  const run = () => (transcoder.item(selection) ? out.take() : undefined);
+  return pausingSteps(transcoder, { out, names }, { from: 0, length: text.length }, run);
 }
 
 function fieldAt({ fields }: FieldSelection, text: Buffer, from: number, to: number) {
@@ -113,6 +122,10 @@ function writeLong(to: number, number: number): number {
 
 /** Reads items as this API writes them: without spaces, `_id` first, each annotation behind its value. */
 class Transcoder {
+  pauseAt = NEVER;
+  readonly frames: Frame<number>[] = [];
+  /** In steps: the ends of the arrays in which it has paused, by their starts. */
+  readonly #ends: Map<number, number> | undefined;
   #at = 0;
   readonly #text: Buffer;
   /** Where the system properties start; -1 if the item does not end with them. */
@@ -124,13 +137,16 @@ class Transcoder {
   /** Whether the next field of the document must be `_id`. */
   #expectsId = true;
 
-  constructor(text: Buffer) {
+  constructor(text: Buffer, ends?: Map<number, number>) {
+    this.#ends = ends;
     this.#text = text;
     this.#tail = systemTailOf(text);
   }
 
   item(selection: FieldSelection | undefined): boolean {
-    if (selection) this.#expectsId = isKept(selection, fieldAt(selection, ID, 0, ID.length), true);
+    this.#at = 0;
+    if (selection && this.frames.length === 0)
+      this.#expectsId = isKept(selection, fieldAt(selection, ID, 0, ID.length), true);
     return this.#text[0] === BRACE && this.#object(0, selection) !== UNUSUAL && !this.#expectsId;
   }
 
@@ -142,9 +158,15 @@ class Transcoder {
     out.length += 4;
     if (text[this.#at + 1] === CLOSING_BRACE) this.#at++;
     else {
+      if (this.frames.length > 0) names.size = this.#resume().count;
       do {
+        const at = this.#at;
+        const { length } = out;
+        const count = names.size;
+        if (at > this.pauseAt) return this.#pause({ at, length, count, notes: -1 });
         if (++this.#at === this.#tail && depth === 0) this.#at = text.length - 1;
-        else if (!this.#member(depth, firstName, selection)) return UNUSUAL;
+        else if (!this.#member(depth, firstName, selection))
+          return this.frames.length === 0 ? UNUSUAL : this.#pause({ at, length, count, notes: -1 });
       } while (text[this.#at] === COMMA);
     }
     names.size = firstName;
@@ -158,8 +180,13 @@ class Transcoder {
     let beforeNote = notes;
     out.length += 4;
     if (text[this.#at + 1] === CLOSING_BRACKET) this.#at++;
-    for (let index = 0, isFirst = true; text[this.#at] !== CLOSING_BRACKET; isFirst = false) {
+    let index = 0;
+    if (this.frames.length > 0) ({ count: index, notes: beforeNote } = this.#resume());
+    for (let isFirst = true; text[this.#at] !== CLOSING_BRACKET; isFirst = false) {
       if (!isFirst && text[this.#at] !== COMMA) return UNUSUAL;
+      const { length } = out;
+      const notesAt = beforeNote;
+      if (this.#at > this.pauseAt) return this.#pause({ at: this.#at, length, count: index, notes: notesAt });
       const from = ++this.#at;
       let note = -1;
       if (beforeNote >= 0) {
@@ -181,10 +208,25 @@ class Transcoder {
       const to = out.length;
       let type = this.#value(depth, selection, note >= 0 && text[note] === BRACKET ? note : -1);
       if (type > 0 && note >= 0 && text[note] === QUOTE) type = this.#retyped(type, to, note, from, this.#at);
-      if (type < 0) return type;
+      if (type < 0)
+        return this.frames.length === 0
+          ? type
+          : this.#pause({ at: from - 1, length, count: index - 1, notes: notesAt });
       out.bytes[head] = type;
     }
     return this.#end(start, TYPE_CODES.array);
+  }
+
+  #pause(frame: Frame<number>): number {
+    this.frames.push(frame);
+    return UNUSUAL;
+  }
+
+  #resume(): Frame<number> {
+    const frame = this.frames.pop() as Frame<number>;
+    this.#at = frame.at;
+    out.length = frame.length;
+    return frame;
   }
 
   #end(start: number, type: number): number {
@@ -246,7 +288,9 @@ class Transcoder {
     const head = out.length;
     // Looking ahead costs a pass, and arrays of documents seldom have an annotation.
     const looksAhead = text[start] === BRACKET && text[start + 1] !== BRACE;
-    const ahead = looksAhead ? this.#annotationAt(from, start, endOfValue(text, start)) : -1;
+    const arrayEnd = looksAhead ? (this.#ends?.get(start) ?? endOfValue(text, start)) : -1;
+    if (arrayEnd > this.pauseAt) this.#ends?.set(start, arrayEnd);
+    const ahead = looksAhead ? this.#annotationAt(from, start, arrayEnd) : -1;
     const notes = ahead >= 0 && text[ahead] === BRACKET ? ahead : -1;
     this.#at = start;
     out.length = to;

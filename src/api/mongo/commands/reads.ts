@@ -69,7 +69,11 @@ async function find(operation: Operation): Promise<Doc> {
   const encode = isOnlySent ? itemEncoder(operation.document('projection'), context) : undefined;
   const isPointRead = query.plan?.key && !body.has('sort') && !body.has('skip');
   if (encode && isPointRead && operation.count('batchSize') !== 0) {
-    const batch = (await query.readByKey()).map((document) => new RawDocument(encode(document)));
+    const batch: RawDocument[] = [];
+    for (const bytes of (await query.readByKey()).map(encode))
+      batch.push(
+        new RawDocument(Buffer.isBuffer(bytes) ? bytes : await operation.evaluator.budget.finish(bytes)),
+      );
     return cursorReply('firstBatch', batch, 0n, nameOf(namespace));
   }
   return cursors.open(operation, namespace.container, sourceOf(findResults(query), encode));

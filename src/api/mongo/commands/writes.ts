@@ -1,6 +1,8 @@
 /** `insert`, `update`, `delete` and `findAndModify`. */
 
-import { type Doc, doc, isDoc, MongoError } from '../bson/index.ts';
+import { isHeavy } from '../../../base/index.ts';
+import { type Doc, doc, encodeSteps, isDoc, MongoError, RawDocument } from '../bson/index.ts';
+import { deferrable } from '../expression/index.ts';
 import { Fields } from '../fields.ts';
 import type { Command, Commands, Operation } from '../operation.ts';
 import { compileProjection } from '../projection/index.ts';
@@ -177,14 +179,16 @@ async function findAndModify(operation: Operation): Promise<Doc> {
   const fields = operation.document('fields');
   const project = fields?.size ? compileProjection(fields, query.options.context, query.matcher) : undefined;
   const replyOf = (before: Doc | undefined, after: Doc | undefined): Doc => {
-    const value = returnsNew ? after : before;
+    const found = returnsNew ? after : before;
+    const value = found && (project?.(found) ?? found);
     return doc({
       lastErrorObject: {
         n: (before ?? after) === undefined ? 0 : 1,
         updatedExisting: isRemove ? undefined : before !== undefined,
         upserted: before === undefined ? after?.get('_id') : undefined,
       },
-      value: value === undefined ? null : (project?.(value) ?? value),
+      value:
+        value && isHeavy(value) ? new RawDocument(deferrable('reply', encodeSteps(value))) : (value ?? null),
     });
   };
   const retry = RetryableStatement.of(operation, 0, replyOf);
@@ -193,8 +197,7 @@ async function findAndModify(operation: Operation): Promise<Doc> {
     ? writeMatches(query, 'delete', selection)
     : (isUpsert ? upsert : writeMatches)(query, updaterOf(operation, 'update', query), selection);
   const reply = await writing.then(
-    ({ before, after }) =>
-      project ? operation.evaluator.run((old) => replyOf(old, after), before) : replyOf(before, after),
+    ({ before, after }) => operation.evaluator.runAtOnce((old) => replyOf(old, after), before),
     (error: unknown) => earlierAttempt(error).result,
   );
   operation.completed?.set(0, reply);

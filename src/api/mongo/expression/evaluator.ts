@@ -83,6 +83,14 @@ export function inSteps<T>(steps: Steps<T>): T {
   return running ? (running.call(() => running.finish(steps) as MaybeValue, NO_ROOT) as T) : finish(steps);
 }
 
+/** A write that may work this long at once has lost to other writes three times. */
+const URGENT_WORK = 64 * SLICE_WORK;
+
+/** Runs a pass over a large value, which a step defers and journals under `name`. */
+export function deferrable<T>(name: string, steps: Steps<T>): T {
+  return resumably(name, () => (stepping?.isUrgent ? finish(steps) : inSteps(steps)));
+}
+
 /** Runs a costly test, which a step may defer. `work` is that of `start`. */
 export function passesInSteps(work: number, start: () => boolean | Steps<boolean>): boolean {
   if (Evaluation.running !== undefined) return Evaluation.running.decide(work, start);
@@ -96,6 +104,8 @@ export const keptAcrossAttempts = <T extends Value>(spec: Value, value: T): T =>
 
 export class Evaluator {
   readonly budget: WorkBudget;
+  /** Whether the running step makes its passes at once, so that it does not starve. */
+  isUrgent = false;
   /** Set while a step runs. */
   #journal: Journal | undefined;
   #position = 0;
@@ -142,6 +152,7 @@ export class Evaluator {
     stepping = this;
     this.#journal = journal;
     this.#position = 0;
+    this.isUrgent = workMax >= URGENT_WORK;
     // Each repeat may do as much new work as it costs to get there, so that the total stays linear.
     this.#workLeft = workMax + (journal.length * STEP_WORK) / 4;
     try {

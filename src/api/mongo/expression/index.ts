@@ -30,6 +30,7 @@ export {
   allPass,
   computedOnce,
   Deferred,
+  deferrable,
   Evaluator,
   gathered,
   indexWhere,

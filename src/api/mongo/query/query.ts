@@ -4,7 +4,7 @@
  * against the MongoDB filter, decodes only the fields that are needed, and records the charge and the
  * statistics.
  */
-import type { JsonObject } from '../../../base/index.ts';
+import { type JsonObject, LARGE_TEXT_BYTES } from '../../../base/index.ts';
 import { mapScanPage, type ScanRequest, type ScanResult, type SortedRequest } from '../../../engine/index.ts';
 import { scanPages } from '../../protocol/index.ts';
 import { type Doc, fromItem, fromProperties, MongoError } from '../bson/index.ts';
@@ -390,7 +390,8 @@ export class Query {
       this.stats.matched++;
     };
     if (operation.services.slowLog?.costs) this.stats.sample ??= rows.slice(0, SAMPLED_ROWS);
-    if (this.matcher.mayBeSlow || (rows.length > 1 && rows.some((row) => row.length > LARGE_ROW_BYTES)))
+    const bytesMax = rows.length > 1 ? LARGE_ROW_BYTES : LARGE_TEXT_BYTES;
+    if (this.matcher.mayBeSlow || rows.some((row) => row.length > bytesMax))
       return matcher.matchSlowly(rows, operation.evaluator, take).then(() => kept);
     matcher.match(rows, take);
     return kept;

@@ -1,11 +1,12 @@
 /** Tests stored items against a filter, and decodes no more of them than the filter and the caller read. */
-import { FieldExtractor } from '../../../base/index.ts';
-import { ANNOTATION, type Doc, fromItem, fromItemText, itemPath } from '../bson/index.ts';
+import { FieldExtractor, LARGE_TEXT_BYTES, type Steps } from '../../../base/index.ts';
+import { ANNOTATION, type Doc, fromItem, fromItemSteps, fromItemText, itemPath } from '../bson/index.ts';
 import type { Evaluator } from '../expression/index.ts';
 import type { Matcher } from '../match/index.ts';
 
 /** The work of decoding and testing one byte of a row. */
 const ROW_BYTE_WORK = 4;
+const EXTRACTED_BYTES_MAX = 2 << 20;
 
 /** Top-level fields; undefined for all. */
 export type TopFields = ReadonlySet<string> | undefined;
@@ -39,6 +40,18 @@ export class RowDecoder {
   /** Announces the rows that `decode` will get next. */
   expect(rows: readonly Buffer[]): void {
     this.#extractor?.expect(rows);
+  }
+
+  /** `decode` for a large row. */
+  steps(row: Buffer): Steps<Doc> {
+    return fromItemSteps(row, this.#fields, this.#fields && new Set(storedPathsOf(this.#fields).flat()));
+  }
+
+  /** Whether `decode` may take long. The extractor finds a few scalars at the speed of a search. */
+  isSlow(row: Buffer): boolean {
+    const fields = this.#fields;
+    if (fields === undefined) return row.length >= LARGE_TEXT_BYTES;
+    return row.length >= EXTRACTED_BYTES_MAX && fields.size > Number(fields.has('_id'));
   }
 
   decode(row: Buffer): Doc {
@@ -96,13 +109,20 @@ export class RowMatcher {
     evaluator: Evaluator,
     take: (document: Doc, row: Buffer) => void,
   ): Promise<void> {
-    if (this.#tested !== idDecoder) this.#tested.expect(rows);
+    if (this.#tested !== idDecoder) this.#tested.expect(rows.filter((row) => !this.#tested.isSlow(row)));
+    const { budget } = evaluator;
     for (const row of rows) {
-      const document = this.#tested.decode(row);
-      evaluator.budget.add(ROW_BYTE_WORK * row.length);
+      const document = this.#tested.isSlow(row)
+        ? await budget.finish(this.#tested.steps(row))
+        : this.#tested.decode(row);
+      budget.add(ROW_BYTE_WORK * row.length);
       const isMatch = evaluator.run(this.#matcher.test, document);
-      if (isMatch instanceof Promise ? await isMatch : isMatch)
-        take(this.#kept?.decode(row) ?? document, row);
+      if (isMatch instanceof Promise ? await isMatch : isMatch) {
+        const kept = this.#kept?.isSlow(row)
+          ? await budget.finish(this.#kept.steps(row))
+          : this.#kept?.decode(row);
+        take(kept ?? document, row);
+      }
     }
   }
 }

@@ -3,14 +3,19 @@
  * the fields needed to filter and sort it, and carries its stored item, which the cursor transcodes straight
  * to BSON.
  */
+
+import { LARGE_TEXT_BYTES, type Steps } from '../../../base/index.ts';
 import {
   Binary,
   type Doc,
   encodeDocument,
+  encodeSteps,
+  fromItemSteps,
   fromItemText,
   isDoc,
   type MaybeValue,
   transcodeItem,
+  transcodeItemSteps,
 } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Context } from '../expression/index.ts';
@@ -26,7 +31,7 @@ import { topFieldsOf } from './row-matcher.ts';
 const ITEM_FIELD = 'stored.item';
 
 /** Turns a result of a cursor into its BSON. */
-export type ResultEncoder = (document: Doc) => Buffer;
+export type ResultEncoder = (document: Doc) => Buffer | Steps<Buffer>;
 
 export interface SentShape {
   readonly filter: Doc;
@@ -58,8 +63,15 @@ export function withItem(document: Doc, item: Buffer): Doc {
 /** For the results of a query with `sentOptions`. */
 export function itemEncoder(projection: Doc | undefined, context: Context): ResultEncoder {
   const { selection, project } = projection?.size ? compileSelection(projection, context) : NO_PROJECTION;
+  function* encodeLarge(bytes: Buffer): Steps<Buffer> {
+    return (
+      (yield* transcodeItemSteps(bytes, selection)) ??
+      (yield* encodeSteps(project(yield* fromItemSteps(bytes))))
+    );
+  }
   return (document) => {
     const { bytes } = document.get(ITEM_FIELD) as Binary;
+    if (bytes.length >= LARGE_TEXT_BYTES) return encodeLarge(bytes);
     return transcodeItem(bytes, selection) ?? encodeDocument(project(fromItemText(bytes.toString())));
   };
 }

@@ -1,3 +1,4 @@
+import type { Steps } from '../../../base/index.ts';
 import type { Doc, Value } from '../bson/index.ts';
 
 /** Where a cursor gets its documents. */
@@ -5,7 +6,7 @@ export interface CursorSource {
   /** Undefined at the end. Only a tailing source uses `waitMs`. */
   next(waitMs: number): Promise<Doc[] | undefined>;
   /** The default is `encodeDocument`. */
-  readonly encode?: ((document: Doc) => Buffer) | undefined;
+  readonly encode?: ((document: Doc) => Buffer | Steps<Buffer>) | undefined;
   /** Whether the source waits for later writes, so that an empty batch is not its end. */
   readonly isTailing?: boolean;
   /** For a change stream: the position after all that `next` has returned. */

@@ -1,7 +1,7 @@
 /** Server-side cursors: batching, idle timeout and memory limits. */
 
-import { memoryCap } from '../../../base/index.ts';
-import { type Doc, encodeDocument, MongoError, RawDocument, type Value } from '../bson/index.ts';
+import { isHeavy, memoryCap } from '../../../base/index.ts';
+import { type Doc, encodeDocument, encodeSteps, MongoError, RawDocument, type Value } from '../bson/index.ts';
 import { nameOf } from '../catalog/namespace.ts';
 import type { CursorTable, Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
@@ -186,7 +186,11 @@ async function takeBatch(
       continue;
     }
     if (batch.length >= size || bytes >= memoryCap('page')) break;
-    const encoded = source.encode?.(document) ?? encodeDocument(document);
+    const encoding =
+      source.encode?.(document) ?? (isHeavy(document) ? encodeSteps : encodeDocument)(document);
+    const encoded = Buffer.isBuffer(encoding)
+      ? encoding
+      : await cursor.operation.evaluator.budget.finish(encoding);
     if (encoded.length > COMMAND_BYTES_MAX)
       throw new MongoError('BSONObjectTooLarge', 'A result exceeds 16 MiB');
     bytes += encoded.length;

@@ -9,7 +9,7 @@ import { memoryCap } from '../../../base/index.ts';
 import { type ContainerPath, decidesNow, type LongRequest, otherHome } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Admission } from '../../protocol/index.ts';
-import { doc, fromItemText, MongoError } from '../bson/index.ts';
+import { doc, MongoError } from '../bson/index.ts';
 import type { Collection, Creation } from '../catalog/collection.ts';
 import { namedPath, writtenPath } from '../catalog/written-path.ts';
 import { isEngineError } from '../error-reply.ts';
@@ -35,6 +35,7 @@ import {
 } from './transaction-errors.ts';
 import { Turns } from './turns.ts';
 
+const NOT_READ = { rows: [], charge: 0 };
 const BYTES_MAX = 128 << 20;
 
 export class Transaction implements OpenTransaction {
@@ -50,6 +51,8 @@ export class Transaction implements OpenTransaction {
   readonly #footprint = new Footprint();
   /** The order of the writes across collections, which change streams need and the log does not keep. */
   readonly #turns = new Turns();
+  /** What all writes to the first collection record, if that has no shard key. */
+  #plainResult: Buffer | undefined;
   #firstWrite: DocumentPlace | undefined;
   /**
    * By document: updates that changed nothing in this region, but may change something once merged with other
@@ -115,11 +118,18 @@ export class Transaction implements OpenTransaction {
     if (this.#tracksReads) this.reserve(this.#footprint.noteRead(place));
   }
 
-  async modify(operation: Operation, place: DocumentPlace, modification: Modification): Promise<void> {
+  async modify(
+    operation: Operation,
+    place: DocumentPlace,
+    modification: Modification,
+    isNew = false,
+  ): Promise<void> {
     const { collection, key } = place;
-    const { rows, charge } = await this.#snapshot.readMany({ path: collection.path, keys: [key] });
+    const { rows, charge } = isNew
+      ? NOT_READ
+      : await this.#snapshot.readMany({ path: collection.path, keys: [key] });
     operation.charge += charge;
-    const [change, document] = modification(rows[0] && fromItemText(rows[0].toString()));
+    const [change, document] = modification(rows[0]);
     this.noteRead(place);
     // Only a commit after a move compares fingerprints, so an account with one shard computes none. If that
     // account gains a shard meanwhile and the documents move, the commit fails as a conflict.
@@ -139,15 +149,22 @@ export class Transaction implements OpenTransaction {
     // Cap the size: a document's JSON can be several times its BSON, and a transaction must be able to hold
     // any document.
     this.reserve(change.kind === 'put' ? Math.min(change.body.length, BSON_BYTES_MAX) : key.id.length);
-    // Change streams take the session and the order of the writes from the commit's retry record.
-    const turns = this.#turns.take(collection.record.rid);
-    const result = encodeResult(doc({ lsid: operation.document('lsid'), turns }), key.partitionKey);
+    const result = this.#resultFor(operation, place);
     if (this.#idleUpdates.size > 0) await this.#stageIdleUpdates(operation, [nameOf(place)]);
     try {
-      await this.#stage(operation, { collection, key, change: { result, ...change }, found });
+      await this.#stage(operation, { collection, key, change: { result, ...change }, found }, isNew);
     } catch (error) {
       throw asDuplicateKey(error, operation.services.catalog.find(collection.path) ?? collection, document);
     }
+  }
+
+  /** Change streams take the session and the order of the writes from the commit's retry record. */
+  #resultFor(operation: Operation, { collection, key }: DocumentPlace): Buffer | undefined {
+    const turns = this.#turns.take(collection.record.rid);
+    const encode = () => encodeResult(doc({ lsid: operation.document('lsid'), turns }), key.partitionKey);
+    if (turns !== undefined || key.partitionKey[0] !== undefined) return encode();
+    this.#plainResult ??= encode();
+    return this.#plainResult;
   }
 
   /** Refuses a write to a collection whose home is another region. */
@@ -161,8 +178,8 @@ export class Transaction implements OpenTransaction {
     throw new MongoError('OperationNotSupportedInTransaction', message);
   }
 
-  async #stage({ services: { engine, runtime } }: Operation, write: Write): Promise<void> {
-    const target = { transaction: this.#snapshot.id, ...write.collection.target(write.key) };
+  async #stage({ services: { engine, runtime } }: Operation, write: Write, isNew = false): Promise<void> {
+    const target = { transaction: this.#snapshot.id, isNew, ...write.collection.target(write.key) };
     const { isSkipped } = await engine.items.stage(target, write.change);
     if (isSkipped === true) return;
     this.#footprint.writes.push(write);

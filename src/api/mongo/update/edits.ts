@@ -2,7 +2,14 @@
  * Describes an update as path edits on the stored item, so that regions can merge concurrent updates field by
  * field.
  */
-import type { Json } from '../../../base/index.ts';
+import {
+  forEachSteps,
+  isHeavy,
+  type Json,
+  StepCounter,
+  type Steps,
+  WORK_PER_TURN,
+} from '../../../base/index.ts';
 import type { PathEdit } from '../../../resource/index.ts';
 import {
   ANNOTATION,
@@ -10,11 +17,16 @@ import {
   type Doc,
   itemPath,
   jsonOf,
+  jsonSteps,
   type MaybeValue,
   toNumber,
+  type Value,
   valueAtPath,
 } from '../bson/index.ts';
 import { isDecimal } from '../expression/index.ts';
+
+/** The work of one pass over one path of an update. */
+export const PATH_WORK = 1_024;
 
 export type Path = readonly string[];
 
@@ -27,6 +39,7 @@ export interface Touch {
 
 /** The path up to its first array, or all of it. */
 export function outsideArrays(root: Doc, parts: readonly string[]): readonly string[] {
+  if (parts.length === 1) return parts;
   const end = parts.findIndex((_, at) => Array.isArray(valueAtPath(root, parts.slice(0, at))));
   return end < 0 ? parts : parts.slice(0, end);
 }
@@ -35,15 +48,15 @@ export function outsideArrays(root: Doc, parts: readonly string[]): readonly str
  * Groups the paths that lead into an array by the dotted path of the outermost array. Each is given relative
  * to that array, in the item's property names.
  */
-function placesInArrays(root: Doc, paths: readonly Path[]): Map<string, Path[]> {
+function* placesInArrays(root: Doc, paths: readonly Path[]): Steps<Map<string, Path[]>> {
   const places = new Map<string, Path[]>();
-  for (const parts of paths) {
+  yield* forEachSteps(paths, PATH_WORK, (parts) => {
     const array = outsideArrays(root, parts);
-    if (array === parts) continue;
+    if (array === parts) return;
     const known = places.get(array.join('.')) ?? [];
     known.push(itemPath(parts).slice(array.length));
     places.set(array.join('.'), known);
-  }
+  });
   return places;
 }
 
@@ -55,13 +68,14 @@ const isSummable = (value: MaybeValue): boolean =>
  * exactly as BSON does. A value and its annotation change together. `reported` are the paths that change
  * streams name.
  */
-export function editsOf(
+export function* editSteps(
   before: Doc,
   after: Doc,
   touches: readonly Touch[],
   reported: readonly Path[] = [],
-): PathEdit[] {
-  const inArrays = placesInArrays(after, reported);
+): Steps<PathEdit[]> {
+  const counter = new StepCounter(WORK_PER_TURN);
+  const inArrays = yield* placesInArrays(after, reported);
   const edits: PathEdit[] = [];
   const seen = new Set<string>();
   const assign = (path: string[], value: Json | undefined, within?: Path[]): number =>
@@ -71,6 +85,8 @@ export function editsOf(
         : { kind: 'set', path, value, ...(within && { within }) },
     );
   for (const touch of touches) {
+    counter.add(PATH_WORK);
+    if (counter.isDue()) yield;
     const parts = outsideArrays(after, touch.parts);
     if (seen.size === seen.add(parts.join('.')).size) continue;
     const path = itemPath(parts);
@@ -79,7 +95,13 @@ export function editsOf(
     if ([touch.by, old, value].every(isSummable)) {
       edits.push({ kind: 'increment', path, by: toNumber(touch.by), from: toNumber(old) });
       if (annotation === annotationOf(old)) continue;
-    } else assign(path, value === undefined ? undefined : jsonOf(value), inArrays.get(parts.join('.')));
+    } else if (value === undefined) assign(path, undefined);
+    else
+      assign(
+        path,
+        isHeavy(value) ? yield* jsonSteps(value as Doc | Value[]) : jsonOf(value),
+        inArrays.get(parts.join('.')),
+      );
     assign(path.with(-1, path.at(-1) + ANNOTATION), annotation);
   }
   return edits;

@@ -1,3 +1,4 @@
+import { forEachSteps, type Steps, sortSteps } from '../../../base/index.ts';
 import {
   compareValues,
   DateTime,
@@ -19,7 +20,9 @@ import {
   bitwise,
   type Context,
   compileElementOrder,
+  computedOnce,
   gathered,
+  inSteps,
   isInteger,
   mismatch,
   multiply,
@@ -36,6 +39,8 @@ import { compileFilter, isValueCondition, memberOf, type ValueTest } from '../ma
 /** Gives the new value of a field from its old one; undefined removes the field, or leaves it missing. */
 export type Modifier = (old: MaybeValue) => MaybeValue;
 type ModifierBuilder = (operand: Value, path: string, context: Context) => Modifier;
+
+const KEY_WORK = 256;
 
 const arithmetic =
   (name: string, combine: typeof add): ModifierBuilder =>
@@ -123,17 +128,23 @@ export const MODIFIERS: Readonly<Record<string, ModifierBuilder>> = {
     const order = $sort === undefined ? undefined : compileElementOrder($sort, collation);
     return (old = []) => {
       const array = arrayAt(path, old);
-      const result = array.slice(0, position).concat(added, array.slice(position));
-      return sliceOf(order ? result.sort(order) : result, count);
+      const result = computedOnce(array.length, () =>
+        array.slice(0, position).concat(added, array.slice(position)),
+      );
+      return sliceOf(order ? inSteps(sortSteps(result, order)) : result, count);
     };
   },
   $addToSet: (operand, path, { collation }) => {
     const added = needArray(clausesOf(operand, '$addToSet', ['$each']).$each, '$each', 14);
-    return (old = []) => {
-      const array = arrayAt(path, old);
-      const seen = new Set(array.map((element) => keyOf(element, collation)));
-      return array.concat(added.filter((element) => seen.size < seen.add(keyOf(element, collation)).size));
-    };
+    function* union(array: Value[]): Steps<Value[]> {
+      const [seen, result] = [new Set<string>(), [...array]];
+      yield* forEachSteps(array, KEY_WORK, (element) => seen.add(keyOf(element, collation)));
+      yield* forEachSteps(added, KEY_WORK, (element) => {
+        if (seen.size < seen.add(keyOf(element, collation)).size) result.push(element);
+      });
+      return result;
+    }
+    return (old = []) => inSteps(union(arrayAt(path, old)));
   },
   $pop: (operand, path) => {
     const end = toNumber(operand);

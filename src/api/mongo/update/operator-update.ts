@@ -2,16 +2,34 @@
  * Applies an update made of operators (`$set`, `$inc`…) to a document, and records which paths it changed.
  */
 
+import { isHeavy } from '../../../base/index.ts';
 import type { ElementTracker } from '../../../resource/index.ts';
-import { type Doc, fail, isIdentical, type MaybeValue, toNumber, type Value } from '../bson/index.ts';
-import { type Context, entryOf, gathered, needDoc, needString, resumably } from '../expression/index.ts';
+import { type Doc, fail, isDoc, isIdentical, type MaybeValue, toNumber, type Value } from '../bson/index.ts';
+import {
+  type Context,
+  computedOnce,
+  entryOf,
+  gathered,
+  indexWhere,
+  inSteps,
+  needDoc,
+  needString,
+  resumably,
+} from '../expression/index.ts';
 import type { Matcher } from '../match/index.ts';
 import { Draft } from './draft.ts';
-import { outsideArrays, type Path, type Touch } from './edits.ts';
+import { outsideArrays, PATH_WORK, type Path, type Touch } from './edits.ts';
 import { MODIFIERS } from './modifiers.ts';
 import { alwaysModifies, changedPaths, reportedPaths } from './reported-paths.ts';
 import { announce, type Modification } from './tracking.ts';
-import { type ArrayFilters, expandPath, inPathOrder, isPositional, updatePath } from './update-paths.ts';
+import {
+  type ArrayFilters,
+  expandPath,
+  inPathOrder,
+  isPositional,
+  pathOrderSteps,
+  updatePath,
+} from './update-paths.ts';
 
 interface Step extends Touch, Modification {}
 
@@ -69,17 +87,25 @@ function stepsOf(update: Doc, filters: ArrayFilters, context: Context): Step[] {
   return inPathOrder(steps);
 }
 
+/** An update of more paths takes over a millisecond. */
+const SHORT_PATHS_MAX = 512;
+
+interface Applied {
+  readonly result: Doc;
+  readonly touches: Touch[];
+  readonly reported: Path[];
+  readonly position: number | undefined;
+  /** Whether it has many paths or large values, so that further passes should run in steps. */
+  readonly isLong: boolean;
+}
+
 /** Compiles an update made of operators. */
 export function compileOperators(
   update: Doc,
   filters: ArrayFilters,
   context: Context,
   matcher?: Pick<Matcher, 'position'>,
-): (
-  original: Doc,
-  isInsert: boolean,
-  elements?: ElementTracker,
-) => { result: Doc; touches: Touch[]; reported: Path[]; position: number | undefined } {
+): (original: Doc, isInsert: boolean, elements?: ElementTracker) => Applied {
   const steps = stepsOf(update, filters, context);
   const isPlain = !steps.some(({ parts }) => parts.some(isPositional));
   const expand = (original: Doc, position: number | undefined) => {
@@ -87,27 +113,43 @@ export function compileOperators(
     if (isPlain) return { expanded: steps, selected };
     const plainStepsOf = (step: Step): Step[] =>
       expandPath(original, step.parts, filters, position, selected).map((parts) => ({ ...step, parts }));
-    return resumably('$[]', () => ({ expanded: inPathOrder(gathered(steps, plainStepsOf)), selected }));
+    return resumably('$[]', () => ({
+      expanded: inSteps(pathOrderSteps(gathered(steps, plainStepsOf))),
+      selected,
+    }));
   };
+  const isWide = isHeavy(update);
+  // The caller gives each document its timestamp, so their loops must not overlap.
+  const dates = update.get('$currentDate');
+  const mayStamp = isDoc(dates) && [...dates.values()].some(isDoc);
   return (original, isInsert, elements) => {
-    const draft = new Draft(original);
-    const touches: Touch[] = [];
-    const changed: Path[][] = [];
     const position = isPlain || isInsert ? undefined : matcher?.position(original);
     const { expanded, selected } = expand(original, position);
-    for (const step of expanded) {
-      if (step.operator === '$setOnInsert' && !isInsert) continue;
-      if (NEEDS_VIABLE_PATH.has(step.operator)) draft.checkViable(step.parts);
-      const old = draft.get(step.parts);
-      const value = step.modify(old, original);
-      if (elements) announce(elements, draft.root, step, [old, value]);
-      if (isIdentical(old, value) && !alwaysModifies(step.pushed, old) && !computesNaN(step, value)) continue;
-      if (value !== undefined && !isInsert) checkTopLevelName(step.parts[0] as string);
-      draft.set(step.parts, value);
-      touches.push(step);
-      changed.push(changedPaths(step.parts, step.pushed, old, value));
-    }
-    return { result: draft.root, touches, reported: reportedPaths(changed.flat(), selected), position };
+    const isLong = isWide || expanded.length > SHORT_PATHS_MAX || isHeavy(original);
+    const run = (): Applied => {
+      const { draft, touches, changed } = computedOnce(0, () => ({
+        draft: new Draft(original),
+        touches: [] as Touch[],
+        changed: [] as Path[],
+      }));
+      indexWhere(expanded, (step) => {
+        if (step.operator === '$setOnInsert' && !isInsert) return false;
+        if (NEEDS_VIABLE_PATH.has(step.operator)) draft.checkViable(step.parts);
+        const old = computedOnce(PATH_WORK, () => draft.get(step.parts));
+        const value = step.modify(old, original);
+        if (elements) announce(elements, draft.root, step, [old, value]);
+        if (isIdentical(old, value) && !alwaysModifies(step.pushed, old) && !computesNaN(step, value))
+          return false;
+        if (value !== undefined && !isInsert) checkTopLevelName(step.parts[0] as string);
+        draft.set(step.parts, value);
+        touches.push(step);
+        for (const path of changedPaths(step.parts, step.pushed, old, value)) changed.push(path);
+        return false;
+      });
+      const reported = isPlain ? changed : inSteps(reportedPaths(changed, selected));
+      return { result: draft.root, touches, reported, position, isLong };
+    };
+    return isLong && !mayStamp ? resumably(update, run) : run();
   };
 }
 

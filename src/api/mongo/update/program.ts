@@ -3,6 +3,8 @@
  * region fixes the element of each index and of the positional `$`, and the value of `$currentDate`. Replay
  * evaluates `$[]` and array filters again, unless an index follows them.
  */
+
+import { isHeavy, mapSteps, type Steps, stringifySteps } from '../../../base/index.ts';
 import {
   type Effect,
   type Instruction,
@@ -17,6 +19,7 @@ import {
   isIndex,
   isNumeric,
   itemPath,
+  jsonSteps,
   type MaybeValue,
   toNumber,
   toProperties,
@@ -25,11 +28,11 @@ import {
 } from '../bson/index.ts';
 import { type Context, childOf, isDecimal, splitPath } from '../expression/index.ts';
 import { Draft } from './draft.ts';
-import { outsideArrays, type Path, type Touch } from './edits.ts';
+import { outsideArrays, PATH_WORK, type Path, type Touch } from './edits.ts';
 import { anchorOf, fixedNames, isInside } from './element-anchor.ts';
 import { MODIFIERS } from './modifiers.ts';
 import { addressIn, type Clause } from './tracking.ts';
-import { compileArrayFilters, expandPath, inPathOrder, isArrayPart } from './update-paths.ts';
+import { compileArrayFilters, expandPath, isArrayPart, pathOrderSteps } from './update-paths.ts';
 
 /** The operator of an instruction that holds a whole update, whose parts cannot run one after another. */
 export const WHOLE_UPDATE = 'update';
@@ -65,8 +68,8 @@ const needsWhole = ({ operator, parts }: Clause): boolean =>
   operator === '$rename' || parts.some(isArrayPart);
 const valueAt = (root: Doc, parts: Path): MaybeValue => parts.reduce<MaybeValue>(childOf, root);
 
-export function programOf(source: ProgramSource, execution: Execution): UpdateProgram {
-  const { original, result, touches } = execution;
+export function* programOf(source: ProgramSource, execution: Execution): Steps<UpdateProgram> {
+  const { original, result } = execution;
   const clauses = indexedClauses(source, execution);
   if (clauses.some(needsWhole)) {
     const whole = wholeInstruction(clauses, source, original, undefined);
@@ -75,16 +78,18 @@ export function programOf(source: ProgramSource, execution: Execution): UpdatePr
   }
   // Replay runs the clauses in turn, so each address describes its element as the earlier clauses left it.
   let draft: Draft | undefined;
-  const instructions = inPathOrder(clauses).map((clause, at) => {
+  const sorted = yield* pathOrderSteps(clauses);
+  const setting = yield* settingOf(clauses, source.context, execution);
+  const instructions = yield* mapSteps(sorted, PATH_WORK, (clause) => {
     const address = addressIn(draft?.root ?? original, clause);
-    if (address === undefined) return instructionOf(clause, source.context, original, touches);
+    if (address === undefined) return instructionOf(clause, setting);
     const value = valueAt(result, clause.parts);
-    if (at < clauses.length - 1 && value !== valueAt(draft?.root ?? original, clause.parts)) {
+    if (clause !== sorted.at(-1) && value !== valueAt(draft?.root ?? original, clause.parts)) {
       draft ??= new Draft(original);
       draft.set(clause.parts, value);
     }
     // The next such increment finds the element that this one makes, so the two cannot share an address.
-    const instruction = instructionOf(clause, source.context, original, touches, !isBeyondEnd(address));
+    const instruction = instructionOf(clause, setting, !isBeyondEnd(address));
     return Object.assign(instruction, { addresses: [address] });
   });
   return { language: 'mongo', instructions };
@@ -110,10 +115,8 @@ function indexedClauses(source: ProgramSource, { original, position }: Execution
 }
 
 /** The program in the form of cluster version 2, which has no addresses. */
-export function unaddressedProgramOf(
-  source: ProgramSource,
-  { original, position, touches }: Execution,
-): UpdateProgram {
+export function* unaddressedProgramOf(source: ProgramSource, execution: Execution): Steps<UpdateProgram> {
+  const { original, position } = execution;
   const given = clausesOf(source);
   const array = positionalArrayOf(given);
   const anchor =
@@ -123,8 +126,10 @@ export function unaddressedProgramOf(
     return { language: 'mongo', instructions: [wholeInstruction(clauses, source, original, anchor)] };
   // The clauses inside the array run together, because one of them may change what identifies the element.
   const anchored = anchor && array ? clauses.filter(({ parts }) => isInside(parts, array)) : [];
-  const instructions = inPathOrder(clauses.filter((clause) => !anchored.includes(clause))).map((clause) =>
-    instructionOf(clause, source.context, original, touches),
+  const others = anchor && array ? clauses.filter(({ parts }) => !isInside(parts, array)) : clauses;
+  const setting = yield* settingOf(others, source.context, execution);
+  const instructions = yield* mapSteps(yield* pathOrderSteps(others), PATH_WORK, (clause) =>
+    instructionOf(clause, setting),
   );
   if (anchor) instructions.push(wholeInstruction(anchored, source, original, anchor));
   return { language: 'mongo', instructions };
@@ -158,13 +163,40 @@ export function clausesOf({ update, context }: Pick<ProgramSource, 'update' | 'c
   return clauses;
 }
 
-function instructionOf(
-  { operator, parts, operand }: Clause,
+/** What the instructions of one update share. */
+interface Setting {
+  readonly context: Context;
+  readonly original: Doc;
+  /** The dotted paths that `$min` and `$max` have changed. */
+  readonly bounded: ReadonlySet<string> | undefined;
+  /** The texts of the large operands. */
+  readonly texts: ReadonlyMap<Clause, string> | undefined;
+}
+
+function* settingOf(
+  clauses: readonly Clause[],
   context: Context,
-  original: Doc,
-  touches: readonly Touch[],
+  { original, touches }: Execution,
+): Steps<Setting> {
+  let bounded: Set<string> | undefined;
+  let texts: Map<Clause, string> | undefined;
+  for (const { operator, parts } of touches)
+    if (operator === '$min' || operator === '$max')
+      bounded = (bounded ?? new Set<string>()).add(parts.join('.'));
+  for (const clause of clauses) {
+    if (!isHeavy(clause.operand)) continue;
+    const json = yield* jsonSteps(operandFields(clause.operator, clause.operand, context));
+    texts = (texts ?? new Map<Clause, string>()).set(clause, (yield* stringifySteps(json)).toString());
+  }
+  return { context, original, bounded, texts };
+}
+
+function instructionOf(
+  clause: Clause,
+  { context, original, bounded, texts }: Setting,
   mayCombine = true,
 ): Instruction {
+  const { operator, parts, operand } = clause;
   const outside = outsideArrays(original, parts);
   const paths = [itemPath(outside)];
   const amount = operator === '$inc' && mayCombine ? amountOf(operand) : undefined;
@@ -172,13 +204,11 @@ function instructionOf(
     return { operator, target: parts, operand: typeName(operand), effect: 'add', amount, paths };
   const effect = (outside === parts && EFFECTS[operator]) || 'other';
   // A `$min` or `$max` that changed nothing here must not supersede earlier ones.
-  const isIdle =
-    (effect === 'raise' || effect === 'lower') &&
-    !touches.some((touch) => touch.parts.join('.') === parts.join('.'));
+  const isIdle = (effect === 'raise' || effect === 'lower') && !bounded?.has(parts.join('.'));
   return {
     operator,
     target: parts,
-    operand: operandText(operator, operand, context),
+    operand: texts?.get(clause) ?? operandText(operator, operand, context),
     effect: isIdle ? 'other' : effect,
     paths,
     ...(keepsElements({ operator, parts, operand }) && { keepsElements: true }),
@@ -235,8 +265,12 @@ function wholeInstruction(
 }
 
 /** An instruction's operand as JSON: `v` is the operand, and `c` the collation if it matters. */
-function operandText(operator: string, operand: Value, { collation }: Context): string {
+function operandText(operator: string, operand: Value, context: Context): string {
+  return JSON.stringify(toProperties(operandFields(operator, operand, context)));
+}
+
+function operandFields(operator: string, operand: Value, { collation }: Context): Doc {
   const fields: Doc = new Map([['v', operand]]);
   if (collation !== undefined && COMPARING.has(operator)) fields.set('c', collation.spec);
-  return JSON.stringify(toProperties(fields));
+  return fields;
 }

@@ -1,6 +1,8 @@
 /** The paths that MongoDB names when it reports an update by operators. */
+
+import { forEachSteps, type Steps } from '../../../base/index.ts';
 import { isDoc, type MaybeValue, toNumber, type Value } from '../bson/index.ts';
-import type { Path } from './edits.ts';
+import { PATH_WORK, type Path } from './edits.ts';
 
 /**
  * The paths to report for one changed value: those of the new elements if `$push` only appended to a
@@ -9,7 +11,7 @@ import type { Path } from './edits.ts';
 export function changedPaths(parts: Path, pushed: MaybeValue, old: MaybeValue, value: MaybeValue): Path[] {
   if (pushed === undefined || !Array.isArray(old) || !Array.isArray(value) || !appends(pushed, old, value))
     return [parts];
-  return [...value.keys()].slice(old.length).map((index) => [...parts, `${index}`]);
+  return value.slice(old.length).map((_, at) => [...parts, `${old.length + at}`]);
 }
 
 /** Whether a `$push` counts as a change although the array stays the same, as `$slice` can leave it. */
@@ -31,21 +33,24 @@ function appends(operand: Value, old: readonly Value[], value: readonly Value[])
  * whole element if only one changed, and otherwise the whole array. `selected` holds the selected indexes, by
  * the dotted path of their array.
  */
-export function reportedPaths(changed: Path[], selected: ReadonlyMap<string, ReadonlySet<number>>): Path[] {
+export function* reportedPaths(
+  changed: Path[],
+  selected: ReadonlyMap<string, ReadonlySet<number>>,
+): Steps<Path[]> {
   if (selected.size === 0) return changed;
   const paths: Path[] = [];
   const groups = new Map<string, { readonly array: Path; readonly indexes: Set<string> }>();
-  for (const parts of changed) {
+  yield* forEachSteps(changed, PATH_WORK, (parts) => {
     const end = parts.findIndex((_, at) => (selected.get(parts.slice(0, at).join('.'))?.size ?? 0) > 1);
     if (end < 0) {
       paths.push(parts);
-      continue;
+      return;
     }
     const array = parts.slice(0, end);
     const group = groups.get(array.join('.')) ?? { array, indexes: new Set() };
     group.indexes.add(parts[end] as string);
     groups.set(array.join('.'), group);
-  }
+  });
   for (const { array, indexes } of groups.values())
     paths.push(indexes.size > 1 ? array : [...array, ...indexes]);
   return paths;

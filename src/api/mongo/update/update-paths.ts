@@ -1,3 +1,4 @@
+import { type Steps, sortSteps } from '../../../base/index.ts';
 import {
   type CodeName,
   compareStrings,
@@ -100,18 +101,30 @@ function forkOf(a: readonly string[], b: readonly string[]): [string | undefined
 export const compareParts = (a: string, b: string): number =>
   (isIndex(a) && isIndex(b) && a.length - b.length) || compareStrings(a, b);
 
+interface Located {
+  readonly parts: readonly string[];
+}
+
 /** Sorts into the order in which MongoDB adds fields, and refuses overlapping paths with `code`. */
-export function inPathOrder<T extends { readonly parts: readonly string[] }>(
+export function inPathOrder<T extends Located>(
   steps: T[],
   code: CodeName = 'ConflictingUpdateOperators',
 ): T[] {
-  // A sort compares every pair that ends up adjacent, so it meets every overlap.
-  return steps.sort((first, second) => {
+  return steps.sort(pathOrder(code));
+}
+
+export function pathOrderSteps<T extends Located>(steps: T[]): Steps<T[]> {
+  return sortSteps<T>(steps, pathOrder('ConflictingUpdateOperators'));
+}
+
+/** A sort compares every pair that ends up adjacent, so it meets every overlap. */
+function pathOrder(code: CodeName): (first: Located, second: Located) => number {
+  return (first, second) => {
     const [a, b] = forkOf(first.parts, second.parts);
     if (a === undefined || b === undefined || isArrayPart(a) !== isArrayPart(b)) {
       const [shorter, longer] = [first, second].map(({ parts }) => parts.join('.')).sort();
       fail(code, `Updating the path '${longer}' would create a conflict at '${shorter}'`);
     }
     return compareParts(a, b);
-  });
+  };
 }

@@ -1,4 +1,4 @@
-import type { JsonObject } from '../../../base/index.ts';
+import { finish, type JsonObject, type Steps } from '../../../base/index.ts';
 import type { PathEdit, UpdateProgram } from '../../../resource/index.ts';
 import {
   checkStorable,
@@ -15,16 +15,24 @@ import {
   type Value,
   withTimestamps,
 } from '../bson/index.ts';
-import { type Context, isRandom, keptAcrossAttempts, splitPath } from '../expression/index.ts';
+import {
+  type Context,
+  childOf,
+  deferrable,
+  isRandom,
+  keptAcrossAttempts,
+  resumably,
+  splitPath,
+} from '../expression/index.ts';
 import { isOperatorDoc, type Matcher } from '../match/index.ts';
 import { compileReshapes, type Reshape } from '../projection/index.ts';
 import { isReportedAsUpdate } from './description.ts';
 import { Draft } from './draft.ts';
-import { editsOf } from './edits.ts';
+import { editSteps } from './edits.ts';
 import { checkTopLevelName, compileOperators } from './operator-update.ts';
 import { programOf, unaddressedProgramOf } from './program.ts';
 import { reshapeProgramOf } from './reshape-program.ts';
-import { compileArrayFilters, inPathOrder } from './update-paths.ts';
+import { type ArrayFilters, compileArrayFilters, inPathOrder } from './update-paths.ts';
 
 /** A compiled update. Its methods change nothing that they are given. */
 export interface Updater {
@@ -117,10 +125,14 @@ function initialValueOf(filter: Doc, isIdOnly: boolean): Doc {
   return draft.root;
 }
 
-function checked(original: Doc, result: Doc): Doc {
+function checked(original: Doc, result: Doc, stored?: Doc): Doc {
   if (original.has('_id') && compareValues(original.get('_id'), result.get('_id')) !== 0)
     fail('ImmutableField', "Performing an update on the path '_id' would modify the immutable field '_id'");
-  return checkStorable(result);
+  return checkStorable(result, stored);
+}
+
+function pass<T>(isLong: boolean, name: string, steps: Steps<T>): T {
+  return isLong ? deferrable(name, steps) : finish(steps);
 }
 
 function withId(document: Doc, idOf: () => MaybeValue): Doc {
@@ -163,11 +175,8 @@ function wholeUpdater(
 }
 
 /** Compiles a document of operators, a replacement or a pipeline. */
-export function compileUpdate(
-  update: Doc | Value[],
-  context: Context,
-  { arrayFilters = [], filter: query, matcher, keepsEmptyTimestamps }: UpdateOptions = {},
-): Updater {
+export function compileUpdate(update: Doc | Value[], context: Context, options: UpdateOptions = {}): Updater {
+  const { arrayFilters = [], keepsEmptyTimestamps } = options;
   const filters = compileArrayFilters(arrayFilters, context);
   if (Array.isArray(update)) {
     if (filters.size > 0)
@@ -179,7 +188,9 @@ export function compileUpdate(
       update,
       context,
       () => () =>
-        keepsEmptyTimestamps || !context.newTimestamp ? update : withTimestamps(update, context.newTimestamp),
+        keepsEmptyTimestamps || !context.newTimestamp
+          ? update
+          : withTimestamps(update, () => resumably('timestamp', context.newTimestamp as () => Timestamp)),
     );
     return {
       ...replacing,
@@ -189,12 +200,21 @@ export function compileUpdate(
       },
     };
   }
+  return operatorUpdater(update, context, filters, options);
+}
+
+function operatorUpdater(
+  update: Doc,
+  context: Context,
+  filters: ArrayFilters,
+  { arrayFilters = [], filter: query, matcher }: UpdateOptions,
+): Updater {
   // Each document gets its own timestamp from `$currentDate`, and its program must name the same one.
   let stamp: Timestamp | undefined;
   const { newTimestamp } = context;
   const own =
     newTimestamp && update.has('$currentDate')
-      ? { ...context, newTimestamp: () => (stamp ??= newTimestamp()) }
+      ? { ...context, newTimestamp: () => (stamp ??= resumably('timestamp', newTimestamp)) }
       : context;
   const run = compileOperators(update, filters, own, matcher);
   const source = { update, arrayFilters, context: own, fixedPaths: () => (query ? fixedPathsOf(query) : []) };
@@ -202,20 +222,18 @@ export function compileUpdate(
     kind: 'operators',
     apply(original) {
       stamp = undefined;
-      const { result, touches, reported, position } = run(original, false);
+      const { result, touches, reported, position, isLong } = run(original, false);
       const used = stamp;
       return {
-        doc: checked(original, result),
+        doc: isLong
+          ? resumably('checking', () => checked(original, result, original))
+          : checked(original, result, original),
         isModified: touches.length > 0,
-        edits: editsOf(original, result, touches, reported),
+        edits: pass(isLong, 'edits', editSteps(original, result, touches, reported)),
         program: (hasAddresses) => {
           stamp = used;
-          return (hasAddresses ? programOf : unaddressedProgramOf)(source, {
-            original,
-            result,
-            position,
-            touches,
-          });
+          const describe = hasAddresses ? programOf : unaddressedProgramOf;
+          return pass(isLong, 'program', describe(source, { original, result, position, touches }));
         },
       };
     },
@@ -226,15 +244,19 @@ export function compileUpdate(
     },
     creationOf(filter, inserted) {
       const equalities = initialValueOf(filter, false);
-      const { result, touches } = run(equalities, true);
+      const { result, touches, isLong } = run(equalities, true);
       const draft = new Draft(withId(equalities, () => inserted.get('_id')));
       for (const { operator, parts } of touches)
-        if (operator === '$setOnInsert') draft.set(parts, new Draft(inserted).get(parts));
+        if (operator === '$setOnInsert') draft.set(parts, parts.reduce<MaybeValue>(childOf, inserted));
       const updates = touches.filter(({ operator }) => operator !== '$setOnInsert');
       return {
         initial: toItem(checkStorable(draft.root)),
-        edits: editsOf(draft.root, inserted, updates),
-        program: unaddressedProgramOf(source, { original: equalities, result, position: undefined, touches }),
+        edits: pass(isLong, 'edits', editSteps(draft.root, inserted, updates)),
+        program: pass(
+          isLong,
+          'program',
+          unaddressedProgramOf(source, { original: equalities, result, position: undefined, touches }),
+        ),
         isIdGenerated: !result.has('_id'),
         searchedFields: equalities.has('_id')
           ? undefined

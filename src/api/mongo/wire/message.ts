@@ -1,16 +1,18 @@
 /** Framing of the MongoDB wire protocol: OP_MSG, OP_COMPRESSED, and OP_QUERY for the handshake. */
 import { deflateSync, inflateSync } from 'node:zlib';
-import { crc32c, finish, StepCounter, type Steps } from '../../../base/index.ts';
+import { crc32c, finish, LARGE_TEXT_BYTES, StepCounter, type Steps } from '../../../base/index.ts';
 import {
   type DecodeBudget,
   type Doc,
   decodeCommand,
   decodeDocument,
   decodeStatement,
+  decodeSteps,
   encodeDocument,
   isDoc,
   MongoError,
   receiveDocument,
+  receiveSteps,
   STEP_BYTES,
 } from '../bson/index.ts';
 
@@ -125,7 +127,7 @@ export function* commandSteps({ payload, isLegacy }: Encoded): Steps<Doc> {
   for (let at = 0; at < payload.length; ) {
     const kind = payload[at];
     const section = sliceAt(payload, at + 1, kind === 1 ? MESSAGE_BYTES_MAX : COMMAND_BYTES_MAX);
-    if (kind === 0 && command === undefined) command = yield* decodeCommand(section, budget, receiveDocument);
+    if (kind === 0 && command === undefined) command = yield* decodeCommand(section, budget, RECEIVE);
     else if (kind === 1 && sequences.length < 2) sequences.push(yield* readSequence(section, budget));
     else throw malformed('unexpected section');
     at += 1 + section.length;
@@ -138,6 +140,13 @@ export function* commandSteps({ payload, isLegacy }: Encoded): Steps<Doc> {
   return command;
 }
 
+const RECEIVE = { atOnce: receiveDocument, inSteps: receiveSteps };
+
+function* readLarge(name: string, bytes: Buffer, budget: DecodeBudget): Steps<Doc> {
+  if (name !== 'documents') return yield* decodeSteps(bytes, budget, 'statement');
+  return (yield* receiveSteps(bytes, 0, budget)) ?? (yield* decodeSteps(bytes, budget, 'document'));
+}
+
 function* readSequence(section: Buffer, budget: DecodeBudget): Steps<[string, Doc[]]> {
   const nameEnd = section.indexOf(0, 4);
   if (nameEnd < 0) throw malformed('unterminated sequence name');
@@ -148,9 +157,11 @@ function* readSequence(section: Buffer, budget: DecodeBudget): Steps<[string, Do
     if (decoded.isDue()) yield;
     const bytes = sliceAt(section, at);
     const document =
-      name === 'documents'
-        ? (receiveDocument(bytes, 0, budget) ?? decodeDocument(bytes, 0, budget))
-        : decodeStatement(bytes, budget);
+      bytes.length > LARGE_TEXT_BYTES
+        ? yield* readLarge(name, bytes, budget)
+        : name === 'documents'
+          ? (receiveDocument(bytes, 0, budget) ?? decodeDocument(bytes, 0, budget))
+          : decodeStatement(bytes, budget);
     if (documents.push(document) > WRITE_BATCH_MAX) throw malformed('too many documents');
     at += bytes.length;
     decoded.add(bytes.length);

@@ -1,7 +1,8 @@
 /** The limits on the size of a stored document. */
 import { ITEM_BYTES_MAX } from '../../../resource/index.ts';
 import { refusesStrictly } from '../../protocol/index.ts';
-import { bsonSize, type Doc, fail, ReceivedDocument } from '../bson/index.ts';
+import { bsonSizeSteps, type Doc, fail, ReceivedDocument } from '../bson/index.ts';
+import { deferrable } from '../expression/index.ts';
 import type { Operation } from '../operation.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
 
@@ -16,7 +17,8 @@ export function checkDocumentSize(
   isNew: boolean,
 ): void {
   if (itemBytes <= UNMEASURED_BYTES_MAX) return;
-  const size = document instanceof ReceivedDocument ? document.sentBytes : bsonSize(document);
+  const size =
+    document instanceof ReceivedDocument ? document.sentBytes : deferrable('size', bsonSizeSteps(document));
   if (size > BSON_BYTES_MAX) {
     if (!isNew) fail(17419, `Resulting document after update is larger than ${BSON_BYTES_MAX}`);
     if (/^(update|findAndModify)$/i.test(operation.name))

@@ -7,17 +7,19 @@
  * that it takes effect only once (retry.ts).
  */
 
+import { isHeavy, KeyedQueue } from '../../../base/index.ts';
 import type { Change, Guard, ItemTransaction, PutChange } from '../../../engine/index.ts';
 import { ownTtl, type PathEdit, samePartitionKey, type UpdateProgram } from '../../../resource/index.ts';
 import {
   checkStorable,
   type Doc,
   doc,
-  fromItemText,
   isDoc,
   jsonOf,
   MongoError,
+  ReceivedDocument,
   toItemBytes,
+  toItemSteps,
   valueAtPath,
   withTimestamps,
 } from '../bson/index.ts';
@@ -25,6 +27,7 @@ import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import { collationOf } from '../catalog/sorted-definition.ts';
 import { timeOf } from '../catalog/time-series.ts';
 import { isEngineError } from '../error-reply.ts';
+import { deferrable } from '../expression/index.ts';
 import { compileFilter, explainMismatch, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import type { RowDecoder } from '../query/row-matcher.ts';
@@ -162,7 +165,8 @@ export function putOf(
     );
   const expires = collection.record.definition.defaultTtl !== undefined;
   const ttl = expires ? ownTtl({ ttl: jsonOf(document.get('ttl') ?? null) }) : undefined;
-  const body = toItemBytes(document);
+  const isLarge = !(document instanceof ReceivedDocument) && isHeavy(document);
+  const body = isLarge ? deferrable('encoding', toItemSteps(document)) : toItemBytes(document);
   checkDocumentSize(operation, document, body.length, before === undefined);
   const hasEdits = edits !== undefined && body.length <= EDITED_BYTES_MAX;
   return {
@@ -200,12 +204,23 @@ export function changeOf(
   return putOf(operation, collection, decision, current, guard);
 }
 
+const queues = new WeakMap<object, KeyedQueue>();
+
+/** The queue of the operation's region. */
+function queueOf({ services: { catalog } }: Operation): KeyedQueue {
+  const queue = queues.get(catalog) ?? new KeyedQueue();
+  queues.set(catalog, queue);
+  return queue;
+}
+
 /** Options of `modifyDocument`. */
 export interface ModifyOptions {
   readonly retry?: RetryableStatement | undefined;
   /** Decodes only some fields. Use it only if `decide` reads no others and returns no new version. */
   readonly decoder?: RowDecoder | undefined;
   readonly guard?: Guard | undefined;
+  /** The server has just generated the `_id`, after a search of its shard. A transaction skips the read. */
+  readonly isNew?: boolean;
   /** See `PartitionScope.findsHidden`. A transaction reads a snapshot, which has no hidden documents. */
   readonly findsHidden?: boolean | undefined;
 }
@@ -216,9 +231,9 @@ export async function modifyDocument(
   collection: Collection,
   key: DocumentKey,
   decide: (current: Doc | undefined) => Decision,
-  { retry, decoder, guard, findsHidden }: ModifyOptions = {},
+  { retry, decoder, guard, findsHidden, isNew }: ModifyOptions = {},
 ): Promise<void> {
-  const { transaction, services } = operation;
+  const { transaction, services, evaluator } = operation;
   let written: Doc | undefined;
   const changeFor = (current: Doc | undefined): Change => {
     const decision = decide(current);
@@ -232,8 +247,8 @@ export async function modifyDocument(
     return changeOf(operation, collection, decision, current, transaction ? 'transaction' : guard);
   };
   if (transaction !== undefined)
-    return decidedInSlices(operation.evaluator, changeFor, (attempt) =>
-      transaction.modify(operation, { collection, key }, (current) => [attempt(current), written]),
+    return decidedInSlices({ evaluator }, changeFor, (attempt) =>
+      transaction.modify(operation, { collection, key }, (item) => [attempt(item), written], isNew),
     );
   try {
     const place = operation.stamped(collection, collection.target(key, retry?.key));
@@ -245,12 +260,9 @@ export async function modifyDocument(
       hasLogged = isLogged(change);
       return retry?.withResult(change, key.partitionKey, current, written) ?? change;
     };
-    const head = await decidedInSlices(operation.evaluator, recordedChangeFor, (attempt) =>
-      throughOverload(operation, () =>
-        services.engine.items.modify(target, (item) =>
-          attempt(item && (decoder?.decode(item.body) ?? fromItemText(item.body.toString()))),
-        ),
-      ),
+    const line = () => [queueOf(operation), JSON.stringify([collection.record.rid, key])] as const;
+    const head = await decidedInSlices({ evaluator, decoder, line }, recordedChangeFor, (attempt) =>
+      throughOverload(operation, () => services.engine.items.modify(target, (item) => attempt(item?.body))),
     );
     recordAttempt(operation, target, head);
     if (retry?.key.owesWitnesses && hasLogged)
@@ -274,12 +286,13 @@ export function insertDocument(
   document: Doc,
   retry?: RetryableStatement,
   operators?: Pick<NewVersion, 'edits' | 'program'>,
+  isNew = false,
 ): Promise<void> {
   const decide = (current: Doc | undefined): Decision => {
     if (current !== undefined) throw duplicateKey(collection, document);
     return { document, ...operators };
   };
-  return modifyDocument(operation, collection, collection.keyOf(document), decide, { retry });
+  return modifyDocument(operation, collection, collection.keyOf(document), decide, { retry, isNew });
 }
 
 /** Inserts within an engine transaction. */

@@ -8,6 +8,7 @@
  */
 import { type Doc, doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
+import { resumably } from '../expression/index.ts';
 import type { Operation } from '../operation.ts';
 import { anchorsOf } from '../session/placement.ts';
 import type { BlockRules, PointWrite } from './blocks.ts';
@@ -43,7 +44,8 @@ export async function insert(operation: Operation): Promise<Doc> {
   const isSequence = isOrdered && statements.length > 1 && operation.transaction === undefined;
   if (isSequence && (!batch.mayUseBlocks || anchorsOf(collection).size > 1) && !statements.some(isSearched)) {
     const prepare = (given: Doc): Insertion => {
-      const document = asInserted(operation, given);
+      // A repeated step must not generate another `_id`.
+      const document = resumably(given, () => asInserted(operation, given));
       return {
         key: collection.keyOf(document),
         document,

@@ -4,7 +4,7 @@ import { clusterVersionOf } from '../../../account/index.ts';
 import type { Guard } from '../../../engine/index.ts';
 import { RULES_VERSION } from '../../../resource/index.ts';
 import { RequestSteps } from '../../protocol/index.ts';
-import { CODES, checkStorable, type Doc, MongoError, Regex } from '../bson/index.ts';
+import { CODES, type Doc, MongoError, Regex } from '../bson/index.ts';
 import type { DocumentKey } from '../catalog/collection.ts';
 import { ordered, sliced } from '../query/ordering.ts';
 import { Query } from '../query/query.ts';
@@ -116,8 +116,7 @@ export function decisionOf(
   const hasRules = clusterVersionOf(account) >= RULES_VERSION;
   const program = mayMerge ? update.program?.(hasRules) : undefined;
   const searchedKey = program && collection && searchedIndexOf(options.filter, collection);
-  if (update.isModified)
-    return { document: checkStorable(update.doc), edits, program, isUpdate, searchedKey };
+  if (update.isModified) return { document: update.doc, edits, program, isUpdate, searchedKey };
   const idle = program ?? (mayMerge && hasRules ? update.idleProgram?.(collection?.shardKey) : undefined);
   return idle === undefined ? 'keep' : { idle, searchedKey };
 }
@@ -170,11 +169,13 @@ export async function upsert(query: Query, updater: Updater, selection: Selectio
   const { operation, options } = query;
   const { catalog, newObjectId } = operation.services;
   let after: Doc;
+  let hasNewId = false;
+  const newId = () => {
+    hasNewId = true;
+    return newObjectId();
+  };
   try {
-    const made = operation.evaluator.runAtOnce(
-      (filter) => updater.upsert(filter, newObjectId),
-      options.filter,
-    );
+    const made = operation.evaluator.runAtOnce((filter) => updater.upsert(filter, newId), options.filter);
     after = withId(operation, made instanceof Promise ? await made : made);
   } catch (error) {
     // After a joint search, only the insert would have found the record of an earlier attempt.
@@ -183,8 +184,12 @@ export async function upsert(query: Query, updater: Updater, selection: Selectio
   }
   const collection = await catalog.ensure(operation.namespace);
   try {
-    const operators = upsertOperators(operation, options.filter, collection, updater, after);
-    await insertDocument(operation, collection, after, selection.retry, operators);
+    const described = operation.evaluator.runAtOnce(
+      (filter) => upsertOperators(operation, filter, collection, updater, after),
+      options.filter,
+    );
+    const operators = described instanceof Promise ? await described : described;
+    await insertDocument(operation, collection, after, selection.retry, operators, isAbsent && hasNewId);
     return { ...outcome, after };
   } catch (error) {
     if (!(error instanceof MongoError) || error.code !== CODES.DuplicateKey) throw error;

@@ -4,6 +4,8 @@
  * Most name their document by its `_id`. An upsert by other fields joins as a *guess* that it has no match,
  * if a unique index *guards* those fields: with a match, its insert fails, and the statement runs alone.
  */
+
+import { LARGE_TEXT_BYTES } from '../../../base/index.ts';
 import { samePartitionKey } from '../../../resource/index.ts';
 import { type Doc, doc, fromItemText, isNullish, keyOf, type MaybeValue } from '../bson/index.ts';
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
@@ -50,6 +52,7 @@ export function pointWriteOf(
   const { key } = plan;
   const decoder = updater === 'delete' ? decoderOf(query.testedFields) : undefined;
   const decide: PointWrite<Counts>['decide'] = (body) => {
+    if (body !== undefined && body.length >= LARGE_TEXT_BYTES) return undefined;
     const current = body && (decoder?.decode(body) ?? fromItemText(body.toString()));
     if (current === undefined || !matcher.test(current)) {
       if (!isUpsert || updater === 'delete') return UNMATCHED;

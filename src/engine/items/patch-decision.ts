@@ -1,0 +1,132 @@
+/** Decides a patch: at once, or for a large item in steps. */
+import {
+  asBuffer,
+  type JsonObject,
+  parseExact,
+  parseSteps,
+  parseWithLongs,
+  type Steps,
+  stringifyJson,
+  stringifySteps,
+} from '../../base/index.ts';
+import { etagOf, type StoredPut } from '../../partition/index.ts';
+import {
+  applyPatch,
+  ITEM_BYTES_MAX,
+  inheritedRid,
+  type Patch,
+  type PathEdit,
+  type ReadItem,
+  recordPatch,
+  type UpdateProgram,
+} from '../../resource/index.ts';
+import type { ContainerHandle } from '../catalog/container-handle.ts';
+import type { IndexingChoice, Preconditions } from '../messages.ts';
+import {
+  checkMatch,
+  type Decide,
+  type ItemDecision,
+  putIntent,
+  readFor,
+  requireVisible,
+} from './item-decision.ts';
+import type { PatchCondition } from './patch-condition.ts';
+
+/** A patch of an item of this size may take over ten milliseconds. */
+export const LARGE_PATCHED_BYTES = 256 << 10;
+
+/** What consecutive patches of a large item pass on in a batch, so that it is parsed only once. */
+export interface PatchedItem {
+  item?: JsonObject;
+  /** The text that was last written. It lacks the patches since, which add at most `addedBytes`. */
+  read?: ReadItem;
+  addedBytes: number;
+}
+
+interface Applied {
+  readonly edits: readonly PathEdit[];
+  readonly program?: UpdateProgram;
+}
+
+export class PatchDecision {
+  readonly #handle: ContainerHandle;
+  readonly #patch: Patch;
+  readonly #conditions: Preconditions & IndexingChoice;
+  /** The filter in the patch's body, if it has one. */
+  readonly condition: PatchCondition | undefined;
+
+  constructor(
+    handle: ContainerHandle,
+    patch: Patch,
+    conditions: Preconditions & IndexingChoice,
+    condition: PatchCondition | undefined,
+  ) {
+    this.#handle = handle;
+    this.#patch = patch;
+    this.#conditions = conditions;
+    this.condition = condition;
+  }
+
+  readonly decide: Decide = (visible) => {
+    const current = requireVisible(visible);
+    checkMatch(current, this.#conditions);
+    const text = asBuffer(current.body).toString();
+    this.condition?.require(parseWithLongs(text) as JsonObject, etagOf(current));
+    const item = parseExact(text) as JsonObject;
+    const applied = this.#apply(item, false);
+    return this.#decision(current, applied, readFor(this.#handle, Buffer.from(stringifyJson(item))));
+  };
+
+  /**
+   * `isUnseen`: only a further patch with the same `carried` will read the result. The decision may then keep
+   * the earlier text, and that patch pays for the index terms of both.
+   */
+  *steps(
+    current: StoredPut,
+    carried: PatchedItem = { addedBytes: 0 },
+    isUnseen = false,
+  ): Steps<ItemDecision> {
+    const [handle, body] = [this.#handle, asBuffer(current.body)];
+    checkMatch(current, this.#conditions);
+    this.condition?.require(yield* parseSteps(body, { parse: parseWithLongs }), etagOf(current));
+    const oldTerms = carried.read?.terms ?? handle.termCounter?.termsOf(body);
+    carried.item ??= yield* parseSteps(body, { parse: parseExact });
+    const applied = this.#apply(carried.item, true);
+    // An operation adds no more than its name and value, or the digits of a sum.
+    for (const { path, value = null } of this.#patch.operations)
+      carried.addedBytes += 32 + Buffer.byteLength(stringifyJson([...path, value]));
+    const mayBeRefused = body.length + carried.addedBytes > ITEM_BYTES_MAX || editsTtl(applied);
+    if (carried.read === undefined || !isUnseen || mayBeRefused) {
+      const text = yield* stringifySteps(carried.item, stringifyJson);
+      carried.read = readFor(handle, text);
+      carried.addedBytes = 0;
+    }
+    yield;
+    return { oldTerms, ...this.#decision(current, applied, carried.read) };
+  }
+
+  #apply(item: JsonObject, sharesArrays: boolean): Applied {
+    const [{ mayReplay, hasAddresses }, { operations }] = [this.#handle, this.#patch];
+    return mayReplay
+      ? recordPatch(item, operations, hasAddresses, sharesArrays)
+      : applyPatch(item, operations, undefined, sharesArrays);
+  }
+
+  #decision(current: StoredPut, applied: Applied, read: ReadItem): ItemDecision {
+    const { edits, program } = applied;
+    // Concurrent increments may have added up to an invalid `ttl`. Check it only if this patch edits it.
+    const ttlCheck = editsTtl(applied) ? 'checked' : 'unchecked';
+    const whole = putIntent(this.#handle, read, this.#conditions, inheritedRid(current.body), ttlCheck);
+    const guard = this.condition === undefined ? whole.guard : 'condition';
+    return {
+      status: 200,
+      terms: read.terms,
+      patchOperations: this.#patch.operations.length,
+      intent: { edits, update: program && { program }, ...whole, guard },
+    };
+  }
+}
+
+function editsTtl({ edits }: Applied): boolean {
+  return edits.some(({ path }) => path[0] === 'ttl');
+}

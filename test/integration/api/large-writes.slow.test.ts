@@ -1,0 +1,253 @@
+/** The work that large writes do between two offers to yield, and what concurrent writes do to them. */
+import { afterAll, afterEach, describe, expect, test, vi } from 'vitest';
+import { ScratchBuffer } from '../../../src/base/index.ts';
+import { withYields } from '../../../src/engine/index.ts';
+import { TermCounter } from '../../../src/index/index.ts';
+import { Partition, Transaction } from '../../../src/partition/index.ts';
+import { CooperativeScheduler } from '../../../src/runtime/index.ts';
+import { openApiDeployment } from '../../kit/api-deployment.ts';
+import { CREATE_KEYSPACE, cqlRows } from '../../kit/cql-client.ts';
+import { connectMongo } from '../../kit/mongo-client.ts';
+import { changeset, tableClient } from '../../kit/table-client.ts';
+
+vi.setConfig({ testTimeout: 120_000 });
+const numbers = (length, of = (n) => n) => Array.from({ length }, (_, n) => of(n));
+let [stretch, most, total] = [{}, {}, {}];
+/** Runs once, at the first offer to yield after a transaction has written. */
+let intruder: (() => Promise<unknown>) | undefined;
+const restores = [];
+
+function wrap(owner, method, after) {
+  const original = owner[method];
+  owner[method] = function (...all) {
+    return after(original.apply(this, all), all, this);
+  };
+  restores.push(() => Object.assign(owner, { [method]: original }));
+}
+
+function count(name, owner, method, weigh = (_result, _all) => 1) {
+  wrap(owner, method, (result, all) => {
+    for (const sums of [stretch, total]) sums[name] = (sums[name] ?? 0) + weigh(result, all);
+    most[name] = Math.max(most[name] ?? 0, stretch[name]);
+    return result;
+  });
+}
+
+for (const method of ['begin', 'beginInBackground'])
+  wrap(CooperativeScheduler.prototype, method, (turn) => () => {
+    const intrude = stretch.writes && intruder;
+    stretch = {};
+    if (!intrude) return turn();
+    intruder = undefined;
+    return intrude().then(turn);
+  });
+count('parsed', JSON, 'parse', (_, [text]) => text.length);
+count('printed', JSON, 'stringify', (text) => text?.length ?? 0);
+count('writes', Transaction.prototype, 'write');
+count('paths', Array.prototype, 'join', (_, [separator]) => Number(separator === '.'));
+let countsLookups = false;
+wrap(Partition.prototype, 'recover', (result, _, { items }) => {
+  // Every lookup of an item that is not pinned begins here.
+  if (!countsLookups) count('lookups', Object.getPrototypeOf(items.dirty), 'get');
+  countsLookups = true;
+  return result;
+});
+count('transcoded', ScratchBuffer.prototype, 'byte');
+count('validated', TermCounter.prototype, 'begin');
+
+const { regions, endpoint } = await openApiDeployment(['mongo', 'cassandra', 'table'], {
+  regions: ['A', 'B'],
+});
+afterEach(() => expect([intruder, regions.failures]).toEqual([undefined, []]));
+afterAll(async () => {
+  await regions.close();
+  for (const restore of restores) restore();
+});
+
+/** Awaits a request and its replication. Each limit must be below a third of the request's whole work. */
+async function within(limits, request) {
+  [stretch, most, total] = [{}, {}, {}];
+  const reply = await regions.until(request);
+  await regions.run(300);
+  for (const [name, limit] of Object.entries(limits)) {
+    expect.soft(most[name], name).toBeLessThanOrEqual(limit);
+    expect.soft(total[name], `all ${name}`).toBeGreaterThan(3 * limit);
+  }
+  return reply;
+}
+const TEXT = { parsed: 200_000, printed: 200_000 };
+
+describe('MongoDB', async () => {
+  const [a, b, ...others] = await regions.until(
+    Promise.all([...'ABAAA'].map((name) => connectMongo(endpoint(name)))),
+  );
+  const update = (_id, u, client = a) => client.run({ update: 'c', updates: [{ q: { _id }, u }] });
+  const read = async (_id) => (await regions.until(b.find('c', { filter: { _id } })))[0];
+  const list = numbers(20_000, (i) => ({ i, text: 'x'.repeat(20) }));
+
+  test('a large document is inserted, updated, replaced and read in steps', async () => {
+    await within({ transcoded: 30_000 }, a.run({ insert: 'c', documents: [{ _id: 1, list }] }));
+    await within(TEXT, update(1, { $inc: { n: 1 } }));
+    await within(TEXT, update(1, { $push: { list: { i: -1 } } }));
+    await within({ paths: 5_000, ...TEXT }, update(1, { $inc: { 'list.$[].i': 1 } }));
+    await within(TEXT, update(1, { $pull: { list: { i: 0 } } }));
+    const expected = { _id: 1, list: list.map(({ i, text }) => ({ i: i + 1, text })), n: 1 };
+    expect(await within({ transcoded: 10_000 }, b.find('c'))).toEqual([expected]);
+    // Until the other region has an update, the item keeps it, and a replacement is compared with it.
+    regions.isolate('B');
+    await regions.until(update(1, { $inc: { n: 1 } }));
+    await within(TEXT, update(1, { list, n: 0 }));
+    await regions.until(update(1, { $set: { fromB: 1 } }, b));
+    regions.heal();
+    await regions.run(5_000);
+    expect(await read(1)).toEqual({ _id: 1, list, n: 0, fromB: 1 });
+  });
+
+  test('concurrent updates of a large document take turns', async () => {
+    await within(TEXT, Promise.all([a, ...others].map((client) => update(1, { $inc: { n: 1 } }, client))));
+    expect(total.printed).toBeLessThan(5 * JSON.stringify(list).length);
+    expect((await read(1)).n).toBe(4);
+  });
+
+  test('a deferred update returns the timestamp that it has stored', async () => {
+    const change = { update: { $currentDate: { at: { $type: 'timestamp' } } }, fields: { at: 1 }, new: true };
+    const { value } = await within(TEXT, a.run({ findAndModify: 'c', query: { _id: 1 }, ...change }));
+    expect(value.at).toEqual((await read(1)).at);
+  });
+
+  test('many fields are set in steps', async () => {
+    const fields = Object.fromEntries(numbers(5_000, (n) => [`f${n}`, n]));
+    await regions.until(a.run({ insert: 'c', documents: [{ _id: 2 }] }));
+    await within({ paths: 1_000 }, update(2, { $set: fields }));
+    expect(await read(2)).toEqual({ _id: 2, ...fields });
+  });
+
+  test('a transaction commits in steps, beside another write', async () => {
+    const session = { lsid: { id: 1 }, txnNumber: 1, autocommit: false };
+    await regions.until(a.run({ create: 't' }));
+    const documents = numbers(1_500, (_id) => ({ _id }));
+    await regions.until(a.run({ insert: 't', documents, startTransaction: true, ...session }));
+    intruder = async () => {
+      await others[0].run({ insert: 't', documents: [{ _id: -1 }] });
+      expect(await others[0].find('t')).toEqual([{ _id: -1 }]);
+    };
+    await within({ writes: 32, lookups: 256 }, a.run({ commitTransaction: 1, ...session }));
+    expect((await regions.until(b.run({ count: 't' }))).n).toBe(1_501);
+  });
+});
+
+test('CQL writes many rows, and a large set, in steps', async () => {
+  const send = (text, region = 'A') => cqlRows(endpoint(region, 'cassandra'), text);
+  await regions.until(send(CREATE_KEYSPACE));
+  await regions.until(send('CREATE TABLE ks.t (p int, c int, n int, s set<int>, PRIMARY KEY (p, c))'));
+  for (const where of [`p = -1 AND c IN (${numbers(1_200)})`, `p IN (${numbers(1_200)}) AND c = 0`])
+    for (const n of [1, 2])
+      await within(
+        { writes: 32, lookups: 256 },
+        send(`BEGIN BATCH UPDATE ks.t SET n = ${n} WHERE ${where} APPLY BATCH`),
+      );
+  const where = 'WHERE p = -2 AND c = 0';
+  const add = (elements) => send(`UPDATE ks.t SET s = s + {${elements}} ${where}`);
+  await regions.until(add(numbers(40_000)));
+  await within(TEXT, Promise.all([-1, -2, -3].map(add)));
+  expect(await regions.until(send(`SELECT s FROM ks.t ${where}`, 'B'))).toEqual([
+    [numbers(40_003, (n) => n - 3)],
+  ]);
+});
+
+test('a Table transaction reads and writes its entities in steps, and returns their final etags', async () => {
+  const client = tableClient(endpoint('A', 'table'));
+  const entity = (n) => ({ PartitionKey: 'p', RowKey: `${n}`, text: 'x'.repeat(10_000) });
+  await regions.until(client.send('POST', '/Tables', { TableName: 'things' }));
+  intruder = () => client.send('POST', '/things', entity('other'));
+  const { text } = await within(
+    { writes: 2, parsed: 100_000 },
+    client.batch(changeset(numbers(100, (n) => ['POST', '/things', entity(n)]))),
+  );
+  const stored = await regions.until(client.send('GET', "/things(PartitionKey='p',RowKey='0')"));
+  expect(text.split(`ETag: ${stored.header('ETag')}`)).toHaveLength(101);
+});
+
+describe('items', async () => {
+  const { items, resources } = endpoint('A').engine;
+  const partitionKey = { paths: ['/pk'] };
+  await regions.until(resources.createDatabase({ id: 'large' }));
+  for (const more of [{ id: 'c' }, { id: 'u', uniqueKeyPolicy: { uniqueKeys: [{ paths: ['/n'] }] } }])
+    await regions.until(resources.createContainer('large', { partitionKey, ...more }));
+  const [scope, unique] = ['c', 'u'].map((container) => ({
+    path: { database: 'large', container },
+    partitionKey: ['p'],
+  }));
+  const bodyOf = (id, more) => Buffer.from(JSON.stringify({ id, pk: 'p', ...more }));
+  const read = async (id, at = scope) =>
+    JSON.parse((await regions.until(Promise.resolve(endpoint('B').engine.items.read({ id, ...at })))).body);
+  const patchOf = (...operations) => ({
+    kind: 'patch',
+    id: 'x',
+    body: Buffer.from(JSON.stringify({ operations })),
+  });
+  const patch = patchOf({ op: 'incr', path: '/list/0', value: 1 });
+
+  test('a batch validates its items in steps', async () => {
+    const operations = numbers(20, (n) => ({
+      kind: 'create',
+      body: bodyOf(`${n}`, { list: numbers(3_000) }),
+    }));
+    await within({ validated: 2 }, items.batch({ operations, ...scope }));
+  });
+
+  test('a batch yields between patches', async () => {
+    const operations = numbers(100, (n) => ({ ...patch, id: `${n % 10}` }));
+    await within({ writes: 20 }, items.batch({ operations, ...scope }));
+  });
+
+  test('a large item is patched in steps, and parsed once for a whole batch', async () => {
+    const body = bodyOf('x', { list: numbers(200_000) });
+    await regions.until(items.create({ body, ...scope }));
+    await within(TEXT, Promise.all([1, 2].map(() => items.patch({ id: 'x', ...scope }, patch.body))));
+    const operations = numbers(100, (n) => (n === 50 ? { kind: 'read', id: 'x' } : patch));
+    const { results } = await within(
+      { parsed: TEXT.parsed, writes: 1 },
+      items.batch({ operations, ...scope }),
+    );
+    expect(total.parsed).toBeLessThan(3 * body.length);
+    expect(total.validated).toBeLessThan(10);
+    expect([0, 1, 50].map((at) => JSON.parse(results[at].body).list[0])).toEqual([3, 4, 52]);
+    expect((await read('x')).list).toEqual(numbers(200_000).with(0, 101));
+  });
+
+  test('a batch is refused at the patch that makes the item too large', async () => {
+    const grow = patchOf({ op: 'add', path: '/pad', value: 'x'.repeat(900_000) });
+    const operations = [...Array(6).fill(patch), grow, patchOf({ op: 'remove', path: '/pad' })];
+    const { results } = await regions.until(items.batch({ operations, ...scope }));
+    expect(results[6].error.code).toBe('RequestEntityTooLarge');
+  });
+
+  test.each([
+    ['transact', (body) => items.transact(unique, body)],
+    ['transactMany', (body) => items.transactMany({ others: [], ...unique }, ([part]) => body(part))],
+  ])('a %s that yields loses no concurrent write, and keeps values unique', async (id, run) => {
+    function* increment(transaction) {
+      const { n } = JSON.parse(transaction.get(id).body);
+      transaction.write(id, { kind: 'put', body: bodyOf(id, { n: n + 1 }) });
+      yield;
+    }
+    const incrementBeside = (other, n) => {
+      intruder = () => items.upsert({ body: bodyOf(other, { n }), ...unique });
+      return within(
+        {},
+        run((transaction) => withYields(transaction, increment(transaction))),
+      );
+    };
+    const n = 100 * id.length;
+    await regions.until(items.create({ body: bodyOf(id, { n: 0 }), ...unique }));
+    await incrementBeside(id, n);
+    await incrementBeside('other', -n);
+    expect(total.writes).toBe(2);
+    await expect(incrementBeside('other', n + 3)).rejects.toMatchObject({ code: 'Conflict' });
+    expect(await read(id, unique)).toMatchObject({
+      n: n + 2,
+      _etag: (await items.read({ id, ...unique })).etag,
+    });
+  });
+});
