@@ -1,4 +1,4 @@
-import { type Json, type JsonObject, parseWithLongs } from '../../base/index.ts';
+import { finish, type Json, type JsonObject, parseWithLongs } from '../../base/index.ts';
 import { withForwardableWrites } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
@@ -20,7 +20,7 @@ import { ScanScheduler } from './graph/scan-scheduler.ts';
 import { checkValueSize, Edge, Vertex, weigh } from './language/values.ts';
 import { type MemoryPool, TRAVERSER_BYTES } from './traversal/budget.ts';
 import { Execution } from './traversal/execution.ts';
-import { untypedWriter } from './wire/graphson-writer.ts';
+import { untypedSteps } from './wire/graphson-writer.ts';
 import { type ForwardedTraversal, serveForwarded } from './wire/requests.ts';
 import { Session } from './wire/session.ts';
 
@@ -51,7 +51,6 @@ async function runStatement(
   if (results === undefined) return forwarded as StatementResult;
   const { flow, layout } = results;
   const end = execution.writes ? Infinity : offset + PAGE_ROWS;
-  const write = untypedWriter(layout);
   const rows: Json[] = [];
   let seen = 0;
   let bytes = 0;
@@ -61,7 +60,7 @@ async function runStatement(
       while (offset + rows.length < Math.min(seen, end)) {
         bytes += TRAVERSER_BYTES + weigh(value);
         checkValueSize(bytes);
-        rows.push(write(value));
+        rows.push(await execution.budget.finish(untypedSteps(value, layout)));
       }
     }
     if (seen > end) return { rows, charge: execution.charge, continuation: String(end) };
@@ -80,7 +79,7 @@ function storedRows({ engine }: ApiContext, { database, container, text }: State
   const element = item._isEdge
     ? new Edge(item, key, end(item._vertexId, item._vertexLabel), end(item._sink, item._sinkLabel))
     : new Vertex(item, key);
-  return [untypedWriter(layout)(element)];
+  return [finish(untypedSteps(element, layout))];
 }
 
 /** The Gremlin API of one region. */

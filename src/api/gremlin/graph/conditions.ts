@@ -60,7 +60,7 @@ function filterValueOf(value: Scalar): Exclude<Scalar, bigint> {
 function listedValues({ name, operand }: Predicate): Scalar[] | undefined {
   if (name !== 'eq' && name !== 'within') return undefined;
   const values = (name === 'eq' ? [operand] : unfold(operand)).map(plainValue);
-  return values.every(isIndexable) ? [...new Set(values)] : undefined;
+  return values.every(isIndexable) ? values : undefined;
 }
 
 function lower(path: FilterPath, predicate: Predicate): Filter | undefined {
@@ -141,7 +141,7 @@ export function pinnedValues(conditions: readonly Condition[], field: string): S
     const branches = anyOf?.map((all) => pinnedValues(all, field));
     if (branches?.every((values) => values !== undefined)) return [...new Set(branches.flat())];
     const values = name === field && predicate && listedValues(predicate);
-    if (values) return values;
+    if (values) return [...new Set(values)];
   }
   return undefined;
 }

@@ -1,6 +1,6 @@
 /** Writes responses in GraphBinary 1.0. */
 
-import { ByteWriter } from '../../../base/index.ts';
+import { ByteWriter, StepCounter, type Steps } from '../../../base/index.ts';
 import {
   type AnyNumber,
   decimalOf,
@@ -23,10 +23,10 @@ import {
   VertexProperty,
 } from '../language/values.ts';
 import { TYPE, type TypeName, VERSION } from './binary-types.ts';
-import type { Page, Response } from './format.ts';
+import { MEMBERS_PER_STEP, type Page, type Response } from './format.ts';
 import { dayOf, NANOS_PER_DAY, NANOS_PER_SECOND, splitNanos } from './iso-times.ts';
 
-export function encodeBinary({ id, code, message, attributes, page }: Response): Buffer {
+export function* encodeBinary({ id, code, message, attributes, page }: Response): Steps<Buffer> {
   const writer = new BinaryWriter(page);
   writer
     .u8(VERSION)
@@ -37,13 +37,20 @@ export function encodeBinary({ id, code, message, attributes, page }: Response):
   writer.type('List').u32be(page.rows.length);
   for (const { value, bulk } of page.rows) {
     if (page.asTraversers) writer.type('Traverser').long(Math.min(bulk, Number.MAX_SAFE_INTEGER));
-    writer.value(value);
+    if (isCollection(value)) yield* writer.collection(value);
+    else writer.value(value);
   }
   return writer.finish();
 }
 
+type Collection = Value[] | ValueMap | Path;
+
+const isCollection = (value: Value): value is Collection =>
+  Array.isArray(value) || value instanceof ValueMap || value instanceof Path;
+
 class BinaryWriter extends ByteWriter {
   readonly #page: Page | undefined;
+  readonly #counter = new StepCounter(MEMBERS_PER_STEP);
 
   constructor(page: Page | undefined) {
     super(1_024);
@@ -51,6 +58,7 @@ class BinaryWriter extends ByteWriter {
   }
 
   type(name: TypeName): this {
+    this.#counter.add();
     return this.u8(TYPE[name]).u8(name === 'Null' ? 1 : 0);
   }
 
@@ -78,12 +86,9 @@ class BinaryWriter extends ByteWriter {
       return this.#number(this.#page?.driver.reads(value.type) ? value : value.value);
     if (value instanceof Date) return this.type('Date').long(value.getTime());
     if (value instanceof Token) return this.type(value.type as TypeName).value(value.name);
-    if (value instanceof Tree && this.#page?.driver.readsTrees) return this.type('Tree').#tree(value);
-    if (value instanceof ValueMap) return this.type('Map').entries(value.entries());
-    if (value instanceof Path) return this.type('Path').value(value.labels.map(setOf)).value(value.objects);
-    if (Array.isArray(value)) {
-      this.type(value instanceof ValueSet ? 'Set' : 'List').u32be(value.length);
-      for (const member of value) this.value(member);
+    if (isCollection(value)) {
+      // The collections within one item cannot yield, so the collection around the item does.
+      for (const _ of this.collection(value)) this.#counter.add(MEMBERS_PER_STEP);
       return this;
     }
     // Each null is the parent, which the format reserves and never sends.
@@ -101,11 +106,34 @@ class BinaryWriter extends ByteWriter {
     return this.value(id).text(label);
   }
 
-  #tree(tree: Tree): this {
+  *collection(value: Collection): Steps<void> {
+    if (value instanceof Path)
+      return yield* this.type('Path').#each([value.labels.map(setOf), value.objects]);
+    if (Array.isArray(value))
+      return yield* this.type(value instanceof ValueSet ? 'Set' : 'List')
+        .u32be(value.length)
+        .#each(value);
+    if (value instanceof Tree && this.#page?.driver.readsTrees) return yield* this.type('Tree').#tree(value);
+    const entries = value.entries();
+    this.type('Map').u32be(entries.length);
+    for (const entry of entries) yield* this.#each(entry);
+  }
+
+  *#each(members: readonly Value[]): Steps<void> {
+    for (const member of members) {
+      if (isCollection(member)) yield* this.collection(member);
+      else this.value(member);
+      if (this.#counter.isDue()) yield;
+    }
+  }
+
+  *#tree(tree: Tree): Steps<void> {
     const entries = tree.entries();
     this.u32be(entries.length);
-    for (const [key, child] of entries) this.value(key).#tree(child as Tree);
-    return this;
+    for (const [key, child] of entries) {
+      yield* this.#each([key]);
+      yield* this.#tree(child as Tree);
+    }
   }
 
   #number(number: AnyNumber): this {

@@ -1,15 +1,18 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { numberOfText } from '../../../base/index.ts';
+import { finish, numberOfText } from '../../../base/index.ts';
 import { GremlinError } from '../errors.ts';
-import { Tree, ValueMap } from '../language/values.ts';
+import { keyOf, Tree, ValueMap } from '../language/values.ts';
 import { decodeBinary } from './binary-reader.ts';
 import { TYPE, VERSION } from './binary-types.ts';
-import { encodeBinary } from './binary-writer.ts';
+import { encodeBinary as binarySteps } from './binary-writer.ts';
 import { driverOf } from './driver.ts';
 import { Request } from './format.ts';
 import { decodeGraphson } from './graphson-reader.ts';
-import { encodeGraphson } from './graphson-writer.ts';
+import { encodeGraphson as graphsonSteps } from './graphson-writer.ts';
+
+const encodeBinary = (response) => finish(binarySteps(response));
+const encodeGraphson = (response, version) => finish(graphsonSteps(response, version));
 
 /** Any error but a GremlinError fails the test. */
 function outcomeOf(decode, bytes) {
@@ -162,4 +165,23 @@ test('GraphSON 1 with types has Java classes in both directions', () => {
   const encode = (result) => encodeGraphson(pageOf(result, { asTraversers: false }), 1);
   expect(encode(value)).toContain('"data":["java.util.ArrayList",[["java.util.ArrayList",[5,"a"]]]]');
   expect(() => encode(new ValueMap([['@class', 'java.io.File']]))).toThrow('cannot carry');
+});
+
+const numbers = (count) => [...Array(count).keys()];
+
+test.each([
+  ['a long list', numbers(4_096)],
+  ['many short lists', numbers(16).map(() => numbers(16).map(() => numbers(16)))],
+  ['a large map', new ValueMap(numbers(4_096).map((n) => [n ? `k${n}` : '__proto__', [n]]))],
+])('%s is encoded in steps, and whole', (_name, value) => {
+  const response = pageOf(value, { asTraversers: false });
+  for (const steps of [binarySteps(response), graphsonSteps(response, 2), graphsonSteps(response, 3)])
+    expect([...steps].length).toBeGreaterThanOrEqual(15);
+  const plain = Array.isArray(value) ? value : Object.fromEntries(value.entries());
+  expect(encodeGraphson(response, 2)).toContain(JSON.stringify(plain));
+  const [typed] = JSON.parse(encodeGraphson(response, 3)).result.data['@value'];
+  expect(keyOf(argumentOf(decodeGraphson, jsonRequest(JSON.stringify(typed))))).toBe(keyOf(value));
+  const headBytes = encodeBinary(pageOf(null, { asTraversers: false })).length - 2;
+  const bytes = encodeBinary(response).subarray(headBytes);
+  expect(keyOf(argumentOf(decodeBinary, binaryRequest(bytes)))).toBe(keyOf(value));
 });

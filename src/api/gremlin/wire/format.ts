@@ -1,5 +1,6 @@
 /** What the serialization formats have in common. */
 
+import type { Steps } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import type { Layout } from '../graph/layout.ts';
 import { type Argument, literal } from '../language/syntax.ts';
@@ -7,6 +8,8 @@ import { Edge, type Element, textOf, type Value, ValueMap, Vertex } from '../lan
 import { LIMITS } from '../limits.ts';
 import type { Driver } from './driver.ts';
 
+/** An encoder offers to yield after this many members of a result's collections. */
+export const MEMBERS_PER_STEP = 256;
 /** The estimated heap cost of an empty map. */
 const CONTAINER_BYTES = 300;
 
@@ -61,7 +64,7 @@ export interface Format {
   decodeHead(body: Buffer, request: Request): void;
   decode(body: Buffer, request: Request): void;
   /** A string is sent as a text message. */
-  encode(response: Response): Buffer | string;
+  encode(response: Response): Steps<Buffer | string>;
 }
 
 export function checkDepth(depth: number): void {

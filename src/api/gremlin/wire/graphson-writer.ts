@@ -4,6 +4,7 @@ import {
   type Json,
   type JsonObject,
   parseExact,
+  type Steps,
   stringifyJson,
   stringifyWithLongs,
 } from '../../../base/index.ts';
@@ -36,6 +37,7 @@ import {
 import type { Page, Response } from './format.ts';
 import { timeText } from './iso-times.ts';
 import { withJavaClasses } from './java-classes.ts';
+import { JsonBuilder } from './json-builder.ts';
 
 /** Adds `properties`, unless the owner has none. A vertex has a list under each key. */
 function withProperties(
@@ -57,8 +59,15 @@ function endsOf({ inV, outV }: Edge): JsonObject {
   return { inVLabel: inV.label, outVLabel: outV.label, inV: inV.id, outV: outV.id };
 }
 
-/** Returns a function that converts a result to Azure's untyped JSON. */
-export function untypedWriter(layout: Layout | undefined): (value: Value) => Json {
+/** Converts a result to Azure's untyped JSON. */
+export function* untypedSteps(value: Value, layout: Layout): Steps<Json> {
+  const builder = new JsonBuilder();
+  const json = untypedWriter(layout, builder)(value);
+  yield* builder.fill();
+  return json;
+}
+
+function untypedWriter(layout: Layout | undefined, builder: JsonBuilder): (value: Value) => Json {
   const member = (property: Property): Json =>
     property instanceof VertexProperty
       ? withProperties({ id: property.id, value: write(property.value) }, property, layout, member)
@@ -81,16 +90,12 @@ export function untypedWriter(layout: Layout | undefined): (value: Value) => Jso
     if (value instanceof Property) return { key: value.key, value: write(value.value) };
     if (value instanceof Path)
       return { labels: value.labels as string[][], objects: value.objects.map(write) };
-    if (Array.isArray(value)) return value.map(write);
+    if (Array.isArray(value)) return builder.array(value, write);
     if (!(value instanceof ValueMap)) return textOf(value);
-    return Object.fromEntries(
-      value
-        .entries()
-        .map(([key, child]) => [
-          textOf(key),
-          value instanceof Tree ? { key: write(key), value: write(child) } : write(child),
-        ]),
-    );
+    return builder.object(value.entries(), ([key, child]) => [
+      textOf(key),
+      value instanceof Tree ? { key: write(key), value: write(child) } : write(child),
+    ]);
   }
   return write;
 }
@@ -111,7 +116,11 @@ function typedNumber(number: AnyNumber): Json {
   return typed(type, Number.isFinite(Number(plain)) ? (plain as Json) : String(plain));
 }
 
-function typedWriter({ layout, driver }: Page, version: number): (value: Value) => Json {
+function typedWriter(
+  { layout, driver }: Page,
+  version: number,
+  builder: JsonBuilder,
+): (value: Value) => Json {
   const member = (value: Value): Json => write(value);
 
   function write(value: Value): Json {
@@ -131,19 +140,19 @@ function typedWriter({ layout, driver }: Page, version: number): (value: Value) 
     if (value instanceof Path)
       return typed('Path', { labels: write(value.labels.map(setOf)), objects: write(value.objects) });
     if (Array.isArray(value)) {
-      const members = value.map(member);
+      const members = builder.array(value, member);
       return version < 3 ? members : typed(value instanceof ValueSet ? 'Set' : 'List', members);
     }
     if (value instanceof Tree && driver.readsTrees)
       return typed(
         'Tree',
-        value.entries().map(([key, child]) => ({ key: write(key), value: write(child) })),
+        builder.array(value.entries(), ([key, child]) => ({ key: write(key), value: write(child) })),
       );
     if (value instanceof ValueMap) {
-      const entries = value
-        .entries()
-        .map(([key, child]) => [version < 3 ? textOf(key) : write(key), write(child)]);
-      return version < 3 ? Object.fromEntries(entries) : typed('Map', entries.flat());
+      if (version < 3) return builder.object(value.entries(), ([key, child]) => [textOf(key), write(child)]);
+      const members: Json[] = [];
+      builder.forEach(value.entries(), ([key, child]) => members.push(write(key), write(child)));
+      return typed('Map', members);
     }
     const fields = { id: value.id, label: value.label, ...(value instanceof Edge && endsOf(value)) };
     return typed(value instanceof Edge ? 'Edge' : 'Vertex', withProperties(fields, value, layout, member));
@@ -151,26 +160,29 @@ function typedWriter({ layout, driver }: Page, version: number): (value: Value) 
   return write;
 }
 
-function dataOf(page: Page, version: number): Json {
+function* dataOf(page: Page, version: number): Steps<Json> {
+  const builder = new JsonBuilder();
   const { rows, layout, asTraversers } = page;
-  const write = version < 3 && !asTraversers ? untypedWriter(layout) : typedWriter(page, version);
-  const data = rows.map(({ value, bulk }) =>
+  const write =
+    version < 3 && !asTraversers ? untypedWriter(layout, builder) : typedWriter(page, version, builder);
+  const data = builder.array(rows, ({ value, bulk }) =>
     asTraversers ? typed('Traverser', { bulk: typed('Int64', bulk), value: write(value) }) : write(value),
   );
+  yield* builder.fill();
   return version < 3 ? data : typed('List', data);
 }
 
 /** Version 1 is the untyped JSON with Java classes. */
-export function encodeGraphson(
+export function* encodeGraphson(
   { id, code, message, attributes, page }: Response,
   version: 1 | 2 | 3,
-): string {
+): Steps<string> {
   const map = (fields: Response['attributes']): Json =>
     version < 3 ? fields : typed('Map', Object.entries(fields).flat());
   const response = {
     requestId: id,
     status: { code, attributes: map(attributes), message },
-    result: { data: page ? dataOf(page, version) : null, meta: map({}) },
+    result: { data: page ? yield* dataOf(page, version) : null, meta: map({}) },
   };
   // Only typed results can hold the exact digits of a BigDecimal, which need the slower `stringifyJson`.
   if (version === 3 || page?.asTraversers) return stringifyJson(response);

@@ -1,6 +1,6 @@
 /** The responses to one request, with the `x-ms-…` status attributes of Azure Cosmos DB. */
 
-import { WORK_PER_UNIT } from '../../../base/index.ts';
+import { finish, type Steps, WORK_PER_UNIT } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Connection } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
@@ -57,8 +57,13 @@ export class Reply {
     this.format = format;
   }
 
+  /** Sends a response without results. */
+  send(code: number, response: Partial<Omit<Response, 'page'>> = {}): void {
+    finish(this.#sendSteps(code, response));
+  }
+
   /** Sends one response. Returns false if the connection's buffer is full, and the caller should wait. */
-  send(code: number, { page, message = '', attributes }: Partial<Response> = {}): boolean {
+  *#sendSteps(code: number, { page, message = '', attributes }: Partial<Response>): Steps<boolean> {
     if (this.execution?.isReplyLost) return true;
     const before = this.#reported;
     const now = { charge: this.execution?.charge ?? 0, ms: this.execution?.budget.elapsedMs ?? 0 };
@@ -73,7 +78,7 @@ export class Reply {
       ...attributes,
     };
     return this.#connection.write(
-      this.format.encode({ id: this.request.id, code, message, attributes: all, page }),
+      yield* this.format.encode({ id: this.request.id, code, message, attributes: all, page }),
     );
   }
 
@@ -97,7 +102,7 @@ export class Reply {
       for (const traverser of batch) {
         for (let copies = asTraversers ? 1 : traverser.bulk; copies > 0; copies--) {
           if (rows.length >= batchSize || bytes > WORK_PER_UNIT) {
-            if (!this.send(206, { page: takePage() }))
+            if (!(await budget.finish(this.#sendSteps(206, { page: takePage() }))))
               await this.#drained(budget.timeoutMs - budget.elapsedMs);
             await budget.spend(bytes + 5_000);
             bytes = 0;
@@ -108,7 +113,8 @@ export class Reply {
         }
       }
     }
-    this.send(rows.length > 0 ? 200 : 204, { page: takePage() });
+    const rest = budget.finish(this.#sendSteps(rows.length > 0 ? 200 : 204, { page: takePage() }));
+    if (rest instanceof Promise) await rest;
   }
 
   /**

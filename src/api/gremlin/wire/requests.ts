@@ -24,8 +24,8 @@ function graphson(version: 1 | 2 | 3, framing: 'text' | 'binary'): Format {
   return {
     decodeHead: decodeGraphsonHead,
     decode: decodeGraphson,
-    encode(response) {
-      const text = encodeGraphson(response, version);
+    *encode(response) {
+      const text = yield* encodeGraphson(response, version);
       return framing === 'text' ? text : Buffer.from(text);
     },
   };
