@@ -6,9 +6,11 @@ import type { Member } from '../membership/member.ts';
 import { askNode } from '../setup/admin-client.ts';
 import { ADMIN, credentialsPath } from '../setup/credentials.ts';
 import type { LocalPostgres } from './local-postgres.ts';
-import { LOOPBACK, type ProcessRow, type Workspace } from './workspace.ts';
+import { LOOPBACK, PROBE_TIMEOUT_MS, type ProcessRow, type Workspace } from './workspace.ts';
 
 const OTHER_PORTS = ['mongo', 'cassandra', 'gremlin', 'table', 'global-cassandra'] as const;
+/** A busy node answers late, and taking it out would drop its clients' connections. A refusal counts at once. */
+const TIMEOUTS_TOLERATED = 2;
 
 export interface LocalNode {
   readonly name: string;
@@ -23,6 +25,8 @@ export interface LocalNode {
   };
   /** At the last health check. */
   health: 'down' | 'alive' | 'ready';
+  /** How many health checks in a row have timed out. */
+  timeouts: number;
 }
 
 /** The part of a node's `GET /cluster` that is used here. */
@@ -111,8 +115,14 @@ export class LocalNodes {
   async checkHealth(): Promise<void> {
     const checks = this.all.map(async (node) => {
       const passes = (path: string) => this.#workspace.probe(`${node.host}:${node.ports.sql}`, path);
-      if (await passes('/ready')) node.health = 'ready';
-      else node.health = (await passes('/alive')) ? 'alive' : 'down';
+      const { runtime } = this.#workspace;
+      const startMs = runtime.monotonicMs();
+      const isReady = await passes('/ready');
+      const isLate = !isReady && runtime.monotonicMs() - startMs > PROBE_TIMEOUT_MS / 2;
+      node.timeouts = isLate ? node.timeouts + 1 : 0;
+      if (isReady) node.health = 'ready';
+      else if (!isLate || node.timeouts > TIMEOUTS_TOLERATED)
+        node.health = (await passes('/alive')) ? 'alive' : 'down';
     });
     await Promise.all(checks);
   }
@@ -158,6 +168,14 @@ export class LocalNodes {
     const port = (use: string) => this.#workspace.port(`${name} ${use}`);
     const ports = { sql: await port('sql'), management: await port('management') };
     for (const use of OTHER_PORTS) Object.assign(ports, { [use]: await port(use) });
-    return { name, region, host, address: `${host}:${await port('peers')}`, ports, health: 'down' };
+    return {
+      name,
+      region,
+      host,
+      address: `${host}:${await port('peers')}`,
+      ports,
+      health: 'down',
+      timeouts: 0,
+    };
   }
 }

@@ -47,7 +47,7 @@ export interface ProcessRow {
 const PORTS = { first: 20_000, count: 12_000 };
 const START_TIMEOUT_MS = 240_000;
 const POLL_MS = 250;
-const PROBE_TIMEOUT_MS = 2_000;
+export const PROBE_TIMEOUT_MS = 2_000;
 
 /** The folder, ports and processes of a cluster on this machine. */
 export class Workspace {
