@@ -64,6 +64,18 @@ export class ByteWriter {
     return this;
   }
 
+  /** UTF-8 after its length in four bytes. */
+  string32be(value: string): this {
+    this.u32be(value.length).#reserve(value.length);
+    if (writeShortAscii(this.#buffer, this.#length, value)) {
+      this.#length += value.length;
+      return this;
+    }
+    const bytes = Buffer.from(value);
+    this.#length -= 4;
+    return this.u32be(bytes.length).raw(bytes);
+  }
+
   /** Length-prefixed bytes. */
   bytes(value: Uint8Array): this {
     return this.uint(value.length).raw(value);

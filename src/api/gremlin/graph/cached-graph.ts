@@ -131,16 +131,18 @@ export class CachedGraph {
   get(read: string, key: string): readonly Element[] | undefined {
     const entry = this.#lists.get(read)?.get(key);
     if (entry === undefined || entry.checkedAt === this.clock) return entry?.elements;
-    if (this.#isOutdated(entry, entry.checkedAt)) return undefined;
-    if (entry.elements.some((one) => one instanceof Edge || this.hasChanged(one.id, entry.checkedAt)))
-      entry.elements = entry.elements.map((element) => this.#shared(element));
+    const changed = entry.elements.filter(
+      (one) => one instanceof Edge || this.hasChanged(one.id, entry.checkedAt),
+    );
+    if (this.#isOutdated(entry, changed, entry.checkedAt)) return undefined;
+    if (changed.length > 0) entry.elements = entry.elements.map((element) => this.#shared(element));
     entry.checkedAt = this.clock;
     return entry.elements;
   }
 
   /** Keeps a list that was read after the clock showed `since`, and before the graph last advanced. */
   put(read: string, key: string, list: CachedList, since: number): void {
-    if (this.#isEvicted || this.#isOutdated(list, since)) return;
+    if (this.#isEvicted || this.#isOutdated(list, list.elements, since)) return;
     const { bytes } = this;
     let lists = this.#lists.get(read);
     if (lists === undefined) {
@@ -157,14 +159,14 @@ export class CachedGraph {
   }
 
   /** False if the list is right once its vertices are replaced by their current objects. */
-  #isOutdated({ id, dependsOn, elements }: CachedList, since: number): boolean {
+  #isOutdated({ id, dependsOn }: CachedList, changed: readonly Element[], since: number): boolean {
     if (since === this.clock) return false;
     if (dependsOn === 'graph' || this.#tombstoneAt > since) return true;
     if (this.hasChanged(id, since, dependsOn) || this.hasChanged(id, since, 'identity')) return true;
     const isLost = (vertex: Element): boolean =>
       this.hasChanged(vertex.id, since) &&
       (this.hasChanged(vertex.id, since, 'identity') || !this.#vertices.has(vertex.key));
-    return elements.some((one) => (one instanceof Edge ? isLost(one.outV) || isLost(one.inV) : isLost(one)));
+    return changed.some((one) => (one instanceof Edge ? isLost(one.outV) || isLost(one.inV) : isLost(one)));
   }
 
   /** Empties the graph for good. Requests that still hold it get only misses. */

@@ -25,6 +25,7 @@ export class ScanScheduler {
    * sees all earlier writes.
    */
   readonly #open = new Map<string, { readonly ids: string[]; readonly found: Promise<Found | undefined> }>();
+  readonly #idReader = new FieldExtractor([['id']]);
   readonly #queues = new Map<string, { running: number; readonly waiting: (() => void)[] }>();
 
   constructor(context: ApiContext) {
@@ -71,12 +72,11 @@ export class ScanScheduler {
       itemCountMax: 1_000,
     };
     const found = { rows, charge: 0 };
-    const idReader = new FieldExtractor([['id']]);
     let bytes = 0;
     for await (const page of scanPages(this, request, { payer: found })) {
       for (const row of page.rows) {
         bytes += row.length;
-        rows.get(idReader.read(row).id as string)?.push(row);
+        rows.get(this.#idReader.read(row).id as string)?.push(row);
       }
       if (bytes >= BATCH_BYTES_MAX && page.continuation !== undefined) return undefined;
     }

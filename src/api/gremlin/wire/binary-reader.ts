@@ -157,13 +157,12 @@ class BinaryReader {
   }
 
   string(): string {
-    return this.take(this.int()).toString();
+    return this.#bytes.toString('utf8', this.#skip(this.int()), this.#position);
   }
 
   uuid(): string {
-    return this.take(16)
-      .toString('hex')
-      .replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+    const hex = this.#bytes.toString('hex', this.#skip(16), this.#position);
+    return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;
   }
 
   repeated<T>(read: () => T): T[] {

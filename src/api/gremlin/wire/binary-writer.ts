@@ -32,7 +32,7 @@ export function* encodeBinary({ id, code, message, attributes, page }: Response)
     .u8(VERSION)
     .u8(id === null ? 1 : 0)
     .raw(Buffer.from(id?.replaceAll('-', '') ?? '', 'hex'));
-  writer.u32be(code).u8(0).text(message).entries(Object.entries(attributes)).entries([]);
+  writer.u32be(code).u8(0).string32be(message).entries(Object.entries(attributes)).entries([]);
   if (page === undefined) return writer.value(null).finish();
   writer.type('List').u32be(page.rows.length);
   for (const { value, bulk } of page.rows) {
@@ -62,11 +62,6 @@ class BinaryWriter extends ByteWriter {
     return this.u8(TYPE[name]).u8(name === 'Null' ? 1 : 0);
   }
 
-  text(text: string): this {
-    const bytes = Buffer.from(text);
-    return this.u32be(bytes.length).raw(bytes);
-  }
-
   long(value: number): this {
     return this.u32be(Math.floor(value / 2 ** 32) >>> 0).u32be(value >>> 0);
   }
@@ -79,7 +74,7 @@ class BinaryWriter extends ByteWriter {
 
   value(value: Value): this {
     if (value === null) return this.type('Null');
-    if (typeof value === 'string') return this.type('String').text(value);
+    if (typeof value === 'string') return this.type('String').string32be(value);
     if (typeof value === 'boolean') return this.type('Boolean').u8(Number(value));
     if (typeof value === 'number' || typeof value === 'bigint') return this.#number(value);
     if (value instanceof TypedNumber)
@@ -95,7 +90,7 @@ class BinaryWriter extends ByteWriter {
     if (value instanceof VertexProperty)
       this.type('VertexProperty').#identity(value).value(value.value).value(null);
     else if (value instanceof Property)
-      return this.type('Property').text(value.key).value(value.value).value(null);
+      return this.type('Property').string32be(value.key).value(value.value).value(null);
     else if (value instanceof Edge)
       this.type('Edge').#identity(value).#identity(value.inV).#identity(value.outV).value(null);
     else this.type('Vertex').#identity(value);
@@ -103,7 +98,7 @@ class BinaryWriter extends ByteWriter {
   }
 
   #identity({ id, label }: Element | VertexProperty): this {
-    return this.value(id).text(label);
+    return this.value(id).string32be(label);
   }
 
   *collection(value: Collection): Steps<void> {
