@@ -115,6 +115,15 @@ describe('MongoDB', async () => {
     expect(value.at).toEqual((await read(1)).at);
   });
 
+  test('a change stream decodes a large document in steps', async () => {
+    const pipeline = [{ $changeStream: { fullDocument: 'updateLookup' } }];
+    const { cursor } = await regions.until(a.run({ aggregate: 'c', pipeline, cursor: {} }));
+    await regions.until(update(1, { $set: { n: 9 } }));
+    const more = await within({ parsed: TEXT.parsed }, a.run({ getMore: cursor.id, collection: 'c' }));
+    const [{ fullDocument, updateDescription }] = more.cursor.nextBatch;
+    expect([fullDocument, updateDescription.updatedFields]).toEqual([await read(1), { n: 9 }]);
+  });
+
   test('many fields are set in steps', async () => {
     const fields = Object.fromEntries(numbers(5_000, (n) => [`f${n}`, n]));
     await regions.until(a.run({ insert: 'c', documents: [{ _id: 2 }] }));

@@ -25,6 +25,7 @@ export {
   fromItem,
   fromItemSteps,
   fromItemText,
+  fromParsedItemSteps,
   fromProperties,
   itemIdOf,
   itemPath,

@@ -337,7 +337,11 @@ export function* fromItemSteps(
   fields?: ReadonlySet<string>,
   wanted?: ReadonlySet<string>,
 ): Steps<Doc> {
-  const item = yield* parseSteps(text, { wanted });
+  return yield* fromParsedItemSteps(yield* parseSteps(text, { wanted }), fields);
+}
+
+/** `fromItem` in steps. */
+export function* fromParsedItemSteps(item: JsonObject, fields?: ReadonlySet<string>): Steps<Doc> {
   const root = fromItem({ id: item.id as Json, ...(item._id !== undefined && { _id: null }) }, fields);
   const isField = (name: string) => !SYSTEM_NAMES.has(name) && fields?.has(fieldName(name)) !== false;
   return yield* valueSteps(item, root, isField);

@@ -1,5 +1,5 @@
 /** Builds MongoDB change events from rows of the engine's change feed and from changes of a definition. */
-import type { JsonObject } from '../../../base/index.ts';
+import { type JsonObject, LARGE_TEXT_BYTES, parseSteps, type Steps } from '../../../base/index.ts';
 import { unixMs } from '../../../causality/index.ts';
 import {
   type Binary,
@@ -8,6 +8,7 @@ import {
   decodeDocument,
   doc,
   fromItem,
+  fromParsedItemSteps,
   isIdentical,
   MongoError,
   type Timestamp,
@@ -22,6 +23,9 @@ import { describeUpdate } from '../update/index.ts';
 export interface ChangeRow {
   readonly current: JsonObject;
   readonly previous?: JsonObject;
+  /** The documents of a large row, decoded ahead. */
+  readonly before?: Doc | undefined;
+  readonly after?: Doc | undefined;
   readonly metadata: {
     readonly operationType: 'create' | 'replace' | 'delete';
     readonly id?: string;
@@ -40,6 +44,21 @@ export interface ChangeRow {
     /** For a write in a transaction: the `txnNumber`, and base64 BSON that holds the `lsid`. */
     readonly commit?: { readonly sequence: number; readonly result: string };
   };
+}
+
+export function* changeRowSteps(text: Buffer | string): Steps<ChangeRow> {
+  if (text.length < LARGE_TEXT_BYTES) return JSON.parse(text.toString()) as ChangeRow;
+  const row = (yield* parseSteps(
+    typeof text === 'string' ? Buffer.from(text) : text,
+  )) as unknown as ChangeRow;
+  const before = row.previous && (yield* fromParsedItemSteps(row.previous));
+  const after = row.metadata.operationType === 'delete' ? undefined : yield* fromParsedItemSteps(row.current);
+  return { ...row, before, after };
+}
+
+/** Undefined for a delete. */
+export function documentAfter({ after, current, metadata }: ChangeRow): Doc | undefined {
+  return metadata.operationType === 'delete' ? undefined : (after ?? fromItem(current));
 }
 
 /** What an event carries besides the fields that it always has. */
@@ -134,9 +153,9 @@ export function changeEvent(
 }
 
 function buildEvent(collection: Collection, named: Subject, row: ChangeRow, images: Shown): Doc | undefined {
-  const { current, previous, metadata } = row;
-  const before = previous && fromItem(previous);
-  const after = metadata.operationType === 'delete' ? undefined : fromItem(current);
+  const { previous, metadata } = row;
+  const before = row.before ?? (previous && fromItem(previous));
+  const after = documentAfter(row);
   const kind = { isPipeline: metadata.assigned?.length === 0, assigned: metadata.assigned ?? [] };
   const update =
     metadata.isPatch && before && after ? describeUpdate(before, after, kind, images.isExpanded) : undefined;

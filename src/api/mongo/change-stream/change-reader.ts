@@ -2,11 +2,13 @@
  * Follows one collection's writes for the server's own use, without the events and resume tokens of a change
  * stream. It reads the engine's change feed page by page. An `etag` is the feed's position after a page.
  */
+
+import { WorkBudget } from '../../../base/index.ts';
 import type { ChangeResult, ChangeStart } from '../../../engine/index.ts';
-import { type Doc, fromItem } from '../bson/index.ts';
+import type { Doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Operation } from '../operation.ts';
-import type { ChangeRow } from './change-event.ts';
+import { changeRowSteps, documentAfter } from './change-event.ts';
 
 const PAGE_ROWS = 512;
 /** The engine never cuts a page short for its size before it holds this many bytes. */
@@ -49,15 +51,14 @@ export class ChangeReader {
     // Under constant writes no page is empty, so a page that is not full must count as the last.
     const hasRoom = page.rows.length > 0 && page.rows.length < PAGE_ROWS && bytes < PAGE_BYTES_MIN;
     this.isCaughtUp = hasRoom || !page.isModified;
-    return page.rows.map((text) => {
-      const { current, metadata } = JSON.parse(text.toString()) as ChangeRow;
-      const document = metadata.operationType === 'delete' ? undefined : fromItem(current);
-      return {
-        id: String(metadata.id ?? current.id),
-        isInsert: metadata.operationType === 'create',
-        document,
-      };
-    });
+    const budget = new WorkBudget(operation.services.scheduler);
+    const changes: DocumentChange[] = [];
+    for (const text of page.rows) {
+      const row = await budget.finish(changeRowSteps(text));
+      const { id = row.current.id, operationType } = row.metadata;
+      changes.push({ id: String(id), isInsert: operationType === 'create', document: documentAfter(row) });
+    }
+    return changes;
   }
 
   /** Passes to `take` at least all the writes that had arrived before the call. */

@@ -1,5 +1,7 @@
 /** Reads one collection's writes from the engine's change feed, from a change stream's position on. */
+
 import { DROPPED_DATABASE } from '../../../account/index.ts';
+import { WorkBudget } from '../../../base/index.ts';
 import type { HybridTime } from '../../../causality/index.ts';
 import type { ChangeRequest, ChangeResult, ChangeStart } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
@@ -147,7 +149,9 @@ async function readPage(
 
 /** The page as a batch. Only the writes of several ranges need further reads to find their order. */
 async function batchFrom(read: BatchRead, page: ChangeResult): Promise<Batch | undefined> {
-  const first = batchOf(page);
+  // Streams share the batch, so it has no one request's deadline.
+  const budget = new WorkBudget(read.services.scheduler);
+  const first = await budget.finish(batchOf(page));
   if (page.rows.length === 0 || rangeCountOf(page) <= 1) return first;
   // A resumed stream recognizes the events that it has delivered only if the batch has all of them.
   const untilMs = read.isResumed ? read.services.runtime.nowMs() : 0;
@@ -156,5 +160,5 @@ async function batchFrom(read: BatchRead, page: ChangeResult): Promise<Batch | u
       untilTime,
       fenceTime: untilTime,
     });
-  return orderedBatch(first, read.collection.record, readUntil, untilMs);
+  return orderedBatch(first, read.collection.record, readUntil, untilMs, budget);
 }

@@ -8,10 +8,11 @@
  */
 
 import { createHash } from 'node:crypto';
+import type { Steps } from '../../../base/index.ts';
 import { type Doc, decodeDocument } from '../bson/index.ts';
 import { turnOf } from '../session/turns.ts';
 import { isInsertResult } from '../write/inserted-positions.ts';
-import { type ChangeRow, clusterTimeOf } from './change-event.ts';
+import { type ChangeRow, changeRowSteps, clusterTimeOf } from './change-event.ts';
 import { type EventKey, eventKey, unixMsOfKey } from './event-key.ts';
 
 export interface FeedRow {
@@ -22,17 +23,19 @@ export interface FeedRow {
   readonly result?: Doc;
 }
 
-export function parseRows(texts: readonly (Buffer | string)[]): FeedRow[] {
+export function* parseRows(texts: readonly (Buffer | string)[]): Steps<FeedRow[]> {
   let last: { readonly text: string; readonly result: Doc } | undefined;
-  return texts.map((text) => {
-    const [row, bytes] = [JSON.parse(text.toString()) as ChangeRow, text.length];
+  const feedRowOf = (row: ChangeRow, bytes: number): FeedRow => {
     const { commit, ...metadata } = row.metadata;
     if (!commit?.result) return { row, bytes };
     if (last?.text !== commit.result)
       last = { text: commit.result, result: decodeDocument(Buffer.from(commit.result, 'base64')) };
     const { result } = last;
     return isInsertResult(result) ? { row: { ...row, metadata }, bytes } : { row, bytes, result };
-  });
+  };
+  const rows: FeedRow[] = [];
+  for (const text of texts) rows.push(feedRowOf(yield* changeRowSteps(text), text.length));
+  return rows;
 }
 
 /**

@@ -6,7 +6,9 @@
  * that time, and no write of this region can follow the batch with an earlier one. If there are too many such
  * writes, the batch finds an earlier time that fits, and reads again up to it.
  */
+
 import type { ContainerRecord, Positions } from '../../../account/index.ts';
+import type { Steps, WorkBudget } from '../../../base/index.ts';
 import { type HybridTime, hybridTime } from '../../../causality/index.ts';
 import type { ChangeResult } from '../../../engine/index.ts';
 import { clusterTimeOf } from './change-event.ts';
@@ -38,8 +40,8 @@ interface Placed extends FeedRow {
   readonly order: EventKey;
 }
 
-export function batchOf({ rows, etag, seen, rewinds }: ChangeResult): Batch {
-  return { rows: parseRows(rows), etag, seen, rewinds };
+export function* batchOf({ rows, etag, seen, rewinds }: ChangeResult): Steps<Batch> {
+  return { rows: yield* parseRows(rows), etag, seen, rewinds };
 }
 
 export function rangeCountOf({ seen = {} }: Pick<Batch, 'seen'>): number {
@@ -52,6 +54,7 @@ export async function orderedBatch(
   { partitions }: ContainerRecord,
   read: ReadPage,
   untilMs: number,
+  budget: WorkBudget,
 ): Promise<Batch | undefined> {
   const ranks = new Map(partitions.map(({ id }, rank) => [id, rank]));
   let pass = new Pass(
@@ -63,7 +66,7 @@ export async function orderedBatch(
     for (let isOpen = true; isOpen && !pass.isSwamped; ) {
       const page = await read(hybridTime(pass.untilMs + 1) - 1, pass.end?.etag);
       if (page === undefined) return undefined;
-      pass.add(batchOf(page));
+      pass.add(await budget.finish(batchOf(page)));
       isOpen = page.isModified;
     }
     // An entry without rows can hide late writes from a read up to a time. The first page is past that entry.
