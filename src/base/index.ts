@@ -73,7 +73,14 @@ export {
   rounded,
   stringifyWithLongs,
 } from './long-integers.ts';
-export { type MemoryBudget, memoryCap, PROCESS_BASE_BYTES, processMemory } from './memory-caps.ts';
+export {
+  beforeCopying,
+  isMemoryTight,
+  type MemoryBudget,
+  memoryCap,
+  PROCESS_BASE_BYTES,
+  processMemory,
+} from './memory-caps.ts';
 export { fmix32, hashText, murmur3x64Hash128, murmur3x86Hash32 } from './murmur3.ts';
 export { NAME_HASH_SEED, NameStack, nextNameHash } from './name-stack.ts';
 export { nearestName } from './nearest-name.ts';

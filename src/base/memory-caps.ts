@@ -66,7 +66,12 @@ const PRESSURE_DIVISOR = 4;
 type MemoryUse = keyof typeof CAPS;
 
 /** A server sets the budget before it opens its regions, and then keeps `isUnderPressure` current. */
-export const processMemory: { budget: MemoryBudget | undefined; isUnderPressure: boolean } = {
+export const processMemory: {
+  budget: MemoryBudget | undefined;
+  isUnderPressure: boolean;
+  /** Measures the process now, and collects garbage if that is due. */
+  sample?: () => void;
+} = {
   budget: undefined,
   isUnderPressure: false,
 };
@@ -80,4 +85,14 @@ export function memoryCap(use: MemoryUse, { budget, isUnderPressure } = processM
   const scale = of === 'server' ? budget.processes : of === 'region' ? 1 / budget.regions : 1;
   const bytes = Math.floor((room * share * scale) / (isElastic && isUnderPressure ? PRESSURE_DIVISOR : 1));
   return of === 'server' && budget.isExplicit ? bytes : Math.min(mib * MIB, bytes);
+}
+
+/** Call it before a value is copied. One turn can copy a large value often enough to pass the budget. */
+export function beforeCopying(bytes: number): void {
+  if (bytes >= 4 * MIB) processMemory.sample?.();
+}
+
+/** Whether work that may take a few hundred megabytes at once must wait for other such work. */
+export function isMemoryTight({ budget, isUnderPressure } = processMemory): boolean {
+  return isUnderPressure || (budget !== undefined && budget.bytes / budget.processes < 1024 * MIB);
 }

@@ -1,6 +1,8 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { contentOf, keyOf, records, storeWorld } from '../../test/kit/store-world.ts';
+import { processMemory } from '../base/index.ts';
 import { isDiskFull, sleep } from '../runtime/index.ts';
+import { CompactionStep } from './compaction/compaction-step.ts';
 import { destroyStore } from './open-store.ts';
 import { StoreDamagedError, StoreFailedError, StoreLockedError, StoreVersionError } from './store.ts';
 
@@ -155,4 +157,31 @@ test('a batch of many index blocks and large values reads back in both direction
   expect(await contentOf(store.snapshot(), range)).toEqual(lines);
   expect(await contentOf(store.snapshot(), { ...range, reverse: true })).toEqual(lines.toReversed());
   expect(writes.filter(({ key, value }) => !value.equals(store.get(key)))).toEqual([]);
+});
+
+test.each([
+  [false, 2],
+  [true, 1],
+])('with memory pressure %s, %i of two stores compact at a time', async (isUnderPressure, expected) => {
+  const { run } = CompactionStep.prototype;
+  let [running, most] = [0, 0];
+  const spy = vi.spyOn(CompactionStep.prototype, 'run').mockImplementation(function (turn) {
+    most = Math.max(most, ++running);
+    return run.call(this, turn).finally(() => running--);
+  });
+  processMemory.isUnderPressure = isUnderPressure;
+  onTestFinished(() => {
+    processMemory.isUnderPressure = false;
+    spy.mockRestore();
+  });
+  const { open } = storeWorld();
+  await Promise.all(
+    ['a', 'b'].map(async (directory) => {
+      const store = await open({ directory });
+      await fill(store);
+      expect(await contentOf(store.snapshot())).toHaveLength(1000);
+      await store.close();
+    }),
+  );
+  expect(most).toBe(expected);
 });

@@ -52,6 +52,7 @@ export function guardMemory(budget: MemoryBudget | undefined): void {
     collect();
     leastHeld = heldBytes();
   };
+  processMemory.sample = sample;
   setInterval(sample, SAMPLE_MS).unref();
 }
 

@@ -5,7 +5,7 @@
  * about one file of each input run, a crash loses one step, and between two steps a small compaction of new
  * runs can overtake a large one.
  */
-import { compareBytes } from '../../base/index.ts';
+import { compareBytes, isMemoryTight, SerialQueue } from '../../base/index.ts';
 import { type Cancel, CLAIM_AWAITED, CooperativeScheduler } from '../../runtime/index.ts';
 import { RunWriter } from '../files/run-writer.ts';
 import type { RunSet } from '../run-set.ts';
@@ -27,6 +27,8 @@ const ROOM_SHARE = 1 / 4;
 const RETRY_MS = 1_000;
 /** A store that takes less than a unit of writes in this time is idle. Probes and markers never stop. */
 const IDLE_MS = 5_000;
+/** A step holds a record of each run, which may have many megabytes. So the stores of a process take turns. */
+const STEPS_IN_TIGHT_MEMORY = new SerialQueue();
 
 export class Compactor {
   readonly #set: RunSet;
@@ -152,7 +154,8 @@ export class Compactor {
     const selection = queue[place];
     if (selection === undefined || this.#awaitsReaders(selection, fileBytes)) return false;
     const roomBytes = Math.max(this.#policy.unitBytes / 4, ROOM_SHARE * freeBytes);
-    const from = await this.#step(selection, Math.min(fileBytes, roomBytes));
+    const step = () => this.#step(selection, Math.min(fileBytes, roomBytes));
+    const from = await (isMemoryTight() ? STEPS_IN_TIGHT_MEMORY.take(step) : step());
     queue.splice(place, 1, ...(from === selection.to ? [] : [{ ...selection, from }]));
     await this.#set.removed();
     return true;

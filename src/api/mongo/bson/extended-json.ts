@@ -1,4 +1,4 @@
-import { endOfDecodedString, type Json } from '../../../base/index.ts';
+import { beforeCopying, endOfDecodedString, type Json } from '../../../base/index.ts';
 import { Decimal128 } from './decimal128.ts';
 import { DEPTH_MAX, decodeDocument } from './decode.ts';
 import { fail } from './mongo-error.ts';
@@ -61,6 +61,7 @@ export function toExtendedJson(value: Value, isRelaxed = true): Json {
     case 'timestamp':
       return { $timestamp: { t: value.t, i: value.i } };
     case 'binData':
+      beforeCopying(value.bytes.length);
       return {
         $binary: {
           base64: value.bytes.toString('base64'),
@@ -103,12 +104,16 @@ export function toTypedText(value: Value): string {
 
 /** Relaxed Extended JSON as `mongoexport` writes it, but a long keeps its wrapper, and so its type. */
 export function toFileText(value: Value): string {
-  if (typeof value === 'string') return JSON.stringify(value);
+  if (typeof value === 'string') {
+    beforeCopying(value.length);
+    return JSON.stringify(value);
+  }
   if (Array.isArray(value)) return `[${value.map(toFileText).join(',')}]`;
   if (isDoc(value)) {
     let text = '';
-    for (const [name, field] of value) text += `,${nameText(name, text === '')}:${toFileText(field)}`;
-    return `{${text.slice(1)}}`;
+    for (const [name, field] of value)
+      text += `${text && ','}${nameText(name, text === '')}:${toFileText(field)}`;
+    return `{${text}}`;
   }
   const json = toExtendedJson(value, typeof value !== 'bigint' && !(value instanceof ScopedCode));
   if (typeof json !== 'number' || isInt32(value)) return JSON.stringify(json);

@@ -1,5 +1,11 @@
 /** `POST /_statements/{api}`: runs a statement in the language of another API, and returns JSON rows. */
-import { isJsonObject, type Json, type JsonObject, stringifyWithLongs } from '../../../base/index.ts';
+import {
+  beforeCopying,
+  isJsonObject,
+  type Json,
+  type JsonObject,
+  stringifyWithLongs,
+} from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { type Statement, StatementError, StatementWriteError, type Transfer } from '../../protocol/index.ts';
@@ -24,6 +30,7 @@ export async function handleStatement(exchange: Exchange): Promise<HttpResponse>
     const statement = readStatement(route.id, bytes, isReadOnly);
     const { action, rows } = statement.transfer ?? {};
     if (bytes.length > USUAL_BYTES_MAX && (action !== 'write' || rows?.length !== 1)) throw tooLarge();
+    beforeCopying(bytes.length);
     const running =
       route.id === 'nosql' ? writeCopiedItems(exchange.service.engine, statement) : run(route.id, statement);
     const result = await running.catch((error: unknown) => {
@@ -32,7 +39,10 @@ export async function handleStatement(exchange: Exchange): Promise<HttpResponse>
       if (isExpected || !statement.isStored) throw error;
       throw new StatementError("The item is not in this API's stored form.");
     });
-    return { status: 200, headers: commonHeaders(exchange, result.charge), body: stringifyWithLongs(result) };
+    for (const row of result.rows) if (typeof row === 'string') beforeCopying(row.length);
+    const body = stringifyWithLongs(result);
+    beforeCopying(body.length);
+    return { status: 200, headers: commonHeaders(exchange, result.charge), body };
   } catch (error) {
     if (!(error instanceof StatementError)) throw error;
     // Gremlin answers a read-only key with 403.
