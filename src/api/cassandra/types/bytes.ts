@@ -73,8 +73,6 @@ export class Reader {
   }
 }
 
-/** A longer blob is decoded natively, in pieces whose strings die young. */
-const NATIVE_HEX_BYTES = 16 << 10;
 /** A writer that is reused keeps its buffer, unless the buffer has grown beyond this size. */
 const KEPT_BYTES_MAX = 1 << 20;
 /** For shorter text, the writer reserves three bytes a character instead of counting the bytes first. */
@@ -142,15 +140,6 @@ export class Writer {
     const count = (to - from) >> 1;
     const start = this.#reserve(count);
     const data = this.#data;
-    if (count > NATIVE_HEX_BYTES) {
-      for (let at = 0; at < count; at += NATIVE_HEX_BYTES)
-        data.write(
-          source.toString('latin1', from + 2 * at, Math.min(to, from + 2 * (at + NATIVE_HEX_BYTES))),
-          start + at,
-          'hex',
-        );
-      return this;
-    }
     for (let place = 0, at = from; place < count; place++, at += 2) {
       const digits = ((source[at] as number) << 8) | (source[at + 1] as number);
       // A digit's value is in its low four bits, plus 9 for a letter, which has bit 6 set.
