@@ -116,6 +116,11 @@ export function toFileText(value: Value): string {
     return `{${text}}`;
   }
   const json = toExtendedJson(value, typeof value !== 'bigint' && !(value instanceof ScopedCode));
+  if (value instanceof Binary) {
+    // Base64 needs no escapes, and `JSON.stringify` would copy it twice.
+    const { base64, subType } = (json as { $binary: Record<string, string> }).$binary;
+    return `{"$binary":{"base64":"${base64}","subType":"${subType}"}}`;
+  }
   if (typeof json !== 'number' || isInt32(value)) return JSON.stringify(json);
   return Object.is(json, -0) ? '-0.0' : String(json).replace(/^-?\d+$/, '$&.0');
 }
