@@ -90,7 +90,11 @@ async function perform(target, name, given = {}) {
   const options = Object.fromEntries(Object.entries(given).filter(([key]) => !POSITIONAL.includes(key)));
   options.returnDocument &&= options.returnDocument.toLowerCase();
   if (name === 'modifyCollection') return target.command({ collMod: given.collection, ...options });
-  if (name === 'createCollection') return target.createCollection(given.collection, options);
+  if (name === 'createCollection')
+    return target.createCollection(given.collection, {
+      ...options,
+      ...(given.viewOn && { pipeline: given.pipeline }),
+    });
   if (name === 'clientBulkWrite')
     return target.bulkWrite(
       given.models.flatMap(Object.entries).map(([name, model]) => ({ name, ...model })),
