@@ -8,14 +8,14 @@
  *   z 2 <origin> <n> <item key>  the time of that write, and its `keptEtagOf`
  *   z 3 <item key>               the item may be deleted: check once its writes are stable
  */
-import { ByteReader, ByteWriter, finish, finishInTurns, type Steps, sortInTurns } from '../../base/index.ts';
+import { ByteReader, ByteWriter, finishInTurns, sortInTurns } from '../../base/index.ts';
 import type { Dot, HybridTime, Origin, VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import { type ItemOperation, keptEtagOf } from '../../merge/index.ts';
 import { type Store, type StoreBatch, type StoreSnapshot, scanBatches } from '../../store/index.ts';
 import { candidateOf } from '../cache/item-cache.ts';
 import type { Checkpoint } from '../checkpoint/checkpoint-file.ts';
-import { entrySteps, peekEntry } from '../codec/entry.ts';
+import { decodeEntry, entrySteps, peekEntry } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { textKey } from '../codec/store-key.ts';
 import { isLargeEntry } from '../look-ahead/received-entries.ts';
@@ -113,8 +113,15 @@ export async function extendChangeIndex(extension: Extension): Promise<void> {
   for await (const entries of partition.history.log.scan(lsn + 1, last)) {
     for (const [place, entry] of entries.entries()) {
       if (place % ITEMS_PER_TURN === 0) await turn();
-      const steps = noteEntry(entry, partition, window);
-      time = Math.max(time, isLargeEntry(entry) ? await finishInTurns(steps, turn) : finish(steps));
+      const { changes } = isLargeEntry(entry)
+        ? await finishInTurns(entrySteps(entry), turn)
+        : decodeEntry(entry);
+      let count = 0;
+      for (const { itemKey, operation } of changes) {
+        if (++count % ITEMS_PER_TURN === 0) await turn();
+        if (partition.holds(itemKey)) window.set(itemKey, withWrite(window.get(itemKey), operation));
+      }
+      time = Math.max(time, (changes[0]?.operation ?? peekEntry(entry)).time);
     }
     lsn += entries.length;
     partition.demandOpen();
@@ -127,17 +134,6 @@ export async function extendChangeIndex(extension: Extension): Promise<void> {
     await store.write([{ key: markKey, value: new ByteWriter(16).uint(lsn).f64(time).take() }]);
   }
   await dropDeleted(extension);
-}
-
-/** Returns the entry's time. */
-function* noteEntry(entry: Uint8Array, partition: PartitionReader, window: Window): Steps<HybridTime> {
-  const { changes } = yield* entrySteps(entry);
-  let count = 0;
-  for (const { itemKey, operation } of changes) {
-    if (++count % ITEMS_PER_TURN === 0) yield;
-    if (partition.holds(itemKey)) window.set(itemKey, withWrite(window.get(itemKey), operation));
-  }
-  return (changes[0]?.operation ?? peekEntry(entry)).time;
 }
 
 function withWrite(known: LastWrite | undefined, operation: ItemOperation): LastWrite {
