@@ -13,8 +13,8 @@ const BUDGET_MB = 512;
 const ITEM_BYTES = 10_000;
 const BATCH = 1_000;
 const OVERLOAD = [408, 429];
-/** The error of one write within a command has only this code, and no name. */
-const MAX_TIME_EXPIRED = 50;
+/** The same two, by their MongoDB codes. */
+const MONGO_OVERLOAD = { 50: 408, 16500: 429 };
 const textOf = (bytes) => randomBytes(0.75 * bytes).toString('base64');
 const anonymousMb = ({ pid }) =>
   Number(/^RssAnon:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) / 1024;
@@ -63,7 +63,7 @@ export async function measureMemory({ sized, minutes = 10 }) {
       loadsOf(new SqlClient(server.port + 1 + at, link), collection, count),
     );
     let [requests, refused] = [0, 0];
-    const statusOf = (error) => (error.code === MAX_TIME_EXPIRED ? 408 : Promise.reject(error));
+    const statusOf = (error) => MONGO_OVERLOAD[error.code] ?? Promise.reject(error);
     await Promise.all(
       loads.map(async (send) => {
         for (; performance.now() < endMs; requests++)
