@@ -9,7 +9,7 @@ import type { LocalPostgres } from './local-postgres.ts';
 import { LOOPBACK, PROBE_TIMEOUT_MS, type ProcessRow, type Workspace } from './workspace.ts';
 
 const OTHER_PORTS = ['mongo', 'cassandra', 'gremlin', 'table', 'global-cassandra'] as const;
-/** A busy node answers late, and taking it out would drop its clients' connections. A refusal counts at once. */
+/** A busy node answers late, and taking it out would drop its connections. A refusal counts at once. */
 const TIMEOUTS_TOLERATED = 2;
 
 export interface LocalNode {

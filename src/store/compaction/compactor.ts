@@ -27,7 +27,7 @@ const ROOM_SHARE = 1 / 4;
 const RETRY_MS = 1_000;
 /** A store that takes less than a unit of writes in this time is idle. Probes and markers never stop. */
 const IDLE_MS = 5_000;
-/** A step holds a record of each run, which may have many megabytes. So the stores of a process take turns. */
+/** A step holds a record of each run, which may have many megabytes. So a process's stores take turns. */
 const STEPS_IN_TIGHT_MEMORY = new SerialQueue();
 
 export class Compactor {

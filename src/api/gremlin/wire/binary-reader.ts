@@ -162,7 +162,7 @@ class BinaryReader {
 
   uuid(): string {
     const hex = this.#bytes.toString('hex', this.#skip(16), this.#position);
-    return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;
+    return [hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16), hex.slice(16, 20), hex.slice(20)].join('-');
   }
 
   repeated<T>(read: () => T): T[] {
