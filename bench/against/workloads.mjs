@@ -72,7 +72,8 @@ export const WORKLOADS = [
       { name: 'cached read', call: read, warmUp: 6_400, count: 19_200 },
       { name: 'small query', call: query, warmUp: 6_400, count: 9_600 },
       { name: 'scan of 2,000 items', call: scan, warmUp: 40, count: 120, wave: 1 },
-      { name: 'upsert, one region', call: upsert, warmUp: 6_400, count: 12_800, isWrite: true },
+      // The warm-up includes the first compactions of the store and the index, whose code V8 compiles once.
+      { name: 'upsert, one region', call: upsert, warmUp: 19_200, count: 12_800, isWrite: true },
       {
         name: 'MongoDB bulk update',
         call: bulkUpdate,

@@ -138,6 +138,11 @@ export class MemberCursor {
     return false;
   }
 
+  /** Moves behind a member whose end the caller knows. Only `next` and `to` are valid afterwards. */
+  skipTo(end: number): void {
+    this.#to = end;
+  }
+
   /** The end of the member's value. */
   get to(): number {
     if (this.#to < 0) this.#to = endOfValue(this.text, this.valueFrom);

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { runs } from '../../test/kit/properties.ts';
+import { formatEtag, systemTailOf, withSystemProperties } from '../resource/index.ts';
 import { compileIndexingPolicy } from './indexer.ts';
 
 const paths = (list) => list.map((path) => ({ path }));
@@ -18,18 +19,29 @@ const INDEXERS = [
   indexerOf([], ['/*'], { compositeIndexes: [paths(['/a', '/_ts'])] }),
   indexerOf([], ['/*'], {}, [{ parts: [{ path: ['a'] }] }]),
 ];
+const USUAL = indexerOf(['/*'], ['/"_etag"/?']);
 const differenceOf = (old, now) =>
   [old.filter((term) => !now.includes(term)), now.filter((term) => !old.includes(term))].map((terms) =>
     terms.sort(),
   );
 
-test('an update changes the same terms whether or not its untouched members are indexed', () => {
+const spaced = (members, ts) =>
+  Buffer.from(`{ ${[...members, ['"_ts"', ts]].map((pair) => pair.join(' : ')).join(' , ')} }`);
+
+function stored(members, ts) {
+  const rid = 'r'.repeat(24);
+  const self = `dbs/AAAAAA==/colls/AAAAAAAAAAA=/docs/${rid}/`;
+  const own = Buffer.from(`{${members.map((pair) => pair.join(':'))}}`);
+  const text = withSystemProperties(own, { rid, self, etag: formatEtag({ origin: 1, n: ts, time: 1 }), ts });
+  expect(systemTailOf(text)).toBeGreaterThan(0);
+  return text;
+}
+
+test.each([spaced, stored])('skipping the untouched members changes no terms: %o', (textOf) => {
   const member = fc.tuple(
     fc.constantFrom('"a"', '"\\u0061"', '"b"', '"c"', '"e"'),
     fc.constantFrom('1', '1.0', '"x"', `"${'x'.repeat(70)}"`, `"${'y'.repeat(70)}"`, '[1, 2]', '{"d":1}'),
   );
-  const textOf = (members, ts) =>
-    Buffer.from(`{ ${[...members, ['"_ts"', ts]].map((pair) => pair.join(' : ')).join(' , ')} }`);
   const update = fc.tuple(fc.nat(4), fc.nat(1), fc.array(member, { maxLength: 1 }));
   fc.assert(
     fc.property(
@@ -40,7 +52,7 @@ test('an update changes the same terms whether or not its untouched members are 
       (members, [at, removed, others], ts, keepsName) => {
         const added = others.map(([name, value]) => [(keepsName && members[at]?.[0]) || name, value]);
         const texts = [textOf(members, 0), textOf(members.toSpliced(at, removed, ...added), ts)];
-        for (const indexer of INDEXERS) {
+        for (const indexer of [...INDEXERS, USUAL]) {
           const terms = (termsOf) => texts.map((text) => [...termsOf(text).texts()]);
           const whole = differenceOf(...terms((text) => indexer.termsOf(text)));
           expect(differenceOf(...terms(indexer.touchedTerms(...texts)))).toEqual(whole);

@@ -2,7 +2,9 @@
  * Finds the top-level members whose terms an update has changed. Most updates keep an item's shape and change
  * a few scalars, `_ts` among them, so the indexer need not walk the rest.
  */
+
 import { isNestedAt, MemberCursor } from '../base/index.ts';
+import { SYSTEM_PROPERTIES, systemTailOf, TAIL_TS_OFFSET } from '../resource/index.ts';
 import { NameTable } from './name-table.ts';
 import { isEntered, type PathNode } from './path-tree.ts';
 
@@ -18,6 +20,7 @@ export interface ChangedScalar {
   readonly nowFrom: number;
 }
 
+const COMMA = 0x2c;
 const BACKSLASH = 0x5c;
 const CHANGED_MAX = 4;
 /** From this length on, a native comparison is faster than a loop. */
@@ -26,6 +29,8 @@ const NATIVE_BYTES_MIN = 64;
 export class IndexedMembers {
   readonly #uses: NameTable<Use>;
   readonly #otherUse: Use;
+  /** Whether `_ts` is the only system property that may be read, as under nearly every policy. */
+  readonly #skipsTail: boolean;
 
   constructor(root: PathNode, combined: readonly string[]) {
     const uses = new Map<string, Use>();
@@ -34,14 +39,24 @@ export class IndexedMembers {
     for (const name of combined) uses.set(name, 'combined');
     this.#uses = new NameTable(uses);
     this.#otherUse = root.inherits ? 'alone' : 'unread';
+    // These are strings, so the rules for paths below them do not matter.
+    const hasTerms = (name: string): boolean => {
+      const node = root.children.get(name);
+      return combined.includes(name) || (node ? node.isIndexed || node.words !== undefined : root.inherits);
+    };
+    this.#skipsTail = !SYSTEM_PROPERTIES.some((name) => name !== '_ts' && hasTerms(name));
   }
 
   /** Undefined unless the indexed members differ only in a few scalars that have terms of their own. */
   changedScalars(old: Buffer, now: Buffer): ChangedScalar[] | undefined {
     const [a, b] = [new MemberCursor(old), new MemberCursor(now)];
     const changed: ChangedScalar[] = [];
-    for (let use = this.#advance(a); use !== undefined; use = this.#advance(a)) {
-      if (this.#advance(b) === undefined || (changed.length > 0 && mayShadow(a, changed))) return undefined;
+    const nowTail = this.#skipsTail ? systemTailOf(now) : -1;
+    const oldTail = nowTail < 0 ? -1 : systemTailOf(old);
+    for (let use = this.#advance(a, oldTail); use !== undefined; use = this.#advance(a, oldTail)) {
+      if (changed.length > 0 && mayShadow(a, changed)) return undefined;
+      if (skipsEqual(a, b)) continue;
+      if (this.#advance(b, nowTail) === undefined) return undefined;
       if (a.to - a.from === b.to - b.from && startAlike(a, b, a.to - a.from)) continue;
       const nameLength = a.nameTo - a.from;
       if (use === 'combined' || changed.length === CHANGED_MAX || !startAlike(a, b, nameLength))
@@ -49,12 +64,16 @@ export class IndexedMembers {
       if (isNestedAt(old, a.valueFrom) || isNestedAt(now, b.valueFrom) || isEscaped(a)) return undefined;
       changed.push({ name: a.name(), nameLength, oldFrom: a.valueFrom, nowFrom: b.valueFrom });
     }
-    return this.#advance(b) === undefined ? changed : undefined;
+    return this.#advance(b, nowTail) === undefined ? changed : undefined;
   }
 
   /** Moves to the next member that the indexer reads. Undefined at the end. */
-  #advance(member: MemberCursor): Use | undefined {
+  #advance(member: MemberCursor, tail: number): Use | undefined {
     while (member.next()) {
+      if (member.from === tail) {
+        member.skipTo(tail + TAIL_TS_OFFSET - 1);
+        continue;
+      }
       const use = this.#uses.at(member.text, member.from, member.nameTo) ?? this.#otherUse;
       if (use !== 'unread') return use;
     }
@@ -74,10 +93,22 @@ function isEscaped({ text, from, nameTo }: MemberCursor): boolean {
   return false;
 }
 
+/** Passes the next member of `other` without parsing it, if it equals `member` up to both separators. */
+function skipsEqual({ text, from, to }: MemberCursor, other: MemberCursor): boolean {
+  const start = other.to;
+  const length = to - from + 2;
+  if (text[from - 1] !== COMMA || start + length > other.text.length) return false;
+  if (!areAlike(text, from - 1, other.text, start, length)) return false;
+  other.skipTo(start + length - 1);
+  return true;
+}
+
 function startAlike({ text, from }: MemberCursor, other: MemberCursor, length: number): boolean {
-  if (length > other.to - other.from) return false;
-  if (length >= NATIVE_BYTES_MIN)
-    return text.compare(other.text, other.from, other.from + length, from, from + length) === 0;
-  for (let k = 0; k < length; k++) if (text[from + k] !== other.text[other.from + k]) return false;
+  return length <= other.to - other.from && areAlike(text, from, other.text, other.from, length);
+}
+
+function areAlike(a: Buffer, aFrom: number, b: Buffer, bFrom: number, length: number): boolean {
+  if (length >= NATIVE_BYTES_MIN) return a.compare(b, bFrom, bFrom + length, aFrom, aFrom + length) === 0;
+  for (let k = 0; k < length; k++) if (a[aFrom + k] !== b[bFrom + k]) return false;
   return true;
 }

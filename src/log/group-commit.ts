@@ -180,7 +180,7 @@ export class GroupCommit {
 
   async #writeGroups(): Promise<void> {
     while (this.#queue.length > 0) {
-      if (this.#mayWait) await this.#linger();
+      if (this.#mayWait()) await this.#linger();
       const group = this.#takeGroup();
       if (group.length === 0) break;
       try {
@@ -199,7 +199,7 @@ export class GroupCommit {
     this.#isWriting = false;
   }
 
-  get #mayWait(): boolean {
+  #mayWait(): boolean {
     return this.#queue.length > 0 && this.#queue.every(({ mayWait }) => mayWait);
   }
 
@@ -210,7 +210,7 @@ export class GroupCommit {
       isDue = true;
       this.#wake?.();
     });
-    while (!isDue && this.#mayWait)
+    while (!isDue && this.#mayWait())
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });

@@ -89,12 +89,13 @@ export class RegionGate {
   }
 
   /** For the other APIs: whether a request may pass, or the end of the pause after which to ask again. */
-  readonly admits = (): boolean | Promise<void> => this.#paused?.ended ?? (this.isAdmitted && !this.#isGone);
+  readonly admits = (): boolean | Promise<void> =>
+    this.#paused?.ended ?? (this.isAdmitted && !this.#isGone());
 
   readonly handle: HttpHandler = (request) => {
     if (this.#paused !== undefined) return this.#paused.ended.then(() => this.handle(request));
     const target = this.isAdmitted ? this.#target : undefined;
-    if (this.#isGone) return this.#seeOff(request, target);
+    if (this.#isGone()) return this.#seeOff(request, target);
     if (target === undefined) return this.#fail(request);
     const answer = target.api.handler(request);
     return answer instanceof Promise
@@ -139,7 +140,7 @@ export class RegionGate {
   }
 
   /** Cached for each state of the account, because every request asks. */
-  get #isGone(): boolean {
+  #isGone(): boolean {
     const { state } = this.#options.directory;
     if (state !== this.#seen?.state) this.#seen = { state, isGone: isGone(state, this.#options.region) };
     return this.#seen.isGone;

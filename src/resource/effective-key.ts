@@ -69,11 +69,19 @@ export function pointRange(key: EffectivePartitionKey): EpkRange {
 function hashV2(component: KeyComponent): string {
   const [h1, h1Low, h2, h2Low] = murmur3x64Hash128(scratch.subarray(0, writeHashInput(component, 0xff)));
   // The top two bits are cleared to keep every key below 'FF', the end of the space.
-  scratch.writeUInt32BE((h2 & 0x3fffffff) >>> 0, 0);
-  scratch.writeUInt32BE(h2Low, 4);
-  scratch.writeUInt32BE(h1, 8);
-  scratch.writeUInt32BE(h1Low, 12);
-  return scratch.toString('hex', 0, 16).toUpperCase();
+  spellWord(h2 & 0x3fffffff, 0);
+  spellWord(h2Low, 8);
+  spellWord(h1, 16);
+  spellWord(h1Low, 24);
+  return String.fromCharCode(...digits);
+}
+
+/** The character codes of a hash. Spelling them here spares every request two native calls. */
+const digits = Array.from({ length: 32 }, () => 0);
+
+function spellWord(word: number, from: number): void {
+  for (let at = 0; at < 8; at++)
+    digits[from + at] = '0123456789ABCDEF'.charCodeAt((word >>> (28 - 4 * at)) & 15);
 }
 
 let noKeyHash: string | undefined;

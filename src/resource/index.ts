@@ -146,6 +146,7 @@ export {
   SYSTEM_PROPERTIES,
   systemTailOf,
   TAIL_ETAG_OFFSET,
+  TAIL_TS_OFFSET,
   timestampWithin,
   type WantedMembers,
   wantedMembers,

@@ -268,6 +268,8 @@ export function inheritedRid(complete: Uint8Array): string | undefined {
 export const TAIL_ETAG_OFFSET = RID_MEMBER.length + LINKED_RID_OFFSET + RID_CHARS + '/","_etag":"\\"'.length;
 const ETAG_CHARS = 36;
 const TS_MEMBER = Buffer.from('\\"","_attachments":"attachments/","_ts":');
+/** From the start of the system properties to the name `"_ts"`. */
+export const TAIL_TS_OFFSET = TAIL_ETAG_OFFSET + ETAG_CHARS + TS_MEMBER.indexOf('"_ts"');
 
 /**
  * Where the system properties of a complete item start, if they are its last members; otherwise -1. No user

@@ -42,12 +42,12 @@ export class Budget {
   /** Takes effect in the current window. Consumption under more generous terms does not become debt. */
   provision(nowMs: number, terms: { rate: number; isEnforced: boolean; allowsBurst: boolean }): void {
     this.#advance(nowMs);
-    const limitBefore = this.#isEnforced ? this.#limit : Number.POSITIVE_INFINITY;
+    const limitBefore = this.#isEnforced ? this.#limit() : Number.POSITIVE_INFINITY;
     this.rate = terms.rate;
     this.#isEnforced = terms.isEnforced;
     this.#allowsBurst = terms.allowsBurst;
-    if (terms.isEnforced && this.#limit < limitBefore)
-      this.#debt = Math.min(this.#debt, this.#limit - this.#used);
+    if (terms.isEnforced && this.#limit() < limitBefore)
+      this.#debt = Math.min(this.#debt, this.#limit() - this.#used);
   }
 
   /** Above 0, and at most 1. */
@@ -76,14 +76,14 @@ export class Budget {
     const spent = this.#debt + this.#used;
     // High-priority operations are expected to need as much as in the previous window.
     const reserved = isLowPriority ? Math.max(0, this.#usedByHighBefore - this.#usedByHigh) : 0;
-    const excess = spent + reserved - this.#limit;
+    const excess = spent + reserved - this.#limit();
     if (excess < 0) return 0;
     this.#refusedInMs = this.#startMs;
     if (this.#share < 1) this.onScarce?.();
     // Once high-priority operations are refused, the whole next window is reserved for them.
-    if (!isLowPriority) this.#usedByHigh = Math.max(this.#usedByHigh, this.#limit);
+    if (!isLowPriority) this.#usedByHigh = Math.max(this.#usedByHigh, this.#limit());
     // By the whole rate, because a share grows while its shard is in debt.
-    const windows = 1 + Math.max(0, Math.floor((spent - this.#limit) / this.rate));
+    const windows = 1 + Math.max(0, Math.floor((spent - this.#limit()) / this.rate));
     return Math.ceil(this.#startMs + windows * WINDOW_MS - nowMs);
   }
 
@@ -92,9 +92,9 @@ export class Budget {
     this.#advance(nowMs);
     this.#used += units;
     if (this.#isEnforced)
-      this.#debt = Math.min(this.#debt, this.#limit + DEBT_SECONDS_MAX * this.rate - this.#used);
+      this.#debt = Math.min(this.#debt, this.#limit() + DEBT_SECONDS_MAX * this.rate - this.#used);
     if (!isLowPriority) this.#usedByHigh += units;
-    if (this.#share < 1 && this.#isEnforced && this.#used > this.#limit / 2) this.onScarce?.();
+    if (this.#share < 1 && this.#isEnforced && this.#used > this.#limit() / 2) this.onScarce?.();
   }
 
   /** The highest consumption of any recent second. */
@@ -103,7 +103,7 @@ export class Budget {
     return Math.max(0, this.#used, ...this.#recent);
   }
 
-  get #limit(): number {
+  #limit(): number {
     const rate = this.rate * this.#share;
     if (!this.#allowsBurst) return rate;
     return Math.max(rate, Math.min(BURST_RATE_MAX * this.#share, rate + this.#burstCredit));
@@ -114,7 +114,7 @@ export class Budget {
     const windows = Math.floor((nowMs - this.#startMs) / WINDOW_MS);
     const rate = this.rate * this.#share;
     const spent = this.#isEnforced ? this.#debt + this.#used : 0;
-    const burst = Math.max(0, Math.min(spent, this.#limit) - rate);
+    const burst = Math.max(0, Math.min(spent, this.#limit()) - rate);
     const balance = windows * rate + burst - spent;
     this.#debt = Math.max(0, -balance);
     this.#burstCredit = Math.min(BURST_SECONDS * rate, this.#burstCredit - burst + Math.max(0, balance));

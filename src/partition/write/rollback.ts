@@ -56,13 +56,13 @@ export class Rollback {
     return this.#fences.own;
   }
 
-  get #generation(): number {
+  #generation(): number {
     return this.#options.fencing?.().generation ?? 0;
   }
 
   /** Whether the items may still show fenced writes. The partition must apply no entry meanwhile. */
   get isDue(): boolean {
-    return this.#partition.applied.fenceGeneration < this.#generation && !this.#partition.isEnded;
+    return this.#partition.applied.fenceGeneration < this.#generation() && !this.#partition.isEnded;
   }
 
   /** Rolls back to the present fences. Check `isDue` again afterwards: another failover may have come. */
@@ -79,7 +79,7 @@ export class Rollback {
   }
 
   async #rollBack(): Promise<void> {
-    const [fences, generation] = [this.fences, this.#generation];
+    const [fences, generation] = [this.fences, this.#generation()];
     const { applied } = this.#partition;
     const crossed = crossedFences(applied, fences);
     const { keys, hasTwoPhase } = crossed.length === 0 ? NOTHING_FENCED : await this.#findFenced(crossed);

@@ -36,7 +36,7 @@ export class CommitTracker {
     this.#quorum = new Quorum(context.self);
   }
 
-  get #isStrong(): boolean {
+  #isStrong(): boolean {
     return this.#context.demand().kind === 'strong';
   }
 
@@ -69,7 +69,7 @@ export class CommitTracker {
   /** The child of a split inherits its parent's positions and waiting requests. */
   opened(number: PartitionNumber, parent?: PartitionNumber): void {
     const partition = this.#context.table.get(number);
-    if (partition === undefined || !this.#isStrong) return;
+    if (partition === undefined || !this.#isStrong()) return;
     const inherited = parent === undefined ? undefined : this.#commits.get(parent)?.moveOn();
     this.#commits.set(number, inherited ?? new CommitPositions());
     if (inherited !== undefined) {
@@ -109,7 +109,7 @@ export class CommitTracker {
   /** In the write region: commits the writes that all awaited regions have reported. */
   recompute(partition: PartitionNumber): void {
     const { table, reports, demand, isWriter, nowMs } = this.#context;
-    if (!this.#isStrong || !isWriter() || !this.#quorum.isMajority || demand().isFenceDue === true) return;
+    if (!this.#isStrong() || !isWriter() || !this.#quorum.isMajority || demand().isFenceDue === true) return;
     let common = table.get(partition)?.vector;
     if (common === undefined) return;
     const rows = reports.rows(partition);
@@ -144,7 +144,7 @@ export class CommitTracker {
 
   /** Proposes changes of the quorum set. Call it at a steady pace. */
   tick(): void {
-    if (!this.#isStrong || !this.#context.isWriter()) return;
+    if (!this.#isStrong() || !this.#context.isWriter()) return;
     // A lease that held up a commit may have expired.
     this.#recomputePending();
     const proposal = this.#quorum.propose(this.#context.nowMs(), this.#view);

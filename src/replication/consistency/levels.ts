@@ -59,7 +59,7 @@ export class Levels {
       reports: this.reports,
       demand: () => this.#demand,
       nowMs: () => runtime.monotonicMs(),
-      isWriter: () => this.#isWriter,
+      isWriter: () => this.#isWriter(),
       mayVouch: () => options.mayVouch?.() !== false,
     };
     this.#replicationLag = new ReplicationLag({
@@ -77,19 +77,19 @@ export class Levels {
 
   /** Adopts a change of the account. True if the write region must send its commit positions again. */
   configure(): boolean {
-    const [before, wasWriter] = [this.#demand, this.#isWriter];
+    const [before, wasWriter] = [this.#demand, this.#isWriter()];
     this.#demand = this.#options.demand();
     const { kind } = this.#demand;
     this.leases.configure(before);
     this.staleness.configure(before);
-    this.commits.configure(this.#isWriter && !wasWriter);
+    this.commits.configure(this.#isWriter() && !wasWriter);
     if (before.kind !== kind) this.commits.reset();
-    else if (wasWriter !== this.#isWriter) this.commits.changeRole();
+    else if (wasWriter !== this.#isWriter()) this.commits.changeRole();
     else return false;
-    return kind === 'strong' && !this.#isWriter;
+    return kind === 'strong' && !this.#isWriter();
   }
 
-  get #isWriter(): boolean {
+  #isWriter(): boolean {
     return this.#hasBegun && this.#demand.writers.includes(this.#options.self);
   }
 
@@ -98,7 +98,7 @@ export class Levels {
     if (this.#hasBegun) return;
     this.#hasBegun = true;
     // Only now can the writer tell which writes may be committed. Other regions keep their commit points.
-    if (this.#isWriter) this.commits.reset();
+    if (this.#isWriter()) this.commits.reset();
   }
 
   // --- partitions --------------------------------------------------------------------------------------
