@@ -1,5 +1,6 @@
 import { assert } from './assert.ts';
 import { asBuffer, copyBytes, writeShortAscii } from './bytes.ts';
+import { beforeCopying } from './memory-caps.ts';
 
 /**
  * Appends binary fields to a growing buffer. Integers are unsigned varints (LEB128) unless the name
@@ -110,6 +111,7 @@ export class ByteWriter {
 
   #reserve(bytes: number): void {
     if (this.#length + bytes <= this.#buffer.length) return;
+    beforeCopying(bytes);
     const grown = Buffer.allocUnsafe(Math.max(this.#buffer.length * 2, this.#length + bytes));
     this.#buffer.copy(grown, 0, 0, this.#length);
     this.#buffer = grown;

@@ -26,9 +26,10 @@ export class TailCache {
 
   /**
    * Reserves space for the `bytes` that will be written at `offset` of `segment`. Earlier reservations must
-   * be on disk by now, because their memory may be reused.
+   * be on disk by now, because their memory may be reused. A group above the cache's limit is not kept.
    */
   reserve(segment: number, offset: number, bytes: number): Buffer {
+    if (bytes > this.#bytesMax) return Buffer.allocUnsafeSlow(bytes);
     let arena = this.#arenas.at(-1);
     const follows = arena !== undefined && arena.segment === segment && arena.start + arena.used === offset;
     if (arena === undefined || !follows || arena.used + bytes > arena.buffer.length) {
@@ -69,8 +70,9 @@ export class TailCache {
 
   #evict(): void {
     while (this.#bytes > this.#bytesMax && this.#arenas.length > 1) {
-      this.#free = this.#arenas.shift()?.buffer;
-      this.#bytes -= this.#free?.length ?? 0;
+      const { buffer } = this.#arenas.shift() as Arena;
+      this.#bytes -= buffer.length;
+      if (buffer.length <= ARENA_BYTES) this.#free = buffer;
     }
   }
 }

@@ -1,5 +1,5 @@
 /** The stores of a process reuse their I/O buffers, because V8 answers new ones with full collections. */
-import { memoryCap } from '../../base/index.ts';
+import { beforeCopying, memoryCap } from '../../base/index.ts';
 
 const SIZES = [
   { bytes: 32 << 10, sparesMax: 64, spares: [] as Buffer[] },
@@ -20,6 +20,7 @@ export function takeBuffer(bytes: number): Buffer {
     spareBytes -= spare?.length ?? 0;
     return spare ?? Buffer.allocUnsafeSlow(size.bytes);
   }
+  beforeCopying(bytes);
   return Buffer.allocUnsafeSlow(bytes);
 }
 
