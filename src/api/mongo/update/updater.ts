@@ -1,6 +1,7 @@
 import { finish, type JsonObject, type Steps } from '../../../base/index.ts';
 import type { PathEdit, UpdateProgram } from '../../../resource/index.ts';
 import {
+  bsonSize,
   checkStorable,
   compareValues,
   type Doc,
@@ -34,6 +35,9 @@ import { programOf, unaddressedProgramOf } from './program.ts';
 import { reshapeProgramOf } from './reshape-program.ts';
 import { type ArrayFilters, compileArrayFilters, inPathOrder } from './update-paths.ts';
 
+/** A replay step keeps a copy of its replacement, so a larger one is logged as a full write. */
+const IDLE_BYTES_MAX = 2 << 20;
+
 /** A compiled update. Its methods change nothing that they are given. */
 export interface Updater {
   readonly kind: 'operators' | 'replacement' | 'pipeline';
@@ -58,7 +62,7 @@ export interface Updated {
   /** Set with `edits`. Only accounts with several write regions need the program. */
   readonly program?: (hasAddresses: boolean) => UpdateProgram;
   /** In place of `program`, for a replacement or a pipeline that has changed nothing. */
-  readonly idleProgram?: (shardKey: string | undefined) => UpdateProgram;
+  readonly idleProgram?: (shardKey: string | undefined) => UpdateProgram | 'rewrite';
 }
 
 export interface Creation {
@@ -167,7 +171,10 @@ function wholeUpdater(
         isModified: !isIdentical(original, result),
         edits: undefined,
         isUpdate,
-        idleProgram: (shardKey) => reshapeProgramOf(update, context, shardKey, draws),
+        idleProgram: (shardKey) =>
+          kind === 'replacement' && bsonSize(result) > IDLE_BYTES_MAX
+            ? 'rewrite'
+            : reshapeProgramOf(update, context, shardKey, draws),
       };
     },
     upsert: (filter, newId) => withId(run(initialValueOf(filter, kind === 'replacement')), newId),

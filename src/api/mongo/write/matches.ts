@@ -118,6 +118,7 @@ export function decisionOf(
   const searchedKey = program && collection && searchedIndexOf(options.filter, collection);
   if (update.isModified) return { document: update.doc, edits, program, isUpdate, searchedKey };
   const idle = program ?? (mayMerge && hasRules ? update.idleProgram?.(collection?.shardKey) : undefined);
+  if (idle === 'rewrite') return { document: update.doc };
   return idle === undefined ? 'keep' : { idle, searchedKey };
 }
 
