@@ -78,6 +78,7 @@ export type {
 } from './operation.ts';
 export { decodePriority, encodePriority } from './priority-codec.ts';
 export type { StoredPut } from './register.ts';
+export { isLargeBody, Rehearsal } from './rehearsal.ts';
 export { decodeOverwrite, decodeUpdate, encodeOverwrite, encodeUpdate } from './replay/codec.ts';
 export { compactionOf, isCompaction, isHistoryFull, outlivesCompaction } from './replay/compaction.ts';
 export { withoutRepeat } from './replay/corrections.ts';

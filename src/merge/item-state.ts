@@ -6,20 +6,27 @@
  * those that began at the same write, their *merge base*. A lineage's latest patches are its *lineage heads*.
  * Concurrent versions of a Cassandra row are instead joined cell by cell. register.ts defines the fields.
  */
+
 import {
   asBuffer,
   assert,
   cloneJson,
+  finish,
+  isHeavy,
   type JsonObject,
   murmur3x64Hash128,
   parseExact,
+  parseSteps,
+  type Steps,
   stringifyJson,
+  stringifySteps,
 } from '../base/index.ts';
 import { compareDots, type Dot, sameDot, unixMs, VersionVector } from '../causality/index.ts';
 import {
   CELLS_PRIORITY,
-  decodeRow,
-  encodeRow,
+  type CellRow,
+  decodeRowSteps,
+  encodeRowSteps,
   etagWithin,
   formatEtag,
   GRACE_SECONDS,
@@ -46,6 +53,7 @@ import { applyPending, isSeenBy } from './pending-edit.ts';
 import { losingCreates, rebased, withLiveCreates } from './ranked-creates.ts';
 import { compareWinners } from './ranking.ts';
 import type { Register, StoredPatch, StoredPut } from './register.ts';
+import { isLargeBody, rehearsed } from './rehearsal.ts';
 import type { UpdateHistory } from './replay/history.ts';
 import { latestAcquisition } from './unique/acquisition.ts';
 
@@ -198,7 +206,7 @@ function mergePatches(state: ItemState): StoredPut {
     shown = { dot: patch.base, context: new VersionVector() };
   }
   applyPending(item, own, shown, compareWinners);
-  const body = mergedBody(stringifyJson(item), links, merged, time);
+  const body = mergedBody(Buffer.from(stringifyJson(item)), links, merged, time);
   const ttl = ownTtl(item);
   const put = { dot, time, incarnation, priority, ttl, body, patch: { ...patch, merged } };
   const racing = heads.filter(({ acquisition }) => acquisition?.race).sort(compareWinners);
@@ -225,14 +233,28 @@ export const secondsOf = (time: number): number => Math.floor(unixMs(time) / 100
 
 /** @internal The join of all siblings, as one write that lists their dots like a merge of patches. */
 export function joinCells({ siblings }: ItemState): StoredPut {
+  // A body names its write, by its etag.
+  const bodies = siblings.map(({ body }) => body);
+  return bodies.some(isLargeBody) ? rehearsed(bodies, joinSteps(siblings)) : finish(joinSteps(siblings));
+}
+
+function* joinSteps(siblings: readonly StoredPut[]): Steps<StoredPut> {
   const [best] = siblings;
   assert(best !== undefined, 'only existing rows are joined');
   const { dot, time, incarnation, priority } = best;
-  const items = siblings.map(({ body }) => JSON.parse(asBuffer(body).toString()) as JsonObject);
+  const items: JsonObject[] = [];
+  const rows: CellRow[] = [];
+  for (const { body } of siblings) items.push(yield* parseSteps(asBuffer(body)));
+  for (const item of items) rows.push(yield* decodeRowSteps(item));
   const { _rid: rid, _self: self } = items[0] as JsonObject;
-  const row = items.map(decodeRow).reduce(joinRows);
+  const row = rows.reduce(joinRows);
+  const joined = yield* encodeRowSteps(row);
+  const text = isHeavy(joined)
+    ? yield* stringifySteps(joined, stringifyJson)
+    : Buffer.from(stringifyJson(joined));
   const merged = siblings.map((one) => one.dot).sort(compareDots);
-  const body = mergedBody(stringifyJson(encodeRow(row)), { rid, self }, merged, time);
+  const body = mergedBody(text, { rid, self }, merged, time);
+  yield;
   const nowSeconds = secondsOf(time);
   const { ttl: cellsTtl, isUnindexed } = retentionOf(row, nowSeconds);
   // Only the writers knew the table's grace period, and it shows in the lifetimes that they gave their rows.
@@ -251,15 +273,14 @@ export function joinCells({ siblings }: ItemState): StoredPut {
   return isUnindexed ? { ...put, isUnindexed } : put;
 }
 
-/** @internal The body of a version that no single write made. `itemText` has no system properties. */
+/** @internal The body of a version that no single write made. `text` has no system properties. */
 export function mergedBody(
-  itemText: string,
+  text: Buffer,
   { rid, self }: { rid: unknown; self: unknown },
   merged: readonly Dot[],
   time: number,
   ts = secondsOf(time),
 ): Buffer {
-  const text = Buffer.from(itemText);
   const system = {
     rid: String(rid),
     self: String(self),

@@ -23,7 +23,16 @@ export interface ReadableItems
   extends Readonly<
     Pick<
       PartitionItems,
-      'cache' | 'unique' | 'unsettled' | 'keyOf' | 'lookup' | 'pin' | 'losses' | 'keepsHistory'
+      | 'cache'
+      | 'unique'
+      | 'unsettled'
+      | 'keyOf'
+      | 'lookup'
+      | 'pin'
+      | 'losses'
+      | 'keepsHistory'
+      | 'collected'
+      | 'previewChanges'
     >
   > {
   readonly dirty: Pick<

@@ -3,7 +3,7 @@ import { assert, finish, finishInTurns, type Steps, WORK_PER_UNIT } from '../../
 import { DatabaseError } from '../../errors/index.ts';
 import { ENTRY_BYTES_MAX } from '../../log/index.ts';
 import { itemKey, type Transaction, type TransactionOutcome } from '../../partition/index.ts';
-import { effectivePartitionKey, requireKey, uniqueKeysOf, withVersionOf } from '../../resource/index.ts';
+import { effectivePartitionKey, requireKey, withVersionOf } from '../../resource/index.ts';
 import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
@@ -198,7 +198,7 @@ async function decideBatch(
 
 /** For a patch of a large item: the steps that decide it, and give an operation with that outcome. */
 function largePatchOf(
-  { handle, transaction, room, patched }: Attempt,
+  { transaction, room, patched }: Attempt,
   prepared: readonly Prepared[],
   at: number,
 ): { readonly bytes: number; readonly steps: Steps<Write> } | undefined {
@@ -216,10 +216,9 @@ function largePatchOf(
   const next = prepared
     .slice(at + 1)
     .find((one) => one.kind === 'faulty' || one.kind === 'rename' || one.id === id);
-  const isFollowed = next?.kind === 'write' && next.patch !== undefined && next.patch.condition === undefined;
-  const hasUniqueKeys = uniqueKeysOf(handle.record.definition) !== undefined;
+  const isFollowed = next?.kind === 'write' && next.patch !== undefined;
   const bytes = current.body.length;
-  const isUnseen = isFollowed && !hasUniqueKeys && !room.hasRoomForPatch(bytes);
+  const isUnseen = isFollowed && !room.hasRoomForPatch(bytes);
   return { bytes, steps: decidedWrite(id, patch.steps(current, carried, isUnseen)) };
 }
 

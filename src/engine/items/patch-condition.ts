@@ -6,14 +6,7 @@
  * not block the event loop. It therefore aborts the step with `ConditionPostponed`. `YieldingWrites.decide`
  * catches that, finishes the evaluation with yields, and repeats the step.
  */
-import {
-  finish,
-  finishInTurns,
-  type JsonObject,
-  KeyedQueue,
-  type Steps,
-  WorkBudget,
-} from '../../base/index.ts';
+import { finishInTurns, type JsonObject, KeyedQueue, type Steps, WorkBudget } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import { beginEnvironment, matchesCondition } from '../../sql/index.ts';
@@ -22,6 +15,7 @@ import { tooLate } from '../requests/deadlines.ts';
 
 /** The substatus by which a client tells a false condition from a stale ETag. */
 const CONDITION_NOT_MET = 1110;
+const HURRIED_SLICE_MS = 50;
 
 /**
  * Aborts the synchronous step that decides a write, because a patch's condition is slow to evaluate. Nothing
@@ -109,18 +103,20 @@ export class YieldingWrites {
 
   /**
    * Runs the steps of a write, with `check` after each yield. Once half of the write's time has passed, it
-   * runs the rest at once, so that a busy process does not make it time out.
+   * yields only rarely, so that a busy process does not make it time out.
    */
   async finish<T>(steps: Steps<T>, requestedAtMs: number, check?: () => void): Promise<T> {
     const hurryMs = requestedAtMs + this.#timeoutMs / 2;
     const budget = new WorkBudget(this.#turns);
-    while (this.#runtime.monotonicMs() < hurryMs) {
+    for (let yieldMs = 0; ; ) {
       const step = steps.next();
       if (step.done) return step.value;
+      if (this.#runtime.monotonicMs() < yieldMs) continue;
       await budget.turn();
       check?.();
+      const nowMs = this.#runtime.monotonicMs();
+      if (nowMs >= hurryMs) yieldMs = nowMs + HURRIED_SLICE_MS;
     }
-    return finish(steps);
   }
 
   /**

@@ -8,6 +8,7 @@ import {
   type Steps,
   stringifyJson,
   stringifySteps,
+  withLongsSteps,
 } from '../../base/index.ts';
 import { etagOf, type StoredPut } from '../../partition/index.ts';
 import {
@@ -18,7 +19,9 @@ import {
   type PathEdit,
   type ReadItem,
   recordPatch,
+  timestampWithin,
   type UpdateProgram,
+  uniqueKeysOf,
 } from '../../resource/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { IndexingChoice, Preconditions } from '../messages.ts';
@@ -88,14 +91,18 @@ export class PatchDecision {
   ): Steps<ItemDecision> {
     const [handle, body] = [this.#handle, asBuffer(current.body)];
     checkMatch(current, this.#conditions);
-    this.condition?.require(yield* parseSteps(body, { parse: parseWithLongs }), etagOf(current));
     const oldTerms = carried.read?.terms ?? handle.termCounter?.termsOf(body);
     carried.item ??= yield* parseSteps(body, { parse: parseExact });
+    if (this.condition !== undefined) {
+      const version = { _etag: etagOf(current), _ts: timestampWithin(body) };
+      this.condition.require({ ...(yield* withLongsSteps(carried.item)), ...version }, version._etag);
+    }
     const applied = this.#apply(carried.item, true);
     // An operation adds no more than its name and value, or the digits of a sum.
     for (const { path, value = null } of this.#patch.operations)
       carried.addedBytes += 32 + Buffer.byteLength(stringifyJson([...path, value]));
-    const mayBeRefused = body.length + carried.addedBytes > ITEM_BYTES_MAX || editsTtl(applied);
+    const mayBeRefused =
+      body.length + carried.addedBytes > ITEM_BYTES_MAX || editsTtl(applied) || this.#editsUniqueKey(applied);
     if (carried.read === undefined || !isUnseen || mayBeRefused) {
       const text = yield* stringifySteps(carried.item, stringifyJson);
       carried.read = readFor(handle, text);
@@ -103,6 +110,11 @@ export class PatchDecision {
     }
     yield;
     return { oldTerms, ...this.#decision(current, applied, carried.read) };
+  }
+
+  #editsUniqueKey({ edits }: Applied): boolean {
+    const paths = uniqueKeysOf(this.#handle.record.definition)?.flat() ?? [];
+    return edits.some(({ path }) => paths.some(([name]) => name === path[0]));
   }
 
   #apply(item: JsonObject, sharesArrays: boolean): Applied {

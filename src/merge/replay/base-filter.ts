@@ -9,9 +9,23 @@
  * An *update run* is repeats of one update that share a step, with their amounts summed. A full write's
  * `Overwrite` record lists the paths that it changed, and how much of each run its body already includes.
  */
-import type { JsonObject } from '../../base/index.ts';
+import {
+  asBuffer,
+  type Json,
+  type JsonObject,
+  parseExact,
+  parseSteps,
+  type Steps,
+} from '../../base/index.ts';
 import { sameDot } from '../../causality/index.ts';
-import { hashOfValue, type Instruction, isAtOrAbove, isSamePath, valueAt } from '../../resource/index.ts';
+import {
+  hashOfValue,
+  type Instruction,
+  isAtOrAbove,
+  isSamePath,
+  valueAt,
+  valueHashSteps,
+} from '../../resource/index.ts';
 import { dotsOf, parseItem } from '../item-state.ts';
 import type { IncludedUpdate, Overwrite } from '../operation.ts';
 import type { StoredPut } from '../register.ts';
@@ -44,6 +58,7 @@ export class BaseFilter {
   readonly #verdicts = new Map<string | undefined, Verdict[]>();
   readonly #included = new Map<string | undefined, IncludedUpdate[]>();
   #item: JsonObject | undefined;
+  readonly #hashes = new Map<Json | undefined, number>();
 
   constructor(base: StoredPut | undefined, overwrite: (Overwrite & Stamped) | undefined) {
     this.#base = base;
@@ -61,6 +76,18 @@ export class BaseFilter {
   isConcurrent({ context }: Step): boolean {
     const base = this.#base;
     return base !== undefined && base.patch === undefined && !context.covers(base.dot);
+  }
+
+  /** Parses and hashes what `apply` will compare of a large base. */
+  *prepare(steps: readonly Step[]): Steps<void> {
+    if (this.#base === undefined || this.#overwrite?.changes !== undefined) return;
+    for (const { program } of steps.filter((step) => this.isConcurrent(step)))
+      for (const path of program.instructions.flatMap(({ paths }) => paths)) {
+        this.#item ??= yield* parseSteps(asBuffer(this.#base.body), { parse: parseExact });
+        const value = valueAt(this.#item, path);
+        if (path.length > 0 && typeof value === 'object' && !this.#hashes.has(value))
+          this.#hashes.set(value, yield* valueHashSteps(value));
+      }
   }
 
   /** Call it once for each step, in the order of turns. */
@@ -145,10 +172,11 @@ export class BaseFilter {
     const verdicts = this.#verdicts.get(path[0]) ?? [];
     const earlier = verdicts.filter((verdict) => overlaps(verdict.path, path));
     this.#item ??= parseItem(base.body);
+    const value = valueAt(this.#item, path);
     const isChanged =
       earlier.length > 0
         ? earlier.some((verdict) => verdict.isChanged)
-        : foundHash !== undefined && foundHash !== hashOfValue(valueAt(this.#item, path));
+        : foundHash !== undefined && foundHash !== (this.#hashes.get(value) ?? hashOfValue(value));
     if (!earlier.some((verdict) => isSamePath(verdict.path, path))) verdicts.push({ path, isChanged });
     this.#verdicts.set(path[0], verdicts);
     return isChanged;

@@ -4,7 +4,8 @@
  * An *overwrite* is what a full write records about those steps. history.ts and ../operation.ts explain the
  * fields.
  */
-import type { ByteReader, ByteWriter } from '../../base/index.ts';
+
+import { type ByteReader, ByteWriter } from '../../base/index.ts';
 import { VersionVector } from '../../causality/index.ts';
 import {
   decodePath,
@@ -23,7 +24,9 @@ import {
   encodeItemState,
 } from '../item-codec.ts';
 import type { IncludedUpdate, Overwrite, Update, UpdateRole } from '../operation.ts';
-import type { Run, Stamped, Step, UpdateHistory } from './history.ts';
+import type { StoredPut } from '../register.ts';
+import { isLargeBody } from '../rehearsal.ts';
+import { emptyHistory, type Run, type Stamped, type Step, type UpdateHistory } from './history.ts';
 
 function encodeList<T>(writer: ByteWriter, list: readonly T[], encode: (one: T) => void): void {
   writer.uint(list.length);
@@ -139,6 +142,29 @@ export function encodeHistory(writer: ByteWriter, history: UpdateHistory): void 
 }
 
 /** Bodies are views of the reader's bytes. */
+/** Lists large bodies in place of copying them. */
+class BodyListingWriter extends ByteWriter {
+  readonly bodies: Uint8Array[] = [];
+
+  override raw(value: Uint8Array): this {
+    if (!isLargeBody(value)) return super.raw(value);
+    this.bodies.push(value);
+    return this;
+  }
+}
+
+/** All that a replay depends on; see ../rehearsal.ts. */
+export function replayInputsOf(
+  base: StoredPut | undefined,
+  overwrite: UpdateHistory['overwrites'][number] | undefined,
+  steps: readonly Step[],
+): Uint8Array[] {
+  const writer = new BodyListingWriter();
+  const history = emptyHistory({ siblings: base ? [base] : [], tombstones: [] });
+  encodeHistory(writer, { ...history, steps, overwrites: overwrite ? [overwrite] : [] });
+  return [writer.take(), ...writer.bodies];
+}
+
 export function decodeHistory(reader: ByteReader): UpdateHistory {
   return {
     isAtRest: reader.u8() === 1,

@@ -6,7 +6,9 @@
  *   steps are run on it (`absorbSteps`). From cluster version 3 on, ../revision.ts joins the two instead.
  * - Two regions executed the same retried command. One of them undoes its own (`withoutRepeat`).
  */
+
 import { isDeepStrictEqual } from 'node:util';
+import { finish } from '../../base/index.ts';
 import { type Dot, sameDot } from '../../causality/index.ts';
 import {
   type Instruction,
@@ -32,9 +34,16 @@ function corrected(
   const [{ language }] = programs;
   const item = new ReplayedItem(visible.body, interpreters);
   const instructions = programs
-    .filter((program) => program.language === language && item.run(program))
+    .filter((program) => program.language === language && finish(item.run(program)))
     .flatMap((program) => program.instructions);
-  return { ...item.finish(), ...item.links, edits: [], program: { language, instructions } };
+  const { text, ttl } = finish(item.finish());
+  return {
+    text: text.toString(),
+    ttl,
+    ...finish(item.links()),
+    edits: [],
+    program: { language, instructions },
+  };
 }
 
 /** The winner of a unique value, with the updates of an item that was upserted for the same value. */

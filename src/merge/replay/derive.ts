@@ -9,6 +9,8 @@
  * An *update run* is repeats of one update that share a step. A *replay checkpoint* is a step that carries
  * its resulting body, so replay can start there. See history.ts.
  */
+
+import { finish, type Steps } from '../../base/index.ts';
 import { compareDots, type Dot, sameDot } from '../../causality/index.ts';
 import type { Interpreters } from '../../resource/index.ts';
 import { marksOf, withdraw } from '../apply-write.ts';
@@ -16,8 +18,10 @@ import type { DiscardCause, OnDiscard } from '../discards.ts';
 import { dotsOf, type ItemState, mergedBody, visiblePut } from '../item-state.ts';
 import type { Incarnation } from '../operation.ts';
 import type { StoredPut } from '../register.ts';
+import { isLargeBody, rehearsed } from '../rehearsal.ts';
 import { latestAcquisition } from '../unique/acquisition.ts';
 import { BaseFilter } from './base-filter.ts';
+import { replayInputsOf } from './codec.ts';
 import { type Tracker, trackerFor } from './elements/tracker.ts';
 import { isRevoked, type Stamped, type Step, type UpdateHistory, type UpdateRange } from './history.ts';
 import { keptTimestamp } from './idle.ts';
@@ -33,6 +37,13 @@ export class Findings {
   pins: ReadonlyMap<Step, readonly number[]> | undefined;
   /** What the base had seen. Updates of a run among these writes are overwritten, and not lost. */
   overwritten: Stamped['context'] | undefined;
+
+  /** Takes the findings of a replay of `theirs`, which equal `steps` but may be other objects. */
+  adopt(other: Findings, theirs: readonly Step[], steps: readonly Step[]): void {
+    const own = new Map(theirs.map((step, at) => [step, steps[at] as Step]));
+    for (const [step, loss] of other.losers) this.losers.set(own.get(step) as Step, loss);
+    this.pins = other.pins && new Map([...other.pins].map(([step, pins]) => [own.get(step) as Step, pins]));
+  }
 
   lose({ step, updates }: Part, cause: DiscardCause): void {
     this.losers.set(step, { cause, ...spanOf(updates, this.losers.get(step)) });
@@ -91,19 +102,40 @@ export function replay(
   const overwrite = base && history.overwrites.find(({ dot }) => sameDot(dot, base.dot));
   const earlier = overwrite === undefined ? expiries : [...expiries, overwrite];
   const live = steps.filter((step) => !earlier.some(({ context }) => context.covers(step.dot)));
-  const parts = partsOf(live, new BaseFilter(base, overwrite));
   findings.overwritten = overwrite?.context;
+  if (live.length === 0) return base;
+  const filter = new BaseFilter(base, overwrite);
+  if (!isLargeBody(base?.body) && !live.some((step) => isLargeBody(step.checkpoint ?? step.creation?.body)))
+    return finish(replayOn(base, live, filter, interpreters, findings));
+  function* large(): Steps<[StoredPut | undefined, Findings, readonly Step[]]> {
+    const own = new Findings();
+    yield* filter.prepare(live);
+    return [yield* replayOn(base, live, filter, interpreters, own), own, live];
+  }
+  const [put, found, replayed] = rehearsed(replayInputsOf(base, overwrite, live), large());
+  findings.adopt(found, replayed, live);
+  return put;
+}
+
+function* replayOn(
+  base: StoredPut | undefined,
+  live: readonly Step[],
+  filter: BaseFilter,
+  interpreters: Interpreters,
+  findings: Findings,
+): Steps<StoredPut | undefined> {
+  const parts = partsOf(live, filter);
   for (const part of parts) if (part.isLost) findings.lose(part, 'fullWrite');
-  const last = parts.at(-1);
-  if (last === undefined) return base;
-  const result = run(base, parts, interpreters, findings);
+  const last = parts.at(-1) as Part;
+  const result = yield* run(base, parts, interpreters, findings);
   if (result === undefined) return undefined;
   const { dot, step } = last;
   const time = Math.max(last.turn, base?.time ?? 0);
-  const { text, ttl } = result.item.finish();
+  const { text, ttl } = yield* result.item.finish();
+  const links = yield* result.item.links();
   const { isIdle } = step.program;
   // Only the last dot goes into the etag, because regions have folded different numbers of earlier steps.
-  const body = mergedBody(text, result.item.links, [dot], time, isIdle && keptTimestamp(base, parts));
+  const body = mergedBody(text, links, [dot], time, isIdle && keptTimestamp(base, parts));
   const merged = latestDots([...(base ? dotsOf(base) : []), ...live.map((one) => one.dot)]);
   const patch = { base: dot, context: undefined, merged };
   const put = { dot, time, incarnation: result.incarnation, priority: undefined, ttl, body, patch };
@@ -111,12 +143,12 @@ export function replay(
   return Object.assign(put, marksOf({ isUnindexed: step.isUnindexed || undefined, isIdle, acquisition }));
 }
 
-function run(
+function* run(
   base: StoredPut | undefined,
   parts: readonly Part[],
   interpreters: Interpreters,
   findings: Findings,
-): { readonly item: ReplayedItem; readonly incarnation: Incarnation } | undefined {
+): Steps<{ readonly item: ReplayedItem; readonly incarnation: Incarnation } | undefined> {
   const startFrom = (body: Uint8Array, { incarnation }: Pick<Step, 'incarnation'>) => ({
     item: new ReplayedItem(body, interpreters),
     incarnation,
@@ -135,22 +167,27 @@ function run(
     const isOtherItem = part.base === 'seen' && step.incarnation !== result?.incarnation;
     elements?.begin(part, isOtherItem ? 'alike' : part.base, onLoss);
     if (result === undefined) onLoss();
-    else if (elements || body === undefined) runPart(result.item, part, elements, onLoss);
+    else if (elements || body === undefined) yield* runPart(result.item, part, elements, onLoss);
     if (body === undefined) continue;
     result = startFrom(body, step);
-    result.item.run({ language: step.program.language, instructions: [] });
+    yield* result.item.run({ language: step.program.language, instructions: [] });
   }
   return result;
 }
 
 /** An update fails whole, as on one server, unless it is part of a transaction whose other parts stay. */
-function runPart(item: ReplayedItem, part: Part, elements: Tracker | undefined, onLoss: () => void): void {
+function* runPart(
+  item: ReplayedItem,
+  part: Part,
+  elements: Tracker | undefined,
+  onLoss: () => void,
+): Steps<void> {
   const { language, version, isTransactional } = part.step.program;
   const { instructions: all, isDisplaced } = part;
   const onSkip = isTransactional ? onLoss : undefined;
   const options = { elements, removesAbsent: version !== undefined, onSkip, isDisplaced };
   for (const instructions of isTransactional && all.length > 1 ? all.map((one) => [one]) : [all]) {
-    const hasSucceeded = item.run({ language, instructions }, options);
+    const hasSucceeded = yield* item.run({ language, instructions }, options);
     elements?.end(instructions, hasSucceeded);
     if (!hasSucceeded) onLoss();
   }

@@ -120,7 +120,7 @@ function folded(history: UpdateHistory, visible: StoredPut | undefined, options:
 
 const WAITING_STEPS_MAX = 100;
 
-/** Folding only some steps takes a replay, which cannot yield. So a large item waits for all. */
+/** Folding only some steps takes a replay, so a large item waits for all. */
 function waitsForAll(steps: readonly Step[], visible: StoredPut | undefined): boolean {
   const bytes = visible?.body.length ?? 0;
   return bytes >= LARGE_TEXT_BYTES && steps.length < WAITING_STEPS_MAX && bytesOfSteps(steps) < bytes;

@@ -3,7 +3,7 @@
  * change what a concurrent write leaves. But it does not renew the item: its put keeps the body that it
  * found, with the `_etag`, and the `_ts` from which a time to live counts.
  */
-import { asBuffer } from '../../base/index.ts';
+import { asBuffer, finish } from '../../base/index.ts';
 import {
   etagWithin,
   type Instruction,
@@ -45,7 +45,9 @@ export function idlePartOf(
 ): UpdateProgram {
   const textAfter = (some: readonly Instruction[]): string | undefined => {
     const item = new ReplayedItem(body, interpreters);
-    return item.run({ language, instructions: some }) ? item.finish().text : undefined;
+    return finish(item.run({ language, instructions: some }))
+      ? finish(item.finish()).text.toString()
+      : undefined;
   };
   const text = textAfter([]);
   if (textAfter(instructions) === text) return { language, instructions };

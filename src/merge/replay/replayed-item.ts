@@ -1,4 +1,4 @@
-import { asBuffer, assert } from '../../base/index.ts';
+import { asBuffer, assert, parseSteps, type Steps } from '../../base/index.ts';
 import {
   type Interpreters,
   type Language,
@@ -8,6 +8,7 @@ import {
   type Workspace,
 } from '../../resource/index.ts';
 import { valueInBody } from '../body-value.ts';
+import { isLargeBody } from '../rehearsal.ts';
 
 /**
  * An item on which updates are run again, one after another. Each API has its own update *language*, whose
@@ -15,29 +16,36 @@ import { valueInBody } from '../body-value.ts';
  * changes.
  */
 export class ReplayedItem {
-  readonly links: { readonly rid: string; readonly self: string };
   readonly #body: Uint8Array;
   readonly #interpreters: Interpreters;
   #open: { readonly language: Language; readonly workspace: Workspace } | undefined;
 
   constructor(body: Uint8Array, interpreters: Interpreters) {
-    this.links = { rid: String(valueInBody(body, ['_rid'])), self: String(valueInBody(body, ['_self'])) };
     this.#body = body;
     this.#interpreters = interpreters;
   }
 
+  *links(): Steps<{ readonly rid: string; readonly self: string }> {
+    const body = asBuffer(this.#body);
+    const item = isLargeBody(body)
+      ? yield* parseSteps(body, { wanted: new Set(['_rid', '_self']) })
+      : undefined;
+    const link = (name: string) => String(item ? item[name] : valueInBody(body, [name]));
+    return { rid: link('_rid'), self: link('_self') };
+  }
+
   /** See `Workspace.run`. */
-  run(
+  *run(
     { language, instructions }: Pick<UpdateProgram, 'language' | 'instructions'>,
     options?: ReplayOptions,
-  ): boolean {
+  ): Steps<boolean> {
     if (this.#open?.language !== language) {
       const open = language === 'patch' ? openPatchWorkspace : this.#interpreters[language];
       assert(open !== undefined, 'every host of partitions has the interpreters of its updates');
-      const text = this.#open?.workspace.finish().text ?? asBuffer(this.#body).toString();
-      this.#open = { language, workspace: open(text) };
+      const text = this.#open ? (yield* this.finish()).text : asBuffer(this.#body);
+      this.#open = { language, workspace: yield* open(text) };
     }
-    return this.#open.workspace.run(instructions, options);
+    return yield* this.#open.workspace.run(instructions, options);
   }
 
   finish(): ReturnType<Workspace['finish']> {

@@ -196,6 +196,18 @@ export class PartitionItems {
     return put;
   }
 
+  /** Does the merges of `inBatch` for these changes of one item, without any effect. */
+  previewChanges(before: ItemState, changes: readonly Change[]): void {
+    const { fences, interpreters } = this.#options;
+    let state = before;
+    for (const change of changes) {
+      const next = applyChange(state, change, fences());
+      state = next.history?.isStale ? next : applyChange(derive(state, interpreters), change, fences());
+      visiblePut(state);
+    }
+    derive(state, interpreters);
+  }
+
   /** Calls `apply` for each entry, and replays a contended item only once for the whole batch. */
   inBatch<T>(entries: readonly T[], apply: (entry: T) => void): void {
     const stale = new Map<ItemKey, ItemState>();
@@ -317,16 +329,19 @@ export class PartitionItems {
     if (applied.unsettled > 0) await this.unsettled.load(store, number);
   }
 
+  /** What `collect` would leave of a state. */
+  collected(state: ItemState, stable: VersionVector): ItemState {
+    const isStable = (dot: Dot) => stable.covers(dot);
+    return collect(state, isStable, this.unique !== undefined, this.#options.interpreters) ?? EMPTY_ITEM;
+  }
+
   /**
    * Drops the item's merge state that no region needs once all have applied `stable`, and returns whether
    * there was any. The result is derived from the log, so it is not logged.
    */
-  collect(key: ItemKey, stable: VersionVector): boolean {
-    const before = this.lookup(key);
+  collect(key: ItemKey, stable: VersionVector, before = this.lookup(key)): boolean {
     if (before === undefined || this.#awaitsCorrection(before)) return false;
-    const isStable = (dot: Dot) => stable.covers(dot);
-    const { interpreters } = this.#options;
-    const left = collect(before.state, isStable, this.unique !== undefined, interpreters) ?? EMPTY_ITEM;
+    const left = this.collected(before.state, stable);
     if (left === before.state) return false;
     const state = withContested(left, before.state.isContested === true);
     const [was, is] = [candidateOf(before), visiblePut(state)];

@@ -11,15 +11,17 @@
  * The flusher also has it drop the stable merge state of dirty items just before a batch. Otherwise an item
  * would be flushed with that state, read back in the next round, and flushed again without it.
  */
+
 import { assert } from '../../base/index.ts';
 import type { Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { dotsOf, type Incarnation, isCollectible } from '../../merge/index.ts';
+import { dotsOf, type Incarnation, isCollectible, visiblePut } from '../../merge/index.ts';
 import type { Store } from '../../store/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { decodeDocument } from '../codec/record.ts';
 import { documentKey } from '../codec/store-key.ts';
 import { sweepDeletions } from '../deletion/sweep.ts';
+import { isLargeItem, LargeMerges } from '../look-ahead/large-merges.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
 import { isLostForGood } from '../write/cascaded-deletes.ts';
 import { compactHistories } from '../write/rewrites.ts';
@@ -128,7 +130,8 @@ export class GarbageCollector {
     partition.stored.horizon.hear(horizon);
     for (const [visited, key] of collectibleDirtyKeys(partition).entries()) {
       if (partition.isEnded) return;
-      if (partition.items.collect(key, horizon.vector)) partition.stored.horizon.reach(horizon);
+      const isChanged = collectItem(partition, key, horizon, this.#options.turn);
+      if (typeof isChanged !== 'boolean') await isChanged;
       if (visited % DIRTY_VISITS_IN_TURN === DIRTY_VISITS_IN_TURN - 1) await turn();
     }
   }
@@ -179,10 +182,9 @@ export class GarbageCollector {
     for (const key of keys) {
       if (partition.isEnded) return;
       // When a region returns from a long outage, many items become stable at once.
-      if (partition.items.collect(key, horizon.vector)) {
-        partition.stored.horizon.reach(horizon);
-        if (++changed % CHANGES_AT_ONCE === 0) await backpressure();
-      }
+      const outcome = collectItem(partition, key, horizon, turn);
+      const isChanged = typeof outcome === 'boolean' ? outcome : await outcome;
+      if (isChanged && ++changed % CHANGES_AT_ONCE === 0) await backpressure();
       if (++visited % VISITS_IN_TURN === 0) await turn();
     }
   }
@@ -267,6 +269,36 @@ export class GarbageCollector {
       place += group.length;
     }
   }
+}
+
+/** Returns whether the item had stable merge state. Only a large item gives a promise. */
+function collectItem(
+  partition: FlushablePartition,
+  key: ItemKey,
+  horizon: Horizon,
+  turn: () => Promise<void>,
+): boolean | Promise<boolean> {
+  const { items, stored } = partition;
+  const collect = (item = items.lookup(key)): boolean => {
+    const isChanged = items.collect(key, horizon.vector, item);
+    if (isChanged) stored.horizon.reach(horizon);
+    return isChanged;
+  };
+  const item = items.lookup(key);
+  if (item === undefined || !isLargeItem(item.state)) return collect(item);
+  const merges = new LargeMerges(items.pin());
+  const collectLarge = async (): Promise<boolean> => {
+    for (const _ of merges.rehearse(
+      key,
+      (state) => visiblePut(items.collected(state, horizon.vector)),
+      true,
+    )) {
+      await turn();
+      if (partition.isEnded) return false;
+    }
+    return collect();
+  };
+  return collectLarge().finally(() => merges.release());
 }
 
 function collectibleDirtyKeys({ items }: FlushablePartition): ItemKey[] {

@@ -9,23 +9,17 @@
  */
 import type { Lsn } from '../../log/index.ts';
 import { peekChangeCount } from '../codec/entry.ts';
-import { isLargeEntry, ReceivedEntries } from '../look-ahead/received-entries.ts';
-import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
+import { isLargeEntry, ReceivedEntries, type Receiver } from '../look-ahead/received-entries.ts';
+
 import type { PartitionOptions } from '../partition-options.ts';
 import { type Delivery, deliverable } from './delivery.ts';
 import { repeatsOf, undoRepeat } from './repeated-writes.ts';
 import { applyKeepingVersion, threatensVersion } from './rewrites.ts';
-import type { Rollback } from './rollback.ts';
 
 /** Thousands of entries arrive at once after a network partition. This many take about half a millisecond. */
 const ENTRIES_AT_ONCE = 32;
 /** An entry with several changes is applied whole. A piece ends once such entries have this many changes. */
 const JOINED_CHANGES_AT_ONCE = 8;
-
-interface Receiver extends PartitionWriter {
-  readonly stored: FlushablePartition['stored'];
-  readonly rollback: Rollback;
-}
 
 /** See `ReplicatedPartition.receive`. */
 export async function receive(

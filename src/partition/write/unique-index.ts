@@ -12,7 +12,14 @@
  * hidden. To *judge* is to decide that again for the items that a change may affect.
  */
 
-import { asBuffer, ByteReader, ByteWriter, type JsonObject, parseWithLongs } from '../../base/index.ts';
+import {
+  asBuffer,
+  ByteReader,
+  ByteWriter,
+  FieldExtractor,
+  type JsonObject,
+  parseWithLongs,
+} from '../../base/index.ts';
 import { UniqueViolation } from '../../errors/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import { type Claim, losingClaims, type StoredPut } from '../../merge/index.ts';
@@ -24,6 +31,7 @@ import {
 } from '../../resource/index.ts';
 import type { Store, StoreBatch } from '../../store/index.ts';
 import { parseBody } from '../cache/dirty-item.ts';
+
 import { epkOf, type ItemKey, idIn } from '../codec/item-key.ts';
 import { claimsKey } from '../codec/store-key.ts';
 import { ModelKey } from '../unique/model-key.ts';
@@ -295,7 +303,8 @@ function valuesUnder(
   const epk = epkOf(key);
   const values: UniqueValue[] = [];
   if (policy.length > 0)
-    for (const text of uniqueTexts(policy, parseBody(body), exactItem)) values.push(`${epk}/${text}`);
+    for (const text of uniqueTexts(policy, keyFieldsOf(policy, body), exactItem))
+      values.push(`${epk}/${text}`);
   for (const each of model) for (const text of each.textsOf(body)) values.push(`${epk}/${text}`);
   return values;
 }
@@ -322,4 +331,14 @@ function decodeClaimants(bytes: Buffer): ItemKey[] {
   const keys: ItemKey[] = [];
   for (let left = reader.uint(); left > 0; left--) keys.push(reader.string());
   return keys;
+}
+
+const extractors = new WeakMap<UniqueKeys, FieldExtractor>();
+
+/** The top-level members that the keys name. */
+function keyFieldsOf(policy: UniqueKeys, body: Uint8Array): JsonObject {
+  const extractor =
+    extractors.get(policy) ?? new FieldExtractor(policy.flat().map((path) => path.slice(0, 1)));
+  extractors.set(policy, extractor);
+  return extractor.read(asBuffer(body));
 }

@@ -1,5 +1,15 @@
 /** Replays the programs of patch-program.ts. A *workspace* is a parsed item on which they run in turn. */
-import { isJsonObject, type Json, type JsonObject, parseExact, stringifyJson } from '../../base/index.ts';
+import {
+  isHeavy,
+  isJsonObject,
+  type Json,
+  type JsonObject,
+  parseExact,
+  parseSteps,
+  type Steps,
+  stringifyJson,
+  stringifySteps,
+} from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { ownTtl, SYSTEM_PROPERTIES } from '../item-text.ts';
 import { isArrayIndex, type ValueTree } from './element-address.ts';
@@ -18,8 +28,8 @@ function operandOf(instruction: Instruction): Json {
   return operands.get(instruction) as Json;
 }
 
-export function openPatchWorkspace(itemText: string): Workspace {
-  return new PatchWorkspace(parseExact(itemText) as JsonObject);
+export function* openPatchWorkspace(itemText: Buffer): Steps<Workspace> {
+  return new PatchWorkspace(yield* parseSteps(itemText, { parse: parseExact }));
 }
 
 class PatchWorkspace implements Workspace {
@@ -35,11 +45,14 @@ class PatchWorkspace implements Workspace {
     this.#tree = jsonTree(item);
   }
 
-  run(instructions: readonly Instruction[], options: ReplayOptions = {}): boolean {
+  *run(instructions: readonly Instruction[], options: ReplayOptions = {}): Steps<boolean> {
     this.#undo = [];
     this.#options = options;
     try {
-      for (const instruction of instructions) this.#runOne(instruction);
+      for (const instruction of instructions) {
+        this.#runOne(instruction);
+        yield;
+      }
       return true;
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error;
@@ -115,7 +128,11 @@ class PatchWorkspace implements Workspace {
     applyInPlace(this.#item, { op, path, from: undefined, value }, this.#undo);
   }
 
-  finish(): ReturnType<Workspace['finish']> {
-    return { text: stringifyJson(this.#item), ttl: ownTtl(this.#item) };
+  *finish(): ReturnType<Workspace['finish']> {
+    const item = this.#item;
+    const text = isHeavy(item)
+      ? yield* stringifySteps(item, stringifyJson)
+      : Buffer.from(stringifyJson(item));
+    return { text, ttl: ownTtl(item) };
   }
 }

@@ -2,7 +2,7 @@
  * What an update does, in a form that another region can run again on another version of the item
  * (decision 054). Each API writes its operators in a language of its own, and `merge` only schedules them.
  */
-import type { ByteReader, ByteWriter } from '../../base/index.ts';
+import type { ByteReader, ByteWriter, Steps } from '../../base/index.ts';
 import { type Address, decodeAddresses, type ElementTracker, encodeAddresses } from './element-address.ts';
 import { decodePath, decodePaths, encodePath, encodePaths } from './path-edit.ts';
 
@@ -67,13 +67,13 @@ export interface ReplayOptions {
 /** An item that one language has parsed, to run many updates on it. */
 export interface Workspace {
   /** Runs all instructions and returns true, or changes nothing and returns false if one of them fails. */
-  run(instructions: readonly Instruction[], options?: ReplayOptions): boolean;
+  run(instructions: readonly Instruction[], options?: ReplayOptions): Steps<boolean>;
   /** The item's JSON text without system properties, and its own time to live. */
-  finish(): { readonly text: string; readonly ttl: number | undefined };
+  finish(): Steps<{ readonly text: Buffer; readonly ttl: number | undefined }>;
 }
 
 /** Each language's parser of an item's JSON text. Equal inputs must give equal results in every region. */
-export type Interpreters = Readonly<Partial<Record<Language, (itemText: string) => Workspace>>>;
+export type Interpreters = Readonly<Partial<Record<Language, (itemText: Buffer) => Steps<Workspace>>>>;
 
 /** Whether the text is a decimal number without an exponent, and is not a negative zero. */
 export function isAmount(text: string): boolean {

@@ -69,13 +69,27 @@ async function within(limits, request) {
   [stretch, most, total] = [{}, {}, {}];
   const reply = await regions.until(request);
   await regions.run(300);
+  expectWithin(limits);
+  return reply;
+}
+
+function expectWithin(limits) {
   for (const [name, limit] of Object.entries(limits)) {
     expect.soft(most[name], name).toBeLessThanOrEqual(limit);
     expect.soft(total[name], `all ${name}`).toBeGreaterThan(3 * limit);
   }
-  return reply;
 }
 const TEXT = { parsed: 200_000, printed: 200_000 };
+
+/** Sends requests behind a cut, and expects the regions to merge them in steps. */
+async function mergedInSteps(requests, limits = TEXT) {
+  regions.isolate('B');
+  for (const request of requests) await regions.until(request());
+  [stretch, most, total] = [{}, {}, {}];
+  regions.heal();
+  await regions.run(8_000);
+  expectWithin(limits);
+}
 
 describe('MongoDB', async () => {
   const [a, b, ...others] = await regions.until(
@@ -124,6 +138,46 @@ describe('MongoDB', async () => {
     expect([fullDocument, updateDescription.updatedFields]).toEqual([await read(1), { n: 9 }]);
   });
 
+  test.each([
+    ['increments', { $inc: { n: 1 } }, { list, n: 3 }],
+    [
+      'an update of every element',
+      { $inc: { 'list.$[].i': 1 } },
+      { list: list.map((one) => ({ ...one, i: one.i + 1 })), n: 2 },
+    ],
+    ['a removal of elements', { $pull: { list: { i: { $lt: 9 } } } }, { list: list.slice(9), n: 2 }],
+    ['a replacement', { list, n: 0, other: 1 }, { list, n: 2, other: 1 }],
+  ])('regions merge a large document in steps: %s', async (_id, change, expected) => {
+    await regions.until(a.run({ insert: 'c', documents: [{ _id, list, n: 0 }] }));
+    await regions.run(3_000);
+    await mergedInSteps([() => update(_id, change), () => update(_id, { $inc: { n: 2 } }, b)]);
+    expect(most.paths ?? 0).toBeLessThan(5_000);
+    expect(await read(_id)).toEqual({ _id, ...expected });
+    expect(await regions.until(a.find('c', { filter: { _id } }))).toEqual([{ _id, ...expected }]);
+  });
+
+  test('a large document that two regions update without a pause counts every update', async () => {
+    const increment = async (client) => {
+      for (let n = 0; n < 6; n++) await update('increments', { $inc: { m: 1 } }, client);
+    };
+    await regions.until(Promise.all([a, b].map(increment)));
+    await regions.run(5_000);
+    expect((await read('increments')).m).toBe(12);
+  });
+
+  test('a large replacement that changes nothing is written once, and beats an earlier one', async () => {
+    const same = { _id: 3, text: 'x'.repeat(3 << 20) };
+    await regions.until(a.run({ insert: 'c', documents: [same] }));
+    await regions.run(3_000);
+    regions.isolate('B');
+    await within({}, update(3, { text: 'earlier' }, b));
+    expect(await within({}, update(3, same))).toMatchObject({ n: 1, nModified: 0 });
+    expect(total.printed).toBeLessThan(1.5 * same.text.length);
+    regions.heal();
+    await regions.run(8_000);
+    expect((await read(3)).text.length).toBe(same.text.length);
+  });
+
   test('many fields are set in steps', async () => {
     const fields = Object.fromEntries(numbers(5_000, (n) => [`f${n}`, n]));
     await regions.until(a.run({ insert: 'c', documents: [{ _id: 2 }] }));
@@ -156,11 +210,13 @@ test('CQL writes many rows, and a large set, in steps', async () => {
         send(`BEGIN BATCH UPDATE ks.t SET n = ${n} WHERE ${where} APPLY BATCH`),
       );
   const where = 'WHERE p = -2 AND c = 0';
-  const add = (elements) => send(`UPDATE ks.t SET s = s + {${elements}} ${where}`);
+  const addIn = (region, elements) => send(`UPDATE ks.t SET s = s + {${elements}} ${where}`, region);
+  const add = (elements) => addIn('A', elements);
   await regions.until(add(numbers(40_000)));
   await within(TEXT, Promise.all([-1, -2, -3].map(add)));
+  await mergedInSteps([() => add(-4), () => addIn('B', -5)]);
   expect(await regions.until(send(`SELECT s FROM ks.t ${where}`, 'B'))).toEqual([
-    [numbers(40_003, (n) => n - 3)],
+    [numbers(40_005, (n) => n - 5)],
   ]);
 });
 
@@ -223,6 +279,33 @@ describe('items', async () => {
     expect(total.validated).toBeLessThan(10);
     expect([0, 1, 50].map((at) => JSON.parse(results[at].body).list[0])).toEqual([3, 4, 52]);
     expect((await read('x')).list).toEqual(numbers(200_000).with(0, 101));
+  });
+
+  test('regions merge patches of a large item in steps', async () => {
+    await mergedInSteps(
+      [...'AB'].map((name) => () => endpoint(name).engine.items.patch({ id: 'x', ...scope }, patch.body)),
+    );
+    expect((await read('x')).list[0]).toBe(103);
+  });
+
+  test('a batch parses a large item once, also with conditions and a unique key', async () => {
+    const body = bodyOf('x', { n: 7, list: numbers(200_000) });
+    for (const one of [body, bodyOf('taken', { n: 8 })])
+      await regions.until(items.create({ body: one, ...unique }));
+    const ifAt = (n) => ({
+      ...patch,
+      body: Buffer.from(
+        JSON.stringify({ ...JSON.parse(patch.body), condition: `FROM c WHERE c.list[0] = ${n}` }),
+      ),
+    });
+    const batch = (operations) => within({}, items.batch({ operations, ...unique }));
+    expect((await batch(numbers(30, ifAt))).isCommitted).toBe(true);
+    expect(total.parsed).toBeLessThan(3 * body.length);
+    expect(total.validated).toBeLessThan(10);
+    const six = Array(6).fill(patch);
+    expect((await batch([...six, ifAt(35), patch])).results[6].error.code).toBe('PreconditionFailed');
+    const takeAndLeave = [8, 9].map((value) => patchOf({ op: 'set', path: '/n', value }));
+    expect((await batch([...six, ...takeAndLeave])).results[6].error.code).toBe('Conflict');
   });
 
   test('a batch is refused at the patch that makes the item too large', async () => {

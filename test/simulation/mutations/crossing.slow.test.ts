@@ -19,7 +19,7 @@ async function violationsOf(seed: number, feature: string, hasHomes: boolean): P
 
 /** Some seed must have this violation, and none at all once the fault is gone. */
 async function expectFound(feature: string, expected: RegExp, { hasHomes = false } = {}): Promise<void> {
-  const { seeds, noteFound } = seedsToTry(20);
+  const { seeds, noteFound } = seedsToTry(100);
   for (const seed of seeds) {
     if (!(await violationsOf(seed, feature, hasHomes)).some((violation) => expected.test(violation)))
       continue;

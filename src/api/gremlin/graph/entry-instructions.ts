@@ -2,7 +2,14 @@
  * A vertex keeps the values of a property as an array of *entries*. Dropping one value or editing its
  * meta-properties replicates as operations on that entry, so that concurrent changes of the others stay.
  */
-import { isJsonObject, type Json, type JsonObject, parseExact, stringifyJson } from '../../../base/index.ts';
+import {
+  finish,
+  isJsonObject,
+  type Json,
+  type JsonObject,
+  parseExact,
+  stringifyJson,
+} from '../../../base/index.ts';
 import {
   appendInstruction,
   ENSURE,
@@ -50,10 +57,11 @@ export function entryInstructions(
   if (now.length - left.size < old.length) operations.push(operation(PRUNE, [name]));
   const text = stringifyJson(old.length > 0 ? { [name]: old } : {});
   if (operations.length * text.length > PARSED_CHARACTERS_MAX) return undefined;
-  const workspace = openPatchWorkspace(text);
+  const workspace = finish(openPatchWorkspace(Buffer.from(text)));
   const instructions = operations.map((one) => {
-    const instruction = patchInstruction(parseExact(workspace.finish().text) as JsonObject, one);
-    workspace.run([instruction], { removesAbsent: true });
+    const item = parseExact(finish(workspace.finish()).text.toString()) as JsonObject;
+    const instruction = patchInstruction(item, one);
+    finish(workspace.run([instruction], { removesAbsent: true }));
     return instruction;
   });
   // A value that the set already has here may have been dropped in another region.
@@ -67,8 +75,9 @@ export function entryInstructions(
     elements.length === 0
       ? []
       : [appendInstruction(name, isSet ? { elements, key: '_value' } : { elements })];
-  workspace.run(additions);
-  const isExact = workspace.finish().text === stringifyJson(now.length > 0 ? { [name]: now } : {});
+  finish(workspace.run(additions));
+  const isExact =
+    finish(workspace.finish()).text.toString() === stringifyJson(now.length > 0 ? { [name]: now } : {});
   return isExact ? [...instructions, ...additions] : undefined;
 }
 

@@ -49,6 +49,16 @@ export function resumably<T>(spec: MaybeValue, compute: () => T): T {
   return stepping.resultOf(spec, new Evaluation(program, NO_ROOT)) as T;
 }
 
+/** Runs code that was written for `resumably` as steps, outside any command. */
+export function* resumableSteps<T>(compute: () => T): Steps<T> {
+  const evaluation = new Evaluation({ expression: compute as Expression, evaluation: undefined }, NO_ROOT);
+  for (;;) {
+    const value = evaluation.resume(SLICE_WORK);
+    if (value !== SUSPENDED) return value as T;
+    yield;
+  }
+}
+
 type MemberTest<T> = (member: T, index: number) => boolean;
 
 /** `findIndex`, `some` and `every` for code that runs `resumably`. */

@@ -38,6 +38,7 @@ export {
   type Journal,
   keptAcrossAttempts,
   passesInSteps,
+  resumableSteps,
   resumably,
   SLICE_WORK,
   somePass,

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { operatorUpdate, START_DOCUMENT } from '../../../../test/kit/mongo-updates.ts';
 import { runs } from '../../../../test/kit/properties.ts';
 import { interleavings, ReplayWorld } from '../../../../test/kit/replay-world.ts';
+import { finish } from '../../../base/index.ts';
 import { fromItemText, MongoError, parseCollation, parseExtendedJson, toItemText } from '../bson/index.ts';
 import { compileFilter } from '../match/index.ts';
 import { compileUpdate, openMongoWorkspace } from './index.ts';
@@ -49,16 +50,17 @@ const documentIn = (region) => toItemText(fromItemText(region.text));
 
 test('replay in one workspace gives the bytes that the updates gave one by one', () => {
   const property = fc.property(fc.array(operatorUpdate, { maxLength: 12 }), (requests) => {
-    const workspace = openMongoWorkspace(START);
+    const workspace = finish(openMongoWorkspace(Buffer.from(START)));
     let text = START;
     for (const request of requests) {
       const result = execute(text, request);
       // An update that fails here may fit the first version.
       const program = (result ?? execute(START, request))?.program(true);
-      if (program !== undefined) expect(workspace.run(program.instructions)).toBe(result !== undefined);
+      if (program !== undefined)
+        expect(finish(workspace.run(program.instructions))).toBe(result !== undefined);
       text = result?.text ?? text;
     }
-    expect(workspace.finish().text).toBe(text);
+    expect(finish(workspace.finish()).text.toString()).toBe(text);
   });
   fc.assert(property, { numRuns: runs(8000) });
 });
@@ -172,9 +174,9 @@ test('replay of a positional $ beside other clauses gives the bytes that the upd
     const positional = { ...update, $set: { ...update.$set, 'rows.$.z': 1, 'rows.$.k': 9 } };
     const result = execute(START, { ...rest, update: positional, filter: { 'rows.k': 2 } });
     fc.pre(result !== undefined);
-    const workspace = openMongoWorkspace(START);
-    expect(workspace.run(result.program(true).instructions)).toBe(true);
-    expect(workspace.finish().text).toBe(result.text);
+    const workspace = finish(openMongoWorkspace(Buffer.from(START)));
+    expect(finish(workspace.run(result.program(true).instructions))).toBe(true);
+    expect(finish(workspace.finish()).text.toString()).toBe(result.text);
   });
   fc.assert(property, { numRuns: runs(2000) });
 });

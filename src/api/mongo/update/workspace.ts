@@ -2,6 +2,7 @@
  * Replays the update programs of program.ts when regions merge concurrent updates. Every process that hosts
  * partitions needs this, even if it does not serve the MongoDB API.
  */
+import { isHeavy, LARGE_TEXT_BYTES, type Steps } from '../../../base/index.ts';
 import { type Instruction, ownTtl, type ReplayOptions, type Workspace } from '../../../resource/index.ts';
 import {
   Decimal128,
@@ -9,6 +10,7 @@ import {
   double,
   fail,
   fitsInt64,
+  fromItemSteps,
   fromItemText,
   fromProperties,
   isDoc,
@@ -18,10 +20,11 @@ import {
   keyOf,
   MongoError,
   parseCollation,
-  toItemText,
+  toItemBytes,
+  toItemSteps,
   type Value,
 } from '../bson/index.ts';
-import type { Context } from '../expression/index.ts';
+import { type Context, resumableSteps } from '../expression/index.ts';
 import { Draft } from './draft.ts';
 import { positionOf } from './element-anchor.ts';
 import { MODIFIERS, type Modifier } from './modifiers.ts';
@@ -32,7 +35,8 @@ import { announce, type Clause, relocated, treeOf } from './tracking.ts';
 import { compileArrayFilters } from './update-paths.ts';
 
 type Compiled =
-  | { readonly kind: 'whole'; readonly run: (document: Doc, options: ReplayOptions) => Doc }
+  /** `prepare` returns the part of the work that may be suspended. */
+  | { readonly kind: 'whole'; readonly prepare: (document: Doc, options: ReplayOptions) => () => Doc }
   | CompiledClause;
 
 interface CompiledClause {
@@ -59,12 +63,12 @@ function compile({ operator, target, operand: text, amount, addresses }: Instruc
 function tracked(reshape: (document: Doc) => Doc): Compiled {
   return {
     kind: 'whole',
-    run(document, { elements }) {
+    prepare(document, { elements }) {
       const result = reshape(document);
       for (const name of elements ? new Set([...document.keys(), ...result.keys()]) : [])
         if (!isIdentical(document.get(name), result.get(name)))
           elements?.assign(treeOf(document), [name], result.get(name));
-      return result;
+      return () => result;
     },
   };
 }
@@ -81,7 +85,7 @@ function compileWhole(whole: Doc, addresses: Instruction['addresses'], context: 
   const runGiven = runnerOf(given);
   return {
     kind: 'whole',
-    run(document, { elements, onSkip, isDisplaced = false }) {
+    prepare(document, { elements, onSkip, isDisplaced = false }) {
       position = anchor && positionOf(anchor, document, isDisplaced);
       const found = given.flatMap((clause) => relocated(clause, document, addresses, elements) ?? []);
       const clauses = onSkip
@@ -89,7 +93,12 @@ function compileWhole(whole: Doc, addresses: Instruction['addresses'], context: 
         : found;
       if (clauses.length < found.length) onSkip?.();
       const isGiven = given.every((clause, at) => clause === clauses[at]);
-      return (isGiven ? runGiven : runnerOf(clauses))(document, false, elements).result;
+      const [run, own] = [isGiven ? runGiven : runnerOf(clauses), position];
+      return () => {
+        // Another replay of this instruction may have run while this one was suspended.
+        position = own;
+        return run(document, false, elements).result;
+      };
     },
   };
 }
@@ -129,49 +138,64 @@ function numberOf(amount: string, type: string): Value {
   return fitsInt64(BigInt(amount)) ? BigInt(amount) : fail('BadValue', 'The sum does not fit a long');
 }
 
-export function openMongoWorkspace(itemText: string): Workspace {
-  return new MongoWorkspace(fromItemText(itemText));
+export function* openMongoWorkspace(itemText: Buffer): Steps<Workspace> {
+  const isLarge = itemText.length >= LARGE_TEXT_BYTES;
+  return new MongoWorkspace(
+    isLarge ? yield* fromItemSteps(itemText) : fromItemText(itemText.toString()),
+    isLarge,
+  );
 }
 
 class MongoWorkspace implements Workspace {
   #draft: Draft;
+  readonly #isLarge: boolean;
   /**
    * By top-level field: the element keys of the array that `$addToSet` extended. Any other write there clears
    * the entry.
    */
   readonly #sets = new Map<string | undefined, { readonly array: Value[]; readonly keys: Set<string> }>();
 
-  constructor(document: Doc) {
+  constructor(document: Doc, isLarge: boolean) {
+    this.#isLarge = isLarge;
     this.#draft = new Draft(document);
   }
 
-  run(instructions: readonly Instruction[], options: ReplayOptions = {}): boolean {
+  *run(instructions: readonly Instruction[], options: ReplayOptions = {}): Steps<boolean> {
     const before = this.#draft;
     before.beginReplay();
-    const runAll = (): void => {
-      for (const instruction of instructions) this.#runOne(instruction, options);
-    };
-    if (succeeds(runAll)) return true;
+    try {
+      for (const instruction of instructions) yield* this.#runOne(instruction, options);
+      return true;
+    } catch (error) {
+      if (!(error instanceof MongoError)) throw error;
+    }
     before.rollBack();
     this.#draft = before;
     this.#sets.clear();
     return false;
   }
 
-  #runOne(instruction: Instruction, options: ReplayOptions): void {
+  /** A tracker has side effects, which a resumed computation would repeat. */
+  *#compute<T>(compute: () => T, hasTracker = false): Steps<T> {
+    return this.#isLarge && !hasTracker ? yield* resumableSteps(compute) : compute();
+  }
+
+  *#runOne(instruction: Instruction, options: ReplayOptions): Steps<void> {
+    if (this.#isLarge) yield;
     const step = compiled.get(instruction) ?? compile(instruction);
     compiled.set(instruction, step);
     if (step.kind === 'whole') {
-      this.#draft = new Draft(step.run(this.#draft.root, options));
+      const run = step.prepare(this.#draft.root, options);
+      this.#draft = new Draft(yield* this.#compute(run, options.elements !== undefined));
       this.#draft.beginReplay();
       return;
     }
     const clause = relocated(step.clause, this.#draft.root, instruction.addresses, options.elements);
     if (clause !== undefined)
-      this.#modify(clause === step.clause ? step : compileClause(clause, step.context), options);
+      yield* this.#modify(clause === step.clause ? step : compileClause(clause, step.context), options);
   }
 
-  #modify(step: CompiledClause, { elements }: ReplayOptions): void {
+  *#modify(step: CompiledClause, { elements }: ReplayOptions): Steps<void> {
     const { operator, parts: target, operand: pushed } = step.clause;
     const draft = this.#draft;
     if (operator !== '$addToSet' || step.appended === undefined) this.#sets.delete(target[0]);
@@ -185,7 +209,7 @@ class MongoWorkspace implements Workspace {
       return;
     }
     this.#sets.delete(target[0]);
-    const value = step.modify(old);
+    const value = yield* this.#compute(() => step.modify(old));
     if (elements)
       announce(elements, draft.root, { operator, parts: target, pushed, modify: step.modify }, [old, value]);
     if (value !== old) draft.set(target, value);
@@ -198,8 +222,9 @@ class MongoWorkspace implements Workspace {
     return elements.filter((element) => keys.size < keys.add(keyOf(element)).size);
   }
 
-  finish(): ReturnType<Workspace['finish']> {
+  *finish(): ReturnType<Workspace['finish']> {
     const { root } = this.#draft;
-    return { text: toItemText(root), ttl: ownTtl({ ttl: jsonOf(root.get('ttl') ?? null) }) };
+    const text = isHeavy(root) ? yield* toItemSteps(root) : toItemBytes(root);
+    return { text, ttl: ownTtl({ ttl: jsonOf(root.get('ttl') ?? null) }) };
   }
 }
