@@ -1,3 +1,5 @@
+import { beforeCopying } from './memory-caps.ts';
+
 const SLAB_BYTES = 64 << 10;
 /** A longer slice gets its own buffer, so that little is wasted at the end of a slab. */
 const SLICE_BYTES_MAX = SLAB_BYTES / 16;
@@ -13,7 +15,10 @@ export class ByteSlabs {
 
   /** Returns `length` uninitialized bytes. A slab is freed once none of its slices is reachable. */
   take(length: number): Buffer {
-    if (length > SLICE_BYTES_MAX) return Buffer.allocUnsafeSlow(length);
+    if (length > SLICE_BYTES_MAX) {
+      beforeCopying(length);
+      return Buffer.allocUnsafeSlow(length);
+    }
     if (this.#used + length > this.#slab.length) {
       this.#slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
       this.#used = 0;

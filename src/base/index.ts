@@ -72,6 +72,7 @@ export {
   parseWithLongs,
   rounded,
   stringifyWithLongs,
+  viewWithLongs,
 } from './long-integers.ts';
 export {
   beforeCopying,
@@ -92,13 +93,7 @@ export type { Settings } from './settings.ts';
 export { Slots } from './slots.ts';
 export { sortInTurns, sortNumberSteps, sortNumbersInTurns, sortSteps } from './sorting.ts';
 export { SpreadMap } from './spread-map.ts';
-export {
-  LARGE_TEXT_BYTES,
-  parseSteps,
-  skimAhead,
-  stringifySteps,
-  withLongsSteps,
-} from './steps/json-steps.ts';
+export { LARGE_TEXT_BYTES, parseSteps, skimAhead, stringifySteps } from './steps/json-steps.ts';
 export { isHeavy, memberSteps } from './steps/value-steps.ts';
 export { detached, detachedParts, digestSteps, endOfPiece, isHigh, isLow } from './text-pieces.ts';
 export { readValue, writeValue } from './value-codec.ts';

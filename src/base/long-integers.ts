@@ -3,8 +3,8 @@
  * place of a `number`. A double stands for the decimal that it prints as, so each integer has one form,
  * and `===`, `Set` and `Map` compare numbers exactly.
  */
-import { convertNumbers } from './exact-json.ts';
-import { isNested, type Json, stringifyJson } from './json.ts';
+import { convertNumbers, mapChildren } from './exact-json.ts';
+import { isNested, type Json, type JsonObject, NumberText, stringifyJson } from './json.ts';
 
 const MAGNITUDE_END = 2n ** 64n;
 /** A more deeply nested value is assumed to have a long, since the exact parse needs no recursion. */
@@ -81,4 +81,30 @@ function hasSharedDouble(value: Json, depth: number): boolean {
     for (const element of value) if (hasSharedDouble(element, depth + 1)) return true;
   } else for (const name in value) if (hasSharedDouble(value[name] as Json, depth + 1)) return true;
   return false;
+}
+
+/** A result of `parseExact` as `parseWithLongs` would give it. Each member is converted when it is read. */
+export function viewWithLongs(exact: JsonObject): JsonObject {
+  const view: JsonObject = {};
+  for (const [name, member] of Object.entries(exact)) {
+    let converted: Json | undefined;
+    const get = (): Json => {
+      converted ??= convertTexts(member);
+      return converted;
+    };
+    Object.defineProperty(view, name, { get, enumerable: true });
+  }
+  return view;
+}
+
+function convertTexts(value: Json): Json {
+  if (value instanceof NumberText) return numberOfText(value.text);
+  return hasNumberText(value) ? mapChildren(value, convertTexts) : value;
+}
+
+function hasNumberText(value: Json): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  return (
+    value instanceof NumberText || (Array.isArray(value) ? value : Object.values(value)).some(hasNumberText)
+  );
 }

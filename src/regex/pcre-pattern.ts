@@ -86,6 +86,8 @@ class Translator {
         return this.#class();
       case '(':
         return this.#group();
+      case '{':
+        return this.#count();
       case '*':
       case '+':
       case '?':
@@ -97,6 +99,12 @@ class Translator {
         if (this.#options.isExtended && /[\s#]/.test(character)) return this.#skipSpace(character);
         return this.#emit(1, character);
     }
+  }
+
+  /** RE2 would take a count with leading zeros for literal text. */
+  #count(): string {
+    const [count = '{'] = /^\{\d+(?:,\d*)?(?=\})/.exec(this.#pattern.slice(this.#at)) ?? [];
+    return this.#emit(count.length, count.replaceAll(/\b0+(?=\d)/g, ''));
   }
 
   #emit(consumed: number, text: string): string {

@@ -186,6 +186,12 @@ describe('documents', () => {
       .aggregate([{ $project: { _id: '$name', seen: 'yes' } }, { $merge: totals.collectionName }])
       .toArray();
     expect(await totals.find().toArray()).toEqual([{ _id: 'Ada', total: 5, seen: 'yes' }]);
+    const $merge = { into: totals.collectionName, whenMatched: 'fail' };
+    await expect(totals.aggregate([{ $merge }]).toArray()).rejects.toMatchObject({
+      code: 11000,
+      keyPattern: { _id: 1 },
+      keyValue: { _id: 'Ada' },
+    });
   });
 
   test('a validator checks inserts and updates', async () => {

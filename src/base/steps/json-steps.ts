@@ -1,6 +1,5 @@
 /** Parses and writes large JSON texts in steps, by giving pieces of them to the native functions. */
-import { mapChildren } from '../exact-json.ts';
-import { type Json, type JsonObject, NumberText } from '../json.ts';
+import type { Json, JsonObject } from '../json.ts';
 import {
   behindSpace,
   endOfString,
@@ -9,7 +8,6 @@ import {
   SKIMMED_BYTES_MIN,
   valueIn,
 } from '../json-text.ts';
-import { numberOfText } from '../long-integers.ts';
 import type { Steps } from '../work-budget.ts';
 import { memberSteps } from './value-steps.ts';
 
@@ -137,23 +135,4 @@ export function* stringifySteps(
   yield* write(value);
   yield;
   return Buffer.concat(pieces);
-}
-
-/** Converts a result of `parseExact` to that of `parseWithLongs`. */
-export function* withLongsSteps<T extends JsonObject | Json[]>(exact: T): Steps<T> {
-  const convert = (value: Json): Json =>
-    value instanceof NumberText ? numberOfText(value.text) : mapChildren(value, convert);
-  const members: Json[] = [];
-  yield* memberSteps<Json>(
-    exact,
-    (member) => members.push(convert(member)),
-    function* (member) {
-      members.push(yield* withLongsSteps(member as JsonObject | Json[]));
-    },
-  );
-  return (
-    Array.isArray(exact)
-      ? members
-      : Object.fromEntries(Object.keys(exact).map((name, at) => [name, members[at]]))
-  ) as T;
 }

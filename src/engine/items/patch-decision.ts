@@ -8,13 +8,14 @@ import {
   type Steps,
   stringifyJson,
   stringifySteps,
-  withLongsSteps,
+  viewWithLongs,
 } from '../../base/index.ts';
 import { etagOf, type StoredPut } from '../../partition/index.ts';
 import {
   applyPatch,
   ITEM_BYTES_MAX,
   inheritedRid,
+  isAtOrAbove,
   type Patch,
   type PathEdit,
   type ReadItem,
@@ -95,7 +96,7 @@ export class PatchDecision {
     carried.item ??= yield* parseSteps(body, { parse: parseExact });
     if (this.condition !== undefined) {
       const version = { _etag: etagOf(current), _ts: timestampWithin(body) };
-      this.condition.require({ ...(yield* withLongsSteps(carried.item)), ...version }, version._etag);
+      this.condition.require(viewWithLongs({ ...carried.item, ...version }), version._etag);
     }
     const applied = this.#apply(carried.item, true);
     // An operation adds no more than its name and value, or the digits of a sum.
@@ -114,7 +115,7 @@ export class PatchDecision {
 
   #editsUniqueKey({ edits }: Applied): boolean {
     const paths = uniqueKeysOf(this.#handle.record.definition)?.flat() ?? [];
-    return edits.some(({ path }) => paths.some(([name]) => name === path[0]));
+    return edits.some(({ path }) => paths.some((key) => isAtOrAbove(path, key) || isAtOrAbove(key, path)));
   }
 
   #apply(item: JsonObject, sharesArrays: boolean): Applied {

@@ -289,13 +289,16 @@ describe('items', async () => {
   });
 
   test('a batch parses a large item once, also with conditions and a unique key', async () => {
-    const body = bodyOf('x', { n: 7, list: numbers(200_000) });
+    const body = Buffer.from(`{"id":"x","pk":"p","n":7,"o":{"price":1.50},"list":[${numbers(200_000)}]}`);
     for (const one of [body, bodyOf('taken', { n: 8 })])
       await regions.until(items.create({ body: one, ...unique }));
     const ifAt = (n) => ({
       ...patch,
       body: Buffer.from(
-        JSON.stringify({ ...JSON.parse(patch.body), condition: `FROM c WHERE c.list[0] = ${n}` }),
+        JSON.stringify({
+          ...JSON.parse(patch.body),
+          condition: `FROM c WHERE c.list[0] = ${n} AND c.o.price = 1.5`,
+        }),
       ),
     });
     const batch = (operations) => within({}, items.batch({ operations, ...unique }));

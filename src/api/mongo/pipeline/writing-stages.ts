@@ -6,6 +6,7 @@ import {
   isDoc,
   isNullish,
   keyOf,
+  MongoError,
   show,
   unsupported,
   type Value,
@@ -38,14 +39,18 @@ import {
 /**
  * Implements `whenMatched`: the document to store in place of `stored`, or undefined to leave it unchanged.
  */
-type Resolution = (stored: Doc, result: Doc) => Doc | undefined;
+type Resolution = (stored: Doc, result: Doc, on: readonly string[][]) => Doc | undefined;
 
 const RESOLUTIONS: Readonly<Record<string, Resolution>> = {
   merge: (stored, result) => new Map([...stored, ...result]),
   replace: (_, result) => result,
   keepExisting: () => undefined,
-  fail: (stored) =>
-    fail('DuplicateKey', `E11000 duplicate key error: $merge matched { _id: ${show(stored.get('_id'))} }`),
+  fail(stored, _, on) {
+    const keyPattern = new Map(on.map((parts) => [parts.join('.'), 1]));
+    const keyValue = new Map(on.map((parts) => [parts.join('.'), valueAtPath(stored, parts) ?? null]));
+    const message = `E11000 duplicate key error: $merge matched { _id: ${show(stored.get('_id'))} }`;
+    throw new MongoError('DuplicateKey', message, doc({ keyPattern, keyValue }));
+  },
 };
 
 function resolutionOf({ whenMatched = 'merge', let: declared }: Named, context: Context): Resolution {
@@ -122,7 +127,7 @@ const merge: StageBuilder = (spec, context, { name }) => {
     if (!stored && whenNotMatched === 'fail')
       fail(13113, '$merge could not find a matching document in the target collection');
     if (!stored && whenNotMatched === 'insert') await context.save?.(target, result, true);
-    const made = stored && context.evaluator.runAtOnce((old) => resolve(old, result), stored);
+    const made = stored && context.evaluator.runAtOnce((old) => resolve(old, result, paths), stored);
     const resolved = made instanceof Promise ? await made : made;
     if (!stored || !resolved) return;
     const id = stored.get('_id') as Value;
