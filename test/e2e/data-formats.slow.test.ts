@@ -196,6 +196,8 @@ test('a refused file and a dry run create nothing', async () => {
     '--dry-run',
     '--json',
   );
+  const large = await save('large.jsonl', JSON.stringify({ id: 'a', text: 'x'.repeat(3 << 20) }));
+  expect((await load(1, 'none/c', large, '--dry-run')).err).toContain('larger than 2 MB');
   expect(JSON.parse(rows.out).columns[1]).toEqual({ name: 'a', types: { date: 1 } });
   expect((await load(0, 'none', join(FILES, 'dump'), '--dry-run')).out).toContain('objectId (1)');
   expect(await exists('none')).toBe(false);

@@ -1,5 +1,6 @@
 /** Statements in Extended JSON: a filter, a pipeline or a command document. */
 
+import { type Json, type Steps, WorkBudget } from '../../base/index.ts';
 import type { Throughput } from '../../resource/index.ts';
 import {
   forwardStatement,
@@ -11,16 +12,18 @@ import {
 } from '../protocol/index.ts';
 import {
   type Doc,
-  decodeDocument,
+  decodeSteps,
   doc,
   encodeDocument,
+  extendedJsonSteps,
+  extendedTextSteps,
   firstName,
   fromItemText,
   isDoc,
   MongoError,
-  parseExtendedJson,
-  toExtendedJson,
+  parseExtendedSteps,
   toTypedText,
+  type Value,
 } from './bson/index.ts';
 import { writtenPath } from './catalog/written-path.ts';
 import type { Client } from './client.ts';
@@ -35,9 +38,11 @@ import { asTransient, DocumentTransfer, type RunCommand } from './transfer.ts';
 
 export async function runStatement(services: Services, statement: Statement): Promise<StatementResult> {
   const { transfer } = statement;
-  const show = statement.isTyped ? toTypedText : toExtendedJson;
+  const budget = new WorkBudget(services.scheduler);
+  const show = (rows: Value[]) =>
+    budget.finish<Json[]>(statement.isTyped ? extendedTextSteps(rows, toTypedText) : extendedJsonSteps(rows));
   try {
-    if (statement.isStored) return { rows: [show(fromItemText(statement.text))], charge: 0 };
+    if (statement.isStored) return { rows: await show([fromItemText(statement.text)]), charge: 0 };
     const run: RunCommand = (command, throughput) => runInDatabase(services, statement, command, throughput);
     if (transfer)
       return await runTransfer(
@@ -46,7 +51,7 @@ export async function runStatement(services: Services, statement: Statement): Pr
         statement,
         transfer,
       );
-    const command = commandOf(statement);
+    const command = await budget.finish(commandOf(statement));
     const path = writtenPath(new Map(command).set('$db', statement.database));
     const forwarded =
       path && (await forwardStatement(services, { api: 'mongo', statement, subject: { path } }));
@@ -57,8 +62,7 @@ export async function runStatement(services: Services, statement: Statement): Pr
     const cursor = reply.nested('cursor');
     const rows = cursor?.array('firstBatch') ?? cursor?.array('nextBatch') ?? [reply.body.set('ok', 1)];
     const continuation = cursor?.count('id') ? `${cursor.count('id')}:${cursor.string('ns')}` : undefined;
-    const shown = rows.map((row) => show(row));
-    return { rows: shown, charge, continuation };
+    return { rows: await show(rows), charge, continuation };
   } catch (error) {
     if (!(error instanceof MongoError || error instanceof SyntaxError)) throw error;
     const transient = transfer && error instanceof MongoError ? asTransient(error) : error;
@@ -91,15 +95,17 @@ async function runInDatabase(
   const isRelayed = statement.continuation !== undefined && !services.nodes.isAlone;
   const result = await (isRelayed ? executeOnItsNode(operation) : executeNoted(operation));
   // The reply may hold documents that are already encoded.
-  return { reply: new Fields('reply', decodeDocument(encodeDocument(result))), charge: operation.charge };
+  const decoding = decodeSteps(encodeDocument(result), { containers: Infinity }, 'document');
+  const reply = await new WorkBudget(services.scheduler).finish(decoding);
+  return { reply: new Fields('reply', reply), charge: operation.charge };
 }
 
-function commandOf({ container, text, continuation }: Statement): Doc {
+function* commandOf({ container, text, continuation }: Statement): Steps<Doc> {
   if (continuation !== undefined) {
     const [, id = '0', collection] = /^(\d{1,16}):[^.]*\.(.*)$/s.exec(continuation) ?? [];
     return doc({ getMore: BigInt(id), collection, batchSize: 100 });
   }
-  const value = parseExtendedJson(text.trim() === '' ? '{}' : text);
+  const value = yield* parseExtendedSteps(text.trim() === '' ? '{}' : text);
   if (Array.isArray(value)) return doc({ aggregate: container || 1, pipeline: value, cursor: {} });
   if (!isDoc(value)) throw new StatementError('A statement is a filter, a pipeline or a command document.');
   const name = firstName(value) ?? '';

@@ -1,5 +1,5 @@
 /** Documents for import, export and copy, as Extended JSON. They go through MongoDB's own commands. */
-import type { JsonObject } from '../../base/index.ts';
+import { finish, type JsonObject, type Steps, WorkBudget } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { ownTtl, type Throughput } from '../../resource/index.ts';
 import {
@@ -17,13 +17,14 @@ import {
   CODES,
   type Doc,
   doc,
+  extendedTextSteps,
   firstName,
-  fromItem,
+  fromParsedItemSteps,
   isDoc,
   itemIdOf,
   type Literal,
   MongoError,
-  parseExtendedJson,
+  parseExtendedSteps,
   toFileText,
   type Value,
 } from './bson/index.ts';
@@ -53,11 +54,13 @@ export class DocumentTransfer implements ItemTransfer {
   readonly #statement: Statement;
   readonly #runCommand: RunCommand;
   readonly #name: string;
+  readonly #budget: WorkBudget;
 
   constructor(services: Services, statement: Statement, runCommand: RunCommand) {
     this.#services = services;
     this.#statement = statement;
     this.#runCommand = runCommand;
+    this.#budget = new WorkBudget(services.scheduler);
     this.#name = collectionNameOf(statement.container);
   }
 
@@ -97,7 +100,7 @@ export class DocumentTransfer implements ItemTransfer {
     const { database, container } = this.#statement;
     if (container === '') return void (await catalog.createDatabase(database, throughput));
     if (catalog.findAny({ database, container }) !== undefined) return;
-    const settings = new Fields('settings', documentIn(textIn(definition, 'settings') ?? '{}'));
+    const settings = new Fields('settings', finish(documentIn(textIn(definition, 'settings') ?? '{}')));
     const [options = new Map(), indexes = []] = [settings.document('options'), settings.documents('indexes')];
     const shardKey = textIn(definition, 'partitionKey');
     const collection = this.#name;
@@ -128,13 +131,14 @@ export class DocumentTransfer implements ItemTransfer {
     const cursor = reply.nested('cursor');
     const documents = cursor?.array('firstBatch') ?? cursor?.array('nextBatch') ?? [];
     const id = cursor?.count('id');
-    return { rows: documents.map(toFileText), continuation: id ? String(id) : undefined };
+    const rows = await this.#budget.finish(extendedTextSteps(documents, toFileText));
+    return { rows, continuation: id ? String(id) : undefined };
   }
 
   /** An ordered insert commits many documents at once, so it is tried first. It stops at its first error. */
   async write({ rows: texts, keepsExisting, isStored }: Transfer): Promise<RowOutcome[]> {
     const collection = this.#collection;
-    const rows = texts.map((text) => this.#rowOf(text, isStored));
+    const rows = await this.#budget.finish(this.#rowsOf(texts, isStored));
     const open = () => rows.filter(({ outcome }) => outcome === undefined);
     await this.#insert(open(), true);
     if (keepsExisting) await this.#insert(open(), false);
@@ -144,11 +148,20 @@ export class DocumentTransfer implements ItemTransfer {
     return rows.map(({ outcome }) => outcome as RowOutcome);
   }
 
-  #rowOf(text: string, isStored: boolean): Row {
+  *#rowsOf(texts: readonly string[], isStored: boolean): Steps<Row[]> {
+    const rows: Row[] = [];
+    for (const text of texts) {
+      rows.push(yield* this.#rowOf(text, isStored));
+      yield;
+    }
+    return rows;
+  }
+
+  *#rowOf(text: string, isStored: boolean): Steps<Row> {
     try {
-      if (isStored) return storedRow(text);
-      const document = documentIn(text);
-      const stored = firstName(document) === 'id' && document.has('_id') ? storedRow(text) : undefined;
+      if (isStored) return yield* storedRow(text);
+      const document = yield* documentIn(text);
+      const stored = firstName(document) === 'id' && document.has('_id') ? yield* storedRow(text) : undefined;
       // Earlier releases exported the stored form, which begins with the id that `_id` maps to.
       if (stored && itemIdOf(stored.document.get('_id') ?? null) === document.get('id')) return stored;
       if (firstName(document) === '_id') return { document };
@@ -218,16 +231,16 @@ function equalTo(value: Value = null): Value {
     : value;
 }
 
-function documentIn(text: string): Doc {
-  const value = parseExtendedJson(text);
+function* documentIn(text: string): Steps<Doc> {
+  const value = yield* parseExtendedSteps(text);
   if (isDoc(value)) return value;
   throw new MongoError('BadValue', 'A document is a JSON object.');
 }
 
-function storedRow(text: string): Row {
+function* storedRow(text: string): Steps<Row> {
   const item: JsonObject = Object(JSON.parse(text));
-  if (typeof item.id !== 'string') return { document: documentIn(text) };
-  return { document: fromItem(item), ttl: ownTtl(item) };
+  if (typeof item.id !== 'string') return { document: yield* documentIn(text) };
+  return { document: yield* fromParsedItemSteps(item), ttl: ownTtl(item) };
 }
 
 /** By the position of their statement, in order. */

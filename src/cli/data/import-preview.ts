@@ -1,5 +1,5 @@
 /** `orrery import --dry-run`: reads a whole file, and shows what an import would write. */
-import { splitPath } from '../../resource/index.ts';
+import { ITEM_BYTES_MAX, splitPath } from '../../resource/index.ts';
 import { KeyWarnings } from '../files/key-warnings.ts';
 import { filledCount, Preview, typesText } from '../files/preview.ts';
 import type { BadRow } from '../files/text-file.ts';
@@ -34,6 +34,9 @@ export function showPreview(
     if ('problem' in row) {
       failed++;
       onBadRow(row);
+    } else if (api === undefined && Buffer.byteLength(row.text) > ITEM_BYTES_MAX) {
+      failed++;
+      onBadRow({ line: row.line, problem: 'it is larger than 2 MB' });
     } else {
       warnings.check(row);
       preview.add(row);

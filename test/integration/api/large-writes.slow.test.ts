@@ -43,6 +43,7 @@ for (const method of ['begin', 'beginInBackground'])
   });
 count('parsed', JSON, 'parse', (_, [text]) => text.length);
 count('printed', JSON, 'stringify', (text) => text?.length ?? 0);
+count('tokens', JSON, 'parse');
 count('writes', Transaction.prototype, 'write');
 count('paths', Array.prototype, 'join', (_, [separator]) => Number(separator === '.'));
 let countsLookups = false;
@@ -176,6 +177,17 @@ describe('MongoDB', async () => {
     regions.heal();
     await regions.run(8_000);
     expect((await read(3)).text.length).toBe(same.text.length);
+  });
+
+  test('import, export and the console convert a large document in steps', async () => {
+    const run = (more) =>
+      endpoint('A').runStatement({ database: 'files', container: 'c', text: '', ...more });
+    const text = JSON.stringify({ _id: 1, list });
+    await regions.until(run({ transfer: { action: 'create', definition: {} } }));
+    await within({ tokens: 1_000 }, run({ transfer: { action: 'write', rows: [text] } }));
+    for (const more of [{ transfer: { action: 'read' } }, { isTyped: true }])
+      expect((await within({ printed: 50_000 }, run(more))).rows).toEqual([text]);
+    expect((await regions.until(run({}))).rows).toEqual([{ _id: 1, list }]);
   });
 
   test('many fields are set in steps', async () => {

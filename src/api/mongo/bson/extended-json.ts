@@ -1,4 +1,12 @@
-import { beforeCopying, endOfDecodedString, type Json } from '../../../base/index.ts';
+import {
+  beforeCopying,
+  endOfDecodedString,
+  finish,
+  type Json,
+  memberSteps,
+  StepCounter,
+  type Steps,
+} from '../../../base/index.ts';
 import { Decimal128 } from './decimal128.ts';
 import { DEPTH_MAX, decodeDocument } from './decode.ts';
 import { fail } from './mongo-error.ts';
@@ -125,6 +133,43 @@ export function toFileText(value: Value): string {
   return Object.is(json, -0) ? '-0.0' : String(json).replace(/^-?\d+$/, '$&.0');
 }
 
+/** Converts each member. `join` builds the result for a large one from those of its own members. */
+function* convertedMembers<T>(
+  container: Doc | Value[],
+  convert: (value: Value) => T,
+  join: (members: T[], names: string[] | undefined) => T,
+): Steps<T[]> {
+  const members: T[] = [];
+  yield* memberSteps<Value>(
+    container,
+    (member) => members.push(convert(member)),
+    function* (member) {
+      const inner = yield* convertedMembers(member as Doc | Value[], convert, join);
+      members.push(join(inner, isDoc(member) ? [...member.keys()] : undefined));
+    },
+  );
+  return members;
+}
+
+/** Applies `toFileText` or `toTypedText` to each value, in steps. */
+export function extendedTextSteps(values: Value[], toText: (value: Value) => string): Steps<string[]> {
+  return convertedMembers(values, toText, (texts, names) => {
+    if (names === undefined) return `[${texts.join()}]`;
+    // Concatenation copies no large member, whereas `join` would.
+    let text = '';
+    for (const [at, name] of names.entries())
+      text += `${text && ','}${nameText(name, at === 0)}:${texts[at]}`;
+    return `{${text}}`;
+  });
+}
+
+/** Applies `toExtendedJson` to each value, in steps. */
+export function extendedJsonSteps(values: Value[]): Steps<Json[]> {
+  return convertedMembers<Json>(values, toExtendedJson, (members, names) =>
+    names ? Object.fromEntries(names.map((name, at) => [name, members[at] as Json])) : members,
+  );
+}
+
 /** A first field such as `$date` gives its document another type, unless its dollar sign is escaped. */
 function nameText(name: string, isFirst: boolean): string {
   return isFirst && WRAPPERS.has(name) ? `"\\u0024${name.slice(1)}"` : JSON.stringify(name);
@@ -196,6 +241,12 @@ const WRAPPERS = new Map(
 
 /** Parses Extended JSON, keeping field order and telling `5` from `5.0`. */
 export function parseExtendedJson(text: string): Value {
+  return finish(parseExtendedSteps(text));
+}
+
+const VALUES_PER_STEP = 256;
+
+export function* parseExtendedSteps(text: string): Steps<Value> {
   try {
     JSON.parse(text);
   } catch (error) {
@@ -211,23 +262,26 @@ export function parseExtendedJson(text: string): Value {
     tokens.lastIndex = endOfDecodedString(text, start);
     return text.slice(start, tokens.lastIndex);
   };
-  const read = (first: string, depth: number): Value => {
-    if (depth > DEPTH_MAX) fail('Overflow', `JSON is nested deeper than ${DEPTH_MAX} levels`);
-    if (first === '[') {
-      const elements: Value[] = [];
-      for (let token = next(); token !== ']'; token = next()) elements.push(read(token, depth + 1));
-      return elements;
-    }
-    if (first !== '{') return scalarOf(first);
-    const fields: Doc = new Map();
+  const counter = new StepCounter(VALUES_PER_STEP);
+  const opens = (token: string): boolean => token === '[' || token === '{';
+  function* read(first: string, depth: number): Steps<Value> {
+    const into: Doc | Value[] = first === '[' ? [] : new Map();
     const opening = next();
-    for (let token = opening; token !== '}'; token = next())
-      fields.set(stringOf(token), read(next(), depth + 1));
-    if (opening[1] !== '$') return fields;
-    const name = firstName(fields);
-    return WRAPPERS.get(name)?.(fields.get(name) as Value, fields) ?? fields;
-  };
-  return read(next(), 0);
+    for (let token = opening; token !== ']' && token !== '}'; token = next()) {
+      if (depth >= DEPTH_MAX) fail('Overflow', `JSON is nested deeper than ${DEPTH_MAX} levels`);
+      const start = Array.isArray(into) ? token : next();
+      const value = opens(start) ? yield* read(start, depth + 1) : scalarOf(start);
+      if (Array.isArray(into)) into.push(value);
+      else into.set(stringOf(token), value);
+      counter.add();
+      if (counter.isDue()) yield;
+    }
+    if (Array.isArray(into) || opening[1] !== '$') return into;
+    const name = firstName(into);
+    return WRAPPERS.get(name)?.(into.get(name) as Value, into) ?? into;
+  }
+  const first = next();
+  return opens(first) ? yield* read(first, 0) : scalarOf(first);
 }
 
 /** A short name is copied. A long slice would keep the whole text in memory. */

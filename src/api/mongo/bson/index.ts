@@ -17,7 +17,16 @@ export {
 } from './decode.ts';
 export { receiveDocument, receiveSteps } from './document-transcoder.ts';
 export { bsonSize, bsonSizeSteps, encodeDocument, encodeSteps, heapSize, noteHeapSize } from './encode.ts';
-export { parseExtendedJson, show, toExtendedJson, toFileText, toTypedText } from './extended-json.ts';
+export {
+  extendedJsonSteps,
+  extendedTextSteps,
+  parseExtendedJson,
+  parseExtendedSteps,
+  show,
+  toExtendedJson,
+  toFileText,
+  toTypedText,
+} from './extended-json.ts';
 export {
   ANNOTATION,
   annotationOf,
