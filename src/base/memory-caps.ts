@@ -70,7 +70,7 @@ export const processMemory: {
   budget: MemoryBudget | undefined;
   isUnderPressure: boolean;
   /** Measures the process now, and collects garbage if that is due. */
-  sample?: () => void;
+  sample?: (copiedBytes: number) => void;
 } = {
   budget: undefined,
   isUnderPressure: false,
@@ -89,7 +89,7 @@ export function memoryCap(use: MemoryUse, { budget, isUnderPressure } = processM
 
 /** Call it before a value is copied. One turn can copy a large value often enough to pass the budget. */
 export function beforeCopying(bytes: number): void {
-  if (bytes >= 4 * MIB) processMemory.sample?.();
+  if (bytes >= 4 * MIB) processMemory.sample?.(bytes);
 }
 
 /** Whether work that may take a few hundred megabytes at once must wait for other such work. */

@@ -15,6 +15,8 @@ const PRESSURE_SHARE = 0.7;
 /** Under pressure, garbage may take the room up to this share, and at least the next share. */
 const FULL_SHARE = 0.9;
 const GARBAGE_SHARE = 0.06;
+/** A large value is copied about this often on its way, and the allocator keeps what the peak took. */
+const COPIES = 8;
 /** The young generation stops doubling at this share. */
 const YOUNG_SHARE = 1 / 40;
 
@@ -34,7 +36,7 @@ export function guardMemory(budget: MemoryBudget | undefined): void {
   const collect = runInNewContext('gc') as () => void;
   let leastHeld = 0;
   let youngFactor = 2;
-  const sample = (): void => {
+  const sample = (copiedBytes = 0): void => {
     const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')?.space_size ?? 0;
     const factor = young < limit * YOUNG_SHARE ? 2 : 1;
     if (factor !== youngFactor) setFlagsFromString(`--semi-space-growth-factor=${factor}`);
@@ -45,10 +47,11 @@ export function guardMemory(budget: MemoryBudget | undefined): void {
     if (isUnderPressure !== processMemory.isUnderPressure)
       setFlagsFromString(isUnderPressure ? '--optimize-for-size' : '--no-optimize-for-size');
     processMemory.isUnderPressure = isUnderPressure;
-    if (!isUnderPressure) return;
+    const expected = used + COPIES * copiedBytes;
+    if (expected <= limit * PRESSURE_SHARE) return;
     const held = heldBytes();
     leastHeld = Math.min(leastHeld, held);
-    if (held - leastHeld < Math.max(limit * GARBAGE_SHARE, limit * FULL_SHARE - used)) return;
+    if (held - leastHeld < Math.max(limit * GARBAGE_SHARE, limit * FULL_SHARE - expected)) return;
     collect();
     leastHeld = heldBytes();
   };
