@@ -28,7 +28,7 @@ const BATCH_BYTES = 6 << 20;
 /** The bytes that a dirty item costs in addition to its body, mostly for its index terms. */
 const ITEM_OVERHEAD_BYTES = 3000;
 /** How many items the flusher marks as stored between two chances to yield. */
-const PIECE_ITEMS = 16;
+const PIECE_ITEMS = 4;
 /**
  * New items are seldom rewritten soon, so waiting gains nothing, and a large batch delays the log's next
  * sync. They are flushed at this interval, once they make up this share of a full batch.
