@@ -1,5 +1,6 @@
 /** Point operations on items. */
-import { hasStatus, sleep, tolerate } from './http.ts';
+import { type RowOutcome, writeInBulk } from './bulk.ts';
+import { hasStatus, tolerate } from './http.ts';
 import { type Item, isItem } from './json.ts';
 import { type HeaderMap, pathOf, sql } from './sql.ts';
 import type { Container } from './types.ts';
@@ -81,32 +82,18 @@ const BULK_HEADERS = {
   'x-ms-cosmos-batch-continue-on-error': 'True',
   prefer: 'return=minimal',
 };
-const THROTTLED_ATTEMPTS_MAX = 100;
 
-/** Upserts up to 100 items in one request, and repeats it from the first throttled item on. */
-export async function upsertItems(region: string, container: Keyed, items: Item[]): Promise<void> {
-  let operations = items.map((item) => ({
+/** Upserts up to 100 items in one request. */
+export function upsertItems(region: string, container: Keyed, items: Item[]): Promise<void> {
+  const operations = items.map((item) => ({
     operationType: 'Upsert',
     partitionKey: keyOf(container, item),
     resourceBody: item,
   }));
-  for (let attempt = 1; ; attempt++) {
-    type Outcome = { statusCode: number; message?: string; retryAfterMilliseconds?: number };
-    const { body } = await sql<Outcome[]>(
-      region,
-      'POST',
-      pathOf(container, 'docs'),
-      operations,
-      BULK_HEADERS,
-    );
-    const first = body.findIndex(({ statusCode }) => statusCode >= 300);
-    const failure = body[first];
-    if (failure === undefined) return;
-    if (failure.statusCode !== 429 || attempt === THROTTLED_ATTEMPTS_MAX)
-      throw new Error(failure.message ?? `Status ${failure.statusCode}`);
-    operations = operations.slice(first);
-    await sleep(failure.retryAfterMilliseconds ?? 1000);
-  }
+  return writeInBulk(operations, async (left) => {
+    const { body } = await sql<RowOutcome[]>(region, 'POST', pathOf(container, 'docs'), left, BULK_HEADERS);
+    return body;
+  });
 }
 
 /** Deletes the item if this version is still current. */

@@ -1,6 +1,6 @@
 /** Writes the rows of an upload in bulk, by the same route as `orrery import`. */
 import { statementBody, TOO_LARGE } from '../../../src/cli/files/large-rows.ts';
-import { sleep } from '../../api/http.ts';
+import { type RowOutcome, writeInBulk } from '../../api/bulk.ts';
 import { type Scope, upsertItems } from '../../api/items.ts';
 import { parseItem } from '../../api/json.ts';
 import { type Page, sql } from '../../api/sql.ts';
@@ -9,13 +9,6 @@ import type { Report } from '../../ui/tasks.tsx';
 import { firstFitting } from '../item-source.ts';
 
 const BATCH = { items: 100, characters: 400_000 };
-const THROTTLED_ATTEMPTS_MAX = 100;
-
-interface Outcome {
-  statusCode: number;
-  message?: string;
-  retryAfterMilliseconds?: number;
-}
 
 /** Upserts the rows of one request. */
 type Upsert = (texts: string[]) => Promise<void>;
@@ -32,24 +25,13 @@ export function upsertIn(scope: Scope): Upsert {
 }
 
 /** Not for NoSQL. */
-export async function upsertThrough(
-  { api, writer, database, container }: Target,
-  texts: string[],
-): Promise<void> {
-  for (let [rows, attempt] = [texts, 1]; ; attempt++) {
+export function upsertThrough({ api, writer, database, container }: Target, texts: string[]): Promise<void> {
+  return writeInBulk(texts, async (rows) => {
     const request = await statementBody({ database, container, items: 'write', rows });
     if (request === undefined) throw new Error(`It was not sent: ${TOO_LARGE}.`);
-    const { body, headers } = request;
-    const reply = await sql<Page<Outcome>>(writer, 'POST', ['_statements', api], new Blob([body]), headers);
-    const outcomes = reply.body.rows;
-    const first = outcomes.findIndex(({ statusCode }) => statusCode >= 300);
-    const failure = outcomes[first];
-    if (failure === undefined) return;
-    if (failure.statusCode !== 429 || attempt === THROTTLED_ATTEMPTS_MAX)
-      throw new Error(failure.message ?? `Status ${failure.statusCode}`);
-    rows = rows.slice(first);
-    await sleep(failure.retryAfterMilliseconds ?? 1000);
-  }
+    const [body, path] = [new Blob([request.body]), ['_statements', api]];
+    return (await sql<Page<RowOutcome>>(writer, 'POST', path, body, request.headers)).body.rows;
+  });
 }
 
 /** Batches go one after another, so that the last of two items with one key wins. */
