@@ -21,16 +21,22 @@ const SIGNATURES: readonly (readonly [hex: RegExp, what: string])[] = [
   [/^(377abcaf|526172211a)/, `an archive; ${UNPACK}`],
 ];
 
+const SQL_COMMENTS = /^(\s|--.*[\r\n]|\/\*.*[\r\n])*/.source;
+/** In lower case, the verbs of the second pattern could be the headings of a file with semicolons. */
+const SQL_STARTS = [
+  /(INSERT INTO \S+ ?(\(|VALUES)|CREATE TABLE .*\(|(BEGIN|START) TRANSACTION;|BEGIN;\s*\n)/i,
+  /((DROP|SET|PRAGMA) .*;\s|(USE|CREATE|ALTER) [^;\n]*;\s*\n)/,
+];
+
 /** Text that can have the shape of a table. */
 const LANGUAGES: readonly (readonly [RegExp, string])[] = [
   [/^\s*<(!doctype html|html|table)[\s>]/i, 'HTML'],
   [/^\s*<([?!]|[\w:.-]+(\s[^<>]*)?\/?>\s*(<|$))/, 'XML'],
   [/^\{\\rtf/, 'RTF'],
   [/^(%YAML|---\s*\n(- |[\w-]+:\s)|- [\w-]+: )/, 'YAML'],
-  [
-    /^(\s|--.*[\r\n]|\/\*.*[\r\n])*(INSERT INTO \S+ ?(\(|VALUES)|CREATE TABLE .*\(|(DROP|SET|PRAGMA) .*;\s)/,
-    'a script of SQL',
-  ],
+  ...SQL_STARTS.map(
+    (start) => [new RegExp(SQL_COMMENTS + start.source, start.flags), 'a script of SQL'] as const,
+  ),
   [/^(\s|(Creator|Version|#).*[\r\n])*graph\s*\[\s/, 'a graph in GML'],
   [/^\s*\*(vertices \d|network\s)/i, 'a graph of Pajek'],
   [/^\s*g\.(add[VE]|V)\(/, 'a script of Gremlin'],
