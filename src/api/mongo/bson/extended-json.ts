@@ -133,41 +133,71 @@ export function toFileText(value: Value): string {
   return Object.is(json, -0) ? '-0.0' : String(json).replace(/^-?\d+$/, '$&.0');
 }
 
-/** Converts each member. `join` builds the result for a large one from those of its own members. */
-function* convertedMembers<T>(
-  container: Doc | Value[],
-  convert: (value: Value) => T,
-  join: (members: T[], names: string[] | undefined) => T,
-): Steps<T[]> {
-  const members: T[] = [];
+/** Applies `toFileText` or `toTypedText` to each value, in steps. */
+export function* extendedTextSteps(values: Value[], toText: (value: Value) => string): Steps<string[]> {
+  const texts: string[] = [];
+  yield* memberSteps<Value>(
+    values,
+    (value) => texts.push(toText(value)),
+    function* (value) {
+      texts.push(yield* containerText(value as Doc | Value[], toText));
+    },
+  );
+  return texts;
+}
+
+/** A longer text is not worth copying. */
+const JOINED_LENGTH_MAX = 64 << 10;
+
+/**
+ * Concatenation copies nothing, but keeps every piece, and short pieces take several times their length. So
+ * the short members of each step are joined into one text.
+ */
+function* containerText(container: Doc | Value[], toText: (value: Value) => string): Steps<string> {
+  const isArray = Array.isArray(container);
+  const pieces: string[] = [];
+  let [text, count] = ['', 0];
+  const flush = (): void => {
+    text += pieces.splice(0).join('');
+  };
+  const add = (member: string, name: string): void => {
+    if (count > 0) pieces.push(',');
+    if (!isArray) pieces.push(nameText(name, count === 0), ':');
+    count++;
+    if (member.length <= JOINED_LENGTH_MAX) pieces.push(member);
+    else {
+      flush();
+      text += member;
+    }
+  };
+  const steps = memberSteps<Value>(
+    container,
+    (member, name) => add(toText(member), name),
+    function* (member, name) {
+      add(yield* containerText(member as Doc | Value[], toText), name);
+    },
+  );
+  for (const _ of steps) {
+    flush();
+    yield;
+  }
+  flush();
+  return isArray ? `[${text}]` : `{${text}}`;
+}
+
+/** Applies `toExtendedJson` to each member, in steps. */
+export function* extendedJsonSteps(container: Doc | Value[]): Steps<Json[]> {
+  const members: Json[] = [];
   yield* memberSteps<Value>(
     container,
-    (member) => members.push(convert(member)),
+    (member) => members.push(toExtendedJson(member)),
     function* (member) {
-      const inner = yield* convertedMembers(member as Doc | Value[], convert, join);
-      members.push(join(inner, isDoc(member) ? [...member.keys()] : undefined));
+      const inner = yield* extendedJsonSteps(member as Doc | Value[]);
+      const names = isDoc(member) ? [...member.keys()] : undefined;
+      members.push(names ? Object.fromEntries(names.map((name, at) => [name, inner[at] as Json])) : inner);
     },
   );
   return members;
-}
-
-/** Applies `toFileText` or `toTypedText` to each value, in steps. */
-export function extendedTextSteps(values: Value[], toText: (value: Value) => string): Steps<string[]> {
-  return convertedMembers(values, toText, (texts, names) => {
-    if (names === undefined) return `[${texts.join()}]`;
-    // Concatenation copies no large member, whereas `join` would.
-    let text = '';
-    for (const [at, name] of names.entries())
-      text += `${text && ','}${nameText(name, at === 0)}:${texts[at]}`;
-    return `{${text}}`;
-  });
-}
-
-/** Applies `toExtendedJson` to each value, in steps. */
-export function extendedJsonSteps(values: Value[]): Steps<Json[]> {
-  return convertedMembers<Json>(values, toExtendedJson, (members, names) =>
-    names ? Object.fromEntries(names.map((name, at) => [name, members[at] as Json])) : members,
-  );
 }
 
 /** A first field such as `$date` gives its document another type, unless its dollar sign is escaped. */
