@@ -17,6 +17,7 @@ import {
   toNumber,
   type Value,
 } from '../bson/index.ts';
+import { SEARCH_OPERATORS } from './array-search.ts';
 import { readsVariable } from './dependencies.ts';
 import {
   type Cell,
@@ -164,17 +165,6 @@ export const ARRAY_OPERATORS: Operators = {
   $last: nullable(1, 1, ([array], name) => needArray(array, name, 28689).at(-1)),
   $concatArrays: ofArrays(28664, (arrays, _, bytes) => noteHeapSize(concatenated(arrays), bytes)),
   $reverseArray: nullable(1, 1, ([array], name) => needArray(array, name, 34435).toReversed()),
-  $in: listed(2, 2, ([value, array], name, { context }) =>
-    needArray(array, name, 40081).some((element) => compareValues(element, value, context.collation) === 0),
-  ),
-  $indexOfArray: listed(2, 4, ([array, value, ...bounds], name, { context }) => {
-    if (isNullish(array)) return null;
-    const elements = needArray(array, name, 40090);
-    const [start = 0, end = Infinity] = bounds.map((bound) => needInteger(bound, name, 40096, 0));
-    return elements.findIndex(
-      (element, at) => at >= start && at < end && compareValues(element, value, context.collation) === 0,
-    );
-  }),
   $slice: nullable(2, 3, ([array, second, third], name) => {
     const [elements, number] = [needArray(array, name, 28724), needInteger(second, name, 28725)];
     return third === undefined
@@ -193,6 +183,7 @@ export const ARRAY_OPERATORS: Operators = {
     scope.charge(noteHeapSize(numbers, length * heapSize(0)));
     return numbers;
   }),
+  ...SEARCH_OPERATORS,
   $zip: zip,
   $sortArray: iterating('input sortBy', 2942504, ({ sortBy }, scope) => {
     const order = compileElementOrder(sortBy, scope.context.collation);

@@ -25,6 +25,9 @@ const SPECS = [
       onError: { $sortArray: { input: { $setUnion: [odd, odd] }, sortBy: -1 } },
     },
   },
+  {
+    $let: { vars: { a: odd }, in: { $map: { input: range(300), in: { $indexOfArray: ['$$a', '$$this'] } } } },
+  },
 ].map(doc);
 
 function compiled(spec, { check, random } = {}) {
@@ -51,6 +54,21 @@ test.each(SPECS)('evaluations of one expression may interleave (%#)', async (spe
   const { run, expression } = compiled(spec, { random: () => 0 });
   const roots = [doc({ n: 1 }), doc({ n: 500 })];
   expect(await Promise.all(roots.map(run))).toEqual(roots.map(expression));
+});
+
+test('a loop that searches one array for many values does linear work', async () => {
+  const search = async (length, operator, ...bounds) => {
+    const operands = operator === '$in' ? ['$$this', '$b'] : ['$b', '$$this', ...bounds];
+    const { run, tally } = compiled(doc({ $map: { input: '$a', in: { [operator]: operands } } }));
+    const a = Array.from({ length }, (_, n) => n);
+    const found = await run(doc({ a, b: a.map((n) => BigInt(n - (n % 2))) }));
+    return { a, found, work: tally.computed };
+  };
+  const [small, large] = [await search(1_000, '$in'), await search(4_000, '$in')];
+  expect(large.found).toEqual(large.a.map((n) => n % 2 === 0));
+  expect(large.work).toBeLessThan(5 * small.work);
+  const { a, found } = await search(1_000, '$indexOfArray', 0, 500);
+  expect(found).toEqual(a.map((n) => (n % 2 === 0 && n < 500 ? n : -1)));
 });
 
 test('a long expression ends with its own error, or with that of its request', async () => {

@@ -42,7 +42,13 @@ async function metered(command) {
   }
 }
 
-const SLOW = shop.countOfCommon(2000);
+/** 2000, after quadratic work: a search from a later position scans the array. */
+const SLOW = {
+  $let: {
+    vars: shop.countOfCommon(2000).$let.vars,
+    in: { $size: { $filter: { input: '$$a', cond: { $indexOfArray: ['$$a', '$$this', 1] } } } },
+  },
+};
 const HOLDS = { $expr: { $eq: [SLOW, 2000] } };
 const MANY = { $reverseArray: { $range: [0, 50_000] } };
 const [TEXT, PATTERN] = [`${'a'.repeat(700)} ab`, '(a+)(?=b)'];
