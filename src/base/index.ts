@@ -82,7 +82,7 @@ export {
   PROCESS_BASE_BYTES,
   processMemory,
 } from './memory-caps.ts';
-export { fmix32, hashText, murmur3x64Hash128, murmur3x86Hash32 } from './murmur3.ts';
+export { fmix32, hashText, murmur3x64Hash128, murmur3x64Steps, murmur3x86Hash32 } from './murmur3.ts';
 export { NAME_HASH_SEED, NameStack, nextNameHash } from './name-stack.ts';
 export { nearestName } from './nearest-name.ts';
 export type { BlobLocation, ObjectLocation, S3Keys, S3Location, WebIdentity } from './object-location.ts';

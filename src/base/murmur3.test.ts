@@ -1,7 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { runs } from '../../test/kit/properties.ts';
-import { murmur3x64Hash128, murmur3x86Hash32 } from './murmur3.ts';
+import { murmur3x64Hash128, murmur3x64Steps, murmur3x86Hash32 } from './murmur3.ts';
+import { finish } from './work-budget.ts';
 
 const MASK = (1n << 64n) - 1n;
 const rotl = (x: bigint, r: bigint) => ((x << r) | (x >> (64n - r))) & MASK;
@@ -58,6 +59,12 @@ test('the 32-bit lanes agree with 64-bit arithmetic for every length and seed', 
     }),
     { numRuns: runs(1000) },
   );
+});
+
+test.each([0, 15, 16_384, 16_385, 50_000])('%d bytes have the same hash in steps', (length) => {
+  const bytes = Uint8Array.from({ length }, (_, at) => at * 31 + (at >> 8));
+  expect(finish(murmur3x64Steps(bytes))).toEqual(murmur3x64Hash128(bytes));
+  expect([...murmur3x64Steps(bytes)].length).toBe(Math.floor(Math.max(0, length - 1) / 16_384));
 });
 
 test('the 32-bit variant gives published vectors', () => {

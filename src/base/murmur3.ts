@@ -3,6 +3,8 @@
  * integers, and BigInt costs four times as much here.
  */
 
+import type { Steps } from './work-budget.ts';
+
 /** h1 then h2, each as (high, low) unsigned 32-bit halves. */
 export type Hash128 = readonly [h1High: number, h1Low: number, h2High: number, h2Low: number];
 
@@ -52,14 +54,37 @@ function mixK32(k: number): number {
  * replace the zeros that pad the last block.
  */
 export function murmur3x64Hash128(bytes: Uint8Array, seed = 0, length = bytes.length): Hash128 {
-  let h1Low = seed | 0;
-  let h1 = 0;
-  let h2Low = h1Low;
-  let h2 = 0;
+  const state: State = { h1: 0, h1Low: seed | 0, h2: 0, h2Low: seed | 0 };
+  mixBlocks(state, bytes, 0, length);
+  return finish(state, length);
+}
+
+/** A multiple of the block size. */
+const STEP_BYTES = 16 << 10;
+
+/** `murmur3x64Hash128` in steps. */
+export function* murmur3x64Steps(bytes: Uint8Array): Steps<Hash128> {
+  const state: State = { h1: 0, h1Low: 0, h2: 0, h2Low: 0 };
+  for (let from = 0; from < bytes.length; from += STEP_BYTES) {
+    if (from > 0) yield;
+    mixBlocks(state, bytes, from, Math.min(from + STEP_BYTES, bytes.length));
+  }
+  return finish(state, bytes.length);
+}
+
+interface State {
+  h1: number;
+  h1Low: number;
+  h2: number;
+  h2Low: number;
+}
+
+function mixBlocks(state: State, bytes: Uint8Array, from: number, to: number): void {
+  let { h1, h1Low, h2, h2Low } = state;
   // A short last block is padded with zeros, which do not change the state. So the tail needs no code of its
   // own, except that the state is not mixed again after it.
-  for (let i = 0; i < length; i += 16) {
-    const whole = i + 16 <= length;
+  for (let i = from; i < to; i += 16) {
+    const whole = i + 16 <= to;
     let low = multiply(wordAt(bytes, i + 4), wordAt(bytes, i), C1_HIGH, C1_LOW);
     let high = overflow;
     let turned = (high << 31) | (low >>> 1);
@@ -90,13 +115,16 @@ export function murmur3x64Hash128(bytes: Uint8Array, seed = 0, length = bytes.le
       h2 = (high + overflow) | 0;
     }
   }
-  return finish(h1, h1Low ^ length, h2, h2Low ^ length);
+  state.h1 = h1;
+  state.h1Low = h1Low;
+  state.h2 = h2;
+  state.h2Low = h2Low;
 }
 
-function finish(h1: number, h1Low: number, h2: number, h2Low: number): Hash128 {
-  let aLow = add(h1Low, h2Low);
+function finish({ h1, h1Low, h2, h2Low }: State, length: number): Hash128 {
+  let aLow = add(h1Low ^ length, h2Low ^ length);
   let a = (h1 + h2 + overflow) | 0;
-  let bLow = add(h2Low, aLow);
+  let bLow = add(h2Low ^ length, aLow);
   let b = (h2 + a + overflow) | 0;
   aLow = fmix64(a, aLow);
   a = overflow;

@@ -14,7 +14,7 @@ import {
   finish,
   isHeavy,
   type JsonObject,
-  murmur3x64Hash128,
+  murmur3x64Steps,
   parseExact,
   parseSteps,
   type Steps,
@@ -30,7 +30,7 @@ import {
   etagWithin,
   formatEtag,
   GRACE_SECONDS,
-  joinRows,
+  joinRowSteps,
   ownTtl,
   retentionOf,
   SYSTEM_PROPERTIES,
@@ -206,7 +206,7 @@ function mergePatches(state: ItemState): StoredPut {
     shown = { dot: patch.base, context: new VersionVector() };
   }
   applyPending(item, own, shown, compareWinners);
-  const body = mergedBody(Buffer.from(stringifyJson(item)), links, merged, time);
+  const body = finish(mergedBody(Buffer.from(stringifyJson(item)), links, merged, time));
   const ttl = ownTtl(item);
   const put = { dot, time, incarnation, priority, ttl, body, patch: { ...patch, merged } };
   const racing = heads.filter(({ acquisition }) => acquisition?.race).sort(compareWinners);
@@ -247,13 +247,14 @@ function* joinSteps(siblings: readonly StoredPut[]): Steps<StoredPut> {
   for (const { body } of siblings) items.push(yield* parseSteps(asBuffer(body)));
   for (const item of items) rows.push(yield* decodeRowSteps(item));
   const { _rid: rid, _self: self } = items[0] as JsonObject;
-  const row = rows.reduce(joinRows);
+  let row = rows[0] as CellRow;
+  for (const other of rows.slice(1)) row = yield* joinRowSteps(row, other);
   const joined = yield* encodeRowSteps(row);
   const text = isHeavy(joined)
     ? yield* stringifySteps(joined, stringifyJson)
     : Buffer.from(stringifyJson(joined));
   const merged = siblings.map((one) => one.dot).sort(compareDots);
-  const body = mergedBody(text, { rid, self }, merged, time);
+  const body = yield* mergedBody(text, { rid, self }, merged, time);
   yield;
   const nowSeconds = secondsOf(time);
   const { ttl: cellsTtl, isUnindexed } = retentionOf(row, nowSeconds);
@@ -274,17 +275,17 @@ function* joinSteps(siblings: readonly StoredPut[]): Steps<StoredPut> {
 }
 
 /** @internal The body of a version that no single write made. `text` has no system properties. */
-export function mergedBody(
+export function* mergedBody(
   text: Buffer,
   { rid, self }: { rid: unknown; self: unknown },
   merged: readonly Dot[],
   time: number,
   ts = secondsOf(time),
-): Buffer {
+): Steps<Buffer> {
   const system = {
     rid: String(rid),
     self: String(self),
-    etag: mergedEtag(merged, time, text),
+    etag: mergedEtag(merged, time, yield* murmur3x64Steps(text)),
     ts,
   };
   return withSystemProperties(text, system);
@@ -307,10 +308,10 @@ export function etagOf({ dot, time, patch, body, isIdle }: StoredPut): string {
  * No single write has origin 0, so a merged version never has the etag of one. The hash includes the text,
  * because the order of its members depends on which head is the best.
  */
-function mergedEtag(dots: readonly Dot[], time: number, text: Uint8Array): string {
+function mergedEtag(dots: readonly Dot[], time: number, textHash: readonly number[]): string {
   let hash = 0xcbf2_9ce4_8422_2325n;
   const values = dots.flatMap(({ origin, n }) => [origin, n]);
-  for (const value of [...values, ...murmur3x64Hash128(text)])
+  for (const value of [...values, ...textHash])
     hash = ((hash ^ BigInt(value)) * 0x100_0000_01b3n) % 2n ** 64n;
   return formatEtag({ origin: 0, n: Number(hash >> 11n), time });
 }

@@ -36,7 +36,7 @@ export {
   emptyRow,
   GRACE_SECONDS,
   groupOf,
-  joinRows,
+  joinRowSteps,
   NEVER_DELETED,
   purgeCells,
   putCell,

@@ -135,7 +135,7 @@ function* replayOn(
   const links = yield* result.item.links();
   const { isIdle } = step.program;
   // Only the last dot goes into the etag, because regions have folded different numbers of earlier steps.
-  const body = mergedBody(text, links, [dot], time, isIdle && keptTimestamp(base, parts));
+  const body = yield* mergedBody(text, links, [dot], time, isIdle && keptTimestamp(base, parts));
   const merged = latestDots([...(base ? dotsOf(base) : []), ...live.map((one) => one.dot)]);
   const patch = { base: dot, context: undefined, merged };
   const put = { dot, time, incarnation: result.incarnation, priority: undefined, ttl, body, patch };

@@ -1,9 +1,19 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { deleteCells, deleteRanges, emptyRow, groupOf, joinRows, putCell, ROW_MARKER } from './cell-row.ts';
+import { finish } from '../../base/index.ts';
+import {
+  deleteCells,
+  deleteRanges,
+  emptyRow,
+  groupOf,
+  joinRowSteps,
+  putCell,
+  ROW_MARKER,
+} from './cell-row.ts';
 import { rangeDeletionOf } from './live-cells.ts';
 import { decodeRow, encodeRow } from './row-item.ts';
 
+const joinRows = (a, b) => finish(joinRowSteps(a, b));
 const time = fc.constantFrom(-1, 1, 2, 3, 2n ** 60n);
 const cellOf = (...values) => fc.record({ time, expiry: fc.nat(2), value: fc.constantFrom(...values) });
 const shape = fc.constantFrom('elements', 'fields', 'sum');

@@ -1,5 +1,5 @@
 /**
- * A row of timestamped cells: a state-based CRDT. `joinRows` is commutative, associative and idempotent.
+ * A row of timestamped cells: a state-based CRDT. The join of rows is commutative, associative and idempotent.
  *
  * This is Cassandra's data model. Each column value, and each element of a collection, is a *cell* with the
  * timestamp of its write, and the later timestamp wins. A deletion leaves a *tombstone*, which hides older
@@ -14,7 +14,7 @@
  * tombstones live in one item for each logical partition, which every read and write of a clustered table
  * consults.
  */
-import type { Json, JsonObject } from '../../base/index.ts';
+import { forEachSteps, type Json, type JsonObject, type Steps } from '../../base/index.ts';
 
 /** Microseconds. A bigint only outside the range of safe integers. */
 export type CellTime = number | bigint;
@@ -83,8 +83,10 @@ function beats(a: Cell, b: Cell): boolean {
 function compareValues(a: Json, b: Json): number {
   if (typeof a !== typeof b) return typeof a > typeof b ? 1 : -1;
   if (typeof a === 'number' && typeof b === 'number') return Number(a < 0) - Number(b < 0) || a - b;
-  const bytesOf = (value: Json) => Buffer.from(typeof value === 'string' ? value : JSON.stringify(value));
-  return Buffer.compare(bytesOf(a), bytesOf(b));
+  const textOf = (value: Json) => (typeof value === 'string' ? value : JSON.stringify(value));
+  const [left, right] = [textOf(a), textOf(b)];
+  // Two versions of a row have most cells in common.
+  return left === right ? 0 : Buffer.compare(Buffer.from(left), Buffer.from(right));
 }
 
 /** The group of that name, created if need be. */
@@ -130,11 +132,11 @@ export function deleteRanges(row: CellRow, added: readonly RangeTombstone[]): vo
 }
 
 /** The least row that includes both. Neither is changed. */
-export function joinRows(a: CellRow, b: CellRow): CellRow {
+export function* joinRowSteps(a: CellRow, b: CellRow): Steps<CellRow> {
   const joined = emptyRow(compareValues(a.key, b.key) >= 0 ? a.key : b.key);
   for (const row of [a, b]) {
-    absorb(joined, row);
-    for (const [name, group] of row.groups) absorb(groupOf(joined, name, group.shape), group);
+    yield* absorb(joined, row);
+    for (const [name, group] of row.groups) yield* absorb(groupOf(joined, name, group.shape), group);
   }
   joined.ranges = a.ranges;
   const textOf = ({ from, to, time, writtenAt }: RangeTombstone) => `${from}/${to}/${time}/${writtenAt}`;
@@ -146,9 +148,12 @@ export function joinRows(a: CellRow, b: CellRow): CellRow {
   return joined;
 }
 
-function absorb(target: CellGroup | CellRow, source: CellSet): void {
+/** The work of joining one cell. */
+const CELL_WORK = 512;
+
+function absorb(target: CellGroup | CellRow, source: CellSet): Steps<void> {
   deleteCells(target, source.deletedAt);
-  for (const [name, cell] of source.cells) putCell(target, name, cell);
+  return forEachSteps(source.cells, CELL_WORK, ([name, cell]) => putCell(target, name, cell));
 }
 
 /** The row's own cells, then those of each group. */
