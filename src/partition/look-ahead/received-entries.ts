@@ -56,7 +56,9 @@ export class ReceivedEntries {
         if (operation.kind !== 'put') continue;
         // The index caches the unique values of a body.
         items.unique?.valuesOf(itemKey, operation.body);
-        if (old?.visible !== undefined) yield* hashChunksAhead(operation.body);
+        if (old?.visible === undefined) continue;
+        items.unique?.valuesOf(itemKey, old.visible.body);
+        yield* hashChunksAhead(operation.body);
       }
     }
     yield;

@@ -247,7 +247,7 @@ function draftedOperations(
       present = { ...covered, state, visible: visiblePut(state) };
     }
     const acquisition = items.unique && acquisitionIn(head, { draft, put, covered: present }, items, replay);
-    const fields = acquisition === undefined ? put : { ...put, acquisition };
+    const fields = acquisition === undefined ? put : Object.assign({}, put, { acquisition });
     operations.push(
       putOperation(head, { fields, content: put, covered: present, edits, update, guard }, replay),
     );

@@ -291,7 +291,7 @@ export class Transaction {
 
   /** Does the commit's work on large items in advance. */
   *lookAhead(): Steps<void> {
-    yield* planAhead(this.#touched.values(), this.#host.replay);
+    yield* planAhead(this.#touched, this.#host);
     if (this.retry !== undefined) yield* hashChunksAhead(this.retry.result);
   }
 
