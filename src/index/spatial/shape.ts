@@ -5,6 +5,7 @@ import {
   isJsonObject,
   isNumeric,
   type Json,
+  type JsonObject,
   rounded,
   StepCounter,
   type Steps,
@@ -123,6 +124,8 @@ export function* readShapeSteps(
   surface: Surface,
   positionsMax = POSITIONS_MAX,
 ): Steps<ParsedShape> {
+  // An index meets such values in every item, and an exception would cost more than the item's other terms.
+  if (!isJsonObject(value)) return { kind: 'invalid', reason: 'A geometry must be an object.' };
   try {
     return { kind: 'shape', shape: yield* new ShapeReader(surface, positionsMax).readSteps(value) };
   } catch (error) {
@@ -152,9 +155,7 @@ class ShapeReader {
     this.#surface = surface;
   }
 
-  *readSteps(value: Json): Steps<Shape> {
-    if (!isJsonObject(value)) refuse('A geometry must be an object.');
-    const { type, coordinates } = value;
+  *readSteps({ type, coordinates }: JsonObject): Steps<Shape> {
     switch (type) {
       case 'Point':
         return this.#point(this.#position(coordinates));
