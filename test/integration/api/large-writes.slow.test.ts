@@ -53,6 +53,7 @@ wrap(Partition.prototype, 'recover', (result, _, { items }) => {
   countsLookups = true;
   return result;
 });
+count('measured', Buffer, 'byteLength');
 count('transcoded', ScratchBuffer.prototype, 'byte');
 count('validated', TermCounter.prototype, 'begin');
 
@@ -137,6 +138,25 @@ describe('MongoDB', async () => {
     const more = await within({ parsed: TEXT.parsed }, a.run({ getMore: cursor.id, collection: 'c' }));
     const [{ fullDocument, updateDescription }] = more.cursor.nextBatch;
     expect([fullDocument, updateDescription.updatedFields]).toEqual([await read(1), { n: 9 }]);
+  });
+
+  test('the result of a pipeline is compared in steps, also for its change event', async () => {
+    await regions.until(a.run({ insert: 'c', documents: [{ _id: 'piped', list }] }));
+    const { cursor } = await regions.until(
+      a.run({ aggregate: 'c', pipeline: [{ $changeStream: {} }], cursor: {} }),
+    );
+    const next = { $mergeObjects: ['$$this', { i: { $add: ['$$this.i', 1] } }] };
+    await within(
+      { measured: 10_000 },
+      update('piped', [{ $set: { list: { $map: { input: '$list', in: next } } } }]),
+    );
+    const more = await within(
+      { measured: 10_000, paths: 1_000 },
+      a.run({ getMore: cursor.id, collection: 'c' }),
+    );
+    expect(more.cursor.nextBatch[0].updateDescription.updatedFields).toEqual(
+      Object.fromEntries(list.map(({ i }) => [`list.${i}.i`, i + 1])),
+    );
   });
 
   test.each([
@@ -288,6 +308,7 @@ describe('items', async () => {
       items.batch({ operations, ...scope }),
     );
     expect(total.parsed).toBeLessThan(3 * body.length);
+    expect(total.printed).toBeLessThan(10 * body.length);
     expect(total.validated).toBeLessThan(10);
     expect([0, 1, 50].map((at) => JSON.parse(results[at].body).list[0])).toEqual([3, 4, 52]);
     expect((await read('x')).list).toEqual(numbers(200_000).with(0, 101));

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { spelledObject } from '../../../../test/kit/json-spellings.ts';
 import { runs } from '../../../../test/kit/properties.ts';
+import { finish } from '../../../base/index.ts';
 import { hashOfValue, valueHashSteps, withSystemProperties } from '../../../resource/index.ts';
 import { compileSelection } from '../projection/index.ts';
 import {
@@ -21,9 +22,12 @@ import {
   double,
   encodeDocument,
   encodeSteps,
+  extendedTextSteps,
   fromItem,
   fromItemSteps,
   fromItemText,
+  identicalSteps,
+  isIdentical,
   itemIdOf,
   keyOf,
   MAX_KEY,
@@ -37,6 +41,7 @@ import {
   ScopedCode,
   Timestamp,
   toExtendedJson,
+  toFileText,
   toItem,
   toItemSteps,
   toItemText,
@@ -449,6 +454,23 @@ function interrupted(steps) {
   }
 }
 
+test('large values are compared in steps', () => {
+  const list = (last) => [...Array.from({ length: 20_000 }, (_, n) => doc({ n })), last];
+  const values = [
+    doc({ a: list(1), b: 1 }),
+    doc({ a: list(1n), b: 1 }),
+    doc({ a: list(1), c: 1 }),
+    doc({ a: list(1), b: 2 }),
+    doc({ b: 1, a: list(1) }),
+    doc({ a: list(1).slice(1), b: 1 }),
+    [list(1), 1],
+  ];
+  for (const a of values) {
+    for (const b of values) expect(finish(identicalSteps(a, b))).toBe(isIdentical(a, b));
+    expect(interrupted(identicalSteps(a, decodeDocument(encodeDocument(doc({ a }))).get('a')))).toBe(true);
+  }
+});
+
 test('a codec gives the same result in steps', () => {
   const dates = Array.from({ length: 4_000 }, (_, n) => (n % 3 ? new DateTime(n) : n));
   const plain = doc({ a: 1n, b: [id, { c: 'é"' }] });
@@ -474,6 +496,7 @@ test('a codec gives the same result in steps', () => {
     same(interrupted(toItemSteps(document)), Buffer.from(text));
     same(encodeDocument(interrupted(fromItemSteps(stored(text)))), bytes);
     expect(interrupted(bsonSizeSteps(document))).toBe(bytes.length);
+    same(interrupted(extendedTextSteps([document], toFileText))[0], toFileText(document));
     expect(interrupted(valueHashSteps(JSON.parse(text)))).toBe(hashOfValue(JSON.parse(text)));
   }
 }, 120_000);

@@ -1,3 +1,4 @@
+import { isHeavy, memberSteps, type Steps } from '../../../base/index.ts';
 import { bytesOfText, hasStrays } from '../../../index/index.ts';
 import type { Collation } from './collation.ts';
 import { compareNumbers, Decimal128 } from './decimal128.ts';
@@ -168,4 +169,34 @@ export function isIdentical(a: MaybeValue, b: MaybeValue): boolean {
   }
   if (a instanceof ObjectId && b instanceof ObjectId) return a.hex === b.hex;
   return encodeDocument(doc({ value: a })).equals(encodeDocument(doc({ value: b })));
+}
+
+/** `isIdentical` in steps. */
+export function* identicalSteps(a: MaybeValue, b: MaybeValue): Steps<boolean> {
+  if (a === b || !isHeavy(a)) return isIdentical(a, b);
+  const isAlike = Array.isArray(a)
+    ? Array.isArray(b) && a.length === b.length
+    : isDoc(a) && isDoc(b) && a.size === b.size;
+  if (!isAlike) return false;
+  const others: Iterator<[string | number, Value]> = (b as Doc | Value[]).entries();
+  let isSame = true;
+  const counterpartOf = (name: string): Value => {
+    const [otherName, other] = others.next().value;
+    isSame &&= Array.isArray(b) || name === otherName;
+    return other;
+  };
+  const steps = memberSteps<Value>(
+    a as Doc | Value[],
+    (member, name) => {
+      if (!isIdentical(member, counterpartOf(name))) isSame = false;
+    },
+    function* (member, name) {
+      if (!(yield* identicalSteps(member, counterpartOf(name)))) isSame = false;
+    },
+  );
+  for (const _ of steps) {
+    if (!isSame) break;
+    yield;
+  }
+  return isSame;
 }

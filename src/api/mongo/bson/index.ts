@@ -4,7 +4,7 @@
 
 export { byteLengthOf } from '../../../index/index.ts';
 export { Collation, expandCollation, parseCollation } from './collation.ts';
-export { compareStrings, compareValues, isIdentical, keyOf, rankOf } from './compare.ts';
+export { compareStrings, compareValues, identicalSteps, isIdentical, keyOf, rankOf } from './compare.ts';
 export { Decimal128, type Rounding } from './decimal128.ts';
 export {
   DEPTH_MAX,

@@ -1,5 +1,5 @@
 /** Builds MongoDB change events from rows of the engine's change feed and from changes of a definition. */
-import { type JsonObject, LARGE_TEXT_BYTES, parseSteps, type Steps } from '../../../base/index.ts';
+import { finish, type JsonObject, LARGE_TEXT_BYTES, parseSteps, type Steps } from '../../../base/index.ts';
 import { unixMs } from '../../../causality/index.ts';
 import {
   type Binary,
@@ -9,7 +9,6 @@ import {
   doc,
   fromItem,
   fromParsedItemSteps,
-  isIdentical,
   MongoError,
   type Timestamp,
 } from '../bson/index.ts';
@@ -17,7 +16,7 @@ import type { Collection } from '../catalog/collection.ts';
 import type { DefinitionChange } from '../catalog/definition-change.ts';
 import { recordsImages } from '../catalog/definition-history.ts';
 import { catalogTimestamp, timeOf, timestampOf } from '../session/cluster-time.ts';
-import { describeUpdate } from '../update/index.ts';
+import { descriptionSteps } from '../update/index.ts';
 
 /** A row of the engine's change feed, read with `withDetails`. */
 export interface ChangeRow {
@@ -26,6 +25,8 @@ export interface ChangeRow {
   /** The documents of a large row, decoded ahead. */
   readonly before?: Doc | undefined;
   readonly after?: Doc | undefined;
+  /** The result of `describedSteps` for a large row, computed ahead. */
+  readonly description?: Doc | null | undefined;
   readonly metadata: {
     readonly operationType: 'create' | 'replace' | 'delete';
     readonly id?: string;
@@ -54,6 +55,19 @@ export function* changeRowSteps(text: Buffer | string): Steps<ChangeRow> {
   const before = row.previous && (yield* fromParsedItemSteps(row.previous));
   const after = row.metadata.operationType === 'delete' ? undefined : yield* fromParsedItemSteps(row.current);
   return { ...row, before, after };
+}
+
+/** Undefined unless the row is an update. Null for one that changed nothing. */
+export function* describedSteps(
+  { isPatch, assigned }: ChangeRow['metadata'],
+  before: Doc | undefined,
+  after: Doc | undefined,
+): Steps<Doc | null | undefined> {
+  if (!isPatch || before === undefined || after === undefined) return undefined;
+  return yield* descriptionSteps(before, after, {
+    isPipeline: assigned?.length === 0,
+    assigned: assigned ?? [],
+  });
 }
 
 /** Undefined for a delete. */
@@ -156,11 +170,10 @@ function buildEvent(collection: Collection, named: Subject, row: ChangeRow, imag
   const { previous, metadata } = row;
   const before = row.before ?? (previous && fromItem(previous));
   const after = documentAfter(row);
-  const kind = { isPipeline: metadata.assigned?.length === 0, assigned: metadata.assigned ?? [] };
-  const update =
-    metadata.isPatch && before && after ? describeUpdate(before, after, kind, images.isExpanded) : undefined;
-  // Like mongod, report an update that assigned a field, even if the field has the same value again.
-  if (update && kind.assigned.length === 0 && before && after && isIdentical(before, after)) return undefined;
+  const { description = finish(describedSteps(metadata, before, after)) } = row;
+  if (description === null) return undefined;
+  const update = description && new Map(description);
+  if (!images.isExpanded) update?.delete('disambiguatedPaths');
   const type = metadata.operationType === 'create' ? 'insert' : update ? 'update' : metadata.operationType;
   const subject = after ?? before ?? fromItem({ id: metadata.id ?? '' });
   const shardKey =

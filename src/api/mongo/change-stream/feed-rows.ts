@@ -12,7 +12,7 @@ import type { Steps } from '../../../base/index.ts';
 import { type Doc, decodeDocument } from '../bson/index.ts';
 import { turnOf } from '../session/turns.ts';
 import { isInsertResult } from '../write/inserted-positions.ts';
-import { type ChangeRow, changeRowSteps, clusterTimeOf } from './change-event.ts';
+import { type ChangeRow, changeRowSteps, clusterTimeOf, describedSteps } from './change-event.ts';
 import { type EventKey, eventKey, unixMsOfKey } from './event-key.ts';
 
 export interface FeedRow {
@@ -34,7 +34,11 @@ export function* parseRows(texts: readonly (Buffer | string)[]): Steps<FeedRow[]
     return isInsertResult(result) ? { row: { ...row, metadata }, bytes } : { row, bytes, result };
   };
   const rows: FeedRow[] = [];
-  for (const text of texts) rows.push(feedRowOf(yield* changeRowSteps(text), text.length));
+  for (const text of texts) {
+    const row = yield* changeRowSteps(text);
+    const description = row.before && (yield* describedSteps(row.metadata, row.before, row.after));
+    rows.push(feedRowOf(description === undefined ? row : { description, ...row }, text.length));
+  }
   return rows;
 }
 

@@ -1,7 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { type Doc, parseExtendedJson, toExtendedJson, type Value } from '../bson/index.ts';
-import { describeUpdate } from './description.ts';
+import { finish } from '../../../base/index.ts';
+import { type Doc, isIdentical, parseExtendedJson, toExtendedJson, type Value } from '../bson/index.ts';
+import { descriptionSteps } from './description.ts';
 import { Draft } from './draft.ts';
 
 const { value } = fc.letrec((tie) => ({
@@ -16,7 +17,9 @@ const document = value.map((v) => parseExtendedJson(JSON.stringify({ v })) as Do
 
 test('applying a description to the old version gives the new one', () => {
   const property = fc.property(document, document, fc.boolean(), (before, after, isPipeline) => {
-    const description = describeUpdate(before, after, { isPipeline, assigned: [] }, false);
+    const description = finish(descriptionSteps(before, after, { isPipeline, assigned: [] }));
+    expect(description === null).toBe(isIdentical(before, after));
+    if (description === null) return;
     const draft = new Draft(before);
     for (const cut of description.get('truncatedArrays') as Doc[]) {
       const parts = String(cut.get('field')).split('.');

@@ -4,12 +4,14 @@
  * compares the versions, and reports whichever is smaller in its oplog, the delta or the whole value; this
  * file computes the same sizes.
  */
+import { forEachSteps, isHeavy, StepCounter, type Steps } from '../../../base/index.ts';
 import {
   bsonSize,
+  bsonSizeSteps,
   type Doc,
   doc,
+  identicalSteps,
   isDoc,
-  isIdentical,
   isIndex,
   itemPath,
   type MaybeValue,
@@ -46,6 +48,12 @@ const SECTION_BYTES = 8;
 const RESIZE_BYTES = 7;
 /** The overhead of an oplog entry around its delta. */
 const ENTRY_BYTES = 15;
+
+const MEMBERS_PER_STEP = 64;
+/** Measuring a value up to this size takes a few milliseconds. */
+const MEASURED_BYTES_MAX = 64 << 10;
+/** The work of describing one change. */
+const CHANGE_WORK = 1_024;
 
 const nameBytes = (name: string | number): number => 2 + Buffer.byteLength(String(name));
 
@@ -97,12 +105,13 @@ function missingFields(before: Doc, after: Doc, listsEndFirst: boolean): string[
 
 class Comparison {
   readonly #isPipeline: boolean;
+  readonly #members = new StepCounter(MEMBERS_PER_STEP);
 
   constructor(isPipeline: boolean) {
     this.#isPipeline = isPipeline;
   }
 
-  ofDocuments(before: Doc, after: Doc, path: Path, assigned?: Assigned): Delta {
+  *ofDocuments(before: Doc, after: Doc, path: Path, assigned?: Assigned): Steps<Delta> {
     const appended = appendedFields(before, after);
     const [removed, updated, added, nested]: [Delta[], Delta[], Delta[], Delta[]] = [[], [], [], []];
     for (const name of missingFields(before, after, this.#isPipeline && appended.size === 0))
@@ -110,9 +119,9 @@ class Comparison {
     for (const name of inOrder(after, assigned)) {
       const [old, value] = [appended.has(name) ? undefined : before.get(name), after.get(name) as Value];
       const own = below(assigned, name, path);
-      if (own === undefined && isIdentical(old, value)) continue;
-      const inner = this.#within(old, value, [...path, name], own);
-      const { changes, bytes } = inner ?? whole([...path, name], value);
+      if (yield* this.#isUnchanged(old, value, own)) continue;
+      const inner = yield* this.#within(old, value, [...path, name], own);
+      const { changes, bytes } = inner ?? (yield* this.#whole([...path, name], value));
       const section = inner ? nested : old === undefined ? added : updated;
       section.push({ changes, bytes: bytes + nameBytes(name) + (inner ? 1 : 0) });
     }
@@ -120,26 +129,46 @@ class Comparison {
     return joined([...sections, nested].flat(), DOCUMENT_DELTA_BYTES + sections.length * SECTION_BYTES);
   }
 
-  /** Undefined if MongoDB reports the new value whole. */
-  #within(before: MaybeValue, after: Value, path: Path, assigned: Assigned | undefined): Delta | undefined {
-    if (!this.#isPipeline && !assigned?.size) return undefined;
-    let delta: Delta | undefined;
-    if (Array.isArray(before) && Array.isArray(after)) delta = this.#ofArrays(before, after, path, assigned);
-    else if (isDoc(before) && isDoc(after)) delta = this.ofDocuments(before, after, path, assigned);
-    return delta && this.#isPipeline && bsonSize(after, delta.bytes) <= delta.bytes ? undefined : delta;
+  *#isUnchanged(before: MaybeValue, after: Value, assigned: Assigned | undefined): Steps<boolean> {
+    this.#members.add();
+    if (this.#members.isDue()) yield;
+    return assigned === undefined && (before === after || (yield* identicalSteps(before, after)));
   }
 
-  #ofArrays(before: Value[], after: Value[], path: Path, assigned: Assigned | undefined): Delta {
+  /** Only the sizes of a pipeline's changes decide anything. */
+  *#whole(path: Path, value: Value): Steps<Delta> {
+    return { changes: [{ path, value }], bytes: this.#isPipeline ? yield* sizeUpTo(value, Infinity) : 0 };
+  }
+
+  /** Undefined if MongoDB reports the new value whole. */
+  *#within(
+    before: MaybeValue,
+    after: Value,
+    path: Path,
+    assigned: Assigned | undefined,
+  ): Steps<Delta | undefined> {
+    if (!this.#isPipeline && !assigned?.size) return undefined;
+    let delta: Delta | undefined;
+    if (Array.isArray(before) && Array.isArray(after))
+      delta = yield* this.#ofArrays(before, after, path, assigned);
+    else if (isDoc(before) && isDoc(after)) delta = yield* this.ofDocuments(before, after, path, assigned);
+    return delta && this.#isPipeline && (yield* sizeUpTo(after, delta.bytes)) <= delta.bytes
+      ? undefined
+      : delta;
+  }
+
+  *#ofArrays(before: Value[], after: Value[], path: Path, assigned: Assigned | undefined): Steps<Delta> {
     const parts: Delta[] = [];
     if (after.length < before.length)
       parts.push({ changes: [{ path, newSize: after.length }], bytes: RESIZE_BYTES });
     for (const [at, value] of after.entries()) {
       const [place, inner] = [[...path, at], below(assigned, at, path)];
-      if (inner === undefined && isIdentical(before[at], value)) continue;
+      if (yield* this.#isUnchanged(before[at], value, inner)) continue;
       // Setting an element beyond the end implies the nulls before it.
       const isPadding = value === null && at >= before.length && at < after.length - 1 && inner === undefined;
       if (isPadding && !this.#isPipeline) continue;
-      const { changes, bytes } = this.#within(before[at], value, place, inner) ?? whole(place, value);
+      const { changes, bytes } =
+        (yield* this.#within(before[at], value, place, inner)) ?? (yield* this.#whole(place, value));
       parts.push({ changes, bytes: bytes + nameBytes(at) + 1 });
     }
     return joined(parts, ARRAY_DELTA_BYTES);
@@ -147,13 +176,15 @@ class Comparison {
 }
 
 /** MongoDB reports the result of a pipeline as an update if the changes take less room than the document. */
-export function isReportedAsUpdate(before: Doc, after: Doc): boolean {
-  const { changes, bytes } = new Comparison(true).ofDocuments(before, after, []);
-  return changes.length > 0 && ENTRY_BYTES + bytes < bsonSize(after, ENTRY_BYTES + bytes);
+export function* isReportedAsUpdate(before: Doc, after: Doc): Steps<boolean> {
+  const { changes, bytes } = yield* new Comparison(true).ofDocuments(before, after, []);
+  return changes.length > 0 && ENTRY_BYTES + bytes < (yield* sizeUpTo(after, ENTRY_BYTES + bytes));
 }
 
-function whole(path: Path, value: Value): Delta {
-  return { changes: [{ path, value }], bytes: bsonSize(value) };
+/** The value's size in BSON. If that is above `limit`, the result may be any number above it. */
+function* sizeUpTo(value: Value, limit: number): Steps<number> {
+  if (limit <= MEASURED_BYTES_MAX || !isHeavy(value)) return bsonSize(value, limit);
+  return yield* bsonSizeSteps(value as Doc | Value[]);
 }
 
 function joined(parts: readonly Delta[], ownBytes: number): Delta {
@@ -166,23 +197,23 @@ function joined(parts: readonly Delta[], ownBytes: number): Delta {
 const isAmbiguous = (part: string | number, at: number): boolean =>
   typeof part === 'string' && (part.includes('.') || (at > 0 && isIndex(part)));
 
-/** Applying the result to `before` gives `after`. */
-export function describeUpdate(before: Doc, after: Doc, kind: UpdateKind, isExpanded: boolean): Doc {
+/**
+ * The description of an expanded event. Applying it to `before` gives `after`. Null if the update has neither
+ * changed nor assigned a field: like mongod, a stream reports an assignment also if the value is the same.
+ */
+export function* descriptionSteps(before: Doc, after: Doc, kind: UpdateKind): Steps<Doc | null> {
   const [updatedFields, ambiguous] = [doc(), doc()];
   const removedFields: string[] = [];
   const truncatedArrays: Doc[] = [];
-  const { changes } = new Comparison(kind.isPipeline).ofDocuments(before, after, [], treeOf(kind.assigned));
-  for (const { path, value, newSize } of changes) {
+  const comparison = new Comparison(kind.isPipeline);
+  const { changes } = yield* comparison.ofDocuments(before, after, [], treeOf(kind.assigned));
+  if (changes.length === 0 && kind.assigned.length === 0) return null;
+  yield* forEachSteps(changes, CHANGE_WORK, ({ path, value, newSize }) => {
     const field = path.join('.');
     if (newSize !== undefined) truncatedArrays.push(doc({ field, newSize }));
     else if (value === undefined) removedFields.push(field);
     else updatedFields.set(field, value);
     if (path.some(isAmbiguous)) ambiguous.set(field, [...path]);
-  }
-  return doc({
-    updatedFields,
-    removedFields,
-    truncatedArrays,
-    disambiguatedPaths: isExpanded ? ambiguous : undefined,
   });
+  return doc({ updatedFields, removedFields, truncatedArrays, disambiguatedPaths: ambiguous });
 }

@@ -1,6 +1,6 @@
 /** Updates of documents, and the edits by which regions merge them. */
 // Regions load this file at their start, and need the filters of partial indexes as early as the updates.
 export { compileSearchKeys, compileStoredFilter } from '../match/index.ts';
-export { describeUpdate } from './description.ts';
+export { descriptionSteps } from './description.ts';
 export { compileUpdate, equalitiesOf, type Updater } from './updater.ts';
 export { openMongoWorkspace } from './workspace.ts';

@@ -1,4 +1,4 @@
-import { finish, type JsonObject, type Steps } from '../../../base/index.ts';
+import { finish, isHeavy, type JsonObject, type Steps } from '../../../base/index.ts';
 import type { PathEdit, UpdateProgram } from '../../../resource/index.ts';
 import {
   bsonSize,
@@ -7,8 +7,8 @@ import {
   type Doc,
   doc,
   fail,
+  identicalSteps,
   isDoc,
-  isIdentical,
   type MaybeValue,
   Regex,
   type Timestamp,
@@ -154,30 +154,32 @@ function wholeUpdater(
   const plain = compile(context);
   const recording = (draws: number[]): Reshape =>
     compile({ ...context, random: () => draws[draws.push(context.random()) - 1] as number });
-  const run = (original: Doc, reshape = plain): Doc =>
-    checked(
-      original,
-      withId(reshape(original), () => original.get('_id')),
-    );
+  const reshaped = (original: Doc, reshape = plain): Doc =>
+    withId(reshape(original), () => original.get('_id'));
+  function* compared(original: Doc, unchecked: Doc): Steps<Updated> {
+    const result = checked(original, unchecked, original);
+    const isModified = !(yield* identicalSteps(original, result));
+    const isUpdate = isModified && kind === 'pipeline' && (yield* isReportedAsUpdate(original, result));
+    return { doc: result, isModified, edits: undefined, isUpdate };
+  }
   return {
     kind,
     apply(original) {
       // A repeated step does not draw its numbers again.
       const draws = isDrawing ? keptAcrossAttempts<number[]>(update, []) : [];
-      const result = run(original, isDrawing ? recording(draws) : plain);
-      const isUpdate = kind === 'pipeline' && isReportedAsUpdate(original, result);
+      const result = reshaped(original, isDrawing ? recording(draws) : plain);
       return {
-        doc: result,
-        isModified: !isIdentical(original, result),
-        edits: undefined,
-        isUpdate,
         idleProgram: (shardKey) =>
-          kind === 'replacement' && bsonSize(result) > IDLE_BYTES_MAX
+          kind === 'replacement' && bsonSize(result, IDLE_BYTES_MAX) > IDLE_BYTES_MAX
             ? 'rewrite'
             : reshapeProgramOf(update, context, shardKey, draws),
+        ...pass(isHeavy(original) || isHeavy(result), 'comparing', compared(original, result)),
       };
     },
-    upsert: (filter, newId) => withId(run(initialValueOf(filter, kind === 'replacement')), newId),
+    upsert(filter, newId) {
+      const initial = initialValueOf(filter, kind === 'replacement');
+      return withId(checked(initial, reshaped(initial)), newId);
+    },
   };
 }
 
