@@ -59,6 +59,7 @@ export {
   isMerged,
   isSettled,
   patchBase,
+  provideVisible,
   registerOf,
   visibleIncarnation,
   visiblePut,

@@ -53,7 +53,7 @@ import { applyPending, isSeenBy } from './pending-edit.ts';
 import { losingCreates, rebased, withLiveCreates } from './ranked-creates.ts';
 import { compareWinners } from './ranking.ts';
 import type { Register, StoredPatch, StoredPut } from './register.ts';
-import { isLargeBody, rehearsed } from './rehearsal.ts';
+import { isLargeBody, type Rehearsal, rehearsed } from './rehearsal.ts';
 import type { UpdateHistory } from './replay/history.ts';
 import { latestAcquisition } from './unique/acquisition.ts';
 
@@ -236,6 +236,15 @@ export function joinCells({ siblings }: ItemState): StoredPut {
   // A body names its write, by its etag.
   const bodies = siblings.map(({ body }) => body);
   return bodies.some(isLargeBody) ? rehearsed(bodies, joinSteps(siblings)) : finish(joinSteps(siblings));
+}
+
+/** Tells a rehearsal the state's `visiblePut`, so that it does not join the same rows again. */
+export function provideVisible(rehearsal: Rehearsal, state: ItemState, visible: StoredPut): void {
+  if (joinsCells(state))
+    rehearsal.provide(
+      state.siblings.map(({ body }) => body),
+      visible,
+    );
 }
 
 function* joinSteps(siblings: readonly StoredPut[]): Steps<StoredPut> {

@@ -36,6 +36,11 @@ export function isLargeBody(body: Uint8Array | undefined): boolean {
 export class Rehearsal {
   readonly #results: Rehearsed[] = [];
 
+  /** Spares the merge a result that the caller already has. */
+  provide(inputs: Inputs, result: unknown): void {
+    this.#results.push({ inputs, result });
+  }
+
   /** Repeats `merge`, which must have no side effects, until all its costly results are known. */
   *run(merge: () => unknown): Steps<void> {
     open.add(this.#results);

@@ -1,5 +1,5 @@
 import type { Steps } from '../../base/index.ts';
-import { type ItemState, isLargeBody, Rehearsal } from '../../merge/index.ts';
+import { type ItemState, isLargeBody, provideVisible, Rehearsal } from '../../merge/index.ts';
 import type { Pins } from '../cache/pinned-items.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 
@@ -24,6 +24,7 @@ export class LargeMerges {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const item = this.pins.lookup(key);
       if (item === undefined) return;
+      if (item.visible !== undefined) provideVisible(this.#rehearsal, item.state, item.visible);
       for (const _ of this.#rehearsal.run(() => merge(item.state))) {
         yield;
         if (!outlivesUpdates && this.pins.lookup(key) !== item) break;

@@ -3,6 +3,7 @@ import { afterAll, afterEach, describe, expect, test, vi } from 'vitest';
 import { ScratchBuffer } from '../../../src/base/index.ts';
 import { withYields } from '../../../src/engine/index.ts';
 import { TermCounter } from '../../../src/index/index.ts';
+import { Rehearsal } from '../../../src/merge/index.ts';
 import { Partition, Transaction } from '../../../src/partition/index.ts';
 import { CooperativeScheduler } from '../../../src/runtime/index.ts';
 import { openApiDeployment } from '../../kit/api-deployment.ts';
@@ -52,6 +53,12 @@ wrap(Partition.prototype, 'recover', (result, _, { items }) => {
   if (!countsLookups) count('lookups', Object.getPrototypeOf(items.dirty), 'get');
   countsLookups = true;
   return result;
+});
+wrap(Rehearsal.prototype, 'run', function* (steps) {
+  if (steps.next().done) return;
+  total.merges = (total.merges ?? 0) + 1;
+  yield;
+  yield* steps;
 });
 count('measured', Buffer, 'byteLength');
 count('transcoded', ScratchBuffer.prototype, 'byte');
@@ -247,6 +254,9 @@ test('CQL writes many rows, and a large set, in steps', async () => {
   await regions.until(add(numbers(40_000)));
   await within(TEXT, Promise.all([-1, -2, -3].map(add)));
   await mergedInSteps([() => add(-4), () => addIn('B', -5)]);
+  await regions.run(30_000);
+  // Each region joins the two versions once, and garbage collection keeps that result.
+  expect(total.merges).toBe(2);
   expect(await regions.until(send(`SELECT s FROM ks.t ${where}`, 'B'))).toEqual([
     [numbers(40_005, (n) => n - 5)],
   ]);
