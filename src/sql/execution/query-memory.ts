@@ -1,4 +1,10 @@
-/** Memory accounting for queries: a limit for each execution, and one for the whole process. */
+/**
+ * Memory accounting for queries: a limit for each execution, and one for the whole process.
+ *
+ * Unlike MongoDB's stages, a query spills nothing to disk, because a sort is never what outgrows its limit. A
+ * sort of items makes passes of bounded size (`ordered/`). Any other sorts groups or distinct rows, which
+ * their hash table holds already. A page also keeps no file for the next, which another server may answer.
+ */
 
 import { assert, isNested, type Json, memoryCap } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
