@@ -4,6 +4,10 @@ import { randomSource } from '../../test/kit/array-source.ts';
 import { finish } from '../base/index.ts';
 import { BacktrackingMatcher } from './backtracking-matcher.ts';
 import { compileBacktracking } from './backtracking-program.ts';
+import { parsePattern } from './pattern-tree.ts';
+
+const programOf = (pattern, modifiers, isTest = false) =>
+  compileBacktracking(parsePattern(pattern, modifiers), isTest);
 
 const LETTERS = ['a', 'b', 'x', 'y', 'c', '1', ' ', '\n', 'ß', '😀', 'B'];
 
@@ -14,7 +18,7 @@ function textFrom(random: (below: number) => number): string {
 
 /** All matches, each with its groups. */
 function all(pattern: string, modifiers: string, text: string): (string | undefined)[][] {
-  const tried = compileBacktracking(pattern, modifiers);
+  const tried = programOf(pattern, modifiers);
   const search = new BacktrackingMatcher(tried, text);
   const found: (string | undefined)[][] = [];
   for (let from = 0; ; ) {
@@ -103,7 +107,7 @@ describe('finds the same matches as JavaScript, where the syntax agrees', () => 
         all(pattern, '', text).map(([whole]) => whole),
         text,
       ).toEqual(expected);
-      const isFound = finish(new BacktrackingMatcher(compileBacktracking(pattern, '', true), text).test());
+      const isFound = finish(new BacktrackingMatcher(programOf(pattern, '', true), text).test());
       expect(isFound, text).toBe(expected.length > 0);
     }
   });
@@ -147,7 +151,7 @@ test.each([
   '(?=a)[b',
   '(?=a)\\p{No_such}',
 ])('/%s/ is a syntax error', (pattern) => {
-  expect(() => compileBacktracking(pattern, '')).toThrow(SyntaxError);
+  expect(() => programOf(pattern, '')).toThrow(SyntaxError);
 });
 
 test.each(['(?=a)(?:(?:(?:){9999}){9999}){9999}', '(?=a)(?:(?:(?:a?){0}){99999999}){99999999}'])(
@@ -164,28 +168,24 @@ test('a pattern that unrolls to a million instructions is refused', () => {
 test('empty groups are repeated at no cost', () => {
   for (const nothing of ['()', '(()(?:){0})', '((?:))'])
     expect(
-      finish(
-        new BacktrackingMatcher(compileBacktracking(`(?=a)${nothing}{999999999}`, '', true), 'xa').test(),
-      ),
+      finish(new BacktrackingMatcher(programOf(`(?=a)${nothing}{999999999}`, '', true), 'xa').test()),
     ).toBe(true);
 });
 
 test('a search yields midway, and ends at the backtracking limit', () => {
-  const search = new BacktrackingMatcher(compileBacktracking('^(?=(a+)+$)', ''), `${'a'.repeat(60)}b`);
+  const search = new BacktrackingMatcher(programOf('^(?=(a+)+$)', ''), `${'a'.repeat(60)}b`);
   const steps = search.test();
   let pieces = 0;
   expect(() => {
     while (steps.next().done !== true) pieces++;
   }).toThrow('backtracking limit');
   expect(pieces).toBeGreaterThan(100);
-  expect(finish(new BacktrackingMatcher(compileBacktracking('(?=.*z)', ''), 'a'.repeat(1_000)).test())).toBe(
-    false,
-  );
+  expect(finish(new BacktrackingMatcher(programOf('(?=.*z)', ''), 'a'.repeat(1_000)).test())).toBe(false);
 });
 
 /** The number of slices that a search for the pattern takes. */
 function piecesOf(pattern: string, text: string): number {
-  const steps = new BacktrackingMatcher(compileBacktracking(pattern, ''), text).test();
+  const steps = new BacktrackingMatcher(programOf(pattern, ''), text).test();
   let pieces = 1;
   while (steps.next().done !== true) pieces++;
   return pieces;
@@ -199,7 +199,7 @@ test('comparing a backreference counts as work by its length', () => {
     return lower.call(this);
   });
   try {
-    const steps = new BacktrackingMatcher(compileBacktracking('(a+)\\1b', 'i'), 'aA'.repeat(10_000)).test();
+    const steps = new BacktrackingMatcher(programOf('(a+)\\1b', 'i'), 'aA'.repeat(10_000)).test();
     let most = 0;
     for (let piece = 0; piece < 40; piece++) {
       lowered = 0;
@@ -238,5 +238,5 @@ test.each([
   ['(?=.*happy)(?=.*lion)', true],
 ])('/%s/ is sought in ordinary texts: %s', (pattern, isFound) => {
   const text = `${'the quick brown fox and the lion '.repeat(300)}are happy `.repeat(2);
-  expect(finish(new BacktrackingMatcher(compileBacktracking(pattern, 'i', true), text).test())).toBe(isFound);
+  expect(finish(new BacktrackingMatcher(programOf(pattern, 'i', true), text).test())).toBe(isFound);
 });

@@ -20,7 +20,7 @@
 import type { Steps } from '../base/index.ts';
 import { type BacktrackingPattern, type Instruction, NOWHERE } from './backtracking-program.ts';
 import { widthOf } from './character-class.ts';
-import { refusePattern } from './pcre-pattern.ts';
+import { refusePattern } from './refuse-pattern.ts';
 
 /** The default budget of one matcher. A step was measured at about 50 ns, so this is about 0.1 s. */
 const STEPS_MAX = 2_000_000;

@@ -10,8 +10,9 @@
  * backtracking-matcher.ts).
  */
 
-import type { LookNode, PatternNode } from './pattern-node.ts';
-import { parsePattern, UnknownConstruct } from './pattern-tree.ts';
+import { characterTestOf, placeTestOf } from './node-tests.ts';
+import { childrenOf, hasNode, type LookNode, type PatternNode } from './pattern-node.ts';
+import { type PatternTree, UnknownConstruct } from './pattern-tree.ts';
 
 /** The default limit on a program's instructions. Counted repetitions are unrolled. */
 const PROGRAM_SIZE_MAX = 4_000;
@@ -76,20 +77,18 @@ export interface BacktrackingPattern {
 
 /**
  * With `isTest` the caller will not read the groups, so they are captured only for back-references.
- * @throws InvalidPattern for a syntax error; UnknownConstruct, whose message names what is not supported.
+ * @throws InvalidPattern for an invalid class or a missing group; UnknownConstruct, whose message names what is not supported.
  */
 export function compileBacktracking(
-  pattern: string,
-  modifiers: string,
+  { source, root, groupCount }: PatternTree,
   isTest = false,
   sizeMax = PROGRAM_SIZE_MAX,
 ): BacktrackingPattern {
-  const { root, groupCount } = parsePattern(pattern, modifiers);
   const assembler = new Assembler(2 * (groupCount + 1), !isTest || has(root, 'reference'), sizeMax);
   assembler.addRoot(root);
   assembler.addSubroutines(root);
   const { program, registerCount, runCount } = assembler;
-  return { source: pattern, program, registerCount, groupCount, runCount };
+  return { source, program, registerCount, groupCount, runCount };
 }
 
 /** An unbounded repetition of one character class, such as `.*`, and the pattern that follows it. */
@@ -119,6 +118,8 @@ class Assembler {
   readonly #catches: boolean;
   readonly #sizeMax: number;
   readonly #calls: { readonly call: { to: number }; readonly group: number }[] = [];
+  /** A repetition emits its nodes several times. */
+  readonly #tests = new Map<PatternNode, (code: number) => boolean>();
 
   constructor(registerCount: number, catches: boolean, sizeMax: number) {
     this.#sizeMax = sizeMax;
@@ -166,11 +167,17 @@ class Assembler {
 
   add(node: PatternNode): void {
     switch (node.kind) {
-      case 'character':
+      case 'character': {
+        const matches = this.#tests.get(node) ?? characterTestOf(node);
+        this.#tests.set(node, matches);
+        this.emit({ op: 'character', matches });
+        break;
+      }
+      case 'member':
         this.emit({ op: 'character', matches: node.matches });
         break;
-      case 'place':
-        this.emit({ op: 'place', holds: node.holds });
+      case 'anchor':
+        this.emit({ op: 'place', holds: placeTestOf(node) });
         break;
       case 'reference':
         this.emit({ op: 'reference', group: node.group(), ignoresCase: node.ignoresCase });
@@ -341,17 +348,14 @@ class Assembler {
 
 function groupIn(node: PatternNode, number: number): PatternNode | undefined {
   if (node.kind === 'group' && node.number === number) return node;
-  if ('part' in node) return groupIn(node.part, number);
-  const children = node.kind === 'sequence' ? node.parts : node.kind === 'choice' ? node.options : [];
-  return children.map((child) => groupIn(child, number)).find((found) => found !== undefined);
+  return childrenOf(node)
+    .map((child) => groupIn(child, number))
+    .find((found) => found !== undefined);
 }
 
 /** Whether the tree contains a node of that kind. */
 function has(node: PatternNode, kind: PatternNode['kind']): boolean {
-  if (node.kind === kind) return true;
-  if (node.kind === 'sequence') return node.parts.some((part) => has(part, kind));
-  if (node.kind === 'choice') return node.options.some((option) => has(option, kind));
-  return 'part' in node && has(node.part, kind);
+  return hasNode(node, (one) => one.kind === kind);
 }
 
 /** Whether the node matches only the empty string. Unrolling it might never reach the size limit. */
@@ -364,6 +368,7 @@ function isNothing(node: PatternNode): boolean {
 function mayBeEmpty(node: PatternNode): boolean {
   switch (node.kind) {
     case 'character':
+    case 'member':
       return false;
     case 'sequence':
       return node.parts.every(mayBeEmpty);

@@ -4,7 +4,7 @@
  * piece* of work. This file counts those pieces, and refuses the search once they exceed its budget.
  */
 import type { Steps } from '../base/index.ts';
-import { refusePattern } from './pcre-pattern.ts';
+import { refusePattern } from './refuse-pattern.ts';
 import {
   areAllShort,
   compileRegex,

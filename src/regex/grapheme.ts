@@ -2,7 +2,7 @@
 import type { PatternNode } from './pattern-node.ts';
 
 const one = (members: RegExp): PatternNode => ({
-  kind: 'character',
+  kind: 'member',
   matches: (code) => members.test(String.fromCodePoint(code)),
 });
 const all = (...parts: PatternNode[]): PatternNode => ({ kind: 'sequence', parts });

@@ -3,9 +3,9 @@
  *
  * Any client can send a PCRE pattern, and queries share one thread with every other request. JavaScript's own
  * engine backtracks and cannot be interrupted: `(a+)+$` on forty characters would stop the server. So this
- * module chooses one of three matchers:
+ * module parses a pattern into a tree (`pattern-tree.ts`), and compiles that for one of three matchers:
  * - `re2js`, a port of RE2 that the comments call "the library", takes linear time but cannot pause. It runs
- *   the searches whose worst case is short. `pcre-pattern.ts` translates patterns into its syntax.
+ *   the searches whose worst case is short. `library-pattern.ts` prints the tree in its syntax.
  * - `nfa-search.ts` runs longer searches for the same patterns on a lazy DFA and an NFA, and yields as it
  *   goes. It must find the same matches as the library.
  * - `backtracking-matcher.ts` runs the patterns that no finite automaton can match, such as those with

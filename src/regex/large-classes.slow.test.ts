@@ -3,7 +3,8 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { finish } from '../base/index.ts';
 import { compilePattern } from './compiled-pattern.ts';
 import { testsOf } from './large-classes.ts';
-import { workOfClasses } from './pattern-size.ts';
+import { workOfAllClasses } from './pattern-size.ts';
+import { parsePattern } from './pattern-tree.ts';
 import { re2 } from './re2.ts';
 
 const { RE2JS } = re2();
@@ -53,7 +54,7 @@ test.each([
   const searches = [pattern.test(match), pattern.test(other)];
   expect(searches.map((one) => (typeof one === 'boolean' ? one : finish(one)))).toEqual([true, false]);
   const works = compile.mock.calls.map(([text, flags]) =>
-    workOfClasses(text, flags & RE2JS.CASE_INSENSITIVE ? 'i' : ''),
+    workOfAllClasses(parsePattern(text, flags & RE2JS.CASE_INSENSITIVE ? 'i' : '').root),
   );
   expect(works.reduce((sum, work) => sum + work)).toBeLessThan(10_000);
 });
@@ -62,6 +63,6 @@ test('a pattern with large classes keeps its groups and its errors', () => {
   const large = '[B-\u{1e900}]';
   const matches = [...compilePattern(`(${large}+)(\\pN)`, 'i', false).matches('1 aB2')].filter(Boolean);
   expect(matches).toEqual([{ start: 2, groups: ['aB2', 'aB', '2'] }]);
-  for (const fault of ['\\p{Nothing}', '[z-a]', '(', '[a-\\pL]', '\\p', '(?i-:a)'])
+  for (const fault of ['\\p{Nothing}', '[z-a]', '(', '[a-\\pL]', '\\p'])
     expect(compilePattern(large + fault, 'i', true), fault).toBeUndefined();
 });

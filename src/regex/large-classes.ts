@@ -6,17 +6,19 @@
  * character that a search meets is tested against the class's members, one by one.
  */
 import type { RE2JS } from 're2js';
-import { endOfAtom, workOfClasses } from './pattern-size.ts';
+import { nameOf } from './automaton-tree.ts';
+import type { Re2Class } from './pattern-node.ts';
+import { workOfClass } from './pattern-size.ts';
 import { re2 } from './re2.ts';
-import { CLASS_MEMBER, NAMED_CLASS, nameOf, type Re2Class } from './re2-syntax.ts';
 
 export type CharacterTest = (character: string) => boolean;
 
-/** The most work for which the library builds a single class. See `workOfClasses`. */
+/** The most work for which the library builds a single class. See `workOfClass`. */
 const CLASS_WORK_MAX = 64;
+const CLASS_MEMBER = String.raw`\\(?:[xpP]\{[^}]*\}|x..|[0-7]{1,3}|[pP]?.)|[^\]\\]`;
+const NAMED_CLASS = String.raw`\[:\^?[a-z]+:\]|\\[dDsSwW]|\\[pP](?:\{[^}]*\}|.)`;
 const MEMBERS = new RegExp(`(${NAMED_CLASS})|(\\]|${CLASS_MEMBER})(?:-(${CLASS_MEMBER}))?`, 'gsu');
 const UNICODE_CLASS = /\\[pP](?:\{[^}]*\}|.)|\\./gsu;
-const FLAG_GROUP = /\(\?[imsU-]+[:)]/y;
 const CONTROL_CODES: Readonly<Record<string, number>> = { a: 7, t: 9, n: 10, v: 11, f: 12, r: 13 };
 /** No code point from this one on has a case. */
 const CASED_END = 0x1f000;
@@ -27,31 +29,15 @@ const caseVariants = new Map<string, readonly number[]>();
 let casedCharacters: string | undefined;
 
 /**
- * The pattern's *outline*: a pattern of the same shape and validity that compiles quickly, because it has no
- * Unicode classes and is case-sensitive.
+ * A class of the same validity that compiles quickly, because it has no Unicode classes.
  * @throws RE2JSException for a Unicode class that does not exist.
  */
 export function outlineOf(source: string): string {
-  const withoutTable = (escaped: string) => {
+  return source.replace(UNICODE_CLASS, (escaped) => {
     if (!/^\\[pP]/.test(escaped)) return escaped;
     namedClass(escaped, false);
     return '\\d';
-  };
-  let outline = '';
-  for (let at = 0; at < source.length; ) {
-    FLAG_GROUP.lastIndex = at;
-    const flags = FLAG_GROUP.exec(source)?.[0];
-    const isQuoted = source.startsWith('\\Q', at);
-    const atom = flags ?? source.slice(at, isQuoted ? endOfQuote(source, at) : endOfAtom(source, at));
-    outline += flags?.replaceAll('i', 's') ?? (isQuoted ? atom : atom.replace(UNICODE_CLASS, withoutTable));
-    at += atom.length;
-  }
-  return outline;
-}
-
-function endOfQuote(source: string, at: number): number {
-  const end = source.indexOf('\\E', at);
-  return end < 0 ? source.length : end + 2;
+  });
 }
 
 /**
@@ -66,8 +52,8 @@ export function testsOf(classes: readonly Re2Class[]): CharacterTest[] {
   return [(character) => regex.testExact(character), ...tests];
 }
 
-function isLarge({ source, flags }: Re2Class): boolean {
-  return workOfClasses(source, flags) > CLASS_WORK_MAX;
+function isLarge(one: Re2Class): boolean {
+  return workOfClass(one) > CLASS_WORK_MAX;
 }
 
 function testByMembers({ source, flags }: Re2Class): CharacterTest {

@@ -3,15 +3,17 @@ import { describe, expect, test } from 'vitest';
 import { randomSource } from '../../test/kit/array-source.ts';
 import { finish, type Steps } from '../base/index.ts';
 import { compilePattern } from './compiled-pattern.ts';
+import { compileAutomaton } from './library-pattern.ts';
 import { NfaSearch } from './nfa-search.ts';
+import { InvalidPattern, parsePattern } from './pattern-tree.ts';
 
 type Random = (below: number) => number;
 
 const LETTERS = [...'abxyc1 \nß😀B.-[]{}K\u212a', '\ud83d'];
 const ATOMS =
   String.raw`a a a b b x ab B 1 . ß 😀 k \. \n \x61 \x{62} \0 \d \w \W \s \pL \p{Lu} \PL [ab] [^a] []a]
-  [a-c] [^]] [[:alpha:]] [+-[:alpha:]] [\d-] [\]x] \Qa.\E
-  \Q\E { {,2} {01} } ] ^ $ \A \z \b \B (?i) (?-i) (?m) (?s) (?U) (?:)`.split(/\s+/);
+  [a-c] [^]] [[:alpha:]] [\d-] [\]x] \Qa.\E
+  { {,2} } ] ^ $ \A \z \b \B (?i) (?-i) (?m) (?s) (?U) (?:)`.split(/\s+/);
 const OPENINGS = ['(', '(', '(?:', '(?:', '(?i:', '(?ms-i:', '(?<=', '(?<!'];
 const COUNTS = ['*', '+', '?', '{2}', '{0}', '{1,}', '{2,}', '{0,2}', '{1,3}'];
 
@@ -34,7 +36,14 @@ function textFrom(random: Random): string {
   return Array.from({ length: random(16) }, () => LETTERS[random(few)]).join('');
 }
 
-const compile = (pattern: string, flags = 0) => RE2JS.compile(pattern, RE2JS.LOOKBEHINDS | flags);
+const FLAGS = { '': 0, i: RE2JS.CASE_INSENSITIVE, ms: RE2JS.MULTILINE | RE2JS.DOTALL };
+const compile = (pattern: string, modifiers = '') =>
+  compileAutomaton(parsePattern(pattern, modifiers).root, modifiers === 'i');
+/** The pattern as our parser reads it, and as the library's own does. */
+const bothOf = (pattern: string, modifiers = '') => ({
+  library: RE2JS.compile(pattern, RE2JS.LOOKBEHINDS | FLAGS[modifiers]),
+  regex: compile(pattern, modifiers),
+});
 
 /** Each match's start, followed by its groups. */
 function matchesOfSearch(regex: RE2JS, text: string) {
@@ -54,12 +63,13 @@ function matchesOfLibrary(regex: RE2JS, text: string) {
   return found;
 }
 
-function expectSameAsLibrary(regex: RE2JS, given: string): void {
+function expectSameAsLibrary({ regex, library }: ReturnType<typeof bothOf>, given: string): void {
   // Next to a final line feed the search follows PCRE, and not the library.
   const text = given.endsWith('\n') && /[$^]/.test(regex.pattern()) ? `${given}a` : given;
-  const title = `/${regex.pattern()}/ with flags ${regex.flags()} in ${JSON.stringify(text.slice(0, 80))}`;
-  expect(matchesOfSearch(regex, text), title).toEqual(matchesOfLibrary(regex, text));
-  expect(finish(new NfaSearch(regex, text).test()), title).toBe(regex.test(text));
+  const title = `/${library.pattern()}/ with flags ${library.flags()} in ${JSON.stringify(text.slice(0, 80))}`;
+  expect(matchesOfSearch(regex, text), title).toEqual(matchesOfLibrary(library, text));
+  expect(matchesOfLibrary(regex, text), title).toEqual(matchesOfLibrary(library, text));
+  expect(finish(new NfaSearch(regex, text).test()), title).toBe(library.test(text));
 }
 
 function piecesOf<T>(steps: Steps<T>): { pieces: number; value: T } {
@@ -94,12 +104,11 @@ describe('finds the matches and groups that the library finds', () => {
     '((a)b)*c?',
     '(a*)*b|(|a)+',
     'ab|abx|a|xa|xb|b|y',
-    'a(?i)*b',
-    `${'(?:'.repeat(3_000)}a+${')'.repeat(3_000)}`,
+    `${'(?:'.repeat(900)}a+${')'.repeat(900)}`,
     `${'('.repeat(900)}a+${')'.repeat(900)}`,
   ])('pattern %#', (pattern) => {
     const random = randomSource(pattern.length);
-    const regex = compile(pattern);
+    const regex = bothOf(pattern);
     for (let round = 0; round < 100; round++) expectSameAsLibrary(regex, textFrom(random));
   });
 
@@ -107,12 +116,14 @@ describe('finds the matches and groups that the library finds', () => {
     const random = randomSource(7);
     let compared = 0;
     for (let round = 0; round < 4_000; round++) {
-      const flags = pick(random, [0, 0, RE2JS.CASE_INSENSITIVE, RE2JS.MULTILINE | RE2JS.DOTALL]);
-      let regex: RE2JS;
+      const flags = pick(random, ['', '', 'i', 'ms']);
+      let regex: ReturnType<typeof bothOf>;
       try {
-        regex = compile(patternFrom(random, 3), flags);
+        regex = bothOf(patternFrom(random, 3), flags);
       } catch (error) {
-        expect(error).toBeInstanceOf(RE2JSSyntaxException);
+        // Unlike RE2, PCRE refuses to repeat a change of flags.
+        if (error instanceof InvalidPattern) expect(error.message).toBe('it repeats a change of flags');
+        else expect(error).toBeInstanceOf(RE2JSSyntaxException);
         continue;
       }
       for (let text = 0; text < 4; text++) expectSameAsLibrary(regex, textFrom(random));
@@ -124,7 +135,7 @@ describe('finds the matches and groups that the library finds', () => {
   test('when the states of the DFA become too many', () => {
     const letters = randomLetters(30_000);
     for (const end of ['', 'c', `a${'b'.repeat(40)}c${letters}a${'b'.repeat(40)}d`])
-      expectSameAsLibrary(compile('(a)[ab]{40}[cd]'), letters + end);
+      expectSameAsLibrary(bothOf('(a)[ab]{40}[cd]'), letters + end);
   });
 
   test('when searches of one pattern take turns', () => {

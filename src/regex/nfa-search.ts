@@ -11,8 +11,8 @@ import type { RE2JS } from 're2js';
 import type { Steps } from '../base/index.ts';
 import { widthOf } from './character-class.ts';
 import { ASCII_SIZE, type DfaState, LazyDfa } from './lazy-dfa.ts';
+import { treeOf } from './library-pattern.ts';
 import { FINAL_LINE_FEED, LINE_FEED, Nfa, NO_CHARACTER, type Thread } from './nfa.ts';
-import { sourceOf } from './outlines.ts';
 import { placeSteps } from './substring-search.ts';
 
 /** Steps of the NFA, or characters that the DFA reads, between two yields. */
@@ -46,7 +46,7 @@ export class NfaSearch {
 
   /** `groups` is the number of the highest group that the caller will ask for. */
   constructor(regex: RE2JS, text: string, groups = 0) {
-    this.#dfa = automata.get(regex) ?? new LazyDfa(new Nfa(sourceOf(regex)));
+    this.#dfa = automata.get(regex) ?? new LazyDfa(new Nfa(treeOf(regex)));
     automata.set(regex, this.#dfa);
     this.#nfa = this.#dfa.nfa;
     this.#text = text;

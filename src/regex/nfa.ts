@@ -8,17 +8,10 @@
  *
  * `place` is the current offset in the text. A thread's `places` are the offsets that its groups captured.
  */
+import { type AutomatonNode, automatonTreeOf, nameOf, type Repetition } from './automaton-tree.ts';
 import { cachedClass } from './character-class.ts';
 import { type CharacterTest, testsOf } from './large-classes.ts';
-import {
-  type Anchor,
-  nameOf,
-  parseRe2,
-  type Re2Class,
-  type Re2Node,
-  type Re2Source,
-  type Repetition,
-} from './re2-syntax.ts';
+import type { Anchor, PatternNode, Re2Class } from './pattern-node.ts';
 
 /** Stands for the character before the start of a text, and for the one after its end. */
 export const NO_CHARACTER = -1;
@@ -89,9 +82,9 @@ export class Nfa {
   #size = 0;
   #visit = 0;
 
-  constructor(pattern: Re2Source) {
-    const { root, lookbehinds } = parseRe2(pattern);
-    const anything: Re2Node = { kind: 'character', classes: [{ source: '.', flags: 's' }] };
+  constructor(pattern: PatternNode) {
+    const { root, lookbehinds } = automatonTreeOf(pattern);
+    const anything: AutomatonNode = { kind: 'character', classes: [{ source: '.', flags: 's' }] };
     this.initial = lookbehinds.map((part) => {
       const end = this.#add('end');
       this.#lookbehindEnds.push(end);
@@ -192,7 +185,7 @@ export class Nfa {
   }
 
   /** Compiles `node` so that it continues at `next`, and returns its first instruction. */
-  #compile(node: Re2Node, next: Instruction): Instruction {
+  #compile(node: AutomatonNode, next: Instruction): Instruction {
     switch (node.kind) {
       case 'character': {
         const only = node.literal?.codePointAt(0);
@@ -235,7 +228,7 @@ export class Nfa {
     return first;
   }
 
-  #loop(part: Re2Node, isLazy: boolean, next: Instruction): { fork: Instruction; body: Instruction } {
+  #loop(part: AutomatonNode, isLazy: boolean, next: Instruction): { fork: Instruction; body: Instruction } {
     const fork = this.#add('fork');
     const body = this.#compile(part, fork);
     return { fork: Object.assign(fork, branches(body, next, isLazy)), body };
@@ -287,28 +280,28 @@ export function representativeOf(code: number): number {
   return isWord(code) ? 0x61 : 0x20;
 }
 
-function mayBeEmpty(node: Re2Node): boolean {
+function mayBeEmpty(node: AutomatonNode): boolean {
   if (node.kind === 'sequence') return node.parts.every(mayBeEmpty);
   if (node.kind === 'choice') return node.parts.some(mayBeEmpty);
   if (node.kind === 'repetition' && node.min === 0) return true;
   return 'part' in node ? mayBeEmpty(node.part) : node.kind !== 'character';
 }
 
-function isAnchored(node: Re2Node): boolean {
+function isAnchored(node: AutomatonNode): boolean {
   if (node.kind === 'sequence') return node.parts.some(isAnchored);
   if (node.kind === 'choice') return node.parts.every(isAnchored);
   return node.kind === 'group' ? isAnchored(node.part) : node.kind === 'anchor' && node.anchor === '\\A';
 }
 
-function sequenceOf(node: Re2Node): readonly Re2Node[] {
+function sequenceOf(node: AutomatonNode): readonly AutomatonNode[] {
   return node.kind === 'sequence' ? node.parts : [node];
 }
 
-function literalOf(node: Re2Node): string {
+function literalOf(node: AutomatonNode): string {
   return node.kind === 'character' ? (node.literal ?? '') : '';
 }
 
-function literalsOf(node: Re2Node): string[] {
+function literalsOf(node: AutomatonNode): string[] {
   const literals = [''];
   for (const part of sequenceOf(node)) {
     const literal = literalOf(part);

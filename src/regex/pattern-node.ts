@@ -1,13 +1,25 @@
 /**
- * The tree of a PCRE pattern that needs backtracking. `pattern-tree.ts` builds it, and
- * `backtracking-program.ts` compiles it. A `place` node is an assertion such as `^` or `\b`, which tests an
- * offset in the text. A `reference` is a back-reference. Its `group` is a function, because a pattern may
- * name a group that the parser has not reached yet.
+ * The tree of a PCRE pattern. `pattern-tree.ts` builds it, and every matcher is compiled from it. A
+ * `reference` is a back-reference. Its `group` is a function, because a pattern may name a group that the
+ * parser has not reached yet.
  */
 
+/** The start and end of the text and of a line, a word boundary, and its opposite. */
+export type Anchor = '\\A' | '\\z' | '\\Z' | '^' | '$' | '\\b' | '\\B';
+
+/** A pattern of one character in RE2's syntax, and which of the flags `i` and `s` apply to it. */
+export interface Re2Class {
+  readonly source: string;
+  readonly flags: string;
+}
+
 export type PatternNode =
-  | { readonly kind: 'character'; readonly matches: (code: number) => boolean }
-  | { readonly kind: 'place'; readonly holds: (text: string, place: number) => boolean }
+  /** `literal` is set if it matches that character only. */
+  | ({ readonly kind: 'character'; readonly literal: string | undefined } & Re2Class)
+  /** A character of a set that RE2 has no name for. */
+  | { readonly kind: 'member'; readonly matches: (code: number) => boolean }
+  /** With `isUnicode`, a word boundary knows the letters of all scripts. */
+  | { readonly kind: 'anchor'; readonly anchor: Anchor; readonly isUnicode: boolean }
   | { readonly kind: 'sequence'; readonly parts: readonly PatternNode[] }
   | { readonly kind: 'choice'; readonly options: readonly PatternNode[] }
   | { readonly kind: 'repetition'; readonly part: PatternNode; readonly count: Count }
@@ -18,7 +30,7 @@ export type PatternNode =
   /** `\K`: the reported match starts here. */
   | { readonly kind: 'restart' }
   /** An atomic group or possessive quantifier: once it has matched, the matcher never backtracks into it. */
-  | { readonly kind: 'atomic'; readonly part: PatternNode }
+  | { readonly kind: 'atomic'; readonly part: PatternNode; readonly isLineEnd?: true }
   | LookNode;
 
 /** A lookahead or lookbehind, positive or negative. It consumes no text. */
@@ -33,4 +45,24 @@ interface Count {
   readonly min: number;
   readonly max: number;
   readonly isLazy: boolean;
+}
+
+export function childrenOf(node: PatternNode): readonly PatternNode[] {
+  if ('part' in node) return [node.part];
+  return node.kind === 'sequence' ? node.parts : node.kind === 'choice' ? node.options : [];
+}
+
+/** Whether the node, or one within it, passes the test. */
+export function hasNode(node: PatternNode, test: (node: PatternNode) => boolean): boolean {
+  return test(node) || childrenOf(node).some((child) => hasNode(child, test));
+}
+
+/** Whether no automaton can match the node itself. An automaton takes `\R` for a plain choice. */
+export function needsBacktracking(node: PatternNode): boolean {
+  if (node.kind === 'look') return !node.isBehind;
+  if (node.kind === 'atomic') return node.isLineEnd !== true;
+  if (node.kind === 'anchor') return node.isUnicode;
+  return (
+    node.kind === 'reference' || node.kind === 'call' || node.kind === 'restart' || node.kind === 'member'
+  );
 }

@@ -1,7 +1,11 @@
 import fc from 'fast-check';
 import { RE2JS, RE2JSException } from 're2js';
 import { expect, test } from 'vitest';
-import { estimatedSize, workOfClasses } from './pattern-size.ts';
+import { estimatedSize, workOfAllClasses } from './pattern-size.ts';
+import { parsePattern } from './pattern-tree.ts';
+
+const sizeOf = (source) => estimatedSize(parsePattern(source, '').root);
+const workOfClasses = (source, modifiers) => workOfAllClasses(parsePattern(source, modifiers).root);
 
 const atom = fc.constantFrom(
   'a',
@@ -44,8 +48,8 @@ test('the estimated size is within a constant factor of the compiled size', () =
         throw error;
       }
       largest = Math.max(largest, size);
-      expect(estimatedSize(source)).toBeGreaterThan(size / 8 - 4);
-      expect(estimatedSize(source)).toBeLessThan(size * 8 + 4);
+      expect(sizeOf(source)).toBeGreaterThan(size / 8 - 4);
+      expect(sizeOf(source)).toBeLessThan(size * 8 + 4);
     }),
     { numRuns: 500 },
   );
@@ -53,9 +57,9 @@ test('the estimated size is within a constant factor of the compiled size', () =
 });
 
 test('the size of huge repeats is estimated without compiling them', () => {
-  expect(estimatedSize('.{1000}'.repeat(500))).toBe(500_000);
-  expect(estimatedSize('((a{10}){10}){10}')).toBeGreaterThan(1_000);
-  expect(estimatedSize('a{2,}b')).toBe(4);
+  expect(sizeOf('.{1000}'.repeat(500))).toBe(500_000);
+  expect(sizeOf('((a{10}){10}){10}')).toBeGreaterThan(1_000);
+  expect(sizeOf('a{2,}b')).toBe(4);
 });
 
 test('ranges cost only in brackets, and only when case is ignored', () => {

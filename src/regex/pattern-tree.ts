@@ -1,18 +1,14 @@
 /**
- * Parses a PCRE pattern into the tree from which a backtracking program is compiled. It is used for patterns
- * that no automaton can match: those with lookaheads, back-references, or atomic or possessive parts.
- * Character classes are left to the library (`re2js`), which also handles all other patterns, so that `\w` or
- * `[[:alpha:]]` mean the same in both.
+ * The parser of PCRE patterns. Character classes stay text for the library (`re2js`) to interpret, so that
+ * `\w` or `[[:alpha:]]` mean the same to every matcher.
  */
-import { cachedClass } from './character-class.ts';
 import { GRAPHEME } from './grapheme.ts';
-import { testsOf } from './large-classes.ts';
-import type { PatternNode } from './pattern-node.ts';
-import { translatePattern } from './pcre-pattern.ts';
-import { re2 } from './re2.ts';
-import { isUnicodeBoundary, UNICODE_BOUNDARIES } from './unicode-classes.ts';
+import type { Anchor, PatternNode } from './pattern-node.ts';
+import { literalSource, re2ClassOf } from './pcre-classes.ts';
+import { UNICODE_BOUNDARIES } from './unicode-classes.ts';
 
 export interface PatternTree {
+  readonly source: string;
   readonly root: PatternNode;
   /** The number of capturing groups. They are numbered from 1. */
   readonly groupCount: number;
@@ -29,6 +25,8 @@ interface Flags {
   readonly m: boolean;
   readonly s: boolean;
   readonly x: boolean;
+  /** Quantifiers are lazy unless marked. */
+  readonly U: boolean;
 }
 
 const CONSTRUCTS: readonly (readonly [start: RegExp, name: string])[] = [
@@ -40,12 +38,12 @@ const CONSTRUCTS: readonly (readonly [start: RegExp, name: string])[] = [
 
 const CALL = /\(\?(?:R|([+-]?\d+)|(?:&|P>)(\w+))\)|\\g[<'](?:([+-]?\d+)|(\w+))[>']/y;
 const REFERENCE = /\\(?:([1-9]\d*)|g\{?(-?\d+)\}?|[gk](?:\{(\w+)\}|<(\w+)>|'(\w+)'))|\(\?P=(\w+)\)/y;
-const GROUP = /\((?:\?(?:P?<(?![=!])(\w+)>|'(\w+)'|(<?[=!])|(>)|([imsx]*(?:-[imsx]*)?)([:)])))?/y;
-const COUNT = /([*+?]|\{(\d+)(?:(,)(\d*))?\})([?+]?)/y;
+const GROUP = /\((?:\?(?:P?<(?![=!])(\w+)>|'(\w+)'|(<?[=!])|(>)|([imsxU]*(?:-[imsxU]*)?)([:)])))?/y;
+const COUNT = /([*+?]|\{(\d+)(?:(,)(\d*))?\})/y;
 /** A character class, an escape sequence or a plain character. */
 const CHARACTER = new RegExp(
   [
-    /\[\^?\]?(?:\[:\^?[a-z]+:\]|\\.|[^\]\\])*\]/,
+    /\[(?:\^?\]|\^(?!\])|(?![\]^]))(?:\[:\^?[a-z]+:\]|\\.|[^\]\\])*\]/,
     /\\(?:x\{[^}]*\}|x[\da-f]{0,2}|p(?:\{[^}]*\}|[a-z])|0[0-7]{0,2}|c?.)/,
     /./,
   ]
@@ -53,25 +51,9 @@ const CHARACTER = new RegExp(
     .join('|'),
   'isuy',
 );
-const NESTING_MAX = 200;
+const NESTING_MAX = 1_000;
 
-const WORD = /\w/;
-
-function isBoundary(text: string, place: number): boolean {
-  return WORD.test(text.charAt(place - 1)) !== WORD.test(text.charAt(place));
-}
-
-function isEnd(text: string, place: number): boolean {
-  return place === text.length || (place === text.length - 1 && text.endsWith('\n'));
-}
-
-const PLACES: Readonly<Record<string, (text: string, place: number) => boolean>> = {
-  '\\A': (_, place) => place === 0,
-  '\\b': isBoundary,
-  '\\B': (text, place) => !isBoundary(text, place),
-  '\\z': (text, place) => place === text.length,
-  '\\Z': isEnd,
-};
+const PLAIN = /[^\\[(.*+?{^$]/uy;
 
 /** @throws InvalidPattern; UnknownConstruct. */
 export function parsePattern(pattern: string, modifiers: string): PatternTree {
@@ -92,13 +74,13 @@ class PatternParser {
     this.#pattern = pattern;
     if (pattern.startsWith(UNICODE_BOUNDARIES)) this.#at = UNICODE_BOUNDARIES.length;
     const has = (flag: string) => modifiers.includes(flag);
-    this.#flags = { i: has('i'), m: has('m'), s: has('s'), x: has('x') };
+    this.#flags = { i: has('i'), m: has('m'), s: has('s'), x: has('x'), U: false };
   }
 
   parse(): PatternTree {
     const root = this.#choice();
     if (this.#at < this.#pattern.length) throw new InvalidPattern('a bracket closes nothing');
-    return { root, groupCount: this.#groupCount };
+    return { source: this.#pattern, root, groupCount: this.#groupCount };
   }
 
   #take(token: RegExp): RegExpExecArray | undefined {
@@ -125,39 +107,46 @@ class PatternParser {
       this.#skip();
       if (this.#at >= this.#pattern.length || /[|)]/.test(this.#pattern.charAt(this.#at))) break;
       const literal = this.#take(/\\Q(.*?)(?:\\E|$)/sy)?.[1];
-      const quoted = literal === undefined ? [] : [...literal].map((one) => this.#character(one));
+      const quoted = literal === undefined ? [] : [...literal].map((one) => this.#literal(one));
       const last = literal === undefined ? this.#atom() : quoted.pop();
-      parts.push(...quoted);
+      for (const one of quoted) parts.push(one);
       if (last !== undefined) parts.push(this.#counted(last));
     }
     return { kind: 'sequence', parts };
   }
 
-  /** Skips comments, a stray `\E`, and white space under the flag `x`. Any may precede a quantifier. */
+  /** Skips comments, an empty quote, a stray `\E`, and white space under the flag `x`. Any may precede a quantifier. */
   #skip(): void {
-    while (this.#take(this.#flags.x ? /\(\?#[^)]*\)|\\E|\s+|#.*\n?/y : /\(\?#[^)]*\)|\\E/y) !== undefined);
+    while (
+      this.#take(this.#flags.x ? /\(\?#[^)]*\)?|(?:\\Q)?\\E|\s+|#[^\n]*/y : /\(\?#[^)]*\)?|(?:\\Q)?\\E/y) !==
+      undefined
+    );
   }
 
-  #takeCount(): RegExpExecArray | undefined {
+  #takeNext(token: RegExp): RegExpExecArray | undefined {
     this.#skip();
-    return this.#take(COUNT);
+    return this.#take(token);
   }
 
   #counted(atom: PatternNode): PatternNode {
     let part = atom;
-    for (let count = this.#takeCount(); count !== undefined; count = this.#takeCount()) {
-      const [, sign, from, comma, to, way] = count;
+    for (let count = this.#takeNext(COUNT); count !== undefined; count = this.#takeNext(COUNT)) {
+      const [, sign, from, comma, to] = count;
+      const way = this.#takeNext(/[?+]/y)?.[0];
       const min = from === undefined ? Number(sign === '+') : Number(from);
       const most = comma === undefined ? min : to ? Number(to) : Number.POSITIVE_INFINITY;
       const max = from !== undefined ? most : sign === '?' ? 1 : Number.POSITIVE_INFINITY;
       if (max < min) throw new InvalidPattern('a repetition ends before it begins');
-      part = { kind: 'repetition', part, count: { min, max, isLazy: way === '?' } };
+      const isLazy = way !== '+' && (way === '?') !== this.#flags.U;
+      part = { kind: 'repetition', part, count: { min, max, isLazy } };
       if (way === '+') part = { kind: 'atomic', part };
     }
     return part;
   }
 
   #atom(): PatternNode {
+    const plain = this.#take(PLAIN)?.[0];
+    if (plain !== undefined) return this.#literal(plain);
     const rest = this.#pattern.slice(this.#at, this.#at + 8);
     const unknown = CONSTRUCTS.find(([start]) => start.test(rest));
     if (unknown !== undefined) throw new UnknownConstruct(unknown[1]);
@@ -172,32 +161,28 @@ class PatternParser {
     if (reference !== undefined) return this.#reference(reference);
     const group = this.#take(GROUP);
     if (group !== undefined) return this.#group(group);
-    const place = this.#take(/\\[AbBzZ]|[\^$]/y)?.[0];
-    if (place !== undefined) return { kind: 'place', holds: this.#holds(place) };
-    if (this.#take(/\\R/y) !== undefined) return lineEnd();
-    const character = this.#take(CHARACTER)?.[0];
-    if (character === undefined || /^[*+?[\\]$/.test(character))
+    const anchor = this.#take(/\\[AbBzZ]|[\^$]/y)?.[0];
+    if (anchor !== undefined) return this.#anchor(anchor as Anchor);
+    if (this.#take(/\\R/y) !== undefined) return LINE_END;
+    const character = this.#take(COUNT) ? undefined : this.#take(CHARACTER)?.[0];
+    if (character === undefined || /^(?:\[|\\[pPx]?)$/.test(character))
       throw new InvalidPattern('it ends too soon, or repeats nothing');
-    return this.#character(character, true);
-  }
-
-  #holds(place: string): (text: string, place: number) => boolean {
-    const { m } = this.#flags;
-    if (place === '^')
-      return m ? (text, at) => at === 0 || (at < text.length && text.charAt(at - 1) === '\n') : startsText;
-    if (place === '$') return m ? (text, at) => at === text.length || text.charAt(at) === '\n' : isEnd;
-    if (/b/i.test(place) && this.#pattern.startsWith(UNICODE_BOUNDARIES))
-      return (text, at) => isUnicodeBoundary(text, at) === (place === '\\b');
-    return PLACES[place] ?? startsText;
-  }
-
-  /** With `isPattern`, `character` may be a class or an escape; otherwise it is literal. */
-  #character(character: string, isPattern = false): PatternNode {
+    if (/^(?:\{|\\[^\dA-Za-z\x80-\uffff])$/.test(character)) return this.#literal(character.slice(-1));
     const { i, s } = this.#flags;
-    const code = character.codePointAt(0);
-    const isPlain = !isPattern || !/^[\\[.]/.test(character);
-    if (isPlain && !i) return { kind: 'character', matches: (one) => one === code };
-    return { kind: 'character', matches: classOf(isPlain ? re2().RE2JS.quote(character) : character, i, s) };
+    return classNode(re2ClassOf(character), `${i ? 'i' : ''}${s && character === '.' ? 's' : ''}`);
+  }
+
+  #anchor(given: Anchor): PatternNode {
+    const ofText = this.#flags.m ? undefined : given === '^' ? '\\A' : given === '$' ? '\\Z' : undefined;
+    const isUnicode = /b/i.test(given) && this.#pattern.startsWith(UNICODE_BOUNDARIES);
+    return { kind: 'anchor', anchor: ofText ?? given, isUnicode };
+  }
+
+  #literal(character: string): PatternNode {
+    const { i } = this.#flags;
+    // Digits and most signs have no case.
+    const literal = i && !/[ -@]/.test(character) ? undefined : character;
+    return { kind: 'character', source: literalSource(character), flags: i ? 'i' : '', literal };
   }
 
   #reference([, number, relative, ...names]: RegExpExecArray): PatternNode {
@@ -232,11 +217,13 @@ class PatternParser {
   #group([whole, name, quoted, look, atomic, flags, end]: RegExpExecArray): PatternNode {
     if (flags !== undefined && end === ')') {
       this.#flags = this.#changed(flags);
+      if (this.#takeNext(COUNT) !== undefined) throw new InvalidPattern('it repeats a change of flags');
       return { kind: 'sequence', parts: [] };
     }
     const catches = whole === '(' || (name ?? quoted) !== undefined;
     const number = catches ? ++this.#groupCount : 0;
     const called = name ?? quoted;
+    if (called !== undefined && this.#names.has(called)) throw new InvalidPattern('two groups have one name');
     if (called !== undefined) this.#names.set(called, number);
     const outside = this.#flags;
     if (flags !== undefined) this.#flags = this.#changed(flags);
@@ -254,34 +241,17 @@ class PatternParser {
   #changed(text: string): Flags {
     const [on = '', off = ''] = text.split('-');
     const now = (flag: keyof Flags) => (this.#flags[flag] || on.includes(flag)) && !off.includes(flag);
-    return { i: now('i'), m: now('m'), s: now('s'), x: now('x') };
+    return { i: now('i'), m: now('m'), s: now('s'), x: now('x'), U: now('U') };
   }
 }
 
-function startsText(_: string, place: number): boolean {
-  return place === 0;
+function classNode(source: string, flags = ''): PatternNode {
+  return { kind: 'character', source, flags, literal: undefined };
 }
 
-function lineEnd(): PatternNode {
-  const character = (source: string): PatternNode => ({
-    kind: 'character',
-    matches: classOf(source, false, false),
-  });
-  const pair: PatternNode = { kind: 'sequence', parts: [character('\\r'), character('\\n')] };
-  return { kind: 'atomic', part: { kind: 'choice', options: [pair, character('\\v')] } };
-}
-
-/** The membership test for a class, an escape, a dot or any other pattern of one character. */
-function classOf(source: string, ignoresCase: boolean, hasLineFeeds: boolean): (code: number) => boolean {
-  const translated = translatePattern(source, { isExtended: false });
-  if (translated === undefined) throw new InvalidPattern(`'${source}' is no character`);
-  try {
-    const tests = testsOf([
-      { source: translated, flags: `${ignoresCase ? 'i' : ''}${hasLineFeeds ? 's' : ''}` },
-    ]);
-    return cachedClass((character) => tests.some((has) => has(character)));
-  } catch (error) {
-    if (error instanceof re2().RE2JSException) throw new InvalidPattern(error.message);
-    throw error;
-  }
-}
+const CR_LF: PatternNode = { kind: 'sequence', parts: [classNode('\\r'), classNode('\\n')] };
+const LINE_END: PatternNode = {
+  kind: 'atomic',
+  part: { kind: 'choice', options: [CR_LF, classNode(re2ClassOf('\\v'))] },
+  isLineEnd: true,
+};

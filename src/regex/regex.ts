@@ -4,18 +4,19 @@
  * A pattern that RE2 can express becomes an *automaton* of the library `re2js`, and takes linear time. The
  * library cannot yield to the event loop, so it runs only short searches, and `NfaSearch` runs the others. A
  * pattern with lookaheads, back-references or the like becomes a backtracking program. An *outline* is a
- * simplified stand-in for a pattern that the library would take too long to compile (outlines.ts).
+ * simplified stand-in for a pattern that the library would take too long to compile (library-pattern.ts).
  */
 
 import type { RE2JS } from 're2js';
 import { BacktrackingMatcher } from './backtracking-matcher.ts';
 import { type BacktrackingPattern, compileBacktracking } from './backtracking-program.ts';
+import { compileAutomaton, isOutline } from './library-pattern.ts';
 import { NfaSearch } from './nfa-search.ts';
-import { compileOutline, isOutline } from './outlines.ts';
-import { estimatedSize, workOfClasses } from './pattern-size.ts';
-import { InvalidPattern, UnknownConstruct } from './pattern-tree.ts';
-import { refusePattern, translatePattern } from './pcre-pattern.ts';
+import { hasNode, needsBacktracking } from './pattern-node.ts';
+import { estimatedSize } from './pattern-size.ts';
+import { InvalidPattern, parsePattern, UnknownConstruct } from './pattern-tree.ts';
 import { re2 } from './re2.ts';
+import { refusePattern } from './refuse-pattern.ts';
 import { withOptionsApplied } from './unicode-classes.ts';
 
 export interface PatternLimits {
@@ -33,16 +34,6 @@ const SIZE_MARGIN = 4;
  * characters, the worst case of a search; each was measured at about 12 ns.
  */
 const STEPS_MAX = 20_000_000;
-/** The library (`re2js`) compiles a pattern with this much work in about 10 ms. See `workOfClasses`. */
-const CLASS_WORK_MAX = 50_000;
-
-/** The names of RE2's flags. The translation of the pattern applies `x`. */
-const MODIFIERS: Readonly<Record<string, 'MULTILINE' | 'DOTALL' | 'CASE_INSENSITIVE' | undefined>> = {
-  m: 'MULTILINE',
-  s: 'DOTALL',
-  i: 'CASE_INSENSITIVE',
-  x: undefined,
-};
 
 /** A compiled pattern. */
 export type Regex = RE2JS | BacktrackingPattern;
@@ -59,54 +50,23 @@ export function compileRegex(
   limits = SQL_LIMITS,
 ): Regex | undefined {
   if (pattern.length > limits.length) throw refusePattern(pattern, 'it is too long');
-  let flags = re2().RE2JS.LOOKBEHINDS;
-  for (const modifier of modifiers) {
-    if (!Object.hasOwn(MODIFIERS, modifier)) return undefined;
-    const name = MODIFIERS[modifier];
-    if (name !== undefined) flags |= re2().RE2JS[name];
-  }
-  const source = withOptionsApplied(pattern);
-  const translated = translatePattern(source, { isExtended: modifiers.includes('x') });
-  if (translated === undefined)
-    return compileBeyond(source, modifiers, isTest, SIZE_MARGIN * limits.programSize);
-  // A pattern that would be far too large is rejected before it is compiled.
-  if (estimatedSize(translated) > SIZE_MARGIN * limits.programSize)
-    throw refusePattern(pattern, 'it repeats too much');
-  const regex = compileTranslated(pattern, translated, flags, workOfClasses(translated, modifiers));
-  if (regex !== undefined && regex.programSize() > limits.programSize)
-    throw refusePattern(pattern, 'it is too large');
-  return regex;
-}
-
-function compileTranslated(
-  pattern: string,
-  source: string,
-  flags: number,
-  classWork: number,
-): RE2JS | undefined {
+  if (/[^imsx]/.test(modifiers)) return undefined;
+  const sizeMax = SIZE_MARGIN * limits.programSize;
   try {
-    return classWork > CLASS_WORK_MAX ? compileOutline(source, flags) : re2().RE2JS.compile(source, flags);
+    const tree = parsePattern(withOptionsApplied(pattern), modifiers);
+    if (hasNode(tree.root, needsBacktracking)) return compileBacktracking(tree, isTest, sizeMax);
+    // A pattern that would be far too large is rejected before it is compiled.
+    if (estimatedSize(tree.root) > sizeMax) throw refusePattern(pattern, 'it repeats too much');
+    const regex = compileAutomaton(tree.root, modifiers.includes('i'));
+    if (regex.programSize() > limits.programSize) throw refusePattern(pattern, 'it is too large');
+    return regex;
   } catch (error) {
+    if (error instanceof UnknownConstruct) throw refusePattern(pattern, `it has ${error.message}`);
+    if (error instanceof InvalidPattern) return undefined;
     if (!(error instanceof re2().RE2JSException)) throw error;
     if (/repeat|too large|too deep|nest/.test(error.message))
       throw refusePattern(pattern, 'it repeats too much');
     return undefined;
-  }
-}
-
-/** Compiles a pattern that RE2 cannot express into a backtracking program. */
-function compileBeyond(
-  pattern: string,
-  modifiers: string,
-  isTest: boolean,
-  sizeMax: number,
-): BacktrackingPattern | undefined {
-  try {
-    return compileBacktracking(pattern, modifiers, isTest, sizeMax);
-  } catch (error) {
-    if (error instanceof UnknownConstruct) throw refusePattern(pattern, `it has ${error.message}`);
-    if (error instanceof InvalidPattern) return undefined;
-    throw error;
   }
 }
 
