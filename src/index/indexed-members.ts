@@ -63,6 +63,10 @@ export class IndexedMembers {
         return undefined;
       if (isNestedAt(old, a.valueFrom) || isNestedAt(now, b.valueFrom) || isEscaped(a)) return undefined;
       changed.push({ name: a.name(), nameLength, oldFrom: a.valueFrom, nowFrom: b.valueFrom });
+      if (isRestUnchanged(a, oldTail, b, nowTail) && !mayRestShadow(a, oldTail, changed)) {
+        a.skipTo(oldTail - 1);
+        b.skipTo(nowTail - 1);
+      }
     }
     return this.#advance(b, nowTail) === undefined ? changed : undefined;
   }
@@ -86,6 +90,23 @@ function mayShadow(member: MemberCursor, earlier: readonly ChangedScalar[]): boo
   for (const { name, nameLength } of earlier)
     if (nameLength === member.nameTo - member.from && name === member.name()) return true;
   return isEscaped(member);
+}
+
+/** Whether the user's members after the two cursors are the same bytes. Then they need not be parsed. */
+function isRestUnchanged(a: MemberCursor, aTail: number, b: MemberCursor, bTail: number): boolean {
+  const length = aTail - a.to;
+  return (
+    length >= NATIVE_BYTES_MIN && length === bTail - b.to && areAlike(a.text, a.to, b.text, b.to, length)
+  );
+}
+
+/** `mayShadow` for all members up to `tail`. It may mistake a value or a nested name for one. */
+function mayRestShadow({ text, to }: MemberCursor, tail: number, earlier: readonly ChangedScalar[]): boolean {
+  const isBeforeTail = (at: number) => at >= 0 && at < tail;
+  return (
+    isBeforeTail(text.indexOf(BACKSLASH, to)) ||
+    earlier.some(({ name }) => isBeforeTail(text.indexOf(`"${name}"`, to)))
+  );
 }
 
 function isEscaped({ text, from, nameTo }: MemberCursor): boolean {
