@@ -144,6 +144,20 @@ function withId(document: Doc, idOf: () => MaybeValue): Doc {
   return id === undefined ? document : new Map([['_id', id], ...document]);
 }
 
+function* compared(
+  original: Doc,
+  unchecked: Doc,
+  isPipeline: boolean,
+): Steps<Pick<Updated, 'doc' | 'isModified' | 'isUpdate'>> {
+  const result = checked(original, unchecked, original);
+  const isModified = !(yield* identicalSteps(original, result));
+  return {
+    doc: result,
+    isModified,
+    isUpdate: isModified && isPipeline && (yield* isReportedAsUpdate(original, result)),
+  };
+}
+
 function wholeUpdater(
   update: Doc | Value[],
   context: Context,
@@ -156,24 +170,27 @@ function wholeUpdater(
     compile({ ...context, random: () => draws[draws.push(context.random()) - 1] as number });
   const reshaped = (original: Doc, reshape = plain): Doc =>
     withId(reshape(original), () => original.get('_id'));
-  function* compared(original: Doc, unchecked: Doc): Steps<Updated> {
-    const result = checked(original, unchecked, original);
-    const isModified = !(yield* identicalSteps(original, result));
-    const isUpdate = isModified && kind === 'pipeline' && (yield* isReportedAsUpdate(original, result));
-    return { doc: result, isModified, edits: undefined, isUpdate };
-  }
   return {
     kind,
     apply(original) {
       // A repeated step does not draw its numbers again.
       const draws = isDrawing ? keptAcrossAttempts<number[]>(update, []) : [];
       const result = reshaped(original, isDrawing ? recording(draws) : plain);
+      const steps = compared(original, result, kind === 'pipeline');
+      const {
+        doc: stored,
+        isModified,
+        isUpdate = false,
+      } = pass(isHeavy(original) || isHeavy(result), 'comparing', steps);
       return {
+        doc: stored,
+        isModified,
+        edits: undefined,
+        isUpdate,
         idleProgram: (shardKey) =>
           kind === 'replacement' && bsonSize(result, IDLE_BYTES_MAX) > IDLE_BYTES_MAX
             ? 'rewrite'
             : reshapeProgramOf(update, context, shardKey, draws),
-        ...pass(isHeavy(original) || isHeavy(result), 'comparing', compared(original, result)),
       };
     },
     upsert(filter, newId) {
