@@ -77,7 +77,7 @@ export interface BacktrackingPattern {
 
 /**
  * With `isTest` the caller will not read the groups, so they are captured only for back-references.
- * @throws InvalidPattern for an invalid class or a missing group; UnknownConstruct, whose message names what is not supported.
+ * @throws InvalidPattern for an invalid class or a missing group; UnknownConstruct beyond a limit.
  */
 export function compileBacktracking(
   { source, root, groupCount }: PatternTree,

@@ -115,7 +115,7 @@ class PatternParser {
     return { kind: 'sequence', parts };
   }
 
-  /** Skips comments, an empty quote, a stray `\E`, and white space under the flag `x`. Any may precede a quantifier. */
+  /** Skips comments, an empty quote, a stray `\E`, and white space under the flag `x`. */
   #skip(): void {
     while (
       this.#take(this.#flags.x ? /\(\?#[^)]*\)?|(?:\\Q)?\\E|\s+|#[^\n]*/y : /\(\?#[^)]*\)?|(?:\\Q)?\\E/y) !==

@@ -3,9 +3,8 @@ import { hashChunksAhead } from '../../log/index.ts';
 import { type ItemState, isLargeBody } from '../../merge/index.ts';
 import { type Change, type Entry, entrySteps, peekChangeCount, peekDot } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import { type FlushablePartition, type PartitionWriter } from '../partition-interfaces.ts';
-import { type Rollback } from '../write/rollback.ts';
-
+import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
+import type { Rollback } from '../write/rollback.ts';
 import { isLargeItem, LargeMerges } from './large-merges.ts';
 
 const CHANGES_MIN = 256;

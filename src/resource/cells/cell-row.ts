@@ -1,5 +1,5 @@
 /**
- * A row of timestamped cells: a state-based CRDT. The join of rows is commutative, associative and idempotent.
+ * A row of timestamped cells: a state-based CRDT. Its join is commutative, associative and idempotent.
  *
  * This is Cassandra's data model. Each column value, and each element of a collection, is a *cell* with the
  * timestamp of its write, and the later timestamp wins. A deletion leaves a *tombstone*, which hides older

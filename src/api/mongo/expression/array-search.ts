@@ -4,7 +4,7 @@ import { compareValues, isNullish, keyOf, type MaybeValue, type Value } from '..
 import { needArray, needInteger, type Operators, operandsOf, type Scope } from './operator.ts';
 import { operandCost } from './operator-cost.ts';
 
-/** A shorter array is scanned faster than it is looked up. The index of a longer one takes too much memory. */
+/** A shorter array is scanned faster than it is looked up. A longer one's index takes too much memory. */
 const INDEXED_LENGTH = { min: 256, max: 1 << 19 };
 /** Indexing an array costs about as much as this many scans. */
 const SCANS_MAX = 8;
@@ -23,7 +23,7 @@ class ArraySearch {
     this.#costOf = operandCost(name);
   }
 
-  /** The first position from `start` on, or -1. It may suspend the evaluation, as `Evaluation.finish` does. */
+  /** The first position from `start` on, or -1. It may suspend, as `Evaluation.finish` does. */
   find(array: Value[], value: MaybeValue, start = 0): number {
     const { context, evaluation } = this.#scope;
     // A collation has keys for only a limited number of strings.
