@@ -47,7 +47,8 @@ function sourceOf(node: PatternNode, classSource: (of: Re2Class) => string): str
       return `(?:${node.options.map(print).join('|')})`;
     case 'repetition': {
       const { min, max, isLazy } = node.count;
-      const part = node.part.kind === 'sequence' ? `(?:${print(node.part)})` : print(node.part);
+      const isCompound = node.part.kind === 'sequence' || node.part.kind === 'repetition';
+      const part = isCompound ? `(?:${print(node.part)})` : print(node.part);
       return `${part}{${min},${Number.isFinite(max) ? max : ''}}${isLazy ? '?' : ''}`;
     }
     case 'group':

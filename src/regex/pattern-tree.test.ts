@@ -7,6 +7,7 @@ const firstMatch = (pattern, modifiers, text) =>
 test.each([
   ['a{01}', '', 'aa', 'a'],
   ['ba{00,010}', '', 'baa', 'baa'],
+  ['a{2}{2}', '', 'aaaaa', 'aaaa'],
   ['a{01', '', 'a{01', 'a{01'],
   ['[{01}]+', '', '{0}', '{0}'],
   ['a\\{01}', '', 'a{01}', 'a{01}'],
