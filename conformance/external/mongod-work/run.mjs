@@ -38,6 +38,8 @@ const multiples = (count) =>
     { $match: { _id: { $in: numbers(count, (n) => 3 * n) } } },
     { $group: { _id: null, n: { $sum: '$total' } } },
   );
+/** Waits until Orrery has stored a loaded collection, so that the command is not charged for that. */
+const SETTLE = Symbol('settle');
 /** Each has a command, and those that prepare each of its runs. */
 const COSTLY = {
   '$reduce with $concatArrays': [aggregate('o', ...FLATTENING)],
@@ -48,11 +50,13 @@ const COSTLY = {
     { createIndexes: 'fresh', indexes: [INDEX] },
     { drop: 'fresh' },
     aggregate('o', { $out: 'fresh' }),
+    SETTLE,
   ],
   updateMany: [{ update: 'o', updates: [{ q: {}, u: { $inc: { n: 1 } }, multi: true }] }],
   'the first after deleteMany': [
     find('copy', {}, { limit: 1 }),
     aggregate('o', { $out: 'copy' }),
+    SETTLE,
     { delete: 'copy', deletes: [{ q: { _id: { $ne: 999 } }, limit: 0 }] },
   ],
 };
@@ -64,13 +68,14 @@ const servers = [
   {
     client: await MongoClient.connect((await orrery.ready).regions[0].apis.mongo),
     cpuUs: cpuMeter(orrery.child.pid),
+    settle: () => settled(orrery.child.pid, 2, 0.1),
   },
 ];
 for (const { client } of servers)
   for (const size of SIZES)
     for (const command of shopOf(size)) await client.db(`shop${size}`).command(command);
 // Orrery stores what it has loaded in the background.
-await settled(orrery.child.pid, 2, 0.1);
+await servers[1].settle();
 
 /** Rows in any order, with their fields in any order. */
 function answerOf({ cursor, n }) {
@@ -82,10 +87,10 @@ function answerOf({ cursor, n }) {
 }
 
 /** The CPU is the least of some rounds, each of about `roundMs`. */
-async function measure({ client, cpuUs }, size, [command, ...preparations], { rounds, roundMs }) {
+async function measure({ client, cpuUs, settle }, size, [command, ...preparations], { rounds, roundMs }) {
   const db = client.db(`shop${size}`);
   const prepare = async () => {
-    for (const one of preparations) await db.command(one);
+    for (const one of preparations) await (one === SETTLE ? settle?.() : db.command(one));
   };
   await prepare();
   await db.command({ profile: 2 });

@@ -33,6 +33,9 @@ const LEVELS = 22;
 const MARGIN = 1e-7;
 const DIGIT_ZERO = '0'.charCodeAt(0);
 const STORED_CELLS_MAX = 8;
+/** A searched cell with at most this many children is replaced by them, down to this many levels. */
+const EDGE_CHILDREN_MAX = 3;
+const REFINED_LEVELS = 3;
 /** A geometry with more parts gets one ball around them all. */
 const PARTS_MAX = 32;
 /** The balls along one line. */
@@ -131,8 +134,8 @@ function addChildren(parent: Cell, half: number, into: Cell[]): void {
   }
 }
 
-/** The smallest cells of which at most `countMax` cover the balls. */
-export function coverOf(balls: readonly Ball[], countMax: number): string[] {
+/** The smallest cells of one size of which at most `countMax` cover the balls. */
+function cellsOver(balls: readonly Ball[], countMax: number): Cell[] {
   const place = balls[0]?.centre;
   if (place === undefined) return [];
   let cells: Cell[] = [{ name: rootOf(place), centre: place.map(() => 0), balls }];
@@ -142,7 +145,28 @@ export function coverOf(balls: readonly Ball[], countMax: number): string[] {
     if (children.length > countMax) break;
     cells = children;
   }
-  return cells.map(({ name }) => name);
+  return cells;
+}
+
+/**
+ * At most `countMax` cells that cover the balls. Cells at the edge mostly lie outside, so they are replaced by
+ * their few children that do not.
+ */
+export function coverOf(balls: readonly Ball[], countMax: number): string[] {
+  const cells = cellsOver(balls, countMax);
+  const names: string[] = [];
+  let room = countMax - cells.length;
+  // The list grows during the loop.
+  for (const cell of cells) {
+    const [level, children] = [cell.name.length, [] as Cell[]];
+    const isSplit = level <= Math.min(LEVELS, (cells[0] as Cell).name.length + REFINED_LEVELS - 1);
+    if (isSplit) addChildren(cell, 1 / (1 << level), children);
+    if (isSplit && children.length <= Math.min(EDGE_CHILDREN_MAX, room + 1)) {
+      room -= children.length - 1;
+      cells.push(...children);
+    } else names.push(cell.name);
+  }
+  return names;
 }
 
 function cellOf(place: Place): string {
@@ -164,6 +188,7 @@ export const SHAPE_MARK = 'a';
 /** The keys of a stored value. A `2d` index has a `plane`, and answers searches on the sphere too. */
 export function geoKeysOf(value: MaybeValue, plane: Plane | undefined): string[] {
   const point = pointIn(value);
-  if (point === undefined) return coverOf(ballsOf(value), STORED_CELLS_MAX).map((cell) => SHAPE_MARK + cell);
+  if (point === undefined)
+    return cellsOver(ballsOf(value), STORED_CELLS_MAX).map(({ name }) => SHAPE_MARK + name);
   return [cellOf(directionOf(point)), ...(plane ? [cellOf(planeDisc(point, 0, plane).centre)] : [])];
 }
