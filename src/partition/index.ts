@@ -82,7 +82,7 @@ export { conversionPercent, coverageOfRules, rulesOfCoverage } from './indexing/
 export { ALL_ITEMS_PATH_ID } from './indexing/index-runs.ts';
 export { Partition } from './partition.ts';
 export type { FlushablePartition, PartitionWriter } from './partition-interfaces.ts';
-export type { PartitionReader } from './partition-reader.ts';
+export { type PartitionReader, unfinishedIn } from './partition-reader.ts';
 export { SpanRead } from './read/deleted-spans.ts';
 export type { EarlierVersions, ShardSnapshot } from './read/earlier-versions.ts';
 export type { KeyedText } from './read/listed-scan.ts';

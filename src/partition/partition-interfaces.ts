@@ -32,14 +32,16 @@ export interface PartitionWriter extends PartitionReader {
     | 'begin'
     | 'follow'
     | 'commitPoint'
-    | 'changesOf'
-    | 'promisedChangesOf'
+    | 'admit'
+    | 'headOf'
+    | 'admitEntry'
+    | 'changeSteps'
     | 'expire'
     | 'reportVisibility'
     | 'deleteKey'
     | 'deleteHidden'
   >;
-  readonly sequencer: Pick<Sequencer, 'commit'>;
+  readonly sequencer: Sequencer;
 }
 
 /** For the background jobs that maintain the store: flushing, compaction and garbage collection. */
@@ -58,7 +60,7 @@ export interface PartitionListeners {
   /** Called for each change of an item, with the size of its new body and its previous state. */
   readonly onDirty: (partition: FlushablePartition, bytes: number, kind: DirtyKind) => void;
   /** Is notified of each change of an item. Undefined if shard snapshots are not used. */
-  readonly versions?: Pick<EarlierVersions, 'note' | 'open'> | undefined;
+  readonly versions?: Pick<EarlierVersions, 'note' | 'noteLongCommit' | 'open'> | undefined;
   /** Called when the two-phase state has changed by a record, or else by a rollback. */
   readonly onTwoPhase?: (partition: FlushablePartition, record: TwoPhaseRecord | undefined) => void;
   /** Requests a flush although no item has changed. */

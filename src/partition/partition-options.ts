@@ -3,6 +3,7 @@ import type { Indexer } from '../index/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 import type { Fence } from '../merge/index.ts';
 import type { Interpreters, UniqueKeys } from '../resource/index.ts';
+import type { CooperativeScheduler } from '../runtime/index.ts';
 import type { Store } from '../store/index.ts';
 import type { PartitionCache } from './cache/item-cache.ts';
 import type { OnLoss } from './cache/losses.ts';
@@ -50,6 +51,9 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly backpressure: (entries: readonly Uint8Array[]) => Promise<void> | undefined;
   /** Yields to the event loop. */
   readonly turn: () => Promise<void>;
+  readonly scheduler: Pick<CooperativeScheduler, 'beginBlocking'>;
+  /** A commit with at least this many changes runs in steps; see long-commit/long-commit.ts. */
+  readonly longCommitChanges: number;
   /**
    * Called before each local write, with the number of this region's writes so far. Throws to throttle the
    * write. Undefined if there is no limit.

@@ -47,7 +47,8 @@ export interface PartitionReader
   /** The partition number in its items' rids: that of its first ancestor, if it came from a split. */
   readonly family: PartitionNumber;
   /** The position of the in-memory state, which includes writes that are not durable yet. */
-  readonly applied: Position & Pick<AppliedPosition, 'copy'>;
+  readonly applied: Position &
+    Pick<AppliedPosition, 'copy' | 'usage' | 'unfinished' | 'isUnfinished' | 'finish'>;
   readonly durable: Pick<DurableLog, 'lsn' | 'positions' | 'covering'>;
   readonly stored: Pick<StoredViews, 'position' | 'index' | 'due'>;
   readonly history: PartitionHistory;
@@ -73,4 +74,11 @@ export interface PartitionReader
   shown(item: HeldItem | undefined): StoredPut | undefined;
   /** Resolves once everything up to `lsn` is durable; undefined if it already is. */
   settled(lsn: Lsn): Promise<void> | undefined;
+}
+
+/** Resolves when a long commit in one of the partitions has ended; undefined if they have none. */
+export function unfinishedIn(
+  partitions: readonly Pick<PartitionReader, 'applied'>[],
+): Promise<void> | undefined {
+  return partitions.find(({ applied }) => applied.isUnfinished)?.applied.unfinished;
 }

@@ -56,14 +56,14 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   readonly durable: DurableLog;
   readonly items: PartitionItems;
   readonly expiry: ExpiryRule;
-  readonly deletions: KeyDeletions;
+  readonly #deletions: KeyDeletions;
   readonly rollback: Rollback;
   readonly modelKeys: UniqueKeyChanges;
-  readonly retries: RetryTable;
+  readonly #retries: RetryTable;
   readonly prepared: PreparedParts;
   readonly replay: ReplayRules;
-  readonly deletedSpans = new DeletedSpans();
-  readonly recent = new RecentChanges();
+  readonly #deletedSpans = new DeletedSpans();
+  readonly #recent = new RecentChanges();
 
   constructor(options: PartitionOptions & PartitionListeners) {
     this.number = options.number;
@@ -72,26 +72,27 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     this.stored = new StoredViews(options.store, options.number, this.expiry);
     this.history = options.history;
     this.applied = new AppliedPosition(this.stored.position, options.origin, options.descent);
-    this.deletions = new KeyDeletions(this.applied, () => this.rollback.fences);
+    this.#deletions = new KeyDeletions(this.applied, () => this.rollback.fences);
     const onBehind = () => options.onBehind(this);
     this.indexes = new PartitionIndexes(options, this.applied, onBehind);
     this.items = new PartitionItems({
       ...options,
       applied: this.applied,
       fences: () => this.rollback.fences,
-      isRepeated: (key) => this.retries.repeats.involves(key),
+      isRepeated: (key) => this.#retries.repeats.involves(key),
       onReplaced: (key, old, now, isNew) => {
-        if (now !== undefined) this.deletions.note(key, now.incarnation);
-        options.versions?.note(this, key, this.deletions.ends(key, old?.incarnation) ? undefined : old, now);
-        this.recent.note(old, now);
-        this.deletedSpans.note(key, now);
-        if (old !== now) this.indexes.vectors?.note(this.applied.lsn, old?.incarnation, now?.incarnation);
+        if (now !== undefined) this.#deletions.note(key, now.incarnation);
+        options.versions?.note(this, key, this.#deletions.ends(key, old?.incarnation) ? undefined : old, now);
+        this.#recent.note(old, now);
+        this.#deletedSpans.note(key, now);
+        if (old !== now)
+          this.indexes.vectors?.note(this.applied.applyingLsn, old?.incarnation, now?.incarnation);
         options.onDirty(this, now?.body.length ?? 0, isNew ? (old ? 'changed' : 'created') : 'waiting');
       },
     });
     this.modelKeys = new UniqueKeyChanges(this, this.items, { ...options, onBehind });
     const isStable: ReplayRules['isStable'] = (dot) => this.stored.horizon.heard?.vector.covers(dot) === true;
-    this.retries = new RetryTable({ ...options, fences: () => this.rollback.fences, isStable });
+    this.#retries = new RetryTable({ ...options, fences: () => this.rollback.fences, isStable });
     this.replay = {
       interpreters: options.interpreters,
       isOn: options.replaysUpdates,
@@ -119,8 +120,30 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     options.clock.resumeAfter(this.stored.position.time);
   }
 
-  get versions(): PartitionWriter['versions'] {
+  get versions(): PartitionListeners['versions'] {
     return this.#options.versions;
+  }
+
+  get deletions(): KeyDeletions {
+    return this.#finished(this.#deletions);
+  }
+
+  get retries(): RetryTable {
+    return this.#finished(this.#retries);
+  }
+
+  get deletedSpans(): DeletedSpans {
+    return this.#finished(this.#deletedSpans);
+  }
+
+  get recent(): RecentChanges {
+    return this.#finished(this.#recent);
+  }
+
+  /** For the state that follows the changes of items. */
+  #finished<T>(state: T): T {
+    this.applied.finish();
+    return state;
   }
 
   get family(): PartitionNumber {
@@ -138,7 +161,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   }
 
   shown(item: HeldItem | undefined): StoredPut | undefined {
-    return this.deletions.hides(item) ? undefined : this.expiry.shown(item?.visible);
+    return this.#deletions.hides(item) ? undefined : this.expiry.shown(item?.visible);
   }
 
   settled(lsn: Lsn): Promise<void> | undefined {

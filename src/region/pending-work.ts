@@ -16,7 +16,10 @@ export function owesDecisions(state: AccountState, region: string, host: Partiti
   return merged.some(({ partitions }) =>
     partitions.some((range) => {
       const partition = servingPartition(host, range);
-      return partition !== undefined && partition.items.unsettled.counts.undecided > 0;
+      return (
+        partition !== undefined &&
+        (partition.applied.isUnfinished || partition.items.unsettled.counts.undecided > 0)
+      );
     }),
   );
 }
@@ -34,7 +37,7 @@ export function owesCorrections(
   return Object.values(containers).some(({ partitions }) =>
     partitions.some((range) => {
       const partition = servingPartition(host, range);
-      return partition !== undefined && awaitsCorrection(partition);
+      return partition !== undefined && (partition.applied.isUnfinished || awaitsCorrection(partition));
     }),
   );
 }

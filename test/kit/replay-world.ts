@@ -132,7 +132,7 @@ export class ReplayRegion {
       isStable: (dot) => this.stable.covers(dot),
     };
     const lookup = () => ({ key: 'k', state: this.state, visible: this.visible, lsn: 0 });
-    const changes = draftedChanges(head, [{ key: 'k', ...draft }], { replay, lookup, items: {} });
+    const changes = draftedChanges(head, { key: 'k', ...draft }, { replay, lookup, items: {} });
     this.#apply([
       decodeEntry(Buffer.from(encodeEntry({ changes }))).changes.map(({ operation }) => operation),
     ]);

@@ -120,14 +120,17 @@ export class Containers {
   }
 
   /**
-   * The open partition, or a promise of it.
+   * The open partition, or a promise of it, which also waits for a long commit in the partition.
    * @throws DatabaseError `OwnerNotFound` if the container was deleted, `PartitionKeyRangeGone` if the
    * partition was split, `ServiceUnavailable` if its part of a cross-partition transaction does not arrive in
    * time.
    */
   partition(handle: ContainerHandle, record: PartitionRecord): PartitionWriter | Promise<PartitionWriter> {
     const partition = this.#partitions.get(handle.record, record, handle.indexer);
-    const waiting = partition instanceof Promise ? partition : this.#awaitWhole?.(record.number);
+    const waiting: Promise<unknown> | undefined =
+      partition instanceof Promise
+        ? partition
+        : (partition.applied.unfinished ?? this.#awaitWhole?.(record.number));
     return waiting === undefined ? partition : waiting.then(() => this.partition(handle, record));
   }
 

@@ -303,8 +303,8 @@ class AccountResources implements Resources {
     let indexPercent = 100;
     const { partitions } = rangeId === undefined ? record : rangeById(record, rangeId);
     for (const partition of this.#partitions.servingOf({ ...record, partitions })) {
-      itemCount += partition.applied.itemCount;
-      itemBytes += partition.applied.itemBytes;
+      itemCount += partition.applied.usage.itemCount;
+      itemBytes += partition.applied.usage.itemBytes;
       indexPercent = Math.min(indexPercent, conversionPercent(partition));
     }
     return { itemCount, itemBytes, indexPercent };

@@ -5,7 +5,7 @@
  */
 import { type Directory, isInShard } from '../../account/index.ts';
 import { hybridTime, SPREAD_MS_MAX } from '../../causality/index.ts';
-import type { PartitionHost, PartitionReader } from '../../partition/index.ts';
+import { type PartitionHost, type PartitionReader, unfinishedIn } from '../../partition/index.ts';
 import { traitsOf } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
@@ -20,10 +20,9 @@ interface LogHeadsOptions {
   readonly forwarder: Forwarder | undefined;
 }
 
-export async function logHeads(
-  { runtime, region, directory: { state }, host, forwarder }: LogHeadsOptions,
-  request: LogHeadsRequest,
-): Promise<LogHeads> {
+export async function logHeads(options: LogHeadsOptions, request: LogHeadsRequest): Promise<LogHeads> {
+  const { runtime, region, host, forwarder } = options;
+  const { state } = options.directory;
   const { servedBy = region, forwardTimeoutMs } = request;
   if (servedBy !== region && forwarder !== undefined)
     return (await forwarder.call(
@@ -32,7 +31,7 @@ export async function logHeads(
       forwardTimeoutMs,
     )) as unknown as LogHeads;
   const heads = new Map<string, Map<string, LogHead>>();
-  let latest: PartitionReader | undefined;
+  const listed: PartitionReader[] = [];
   for (const container of Object.values(state.containers)) {
     if (!traitsOf(container.definition.model).hasChangeStreams) continue;
     const own = new Map<string, LogHead>();
@@ -41,13 +40,16 @@ export async function logHeads(
       if (partition === undefined) continue;
       const { vector, time } = partition.applied;
       own.set(record.id, { vector: [...vector.entries()], time });
-      if (time > (latest?.applied.time ?? 0)) latest = partition;
+      listed.push(partition);
     }
     if (own.size > 0) heads.set(container.rid, own);
   }
+  const unfinished = unfinishedIn(listed);
+  if (unfinished !== undefined) return unfinished.then(() => logHeads(options, request));
+  const lastTime = listed.reduce((last, { applied }) => Math.max(last, applied.time), 0);
   // The next leader's clock resumes after the log. Its wall clock may be behind this one by the allowed
   // spread.
-  const nextTime = Math.max((latest?.applied.time ?? 0) + 1, hybridTime(runtime.nowMs() - SPREAD_MS_MAX));
-  await latest?.settled(latest.applied.lsn);
+  const nextTime = Math.max(lastTime + 1, hybridTime(runtime.nowMs() - SPREAD_MS_MAX));
+  await Promise.all(listed.flatMap((partition) => partition.settled(partition.applied.lsn) ?? []));
   return { revision: state.revision, nextTime, heads };
 }

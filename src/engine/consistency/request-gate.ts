@@ -146,6 +146,6 @@ export function headOf(
     basedOn,
     charge: typeof cost === 'number' ? cost : cost.charge,
     surcharge: typeof cost === 'number' ? 0 : cost.surcharge,
-    usage: { itemCount: partition.applied.itemCount, itemBytes: partition.applied.itemBytes },
+    usage: partition.applied.usage,
   };
 }

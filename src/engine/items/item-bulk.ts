@@ -90,6 +90,7 @@ class BulkRun {
     for (let hasMore = true; hasMore; ) {
       await turn();
       if (this.#results.length > 0) await items.openForWrite(handle, record, key, this.#request);
+      if (partition.applied.isUnfinished) await partition.applied.unfinished;
       containers.requireOpen(handle, record, partition);
       const { lsn } = partition.applied;
       const block: Block = { joint: new JointCommit(), results: [], bytes: 0 };

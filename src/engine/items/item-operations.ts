@@ -16,6 +16,7 @@ import {
   itemKey,
   type PartitionReader,
   type PartitionWriter,
+  type RetryKey,
   registerOf,
 } from '../../partition/index.ts';
 import {
@@ -436,7 +437,7 @@ export class ItemOperations {
     where: Omit<ItemLocation, 'partition'>,
     opening: PartitionWriter | Promise<PartitionWriter>,
     demand: VersionVector | undefined,
-    context: RequestContext,
+    context: RequestContext & { readonly retry?: RetryKey | undefined },
   ): Promise<ItemLocation> {
     const { runtime, backpressure, backpressureTimeoutMs, pacer } = this.#options;
     let place = { handle: where.handle, record: where.record, key: where.key, partition: await opening };
@@ -453,7 +454,10 @@ export class ItemOperations {
     const paced = pacer?.admit(place.record.number, context.requestedAtMs);
     if (paced !== undefined) await paced;
     const waiting = backpressure();
-    if (waiting !== undefined) await withinTimeout(runtime, waiting, backpressureTimeoutMs);
+    // The retry of a write that has taken effect writes nothing, and a refusal would deny that effect.
+    if (waiting !== undefined && !(context.retry && place.partition.retries.find(context.retry)))
+      await withinTimeout(runtime, waiting, backpressureTimeoutMs);
+    if (place.partition.applied.isUnfinished) await place.partition.applied.unfinished;
     return place;
   }
 }

@@ -102,10 +102,15 @@ export class YieldingWrites {
   }
 
   /**
-   * Runs the steps of a write, with `check` after each yield. Once half of the write's time has passed, it
-   * yields only rarely, so that a busy process does not make it time out.
+   * Runs the steps of a write, with `check` after each yield, which is called again after any promise that it
+   * returns. Once half of the write's time has passed, it yields only rarely, so that a busy process does not
+   * make it time out.
    */
-  async finish<T>(steps: Steps<T>, requestedAtMs: number, check?: () => void): Promise<T> {
+  async finish<T>(
+    steps: Steps<T>,
+    requestedAtMs: number,
+    check?: () => Promise<void> | undefined,
+  ): Promise<T> {
     const hurryMs = requestedAtMs + this.#timeoutMs / 2;
     const budget = new WorkBudget(this.#turns);
     for (let yieldMs = 0; ; ) {
@@ -113,7 +118,7 @@ export class YieldingWrites {
       if (step.done) return step.value;
       if (this.#runtime.monotonicMs() < yieldMs) continue;
       await budget.turn();
-      check?.();
+      for (let wait = check?.(); wait !== undefined; wait = check?.()) await wait;
       const nowMs = this.#runtime.monotonicMs();
       if (nowMs >= hurryMs) yieldMs = nowMs + HURRIED_SLICE_MS;
     }

@@ -54,6 +54,7 @@ async function* batchesOf(scope: KeyOrderScope, page: ScanPage): AsyncGenerator<
   const bounds = keyBounds(scope);
   const ranges = rangesWithin(bounds, scope);
   for (const { record, partition } of reverse ? scope.parts.toReversed() : scope.parts) {
+    if (partition.applied.isUnfinished) await partition.applied.unfinished;
     // `scanKeys` takes its snapshot in this same step.
     if (soleKey !== undefined && ids.headId !== undefined) {
       partition.demandOpen();

@@ -9,7 +9,7 @@
  */
 import type { Directory } from '../../account/index.ts';
 import { finish, type Steps } from '../../base/index.ts';
-import type { PartitionWriter, Pins } from '../../partition/index.ts';
+import { type PartitionWriter, type Pins, unfinishedIn } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { Containers } from '../catalog/containers.ts';
 import type { ItemLocation } from '../items/item-decision.ts';
@@ -93,6 +93,7 @@ export class LongTransaction {
     const keys = physical.map(({ partition }) => partition.items.unique?.modelKeys);
     await items.yieldingWrites.finish(this.#allSteps(parts), sinceMs, () => {
       for (const { handle, record, partition } of physical) containers.requireOpen(handle, record, partition);
+      return unfinishedIn(physical.map(({ partition }) => partition));
     });
     return () =>
       directory.state.fencing.generation === state.fencing.generation &&

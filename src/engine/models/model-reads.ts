@@ -135,6 +135,7 @@ export class ModelReads {
     for (const [index, { record, key }] of targets.entries()) {
       if (index > 0 && index % KEYS_PER_TURN === 0) await pace.turn();
       const partition = partitions.get(record) as PartitionReader;
+      if (partition.applied.isUnfinished) await partition.applied.unfinished;
       partition.demandOpen();
       const item = partition.lookup(key);
       newestRead.set(partition, Math.max(newestRead.get(partition) ?? 0, item?.lsn ?? 0));

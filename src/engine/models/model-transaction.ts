@@ -98,8 +98,9 @@ export class ModelTransaction implements ItemTransaction {
       if (this.long?.isPostponed) return undefined;
       return this.#inner.rollBack().then(() => Promise.reject(error));
     }
-    if (reservations.isEmpty || !reservations.blocks([this.claimant])) return this.#inner.commit();
-    return reservations.refuse([this.claimant]);
+    if (!reservations.isEmpty && reservations.blocks([this.claimant]))
+      return reservations.refuse([this.claimant]);
+    return this.#inner.commit({ mayYield: this.onApplied === undefined });
   }
 
   get claimant(): Claimant {

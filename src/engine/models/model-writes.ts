@@ -113,10 +113,14 @@ export function transact(
         running = run();
       }
       if (partition.applied.lsn > lsn) transaction.onApplied?.();
-      // The entry is applied by now, and no other has followed it yet.
-      const lastTime = partition.applied.time;
+      // The entry is applied by then, and no other has followed it yet.
+      const lastTime =
+        partition.applied.unfinished?.then(() => partition.applied.time) ?? partition.applied.time;
       await long.withResults(running);
-      return { lastTime, ...head(transaction.charge) };
+      return {
+        lastTime: typeof lastTime === 'number' ? lastTime : await lastTime,
+        ...head(transaction.charge),
+      };
     } catch (error) {
       throw ResultError.withHead(error, head(refusalCharge(error)));
     } finally {

@@ -205,6 +205,7 @@ export class ScriptOperations {
         let finish: Finish<T>;
         try {
           finish = await work(transaction, endMs);
+          if (scope.partition.applied.isUnfinished) await scope.partition.applied.unfinished;
           // Do not commit late: the client may have seen a timeout, and made a newer write that this would
           // overwrite.
           if (runtime.monotonicMs() >= endMs) throw outOfTime();

@@ -122,10 +122,12 @@ export class ScriptTransaction {
   async answer(requests: readonly HostRequest[], endMs: number): Promise<HostResult[]> {
     const { runtime } = this.#options;
     const end = { bytes: this.#readBytes + TURN.bytes, ms: runtime.monotonicMs() + TURN.ms };
+    const { partition } = this.#scope;
     const answers: HostResult[] = [];
     for (const request of requests) {
+      if (partition.applied.isUnfinished) await partition.applied.unfinished;
       if (this.#isOver(endMs)) throw outOfTime();
-      this.#scope.partition.demandOpen();
+      partition.demandOpen();
       try {
         if (request.op === 'query' || request.op === 'list') answers.push(await this.#query(request, endMs));
         else if (request.op === 'patch') answers.push({ resource: await this.#patch(request, endMs) });
@@ -158,7 +160,7 @@ export class ScriptTransaction {
   }
 
   commit(): Promise<TransactionOutcome> {
-    return this.#transaction.commit({ hasWaited: true });
+    return this.#transaction.commit({ hasWaited: true, mayYield: true });
   }
 
   rollBack(): Promise<void> {

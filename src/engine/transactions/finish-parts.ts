@@ -3,11 +3,13 @@
  * writes that it promised to make, its *prepared part*, without applying them. This step logs the outcome in
  * all those partitions at once; for a commit, it runs the stored writes again, and logs them with it.
  */
+import { forEachSteps, mapSteps, type Steps } from '../../base/index.ts';
 import type { HybridTime } from '../../causality/index.ts';
 import { type CommitDecision, itemKey, JointCommit, type PartitionWriter } from '../../partition/index.ts';
 import { pointRange } from '../../resource/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Change } from '../model-operations.ts';
+import { WRITE_WORK } from '../models/long-transaction.ts';
 import { ModelTransaction } from '../models/model-transaction.ts';
 import type { PreparedScope, PreparedWrite, PreparedWrites } from './prepared-writes.ts';
 
@@ -30,19 +32,26 @@ export function finishParts(
   decision: CommitDecision | undefined,
 ): Finished {
   const joint = new JointCommit();
-  for (const part of parts) {
-    const { partition, prepared } = part;
+  for (const { partition, prepared } of parts) {
     // A child of a split has its parent's whole part, and logs the outcome even if no write is its own.
     const { epk } = prepared.scopes[0] as PreparedScope;
     joint.join(partition, epk, pointRange(epk));
-    if (decision !== undefined) repeatWrites(joint, part);
   }
-  const durable = joint.finish(decision ? { phase: 'commit', id, ...decision } : { phase: 'abort', id });
+  const written = decision === undefined ? [] : parts;
+  const count = written.reduce((sum, { prepared }) => sum + prepared.writes.length, 0);
+  const record = decision
+    ? ({ phase: 'commit', id, ...decision } as const)
+    : ({ phase: 'abort', id } as const);
+  const durable = joint.finish(record, { count, steps: repeatAllWrites(joint, written) });
   return { time: joint.time, durable };
 }
 
-function repeatWrites(joint: JointCommit, { handle, partition, prepared }: OpenPart): void {
-  const targets = prepared.scopes.map(({ partitionKey, epk }) => {
+function* repeatAllWrites(joint: JointCommit, parts: readonly OpenPart[]): Steps<void> {
+  for (const part of parts) yield* repeatWrites(joint, part);
+}
+
+function* repeatWrites(joint: JointCommit, { handle, partition, prepared }: OpenPart): Steps<void> {
+  const targets = yield* mapSteps(prepared.scopes, WRITE_WORK, ({ partitionKey, epk }) => {
     if (!partition.holds(itemKey(epk, ''))) return undefined;
     const inner = joint.join(partition, epk, pointRange(epk));
     inner.allowsDuplicates = true;
@@ -51,10 +60,10 @@ function repeatWrites(joint: JointCommit, { handle, partition, prepared }: OpenP
     const scope = { partitionKey, retry: prepared.retry };
     return new ModelTransaction(handle, scope, inner, (step) => joint.noteStep(partition, step));
   });
-  for (const write of prepared.writes) {
+  yield* forEachSteps(prepared.writes, WRITE_WORK, (write) => {
     const target = targets[write.scope];
     target?.write(write.id, changeOf(write, target.get(write.id) !== undefined));
-  }
+  });
 }
 
 /** An item may have expired since the prepare. Its update then has no base, and becomes a full write. */

@@ -10,7 +10,7 @@
 
 import type { HybridTime } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { JointCommit, type PartitionWriter } from '../../partition/index.ts';
+import { JointCommit, type PartitionWriter, unfinishedIn } from '../../partition/index.ts';
 import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
@@ -47,7 +47,7 @@ export function transactMany(
   options: JointOptions,
   scope: JointScope,
   body: (parts: readonly ItemTransaction[]) => void,
-  end = ({ joint }: JointStep): Promise<unknown> => joint.commit(),
+  end?: (step: JointStep) => Promise<unknown>,
   mayYield = true,
 ): Promise<JointResult> {
   const { attempts } = options;
@@ -56,6 +56,9 @@ export function transactMany(
   return throughSplits(async () => {
     const places = await openAll(options, scope);
     const physical = [...new Map(places.toReversed().map((one) => [one.partition, one])).values()];
+    const partitions = physical.map(({ partition }) => partition);
+    const unfinished = unfinishedIn(partitions);
+    if (unfinished !== undefined) await unfinished;
     const timesNow = () => physical.map(({ partition }) => partition.applied.time);
     const resultOf = (charge: number | Charged, lastTimes = timesNow(), time?: HybridTime): JointResult =>
       jointResultOf(options, places[0] as Place, physical, { charge, lastTimes, time });
@@ -84,15 +87,18 @@ export function transactMany(
       }
       const claimants = parts.map(({ claimant }) => claimant);
       if (reservations.blocks(claimants, reserver)) await reservations.refuse(claimants, reserver);
-      if (physical.length > 1) options.prepared.demandInOrder(physical.map(({ partition }) => partition));
+      if (physical.length > 1) options.prepared.demandInOrder(partitions);
       const lsns = physical.map(({ partition }) => partition.applied.lsn);
       const committing = physical[0]?.partition.history.log.atomically(
-        () => end({ joint, places, claimants }),
+        () =>
+          end?.({ joint, places, claimants }) ??
+          joint.commit({ mayYield: parts[0]?.onApplied === undefined }),
         () => parts[0]?.onApplied !== undefined,
       );
       if (physical.some(({ partition }, at) => partition.applied.lsn !== lsns[at])) parts[0]?.onApplied?.();
-      const lastTimes = timesNow();
+      const applying = unfinishedIn(partitions)?.then(timesNow) ?? timesNow();
       await long.withResults(committing);
+      const lastTimes = Array.isArray(applying) ? applying : await applying;
       if (reserver !== undefined) reservations.end(reserver);
       return resultOf(totalCharge(parts.map(({ charge }) => charge)), lastTimes, joint.time);
     } catch (error) {

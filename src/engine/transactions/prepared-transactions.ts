@@ -17,6 +17,7 @@ import {
   type PrepareRecord,
   preparerOf,
   type RetryKey,
+  unfinishedIn,
 } from '../../partition/index.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
@@ -224,7 +225,9 @@ export class PreparedTransactions {
   #finish(transaction: PreparedTransaction): boolean {
     const { record, outcome } = transaction;
     const parts = transaction.parts.map((part) => this.#writable(part, record.id));
-    const isReady = this.#options.readyToWrite?.() === undefined;
+    const unfinished = unfinishedIn(transaction.parts.map(({ partition }) => partition));
+    void unfinished?.then(() => this.advance());
+    const isReady = unfinished === undefined && this.#options.readyToWrite?.() === undefined;
     if (!isReady || !parts.every((part) => part !== undefined)) return false;
     const finished = finishParts(record.id, parts, outcome === 'abort' ? undefined : outcome);
     // The partition reports a failed append itself.

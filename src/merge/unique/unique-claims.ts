@@ -31,9 +31,7 @@ export function losingClaims(claims: readonly Claim[]): ReadonlySet<string> {
   const byValue = new Map<string, Claim[]>();
   for (const claim of claims)
     for (const value of claim.values) byValue.set(value, byValue.get(value)?.concat(claim) ?? [claim]);
-  // A claim without a rival wins and affects no other, and nearly all claims of a large transaction are such.
-  const contested = claims.filter(({ values }) => values.some((value) => byValue.get(value)?.length !== 1));
-  const ranked = contested.map((claim) => ({ rank: rankOf(claim, byValue), ...claim }));
+  const ranked = claims.map((claim) => ({ rank: rankOf(claim, byValue), ...claim }));
   const since = ({ rank, put }: (typeof ranked)[number]) =>
     (rank === RANKS.senior && put.acquisition?.time) || 0;
   ranked.sort((a, b) => b.rank - a.rank || since(a) - since(b) || compareClaims(b, a));

@@ -1,4 +1,4 @@
-import { assert } from '../../base/index.ts';
+import { assert, finish, forEachSteps, type Steps } from '../../base/index.ts';
 import { type Dot, sameDot, type VersionVector } from '../../causality/index.ts';
 import {
   acquiredBy,
@@ -23,7 +23,7 @@ import {
 import { isContestedAfter, withContested } from '../changes/contested-items.ts';
 import type { Change } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import { decodeDocument, type Position, settledNumber } from '../codec/record.ts';
+import { decodeDocument, settledNumber } from '../codec/record.ts';
 import { documentKey, linkKey } from '../codec/store-key.ts';
 import { UnsettledItems } from '../gc/unsettled-items.ts';
 import type { PartitionOptions } from '../partition-options.ts';
@@ -31,6 +31,7 @@ import { inheritedNumber } from '../read/inherited-links.ts';
 import { itemOf, stateRecord } from '../read/item-loader.ts';
 import { duplicatesOf, hiddenDuplicatesOf } from '../unique/duplicates.ts';
 import { reversalOf } from '../unique/lost-values.ts';
+import type { AppliedPosition } from '../write/applied-position.ts';
 import { applyChange } from '../write/apply-change.ts';
 import { loadUniqueIndex, UniqueIndex } from '../write/unique-index.ts';
 import { type DirtyItem, DirtyItems } from './dirty-item.ts';
@@ -41,12 +42,10 @@ import { PinnedItems, type Pins } from './pinned-items.ts';
 import { StoredKeys } from './stored-keys.ts';
 
 const NOTICES_IN_ENTRY = 1000;
+const VERDICT_WORK = 1_024;
 
 /** The fields of a partition's position that change with its items. */
-type Counts = { -readonly [K in 'itemCount' | 'itemBytes' | 'unsettled']: Position[K] } & Pick<
-  Position,
-  'lsn'
->;
+type Counts = Pick<AppliedPosition, 'itemCount' | 'itemBytes' | 'unsettled' | 'applyingLsn' | 'finish'>;
 
 export interface PartitionItemsOptions
   extends Pick<
@@ -77,7 +76,7 @@ export interface PartitionItemsOptions
  */
 export class PartitionItems {
   readonly #options: PartitionItemsOptions;
-  readonly dirty: DirtyItems;
+  readonly #dirty: DirtyItems;
   readonly #storedKeys: StoredKeys;
   readonly #pinned = new PinnedItems();
   readonly cache: PartitionCache;
@@ -90,8 +89,7 @@ export class PartitionItems {
   readonly #unreported = new Set<ItemKey>();
   /** The hidden items that have changed since the last `judge`. */
   readonly #wereHidden = new Set<ItemKey>();
-  /** Undefined when the container has no unique keys. */
-  unique: UniqueIndex | undefined;
+  #unique: UniqueIndex | undefined;
   /** Whether the store has no records of the partition. */
   #isStoreEmpty: boolean;
   /** During `inBatch`: the newest states of the items whose visible versions have yet to be derived. */
@@ -101,18 +99,29 @@ export class PartitionItems {
     const { uniqueKeys, store, number, applied } = options;
     this.#options = options;
     this.cache = options.cache;
-    this.dirty = new DirtyItems(options.cache);
-    this.unique = loadUniqueIndex(uniqueKeys, store, number, this.#candidateOf);
+    this.#dirty = new DirtyItems(options.cache);
+    this.#unique = loadUniqueIndex(uniqueKeys, store, number, this.#candidateOf);
     this.#storedKeys = new StoredKeys({ store, number, count: () => applied.itemCount + applied.unsettled });
     this.unsettled = new UnsettledItems(applied.unsettled);
     this.losses = new Losses(number, options.onLoss);
-    this.#isStoreEmpty = applied.lsn === 0;
+    this.#isStoreEmpty = applied.applyingLsn === 0;
+  }
+
+  get dirty(): DirtyItems {
+    this.#options.applied.finish();
+    return this.#dirty;
+  }
+
+  /** Undefined when the container has no unique keys. */
+  get unique(): UniqueIndex | undefined {
+    this.#options.applied.finish();
+    return this.#unique;
   }
 
   /** The unique index, which is created with a model's first unique key. */
   openUnique(): UniqueIndex {
-    this.unique ??= new UniqueIndex([], this.#options.store, this.#options.number, this.#candidateOf);
-    return this.unique;
+    this.#unique ??= new UniqueIndex([], this.#options.store, this.#options.number, this.#candidateOf);
+    return this.#unique;
   }
 
   readonly #candidateOf = (key: ItemKey): StoredPut | undefined => candidateOf(this.lookup(key));
@@ -122,9 +131,10 @@ export class PartitionItems {
   }
 
   lookup(key: ItemKey): HeldItem | undefined {
+    this.#options.applied.finish();
     const pinned = this.#pinned.get(key);
     if (pinned !== undefined) return pinned ?? undefined;
-    const dirty = this.dirty.get(key);
+    const dirty = this.#dirty.get(key);
     if (dirty !== undefined) return dirty;
     if (this.#isStoreEmpty || this.#storedKeys.lacks(key)) return undefined;
     return this.cache.get(key, this.#readDocument) ?? this.#load(key);
@@ -158,7 +168,7 @@ export class PartitionItems {
     const { store, number: partition } = this.#options;
     const stored = store.get(linkKey(partition, number))?.toString();
     if (stored !== undefined && inherits(this.lookup(stored))) return stored;
-    return this.dirty.keysWhere((dirty) => inherits(dirty.view()))[0];
+    return this.#dirty.keysWhere((dirty) => inherits(dirty.view()))[0];
   }
 
   #keyOfOwn(number: Incarnation): ItemKey | undefined {
@@ -242,37 +252,41 @@ export class PartitionItems {
 
   #setState(key: ItemKey, before: HeldItem | undefined, state: ItemState): void {
     const visible = visiblePut(state);
-    if (this.unique !== undefined) this.unique.note(key, candidateOf(before), visible);
+    if (this.#unique !== undefined) this.#unique.note(key, candidateOf(before), visible);
     if (before !== undefined && isSuppressed(before)) this.#wereHidden.add(key);
-    const { lsn } = this.#options.applied;
-    this.#replace(before, { key, state, visible, lsn });
+    this.#replace(before, { key, state, visible, lsn: this.#options.applied.applyingLsn });
   }
 
   /** Call it after each whole entry: shows the items that hold their unique values, and hides the losers. */
   judge(suspects?: readonly ItemKey[]): void {
-    if (this.unique === undefined) return;
-    const { lsn } = this.#options.applied;
+    if (this.unique !== undefined) finish(this.judgeSteps(suspects));
+  }
+
+  *judgeSteps(suspects?: readonly ItemKey[]): Steps<void> {
+    if (this.#unique === undefined) return;
+    const lsn = this.#options.applied.applyingLsn;
     const losers: HeldItem[] = [];
-    for (const [key, isLosing] of this.unique.judge(suspects)) {
-      const item = this.lookup(key);
+    const { judged, losing } = yield* this.#unique.judge(suspects);
+    yield* forEachSteps(judged, VERDICT_WORK, (key) => {
+      const [item, isLosing] = [this.lookup(key), losing.has(key)];
       assert(item !== undefined, 'the claimant of a unique value exists');
-      if (isSuppressed(item) === isLosing) continue;
+      if (isSuppressed(item) === isLosing) return;
       const visible = isLosing ? undefined : visiblePut(item.state);
       const keepsHistory = this.keepsHistory;
       this.#replace(item, { key, state: withContested(item.state, keepsHistory), visible, lsn });
       if (keepsHistory) this.#unreported.add(key);
       if (isLosing) losers.push(item);
-    }
-    for (const item of losers) this.#reportHidden(item);
+    });
+    yield* forEachSteps(losers, VERDICT_WORK, (item) => this.#reportHidden(item));
     if (this.#wereHidden.size > 0) this.#wereHidden.clear();
   }
 
   /** An older item loses only the write that took the value, and a duplicate upsert is absorbed. */
   #reportHidden(item: HeldItem): void {
     const { key, visible } = item;
-    if (visible === undefined || duplicatesOf(item, this.unique).length > 0) return;
+    if (visible === undefined || duplicatesOf(item, this.#unique).length > 0) return;
     const report = (dot: Dot) => this.losses.report('uniqueKey', key, dot);
-    const isAbsorbed = duplicatesOf({ ...item, visible: undefined }, this.unique).length > 0;
+    const isAbsorbed = duplicatesOf({ ...item, visible: undefined }, this.#unique).length > 0;
     const lost = isAbsorbed ? splitKeyedUpdates(item.state).rest : item.state;
     if (this.#wereHidden.has(key)) {
       if (isAbsorbed) reportAllWrites(lost, (dot) => sameDot(dot, visible.dot) && report(dot));
@@ -284,12 +298,13 @@ export class PartitionItems {
   /** Whether a correction will need the item's merge state; see gc/corrector.ts. */
   #awaitsCorrection(item: HeldItem): boolean {
     if (this.#options.isRepeated(item.key)) return true;
-    if (this.unique === undefined) return false;
-    return duplicatesOf(item, this.unique).length > 0 || hiddenDuplicatesOf(item, this).length > 0;
+    if (this.#unique === undefined) return false;
+    return duplicatesOf(item, this.#unique).length > 0 || hiddenDuplicatesOf(item, this).length > 0;
   }
 
   /** Takes a batch of the items that need a notice; undefined if none do. Takes none if `admit` throws. */
   takeUnreported(admit: () => void): ItemKey[] | undefined {
+    this.#options.applied.finish();
     if (this.#unreported.size === 0) return undefined;
     admit();
     const keys = [...this.#unreported].slice(0, NOTICES_IN_ENTRY);
@@ -308,14 +323,14 @@ export class PartitionItems {
     this.unsettled.note(before, after);
     applied.unsettled = this.unsettled.size;
     this.cache.keyLists.note(after.key, now !== undefined);
-    onReplaced(after.key, old, now, this.dirty.replace(before, after, mayPack));
+    onReplaced(after.key, old, now, this.#dirty.replace(before, after, mayPack));
   }
 
   /** Reports that the store now holds this version of the item. */
   flushed(item: DirtyItem): void {
     this.#isStoreEmpty = false;
     this.#storedKeys.add(item.key);
-    this.dirty.flushed(item);
+    this.#dirty.flushed(item);
   }
 
   /** Stops the background work. */
@@ -332,7 +347,7 @@ export class PartitionItems {
   /** What `collect` would leave of a state. */
   collected(state: ItemState, stable: VersionVector): ItemState {
     const isStable = (dot: Dot) => stable.covers(dot);
-    return collect(state, isStable, this.unique !== undefined, this.#options.interpreters) ?? EMPTY_ITEM;
+    return collect(state, isStable, this.#unique !== undefined, this.#options.interpreters) ?? EMPTY_ITEM;
   }
 
   /**

@@ -95,6 +95,7 @@ export async function scanChanges(
         lsn += 1;
         pace.add();
         if (!seen.covers(dot)) {
+          if (partition.applied.isUnfinished) await partition.applied.unfinished;
           seen.advance(dot.origin, dot.n);
           pace.add(WORK_OF_ITEM * scan.take(bytes, head, lsn));
         }

@@ -2,12 +2,15 @@
  * The all-versions change feed must tell a create from a replace, and find an item's previous version. So in
  * a container that keeps every version, each log entry names the write that each of its changes replaced.
  */
+import { mapSteps, type Steps } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import { candidateOf } from '../cache/item-cache.ts';
 import type { Change, Entry } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
+
+const LOOKUP_WORK = 1_024;
 
 interface Recorded {
   /** `keepsHistory` says whether the container keeps every version of its items: see decision 111. */
@@ -18,9 +21,22 @@ interface Recorded {
 
 /** Builds the entry for changes that are not applied yet, with the versions that they replace if needed. */
 export function recorded(changes: readonly Change[], partition: Recorded): Entry {
-  if (!partition.items.keepsHistory) return { changes };
+  return partition.items.keepsHistory
+    ? { changes, replaced: changes.map(replacedBy(partition)) }
+    : { changes };
+}
+
+/** The `replaced` of `recorded`, in steps. */
+export function* replacedSteps(changes: readonly Change[], partition: Recorded): Steps<Entry['replaced']> {
+  return partition.items.keepsHistory
+    ? yield* mapSteps(changes, LOOKUP_WORK, replacedBy(partition))
+    : undefined;
+}
+
+/** The function takes the changes of one entry in their order. */
+function replacedBy(partition: Recorded): (change: Change) => Dot | undefined {
   const ended = new Set<ItemKey>();
-  const replaced = changes.map(({ itemKey, operation }): Dot | undefined => {
+  return ({ itemKey, operation }) => {
     const item = partition.lookup(itemKey);
     // The other kinds may be about a hidden item: it has expired, is suppressed, or its key is being deleted.
     const visible =
@@ -28,6 +44,5 @@ export function recorded(changes: readonly Change[], partition: Recorded): Entry
     const isThere = !ended.has(itemKey);
     if (operation.kind === 'delete' || operation.kind === 'expire') ended.add(itemKey);
     return isThere ? visible?.dot : undefined;
-  });
-  return { changes, replaced };
+  };
 }

@@ -1,4 +1,13 @@
-import { assert, ByteReader, ByteSlabs, ByteWriter, mapSteps, type Steps } from '../../base/index.ts';
+import {
+  assert,
+  ByteReader,
+  ByteSlabs,
+  ByteWriter,
+  finish,
+  forEachSteps,
+  mapSteps,
+  type Steps,
+} from '../../base/index.ts';
 import { type Dot, type HybridTime, VersionVector } from '../../causality/index.ts';
 import { LogDamagedError } from '../../log/index.ts';
 import {
@@ -124,11 +133,41 @@ const entries = new ByteSlabs();
 const CHANGE_WORK = 2_048;
 const NO_BODY = new Uint8Array();
 
-export function encodeEntry({ changes, replaced, retry, joint, twoPhase }: Entry): Buffer {
+export function encodeEntry(entry: Entry): Buffer {
+  return encodeIfSingle(entry) ?? finish(encodingSteps(entry));
+}
+
+/** Undefined unless the entry is one change without a statement, which has a shorter form. */
+function encodeIfSingle(entry: Entry): Buffer | undefined {
+  const [first, second] = entry.changes;
+  if (first === undefined || second !== undefined || first.statement !== undefined) return undefined;
+  const writer = writerWithHead(entry, first.operation, kindOf(first.operation)).string(first.itemKey);
+  encodeFields(writer, first.operation);
+  return writer.raw(bodyOf(first.operation)).take();
+}
+
+/** `encodeEntry` in steps. */
+export function* encodingSteps(entry: Entry): Steps<Buffer> {
+  const single = encodeIfSingle(entry);
+  if (single !== undefined) return single;
+  const { changes } = entry;
   const [first] = changes;
   assert(first !== undefined, 'an entry changes something');
-  const { operation, itemKey } = first;
-  const isSingle = changes.length === 1 && first.statement === undefined;
+  const writer = writerWithHead(entry, first.operation, KIND_TRANSACTION).uint(changes.length);
+  const fields = new ByteWriter(64);
+  yield* forEachSteps(changes, CHANGE_WORK, (change) => {
+    assert(change.operation.dot.n === first.operation.dot.n, 'the changes of a transaction are one write');
+    encodeChange(writer, fields.clear(), change);
+  });
+  return writer.take();
+}
+
+/** A writer with room for the entry, which has written all that precedes the changes. */
+function writerWithHead(
+  { changes, replaced, retry, joint, twoPhase }: Entry,
+  operation: ItemOperation,
+  kind: number,
+): ByteWriter {
   let bytes = 64 + (retry === undefined ? 0 : 16 + retry.session.length + retry.result.length);
   for (const one of changes)
     bytes += 32 + one.itemKey.length + sizeOf(one.operation) + (one.statement?.result.length ?? 0);
@@ -139,7 +178,7 @@ export function encodeEntry({ changes, replaced, retry, joint, twoPhase }: Entry
     (twoPhase === undefined ? 0 : PART_TWO_PHASE);
   if (parts !== 0) writer.u8(FORMAT_WITH_PARTS);
   else writer.u8(replaced === undefined ? FORMAT : FORMAT_WITH_HISTORY);
-  writer.u8(isSingle ? kindOf(operation) : KIND_TRANSACTION);
+  writer.u8(kind);
   writer.uint(operation.dot.origin).uint(operation.dot.n);
   operation.context.encode(writer);
   writer.f64(operation.time);
@@ -148,18 +187,7 @@ export function encodeEntry({ changes, replaced, retry, joint, twoPhase }: Entry
   if (retry !== undefined) encodeRetryRecord(writer, retry);
   if (joint !== undefined) encodeJointRecord(writer, joint);
   if (twoPhase !== undefined) encodeTwoPhaseRecord(writer, twoPhase);
-  if (isSingle) {
-    writer.string(itemKey);
-    encodeFields(writer, operation);
-    return writer.raw(bodyOf(operation)).take();
-  }
-  writer.uint(changes.length);
-  const fields = new ByteWriter(64);
-  for (const change of changes) {
-    assert(change.operation.dot.n === operation.dot.n, 'the changes of a transaction are one write');
-    encodeChange(writer, fields.clear(), change);
-  }
-  return writer.take();
+  return writer;
 }
 
 function encodeChange(

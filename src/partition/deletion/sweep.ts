@@ -75,6 +75,7 @@ async function advance(
   for await (const rows of scanKeys(partition, store, scan)) {
     for (let from = 0; from < rows.length; from += DELETES_IN_ENTRY) {
       await backpressure();
+      if (partition.applied.isUnfinished) await partition.applied.unfinished;
       const keys = rows.slice(from, from + DELETES_IN_ENTRY).map(({ key }) => key);
       if (isOurs(record.dot.origin)) await deleteHidden(partition, keys);
       else if (keys.some((key) => partition.deletions.hides(partition.lookup(key)))) return;

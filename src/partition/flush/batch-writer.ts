@@ -89,6 +89,7 @@ export class BatchWriter {
     links.write(number, batch);
     for (const graph of graphs) writeGraph(number, graph, this.#store, batch);
     if (claims !== undefined) writeClaims(number, claims, batch);
+    if (partition.applied.isUnfinished) await partition.applied.unfinished;
     if (retries !== undefined) await partition.retries.write(retries, position.time, batch);
     if (horizon !== undefined) batch.set(horizonKey(number), encodeHorizon(horizon));
     const { heard } = partition.stored.horizon;

@@ -15,7 +15,7 @@ import type { GarbageCollector } from '../gc/garbage-collector.ts';
 import type { IndexCompactor } from '../indexing/index-compactor.ts';
 import { needsConversion } from '../indexing/index-conversion.ts';
 import type { DirtyKind, FlushablePartition } from '../partition-interfaces.ts';
-import type { PartitionReader } from '../partition-reader.ts';
+import { type PartitionReader, unfinishedIn } from '../partition-reader.ts';
 import { BatchWriter, type FlushBatch, takeBatch } from './batch-writer.ts';
 import { ScanBackpressure } from './scan-backpressure.ts';
 
@@ -262,6 +262,8 @@ export class Flusher {
     await turn();
     for (const partition of [...this.#waiting.keys()])
       await this.#options.collector.collectDirty(partition, turn);
+    const unfinished = () => unfinishedIn([...this.#waiting.keys(), ...this.#converting]);
+    for (let wait = unfinished(); wait !== undefined; wait = unfinished()) await wait;
     if (this.#isStopped) return;
     const feeds: FlushBatch[] = [];
     for (const partition of this.#converting) this.#backlogOf(partition);
@@ -295,6 +297,7 @@ export class Flusher {
     // Until the partition is notified, the items stay dirty and shadow the store, so this loop may yield.
     let notified = 0;
     for (const { partition, position, changes, claims, retries, horizon } of done) {
+      if (partition.applied.isUnfinished) await partition.applied.unfinished;
       partition.stored.advance(position);
       if (horizon !== undefined) partition.stored.horizon.flushed(horizon);
       if (claims !== undefined) partition.items.unique?.flushed(claims);

@@ -35,10 +35,10 @@ const EXPIRIES_MAX = 5000;
 /** A round removes at most this many batches of one partition, so that other partitions are served too. */
 const PIECES_MAX = 20;
 const EXPIRIES_IN_ENTRY = 100;
-/** How many items the collector visits between two yields to the event loop. */
-const VISITS_IN_TURN = 256;
-/** The same in the flusher's short slices. */
-const DIRTY_VISITS_IN_TURN = 8;
+/** How many expired items the collector reads from the store at once. */
+const READS_AT_ONCE = 256;
+/** How many items it visits between two offers to yield. */
+const VISITS_IN_TURN = 8;
 /** How many items it changes between two checks of backpressure: they use flush backlog that writers need. */
 const CHANGES_AT_ONCE = 256;
 
@@ -80,7 +80,7 @@ export class GarbageCollector {
       const isOurs = (origin: Origin): boolean => stability.isOurs(origin, partition.number);
       this.#stabilities.set(partition, stability);
       // The partition may have been dropped or split since the round began.
-      if (partition.isEnded) continue;
+      if (partition.isEnded || partition.applied.isUnfinished) continue;
       // A region that is still catching up must not write, and has nothing stable until it has caught up.
       if (partition.items.unique !== undefined && stableIn(partition).total() > 0)
         await reportVisibility(partition, isOurs);
@@ -88,7 +88,7 @@ export class GarbageCollector {
         await sweepDeletions(partition, { ...this.#options, stable: stableIn(partition), isOurs });
       if (partition.items.unsettled.overgrown.size > 0 && !partition.isEnded)
         await compactHistories(partition);
-      if (partition.isEnded) continue;
+      if (partition.isEnded || partition.applied.isUnfinished) continue;
       const { expiry } = partition;
       const hasTtl = expiry.hides && expiry.building === undefined;
       const isCollectible = partition.applied.unsettled > 0 || hasTtl || partition.retries.repeats.size > 0;
@@ -98,6 +98,7 @@ export class GarbageCollector {
       partition.stored.horizon.hear(horizon);
       if (!isCollectible) continue;
       if (hasTtl && this.#options.mayExpire?.() !== false) await this.#expire(partition, stable, isOurs);
+      if (partition.applied.isUnfinished) continue;
       if (partition.items.unsettled.hasSuppressed || partition.retries.repeats.size > 0)
         await this.#endRaces(partition, stable, isOurs);
       if (partition.isEnded || !partition.stored.horizon.isWithin(stable)) continue;
@@ -123,16 +124,17 @@ export class GarbageCollector {
   async collectDirty(partition: FlushablePartition, turn: () => Promise<void>): Promise<void> {
     const stability = this.#stabilities.get(partition);
     if (stability === undefined || partition.isEnded || partition.applied.unsettled === 0) return;
+    if (partition.applied.isUnfinished) return;
     const horizon = { vector: stability.stableIn(partition), origins: stability.members() };
     // Unless a write since the last flush is stable, little could be dropped.
     if (partition.stored.position.vector.coversAll(horizon.vector)) return;
     if (!partition.stored.horizon.isWithin(horizon.vector)) return;
     partition.stored.horizon.hear(horizon);
     for (const [visited, key] of collectibleDirtyKeys(partition).entries()) {
-      if (partition.isEnded) return;
+      if (partition.isEnded || partition.applied.isUnfinished) return;
       const isChanged = collectItem(partition, key, horizon, this.#options.turn);
       if (typeof isChanged !== 'boolean') await isChanged;
-      if (visited % DIRTY_VISITS_IN_TURN === DIRTY_VISITS_IN_TURN - 1) await turn();
+      if (visited % VISITS_IN_TURN === VISITS_IN_TURN - 1) await turn();
     }
   }
 
@@ -143,11 +145,10 @@ export class GarbageCollector {
   async endDue(partitions: readonly FlushablePartition[], mayEnd: () => boolean): Promise<void> {
     for (const partition of partitions) {
       const { expiry } = partition;
-      const { dirty } = partition.items;
-      if (partition.isEnded || expiry.defaultTtl === undefined) continue;
+      if (partition.isEnded || expiry.defaultTtl === undefined || partition.applied.isUnfinished) continue;
       const isDueNow = (key: ItemKey) => mayEnd() && expiry.isOver(partition.lookup(key)?.visible);
       if (expiry.building === undefined) await this.#expireStored(partition, 'the time alone', isDueNow);
-      const unstored = dirty.keysWhere((item) => expiry.isOver(item.view().visible));
+      const unstored = partition.items.dirty.keysWhere((item) => expiry.isOver(item.view().visible));
       await this.#endItems(partition, unstored, isDueNow);
     }
   }
@@ -161,6 +162,7 @@ export class GarbageCollector {
       'I18: the region that collects has every stable write',
     );
     const isReady = ({ waitsFor }: Leftovers) => waitsFor === undefined || vector.covers(waitsFor);
+    if (partition.applied.isUnfinished) await partition.applied.unfinished;
     await this.#dropMergeStateOf(partition, collectibleDirtyKeys(partition), horizon);
     for await (const found of storedLeftovers(store, partition.number)) {
       const ready = found.filter(([, leftovers]) => isReady(leftovers)).map(([key]) => key);
@@ -180,6 +182,7 @@ export class GarbageCollector {
     let visited = 0;
     let changed = 0;
     for (const key of keys) {
+      if (partition.applied.isUnfinished) await partition.applied.unfinished;
       if (partition.isEnded) return;
       // When a region returns from a long outage, many items become stable at once.
       const outcome = collectItem(partition, key, horizon, turn);
@@ -225,9 +228,10 @@ export class GarbageCollector {
       stored: { due },
     } = partition;
     const ending = new Map<ItemKey, Incarnation>();
-    for (let from = 0; from < numbers.length; from += VISITS_IN_TURN) {
-      const some = numbers.slice(from, from + VISITS_IN_TURN);
+    for (let from = 0; from < numbers.length; from += READS_AT_ONCE) {
+      const some = numbers.slice(from, from + READS_AT_ONCE);
       const documents = await store.getMany(some.map((number) => documentKey(place, number)));
+      if (partition.applied.isUnfinished) await partition.applied.unfinished;
       for (const [at, number] of some.entries()) {
         const document = documents[at];
         const key = document && decodeDocument(document, number).key;
@@ -254,6 +258,7 @@ export class GarbageCollector {
     let size = EXPIRIES_IN_ENTRY;
     for (let place = 0; place < keys.length; ) {
       await this.#options.backpressure();
+      if (partition.applied.isUnfinished) await partition.applied.unfinished;
       if (partition.isEnded) return;
       const group = keys.slice(place, place + size);
       const due = group.filter(isDueNow);

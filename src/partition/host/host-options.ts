@@ -46,7 +46,7 @@ export interface PartitionHostOptions
   readonly dirtyBytesMax: number | (() => number);
   /**
    * A flush starts when this many items are dirty, two seconds after the first, or sooner if many are new.
-   * Default 1024.
+   * A commit of this many changes runs in steps. Default 1024.
    */
   readonly batchItems?: number;
   /** See PartitionOptions. Called for each write, because the consistency level can change. */

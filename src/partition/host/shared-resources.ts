@@ -28,6 +28,7 @@ const VECTOR_BYTES_MAX = 256 << 20;
 
 export interface SharedResources {
   readonly options: PartitionHostOptions;
+  readonly scheduler: CooperativeScheduler;
   readonly cache: ItemCache;
   readonly dependencies: SourceDependencies;
   readonly versions: EarlierVersions;
@@ -52,6 +53,7 @@ export function createSharedResources(options: PartitionHostOptions): SharedReso
   const flusher: Flusher = new Flusher({ ...options, scheduler, batchItems, compactor, collector });
   return {
     options,
+    scheduler,
     cache: new ItemCache(cacheBytesMax * (1 - BLOCK_CACHE_SHARE)),
     dependencies: { blocks: new WeightedCache(cacheBytesMax * BLOCK_CACHE_SHARE), turn },
     versions: new EarlierVersions(),
@@ -121,6 +123,8 @@ export async function loadPartition(
     onDirty: (...change) => shared.flusher.markDirty(...change),
     backpressure: (entries) => awaitRoom(shared, number, entries),
     turn,
+    scheduler: shared.scheduler,
+    longCommitChanges: options.batchItems ?? BATCH_ITEMS,
     admitWrite: options.admitWrite,
     admitEntry: options.admitEntry,
     fencing: options.fencing,

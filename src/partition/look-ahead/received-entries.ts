@@ -25,9 +25,11 @@ export class ReceivedEntries {
   readonly #merges: LargeMerges[] = [];
 
   async load(partition: Receiver, entries: readonly Uint8Array[], turn: () => Promise<void>): Promise<void> {
+    if (partition.applied.isUnfinished) await partition.applied.unfinished;
     partition.demandOpen();
     for (const _ of this.#steps(partition, entries)) {
       await turn();
+      if (partition.applied.isUnfinished) await partition.applied.unfinished;
       partition.demandOpen();
     }
   }

@@ -12,7 +12,7 @@ const SNAPSHOTS_MAX = 20_000;
 
 /** A partition. */
 interface Source {
-  readonly applied: { readonly lsn: number };
+  readonly applied: { readonly lsn: number; readonly isUnfinished: boolean; finish(): void };
   holds(key: ItemKey): boolean;
 }
 
@@ -61,6 +61,8 @@ export class EarlierVersions {
   readonly #bytesMax: number;
   readonly #partitions = new WeakMap<Source, KeptPartition>();
   readonly #nonEmpty = new Set<KeptPartition>();
+  /** The number of the newest snapshot when the partition's last long commit began. */
+  readonly #beforeLongCommit = new WeakMap<Source, number>();
   /** The numbers of the open snapshots, oldest first. */
   readonly #open = new Set<number>();
   #newest = 0;
@@ -90,10 +92,12 @@ export class EarlierVersions {
       covers: (partition) =>
         this.#open.has(number) && (this.#partitions.get(partition)?.since ?? Infinity) <= number,
       find: (partition, key) => {
+        partition.applied.finish();
         const item = this.#partitions.get(partition)?.items.get(key);
         return item && changeSince(item, number);
       },
       changed: (partition) => {
+        partition.applied.finish();
         const versions = this.#partitions.get(partition)?.versions ?? [];
         const later = versions
           .slice(firstSince(versions, number))
@@ -104,17 +108,28 @@ export class EarlierVersions {
     };
   }
 
+  /** A snapshot that opens while a long commit changes the partition's items shows all of its changes. */
+  noteLongCommit(partition: Source): void {
+    this.#beforeLongCommit.set(partition, this.#newest);
+  }
+
   /** Records that an item's visible version has changed from `old` to `now`. */
   note(partition: Source, key: ItemKey, old: StoredPut | undefined, now: StoredPut | undefined): void {
     const kept = this.#open.size === 0 ? undefined : this.#partitions.get(partition);
     if (kept === undefined || isSameVersion(old, now)) return;
+    const until = partition.applied.isUnfinished
+      ? (this.#beforeLongCommit.get(partition) ?? 0)
+      : this.#newest;
+    if (until < this.#newest && until < this.#oldest) return;
     const item = kept.items.get(key) ?? { key, versions: [], present: undefined };
     item.present = now?.incarnation;
-    if (item.versions.at(-1)?.until === this.#newest) return;
-    const version = { item, put: old, until: this.#newest };
+    if (item.versions.at(-1)?.until === until) return;
+    const version = { item, put: old, until };
     item.versions.push(version);
     kept.items.set(key, item);
-    kept.versions.push(version);
+    // The other children of a split may have added later versions meanwhile.
+    if (until === this.#newest) kept.versions.push(version);
+    else kept.versions.splice(firstSince(kept.versions, until + 1), 0, version);
     this.#nonEmpty.add(kept);
     this.#bytes += bytesOf(version);
     while (this.#bytes > this.#bytesMax) this.#close(this.#oldest);

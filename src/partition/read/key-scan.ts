@@ -40,6 +40,7 @@ export async function* scanKeys(
   scan: KeyScan,
 ): AsyncGenerator<KeyedText[]> {
   partition.demandOpen();
+  partition.applied.finish();
   const listed = scan.page && readListed(partition, scan, scan.page);
   if (listed === undefined) return yield* scanStore(partition, store, scan);
   await partition.settled(partition.applied.lsn);

@@ -106,6 +106,7 @@ export function openConflicts(
   readonly basedOn: Lsn;
 } {
   const conflicts: OpenConflict[] = [];
+  partition.applied.finish();
   for (const key of partition.items.unsettled.conflicted()) {
     if (epk !== undefined && epkOf(key) !== epk) continue;
     const item = partition.lookup(key);

@@ -95,10 +95,14 @@ export async function openSource(
 ): Promise<QuerySource> {
   if (partition.expiry.building !== undefined) await partition.expiry.building;
   if (partition.expiry.hides) await partition.stored.due.reach();
+  if (partition.applied.isUnfinished) await partition.applied.unfinished;
   const isIndexed = (path: FilterPath): boolean =>
     partition.indexes.indexer.coverage(path.map((step) => step ?? ARRAY_ELEMENT)).indexed;
   const conditions = view.matching === undefined ? [] : impliedValues(view.matching, isIndexed);
-  while (conditions.length > 0 && !partition.items.dirty.updateLookup(conditions)) await dependencies.turn();
+  while (conditions.length > 0 && !partition.items.dirty.updateLookup(conditions)) {
+    await dependencies.turn();
+    if (partition.applied.isUnfinished) await partition.applied.unfinished;
+  }
   const found = conditions.length > 0 ? partition.items.dirty.listWith(conditions) : undefined;
   const wait = found === undefined ? view.backpressure?.() : undefined;
   if (wait !== undefined) {
@@ -113,6 +117,7 @@ export async function openSource(
   }
   // The views of an ended partition may be deleted at any time, and its expiry index may be incomplete.
   partition.demandOpen();
+  partition.applied.finish();
   const overlay = view.overlayNow?.() ?? view.overlay;
   view.onSnapshot?.();
   // Capture the whole state in this synchronous step. `correct` then processes it with yields.

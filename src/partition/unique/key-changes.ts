@@ -116,6 +116,7 @@ export class UniqueKeyChanges {
     const contested = index.beginBuild(added);
     try {
       for await (const batch of scanKeys(this.#partition, this.#options.store, ALL_KEYS)) {
+        if (this.#partition.applied.isUnfinished) await this.#partition.applied.unfinished;
         this.#partition.demandOpen();
         for (const { key } of batch) index.build(key, undefined, candidateOf(this.#items.lookup(key)));
         if (isProposal) this.#refuseDuplicates(index, contested);
@@ -150,6 +151,7 @@ export class UniqueKeyChanges {
     contested: Iterable<UniqueValue>,
   ): void {
     this.#partition.demandOpen();
+    this.#partition.applied.finish();
     index.setModelKeys(keys, proposedIds);
     const rivals = [...contested].flatMap((value) => index.claimants(value));
     this.#items.judge([...this.#items.unsettled.suppressed(), ...rivals]);

@@ -25,7 +25,17 @@ function sequenceAt(ageMs: number): number {
   return ageMs > 0 ? Math.floor(TIMED_SEQUENCE_MAX * (ageMs / (ageMs + HALFWAY_MS))) : 0;
 }
 
-/** A partition's in-memory position, which covers every entry submitted to the log, durable or not. */
+type Usage = Pick<Position, 'itemCount' | 'itemBytes'>;
+
+/** A commit whose entries have their LSNs, and are being applied in steps; see long-commit/long-commit.ts. */
+export interface UnfinishedCommit {
+  /** Resolves after the last step, and never rejects. */
+  readonly ended: Promise<unknown>;
+  /** Runs the remaining steps at once. Within a step, it does nothing. */
+  finish(): void;
+}
+
+/** A partition's in-memory position, which covers every entry that has an LSN, durable or not. */
 export class AppliedPosition implements Position {
   lsn: Lsn;
   readonly vector: VersionVector;
@@ -46,6 +56,9 @@ export class AppliedPosition implements Position {
   readonly #share: number;
   /** The last sequence number given out. It is not stored, because open transactions end with the process. */
   #taken = 0;
+  #unfinished: UnfinishedCommit | undefined;
+  #usageBefore: Usage | undefined;
+  #applyingLsn: Lsn | undefined;
 
   constructor(
     start: Position,
@@ -66,6 +79,41 @@ export class AppliedPosition implements Position {
     this.#origin = origin;
     this.#stride = 2 ** (descent?.moved?.splits ?? descent?.ancestors.length ?? 0);
     this.#share = descent?.share ?? 0;
+  }
+
+  /** Resolves when the items have the changes of all entries; undefined if they have them now. */
+  get unfinished(): Promise<void> | undefined {
+    return this.#unfinished?.ended.then(() => this.unfinished);
+  }
+
+  get isUnfinished(): boolean {
+    return this.#unfinished !== undefined;
+  }
+
+  /** Gives the items the changes of all entries now. Whatever exposes the state of items calls it first. */
+  finish(): void {
+    this.#unfinished?.finish();
+  }
+
+  /** For clients: it leaves out the changes of an unfinished commit. */
+  get usage(): Usage {
+    return this.#usageBefore ?? { itemCount: this.itemCount, itemBytes: this.itemBytes };
+  }
+
+  /** The LSN of the entry that is changing the items. */
+  get applyingLsn(): Lsn {
+    return this.#applyingLsn ?? this.lsn;
+  }
+
+  set applyingLsn(lsn: Lsn) {
+    this.#applyingLsn = lsn;
+  }
+
+  /** Undefined ends the commit. */
+  setUnfinished(commit: UnfinishedCommit | undefined): void {
+    this.#unfinished = commit;
+    this.#usageBefore = commit && { itemCount: this.itemCount, itemBytes: this.itemBytes };
+    this.#applyingLsn = undefined;
   }
 
   get otherParts(): readonly OtherPart[] {
@@ -105,6 +153,7 @@ export class AppliedPosition implements Position {
   }
 
   copy(): Position {
+    this.finish();
     return { ...this, vector: this.vector.clone(), otherParts: this.otherParts };
   }
 }

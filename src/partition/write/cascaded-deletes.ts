@@ -5,7 +5,7 @@
  * therefore remove, and those that garbage collection may. An item that is older than the value which it lost
  * is never among them, unless it has expired.
  */
-import { assert } from '../../base/index.ts';
+import { assert, forEachSteps, type Steps } from '../../base/index.ts';
 import { type Dot, sameDot } from '../../causality/index.ts';
 import { dotsOf, hiddenVersionOf, isOlderItem, registerOf, type StoredPut } from '../../merge/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
@@ -14,7 +14,7 @@ import type { ItemKey } from '../codec/item-key.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
 import { hiddenDuplicatesOf } from '../unique/duplicates.ts';
 import type { Claimants } from '../unique/lost-values.ts';
-import type { ItemDraft } from './item-draft.ts';
+import { DRAFT_WORK, type ItemDraft } from './item-draft.ts';
 import type { UniqueIndex } from './unique-index.ts';
 
 interface Items {
@@ -31,11 +31,15 @@ interface Items {
  * removed by a write that never saw it. Expired items that hold a value that the write needs are removed too,
  * with the items that they suppress.
  */
-export function cascadedDeletesOf(drafts: readonly ItemDraft[], index: UniqueIndex, items: Items): ItemKey[] {
+export function* cascadedDeletesOf(
+  drafts: readonly ItemDraft[],
+  index: UniqueIndex,
+  items: Items,
+): Steps<ItemKey[]> {
   const written = new Set<ItemKey>();
   for (const { key, put, endsOld } of drafts) if (put !== undefined || endsOld) written.add(key);
   const ended = new Set<ItemKey>();
-  for (const { key, put, endsOld, isExpiry, verdict, previousValues } of drafts) {
+  yield* forEachSteps(drafts, DRAFT_WORK, ({ key, put, endsOld, isExpiry, verdict, previousValues }) => {
     const item = items.lookup(key);
     if (!written.has(key)) {
       // Settling a suppressed write means that the item must not reappear.
@@ -48,13 +52,13 @@ export function cascadedDeletesOf(drafts: readonly ItemDraft[], index: UniqueInd
         const settled = ({ dot }: StoredPut) => verdict.conflicts.some((one) => sameDot(one, dot));
         if (registerOf(item.state).siblings.some(settled)) ended.add(key);
       }
-      continue;
+      return;
     }
     endSuppressedBy([key], index, items, ended);
     // Upserts of one unique value are one item, even before they are joined.
     if (endsOld && !isExpiry && item?.visible?.acquisition?.race !== undefined)
       for (const duplicate of hiddenDuplicatesOf(item, items.items)) ended.add(duplicate.key);
-    if (put === undefined || previousValues !== undefined) continue;
+    if (put === undefined || previousValues !== undefined) return;
     for (const value of index.valuesOf(key, put.body)) {
       for (const other of index.claimants(value)) {
         const holder = items.lookup(other);
@@ -67,9 +71,8 @@ export function cascadedDeletesOf(drafts: readonly ItemDraft[], index: UniqueInd
         endSuppressedBy([other], index, items, ended);
       }
     }
-  }
-  for (const key of written) ended.delete(key);
-  return [...ended];
+  });
+  return [...ended].filter((key) => !written.has(key));
 }
 
 /** Of the items that are kept while suppressed, a write removes only the expired holders of its values. */

@@ -96,3 +96,16 @@ export function untouched(before: HeldItem | undefined, initial: StoredPut | und
     guard: undefined,
   };
 }
+
+export function hasDraft({ intent, endsOld, verdict }: Touched): boolean {
+  return intent !== undefined || endsOld || verdict !== undefined;
+}
+
+export function draftOf(key: ItemKey, touched: Touched): ItemDraft {
+  const { before, endsOld, isExpiry, intent, shown, edits, update, verdict, statement, guard } = touched;
+  const [put, previousValues] = [intent && shown, intent?.previousValues];
+  return { key, before, endsOld, isExpiry, put, edits, update, verdict, statement, guard, previousValues };
+}
+
+/** The work of one pass over a typical draft. */
+export const DRAFT_WORK = 8_192;

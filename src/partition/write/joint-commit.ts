@@ -1,7 +1,7 @@
 /**
  * A transaction over logical partitions of one shard (decision 133). It is begun or moved, and
- * committed, in one synchronous step. Each physical partition gets one entry.
- * All entries share a timestamp and a group commit.
+ * committed, in one synchronous step, in which a long commit only takes its LSNs. Each physical partition gets
+ * one entry. All entries share a timestamp and a group commit.
  * For a transaction across shards (decision 197), one instance prepares the writes, and another applies them.
  *
  * Each partition's entry is a *transaction part*, and lists all parts, so that other regions can apply them
@@ -9,19 +9,21 @@
  * if it wrote an item twice. A *notice* is a change without effect, for an entry that has nothing else to
  * change.
  */
-import { asBuffer, assert } from '../../base/index.ts';
+import { asBuffer, assert, finish, StepCounter, type Steps, WORK_PER_TURN } from '../../base/index.ts';
 import { type HybridTime, unixMs } from '../../causality/index.ts';
 import { type EffectivePartitionKey, type EpkRange, overwriteVersion } from '../../resource/index.ts';
-import { recorded } from '../changes/history.ts';
-import { type Change, type Entry, encodeEntry } from '../codec/entry.ts';
+import { replacedSteps } from '../changes/history.ts';
+import { type Change, type Entry, encodeEntry, encodingSteps } from '../codec/entry.ts';
 import { itemKey } from '../codec/item-key.ts';
 import type { JointPart, WriteStep } from '../codec/joint-record.ts';
 import type { PreparedPart, PrepareRecord, TwoPhaseRecord, Vote } from '../codec/two-phase-record.ts';
+import { commitInSteps } from '../long-commit/long-commit.ts';
+import { commitOrRefuse, type OwnShare, placeOf } from '../long-commit/refusable-commit.ts';
 import type { PartitionWriter } from '../partition-interfaces.ts';
 import { preparerOf } from '../two-phase/two-phase-state.ts';
 import type { Delivery } from './delivery.ts';
-import type { ItemDraft } from './item-draft.ts';
-import { loggedRetry, noticeChanges } from './put-operation.ts';
+import { DRAFT_WORK, type ItemDraft } from './item-draft.ts';
+import { type EntryStamp, loggedRetry, noticeChanges } from './put-operation.ts';
 import { type CommitPoint, type Transaction, tooLarge } from './transaction.ts';
 
 /** Beyond this size, an entry leaves out the versions that its own transaction has overwritten. */
@@ -32,20 +34,20 @@ const NO_BODY = new Uint8Array();
 
 /** The transaction's work in one physical partition. */
 interface Share {
+  readonly partition: PartitionWriter;
   at: CommitPoint;
+  head: EntryStamp;
   readonly range: EpkRange;
   readonly transactions: Map<EffectivePartitionKey, Transaction>;
   readonly steps: WriteStep[];
   /** Whether the bodies of `steps` may have the version of an earlier commit point. */
   isMoved?: true;
+  /** Once the transactions have ended: those that change their logical partition. */
+  readonly drafted: Transaction[];
+  draftCount: number;
 }
 
-interface Written {
-  readonly partition: PartitionWriter;
-  readonly share: Share;
-  /** The logical partitions that change. */
-  readonly drafted: readonly { readonly transaction: Transaction; readonly drafts: readonly ItemDraft[] }[];
-}
+type Links = Pick<Entry, 'twoPhase'> & { readonly parts: readonly JointPart[] };
 
 /** What a shard knows of a transaction that it is to prepare. */
 export interface Preparation extends Pick<PrepareRecord, 'id' | 'participants'>, Pick<Vote, 'proposal'> {
@@ -65,7 +67,8 @@ export class JointCommit {
   join(partition: PartitionWriter, epk: EffectivePartitionKey, range: EpkRange): Transaction {
     let share = this.#shares.get(partition);
     if (share === undefined) {
-      share = { at: this.#pointIn(partition), range, transactions: new Map(), steps: [] };
+      const { at, head } = this.#pointIn(partition);
+      share = { partition, at, head, range, transactions: new Map(), steps: [], drafted: [], draftCount: 0 };
       this.#shares.set(partition, share);
     }
     const transaction = share.transactions.get(epk) ?? partition.writes.begin(epk, share.at);
@@ -73,17 +76,18 @@ export class JointCommit {
     return transaction;
   }
 
-  #pointIn(partition: PartitionWriter): CommitPoint {
-    const at = partition.writes.commitPoint();
+  #pointIn({ writes }: PartitionWriter): Pick<Share, 'at' | 'head'> {
+    const at = writes.commitPoint();
     this.#time ??= at.stamp.time;
-    return { ...at, stamp: { ...at.stamp, time: this.#time } };
+    const stamp = { ...at.stamp, time: this.#time };
+    return { at: { ...at, stamp }, head: writes.headOf(stamp) };
   }
 
   /** After a yield, lets it commit in this step. See `Transaction.moveTo`. */
   moveToNow(): boolean {
     this.#time = undefined;
     for (const [partition, share] of this.#shares) {
-      share.at = this.#pointIn(partition);
+      Object.assign(share, this.#pointIn(partition));
       for (const transaction of share.transactions.values()) if (!transaction.moveTo(share.at)) return false;
       share.isMoved = true;
     }
@@ -95,14 +99,29 @@ export class JointCommit {
     if (partition.items.keepsHistory) this.#shares.get(partition)?.steps.push(step);
   }
 
-  /** Resolves when all that was read or written is durable. After a refusal, no partition has changed. */
-  async commit(): Promise<void> {
-    const written = this.#finishShares().filter(({ drafted }) => drafted.length > 0);
-    const parts = written.flatMap(({ drafted }) => drafted).length > 1 ? written.map(partOf) : [];
-    const entries = written.map((one) => entryOf(one, admittedChangesOf(one), { parts }));
-    demandFit(written, entries);
-    // The log is one sequence, so what was read is durable before these entries are.
-    await (written.length === 0 ? this.settled() : logTogether(written, entries));
+  /**
+   * Resolves when all that was read or written is durable. After a refusal, no item has changed.
+   * See `Transaction.commit` for `mayYield`.
+   */
+  async commit({ mayYield = false } = {}): Promise<void> {
+    const written = endAll(this.#current()).filter(({ draftCount }) => draftCount > 0);
+    if (written.length === 0) return this.settled();
+    // What was read is in the shard's log already, so it will be durable before these entries are.
+    const links = { parts: sumOf(written, ({ drafted }) => drafted.length) > 1 ? written.map(partOf) : [] };
+    for (const { partition } of written) partition.writes.admit();
+    const entries = admittedEntries(written, links);
+    if (
+      mayYield &&
+      isLong(
+        written,
+        sumOf(written, ({ draftCount }) => draftCount),
+      )
+    )
+      await commitOrRefuse(
+        written.map((share) => ownShareOf(share, links)),
+        entries,
+      );
+    else await logTogether(written, finish(entries));
   }
 
   /**
@@ -110,10 +129,10 @@ export class JointCommit {
    * @throws DatabaseError if the shard refuses. No partition has changed then.
    */
   prepare({ proposal, writesOf, ...transaction }: Preparation): { vote: Vote; durable: Promise<unknown> } {
-    const all = this.#finishShares();
+    const all = endAll(this.#current());
     for (const { partition } of all) partition.prepared.demandNoWaiters();
-    const trials = all.map((one) => entryOf(one, orNotice(one, admittedChangesOf(one)), { parts: [] }));
-    demandFit(all, trials, PREPARED_SHARE);
+    for (const { partition } of all) partition.writes.admit();
+    const trials = finish(admittedEntries(all, { parts: [] }, PREPARED_SHARE));
     const vote = { proposal, parts: all.map(preparedPartOf) };
     // Other regions apply these entries together, so any one of them proves the shard's vote.
     const joint = { parts: all.length > 1 ? all.map(partOf) : [], steps: [] };
@@ -133,14 +152,21 @@ export class JointCommit {
     return { vote, durable: logTogether(all, entries) };
   }
 
-  /** Logs the outcome of a prepared transaction in each joined partition, with the writes. Never refuses. */
-  finish(twoPhase: TwoPhaseRecord): Promise<unknown> {
-    const all = this.#finishShares();
-    const entries = all.map((one) => {
-      const changes = one.partition.writes.promisedChangesOf(draftsOf(one), one.share.at.stamp);
-      return entryOf(one, orNotice(one, changes), { parts: [], twoPhase });
-    });
-    return logTogether(all, entries);
+  /**
+   * Logs the outcome of a prepared transaction in each joined partition, with the writes that `writes.steps`
+   * makes in them. Never refuses.
+   */
+  finish(
+    twoPhase: TwoPhaseRecord,
+    writes: { readonly count: number; readonly steps: Steps<void> },
+  ): Promise<unknown> {
+    const [all, links] = [this.#current(), { parts: [], twoPhase }];
+    const entries = promisedEntries(all, links, writes.steps);
+    if (!isLong(all, writes.count)) return logTogether(all, finish(entries).flat());
+    return commitInSteps(
+      all.map((share) => placeOf(ownShareOf(share, links))),
+      entries,
+    );
   }
 
   /** Resolves when all that was read is durable, so that an error response may depend on it. */
@@ -148,87 +174,117 @@ export class JointCommit {
     await Promise.all([...this.#shares].map(([partition, { at }]) => partition.settled(at.lsn)));
   }
 
-  #finishShares(): Written[] {
-    return [...this.#shares].map(([partition, share]) => {
-      assert(partition.applied.lsn === share.at.lsn, 'a joint commit takes one step');
-      const drafted = [...share.transactions.values()]
-        .map((transaction) => ({ transaction, drafts: transaction.finish() }))
-        .filter(({ drafts }) => drafts.length > 0);
-      return { partition, share, drafted };
-    });
+  #current(): Share[] {
+    const shares = [...this.#shares.values()];
+    for (const { partition, at } of shares)
+      assert(partition.applied.lsn === at.lsn, 'a joint commit takes one step');
+    return shares;
   }
 }
 
-function draftsOf({ drafted }: Written): (readonly ItemDraft[])[] {
-  return drafted.map(({ drafts }) => drafts);
+function endAll(shares: readonly Share[]): readonly Share[] {
+  for (const share of shares)
+    for (const transaction of share.transactions.values()) {
+      const count = transaction.end();
+      if (count > 0) share.drafted.push(transaction);
+      share.draftCount += count;
+    }
+  return shares;
 }
 
-/** @throws DatabaseError if the partition refuses the writes. */
-function admittedChangesOf(written: Written): Change[] {
-  return written.partition.writes.changesOf(draftsOf(written), written.share.at.stamp);
+function sumOf(shares: readonly Share[], countOf: (share: Share) => number): number {
+  return shares.reduce((sum, share) => sum + countOf(share), 0);
+}
+
+function isLong([first]: readonly Share[], changeCount: number): boolean {
+  return first !== undefined && changeCount >= first.partition.sequencer.options.longCommitChanges;
+}
+
+function ownShareOf({ partition, head, range, drafted }: Share, { parts, twoPhase }: Links): OwnShare {
+  const epk = drafted[0]?.epk ?? range.min;
+  return { sequencer: partition.sequencer, head, epk, joint: { parts, steps: [] }, twoPhase };
+}
+
+/** @throws DatabaseError if a partition refuses the writes, or they exceed `fraction` of an entry's size. */
+function* admittedEntries(shares: readonly Share[], links: Links, fraction = 1): Steps<Delivery[]> {
+  const entries: Delivery[] = [];
+  for (const share of shares) {
+    const changes = yield* changesOf(share);
+    share.partition.writes.admitEntry(changes);
+    entries.push(yield* entryOf(share, orNotice(share, changes), links));
+  }
+  demandFit(shares, entries, fraction);
+  return entries;
+}
+
+/** For writes that were admitted when they were prepared, and so cannot be refused. */
+function* promisedEntries(shares: readonly Share[], links: Links, writes: Steps<void>): Steps<Delivery[][]> {
+  yield* writes;
+  const entries: Delivery[][] = [];
+  for (const share of endAll(shares))
+    entries.push([yield* entryOf(share, orNotice(share, yield* changesOf(share)), links)]);
+  return entries;
+}
+
+function* changesOf({ partition, head, drafted }: Share): Steps<Change[]> {
+  const logicalPartitions: (readonly ItemDraft[])[] = [];
+  const counter = new StepCounter(WORK_PER_TURN);
+  for (const transaction of drafted) {
+    if (counter.isDue()) yield;
+    counter.add(DRAFT_WORK);
+    logicalPartitions.push(yield* transaction.draftSteps());
+  }
+  return yield* partition.writes.changeSteps(logicalPartitions, head);
 }
 
 /** An entry needs a change. One without writes gets a notice about an id that no item can have. */
-function orNotice({ partition, share }: Written, changes: readonly Change[]): readonly Change[] {
-  if (changes.length > 0) return changes;
-  const { origin, n, time } = share.at.stamp;
-  const head = { dot: { origin, n }, context: partition.applied.vector.clone(), time };
-  return noticeChanges(head, [itemKey(share.range.min, '')]);
+function orNotice({ head, range }: Share, changes: readonly Change[]): readonly Change[] {
+  return changes.length > 0 ? changes : noticeChanges(head, [itemKey(range.min, '')]);
 }
 
-function entryOf(
-  written: Written,
-  changes: readonly Change[],
-  { parts, twoPhase }: Pick<Entry, 'twoPhase'> & { readonly parts: readonly JointPart[] },
-): Delivery {
-  const { partition, share, drafted } = written;
-  const { replaced } = recorded(changes, partition);
+function* entryOf(share: Share, changes: readonly Change[], { parts, twoPhase }: Links): Steps<Delivery> {
+  const { partition, drafted } = share;
+  const replaced = yield* replacedSteps(changes, partition);
   // A split gives the record to the child that holds the first change.
-  const record = drafted.find(({ transaction }) => transaction.retry !== undefined)?.transaction.retry;
+  const record = drafted.find(({ retry }) => retry !== undefined)?.retry;
   // Unlike statements, the commit of a transaction never runs in two regions.
   const retry = changes.some(({ statement }) => statement) ? loggedRetry(record, changes, partition) : record;
-  const encode = (steps: readonly WriteStep[]) =>
-    encodeEntry({ changes, replaced, retry, joint: { parts, steps }, twoPhase });
-  const bytes = encode(stepsToLog(share));
-  const joint = { parts, steps: [] };
-  return {
-    changes,
-    retry,
-    joint,
-    twoPhase,
-    bytes: bytes.length > bytesMaxOf(written) / 2 ? encode([]) : bytes,
-  };
+  const [joint, steps] = [{ parts, steps: [] }, stepsToLog(share)];
+  let bytes = yield* encodingSteps({ changes, replaced, retry, joint: { parts, steps }, twoPhase });
+  if (steps.length > 0 && bytes.length > bytesMaxOf(share) / 2)
+    bytes = yield* encodingSteps({ changes, replaced, retry, joint, twoPhase });
+  return { changes, retry, joint, twoPhase, bytes };
 }
 
-function demandFit(written: readonly Written[], entries: readonly Delivery[], share = 1): void {
-  const bytesMax = written.reduce((max, one) => Math.max(max, bytesMaxOf(one)), 0);
-  if (entries.reduce((sum, { bytes }) => sum + bytes.length, 0) > bytesMax * share) throw tooLarge();
+function demandFit(shares: readonly Share[], entries: readonly Delivery[], fraction = 1): void {
+  const bytesMax = shares.reduce((max, one) => Math.max(max, bytesMaxOf(one)), 0);
+  if (entries.reduce((sum, { bytes }) => sum + bytes.length, 0) > bytesMax * fraction) throw tooLarge();
 }
 
 /** Applies one entry in each partition, and logs them in one group. */
-function logTogether(written: readonly Written[], entries: readonly Delivery[]): Promise<unknown> {
+function logTogether(shares: readonly Share[], entries: readonly Delivery[]): Promise<unknown> {
   const append = () =>
-    written.map(({ partition }, at) => partition.sequencer.commit([entries[at] as Delivery]));
-  return Promise.all(written[0]?.partition.history.log.atomically(append) ?? []);
+    shares.map(({ partition }, at) => partition.sequencer.commit([entries[at] as Delivery]));
+  return Promise.all(shares[0]?.partition.history.log.atomically(append) ?? []);
 }
 
-function bytesMaxOf({ share }: Written): number {
-  return share.transactions.values().next().value?.entryBytesMax ?? 0;
+function bytesMaxOf({ transactions }: Share): number {
+  return transactions.values().next().value?.entryBytesMax ?? 0;
 }
 
 /** Names the whole range, so that a later part with the same bounds supersedes this one; see OtherParts. */
-function partOf({ partition, share: { range, at } }: Written): JointPart {
+function partOf({ partition, range, at }: Share): JointPart {
   // Sorts below `max` and above every key in the range, because keys have only hexadecimal digits.
   const digit = String.fromCharCode(range.max.charCodeAt(range.max.length - 1) - 1);
   const last = `${range.max.slice(0, -1)}${digit}~`;
   return { family: partition.family, first: range.min, last, n: at.stamp.n };
 }
 
-function preparedPartOf(written: Written): PreparedPart {
-  const { origin, n } = written.share.at.stamp;
-  const part = partOf(written);
+function preparedPartOf(share: Share): PreparedPart {
+  const { origin, n } = share.at.stamp;
+  const part = partOf(share);
   // The parts are in the order of their dots. A shard's vote may also name other partitions of the family.
-  const oldest = written.partition.applied.twoPhase.prepared.find((record) => preparerOf(record) === origin);
+  const oldest = share.partition.applied.twoPhase.prepared.find((record) => preparerOf(record) === origin);
   const own = oldest?.vote.parts.filter(
     ({ family, first, last }) => family === part.family && first <= part.first && part.first <= last,
   );

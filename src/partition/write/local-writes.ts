@@ -6,22 +6,25 @@
  * time. The `Sequencer` applies it in memory and appends it to the log. All of that is one synchronous step,
  * so no lock is needed. A transaction passes *drafts* instead: its net effect on each item.
  */
+import { finish, StepCounter, type Steps, WORK_PER_TURN } from '../../base/index.ts';
 import { type HybridTime, type Origin, unixMs } from '../../causality/index.ts';
 import { ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import type { Incarnation, ItemOperation, StoredPut } from '../../merge/index.ts';
 import { creatorOf, type EffectivePartitionKey } from '../../resource/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import type { PartitionItems } from '../cache/partition-items.ts';
-import { recorded } from '../changes/history.ts';
-import { type Change, type Entry, encodeEntry } from '../codec/entry.ts';
+import { recorded, replacedSteps } from '../changes/history.ts';
+import { type Change, type Entry, encodeEntry, encodingSteps } from '../codec/entry.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import { wholeKey } from '../codec/key-deletion-record.ts';
 import { deleteDraft, withHiddenDeleted } from '../deletion/deletion-drafts.ts';
+import { commitOrRefuse } from '../long-commit/refusable-commit.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import type { PartitionReader } from '../partition-reader.ts';
 import { cascadedDeletesOf, endSuppressedBy } from './cascaded-deletes.ts';
+import type { Delivery } from './delivery.ts';
 import type { Intent, WriteOutcome } from './intent.ts';
-import type { ItemDraft } from './item-draft.ts';
+import { DRAFT_WORK, type ItemDraft } from './item-draft.ts';
 import {
   draftedChanges,
   type EntryStamp,
@@ -32,7 +35,13 @@ import {
 } from './put-operation.ts';
 import type { ReplayRules } from './replay-rules.ts';
 import type { Sequencer } from './sequencer.ts';
-import { type CommitPoint, Transaction, type TransactionHost, tooLarge } from './transaction.ts';
+import {
+  type CommitPoint,
+  type LongDrafts,
+  Transaction,
+  type TransactionHost,
+  tooLarge,
+} from './transaction.ts';
 import type { UniqueIndex } from './unique-index.ts';
 
 interface Host
@@ -94,7 +103,7 @@ export class LocalWrites implements TransactionHost {
   write(key: ItemKey, decide: (visible: StoredPut | undefined) => Intent): Promise<WriteOutcome> {
     if (this.unique !== undefined) return this.#writeAlone(key, decide);
     try {
-      this.#admit();
+      this.admit();
     } catch (error) {
       return Promise.reject(error);
     }
@@ -109,7 +118,7 @@ export class LocalWrites implements TransactionHost {
     const operation = this.#stamp(before, intent);
     const changes = [{ itemKey: key, operation }];
     try {
-      this.#admitEntry(changes);
+      this.admitEntry(changes);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -149,6 +158,7 @@ export class LocalWrites implements TransactionHost {
 
   commitPoint(): CommitPoint {
     const { origin, clock } = this.#options;
+    this.#sequencer.applied.finish();
     const { lsn, vector } = this.#sequencer.applied;
     const stamp = { origin, n: vector.get(origin) + 1, time: clock.now(), partition: this.#host.family };
     const { defaultTtl } = this.expiry;
@@ -172,38 +182,69 @@ export class LocalWrites implements TransactionHost {
     bytesMax = ENTRY_BYTES_MAX,
   ): Promise<Lsn> {
     const sequencer = this.#sequencer;
-    const changes = this.changesOf([drafts], stamp);
-    const retry = loggedRetry(record, changes, this.#host);
+    this.admit();
     // Encode before applying, so that memory is unchanged if the entry cannot be made.
-    const entry = encodeEntry({ changes, replaced: recorded(changes, this.#host).replaced, retry });
+    const entry = finish(this.#entrySteps(drafts, this.headOf(stamp), record));
     const expectedTail = sequencer.applied.lsn;
-    if (entry.length > bytesMax) return this.#refuse(tooLarge(), expectedTail);
-    sequencer.applyEntry({ changes, retry });
-    return sequencer.append(expectedTail, [entry], sequencer.applied.lsn, [{ changes, retry }]);
+    if (entry.bytes.length > bytesMax) return this.#refuse(tooLarge(), expectedTail);
+    sequencer.applyEntry(entry);
+    return sequencer.append(expectedTail, [entry.bytes], sequencer.applied.lsn, [entry]);
   }
 
-  /**
-   * Computes the next entry's changes without applying them.
-   * @throws DatabaseError if the write is refused.
-   */
-  changesOf(logicalPartitions: readonly (readonly ItemDraft[])[], stamp: CommitPoint['stamp']): Change[] {
-    this.#admit();
-    const changes = this.promisedChangesOf(logicalPartitions, stamp);
-    this.#admitEntry(changes);
-    return changes;
+  get longCommitChanges(): number {
+    return this.#sequencer.options.longCommitChanges;
   }
 
-  /** As `changesOf`, for writes that were admitted when they were prepared, and so cannot be refused. */
-  promisedChangesOf(
-    logicalPartitions: readonly (readonly ItemDraft[])[],
-    stamp: CommitPoint['stamp'],
-  ): Change[] {
-    const [head, host] = [this.#head(stamp), this.#host];
-    return logicalPartitions.flatMap((written) => {
+  commitLong(
+    drafts: LongDrafts,
+    { stamp }: CommitPoint,
+    record: Entry['retry'],
+    bytesMax: number,
+  ): Promise<Lsn> {
+    this.admit();
+    const [sequencer, head] = [this.#sequencer, this.headOf(stamp)];
+    const share = { sequencer, head, epk: drafts.epk };
+    const durable = commitOrRefuse([share], this.#longEntrySteps(drafts, head, record, bytesMax));
+    const { lsn } = sequencer.applied;
+    return durable.then(() => lsn);
+  }
+
+  *#longEntrySteps(
+    drafts: LongDrafts,
+    head: EntryStamp,
+    record: Entry['retry'],
+    bytesMax: number,
+  ): Steps<Delivery[]> {
+    const entry = yield* this.#entrySteps(yield* drafts.steps, head, record);
+    if (entry.bytes.length > bytesMax) throw tooLarge();
+    return [entry];
+  }
+
+  *#entrySteps(drafts: readonly ItemDraft[], head: EntryStamp, record: Entry['retry']): Steps<Delivery> {
+    const changes = yield* this.changeSteps([drafts], head);
+    this.admitEntry(changes);
+    const retry = loggedRetry(record, changes, this.#host);
+    const replaced = yield* replacedSteps(changes, this.#host);
+    return { changes, retry, bytes: yield* encodingSteps({ changes, replaced, retry }) };
+  }
+
+  /** Computes the changes of an entry without applying them. */
+  *changeSteps(logicalPartitions: readonly (readonly ItemDraft[])[], head: EntryStamp): Steps<Change[]> {
+    const [host, unique] = [this.#host, this.unique];
+    const changes: Change[] = [];
+    const counter = new StepCounter(WORK_PER_TURN);
+    for (const written of logicalPartitions) {
       const drafts = withHiddenDeleted(written, host);
-      const cascaded = this.unique === undefined ? [] : cascadedDeletesOf(drafts, this.unique, host);
-      return [...expiryChanges(head, cascaded, host), ...draftedChanges(head, drafts, host)];
-    });
+      if (unique !== undefined)
+        for (const change of expiryChanges(head, yield* cascadedDeletesOf(drafts, unique, host), host))
+          changes.push(change);
+      for (const draft of drafts) {
+        if (counter.isDue()) yield;
+        counter.add(DRAFT_WORK);
+        for (const change of draftedChanges(head, draft, host)) changes.push(change);
+      }
+    }
+    return changes;
   }
 
   /**
@@ -214,7 +255,7 @@ export class LocalWrites implements TransactionHost {
     const { stamp } = this.commitPoint();
     const ended = new Set(keys);
     if (this.unique !== undefined) endSuppressedBy(keys, this.unique, this, ended);
-    return this.#commitChanges(expiryChanges(this.#head(stamp), ended, this.#host));
+    return this.#commitChanges(expiryChanges(this.headOf(stamp), ended, this.#host));
   }
 
   /**
@@ -223,9 +264,9 @@ export class LocalWrites implements TransactionHost {
    * @throws DatabaseError if the write is refused.
    */
   deleteKey(epk: EffectivePartitionKey, highest: readonly Incarnation[]): Promise<void> {
-    this.#admit();
+    this.admit();
     const others = highest.filter((number) => creatorOf(number) !== this.#options.origin);
-    const head = this.#head(this.commitPoint().stamp);
+    const head = this.headOf(this.commitPoint().stamp);
     const operation = { kind: 'delete' as const, ...head, incarnations: [...others, this.takeNumber()] };
     const changes = [{ itemKey: wholeKey(epk), operation }];
     this.#options.admitEntry?.(this.#host.number, changes);
@@ -249,8 +290,8 @@ export class LocalWrites implements TransactionHost {
    */
   reportVisibility(isOurs: (origin: Origin) => boolean): Promise<void> | undefined {
     if (!isOurs(this.#options.origin)) return undefined;
-    const keys = this.#items.takeUnreported(() => this.#admit());
-    return keys && this.#commitChanges(noticeChanges(this.#head(this.commitPoint().stamp), keys));
+    const keys = this.#items.takeUnreported(() => this.admit());
+    return keys && this.#commitChanges(noticeChanges(this.headOf(this.commitPoint().stamp), keys));
   }
 
   #commitChanges(changes: readonly Change[]): Promise<void> | undefined {
@@ -262,13 +303,14 @@ export class LocalWrites implements TransactionHost {
   }
 
   /** Throws unless this region may make another write now. */
-  #admit(): void {
+  admit(): void {
     const { applied } = this.#sequencer;
     this.#sequencer.demandOpen();
     this.#options.admitWrite?.(this.#host.number, applied.vector.get(this.#options.origin));
   }
 
-  #admitEntry(changes: readonly Change[]): void {
+  /** Throws unless this region may log these changes now. */
+  admitEntry(changes: readonly Change[]): void {
     this.#host.prepared.demandFree(changes);
     this.#options.admitEntry?.(this.#host.number, changes);
   }
@@ -282,10 +324,11 @@ export class LocalWrites implements TransactionHost {
     const { origin, n, time, partition } = this.commitPoint().stamp;
     const incarnation = this.shown(before)?.incarnation ?? this.takeNumber();
     const stamp = { origin, n, time, partition, incarnation };
-    return intendedOperation(this.#head(stamp), { before, intent }, stamp, this.#host.replay);
+    return intendedOperation(this.headOf(stamp), { before, intent }, stamp, this.#host.replay);
   }
 
-  #head({ origin, n, time }: CommitPoint['stamp']): EntryStamp {
+  /** What the operations of the next entry share. */
+  headOf({ origin, n, time }: CommitPoint['stamp']): EntryStamp {
     return { dot: { origin, n }, context: this.#sequencer.applied.vector.clone(), time };
   }
 }

@@ -277,18 +277,15 @@ function removalOf(
   return isReplayed ? expiryOperation(head, covered, replay) : undefined;
 }
 
-/** A transaction's effect, as changes of one entry. */
-export function draftedChanges(head: EntryStamp, drafts: readonly ItemDraft[], items: Items): Change[] {
-  const changes: Change[] = [];
-  for (const draft of drafts) {
-    const { key: itemKey, statement } = draft;
-    const operations = draftedOperations(head, draft, items.lookup(itemKey), items);
-    for (const operation of operations) {
-      const isRecorded = statement !== undefined && operation === operations.at(-1);
-      changes.push(isRecorded ? { itemKey, operation, statement } : { itemKey, operation });
-    }
-  }
-  return changes;
+/** A transaction's effect on one item, as changes of its entry. */
+export function draftedChanges(head: EntryStamp, draft: ItemDraft, items: Items): Change[] {
+  const { key: itemKey, statement } = draft;
+  const operations = draftedOperations(head, draft, items.lookup(itemKey), items);
+  return operations.map((operation) =>
+    statement !== undefined && operation === operations.at(-1)
+      ? { itemKey, operation, statement }
+      : { itemKey, operation },
+  );
 }
 
 /** Changes without an effect, at which the all-versions feed reports whether these items are visible. */

@@ -7,14 +7,16 @@
  * visible version (rewrites.ts), and one for a command that this region has executed again as a retry
  * (repeated-writes.ts).
  */
+import type { Steps } from '../../base/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { peekChangeCount } from '../codec/entry.ts';
+import { commitInSteps } from '../long-commit/long-commit.ts';
 import { isLargeEntry, ReceivedEntries, type Receiver } from '../look-ahead/received-entries.ts';
-
 import type { PartitionOptions } from '../partition-options.ts';
 import { type Delivery, deliverable } from './delivery.ts';
 import { repeatsOf, undoRepeat } from './repeated-writes.ts';
 import { applyKeepingVersion, threatensVersion } from './rewrites.ts';
+import { entryPlaceOf } from './sequencer.ts';
 
 /** Thousands of entries arrive at once after a network partition. This many take about half a millisecond. */
 const ENTRIES_AT_ONCE = 32;
@@ -29,7 +31,7 @@ export async function receive(
 ): Promise<void> {
   await backpressure(entries);
   partition.demandOpen();
-  let durable: Promise<void> | undefined;
+  let durable: Promise<unknown> | undefined;
   let basedOn: Lsn = 0;
   for (let from = 0; from < entries.length; ) {
     if (from > 0) await turn();
@@ -45,10 +47,12 @@ export async function receive(
       if (fresh.length < some.length) basedOn = partition.applied.lsn;
       const hasMore = from < entries.length;
       durable =
+        applyIfLong([[partition, fresh]]) ??
         partition.history.log.atomically(
           () => apply(partition, fresh),
           () => hasMore,
-        ) ?? durable;
+        ) ??
+        durable;
     } finally {
       ahead?.release();
     }
@@ -87,12 +91,11 @@ export async function receiveTogether(
     const admitted = [...batches].map(
       ([partition, entries]) => [partition, admit(partition, entries, ahead)] as const,
     );
-    const durable = partitions[0]?.history.log.atomically(() =>
-      admitted.map(
-        ([partition, fresh]) => apply(partition, fresh) ?? partition.settled(partition.applied.lsn),
-      ),
-    );
-    await Promise.all(durable ?? []);
+    const applyAll = () => Promise.all(admitted.map(([partition, fresh]) => apply(partition, fresh)));
+    const durable = applyIfLong(admitted) ?? partitions[0]?.history.log.atomically(applyAll);
+    // A duplicate of an entry may arrive while the entry itself is not durable yet.
+    const repeated = admitted.flatMap(([partition, fresh]) => (fresh.length === 0 ? [partition] : []));
+    await Promise.all([durable, ...repeated.map((partition) => partition.settled(partition.applied.lsn))]);
   } finally {
     ahead.release();
   }
@@ -101,6 +104,7 @@ export async function receiveTogether(
 /** What the entries must wait for; undefined if the partition can apply or refuse them in this step. */
 function obstacleOf(partition: Receiver, entries: readonly Uint8Array[]): Promise<void> | undefined {
   if (partition.isEnded) return undefined;
+  if (partition.applied.isUnfinished) return partition.applied.unfinished;
   return partition.rollback.isDue ? partition.rollback.run() : partition.prepared.blocking(entries);
 }
 
@@ -110,6 +114,30 @@ function admit(partition: Receiver, entries: readonly Uint8Array[], ahead?: Rece
   const fresh = deliverable(partition.applied.vector, entries, ahead?.decoded);
   if (fresh.length > 0) partition.stored.horizon.admit(fresh, partition.applied.lsn, partition.number);
   return fresh;
+}
+
+/** Applies the entries in steps if their transactions have many changes, and none makes this region write. */
+function applyIfLong(
+  batches: readonly (readonly [Receiver, readonly Delivery[]])[],
+): Promise<unknown> | undefined {
+  let changeCount = 0;
+  for (const [, fresh] of batches)
+    for (const { changes } of fresh) if (changes.length > 1) changeCount += changes.length;
+  if (changeCount < (batches[0]?.[0].sequencer.options.longCommitChanges ?? Infinity)) return undefined;
+  const needsCorrection = ([partition, fresh]: (typeof batches)[number]): boolean =>
+    fresh.some((entry) => threatensVersion(entry) || repeatsOf(partition, entry).length > 0);
+  if (batches.some(needsCorrection)) return undefined;
+  const filled = batches.filter(([, fresh]) => fresh.length > 0);
+  const shares = filled.map(([{ sequencer }, fresh]) => ({ sequencer, places: fresh.map(entryPlaceOf) }));
+  const durable = commitInSteps(shares, asSteps(filled.map(([, fresh]) => fresh)));
+  // If this append fails, so do the later ones, and the caller awaits the last.
+  durable.catch(() => undefined);
+  return durable;
+}
+
+function* asSteps<T>(result: T): Steps<T> {
+  yield;
+  return result;
 }
 
 function apply(partition: Receiver, fresh: readonly Delivery[]): Promise<void> | undefined {

@@ -17,7 +17,7 @@
  * writes are those that a shard has promised to make, in the first phase of a commit across shards.
  */
 
-import { asBuffer, assert, type Steps } from '../../base/index.ts';
+import { asBuffer, assert, finish, StepCounter, type Steps, WORK_PER_TURN } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
 import { DatabaseError, HIDDEN_ID, UniqueViolation } from '../../errors/index.ts';
 import { ENTRY_BYTES_MAX, hashChunksAhead, LARGE_ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
@@ -34,7 +34,10 @@ import type { ExpiryRule } from '../ttl/expiry.ts';
 import { hiddenOlderVersion } from '../unique/lost-values.ts';
 import type { Intent, PutIntent, Stamp } from './intent.ts';
 import {
+  DRAFT_WORK,
+  draftOf,
   endOld,
+  hasDraft,
   type ItemDraft,
   isUnchanged,
   joinedUpdate,
@@ -78,6 +81,20 @@ export interface TransactionHost {
     retry?: RetryRecord,
     bytesMax?: number,
   ): Promise<Lsn>;
+  /** With this many drafts, a commit that may yield calls `commitLong`. */
+  readonly longCommitChanges: number;
+  /** Like `commitDrafts`, but only the entry's LSN is taken in this step. */
+  commitLong(
+    drafts: LongDrafts,
+    at: CommitPoint,
+    retry: RetryRecord | undefined,
+    bytesMax: number,
+  ): Promise<Lsn>;
+}
+
+export interface LongDrafts {
+  readonly epk: EffectivePartitionKey;
+  readonly steps: Steps<readonly ItemDraft[]>;
 }
 
 /** How a transaction's own writes change what its queries see. */
@@ -117,6 +134,8 @@ export class Transaction {
   #watch: KeyWatch | undefined;
   /** The expiry rule, with the clock fixed at the transaction's first query. */
   #shownToQueries: ReturnType<ExpiryRule['asOfNow']> | undefined;
+  /** Whether the versions of its writes may have the stamp of an earlier commit point. */
+  #isMoved = false;
   #isOver = false;
 
   constructor(host: TransactionHost, epk: EffectivePartitionKey, at = host.commitPoint()) {
@@ -269,24 +288,30 @@ export class Transaction {
 
   /**
    * Resolves when the writes and reads are durable. Pass `hasWaited` if the transaction has yielded since it
-   * began: other readers may then have seen an item expire, although nothing was written.
+   * began: other readers may then have seen an item expire, although nothing was written. With `mayYield`,
+   * a large commit can be refused after it has taken an LSN, and later entries of other partitions can be
+   * logged before it.
    * @throws DatabaseError `RetryWith` if an item that it read or wrote has changed since. After a query, that
    * goes for any item of the logical partition.
    */
-  commit({ hasWaited = false } = {}): Promise<TransactionOutcome> {
-    this.#end();
+  commit({ hasWaited = false, mayYield = false } = {}): Promise<TransactionOutcome> {
+    // In this order: the watch must still hear of the changes of a long commit that `commitPoint` finishes.
     const now = this.#host.commitPoint();
+    const count = this.end();
     const changedAt = hasWaited || !this.#isAt(now) ? this.#changedAt(now) : undefined;
     if (changedAt !== undefined) return this.#refuse(changedAt);
     if (!this.#isAt(now)) {
       this.#commitPoint = now;
       if (!this.#renderAgain()) return this.#refuse(now.lsn);
     }
-    const { drafts, puts } = this.#outcome();
-    if (drafts.length === 0) return this.#settleReads().then(() => ({ lsn: this.#commitPoint.lsn, puts }));
-    return this.#host
-      .commitDrafts(drafts, this.#commitPoint, this.retry, this.entryBytesMax)
-      .then((lsn) => ({ lsn, puts }));
+    const [host, at, puts] = [this.#host, this.#commitPoint, new Map<ItemKey, StoredPut | undefined>()];
+    if (count === 0) return this.#settleReads().then(() => ({ lsn: at.lsn, puts }));
+    const steps = this.draftSteps(puts);
+    const durable =
+      mayYield && count >= host.longCommitChanges
+        ? host.commitLong({ epk: this.epk, steps }, at, this.retry, this.entryBytesMax)
+        : host.commitDrafts(finish(steps), at, this.retry, this.entryBytesMax);
+    return durable.then((lsn) => ({ lsn, puts }));
   }
 
   /** Does the commit's work on large items in advance. */
@@ -296,55 +321,52 @@ export class Transaction {
   }
 
   /**
-   * Makes a transaction that has yielded equal to one that was begun and filled at `now`. The bodies of its
-   * writes are overwritten. False if another write has intervened: it must then be discarded.
+   * Makes a transaction that has yielded equal to one that was begun and filled at `now`. Its commit then
+   * overwrites the bodies of its writes. False if another write has intervened: it must then be discarded.
    */
   moveTo(now: CommitPoint): boolean {
     const host = this.#host;
     const unique = now.lsn === this.#commitPoint.lsn ? undefined : host.unique;
     this.#commitPoint = now;
-    for (const [key, touched] of this.#touched) {
-      const { before, initial, intent, shown } = touched;
+    this.#isMoved = true;
+    for (const [key, { before, initial, intent }] of this.#touched) {
       const present = host.lookup(key);
       if (!hasSameBody(host.shown(present), initial)) return false;
       if (present !== before && !hasSameBody(candidateOf(present), candidateOf(before))) return false;
-      if (intent === undefined || shown === undefined) continue;
+      if (intent === undefined) continue;
       if (unique && this.#values?.of(key).some((value) => this.#isTaken(value, unique))) return false;
-      touched.shown = rendered(now, shown.incarnation, intent, shown.body);
     }
     return true;
   }
 
-  /** Ends a transaction that was begun or moved in this same step, for a caller that logs its drafts. */
-  finish(): readonly ItemDraft[] {
-    this.#end();
-    return this.#outcome().drafts;
+  /**
+   * Returns the number of drafts. A caller that logs them itself must have begun or moved the transaction in
+   * this same step.
+   */
+  end(): number {
+    assert(!this.#isOver, 'a transaction ends once');
+    this.#isOver = true;
+    this.#watch?.end();
+    let count = 0;
+    for (const touched of this.#touched.values()) if (hasDraft(touched)) count++;
+    return count;
   }
 
-  #outcome(): Pick<TransactionOutcome, 'puts'> & { readonly drafts: readonly ItemDraft[] } {
+  /** The drafts of a transaction that has ended. `puts` gets what `TransactionOutcome` has. */
+  *draftSteps(puts?: Map<ItemKey, StoredPut | undefined>): Steps<readonly ItemDraft[]> {
     const drafts: ItemDraft[] = [];
-    const puts = new Map<ItemKey, StoredPut | undefined>();
+    const counter = new StepCounter(WORK_PER_TURN);
     for (const [key, touched] of this.#touched) {
-      const { before, endsOld, isExpiry, intent, shown, edits, update, verdict, statement, guard } = touched;
-      if (intent === undefined && !endsOld && verdict === undefined) continue;
-      const put = intent && shown;
-      const previousValues = intent?.previousValues;
-      drafts.push({
-        key,
-        before,
-        endsOld,
-        isExpiry,
-        put,
-        edits,
-        update,
-        verdict,
-        statement,
-        guard,
-        previousValues,
-      });
-      if (intent !== undefined || endsOld) puts.set(key, shown);
+      if (!hasDraft(touched)) continue;
+      if (counter.isDue()) yield;
+      counter.add(DRAFT_WORK);
+      const { intent, shown, endsOld } = touched;
+      if (this.#isMoved && intent !== undefined && shown !== undefined)
+        touched.shown = rendered(this.#commitPoint, shown.incarnation, intent, shown.body);
+      drafts.push(draftOf(key, touched));
+      if (intent !== undefined || endsOld) puts?.set(key, touched.shown);
     }
-    return { drafts, puts };
+    return drafts;
   }
 
   /**
@@ -403,14 +425,8 @@ export class Transaction {
 
   /** Discards all writes. Resolves when all that was read is durable, so that a response may depend on it. */
   rollBack(): Promise<void> {
-    this.#end();
+    this.end();
     return this.#settleReads();
-  }
-
-  #end(): void {
-    assert(!this.#isOver, 'a transaction ends once');
-    this.#isOver = true;
-    this.#watch?.end();
   }
 
   async #refuse(basedOn: Lsn): Promise<never> {

@@ -17,8 +17,10 @@ import {
   ByteReader,
   ByteWriter,
   FieldExtractor,
+  forEachSteps,
   type JsonObject,
   parseWithLongs,
+  type Steps,
 } from '../../base/index.ts';
 import { UniqueViolation } from '../../errors/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
@@ -46,6 +48,7 @@ export type ClaimChanges = ReadonlyMap<UniqueValue, readonly ItemKey[]>;
 type CandidateOf = (key: ItemKey) => StoredPut | undefined;
 
 const NOBODY: readonly ItemKey[] = [];
+const CLAIM_WORK = 4_096;
 /** In place of claimants, this record lists the model keys whose claims are complete, as JSON. */
 const MODEL_KEYS_RECORD: UniqueValue = '';
 
@@ -259,10 +262,10 @@ export class UniqueIndex {
   }
 
   /**
-   * Lists every item that the changes since the last call may affect, and whether it must be suppressed.
-   * `suspects` are further items to judge, after a change of keys.
+   * Lists every item that the changes since the last call may affect, and those of them that must be
+   * suppressed. `suspects` are further items to judge, after a change of keys.
    */
-  judge(suspects = NOBODY): readonly [key: ItemKey, isLosing: boolean][] {
+  *judge(suspects = NOBODY): Steps<{ judged: Iterable<ItemKey>; losing: ReadonlySet<ItemKey> }> {
     const claims = new Map<ItemKey, Claim>();
     const include = (key: ItemKey) => {
       const put = claims.has(key) ? undefined : this.#candidateOf(key);
@@ -273,12 +276,20 @@ export class UniqueIndex {
       for (const other of values) this.#unjudged.add(other);
     };
     suspects.forEach(include);
+    // A claim without a rival wins and affects no other, and nearly all claims of a large commit are such.
+    const rivals = new Set<ItemKey>();
     // The set grows during the loop: an item that shares a value with a claimant may depend on it.
-    for (const value of this.#unjudged) this.claimants(value).forEach(include);
+    yield* forEachSteps(this.#unjudged, CLAIM_WORK, (value) => {
+      const claimants = this.claimants(value);
+      claimants.forEach(include);
+      if (claimants.length > 1) for (const key of claimants) rivals.add(key);
+    });
     this.#unjudged = new Set();
     this.#noted = new Map();
-    const losing = losingClaims([...claims.values()]);
-    return [...claims.keys()].map((key) => [key, losing.has(key)]);
+    return {
+      judged: claims.keys(),
+      losing: losingClaims([...rivals].flatMap((key) => claims.get(key) ?? [])),
+    };
   }
 
   /** The changes that are not flushed yet. */

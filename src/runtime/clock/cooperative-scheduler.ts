@@ -6,6 +6,9 @@ const FIRST_SLICE_MS = 0.5;
 /** If the clock stands still, as a simulated one does, a slice ends after this many pieces of work. */
 const STILL_PIECES = { foreground: 16, background: 4 };
 
+/** The slice of a task behind which requests wait. */
+const BLOCKING_SLICE_MS = 4;
+
 const AT_ONCE = Promise.resolve();
 
 /**
@@ -16,10 +19,12 @@ const AT_ONCE = Promise.resolve();
  * that has its own. A task that wakes from I/O has no slice, and waits for the next at its first turn.
  */
 export class CooperativeScheduler {
+  readonly #loop: Loop;
   readonly #slices: SliceQueue;
   readonly #lane: Lane = [];
 
   constructor(runtime: Loop) {
+    this.#loop = runtime;
     this.#slices = runtime.slices ?? new SliceQueue(runtime);
   }
 
@@ -31,6 +36,24 @@ export class CooperativeScheduler {
     const slices = this.#slices;
     const ownEndMs = slices.endMs ?? slices.nowMs() + firstSliceMs;
     return turnOf(slices, STILL_PIECES.foreground, ownEndMs, () => slices.lanes.wait(this.#lane));
+  }
+
+  /**
+   * Starts a task that blocks other requests until it ends. It does not queue for a slice, but takes a long one
+   * in each turn of the event loop. Its first turn always yields, and so does every turn if the clock stands still.
+   */
+  beginBlocking(): () => Promise<void> {
+    const slices = this.#slices;
+    let [startMs, endMs] = [0, Number.NEGATIVE_INFINITY];
+    const beginSlice = (): void => {
+      startMs = slices.nowMs();
+      endMs = startMs + BLOCKING_SLICE_MS;
+    };
+    return () => {
+      const nowMs = slices.nowMs();
+      if (nowMs > startMs && nowMs < endMs) return AT_ONCE;
+      return new Promise<void>((resolve) => this.#loop.soon(resolve)).then(beginSlice);
+    };
   }
 
   /**

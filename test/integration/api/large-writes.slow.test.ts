@@ -16,6 +16,8 @@ const numbers = (length, of = (n) => n) => Array.from({ length }, (_, n) => of(n
 let [stretch, most, total] = [{}, {}, {}];
 /** Runs once, at the first offer to yield after a transaction has written. */
 let intruder: (() => Promise<unknown>) | undefined;
+/** Runs once, when a long commit has taken its LSNs. */
+let beforeLongCommit: (() => Promise<unknown>) | undefined;
 const restores = [];
 
 function wrap(owner, method, after) {
@@ -34,7 +36,7 @@ function count(name, owner, method, weigh = (_result, _all) => 1) {
   });
 }
 
-for (const method of ['begin', 'beginInBackground'])
+for (const method of ['begin', 'beginInBackground', 'beginBlocking'])
   wrap(CooperativeScheduler.prototype, method, (turn) => () => {
     const intrude = stretch.writes && intruder;
     stretch = {};
@@ -42,6 +44,11 @@ for (const method of ['begin', 'beginInBackground'])
     intruder = undefined;
     return intrude().then(turn);
   });
+wrap(CooperativeScheduler.prototype, 'beginBlocking', (turn) => {
+  const waiting = beforeLongCommit && Promise.resolve().then(beforeLongCommit);
+  beforeLongCommit = undefined;
+  return waiting === undefined ? turn : () => waiting.then(turn);
+});
 count('parsed', JSON, 'parse', (_, [text]) => text.length);
 count('printed', JSON, 'stringify', (text) => text?.length ?? 0);
 count('tokens', JSON, 'parse');
@@ -51,6 +58,7 @@ let countsLookups = false;
 wrap(Partition.prototype, 'recover', (result, _, { items }) => {
   // Every lookup of an item that is not pinned begins here.
   if (!countsLookups) count('lookups', Object.getPrototypeOf(items.dirty), 'get');
+  if (!countsLookups) count('applied', Object.getPrototypeOf(items), 'apply');
   countsLookups = true;
   return result;
 });
@@ -88,6 +96,7 @@ function expectWithin(limits) {
     expect.soft(total[name], `all ${name}`).toBeGreaterThan(3 * limit);
   }
 }
+const COMMIT = { writes: 32, lookups: 256, applied: 32 };
 const TEXT = { parsed: 200_000, printed: 200_000 };
 
 /** Sends requests behind a cut, and expects the regions to merge them in steps. */
@@ -233,8 +242,50 @@ describe('MongoDB', async () => {
       await others[0].run({ insert: 't', documents: [{ _id: -1 }] });
       expect(await others[0].find('t')).toEqual([{ _id: -1 }]);
     };
-    await within({ writes: 32, lookups: 256 }, a.run({ commitTransaction: 1, ...session }));
+    await within(COMMIT, a.run({ commitTransaction: 1, ...session }));
     expect((await regions.until(b.run({ count: 't' }))).n).toBe(1_501);
+  });
+
+  test('a transaction is applied in steps while both regions read and write its collection', async () => {
+    const session = { lsid: { id: 2 }, txnNumber: 1, autocommit: false };
+    const indexes = [{ key: { e: 1 }, name: 'e', unique: true }];
+    await regions.until(a.run({ createIndexes: 'u', indexes }));
+    await regions.run(3_000);
+    const documents = numbers(1_500, (_id) => ({ _id, e: _id }));
+    await regions.until(a.run({ insert: 'u', documents, startTransaction: true, ...session }));
+    const counts = new Set();
+    const work = async (client, at) => {
+      for (let n = 0; ; n++) {
+        await client.run({ insert: 'u', documents: [{ e: `${at} ${n}` }] });
+        const { n: count } = await client.run({ count: 'u', query: { e: { $gte: 0 } } });
+        counts.add(count);
+        if (count > 0) return;
+      }
+    };
+    const commit = a.run({ commitTransaction: 1, ...session });
+    await within({ applied: COMMIT.applied }, Promise.all([commit, ...[b, ...others].map(work)]));
+    expect([...counts]).toEqual([0, 1_500]);
+  });
+
+  test('a stream reports a long commit before a later write to another collection', async () => {
+    const session = { lsid: { id: 3 }, txnNumber: 1, autocommit: false };
+    const pipeline = [{ $changeStream: {} }, { $project: { clusterTime: 1, ns: 1 } }];
+    const { cursor } = await regions.until(a.run({ aggregate: 1, pipeline, cursor: {} }));
+    const documents = numbers(1_500, (n) => ({ _id: `s${n}` }));
+    await regions.until(a.run({ insert: 't', documents, startTransaction: true, ...session }));
+    const names = [];
+    const watch = async () => {
+      while (names.length <= documents.length) {
+        const more = await others[1].run({ getMore: cursor.id, collection: '$cmd.aggregate' });
+        names.push(...more.cursor.nextBatch.map(({ ns }) => ns.coll));
+      }
+    };
+    beforeLongCommit = async () => {
+      await others[0].run({ insert: 'u', documents: [{ e: 'later' }] });
+      await regions.runtime.sleep(100, 'a slow commit');
+    };
+    await regions.until(Promise.all([watch(), a.run({ commitTransaction: 1, ...session })]));
+    expect(names.indexOf('u')).toBe(documents.length);
   });
 });
 
@@ -244,10 +295,7 @@ test('CQL writes many rows, and a large set, in steps', async () => {
   await regions.until(send('CREATE TABLE ks.t (p int, c int, n int, s set<int>, PRIMARY KEY (p, c))'));
   for (const where of [`p = -1 AND c IN (${numbers(1_200)})`, `p IN (${numbers(1_200)}) AND c = 0`])
     for (const n of [1, 2])
-      await within(
-        { writes: 32, lookups: 256 },
-        send(`BEGIN BATCH UPDATE ks.t SET n = ${n} WHERE ${where} APPLY BATCH`),
-      );
+      await within(COMMIT, send(`BEGIN BATCH UPDATE ks.t SET n = ${n} WHERE ${where} APPLY BATCH`));
   const where = 'WHERE p = -2 AND c = 0';
   const addIn = (region, elements) => send(`UPDATE ks.t SET s = s + {${elements}} ${where}`, region);
   const add = (elements) => addIn('A', elements);

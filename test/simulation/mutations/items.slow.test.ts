@@ -480,7 +480,10 @@ describe('in unique keys', () => {
     plant('partition/write/cascaded-deletes.ts', async (original) => ({
       ...(await original<object>()),
       endSuppressedBy: () => undefined,
-      cascadedDeletesOf: () => [],
+      *cascadedDeletesOf() {
+        yield;
+        return [];
+      },
     }));
     await expectFound('I10 one visible item for each unique value', {}, unique);
   });

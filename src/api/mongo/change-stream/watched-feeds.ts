@@ -90,17 +90,22 @@ export class WatchedFeeds {
    * Whether the stream has so many ranges that it first asks the shards which collections have new writes.
    */
   get isWide(): boolean {
+    return this.#rangeCount > NARROW_RANGES_MAX;
+  }
+
+  get #rangeCount(): number {
     let count = 0;
     for (const { collection } of this.#feeds.values()) count += collection?.record.partitions.length ?? 0;
-    return count > NARROW_RANGES_MAX;
+    return count;
   }
 
   /**
-   * Each shard has its own clock. An empty read shows that no earlier write can follow the pending ones only
-   * if its shard's clock has passed this time.
+   * Each shard has its own clock, and a long commit is logged after later writes to other ranges. An empty
+   * read shows that no earlier write can follow the pending ones only if it has waited for this time.
    */
   get fenceTime(): HybridTime | undefined {
-    if (this.#operation.services.engine.account.shards === undefined) return undefined;
+    if (this.#operation.services.engine.account.shards === undefined && this.#rangeCount <= 1)
+      return undefined;
     const keys = this.all.flatMap(({ highestKey }) => highestKey || []);
     const highest = keys.sort().at(-1);
     return highest === undefined ? undefined : timeOf(timestampOfKey(highest));

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { PartitionHost } from '../../../../src/partition/index.ts';
 import { idsOf, openMongoRegions, withIds } from '../../../kit/mongo-regions.ts';
 
-const { regions, run, find } = await openMongoRegions();
+const { regions, run, find, connect } = await openMongoRegions();
 
 /** Keeps the store behind for 20 s, four times an operation's timeout. */
 function stall() {
@@ -21,6 +21,21 @@ test.each([
   stall();
   await run(command);
   expect(idsOf(await find('c')).sort()).toEqual([1, 2]);
+});
+
+test('a repeated commit learns of its success in spite of backpressure', async () => {
+  const session = { lsid: { id: 1 }, txnNumber: 1, autocommit: false };
+  await run({ create: 'c' });
+  await run({ insert: 'c', documents: withIds(1), startTransaction: true, ...session });
+  await run({ commitTransaction: 1, ...session });
+  stall();
+  // Another region has the commit's retry record, but not its session.
+  await regions.run(1_000);
+  const { runtime } = regions.region('A');
+  const startMs = runtime.monotonicMs();
+  await (await connect('B')).run({ commitTransaction: 1, writeConcern: { w: 1 }, ...session });
+  expect(runtime.monotonicMs() - startMs).toBeLessThan(1_000);
+  await regions.run(20_000);
 });
 
 test('maxTimeMS ends the wait, and the write has no effect', async () => {
