@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest';
 import { EarlierVersions } from './earlier-versions.ts';
 
-const partitionAt = (lsn: number) => ({ applied: { lsn }, holds: () => true });
+const partitionAt = (lsn: number) => ({
+  applied: { lsn, isUnfinished: false, finish: () => undefined },
+  holds: () => true,
+});
 const version = (n: number, bytes = 1) => ({
   dot: { origin: 1, n },
   incarnation: 7,

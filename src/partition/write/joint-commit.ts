@@ -1,7 +1,7 @@
 /**
  * A transaction over logical partitions of one shard (decision 133). It is begun or moved, and
- * committed, in one synchronous step, in which a long commit only takes its LSNs. Each physical partition gets
- * one entry. All entries share a timestamp and a group commit.
+ * committed, in one synchronous step, in which a long commit only takes its LSNs. Each physical partition
+ * gets one entry. All entries share a timestamp and a group commit.
  * For a transaction across shards (decision 197), one instance prepares the writes, and another applies them.
  *
  * Each partition's entry is a *transaction part*, and lists all parts, so that other regions can apply them

@@ -39,8 +39,9 @@ export class CooperativeScheduler {
   }
 
   /**
-   * Starts a task that blocks other requests until it ends. It does not queue for a slice, but takes a long one
-   * in each turn of the event loop. Its first turn always yields, and so does every turn if the clock stands still.
+   * Starts a task that blocks other requests until it ends. It does not queue for a slice, but takes a long
+   * one in each turn of the event loop. Its first turn always yields, and so does every turn if the clock
+   * stands still.
    */
   beginBlocking(): () => Promise<void> {
     const slices = this.#slices;

@@ -149,8 +149,8 @@ function cellsOver(balls: readonly Ball[], countMax: number): Cell[] {
 }
 
 /**
- * At most `countMax` cells that cover the balls. Cells at the edge mostly lie outside, so they are replaced by
- * their few children that do not.
+ * At most `countMax` cells that cover the balls. Cells at the edge mostly lie outside, so they are replaced
+ * by their few children that do not.
  */
 export function coverOf(balls: readonly Ball[], countMax: number): string[] {
   const cells = cellsOver(balls, countMax);
