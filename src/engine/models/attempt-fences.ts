@@ -31,12 +31,35 @@ export class AttemptFences {
   #completeMs: number;
   /** By session, oldest first. */
   readonly #fences = new Map<string, { readonly sequence: number; readonly setMs: number }>();
+  /** By session: the end of its latest attempt that yields. */
+  readonly #running = new Map<string, Promise<void>>();
 
   constructor(runtime: Pick<Runtime, 'monotonicMs' | 'after'>) {
     this.reservations = new Reservations(runtime);
     this.claims = new AttemptClaims(runtime);
     this.#runtime = runtime;
     this.#completeMs = runtime.monotonicMs();
+  }
+
+  /** Lets `running` find a long attempt, until the returned function is called. */
+  noteRunning({ session }: RetryKey): () => void {
+    let end = (): void => undefined;
+    const ended = new Promise<void>((resolve) => {
+      end = resolve;
+    });
+    this.#running.set(session, ended);
+    return () => {
+      if (this.#running.get(session) === ended) this.#running.delete(session);
+      end();
+    };
+  }
+
+  /**
+   * Resolves when the session's long attempt has ended; undefined if it has none. Such an attempt can
+   * outlast its deadline. Its retry waits for it, because a fence would discard work that is nearly done.
+   */
+  running({ session }: RetryKey): Promise<void> | undefined {
+    return this.#running.get(session);
   }
 
   /** Stops the session's commands up to this one. */

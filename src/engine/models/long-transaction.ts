@@ -14,8 +14,8 @@ import type { Runtime } from '../../runtime/index.ts';
 import type { Containers } from '../catalog/containers.ts';
 import type { ItemLocation } from '../items/item-decision.ts';
 import type { YieldingWrites } from '../items/patch-condition.ts';
-import type { RequestContext } from '../messages.ts';
-import type { ItemTransaction } from '../model-operations.ts';
+import type { ItemTransaction, PartitionScope } from '../model-operations.ts';
+import type { AttemptFences } from './attempt-fences.ts';
 
 /** A transaction of this many writes takes some milliseconds. */
 export const LONG_WRITES_MIN = 256;
@@ -39,6 +39,7 @@ interface Options {
   readonly runtime: Runtime;
   readonly directory: Directory;
   readonly containers: Containers;
+  readonly attempts: Pick<AttemptFences, 'noteRunning'>;
   readonly items: { readonly yieldingWrites: YieldingWrites };
 }
 
@@ -55,6 +56,7 @@ export class LongTransaction {
   #outcome: { readonly result: unknown } | { readonly error: unknown } | undefined;
   #pins: Map<PartitionWriter, Pins> | undefined;
   #updateResults: (() => Promise<void>) | undefined;
+  #endRunning: (() => void) | undefined;
 
   /** Whether the callback was aborted, and waits for `run`. */
   get isPostponed(): boolean {
@@ -73,8 +75,8 @@ export class LongTransaction {
    * they ran still hold.
    */
   async run(
-    { runtime, directory, containers, items }: Options,
-    { requestedAtMs }: RequestContext,
+    { runtime, directory, containers, items, attempts }: Options,
+    { requestedAtMs, retry }: Pick<PartitionScope, 'requestedAtMs' | 'retry'>,
     places: readonly ItemLocation[],
     parts: readonly Part[],
   ): Promise<() => boolean> {
@@ -91,6 +93,7 @@ export class LongTransaction {
     this.#updateResults = () => items.yieldingWrites.finish(eachPart(parts, 'updateResults'), sinceMs);
     const { state } = directory;
     const keys = physical.map(({ partition }) => partition.items.unique?.modelKeys);
+    if (retry !== undefined) this.#endRunning = attempts.noteRunning(retry);
     await items.yieldingWrites.finish(this.#allSteps(parts), sinceMs, () => {
       for (const { handle, record, partition } of physical) containers.requireOpen(handle, record, partition);
       return unfinishedIn(physical.map(({ partition }) => partition));
@@ -121,6 +124,7 @@ export class LongTransaction {
   }
 
   release(): void {
+    this.#endRunning?.();
     if (this.#pins !== undefined) for (const pins of this.#pins.values()) pins.release();
   }
 }

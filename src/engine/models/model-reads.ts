@@ -177,6 +177,8 @@ export class ModelReads {
 
   async readRetry(request: RetryRequest): Promise<RetryResult> {
     const { epkRanges = [EVERYTHING] } = request;
+    const running = this.#options.attempts.running(request.retry);
+    if (running !== undefined) await running;
     const handle = this.#options.items.owner(request.path, request);
     const records = new Set(epkRanges.flatMap((range) => partitionsOverlapping(handle, range)));
     const parts = await this.#reach(handle, records, { kind: 'readRetry', request });

@@ -267,6 +267,17 @@ describe('MongoDB', async () => {
     expect([...counts]).toEqual([0, 1_500]);
   });
 
+  test('the retry of a commit that has outlasted its deadline waits for it', async () => {
+    const session = { lsid: { id: 4 }, txnNumber: 1, autocommit: false };
+    const documents = numbers(300, (n) => ({ _id: `late ${n}`, late: true }));
+    await regions.until(a.run({ insert: 't', documents, startTransaction: true, ...session }));
+    intruder = () => regions.runtime.sleep(6_000, 'a busy process');
+    const commit = () => regions.until(a.run({ commitTransaction: 1, ...session }));
+    await expect(commit()).rejects.toMatchObject({ code: 6 });
+    await commit();
+    expect((await regions.until(a.run({ count: 't', query: { late: true } }))).n).toBe(300);
+  });
+
   test('a stream reports a long commit before a later write to another collection', async () => {
     const session = { lsid: { id: 3 }, txnNumber: 1, autocommit: false };
     const pipeline = [{ $changeStream: {} }, { $project: { clusterTime: 1, ns: 1 } }];
