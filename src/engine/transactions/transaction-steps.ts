@@ -47,6 +47,8 @@ interface StepOptions extends TwoPhaseOptions, WholePartsOptions, Pick<EngineOpt
 export function transactionOperations(options: StepOptions): TransactionOperations {
   const { attempts, transactions } = options;
   const steps = { stage: stage.bind(undefined, options), commitBy: commit.bind(undefined, options) };
+  /** The commits that are running, by transaction. */
+  const commits = new Map<string, Promise<JointResult>>();
   return {
     transactMany: (scope, body) => transactMany(options, scope, body),
     beginTransaction: (request) => throughSplits(() => begin(options, request)),
@@ -62,11 +64,19 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
       for (const read of reads) validate(options, transaction, read);
       transactions.markCommitting(transaction);
     },
-    commitTransaction: (request) => commit(options, request),
+    commitTransaction(request) {
+      const committing = commit(options, request).finally(() => commits.delete(request.transaction));
+      commits.set(request.transaction, committing);
+      return committing;
+    },
     prepareTransaction: (request) => prepareTransaction(options, steps, request),
     finishTransaction: (request) => finishTransaction(options, request),
     renewTransaction: async ({ transaction }) => attempts.reservations.renew(transaction),
-    endTransaction: async ({ transaction }) => transactions.end(transaction),
+    async endTransaction({ transaction }) {
+      // A long commit can outlast its deadline, and needs the staged writes until it ends.
+      if (commits.has(transaction)) await Promise.allSettled([commits.get(transaction)]);
+      transactions.end(transaction);
+    },
   };
 }
 

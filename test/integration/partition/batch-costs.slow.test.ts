@@ -22,7 +22,7 @@ async function workPerItem(items: number, act: () => Promise<unknown>) {
   const spies = {
     validations: vi.spyOn(resource, 'readItem'),
     indexings: vi.spyOn(Object.getPrototypeOf(compileIndexRules('[["/*"],[]]')), 'termsOf'),
-    encodedEntries: vi.spyOn(entries, 'encodeEntry'),
+    encodedEntries: vi.spyOn(entries, 'encodingSteps'),
     storeReads: vi.spyOn(store, 'get'),
   };
   const [parse, write] = [vi.spyOn(JSON, 'parse'), vi.spyOn(store, 'write')];
@@ -81,7 +81,7 @@ test('a replica only indexes and stores what the origin has validated and encode
 test('retryable increments share entries, which a replica applies one at a time', async () => {
   await three.run({ insert: 'c', documents });
   await three.regions.run(10_000);
-  const [encode, commit] = [vi.spyOn(entries, 'encodeEntry'), vi.spyOn(Sequencer.prototype, 'commit')];
+  const [encode, commit] = [vi.spyOn(entries, 'encodingSteps'), vi.spyOn(Sequencer.prototype, 'commit')];
   const updates = documents.map(({ _id }) => ({ q: { _id }, u: { $inc: { n: 1 } } }));
   await three.run({ update: 'c', updates, lsid: { id: 1 }, txnNumber: 1 });
   await three.regions.run(10_000);
