@@ -264,6 +264,8 @@ export interface ScanRequest extends FeedScope, InTransaction {
   readonly isDistinct?: boolean | undefined;
   /** A page with `itemCountMax` rows gets no continuation, which saves signing one. */
   readonly endsWhenFull?: boolean | undefined;
+  /** A full page gets a continuation without a search for the next item, past all deleted ones. */
+  readonly skipsLookAhead?: boolean | undefined;
   /** Returns no rows. Add up the `count` of all pages. */
   readonly countOnly?: boolean | undefined;
   /** For a caller that reads a few properties of all matches, without an order: see `ScanResult.table`. */

@@ -44,13 +44,15 @@ export class ScanPage {
   chargedElsewhere = 0;
   #bytes = 0;
   readonly #countMax: number;
+  /** The items that it reads beyond its room, to learn whether a next page exists. */
+  readonly #lookAhead: 0 | 1;
   /** The compiled filter, built for the first item that no index has proved to match. */
   #test: { readonly fields: FieldExtractor; readonly matches: (item: Json) => boolean } | undefined;
   /** The current batch of `fill`, until the filter tests its first entry. */
   #batch: readonly unknown[] | undefined;
 
   constructor(
-    { filter = NO_FILTER, countOnly = false, itemCountMax = -1, columns }: ScanRequest,
+    { filter = NO_FILTER, countOnly = false, itemCountMax = -1, columns, skipsLookAhead }: ScanRequest,
     pace: Pace,
   ) {
     this.filter = filter;
@@ -58,6 +60,7 @@ export class ScanPage {
     this.pace = pace;
     this.meter = new PostingMeter(pace);
     this.isCountOnly = countOnly;
+    this.#lookAhead = skipsLookAhead ? 0 : 1;
     const fallback = countOnly ? Number.POSITIVE_INFINITY : ITEM_COUNT_DEFAULT;
     this.#countMax = itemCountMax >= 1 ? Math.floor(itemCountMax) : fallback;
   }
@@ -71,9 +74,12 @@ export class ScanPage {
     return this.#bytes >= memoryCap('page') ? 0 : this.#countMax - this.count;
   }
 
-  /** One more than fits, to learn whether a next page exists; grows as the filter rejects items. */
+  /** Grows as the filter rejects items. */
   get batchSize(): number {
-    return Math.min(BATCH_SIZE_MAX, this.room + 1 + Math.max(0, this.examinedCount - this.count));
+    return Math.min(
+      BATCH_SIZE_MAX,
+      this.room + this.#lookAhead + Math.max(0, this.examinedCount - this.count),
+    );
   }
 
   /** `batchSize`, but no more items of `source` than are likely to fill a page's bytes. */
@@ -132,6 +138,7 @@ export class ScanPage {
         take(entry);
         last = entry;
       }
+      if (this.room + this.#lookAhead === 0) return last;
       await this.pace.turn();
     }
     return undefined;

@@ -16,22 +16,19 @@ export interface FullScanWays {
  */
 export class FullScan implements NumberCursor {
   readonly #ways: FullScanWays;
-  #last: ItemNumber;
   #reading: NumberCursor | undefined;
 
-  constructor(ways: FullScanWays, after: ItemNumber) {
+  constructor(ways: FullScanWays) {
     this.#ways = ways;
-    this.#last = after;
   }
 
   async next(count: number): Promise<ItemNumber[]> {
     if (this.#reading === undefined) {
       const numbers = await this.#ways.listed.next(count);
-      if (this.#ways.areCached(numbers)) {
-        this.#last = numbers.at(-1) ?? this.#last;
-        return numbers;
-      }
-      this.#reading = this.#ways.readAfter(this.#last);
+      const [first] = numbers;
+      if (first === undefined || this.#ways.areCached(numbers)) return numbers;
+      // The store may still hold the deleted items that the index has passed.
+      this.#reading = this.#ways.readAfter(first - 1);
     }
     return this.#reading.next(count);
   }

@@ -305,7 +305,7 @@ class PartitionSource implements QuerySource {
     const listed = new StoredNumbers(parts, this.#passing);
     if (isBare === true) return listed;
     const areCached = (numbers: readonly ItemNumber[]) => this.#documents.areCached(numbers);
-    return new FullScan({ listed, areCached, readAfter: (number) => this.#allNumbers(number) }, after);
+    return new FullScan({ listed, areCached, readAfter: (number) => this.#allNumbers(number) });
   }
 
   #allNumbers(after: ItemNumber): NumberCursor {

@@ -35,7 +35,10 @@ const LARGE_ROW_BYTES = 8_192;
 /** What a value from a column counts toward the memory of a cursor. */
 const COLUMN_VALUE_BYTES = 32;
 
-type ScanOptions = Pick<ScanRequest, 'filter' | 'order' | 'countOnly' | 'columns' | 'nearest'>;
+type ScanOptions = Pick<
+  ScanRequest,
+  'filter' | 'order' | 'countOnly' | 'columns' | 'nearest' | 'skipsLookAhead'
+>;
 
 /** Maps a matching document and its stored row to what the caller needs of it. */
 type Keep<T> = (document: Doc, row: Buffer) => T;
@@ -109,8 +112,10 @@ export class Query {
    * The matching documents, found without sorted indexes. They are in insertion order unless `scan` sets an
    * order.
    */
-  byPaths(expected = FIRST_PAGE_ITEMS, scan: ScanOptions = {}): AsyncIterable<Doc[]> {
-    return this.#match(this.#rows(Math.min(expected, FIRST_PAGE_ITEMS), scan));
+  byPaths(expected = FIRST_PAGE_ITEMS, scan?: ScanOptions): AsyncIterable<Doc[]> {
+    // Without a filter, the first page is all that such a caller takes.
+    const skipsLookAhead = expected < FIRST_PAGE_ITEMS && this.options.filter.size === 0;
+    return this.#match(this.#rows(Math.min(expected, FIRST_PAGE_ITEMS), scan ?? { skipsLookAhead }));
   }
 
   /** The matching documents in the pages of a scan over sorted indexes. */
