@@ -48,7 +48,7 @@ export interface PartitionReader
   readonly family: PartitionNumber;
   /** The position of the in-memory state, which includes writes that are not durable yet. */
   readonly applied: Position &
-    Pick<AppliedPosition, 'copy' | 'usage' | 'unfinished' | 'isUnfinished' | 'finish'>;
+    Pick<AppliedPosition, 'copy' | 'usage' | 'unfinished' | 'isUnfinished' | 'longCommit' | 'finish'>;
   readonly durable: Pick<DurableLog, 'lsn' | 'positions' | 'covering'>;
   readonly stored: Pick<StoredViews, 'position' | 'index' | 'due'>;
   readonly history: PartitionHistory;

@@ -17,6 +17,7 @@ import { needsConversion } from '../indexing/index-conversion.ts';
 import type { DirtyKind, FlushablePartition } from '../partition-interfaces.ts';
 import { type PartitionReader, unfinishedIn } from '../partition-reader.ts';
 import { BatchWriter, type FlushBatch, takeBatch } from './batch-writer.ts';
+import { Overdraft } from './overdraft.ts';
 import { ScanBackpressure } from './scan-backpressure.ts';
 
 /** A flush starts when the first dirty item has waited this long. Rewrites in that time are flushed once. */
@@ -64,6 +65,7 @@ export class Flusher {
   readonly #options: FlusherOptions;
   readonly #writer: BatchWriter;
   readonly #scans: ScanBackpressure;
+  readonly #overdraft = new Overdraft();
   #waiting = new Map<FlushablePartition, Backlog>();
   /** Partitions whose index is being converted to a new policy. Each batch converts some more items. */
   readonly #converting = new Set<FlushablePartition>();
@@ -106,6 +108,8 @@ export class Flusher {
       backlog.bytes += cost;
       this.#waitingItems += 1;
       this.#waitingBytes += cost;
+      const { longCommit } = partition.applied;
+      if (longCommit !== undefined) this.#overdraft.add(longCommit, cost, this.#dirtyBytesMax);
     }
     this.#schedule();
   }
@@ -166,9 +170,13 @@ export class Flusher {
     if (this.#hasRoom()) this.#releaseBackpressure();
   }
 
-  #hasRoom(share = 1): boolean {
+  get #dirtyBytesMax(): number {
     const { dirtyBytesMax } = this.#options;
-    return this.dirtyBytes <= (typeof dirtyBytesMax === 'number' ? dirtyBytesMax : dirtyBytesMax()) * share;
+    return typeof dirtyBytesMax === 'number' ? dirtyBytesMax : dirtyBytesMax();
+  }
+
+  #hasRoom(share = 1): boolean {
+    return this.dirtyBytes - this.#overdraft.bytes <= this.#dirtyBytesMax * share;
   }
 
   /**
@@ -237,6 +245,7 @@ export class Flusher {
       .finally(() => {
         this.#running = undefined;
         this.#flushingBytes = 0;
+        this.#overdraft.noteBatchEnded();
         this.#scans.noteFlushed();
         this.#releaseBackpressure();
         this.#schedule();
@@ -245,7 +254,8 @@ export class Flusher {
 
   /** The flusher's claim on the event loop; near zero while idle time is enough to keep up. */
   #claim(): number {
-    if (this.#isAwaited || this.#backpressureWaiters.length > 0) return CLAIM_AWAITED;
+    if (this.#isAwaited || this.#backpressureWaiters.length > 0 || this.#overdraft.bytes > 0)
+      return CLAIM_AWAITED;
     const batches = Math.max(this.#waitingItems / this.#options.batchItems, this.#waitingBytes / BATCH_BYTES);
     if (this.#converting.size === 0) return Math.min(CLAIM_AWAITED, CLAIM_BEHIND * batches ** 2);
     return Math.min(CLAIM_AWAITED, Math.max(CLAIM_CONVERTING, CLAIM_BEHIND * (batches + 1) ** 2));
@@ -270,6 +280,7 @@ export class Flusher {
     for (const partition of this.#waiting.keys()) feeds.push(takeBatch(partition));
     this.#waiting = new Map();
     this.#flushingBytes = this.#waitingBytes;
+    this.#overdraft.noteBatchTaken();
     this.#waitingItems = 0;
     this.#createdItems = 0;
     this.#takenMs = this.#options.runtime.monotonicMs();

@@ -27,8 +27,12 @@ export class ReceivedEntries {
   async load(partition: Receiver, entries: readonly Uint8Array[], turn: () => Promise<void>): Promise<void> {
     if (partition.applied.isUnfinished) await partition.applied.unfinished;
     partition.demandOpen();
+    // All later entries of the partition wait behind a long commit, so its loading does not queue for slices.
+    const { scheduler, longCommitChanges } = partition.sequencer.options;
+    const isLong = entries.some((entry) => peekChangeCount(entry) >= longCommitChanges);
+    const nextTurn = isLong ? scheduler.beginBlocking() : turn;
     for (const _ of this.#steps(partition, entries)) {
-      await turn();
+      await nextTurn();
       if (partition.applied.isUnfinished) await partition.applied.unfinished;
       partition.demandOpen();
     }

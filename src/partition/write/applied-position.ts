@@ -86,6 +86,10 @@ export class AppliedPosition implements Position {
     return this.#unfinished?.ended.then(() => this.unfinished);
   }
 
+  get longCommit(): UnfinishedCommit | undefined {
+    return this.#unfinished;
+  }
+
   get isUnfinished(): boolean {
     return this.#unfinished !== undefined;
   }
