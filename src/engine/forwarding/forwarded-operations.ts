@@ -10,6 +10,7 @@
 import { type Decider, deciderOf, demandWriteRole, isGone, takesWrites } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import { CooperativeScheduler } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import type { LevelGate } from '../consistency/level-gate.ts';
 import type { Items } from '../items-interface.ts';
@@ -118,8 +119,10 @@ export function withSerialCheck(inner: Items, options: ForwardingOptions): Items
 export class ForwardedOperations {
   readonly #options: ForwardingOptions;
   readonly #contended = new ContendedItems();
+  readonly #scheduler: CooperativeScheduler;
 
   constructor(options: ForwardingOptions) {
+    this.#scheduler = new CooperativeScheduler(options.runtime);
     this.#options = options;
   }
 
@@ -246,7 +249,7 @@ export class ForwardedOperations {
       if (corrections.size === 0) await this.#awaitApplied(to, outcome, head);
       return answer.verdict;
     };
-    const transaction = new OptimisticTransaction();
+    const transaction = new OptimisticTransaction(this.#scheduler);
     const head = await this.#contended.commit(scope, transaction, () => transaction.attempt(body, send));
     return { ...head, basedOn: 0 };
   }

@@ -54,6 +54,7 @@ interface Part {
 export class LongTransaction {
   #steps: Steps<unknown> | undefined;
   #outcome: { readonly result: unknown } | { readonly error: unknown } | undefined;
+  #afterBody: Steps<void> | undefined;
   #pins: Map<PartitionWriter, Pins> | undefined;
   #updateResults: (() => Promise<void>) | undefined;
   #endRunning: (() => void) | undefined;
@@ -68,6 +69,18 @@ export class LongTransaction {
     if (this.#outcome === undefined) throw POSTPONED;
     if ('error' in this.#outcome) throw this.#outcome.error;
     return this.#outcome.result as T;
+  }
+
+  /**
+   * Adds steps that follow the callback's, and end with an action for the atomic step. Returns that action,
+   * which first runs the steps if the callback has not yielded.
+   */
+  afterBody<T>(steps: Steps<() => T>): () => T {
+    let action: (() => T) | undefined;
+    this.#afterBody = (function* () {
+      action = yield* steps;
+    })();
+    return () => (action ?? finish(steps))();
   }
 
   /**
@@ -107,15 +120,26 @@ export class LongTransaction {
       );
   }
 
+  /** For a callback that runs outside its shard, on copies of items, where no other write can intervene. */
+  *runOnCopies(callback: () => void): Steps<void> {
+    try {
+      callback();
+    } catch (error) {
+      if (!this.isPostponed) throw error;
+      yield* this.#allSteps([]);
+      callback();
+    }
+  }
+
   *#allSteps(parts: readonly Part[]): Steps<void> {
     yield;
     try {
       this.#outcome = { result: yield* this.#steps as Steps<unknown> };
+      yield* eachPart(parts, 'lookAhead');
+      if (this.#afterBody !== undefined) yield* this.#afterBody;
     } catch (error) {
       this.#outcome = { error };
-      return;
     }
-    yield* eachPart(parts, 'lookAhead');
   }
 
   /** `committing`, followed by the steps that update the results of the writes, if it has yielded. */

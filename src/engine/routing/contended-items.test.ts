@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { CooperativeScheduler, createNodeRuntime } from '../../runtime/index.ts';
 import { ContendedItems } from './contended-items.ts';
 import { OptimisticTransaction, replay } from './optimistic-transaction.ts';
 
@@ -36,7 +37,7 @@ function open() {
       if (++trips > 1 && refusal) throw refusal;
       return replay(shardFor(keys), scope, attempt);
     };
-    const transaction = new OptimisticTransaction();
+    const transaction = new OptimisticTransaction(new CooperativeScheduler(createNodeRuntime()));
     await contended.commit(scope, transaction, () => transaction.attempt(body, send));
     return trips;
   }

@@ -2,10 +2,12 @@
  * A `transactMany` whose logical partitions lie in several shards. It is an open transaction: it locks the
  * items that the callback uses, reads them, runs the callback here, and commits its writes in two phases.
  */
+import { mapSteps, type Steps, type WorkBudget } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { etagWithin, timeOfEtag } from '../../resource/index.ts';
 import { type Runtime, retry, sleep } from '../../runtime/index.ts';
 import type { Item, ItemTransaction } from '../model-operations.ts';
+import { LongTransaction, WRITE_WORK } from '../models/long-transaction.ts';
 import { isOverload, overloaded } from '../requests/overload.ts';
 import type { JointResult, JointScope, LogicalPartition, UnstagedWrite } from '../transaction-operations.ts';
 import {
@@ -19,6 +21,8 @@ import { shardFor } from './shard-router.ts';
 /** The share of the operation timeout during which it begins new attempts. */
 const RETRY_SHARE = 0.8;
 const BACKOFF_MS_MAX = 20;
+/** Routing and looking up this many keys takes some milliseconds. */
+const READS_AT_ONCE = 2_048;
 
 type Body = (parts: readonly ItemTransaction[]) => void;
 
@@ -43,6 +47,7 @@ export async function transactAcrossShards(
   options: CrossShardOptions,
   scope: JointScope,
   body: Body,
+  budget: WorkBudget,
 ): Promise<JointResult> {
   const { runtime, operationTimeoutMs } = options;
   const endMs = (scope.requestedAtMs ?? runtime.monotonicMs()) + operationTimeoutMs * RETRY_SHARE;
@@ -56,7 +61,7 @@ export async function transactAcrossShards(
     if (runtime.monotonicMs() >= endMs) throw overloaded('contention', BACKOFF_MS_MAX);
     return sleep(runtime, runtime.random() * BACKOFF_MS_MAX);
   };
-  return retry(() => attempt(options, scope, places, body), backOff);
+  return retry(() => attempt(options, scope, places, body, budget), backOff);
 }
 
 function isContention(error: unknown): boolean {
@@ -69,28 +74,40 @@ async function attempt(
   { retry, afterTime }: JointScope,
   places: readonly LogicalPartition[],
   body: Body,
+  budget: WorkBudget,
 ): Promise<JointResult> {
   const { runtime, engine, operationTimeoutMs: lifetimeMs } = options;
   const { items, resources } = engine;
   const transaction = runtime.uuid();
-  const shards = places.map((place) => shardFor(resources.containerOf(place.path), place));
+  const shards = await budget.finish(
+    mapSteps(places, WRITE_WORK, (place) => shardFor(resources.containerOf(place.path), place)),
+  );
   demandOneWriteRegion(engine, shards);
   const known: Known = places.map(() => new Map());
   const entered: { readonly path: LogicalPartition['path']; readonly shard: number }[] = [];
   try {
-    let run = runOnce(places, known, body);
+    let run = await budget.finish(runOnce(places, known, body));
     let result: JointResult | undefined;
     // Every caller locks the shards in the same order, so waiting for a lock cannot deadlock.
     for (const shard of [...new Set(shards)].sort((a, b) => a - b)) {
       const place = places[shards.indexOf(shard)] as LogicalPartition;
       const locks = run.missing.flatMap(({ part, id }) =>
-        shards[part] === shard ? { ...(places[part] as LogicalPartition), id } : [],
+        shards[part] === shard ? { id, ...(places[part] as LogicalPartition) } : [],
       );
       entered.push({ path: place.path, shard });
       result = { ...(await items.beginTransaction({ ...place, transaction, lifetimeMs, locks })), parts: [] };
     }
-    for (; run.missing.length > 0; run = runOnce(places, known, body))
-      await readMissing(engine, transaction, { places, known, missing: run.missing });
+    while (run.missing.length > 0) {
+      for (let from = 0; from < run.missing.length; from += READS_AT_ONCE) {
+        if (from > 0) await budget.turn();
+        await readMissing(engine, transaction, {
+          places,
+          known,
+          missing: run.missing.slice(from, from + READS_AT_ONCE),
+        });
+      }
+      run = await budget.finish(runOnce(places, known, body));
+    }
     if (run.thrown !== undefined) throw run.thrown.error;
     if (run.writes.length === 0) return result as JointResult;
     demandFit(run.writes.map(({ change }) => (change.kind === 'put' ? change.body : undefined)));
@@ -101,7 +118,9 @@ async function attempt(
   }
 }
 
-function runOnce(places: readonly LogicalPartition[], known: Known, body: Body): Run {
+function* runOnce(places: readonly LogicalPartition[], known: Known, body: Body): Steps<Run> {
+  const long = new LongTransaction();
+  const postpone = <T>(steps: Steps<T>): T => long.postpone(steps);
   const run: Run = { missing: [], writes: [] };
   const parts = places.map((place, part): ItemTransaction => {
     const visible = new Map(known[part]);
@@ -112,17 +131,18 @@ function runOnce(places: readonly LogicalPartition[], known: Known, body: Body):
     };
     return {
       get,
+      postpone,
       write(id, change) {
         const current = get(id);
         if (change.kind === 'keep') return current;
-        run.writes.push({ ...place, id, change });
+        run.writes.push({ id, change, ...place });
         visible.set(id, change.kind === 'put' ? { body: change.body, etag: '', time: 0 } : undefined);
         return visible.get(id);
       },
     };
   });
   try {
-    body(parts);
+    yield* long.runOnCopies(() => body(parts));
   } catch (error) {
     run.thrown = { error };
   }
@@ -143,7 +163,7 @@ async function readMissing(
     known[one.part]?.set(one.id, undefined);
   }
   const read = async (group: Run['missing']): Promise<void> => {
-    const keys = group.map(({ part, id }) => ({ ...(places[part] as LogicalPartition), id }));
+    const keys = group.map(({ part, id }) => ({ id, ...(places[part] as LogicalPartition) }));
     const { path } = keys[0] as LogicalPartition;
     const { rows, keyIndexes } = await items.readMany({ path, transaction, keys });
     for (const [at, body] of rows.entries()) {

@@ -5,6 +5,7 @@
  * `transact`, so that it can use the router's way of running a callback against another process. Each id is
  * then prefixed with its part's index: item `a` of the second part is `1 a`. The shard takes the prefix off.
  */
+import { WorkBudget } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { ItemTransaction } from '../model-operations.ts';
 import { withYields } from '../models/long-transaction.ts';
@@ -18,10 +19,11 @@ export async function routeJoint(
   scope: JointScope,
   body: (parts: readonly ItemTransaction[]) => void,
 ): Promise<JointResult> {
-  const all = [scope, ...scope.others];
   const shardOf = (one: LogicalPartition) => shardFor(router.containerOf(one.path), one);
-  if (scope.shard === undefined && new Set(all.map(shardOf)).size > 1) {
-    if (scope.reserver === undefined) return transactAcrossShards(options, scope, body);
+  const first = scope.shard === undefined ? shardOf(scope) : undefined;
+  if (first !== undefined && scope.others.some((one) => shardOf(one) !== first)) {
+    if (scope.reserver === undefined)
+      return transactAcrossShards(options, scope, body, new WorkBudget(router.scheduler));
     throw new DatabaseError('BadRequest', 'The logical partitions of one transaction must be in one shard.');
   }
   return (await router.transact(scope, (whole) => body(asParts(scope, whole)))) as JointResult;

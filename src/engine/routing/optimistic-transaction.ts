@@ -5,12 +5,13 @@
  */
 
 import { createHash } from 'node:crypto';
-import { finish, LARGE_TEXT_BYTES, type Steps } from '../../base/index.ts';
+import { finish, LARGE_TEXT_BYTES, type Steps, WorkBudget } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import type { CooperativeScheduler } from '../../runtime/index.ts';
 import type { Items } from '../items-interface.ts';
 import type { ResultHead } from '../messages.ts';
 import type { Change, Item, ItemTransaction, PartitionScope } from '../model-operations.ts';
-import { LONG_WRITES_MIN, withYields } from '../models/long-transaction.ts';
+import { LONG_WRITES_MIN, LongTransaction, withYields } from '../models/long-transaction.ts';
 import { REPEAT } from '../requests/callback-errors.ts';
 import { demandFit } from './message-size.ts';
 import { decodeError, encodeError, type WireError } from './wire-error.ts';
@@ -107,6 +108,12 @@ export class OptimisticTransaction implements ItemTransaction {
   #steps: { readonly step: Step; readonly key: string; readonly item: Item | undefined }[] = [];
   readonly #visible = new Map<string, Item | undefined>();
   readonly #writeCounts = new Map<string, number>();
+  readonly #budget: WorkBudget;
+  #long = new LongTransaction();
+
+  constructor(scheduler: CooperativeScheduler) {
+    this.#budget = new WorkBudget(scheduler);
+  }
 
   /** The items that the last attempt read or wrote. */
   get usedIds(): string[] {
@@ -132,12 +139,14 @@ export class OptimisticTransaction implements ItemTransaction {
     body: (transaction: ItemTransaction) => void,
     send: (attempt: Attempt) => Promise<Verdict>,
   ): Promise<ResultHead | undefined> {
+    this.#long = new LongTransaction();
     this.#steps = [];
     this.#visible.clear();
     this.#writeCounts.clear();
     let thrown: { readonly error: unknown } | undefined;
     try {
-      body(this);
+      const running = this.#budget.finish(this.#long.runOnCopies(() => body(this)));
+      if (running !== undefined) await running;
     } catch (error) {
       thrown = { error };
     }
@@ -154,6 +163,10 @@ export class OptimisticTransaction implements ItemTransaction {
       this.#known.set(key, correction);
     }
     return head;
+  }
+
+  postpone<T>(steps: Steps<T>): T {
+    return this.#long.postpone(steps);
   }
 
   get(id: string): Item | undefined {

@@ -22,7 +22,7 @@ import {
 } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { partitionKeyRange } from '../../resource/index.ts';
-import { type Runtime, sleep } from '../../runtime/index.ts';
+import { CooperativeScheduler, type Runtime, sleep } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import { ownerNotFound, rangeGone } from '../catalog/region-partitions.ts';
 import type { ContainerPath, ResultHead } from '../messages.ts';
@@ -81,12 +81,15 @@ const UNTIMED: readonly OperationName[] = ['replaceContainer', 'proposeKeys', 'f
 const CALLBACK_FAILED = new DatabaseError('BadRequest', 'The callback of a routed transaction threw.');
 
 export class ShardRouter {
+  /** Slices the callbacks that run outside their shard. */
+  readonly scheduler: CooperativeScheduler;
   readonly #options: ShardRouterOptions;
   readonly #deadlines: Deadlines;
   readonly #contended = new ContendedItems();
 
   constructor(options: ShardRouterOptions) {
     this.#options = options;
+    this.scheduler = new CooperativeScheduler(options.runtime);
     this.#deadlines = new Deadlines(options.runtime, options.operationTimeoutMs + GRACE_MS);
   }
 
@@ -121,7 +124,7 @@ export class ShardRouter {
     const head = transport.isLocal(region, shard)
       ? await this.#transactHere(scope, body, startMs)
       : undefined;
-    const transaction = new OptimisticTransaction();
+    const transaction = new OptimisticTransaction(this.scheduler);
     const attempt = () => {
       if (!this.#isLate(startMs)) return transaction.attempt(body, (one) => this.call('replay', scope, one));
       throw overloaded('contention', RETRY_MS);

@@ -33,7 +33,10 @@ type Finding = VoteAnswer | 'dropped' | 'lost' | undefined;
 type Options = Pick<
   EngineOptions,
   'runtime' | 'region' | 'origin' | 'directory' | 'host' | 'gate' | 'shardLinks' | 'warn' | 'onFailed'
-> & { readonly prepared: PreparedTransactions; readonly transactions: Pick<OpenTransactions, 'end'> };
+> & {
+  readonly prepared: PreparedTransactions;
+  readonly transactions: Pick<OpenTransactions, 'end' | 'logging'>;
+};
 
 export class CommitRecovery {
   readonly #options: Options;
@@ -92,6 +95,8 @@ export class CommitRecovery {
     if (decision !== undefined) return { decision: { order: decision.order, parts: decision.parts } };
     const vote = twoPhase.prepared.find((one) => one.id === id)?.vote;
     if (vote === undefined && !this.#knowsAllOf(preparer, partition)) return undefined;
+    // A large prepare outlasts the other shards' patience in every attempt, so it must not be aborted.
+    if (vote === undefined && transactions.logging(id) !== undefined) return undefined;
     // Only an open transaction can be prepared.
     if (vote === undefined) transactions.end(id);
     await partition.settled(lsn);

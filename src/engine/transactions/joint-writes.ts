@@ -8,6 +8,7 @@
  * partition.
  */
 
+import type { Steps } from '../../base/index.ts';
 import type { HybridTime } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { JointCommit, type PartitionWriter, unfinishedIn } from '../../partition/index.ts';
@@ -42,12 +43,18 @@ export interface JointStep {
   readonly claimants: readonly Claimant[];
 }
 
-/** See `TransactionOperations.transactMany`. `end` logs the transaction; by default it commits. */
+/**
+ * What logs a transaction in place of its commit. The steps follow those of the body, and change nothing. The
+ * function that they return runs in the atomic step.
+ */
+export type JointEnding = (step: JointStep) => Steps<() => Promise<unknown>>;
+
+/** See `TransactionOperations.transactMany`. */
 export function transactMany(
   options: JointOptions,
   scope: JointScope,
   body: (parts: readonly ItemTransaction[]) => void,
-  end?: (step: JointStep) => Promise<unknown>,
+  ending?: JointEnding,
   mayYield = true,
 ): Promise<JointResult> {
   const { attempts } = options;
@@ -74,6 +81,8 @@ export function transactMany(
     const long = new LongTransaction();
     try {
       const parts = places.map((place) => partOf(joint, place, scope, mayYield ? long : undefined));
+      const claimants = parts.map(({ claimant }) => claimant);
+      const end = ending && long.afterBody(ending({ joint, places, claimants }));
       try {
         body(parts);
       } catch (error) {
@@ -81,18 +90,15 @@ export function transactMany(
         const hasSameRules = await long.run(options, scope, places, parts);
         requireOpen(options, physical);
         if (findEarlierInAny(scope, places, physical) || !hasSameRules() || !joint.moveToNow())
-          return transactMany(options, scope, body, end, false);
+          return transactMany(options, scope, body, ending, false);
         requireOnlyAttempt(options, scope);
         body(parts);
       }
-      const claimants = parts.map(({ claimant }) => claimant);
       if (reservations.blocks(claimants, reserver)) await reservations.refuse(claimants, reserver);
       if (physical.length > 1) options.prepared.demandInOrder(partitions);
       const lsns = physical.map(({ partition }) => partition.applied.lsn);
       const committing = physical[0]?.partition.history.log.atomically(
-        () =>
-          end?.({ joint, places, claimants }) ??
-          joint.commit({ mayYield: parts[0]?.onApplied === undefined }),
+        () => end?.() ?? joint.commit({ mayYield: parts[0]?.onApplied === undefined }),
         () => parts[0]?.onApplied !== undefined,
       );
       if (physical.some(({ partition }, at) => partition.applied.lsn !== lsns[at])) parts[0]?.onApplied?.();

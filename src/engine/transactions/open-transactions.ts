@@ -39,6 +39,8 @@ export class OpenTransactions {
   readonly #opening = new Map<string, OpeningSnapshot>();
   /** Those that are validating their reads in other shards, and commit next. */
   readonly #committing = new Set<OpenTransaction>();
+  /** The commits and prepares that are running, by transaction. */
+  readonly #logging = new Map<string, Promise<unknown>>();
 
   constructor(options: OpenTransactionsOptions, reservations: Reservations) {
     this.#options = options;
@@ -83,6 +85,17 @@ export class OpenTransactions {
     if (opening === undefined) throw transactionLost();
     this.replies.noteSnapshot(id);
     return opening.include(parts);
+  }
+
+  /** Registers the commit or the prepare of a transaction until it ends. */
+  whileLogging<T>(id: string, work: Promise<T>): Promise<T> {
+    this.#logging.set(id, work);
+    return work.finally(() => this.#logging.delete(id));
+  }
+
+  /** The running commit or prepare of a transaction that is still open. */
+  logging(id: string): Promise<unknown> | undefined {
+    return this.#open.has(id) ? this.#logging.get(id) : undefined;
   }
 
   markCommitting(transaction: OpenTransaction): void {

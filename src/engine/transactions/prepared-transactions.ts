@@ -8,7 +8,7 @@
  * prepared transaction can get a lower one. Other regions rely on that order to apply commits whole.
  */
 import { isInShard, isSealed, SHARDS_MAX } from '../../account/index.ts';
-import { assert } from '../../base/index.ts';
+import { assert, finish } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
   type CommitDecision,
@@ -52,6 +52,12 @@ export interface PreparedTransaction {
   readonly waiters: Set<(finished: Finished | undefined) => void>;
 }
 
+/** A transaction that the shard has prepared in this step. Its writes need no decoding. */
+interface JustPrepared {
+  readonly id: string;
+  readonly parts: readonly Omit<OpenPart, 'handle'>[];
+}
+
 export class PreparedTransactions {
   readonly #options: Options;
   readonly #prepared = new Map<string, PreparedTransaction>();
@@ -87,17 +93,15 @@ export class PreparedTransactions {
     return this.#highest;
   }
 
-  /** Reads the partitions' state again, and takes or releases locks to match. `newId` was just prepared. */
-  follow(newId?: string): void {
-    const { runtime, host, onPrepared } = this.#options;
+  /** Reads the partitions' state again, and takes or releases locks to match. */
+  follow(fresh?: JustPrepared): void {
+    const { host, onPrepared } = this.#options;
     if (this.#isStopped) return;
     for (const known of this.all) known.parts = [];
     for (const partition of host.parts.partitions) {
       if (partition.rollback.isDue) continue;
-      for (const record of partition.prepared.own) {
-        const sinceMs = record.id === newId ? runtime.monotonicMs() : Number.NEGATIVE_INFINITY;
-        this.#addPart(host.get(partition.number), record, sinceMs);
-      }
+      for (const record of partition.prepared.own)
+        this.#addPart(host.get(partition.number), record, record.id === fresh?.id ? fresh : undefined);
     }
     for (const known of this.all) if (known.parts.length === 0) this.#remove(known, undefined);
     if (this.#prepared.size === 0) return;
@@ -196,13 +200,21 @@ export class PreparedTransactions {
     for (const known of this.all) this.#remove(known, undefined);
   }
 
-  #addPart(partition: PartitionWriter | undefined, record: PrepareRecord, sinceMs: number): void {
+  #addPart(
+    partition: PartitionWriter | undefined,
+    record: PrepareRecord,
+    fresh: JustPrepared | undefined,
+  ): void {
     assert(partition !== undefined, 'only open partitions have prepared parts');
     const { id, vote } = record;
+    const sinceMs = fresh ? this.#options.runtime.monotonicMs() : Number.NEGATIVE_INFINITY;
     const isNew = !this.#prepared.has(id);
     const known = this.#prepared.get(id) ?? { record, sinceMs, bound: 0, parts: [], waiters: new Set() };
     const decoded = this.#decoded.get(record);
-    const prepared = decoded ?? decodePreparedWrites(record.writes);
+    const prepared =
+      decoded ??
+      fresh?.parts.find((part) => part.partition === partition)?.prepared ??
+      finish(decodePreparedWrites(record.writes));
     this.#decoded.set(record, prepared);
     this.#prepared.set(id, known);
     known.parts.push({ partition, prepared });

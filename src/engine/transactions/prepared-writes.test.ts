@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { finish } from '../../base/index.ts';
 import { programOfMerge } from '../../resource/index.ts';
 import { decodePreparedWrites, encodePreparedWrites } from './prepared-writes.ts';
 
@@ -23,7 +24,7 @@ test.each([
     writes,
   };
   const unset = { isUnindexed: false, isUpdate: false, isExpiry: false };
-  expect(decodePreparedWrites(encodePreparedWrites(prepared))).toEqual({
+  expect(finish(decodePreparedWrites(finish(encodePreparedWrites(prepared))))).toEqual({
     ...prepared,
     writes: writes.map((write) => ({ ...write, change: { ...unset, ...change } })),
   });

@@ -3,7 +3,7 @@
  * without applying them. This is their encoding in that *prepare entry*. It has all that the shard needs,
  * also after a restart, to lock the items and to make the writes when the transaction commits.
  */
-import { ByteReader, ByteWriter } from '../../base/index.ts';
+import { ByteReader, ByteWriter, forEachSteps, mapSteps, type Steps } from '../../base/index.ts';
 import type { RetryKey } from '../../partition/index.ts';
 import {
   decodePathEdits,
@@ -14,6 +14,7 @@ import {
   parsePartitionKeyHeader,
 } from '../../resource/index.ts';
 import type { Change, PutChange } from '../model-operations.ts';
+import { WRITE_WORK } from '../models/long-transaction.ts';
 
 /** A logical partition, with the keys and unique values that the writes take in it. */
 export interface PreparedScope {
@@ -51,20 +52,25 @@ const HAS_ITEM = 128;
 
 type AnyChange = Partial<Omit<PutChange, 'kind'>> & { readonly isExpiry?: boolean | undefined };
 
-export function encodePreparedWrites({ containerRid, retry, scopes, writes }: PreparedWrites): Buffer {
+export function* encodePreparedWrites({
+  containerRid,
+  retry,
+  scopes,
+  writes,
+}: PreparedWrites): Steps<Buffer> {
   const writer = new ByteWriter(1024)
     .u8(FORMAT)
     .string(containerRid)
     .u8(retry === undefined ? 0 : 1);
   if (retry !== undefined) writer.string(retry.session).uint(retry.sequence).uint(retry.statement);
   writer.uint(scopes.length);
-  for (const { partitionKey, epk, taken } of scopes) {
+  yield* forEachSteps(scopes, WRITE_WORK, ({ partitionKey, epk, taken }) => {
     writer.string(JSON.stringify(partitionKey.map((part) => (part === undefined ? {} : part))));
     writer.string(epk).uint(taken.length);
     for (const name of taken) writer.string(name);
-  }
+  });
   writer.uint(writes.length);
-  for (const write of writes) encodeWrite(writer, write);
+  yield* forEachSteps(writes, WRITE_WORK, (write) => encodeWrite(writer, write));
   return writer.take();
 }
 
@@ -81,22 +87,22 @@ function encodeWrite(writer: ByteWriter, { scope, id, hasItem, change }: Prepare
 }
 
 /** Bodies and results are views of `bytes`. @throws RangeError for another format. */
-export function decodePreparedWrites(bytes: Uint8Array): PreparedWrites {
+export function* decodePreparedWrites(bytes: Uint8Array): Steps<PreparedWrites> {
   const reader = new ByteReader(bytes);
   if (reader.u8() !== FORMAT) throw new RangeError('prepared writes have an unknown format');
-  const list = <T>(decode: () => T): T[] => Array.from({ length: reader.uint() }, decode);
+  const list = <T>(decode: () => T): Steps<T[]> => mapSteps(new Array(reader.uint()), WRITE_WORK, decode);
   return {
     containerRid: reader.string(),
     retry:
       reader.u8() === 0
         ? undefined
         : { session: reader.string(), sequence: reader.uint(), statement: reader.uint() },
-    scopes: list(() => ({
+    scopes: yield* list(() => ({
       partitionKey: parsePartitionKeyHeader(reader.string()),
       epk: reader.string(),
-      taken: list(() => reader.string()),
+      taken: Array.from({ length: reader.uint() }, () => reader.string()),
     })),
-    writes: list(() => decodeWrite(reader)),
+    writes: yield* list(() => decodeWrite(reader)),
   };
 }
 

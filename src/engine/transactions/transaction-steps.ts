@@ -10,6 +10,7 @@
  * `alignTransaction` moves a snapshot forward until it has the parts that other shards require of it.
  */
 import { demandWriteRole, type PartitionRecord } from '../../account/index.ts';
+import { finishInTurns, mapSteps } from '../../base/index.ts';
 import { epkOf, itemKey, type PartitionHost, type PartitionReader } from '../../partition/index.ts';
 import type { PartitionKey } from '../../resource/index.ts';
 import {
@@ -24,6 +25,7 @@ import type { EngineOptions } from '../engine-options.ts';
 import { EVERYTHING } from '../feeds/feed-token.ts';
 import type { ResultHead } from '../messages.ts';
 import type { ItemTransaction } from '../model-operations.ts';
+import { WRITE_WORK } from '../models/long-transaction.ts';
 import type { Claimant } from '../models/reservations.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type {
@@ -34,7 +36,7 @@ import type {
   ReadSet,
   TransactionOperations,
 } from '../transaction-operations.ts';
-import { type JointStep, transactMany } from './joint-writes.ts';
+import { type JointEnding, transactMany } from './joint-writes.ts';
 import { type OpenTransaction, type Place, transactionLost, writeConflict } from './open-transaction.ts';
 import { partitionsOfPart } from './part-places.ts';
 import { finishTransaction, prepareTransaction, type TwoPhaseOptions } from './two-phase-steps.ts';
@@ -47,8 +49,6 @@ interface StepOptions extends TwoPhaseOptions, WholePartsOptions, Pick<EngineOpt
 export function transactionOperations(options: StepOptions): TransactionOperations {
   const { attempts, transactions } = options;
   const steps = { stage: stage.bind(undefined, options), commitBy: commit.bind(undefined, options) };
-  /** The commits that are running, by transaction. */
-  const commits = new Map<string, Promise<JointResult>>();
   return {
     transactMany: (scope, body) => transactMany(options, scope, body),
     beginTransaction: (request) => throughSplits(() => begin(options, request)),
@@ -64,17 +64,15 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
       for (const read of reads) validate(options, transaction, read);
       transactions.markCommitting(transaction);
     },
-    commitTransaction(request) {
-      const committing = commit(options, request).finally(() => commits.delete(request.transaction));
-      commits.set(request.transaction, committing);
-      return committing;
-    },
-    prepareTransaction: (request) => prepareTransaction(options, steps, request),
+    commitTransaction: (request) => transactions.whileLogging(request.transaction, commit(options, request)),
+    prepareTransaction: (request) =>
+      transactions.whileLogging(request.transaction, prepareTransaction(options, steps, request)),
     finishTransaction: (request) => finishTransaction(options, request),
     renewTransaction: async ({ transaction }) => attempts.reservations.renew(transaction),
     async endTransaction({ transaction }) {
       // A long commit can outlast its deadline, and needs the staged writes until it ends.
-      if (commits.has(transaction)) await Promise.allSettled([commits.get(transaction)]);
+      const logging = transactions.logging(transaction);
+      if (logging !== undefined) await Promise.allSettled([logging]);
       transactions.end(transaction);
     },
   };
@@ -102,12 +100,15 @@ async function begin(options: StepOptions, request: BeginRequest): Promise<Begin
     key && effectiveKeyOf(handle, key);
   const owner = items.owner(request.path, request);
   const { head } = await open(options, owner, epkOfKey(owner, partitionKey) ?? request.epkRange?.min ?? '');
-  const claimants = locks.map((lock): Claimant => {
+  const claimants = mapSteps(locks, WRITE_WORK, (lock): Claimant => {
     const handle = items.owner(lock.path, {});
     const epk = epkOfKey(handle, lock.partitionKey) ?? '';
     return { containerRid: handle.record.rid, transaction: { epk, taken: () => [itemKey(epk, lock.id)] } };
   });
-  if (claimants.length > 0) await attempts.reservations.acquire(claimants, transaction);
+  if (locks.length > 0) {
+    const turn = items.yieldingWrites.begin(request.requestedAtMs);
+    await attempts.reservations.acquire(await finishInTurns(claimants, turn), transaction);
+  }
   do {
     await awaitWholeParts(options);
     await rolledBack?.();
@@ -144,7 +145,7 @@ function stage(
   });
 }
 
-/** Repeats the staged writes in one step, which commits them or runs `end`. */
+/** Repeats the staged writes in a transaction, which commits them or runs `ending`. */
 async function commit(
   options: StepOptions,
   {
@@ -154,7 +155,7 @@ async function commit(
     afterTime,
     writeCount,
   }: Omit<CommitRequest, 'reads'> & Partial<CommitRequest>,
-  end?: (step: JointStep) => Promise<unknown>,
+  ending?: JointEnding,
 ): Promise<JointResult> {
   const { attempts, transactions } = options;
   const staged = transactions.get(id);
@@ -171,7 +172,7 @@ async function commit(
     // End the snapshot before the writes are applied, so that no old versions are kept for it.
     transactions.end(id);
   };
-  return transactMany(options, { others, retry, afterTime, ...first }, body, end);
+  return transactMany(options, { others, retry, afterTime, ...first }, body, ending);
 }
 
 function validate(options: StepOptions, transaction: OpenTransaction, reads: ReadSet): void {

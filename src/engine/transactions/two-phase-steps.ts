@@ -6,14 +6,15 @@
  * a decision with the final order, an abort, or none, in which case the shard asks the others. A *tentative*
  * decision fixes only the order.
  */
-import { assert } from '../../base/index.ts';
+import { assert, forEachSteps, type Steps } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { PartitionWriter, Vote } from '../../partition/index.ts';
+import type { PartitionWriter, Preparation, Vote } from '../../partition/index.ts';
 import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type { EngineOptions } from '../engine-options.ts';
 import type { ResultHead } from '../messages.ts';
+import { WRITE_WORK } from '../models/long-transaction.ts';
 import type { ModelWritesOptions } from '../models/model-writes.ts';
 import type {
   FinishRequest,
@@ -24,10 +25,18 @@ import type {
 } from '../transaction-operations.ts';
 import type { CommitRecovery } from './commit-recovery.ts';
 import type { Finished } from './finish-parts.ts';
-import type { JointStep } from './joint-writes.ts';
+import type { JointEnding, JointStep } from './joint-writes.ts';
 import type { OpenTransactions } from './open-transactions.ts';
 import type { PreparedTransactions } from './prepared-transactions.ts';
-import { encodePreparedWrites, type PreparedWrites } from './prepared-writes.ts';
+import {
+  decodePreparedWrites,
+  encodePreparedWrites,
+  type PreparedScope,
+  type PreparedWrite,
+  type PreparedWrites,
+} from './prepared-writes.ts';
+
+const STAGED_PER_TURN = 32;
 
 export interface TwoPhaseOptions
   extends ModelWritesOptions,
@@ -37,46 +46,74 @@ export interface TwoPhaseOptions
   readonly recovery: CommitRecovery;
 }
 
-/** The steps of a transaction within one shard. `commitBy` ends with the given step in place of a commit. */
+/** The steps of a transaction within one shard. `commitBy` takes an ending in place of a commit. */
 interface ShardSteps extends Pick<TransactionOperations, 'stage'> {
-  commitBy(request: PrepareRequest, end: (step: JointStep) => Promise<unknown>): Promise<JointResult>;
+  commitBy(request: PrepareRequest, ending: JointEnding): Promise<JointResult>;
 }
 
 /** See `TransactionOperations.prepareTransaction`. */
 export async function prepareTransaction(
-  { gate, transactions, prepared }: TwoPhaseOptions,
+  { gate, items, transactions, prepared }: TwoPhaseOptions,
   steps: ShardSteps,
   request: PrepareRequest,
 ): Promise<PrepareResult> {
   const { transaction: id, participants, unstaged, retry } = request;
-  for (const { change, ...target } of unstaged) await steps.stage({ ...target, transaction: id }, change);
+  const turn = items.yieldingWrites.begin(request.requestedAtMs);
+  for (const [at, { change, ...target }] of unstaged.entries()) {
+    if (at % STAGED_PER_TURN === STAGED_PER_TURN - 1) await turn();
+    await steps.stage({ transaction: id, ...target }, change);
+  }
   const { writes } = transactions.get(id);
   let vote: Vote | undefined;
-  const result = await steps.commitBy(request, ({ joint, places, claimants }) => {
-    const writesOf = (partition: PartitionWriter): Buffer => {
-      const own = [...places.entries()].filter(([, place]) => place.partition === partition);
-      const indexes = new Map(own.map(([index], at) => [index, at]));
-      const stored: PreparedWrites = {
-        containerRid: own[0]?.[1].handle.record.rid ?? '',
+  const result = await steps.commitBy(request, function* (step) {
+    const byPartition = yield* divideWrites(step, writes);
+    const parts: (Preparation['parts'][number] & { readonly prepared: PreparedWrites })[] = [];
+    for (const rehearsed of yield* step.joint.rehearse()) {
+      const bytes = yield* encodePreparedWrites({
         retry,
-        scopes: own.map(([index, { scope, epk }]) => ({
-          partitionKey: scope.partitionKey,
-          epk,
-          taken: claimants[index]?.transaction.taken() ?? [],
-        })),
-        writes: writes.flatMap((write) => {
-          const scope = indexes.get(write.scope);
-          return scope === undefined ? [] : { ...write, scope };
-        }),
-      };
-      return encodePreparedWrites(stored);
+        ...(byPartition.get(rehearsed.partition) as PartWrites),
+      });
+      // The commit uses the decoded writes, so that it is the same with and without a restart.
+      parts.push({ writes: bytes, prepared: yield* decodePreparedWrites(bytes), ...rehearsed });
+    }
+    return () => {
+      const logged = step.joint.prepare({ id, participants, proposal: prepared.propose(), parts });
+      vote = logged.vote;
+      prepared.follow({ id, parts });
+      return logged.durable;
     };
-    const logged = joint.prepare({ id, participants, proposal: prepared.propose(), writesOf });
-    vote = logged.vote;
-    prepared.follow(id);
-    return logged.durable;
   });
   return { ...result, parts: vote === undefined ? result.parts : [], vote, isFinal: gate.kind !== 'strong' };
+}
+
+interface PartWrites extends Pick<PreparedWrites, 'containerRid'> {
+  readonly scopes: PreparedScope[];
+  readonly writes: PreparedWrite[];
+}
+
+function* divideWrites(
+  { places, claimants }: JointStep,
+  writes: readonly PreparedWrite[],
+): Steps<Map<PartitionWriter, PartWrites>> {
+  const parts = new Map<PartitionWriter, PartWrites>();
+  /** For each logical partition: its part, and its index there. */
+  const targets: { readonly part: PartWrites; readonly scope: number }[] = [];
+  yield* forEachSteps(places.entries(), WRITE_WORK, ([at, { handle, partition, scope, epk }]) => {
+    const part = parts.get(partition) ?? { containerRid: handle.record.rid, scopes: [], writes: [] };
+    parts.set(partition, part);
+    targets.push({ part, scope: part.scopes.length });
+    part.scopes.push({
+      partitionKey: scope.partitionKey,
+      epk,
+      taken: claimants[at]?.transaction.taken() ?? [],
+    });
+  });
+  yield* forEachSteps(writes, WRITE_WORK, ({ scope, id, hasItem, change }) => {
+    const target = targets[scope];
+    assert(target !== undefined, 'a staged write has a logical partition');
+    target.part.writes.push({ scope: target.scope, id, hasItem, change });
+  });
+  return parts;
 }
 
 /** See `TransactionOperations.finishTransaction`. */

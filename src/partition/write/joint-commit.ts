@@ -49,9 +49,17 @@ interface Share {
 
 type Links = Pick<Entry, 'twoPhase'> & { readonly parts: readonly JointPart[] };
 
+/** What a partition's commit entry would be, as `JointCommit.rehearse` has found. */
+export interface RehearsedPart {
+  readonly partition: PartitionWriter;
+  readonly changes: readonly Change[];
+  readonly keys: PrepareRecord['keys'];
+}
+
 /** What a shard knows of a transaction that it is to prepare. */
 export interface Preparation extends Pick<PrepareRecord, 'id' | 'participants'>, Pick<Vote, 'proposal'> {
-  readonly writesOf: (partition: PartitionWriter) => Uint8Array;
+  /** In the order of `rehearse`. */
+  readonly parts: readonly (RehearsedPart & Pick<PrepareRecord, 'writes'>)[];
 }
 
 export class JointCommit {
@@ -125,26 +133,36 @@ export class JointCommit {
   }
 
   /**
-   * Checks the writes as `commit` would, but logs only a prepare entry in each joined partition.
+   * Ends the writes, and makes the entries of their commit without logging them. If other writes run between
+   * the steps, the outcome counts only once `moveToNow` has succeeded.
+   * @throws DatabaseError if the shard would refuse the commit.
+   */
+  *rehearse(): Steps<RehearsedPart[]> {
+    const all = endAll([...this.#shares.values()]);
+    const entries = yield* admittedEntries(all, { parts: [] }, PREPARED_SHARE);
+    return all.map(({ partition }, at) => {
+      const { changes } = entries[at] as Delivery;
+      return { partition, changes, keys: [...new Set(changes.map((change) => change.itemKey))] };
+    });
+  }
+
+  /**
+   * Logs a prepare entry in each joined partition.
    * @throws DatabaseError if the shard refuses. No partition has changed then.
    */
-  prepare({ proposal, writesOf, ...transaction }: Preparation): { vote: Vote; durable: Promise<unknown> } {
-    const all = endAll(this.#current());
-    for (const { partition } of all) partition.prepared.demandNoWaiters();
-    for (const { partition } of all) partition.writes.admit();
-    const trials = finish(admittedEntries(all, { parts: [] }, PREPARED_SHARE));
+  prepare({ proposal, parts, ...transaction }: Preparation): { vote: Vote; durable: Promise<unknown> } {
+    const all = this.#current();
+    for (const { partition, changes } of parts) {
+      partition.prepared.demandNoWaiters();
+      partition.writes.admit();
+      partition.writes.admitEntry(changes);
+    }
     const vote = { proposal, parts: all.map(preparedPartOf) };
     // Other regions apply these entries together, so any one of them proves the shard's vote.
     const joint = { parts: all.length > 1 ? all.map(partOf) : [], steps: [] };
     const entries = all.map((one, at): Delivery => {
-      const keys = [...new Set(trials[at]?.changes.map((change) => change.itemKey))];
-      const twoPhase = {
-        phase: 'prepare',
-        ...transaction,
-        vote,
-        keys,
-        writes: writesOf(one.partition),
-      } as const;
+      const { keys, writes } = parts[at] as Preparation['parts'][number];
+      const twoPhase = { phase: 'prepare', ...transaction, vote, keys, writes } as const;
       const entry = { changes: orNotice(one, []), joint, twoPhase };
       return { ...entry, bytes: encodeEntry(entry) };
     });
