@@ -65,6 +65,7 @@ export class Flusher {
   readonly #options: FlusherOptions;
   readonly #writer: BatchWriter;
   readonly #scans: ScanBackpressure;
+  readonly #dirtyBytesMax: () => number;
   readonly #overdraft = new Overdraft();
   #waiting = new Map<FlushablePartition, Backlog>();
   /** Partitions whose index is being converted to a new policy. Each batch converts some more items. */
@@ -85,6 +86,8 @@ export class Flusher {
 
   constructor(options: FlusherOptions) {
     this.#options = options;
+    const { dirtyBytesMax } = options;
+    this.#dirtyBytesMax = typeof dirtyBytesMax === 'number' ? () => dirtyBytesMax : dirtyBytesMax;
     this.#writer = new BatchWriter(options.store);
     this.#scans = new ScanBackpressure(options.runtime, () => {
       this.#start();
@@ -108,8 +111,7 @@ export class Flusher {
       backlog.bytes += cost;
       this.#waitingItems += 1;
       this.#waitingBytes += cost;
-      const { longCommit } = partition.applied;
-      if (longCommit !== undefined) this.#overdraft.add(longCommit, cost, this.#dirtyBytesMax);
+      this.#overdraft.add(partition.applied, cost, this.#dirtyBytesMax);
     }
     this.#schedule();
   }
@@ -170,13 +172,8 @@ export class Flusher {
     if (this.#hasRoom()) this.#releaseBackpressure();
   }
 
-  get #dirtyBytesMax(): number {
-    const { dirtyBytesMax } = this.#options;
-    return typeof dirtyBytesMax === 'number' ? dirtyBytesMax : dirtyBytesMax();
-  }
-
   #hasRoom(share = 1): boolean {
-    return this.dirtyBytes - this.#overdraft.bytes <= this.#dirtyBytesMax * share;
+    return this.dirtyBytes - this.#overdraft.bytes <= this.#dirtyBytesMax() * share;
   }
 
   /**

@@ -1,41 +1,60 @@
-import type { UnfinishedCommit } from '../write/applied-position.ts';
+import type { AppliedPosition, UnfinishedCommit } from '../write/applied-position.ts';
 
-/** One commit counts for at most this share of the flush backlog's limit. */
-const COMMIT_SHARE_MAX = 1 / 2;
+/** One commit counts for at most this share of the flush backlog's limit. That bounds their number too. */
+const COMMIT_SHARE_MAX = 1 / 3;
+/** This much is flushed quickly, and always counts. So writers still wait under a small limit. */
+const COUNTED_BYTES_MIN = 8 << 20;
+
+type Applying = Pick<AppliedPosition, 'lsn' | 'longCommit'>;
 
 /**
- * The dirty bytes that backpressure ignores. One long commit can exceed the whole limit, and every writer of
- * the shard would then wait seconds for its flush. Only one commit has an overdraft at a time, so memory
- * stays bounded.
+ * The dirty bytes that backpressure ignores. One commit of many items can exceed the whole limit, and every
+ * writer of the shard would then wait seconds for its flush.
  */
 export class Overdraft {
-  #bytes = 0;
-  #commit: UnfinishedCommit | undefined;
-  #commitBytes = 0;
-  #isFlushing = false;
+  #waitingBytes = 0;
+  #flushingBytes = 0;
+  /** The bytes of each long commit so far. Their steps interleave. */
+  readonly #longCommits = new WeakMap<UnfinishedCommit, number>();
+  /** The last entry that was applied in one step, and its bytes. */
+  #applied: Applying | undefined;
+  #lsn = 0;
+  #entryBytes = 0;
 
   get bytes(): number {
-    return this.#bytes;
+    return this.#waitingBytes + this.#flushingBytes;
   }
 
-  /** Counts an item that a long commit has made dirty. */
-  add(commit: UnfinishedCommit, bytes: number, dirtyBytesMax: number): void {
-    if (commit !== this.#commit) {
-      if (this.#bytes > 0) return;
-      this.#commit = commit;
-      this.#commitBytes = 0;
+  /** Counts an item that the partition's present commit has made dirty. */
+  add(applied: Applying, bytes: number, dirtyBytesMax: () => number): void {
+    const commitBytes = this.#addToCommit(applied, bytes);
+    if (commitBytes > COUNTED_BYTES_MIN && commitBytes > COMMIT_SHARE_MAX * dirtyBytesMax())
+      this.#waitingBytes += bytes;
+  }
+
+  /** Returns the commit's bytes before this item. */
+  #addToCommit(applied: Applying, bytes: number): number {
+    const { longCommit, lsn } = applied;
+    if (longCommit !== undefined) {
+      const before = this.#longCommits.get(longCommit) ?? 0;
+      this.#longCommits.set(longCommit, before + bytes);
+      return before;
     }
-    this.#commitBytes += bytes;
-    this.#bytes = Math.max(0, this.#commitBytes - COMMIT_SHARE_MAX * dirtyBytesMax);
+    const before = applied === this.#applied && lsn === this.#lsn ? this.#entryBytes : 0;
+    this.#applied = applied;
+    this.#lsn = lsn;
+    this.#entryBytes = before + bytes;
+    return before;
   }
 
-  /** A batch has all of a commit's items, or none. */
   noteBatchTaken(): void {
-    this.#isFlushing = this.#bytes > 0;
+    this.#flushingBytes = this.#waitingBytes;
+    this.#waitingBytes = 0;
+    // Garbage collection makes items dirty without a new LSN.
+    this.#entryBytes = 0;
   }
 
   noteBatchEnded(): void {
-    if (this.#isFlushing) this.#bytes = 0;
-    this.#isFlushing = false;
+    this.#flushingBytes = 0;
   }
 }
