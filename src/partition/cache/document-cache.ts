@@ -100,6 +100,11 @@ export class DocumentCache {
     return fmix32(++this.#misses) % MISSES_PER_ADMISSION === 0;
   }
 
+  /** Whether `set` is sure to copy a record of this size. */
+  copies({ length }: Uint8Array): boolean {
+    return HEADER_BYTES + length <= this.#slabBytes * LARGE_SHARE;
+  }
+
   /**
    * Copies a small document into a slab. A large record may be kept without a copy, so it must never change.
    */
@@ -107,7 +112,7 @@ export class DocumentCache {
     this.delete(owner, number);
     const length = HEADER_BYTES + record.length;
     if (length > this.#bytesMax / SLABS_MIN) return;
-    const slab = length > this.#slabBytes * LARGE_SHARE ? this.#slabOf(record) : this.#slabFor(length);
+    const slab = this.copies(record) ? this.#slabFor(length) : this.#slabOf(record);
     const { view, used: at } = slab;
     slab.used += slab.isLarge ? record.length : length;
     view.setFloat64(at + FIELD.number, number);

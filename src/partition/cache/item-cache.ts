@@ -6,7 +6,7 @@
  *
  * Queries read snapshots, so each cached document records how many flushes had begun when it was read.
  */
-import { fmix32, hashText, unsharedBytes, WeightedCache } from '../../base/index.ts';
+import { ByteWriter, fmix32, hashText, unsharedBytes, WeightedCache } from '../../base/index.ts';
 import {
   bytesOfSteps,
   type Incarnation,
@@ -42,6 +42,9 @@ const NUMBERS_SHARE = 1 / 32;
 const DECODED_SHARE = 1 / 16;
 /** Decoded items live on the JavaScript heap, whose limit does not grow with the cache size. */
 const DECODED_BYTES_MAX = 128 << 20;
+
+/** Holds a small document until the cache has copied it. */
+const scratch = new ByteWriter();
 
 /** Caches the stored items of all partitions within one memory budget (decision 173). */
 export class ItemCache {
@@ -137,11 +140,9 @@ export class PartitionCache {
       return;
     }
     this.setNumber(key, put.incarnation);
-    documents.set(
-      this.#owner,
-      StoredDocument.of(put.incarnation, encodeDocument(key, put), lsn),
-      this.#flushes,
-    );
+    const reused = documents.copies(put.body) && encodeDocument(key, put, scratch.clear());
+    const record = reused && documents.copies(reused) ? reused : encodeDocument(key, put);
+    documents.set(this.#owner, StoredDocument.of(put.incarnation, record, lsn), this.#flushes);
   }
 
   /** The cached document for a snapshot that was taken when `flushes` flushes had begun. */

@@ -9,8 +9,11 @@ import { readPut, writePut } from './put-record.ts';
 const documents = new ByteSlabs();
 
 /** Encodes the `d` record of a visible item: its key, the metadata of its write, and its text. */
-export function encodeDocument(key: ItemKey, put: StoredPut): Buffer {
-  const writer = new ByteWriter(documents.take(key.length + put.body.length + 48));
+export function encodeDocument(
+  key: ItemKey,
+  put: StoredPut,
+  writer = new ByteWriter(documents.take(key.length + put.body.length + 48)),
+): Buffer {
   return writePut(writer.string(key), put).take();
 }
 
