@@ -53,6 +53,8 @@ async function replace(side, n) {
   assert.equal(modifiedCount, 1);
 }
 
+/** These include the first compactions of the store and the index, whose code V8 compiles once. */
+const WARM_WRITES = 19_200;
 const CACHED_ITEMS = 2_000;
 /** With their system properties, more than the 48 MB that the store of release 0.2.0 buffers in memory. */
 const UNCACHED_ITEMS = 42_000;
@@ -72,8 +74,7 @@ export const WORKLOADS = [
       { name: 'cached read', call: read, warmUp: 6_400, count: 19_200 },
       { name: 'small query', call: query, warmUp: 6_400, count: 9_600 },
       { name: 'scan of 2,000 items', call: scan, warmUp: 40, count: 120, wave: 1 },
-      // The warm-up includes the first compactions of the store and the index, whose code V8 compiles once.
-      { name: 'upsert, one region', call: upsert, warmUp: 19_200, count: 12_800, isWrite: true },
+      { name: 'upsert, one region', call: upsert, warmUp: WARM_WRITES, count: 12_800, isWrite: true },
       {
         name: 'MongoDB bulk update',
         call: bulkUpdate,
@@ -91,7 +92,7 @@ export const WORKLOADS = [
     flags: NO_CHECKPOINTS,
     rows: [
       ...LOAD,
-      { name: 'upsert, three regions', call: upsert, warmUp: 3_200, count: 6_400, isWrite: true },
+      { name: 'upsert, three regions', call: upsert, warmUp: WARM_WRITES, count: 6_400, isWrite: true },
       { name: 'MongoDB replace, three regions', call: replace, warmUp: 2_560, count: 4_800, isWrite: true },
     ],
   },
