@@ -18,6 +18,7 @@ import { decodePositions } from './inserted-positions.ts';
 import { OrderedInsert } from './ordered-insert.ts';
 import { earlierAttempt, RetryableStatement } from './retry.ts';
 import { ifQuick } from './slow-decision.ts';
+import { stageInserts } from './staged-inserts.ts';
 import { WriteBatch } from './write-batch.ts';
 
 /** Blocks of 16 make a document cost a third more, and blocks of 256 save nothing. */
@@ -41,8 +42,15 @@ export async function insert(operation: Operation): Promise<Doc> {
     }
   };
   const { isOrdered, statements } = batch;
-  const isSequence = isOrdered && statements.length > 1 && operation.transaction === undefined;
-  if (isSequence && (!batch.mayUseBlocks || anchorsOf(collection).size > 1) && !statements.some(isSearched)) {
+  const { transaction, services } = operation;
+  const isSequence = isOrdered && statements.length > 1 && transaction === undefined;
+  if (transaction !== undefined && statements.length > 1 && services.engine.account.shards !== undefined) {
+    await stageInserts({ operation, transaction, collection, batch }, insertOne);
+  } else if (
+    isSequence &&
+    (!batch.mayUseBlocks || anchorsOf(collection).size > 1) &&
+    !statements.some(isSearched)
+  ) {
     const prepare = (given: Doc): Insertion => {
       // A repeated step must not generate another `_id`.
       const document = resumably(given, () => asInserted(operation, given));

@@ -181,7 +181,7 @@ export class WriteBatch<Result> {
 }
 
 /** An invalid statement runs alone, and meets its error again. */
-function unlessInvalid<T>(prepare: () => T): T | undefined {
+export function unlessInvalid<T>(prepare: () => T): T | undefined {
   try {
     return prepare();
   } catch (error) {
