@@ -8,7 +8,7 @@ import {
   listenTcp,
   readWholeFile,
   replaceFile,
-  sleep,
+  waitUntil,
 } from '../../runtime/index.ts';
 import { readText } from '../../server/index.ts';
 import { ClusterError } from '../cluster-error.ts';
@@ -168,17 +168,19 @@ export class Workspace {
 
   /** Waits during the start. Fails at once if a program ends. */
   async until(what: string, isDone: () => Promise<boolean>): Promise<void> {
-    const deadlineMs = this.runtime.monotonicMs() + START_TIMEOUT_MS;
     this.options.logger.info(`waiting for ${what}`);
-    while (!(await isDone())) {
+    const gaveUp = () => new ClusterError(`gave up waiting for ${what}; see ${this.path}/logs`);
+    const check = async () => {
+      if (await isDone()) return true;
       const failed = [...this.programs.values()].find(({ hasFailed }) => hasFailed)?.options;
       if (failed !== undefined)
         throw new ClusterError(
           `${failed.name} cannot start${await this.#reasonIn(failed.logPath)}; see ${failed.logPath}`,
         );
-      if (this.isClosing || this.runtime.monotonicMs() > deadlineMs)
-        throw new ClusterError(`gave up waiting for ${what}; see ${this.path}/logs`);
-      await sleep(this.runtime, POLL_MS);
-    }
+      if (this.isClosing) throw gaveUp();
+      return false;
+    };
+    if (!(await waitUntil(this.runtime, check, { pollMs: POLL_MS, timeoutMs: START_TIMEOUT_MS })))
+      throw gaveUp();
   }
 }

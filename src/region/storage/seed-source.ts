@@ -11,7 +11,7 @@ import { type Origin, VersionVector } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { Checkpoint, FlushablePartition } from '../../partition/index.ts';
 import { historyMinutes } from '../../resource/index.ts';
-import { sleep } from '../../runtime/index.ts';
+import { waitUntil } from '../../runtime/index.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import { PIECE_BYTES } from './copy-blob.ts';
 import type { StorageContext } from './storage-options.ts';
@@ -51,8 +51,8 @@ export type Offer =
 /** Replaying an entry costs about as much as copying this many items. */
 const REPLAY_COST = 8;
 const POLL_MS = 50;
-/** The most polls while waiting for replication to catch up. */
-const POLLS_MAX = 40;
+/** The longest wait for replication to catch up. */
+const WAIT_MS_MAX = 2_000;
 
 /** Offers and serves checkpoints to regions for which the log no longer reaches back far enough. */
 export class SeedSource {
@@ -158,8 +158,8 @@ export class SeedSource {
   }
 
   async #poll(partition: FlushablePartition, isDone: () => boolean): Promise<void> {
-    for (let poll = 0; poll < POLLS_MAX && !partition.isEnded && !isDone(); poll++)
-      await sleep(this.#context.runtime, POLL_MS);
+    const waiting = { pollMs: POLL_MS, timeoutMs: WAIT_MS_MAX };
+    await waitUntil(this.#context.runtime, () => partition.isEnded || isDone(), waiting);
   }
 
   /** Also true for a partition that the account no longer lists, whose announcement is unknown. */

@@ -23,7 +23,7 @@ import {
   operationOf,
 } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { sleep } from '../../../runtime/index.ts';
+import { waitUntil } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { type Request, type Result, VOID } from '../request.ts';
 import type { Table } from '../schema/table.ts';
@@ -72,9 +72,8 @@ export async function isDueToTruncation(
   if (!isSuspect && !(mayTimeOut && error.code === 'RequestTimeout')) return false;
   const known = paths.filter((path) => containerIn(before, path) !== undefined);
   const replaced = () => known.filter((path) => isReplaced(context, before, path));
-  let leftMs = before.shards && known.length > 0 ? NEWS_WAIT_MS : 0;
-  for (; leftMs > 0 && replaced().length === 0; leftMs -= NEWS_POLL_MS)
-    await sleep(context.runtime, NEWS_POLL_MS);
+  const timeoutMs = before.shards && known.length > 0 ? NEWS_WAIT_MS : 0;
+  await waitUntil(context.runtime, () => replaced().length > 0, { pollMs: NEWS_POLL_MS, timeoutMs });
   const firstRidIn = (account: AccountState, path: ContainerPath) => {
     const record = containerIn(account, path);
     return record?.firstRid ?? record?.rid;

@@ -5,7 +5,7 @@
 import { clusterVersionOf, regionsWithOwnWrites } from '../../../account/index.ts';
 import { isJsonObject } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { sleep } from '../../../runtime/index.ts';
+import { waitUntil } from '../../../runtime/index.ts';
 import { MongoError } from '../bson/index.ts';
 import { type Collection, UNSHARDED } from '../catalog/collection.ts';
 import type { Operation, WritePosition } from '../operation.ts';
@@ -43,7 +43,7 @@ export async function awaitLateWrites(
 ): Promise<void> {
   const { services } = operation;
   const { engine, runtime } = services;
-  const endMs = runtime.monotonicMs() + SETTLE_MS_MAX;
+  const waiting = { ...settling(operation), pollMs: POLL_MS, sinceMs: runtime.monotonicMs() };
   const scope = { path: collection.path, partitionKey: UNSHARDED };
   const headIn = (servedBy: string) =>
     engine.items
@@ -52,14 +52,13 @@ export async function awaitLateWrites(
   const others = demandWritersOnline(operation, collection).filter((name) => name !== engine.region);
   for (const name of new Set([...others, ...also])) {
     // The first answer is the goal: under constant writes, this region would never reach the latest one.
-    for (let head: WritePosition['head'] | undefined; ; ) {
+    let head: WritePosition['head'] | undefined;
+    const hasItsWrites = async () => {
       head ??= await headIn(name);
-      if (head !== undefined && (await hasReached(services, engine.region, { scope, head }))) break;
-      if (runtime.monotonicMs() > endMs)
-        throw new MongoError('ExceededTimeLimit', `The region ${name} may have writes that the copy lacks`);
-      await sleep(runtime, POLL_MS);
-      await operation.pause();
-    }
+      return head !== undefined && (await hasReached(services, engine.region, { scope, head }));
+    };
+    if (!(await waitUntil(runtime, hasItsWrites, waiting)))
+      throw new MongoError('ExceededTimeLimit', `The region ${name} may have writes that the copy lacks`);
   }
   await awaitCorrections(operation, collection);
 }
@@ -69,15 +68,19 @@ export async function awaitLateWrites(
  * @throws MongoError if one remains.
  */
 async function awaitCorrections(operation: Operation, collection: Collection): Promise<void> {
-  const { runtime } = operation.services;
-  const endMs = runtime.monotonicMs() + SETTLE_MS_MAX;
-  for (;;) {
-    const race = await openRaceIn(operation, collection);
-    if (race === undefined) return;
-    if (runtime.monotonicMs() > endMs) throw new MongoError('ConflictingOperationInProgress', race);
-    await sleep(runtime, CORRECTION_POLL_MS);
-    await operation.pause();
-  }
+  let race: string | undefined;
+  const isCorrected = async () => {
+    race = await openRaceIn(operation, collection);
+    return race === undefined;
+  };
+  const waiting = { ...settling(operation), pollMs: CORRECTION_POLL_MS };
+  await waitUntil(operation.services.runtime, isCorrected, waiting);
+  if (race !== undefined) throw new MongoError('ConflictingOperationInProgress', race);
+}
+
+/** The limits of a wait for other regions, which also ends when the command is killed or times out. */
+function settling(operation: Operation): { timeoutMs: number; afterSleep: () => Promise<void> } {
+  return { timeoutMs: SETTLE_MS_MAX, afterSleep: () => operation.pause() };
 }
 
 /** The message for a race that is not corrected, if there is one. */

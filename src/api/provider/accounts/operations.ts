@@ -1,5 +1,5 @@
 /** Long-running operations, and the lock that allows one change of an account at a time. */
-import { type HttpResponse, sleep } from '../../../runtime/index.ts';
+import { type HttpResponse, waitUntil } from '../../../runtime/index.ts';
 import { SUBSCRIPTION_ID } from '../../protocol/index.ts';
 import type { ProviderOptions } from '../hosted-account.ts';
 import { found, ProviderError } from '../http/errors.ts';
@@ -133,12 +133,13 @@ export class Operations {
 
   /** Polls until `condition` holds. @throws ProviderError 503 if the server stops, or at the timeout. */
   async until(condition: () => boolean, timeoutMs = CONDITION_TIMEOUT_MS): Promise<void> {
-    const { runtime } = this.#options;
-    const deadlineMs = runtime.monotonicMs() + timeoutMs;
-    while (!condition()) {
-      if (this.#isStopped || runtime.monotonicMs() > deadlineMs) throw interrupted();
-      await sleep(runtime, CONDITION_POLL_MS);
-    }
+    const isDone = () => {
+      if (condition()) return true;
+      if (this.#isStopped) throw interrupted();
+      return false;
+    };
+    const waiting = { pollMs: CONDITION_POLL_MS, timeoutMs };
+    if (!(await waitUntil(this.#options.runtime, isDone, waiting))) throw interrupted();
   }
 
   async stop(): Promise<void> {
