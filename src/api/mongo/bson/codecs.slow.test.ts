@@ -500,3 +500,17 @@ test('a codec gives the same result in steps', () => {
     expect(interrupted(valueHashSteps(JSON.parse(text)))).toBe(hashOfValue(JSON.parse(text)));
   }
 }, 120_000);
+
+test('a long string with escapes is received in steps, wherever it stands', () => {
+  const long = `é${'\u0001a"\\plain text\n'.repeat(40_000)}`;
+  const received = (bytes) => receiveSteps(bytes, 0, { containers: 10 });
+  for (const value of [long, [1n, long, long, 2n], doc({ b: [doc({ 'c"': long })], d: 1n })]) {
+    const document = doc({ _id: id, a: value, end: 1n });
+    const bytes = encodeDocument(document);
+    expect([...received(bytes)].length).toBeGreaterThanOrEqual(long.length >> 16);
+    expect(interrupted(received(bytes)).item.equals(Buffer.from(toItemText(document)))).toBe(true);
+    // The step that ends a string still finds the invalid UTF-8 that the first step saw.
+    bytes[bytes.indexOf('é') + 1] = 0x61;
+    expect(interrupted(received(bytes))).toBeUndefined();
+  }
+});

@@ -380,6 +380,7 @@ class Transcoder {
     return '"oid"';
   }
 
+  /** Escapes are what makes a string slow, so it pauses only before one. */
   #string(last: number): string {
     const bytes = this.#bytes;
     const view = this.#view;
@@ -390,7 +391,11 @@ class Transcoder {
     let copied = start;
     let allBits = 0;
     out.byte(QUOTE);
-    for (let at = start; at < end; at++) {
+    if (this.frames.length > 0) {
+      ({ at: copied, count: allBits } = this.#resume());
+      this.#at = end + 1;
+    }
+    for (let at = copied; at < end; at++) {
       // Skips four bytes at a time while none needs an escape, as `checkJson` does.
       for (; at + 4 <= end; at += 4) {
         const word = view.getInt32(at, true);
@@ -402,6 +407,10 @@ class Transcoder {
       allBits |= byte;
       if (at === end || (byte >= SPACE && byte !== QUOTE && byte !== BACKSLASH)) continue;
       out.copy(bytes, copied, at);
+      if (at > this.pauseAt) {
+        this.frames.push({ at, length: out.length, count: allBits, notes: NO_NOTE });
+        return NO_NOTE;
+      }
       out.text(ESCAPES[byte] as string);
       copied = at + 1;
     }

@@ -11,18 +11,18 @@ import { NameStack, ScratchBuffer, type Steps } from '../../../base/index.ts';
 export const NEVER = 2 ** 30 - 1;
 const STEP_BYTES = 64 << 10;
 
-/** The state of a container before one of its members. */
+/** The state of a container before one of its members, or of a string before one of its bytes. */
 export interface Frame<Notes> {
   readonly at: number;
   /** The length of the output. */
   readonly length: number;
-  /** The index of an element, or the size of the name stack. */
+  /** The index of an element, the size of the name stack, or a string's earlier bytes joined by `|`. */
   readonly count: number;
   readonly notes: Notes;
 }
 
 interface Pausing {
-  /** It pauses before the first member beyond this offset. */
+  /** It pauses before the first member, or escape in a string, beyond this offset. */
   pauseAt: number;
   /** Innermost first; empty unless it has paused. */
   readonly frames: readonly Frame<unknown>[];
