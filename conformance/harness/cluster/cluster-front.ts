@@ -1,6 +1,6 @@
 import { GLOBAL_CASSANDRA_PORT, MANAGEMENT_PORT, PORTS, TENANT_PORTS } from './addresses.ts';
 import { Balancer } from './balancer.ts';
-import type { Layout, Site } from './cluster-layout.ts';
+import type { Layout } from './cluster-layout.ts';
 
 const LOOPBACK = '127.0.0.1';
 const CHECK_MS = 500;
@@ -18,10 +18,12 @@ export async function probe(host: string, port: number, path: string) {
 
 /** What docs/operating/cluster.md puts before the nodes: a balancer for each region, and a global name. */
 export class ClusterFront {
+  /** A read region that merely starts sooner than the write region gets no clients of the global name. */
+  isStarting = true;
   readonly #layout: Layout;
   readonly #regional = new Balancer();
   readonly #global = new Balancer();
-  #checking: Promise<Site> | undefined;
+  #checking: Promise<readonly string[]> | undefined;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(layout: Layout) {
@@ -38,7 +40,7 @@ export class ClusterFront {
       ports[name] = await balancer.forward({ host: LOOPBACK, port: ports[name] ?? 0 }, hosts, port);
     };
     for (const [api, port] of Object.entries({ ...PORTS, cassandra: GLOBAL_CASSANDRA_PORT }))
-      await listen(this.#global, api, async () => (await this.#check()).nodes, port);
+      await listen(this.#global, api, () => this.#check(), port);
     await listen(this.#regional, 'management', () => sites.flatMap(({ nodes }) => nodes), MANAGEMENT_PORT);
     this.#timer = setInterval(() => this.#global.isIdle || this.#check(), CHECK_MS);
   }
@@ -48,7 +50,7 @@ export class ClusterFront {
     await Promise.all([this.#regional.close(), this.#global.close()]);
   }
 
-  #check(): Promise<Site> {
+  #check(): Promise<readonly string[]> {
     this.#checking ??= this.#foremost().finally(() => {
       this.#checking = undefined;
     });
@@ -56,26 +58,28 @@ export class ClusterFront {
   }
 
   /**
-   * The first region by priority that is ready. As behind a DNS name, clients keep their connections to any
-   * region that answers. Nodes end those that must move.
+   * The nodes of the first region by priority that is writable, or in an outage of the first that is ready. As
+   * behind a DNS name, clients keep their connections to any region that answers. Nodes end those that must move.
    */
-  async #foremost(): Promise<Site> {
+  async #foremost(): Promise<readonly string[]> {
     const { sites } = this.#layout;
     const view = await probe(sites[0].nodes[0], MANAGEMENT_PORT, '/cluster');
     const ranked = view?.body.regions.map((name) => sites.find((site) => site.name === name)) ?? sites;
-    const unready: string[] = [];
-    for (const site of ranked) {
-      if (await this.#isReady(site)) {
-        this.#global.drop((host, port) => port !== GLOBAL_CASSANDRA_PORT && unready.includes(host));
-        return site;
-      }
-      unready.push(...site.nodes);
+    const [readOnly, unready]: string[][][] = [[], []];
+    const leadTo = (nodes: readonly string[]) => {
+      this.#global.drop((host, port) => port !== GLOBAL_CASSANDRA_PORT && unready.flat().includes(host));
+      return nodes;
+    };
+    for (const { nodes } of ranked) {
+      if (await anyPasses(nodes, '/writable')) return leadTo(nodes);
+      ((await anyPasses(nodes, '/ready')) ? readOnly : unready).push(nodes);
     }
-    return ranked[0] ?? sites[0];
+    if (this.isStarting) return [];
+    return readOnly.length > 0 ? leadTo(readOnly[0]) : (ranked[0] ?? sites[0]).nodes;
   }
+}
 
-  async #isReady({ nodes }: Site): Promise<boolean> {
-    for (const host of nodes) if (await probe(host, PORTS.sql, '/ready')) return true;
-    return false;
-  }
+async function anyPasses(nodes: readonly string[], path: string): Promise<boolean> {
+  for (const host of nodes) if (await probe(host, PORTS.sql, path)) return true;
+  return false;
 }

@@ -38,6 +38,7 @@ export async function startCluster(data: string, request: StartRequest): Promise
   for (;;) {
     const ready = await readyEvent(data, layout, flags.apis);
     if (ready !== undefined) {
+      front.isStarting = false;
       await addLatency(ready, flags.latencyMs);
       return { process: { kill }, exited, ready };
     }
