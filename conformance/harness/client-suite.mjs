@@ -7,6 +7,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { start } from '../../dist/cli/library.js';
@@ -92,9 +93,10 @@ export function firstProgram(language, endpoint) {
  * `commands` maps a label to a command line, which gets the scenario's name appended. `first` has the
  * `command` of the first program, and the line that is `printed`. Sets the exit code.
  * In place of a command line, a function may give a scenario's whole command, or nothing to leave it out.
- * `prepare` gets each server, and returns further variables.
+ * `prepare` gets each server, and returns further variables. `lifecycle` waits `failoverPauseMs` before a failover.
  */
-export async function runScenarios({ on, deployments, isSelected }, { commands, first, env, prepare }) {
+export async function runScenarios({ on, deployments, isSelected }, client) {
+  const { commands, first, env, prepare, failoverPauseMs = 0 } = client;
   const outcomes = [];
   const report = async (title, run) => {
     const startMs = performance.now();
@@ -116,7 +118,7 @@ export async function runScenarios({ on, deployments, isSelected }, { commands, 
           if (command !== undefined)
             await report(`${label} ${scenario} on ${name}`, () =>
               scenario === 'lifecycle'
-                ? drive(command, server, variables, options)
+                ? drive(command, server, variables, { ...options, failoverPauseMs })
                 : run(command, server, variables, console.log),
             );
         }
@@ -146,10 +148,13 @@ function launch([program, ...argv], variables) {
   return spawn(program, argv, { env, stdio: ['pipe', 'pipe', 'inherit'], timeout: SCENARIO_MS_MAX });
 }
 
-function drive(command, server, variables, { write }) {
+function drive(command, server, variables, { write, failoverPauseMs }) {
   const child = launch(command, variables);
   const options = {
-    changeServer: (request) => changeServer(server, request),
+    async changeServer(request) {
+      if (request.startsWith('failover')) await sleep(failoverPauseMs);
+      await changeServer(server, request);
+    },
     isSingleWrite: write === 'single',
   };
   return runLifecycle(child, server, options).finally(() => child.kill());

@@ -29,4 +29,6 @@ await runScenarios(options, {
   first: { command: [join(target, 'debug/first')], printed },
   // Otherwise the client asks a cloud's metadata address which machine it runs on.
   env: { COSMOS_DISABLE_IMDS: '1' },
+  // The client reads the account at most every 5 s, and retries a write for only as long.
+  failoverPauseMs: 5_000,
 });
