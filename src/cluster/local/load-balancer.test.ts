@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { freePort } from '../../../test/kit/ports.mjs';
 import { createNodeRuntime, listenTcp } from '../../runtime/index.ts';
@@ -16,4 +18,31 @@ test('an API has the ports of orrery start, and another only in place of one tha
   const [first, a, b] = [global, ...regions].map(({ apis }) => Number(new URL(apis.gremlin).port));
   expect([first, a]).toEqual([port, port + 10]);
   expect(b).not.toBe(port + 20);
+});
+
+test('a client stays with a node that is alive but not ready, and loses one that is down', async () => {
+  const servers = await Promise.all(
+    ['first', 'second'].map((name) =>
+      listenTcp({ host: '127.0.0.1', port: 0 }, (socket) => socket.on('data', () => socket.write(name))),
+    ),
+  );
+  const [first, second] = servers.map(({ port }) => ({ region: 'A', ports: { sql: port } }));
+  let [picked, alive] = [first, [first, second]];
+  const nodes = { checkHealth: async () => undefined, view: async () => undefined };
+  const workspace = { runtime: createNodeRuntime(), options: { flags: { start: { port: 0, apis: [] } } } };
+  const balancer = new LoadBalancer(workspace, { ...nodes, pick: () => picked, alive: () => alive });
+  onTestFinished(() => Promise.all([balancer, ...servers].map((one) => one.close())));
+  const { port } = new URL((await balancer.open(['A'], [])).regions[0].endpoint);
+  const ask = async (socket) => {
+    socket.write('?');
+    return Promise.race([once(socket, 'data').then(String), once(socket, 'close').then(() => 'closed')]);
+  };
+  const client = connect(Number(port), '127.0.0.1');
+  expect(await ask(client)).toBe('first');
+
+  picked = second;
+  expect([await ask(client), await ask(connect(Number(port), '127.0.0.1'))]).toEqual(['first', 'second']);
+
+  alive = [second];
+  expect(await ask(client)).toBe('closed');
 });

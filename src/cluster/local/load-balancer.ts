@@ -121,16 +121,13 @@ export class LoadBalancer {
   }
 
   async #openEndpoint(offset: number, region: string, pick: () => LocalNode | undefined): Promise<Endpoint> {
-    let current: LocalNode | undefined;
-    // A change of target drops the connections, so a healthy node of the right region is kept.
-    const target = () => {
-      const best = pick();
-      if (current?.region !== best?.region || !this.#nodes.isReady(current)) current = best;
-      return current;
-    };
     const listen = async (api: keyof LocalNode['ports'], port: number) => {
       const name = api === 'cassandra' && offset === 0 ? 'global-cassandra' : api;
-      const listener = await listenTcpProxy({ host: LOOPBACK, port }, () => target()?.ports[name]);
+      // A live node of the right region keeps its clients. It refuses what it cannot serve, whereas a dropped
+      // connection leaves the outcome of a write unknown.
+      const handBack = (former: number) =>
+        this.#nodes.alive(pick()?.region).some(({ ports }) => ports[name] === former);
+      const listener = await listenTcpProxy({ host: LOOPBACK, port, handBack }, () => pick()?.ports[name]);
       this.#listeners.push(listener);
       return listener.port;
     };

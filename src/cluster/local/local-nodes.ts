@@ -104,8 +104,15 @@ export class LocalNodes {
 
   /** A node of the region for clients: a ready one, or else one that can refuse them properly. */
   pick(region: string | undefined): LocalNode | undefined {
-    const own = this.all.filter((node) => node.region === region && this.#pid(node) !== undefined);
-    return own.find(({ health }) => health === 'ready') ?? own.find(({ health }) => health === 'alive');
+    const alive = this.alive(region);
+    return alive.find(({ health }) => health === 'ready') ?? alive[0];
+  }
+
+  /** The nodes of the region that answer, ready or not. */
+  alive(region: string | undefined): LocalNode[] {
+    return this.all.filter(
+      (node) => node.region === region && node.health !== 'down' && this.#pid(node) !== undefined,
+    );
   }
 
   isReady(node: LocalNode | undefined): boolean {
