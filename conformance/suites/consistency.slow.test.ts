@@ -40,8 +40,13 @@ describe('Strong', () => {
 
     test('a read region whose clock is an hour wrong serves its clients all the same', async () => {
       const [, , third] = views as [Container, Container, Container];
+      const region = server.region(2).name;
+      // Just after a start, the region may know only one other clock. A first correction proves a majority.
+      const healFirst = await server.faults.add({ kind: 'skew', region, ms: 3_600_000 });
+      await expect.poll(() => metrics(server)).toMatch(/^orrery_clock_correction_ms\{.*\} \d{7}/m);
+      await healFirst();
       for (const ms of [3_600_000, -3_600_000]) {
-        const heal = await server.faults.add({ kind: 'skew', region: server.region(2).name, ms });
+        const heal = await server.faults.add({ kind: 'skew', region, ms });
         expect((await third.item('nothing', 'p').read()).statusCode).toBe(404);
         await heal();
       }
