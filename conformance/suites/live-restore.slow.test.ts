@@ -31,6 +31,31 @@ test('the list of drops warns of a container that no backup has copied', async (
   expect(stderr).not.toContain('shop/copied');
 });
 
+test('a restore names the time of its data, and an earlier copy if the last container has none', async () => {
+  const server = await ServerProcess.start({ flags: ['--regions=A'] });
+  onTestFinished(() => server.dispose());
+  const folder = await makeDataFolder();
+  const run = (...argv) => runCommand([...argv, '--management', server.management]);
+  const restore = (...argv) => run('restore', 'shop/orders', '--from', folder, ...argv);
+  const { database } = await connect(SDKS[0].sdk, server).databases.create({ id: 'shop' });
+  const { container } = await database.containers.create({ id: 'orders', partitionKey: '/id' });
+  await container.items.create({ id: '1' });
+  await run('backup', '--to', folder);
+  await container.delete();
+  await run('backup', '--to', folder);
+  const first = await restore();
+  const [, copiedAt] = /is restored as of (\S+Z)/.exec(first.stderr);
+  expect(first.stdout).toContain(`1 item(s) as of ${copiedAt}`);
+
+  await container.delete();
+  await run('backup', '--to', folder);
+  const refused = await restore();
+  expect(refused.code).toBe(1);
+  expect(refused.stderr).toMatch(/deleted before a backup copied it; .* --at \S+Z/);
+  const again = await restore('--at', /--at (\S+Z)/.exec(refused.stderr)[1]);
+  expect(again.stdout).toContain(`1 item(s) as of ${copiedAt}`);
+});
+
 describe.concurrent('in two regions with two workers each', () => {
   let server: ServerProcess;
   let backup: ReturnType<typeof launch>;

@@ -46,6 +46,8 @@ export interface RestorePlan extends EntrySource {
   readonly containerCount: number;
   /** The moment that is restored, in Unix milliseconds. */
   readonly atMs: number;
+  /** How far the newest data reaches: before `atMs` if every container was deleted after its last copy. */
+  readonly dataMs: number;
   readonly partitions: readonly PartitionPlan[];
   readonly warnings: readonly string[];
 }
@@ -91,6 +93,7 @@ export async function planRestore(
   const warnings = [...damages.values()].map((damage) => `${damage}; this restore does not need it`);
   const partitions: PartitionPlan[] = [];
   const joint: PartitionPlan[] = [];
+  let dataMs = 0;
   for (const container of Object.values(state.containers)) {
     const name = `${state.databases[container.databaseRid]?.id}/${container.definition.id}`;
     const copiedMs = account.deleted.has(container.rid) ? copiedUntilMs(chain, container) : momentMs;
@@ -99,6 +102,7 @@ export async function planRestore(
       state = applyCommand(state, { kind: 'deleteContainer', rid: container.rid }).state;
       continue;
     }
+    dataMs = Math.max(dataMs, Math.min(copiedMs, momentMs));
     if (copiedMs < momentMs)
       warnings.push(
         `the container ${name} is restored as of ${iso(copiedMs)}: it was deleted before the next backup`,
@@ -117,7 +121,18 @@ export async function planRestore(
   if (!isToEnd) warnings.push(...skewWarnings(clockSkews, atMs));
   const containerCount = userContainers(state).length;
   const { retired } = account;
-  return { blobs, state, containerCount, atMs: momentMs, before, partitions, joint, retired, warnings };
+  return {
+    blobs,
+    state,
+    containerCount,
+    atMs: momentMs,
+    dataMs,
+    before,
+    partitions,
+    joint,
+    retired,
+    warnings,
+  };
 }
 
 /** Deletes the containers that were kept for change streams, or that a restore was filling. */

@@ -115,7 +115,7 @@ export async function restoreIntoAccount(
       });
       for (const user of users) warnings.push(...(await call('addUser', { database: database.id, user })));
       return {
-        atMs: plan.atMs,
+        atMs: plan.dataMs,
         containers: database.containers.map(({ definition }) => `${database.id}/${definition.id}`),
         itemCount: Object.values(itemCounts).reduce((sum, count) => sum + count, 0),
         warnings: [...plan.warnings, ...warnings, ...late],

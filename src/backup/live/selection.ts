@@ -61,15 +61,16 @@ function containersNamed(state: AccountState, { database, container }: Name): Co
   );
 }
 
+const isDropOf = (name: Name, { database, container }: ContainerDrop): boolean =>
+  database === name.database && container === (name.container ?? container);
+
 /** The last moment of the backup at which the name had containers. */
 async function lastMomentOf(blobs: BlobStore, name: Name): Promise<number | undefined> {
   const { chains } = await readCatalog(blobs);
   for (const chain of chains.toReversed()) {
     const { end, drops } = await readChain(blobs, chain);
     if (containersNamed(end, name).length > 0) return chain === chains.at(-1) ? undefined : chain.untilMs;
-    const drop = drops.findLast(
-      ({ database, container }) => database === name.database && container === (name.container ?? container),
-    );
+    const drop = drops.findLast((one) => isDropOf(name, one));
     if (drop !== undefined) return drop.atMs - 1;
   }
   throw new BackupError(`the backup has no container ${name.container ? '' : 'in '}${nameOf(name)}`);
@@ -103,6 +104,14 @@ export async function planSelection(
     return sources;
   };
   const plan = await planRestore(blobs, order.atMs ?? (await lastMomentOf(blobs, order)), onProgress, select);
-  if (plan.containerCount === 0) throw new BackupError(plan.warnings.join('; '));
-  return { plan, indexes };
+  if (plan.containerCount > 0) return { plan, indexes };
+  const earlier = (await listDrops(blobs)).findLast(
+    (drop) => drop.isCopied && drop.atMs <= plan.atMs && isDropOf(order, drop),
+  );
+  const reasons = [...plan.warnings];
+  if (earlier !== undefined)
+    reasons.push(
+      `the backup has an earlier ${nameOf(order)}: use --at ${new Date(earlier.atMs - 1).toISOString()}`,
+    );
+  throw new BackupError(reasons.join('; '));
 }
