@@ -75,7 +75,8 @@ async function readyEvent(data: string, layout: Layout, apis: string[]): Promise
   const manage = async (path: string) => (await probe(sites[0].nodes[0], MANAGEMENT_PORT, path))?.body;
   const resourceId = (await manage('/apis'))?.resourceId;
   const view = resourceId && (await manage('/cluster'));
-  if (!view || !(await manage('/readyz'))) return undefined;
+  // A node lists no regions until it has learned of the account.
+  if (!view?.regions?.length || !(await manage('/readyz'))) return undefined;
   const serving = view.regions.map((name) => sites.find((site) => site.name === name));
   for (const host of serving.flatMap(({ nodes }) => nodes)) {
     const { leads = [], holdings } = view.nodes.find(({ address }) => address.startsWith(`${host}:`)) ?? {};
