@@ -294,6 +294,7 @@ const UNANSWERED: readonly ErrorCode[] = [
   'OwnerNotFound',
   'RequestTimeout',
   'ReadSessionNotAvailable',
+  'RegionGone',
 ];
 
 /** The lease applies to opening a transaction's snapshot, which does not change afterwards. */

@@ -39,7 +39,12 @@ export type SessionOutcome = boolean | ItemResult | FeedResult;
 /**
  * Errors after which the next region is asked. `OwnerNotFound`: the region does not know the container yet.
  */
-const NO_ANSWER: readonly ErrorCode[] = ['ServiceUnavailable', 'ReadSessionNotAvailable', 'OwnerNotFound'];
+const NO_ANSWER: readonly ErrorCode[] = [
+  'ServiceUnavailable',
+  'ReadSessionNotAvailable',
+  'OwnerNotFound',
+  'RegionGone',
+];
 
 /**
  * Races replication against forwarding until the deadline. Clients drop their session token when a request is

@@ -17,6 +17,7 @@ import {
   formerRangesOf,
   movesOf,
   rangeIdOf,
+  regionGone,
   shardOf,
   takesWrites,
 } from '../../account/index.ts';
@@ -42,6 +43,7 @@ import type {
   ShardOutcome,
   ShardTransport,
 } from './shard-calls.ts';
+import { hasLeft } from './shard-server.ts';
 import { decodeError } from './wire-error.ts';
 
 export interface ShardRouterOptions {
@@ -93,9 +95,12 @@ export class ShardRouter {
     this.#deadlines = new Deadlines(options.runtime, options.operationTimeoutMs + GRACE_MS);
   }
 
-  /** @throws DatabaseError `RequestTimeout` for a write of unknown outcome, which is never sent twice. */
+  /**
+   * @throws DatabaseError `RequestTimeout` for a write of unknown outcome, which is never sent twice.
+   * `RegionGone` if this region has left before a shard took the call, so that the client turns to another.
+   */
   async call<N extends OperationName>(name: N, ...all: Parameters<ShardOperations[N]>): Promise<Result<N>> {
-    const { runtime, directory } = this.#options;
+    const { runtime, directory, region } = this.#options;
     const [request, ...rest] = all as [Addressed, ...unknown[]];
     const startMs = request.requestedAtMs ?? runtime.monotonicMs();
     for (;;) {
@@ -107,6 +112,7 @@ export class ShardRouter {
           await awaitRevision(runtime, directory, outcome.revision);
         return outcome.result as Result<N>;
       }
+      if (hasLeft(directory.state, region)) throw regionGone(region);
       if (this.#isLate(startMs)) {
         this.#countUnserved(name);
         throw new DatabaseError('ServiceUnavailable', 'No node serves the shard of this request now.');

@@ -127,8 +127,11 @@ export class ShardServer {
   }
 }
 
-/** A write region that is being removed still completes the requests that it has begun as a home. */
-function hasLeft(state: AccountState, region: string): boolean {
+/**
+ * Whether the region's shards take no more calls. A write region that is being removed still completes the
+ * requests that it has begun as a home.
+ */
+export function hasLeft(state: AccountState, region: string): boolean {
   return (
     isGone(state, region) && !(state.multipleWriteRegions && findRegion(state, region)?.phase === 'leaving')
   );

@@ -239,3 +239,39 @@ test("a shard reports only its own ranges, and the region's metrics have all in 
     expect(ids.slice(0, 3).map(([, id]) => id)).toEqual(['0', '1', '2']);
   });
 });
+
+test.each(['remove', 'offline'])(
+  '`regions %s` redirects the requests in flight at once, and a redirected write has no effect',
+  async (command) => {
+    const cluster = new SimulatedCluster(6, 'Session', { shards: 2 });
+    const manage = async (verb) =>
+      (await cluster.manage('C1', 'POST', `/regions/${verb}`, { region: 'A' })).status;
+    await cluster.play(async () => {
+      await cluster.until(() => cluster.isSettled());
+      const [statuses, acknowledged] = [new Set(), []];
+      let [slowestMs, isOver] = [0, false];
+      const work = async (prefix, index) => {
+        const client = cluster.client(index % 2 === 0 ? 'A1' : 'A2');
+        for (let value = 0; !isOver; value++) {
+          const [id, startMs] = [`${prefix}-${value}`, cluster.runtime.elapsedMs];
+          const status = await client.upsert({ id, value });
+          if (status === 201) acknowledged.push(id);
+          statuses.add(status).add((await client.read(id)).status);
+          slowestMs = Math.max(slowestMs, cluster.runtime.elapsedMs - startMs);
+          await cluster.sleep(5);
+        }
+      };
+      const working = Promise.all(IDS.map(work));
+      await cluster.sleep(200);
+      expect(await manage(command)).toBe(200);
+      await cluster.sleep(500);
+      isOver = true;
+      await working;
+      expect([...statuses].sort()).toEqual([200, 201, 403]);
+      expect(slowestMs).toBeLessThan(2_000);
+      if (command === 'offline') expect(await manage('online')).toBe(200);
+      await cluster.sleep(3_000);
+      expect((await cluster.items('B1')).map(({ id }) => id).sort()).toEqual(acknowledged.sort());
+    });
+  },
+);
