@@ -16,6 +16,7 @@ import {
   listenHttp,
   listenTcpProxy,
   type TcpListener,
+  type TcpProxy,
 } from '../../runtime/index.ts';
 import { ACCOUNT_ID, type ApiConnections, apiConnections, REGION_PORT_STEP } from '../../server/index.ts';
 import { Loop } from '../loop.ts';
@@ -34,11 +35,15 @@ export interface Endpoints extends Endpoint {
 }
 
 const HEALTH_CHECK_MS = 1_000;
+/** A region that has left redirects its requests in flight within this time. */
+const REDIRECT_MS = 1_000;
 
 export class LoadBalancer {
   readonly #workspace: Workspace;
   readonly #nodes: LocalNodes;
   readonly #listeners: TcpListener[] = [];
+  /** The listeners whose clients keep pools of idle connections, and pause after each one that is reset. */
+  readonly #pooled: TcpProxy[] = [];
   readonly #proxy = new HttpProxy();
   #checks: Loop | undefined;
   #spellings: readonly string[] = [];
@@ -107,7 +112,17 @@ export class LoadBalancer {
     await this.#nodes.checkHealth();
     const node = this.#foremost();
     const view = node && (await this.#nodes.view(node));
-    if (view?.regions.length) this.regions = view.regions;
+    if (!view?.regions.length) return;
+    const hasOneLeft = this.regions.some((region) => !view.regions.includes(region));
+    this.regions = view.regions;
+    if (hasOneLeft) for (const listener of this.#pooled) listener.dropStale(REDIRECT_MS);
+  }
+
+  /** The live nodes that turn their clients away, because they are not ready or their region has left. */
+  #refusing(): LocalNode[] {
+    return this.#nodes.all.filter(
+      ({ region, health }) => health === 'alive' || (health === 'ready' && !this.regions.includes(region)),
+    );
   }
 
   #foremost(): LocalNode | undefined {
@@ -124,11 +139,15 @@ export class LoadBalancer {
     const listen = async (api: keyof LocalNode['ports'], port: number) => {
       const name = api === 'cassandra' && offset === 0 ? 'global-cassandra' : api;
       // A live node of the right region keeps its clients. It refuses what it cannot serve, whereas a dropped
-      // connection leaves the outcome of a write unknown.
+      // connection leaves the outcome of a write unknown. Only a node can tell a MongoDB driver to retry,
+      // and it then ends the connection itself.
       const handBack = (former: number) =>
-        this.#nodes.alive(pick()?.region).some(({ ports }) => ports[name] === former);
+        [...this.#nodes.alive(pick()?.region), ...(api === 'mongo' ? this.#refusing() : [])].some(
+          ({ ports }) => ports[name] === former,
+        );
       const listener = await listenTcpProxy({ host: LOOPBACK, port, handBack }, () => pick()?.ports[name]);
       this.#listeners.push(listener);
+      if (api === 'sql' || api === 'table') this.#pooled.push(listener);
       return listener.port;
     };
     const endpoint = `http://${LOOPBACK}:${await listen('sql', this.#portAt(offset))}/`;

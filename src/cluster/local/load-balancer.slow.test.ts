@@ -1,0 +1,43 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { expect, onTestFinished, test } from 'vitest';
+import { createNodeRuntime, listenTcp } from '../../runtime/index.ts';
+import { LoadBalancer } from './load-balancer.ts';
+
+test('when a region leaves, its idle HTTP connections close, and its MongoDB clients get its answer', async () => {
+  let regions = ['A', 'B'];
+  const servers = await Promise.all(
+    regions.map((name) =>
+      listenTcp({ host: '127.0.0.1', port: 0 }, (socket) => socket.on('data', () => socket.write(name))),
+    ),
+  );
+  const all = servers.map(({ port }, at) => ({
+    region: regions[at],
+    health: 'ready',
+    ports: { sql: port, mongo: port },
+  }));
+  const alive = (name) => all.filter(({ region }) => region === name);
+  const nodes = {
+    all,
+    alive,
+    pick: (name) => alive(name)[0],
+    checkHealth: async () => undefined,
+    view: async () => ({ regions }),
+  };
+  const start = { port: 0, apis: [{ api: 'mongo', port: 0 }] };
+  const workspace = { runtime: createNodeRuntime(), options: { flags: { start } }, port: async () => 0 };
+  const balancer = new LoadBalancer(workspace, nodes);
+  onTestFinished(() => Promise.all([balancer, ...servers].map((one) => one.close())));
+  const { endpoint, apis } = await balancer.open(regions, []);
+  const dial = (url) => connect(Number(new URL(url).port), '127.0.0.1');
+  const ask = async (socket) => {
+    socket.write('?');
+    return Promise.race([once(socket, 'data').then(String), once(socket, 'close').then(() => 'closed')]);
+  };
+  const [http, mongo] = [dial(endpoint), dial(apis.mongo)];
+  expect([await ask(http), await ask(mongo)]).toEqual(['A', 'A']);
+
+  regions = ['B'];
+  await once(http, 'close');
+  expect([await ask(mongo), await ask(dial(apis.mongo)), await ask(dial(endpoint))]).toEqual(['A', 'B', 'B']);
+});
