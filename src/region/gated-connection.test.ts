@@ -27,3 +27,28 @@ test('an API that streams waits while the region is paused, and loses the connec
   await accepted[0].drained();
   expect(client.isClosed).toBe(true);
 });
+
+test.each([true, false])(
+  'a region that has left lets a handler refuse input if it retires (%s)',
+  (retires) => {
+    const accept = () => {
+      let isRetired = false;
+      return {
+        retire() {
+          isRetired = retires;
+          return isRetired;
+        },
+        onData: () => received.push(isRetired ? 'refused' : 'run'),
+        onClose() {},
+      };
+    };
+    const received = [];
+    let admission = accept;
+    const gate = { enter: () => admission, onClose() {}, onFault: expect.unreachable };
+    const client = new MemoryConnection((connection) => new GatedConnection(connection, gate));
+    client.send('first');
+    admission = undefined;
+    client.send('second');
+    expect([received, client.isClosed]).toEqual(retires ? [['run', 'refused'], false] : [['run'], true]);
+  },
+);

@@ -41,7 +41,8 @@ export class GatedConnection implements ConnectionHandler {
     }
     const accept = this.#lingering === undefined ? this.#gate.enter() : undefined;
     if (accept === undefined) {
-      this.close();
+      // A handler that retires refuses the request in its protocol, so that the client can retry it.
+      if (!this.retire()) this.close();
       this.#handler?.onData(data, isText);
     } else if (accept instanceof Promise) {
       this.#held = [[data, isText]];
