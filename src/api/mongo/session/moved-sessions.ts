@@ -14,7 +14,9 @@ const WINDOW_MS = 60_000;
 
 export class MovedSessions {
   #first: string | undefined;
-  /** When a write first saw the current first region, and whether a different region was first before. */
+  /** The membership epoch shows that another region was first meanwhile, even if no write came here then. */
+  #epoch: number | undefined;
+  /** When a write first saw the current first region and epoch, and whether it followed other ones. */
   #sinceMs = 0;
   #hasChanged = false;
   /**
@@ -42,12 +44,14 @@ export class MovedSessions {
     if (this.#isInWindow(services, services.runtime.nowMs())) this.#forwarded.add(session);
   }
 
-  /** Also begins a new window if the first region has changed. */
+  /** Also begins a new window if the first region or the epoch has changed. */
   #isInWindow(services: Services, nowMs: number): boolean {
-    const first = services.engine.account.regions.find(({ name }) => !isDown(services, name))?.name;
-    if (first !== this.#first) {
+    const { regions, epoch } = services.engine.account;
+    const first = regions.find(({ name }) => !isDown(services, name))?.name;
+    if (first !== this.#first || epoch !== this.#epoch) {
       this.#hasChanged = this.#first !== undefined;
       this.#first = first;
+      this.#epoch = epoch;
       this.#sinceMs = nowMs;
       this.#silent.clear();
       this.#forwarded.clear();

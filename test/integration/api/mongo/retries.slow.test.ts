@@ -242,6 +242,26 @@ describe('with several write regions and a slow link', () => {
     expect((await second.all())[0]).toMatchObject({ _id: 1, n: 3, l: [1] });
   });
 
+  test('a retry counts once in a region that is first again, and has had no write meanwhile', async () => {
+    const { run, all } = await openSlow();
+    const { regions } = deployment;
+    const order = (...names) =>
+      regions.until(regions.directory.execute({ kind: 'changePriorities', regions: names }));
+    const increment = (txnNumber) => ({
+      ...update({ q: { _id: 1 }, u: INC, upsert: true }),
+      lsid: { id: 's' },
+      txnNumber,
+    });
+    await run(increment(1));
+    await regions.run(2_000);
+    await order('B', 'A');
+    const reply = await (await connect('B')).run(increment(2));
+    await order('A', 'B');
+    expect(await run(increment(2))).toEqual(reply);
+    await regions.run(10_000);
+    expect(await all()).toEqual([{ _id: 1, n: 2 }]);
+  });
+
   test('first attempts ask no other region, except once for a session that has been elsewhere', async () => {
     const { run } = await openSlow();
     const waits = async (id, txnNumber) => {
