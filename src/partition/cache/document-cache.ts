@@ -146,7 +146,9 @@ export class DocumentCache {
     if (address === undefined) return undefined;
     const slab = this.#slabs.get(Math.floor(address / SLAB_BYTES_MAX));
     if (slab === undefined) return undefined;
-    const at = address - slab.id * SLAB_BYTES_MAX;
+    // As a double, the offset would deprecate the hidden class of every document's layout, and V8 would then
+    // migrate each new layout at run time.
+    const at = (address - slab.id * SLAB_BYTES_MAX) | 0;
     const { view } = slab;
     const isSame =
       view.getFloat64(at + FIELD.number) === number && view.getUint32(at + FIELD.owner) === owner;
