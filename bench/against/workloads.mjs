@@ -55,6 +55,11 @@ async function replace(side, n) {
 
 /** These include the first compactions of the store and the index, whose code V8 compiles once. */
 const WARM_WRITES = 19_200;
+/**
+ * V8 collects the whole heap after about this many upserts, for their buffers. In a shorter row, one build
+ * may pay for such a collection and the other not, which shifts the ratio by 3 %.
+ */
+const UPSERTS_PER_COLLECTION = 57_600;
 const CACHED_ITEMS = 2_000;
 /** With their system properties, more than the 48 MB that the store of release 0.2.0 buffers in memory. */
 const UNCACHED_ITEMS = 42_000;
@@ -74,7 +79,13 @@ export const WORKLOADS = [
       { name: 'cached read', call: read, warmUp: 6_400, count: 19_200 },
       { name: 'small query', call: query, warmUp: 6_400, count: 9_600 },
       { name: 'scan of 2,000 items', call: scan, warmUp: 40, count: 120, wave: 1 },
-      { name: 'upsert, one region', call: upsert, warmUp: WARM_WRITES, count: 12_800, isWrite: true },
+      {
+        name: 'upsert, one region',
+        call: upsert,
+        warmUp: WARM_WRITES,
+        count: UPSERTS_PER_COLLECTION,
+        isWrite: true,
+      },
       {
         name: 'MongoDB bulk update',
         call: bulkUpdate,
