@@ -9,6 +9,7 @@ const LONG = [
   'cluster/growth.test.ts',
   'cluster/membership.test.ts',
   'cluster/mongo-bank.test.ts',
+  'cluster/mongo-leaving.test.ts',
   'cluster/mongo-spanning.test.ts',
   'cluster/moves.test.ts',
   'cluster/objects.test.ts',

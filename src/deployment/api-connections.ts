@@ -25,8 +25,16 @@ interface Binding {
 }
 
 /** Whether the handler of a stale connection closes it itself. */
-function staysOpen(handler: ConnectionHandler | undefined): boolean {
+export function staysOpen(handler: ConnectionHandler | undefined): boolean {
   return handler?.retire?.() === true || handler?.linger?.() !== undefined;
+}
+
+/** Ends a stale connection in the way of its protocol. */
+export function endStale(
+  connection: Pick<Connection, 'close'>,
+  handler: ConnectionHandler | undefined,
+): void {
+  if (!staysOpen(handler)) void Promise.resolve(handler?.onShutdown?.()).then(() => connection.close());
 }
 
 export class ApiConnections {
@@ -62,8 +70,7 @@ export class ApiConnections {
   /** Drops the connections to a target that the endpoint no longer leads to, and all those of `staleApi`. */
   dropStale(staleApi?: ApiName): void {
     for (const [connection, { api, target, handler }] of this.#bound)
-      if ((api === staleApi || !this.#isCurrent(target)) && !staysOpen(handler))
-        void Promise.resolve(handler?.onShutdown?.()).then(() => connection.close());
+      if (api === staleApi || !this.#isCurrent(target)) endStale(connection, handler);
   }
 
   /** Resolves when the APIs have notified their clients of the shutdown. */

@@ -17,7 +17,7 @@
  */
 
 export type { NamedHome } from '../account/index.ts';
-export { ApiConnections, type ApiTarget } from './api-connections.ts';
+export { ApiConnections, type ApiTarget, endStale, staysOpen } from './api-connections.ts';
 export {
   type ApiListeners,
   type ApiListenOptions,

@@ -242,8 +242,12 @@ export class RegionApis {
   close(): void {
     this.#isClosed = true;
     this.#cancelTtlCheck?.();
-    for (const connection of this.#connections) void connection.onShutdown();
-    for (const connection of this.#connections) connection.close();
+    const delays = new Map([...this.#connections].map((connection) => [connection, connection.onShutdown()]));
+    for (const [connection, delay] of delays) {
+      // A retired handler runs no request, so it may outlive the region to refuse one that is in transit.
+      if (delay !== undefined && connection.retire()) void delay.then(() => connection.close());
+      else connection.close();
+    }
     for (const giveUp of this.#requests.drain()) giveUp();
     for (const end of this.#nodeCalls.drain()) end('unknown');
     for (const api of this.#apis.values()) if (!(api instanceof Promise)) api.close();

@@ -9,7 +9,7 @@
 import { regionGone } from '../../account/index.ts';
 import { type ApiName, odataError, tableRequestKind } from '../../api/protocol/index.ts';
 import { createRefusal, createRegionDownRefusal, isReadOnly, sqlRequestKind } from '../../api/sql/index.ts';
-import type { ApiPorts, ApiTarget } from '../../deployment/index.ts';
+import { type ApiPorts, type ApiTarget, endStale, staysOpen } from '../../deployment/index.ts';
 import type { UnservedRequests } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { UNAVAILABLE } from '../../region/index.ts';
@@ -137,7 +137,8 @@ export class ClientRouter {
       }
       return {
         onData: (data, isText) =>
-          shard()?.leased || handler.linger?.() !== undefined ? handler.onData(data, isText) : client.close(),
+          shard()?.leased || staysOpen(handler) ? handler.onData(data, isText) : client.close(),
+        onStale: () => endStale(client, handler),
         onClose: () => handler.onClose(),
       };
     });

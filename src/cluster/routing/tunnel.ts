@@ -13,9 +13,11 @@ import {
 } from '../../runtime/index.ts';
 
 export const TUNNEL_SERVICE = 'tunnel';
-const Kind = { bytes: 0, text: 1, pause: 2, resume: 3, signIn: 4, keepAlive: 5 } as const;
+const Kind = { bytes: 0, text: 1, pause: 2, resume: 3, signIn: 4, keepAlive: 5, stale: 6 } as const;
 const QUEUED_BYTES_MAX = 1 << 20;
-const DRAIN_POLL_MS = 10;
+const POLL_MS = 10;
+/** How long the leader has to end a stale MongoDB connection. */
+const HAND_BACK_MS = 1_000;
 
 export interface TunnelOptions {
   readonly api: ApiName;
@@ -28,11 +30,16 @@ interface Opening extends Pick<Connection, 'secure' | 'host' | 'peer'>, TunnelOp
   readonly reportsSignIn: true;
 }
 
+export interface TunnelHandler extends ConnectionHandler {
+  /** The node that has the client's socket stops, or no longer passes its clients on to this one. */
+  onStale?(): void;
+}
+
 /** One end of a tunnel, with flow control in both directions. */
 class TunnelEnd {
   readonly #runtime: Runtime;
   readonly #channel: Channel;
-  handler: ConnectionHandler | undefined;
+  handler: TunnelHandler | undefined;
   /** Set at the node that has the client's socket. */
   client: Connection | undefined;
   #isPaused = false;
@@ -49,6 +56,7 @@ class TunnelEnd {
     if (kind === Kind.pause || kind === Kind.resume) this.#isPaused = kind === Kind.pause;
     else if (kind === Kind.signIn) this.client?.signIn?.();
     else if (kind === Kind.keepAlive) this.client?.keepAlive?.();
+    else if (kind === Kind.stale) this.handler?.onStale?.();
     else this.handler?.onData(frame.subarray(1), kind === Kind.text);
   };
 
@@ -61,13 +69,22 @@ class TunnelEnd {
   };
 
   readonly drained = async (): Promise<void> => {
-    await waitUntil(this.#runtime, () => this.#hasRoom || this.#isClosed, { pollMs: DRAIN_POLL_MS });
+    await waitUntil(this.#runtime, () => this.#hasRoom || this.#isClosed, { pollMs: POLL_MS });
   };
 
   readonly pause = (): void => this.#channel.send(Buffer.of(Kind.pause));
   readonly resume = (): void => this.#channel.send(Buffer.of(Kind.resume));
   readonly signIn = (): void => this.#channel.send(Buffer.of(Kind.signIn));
   readonly keepAlive = (): void => this.#channel.send(Buffer.of(Kind.keepAlive));
+
+  /**
+   * Asks the leader to end the connection, and waits a while for that. An older leader takes the frame for
+   * empty input.
+   */
+  async handBack(): Promise<void> {
+    if (!this.#isClosed) this.#channel.send(Buffer.of(Kind.stale));
+    await waitUntil(this.#runtime, () => this.#isClosed, { pollMs: POLL_MS, timeoutMs: HAND_BACK_MS });
+  }
 
   readonly close = (): void => {
     if (this.#isClosed) return;
@@ -112,7 +129,7 @@ export function openTunnel(
       end.client = client;
       channel.onFrame(end.receive);
       client.resume();
-      return pipe(client, end);
+      return { ...pipe(client, end), end };
     },
     () => void client.close(),
   );
@@ -124,6 +141,9 @@ export function openTunnel(
     linger() {
       const leftMs = keptUntilMs - runtime.monotonicMs();
       if (leftMs > 0) lingering ??= sleep(runtime, leftMs).then(() => client.close());
+      // Only the leader can tell a MongoDB driver to retry.
+      if (options.api === 'mongo')
+        lingering ??= opened.then((tunnel) => tunnel?.end.handBack()).then(() => client.close());
       return lingering;
     },
     onData: (data, isText) => void opened.then((handler) => handler?.onData(data, isText)),
@@ -147,7 +167,7 @@ function readOpening(frame: Buffer): Opening | undefined {
 export function serveTunnel(
   runtime: Runtime,
   channel: Channel,
-  accept: (api: ApiName, client: Connection) => ConnectionHandler | undefined,
+  accept: (api: ApiName, client: Connection) => TunnelHandler | undefined,
 ): void {
   const end = new TunnelEnd(runtime, channel);
   channel.onFrame((frame) => {

@@ -41,7 +41,8 @@ export interface ConnectionHandler {
   onData(data: Buffer, isText: boolean): void;
   /**
    * The server is about to close all connections to this region. The handler may still write, and may ask
-   * for a short delay by returning a promise. Further input closes the connection at once.
+   * for a short delay by returning a promise. Further input closes the connection, unless the handler
+   * retires.
    */
   onShutdown?(): Promise<void> | undefined;
   /**

@@ -87,7 +87,7 @@ export class WireConnection implements ConnectionHandler {
    * any time could race with a write in transit, and the Node.js driver would not retry that write.
    */
   retire(): boolean {
-    this.#isRetired ||= this.#hasSignedIn && !this.#isBusy && !this.#isShuttingDown;
+    this.#isRetired ||= this.#hasSignedIn && !this.#isBusy;
     return this.#isRetired;
   }
 

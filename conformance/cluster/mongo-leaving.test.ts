@@ -1,0 +1,65 @@
+/** What MongoDB drivers see when their node stops or their region leaves, also through a node's tunnel. */
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { MongoClient } from 'mongodb';
+import { expect, onTestFinished, test } from 'vitest';
+import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
+import { ENTRY, RealCluster, until } from './real-cluster.ts';
+
+const WRITERS = 4;
+const SHUTDOWN_IN_PROGRESS = 91;
+
+/** Starts writers at a node. `failures` resolves with the first failed write of each, before its retry. */
+async function writeThrough({ name, host, ports }) {
+  const writers = [];
+  for (let n = 0; n < WRITERS; n++) {
+    const client = new MongoClient(`mongodb://${host}:${ports.mongo}/`, {
+      auth: { username: 'orrery', password: WELL_KNOWN_KEY },
+      directConnection: true,
+      monitorCommands: true,
+    });
+    onTestFinished(() => client.close());
+    const write = () =>
+      client
+        .db('m')
+        .collection('c')
+        .updateOne({ _id: `${name} ${n}` }, { $inc: { count: 1 } }, { upsert: true });
+    await write();
+    writers.push({ client, write });
+  }
+  const failures = writers.map(async ({ client, write }) => {
+    const failed = new Promise((resolve) => client.once('commandFailed', ({ failure }) => resolve(failure)));
+    for (;;) {
+      const failure = await Promise.race([failed, write().then(() => undefined)]);
+      if (failure !== undefined) return failure.code ?? failure.name;
+    }
+  });
+  return { failures: Promise.all(failures) };
+}
+
+test('a write under way gets code 91, whether or not its node leads a shard', async () => {
+  const cluster = new RealCluster();
+  onTestFinished(() => cluster.close({ keepsFiles: false }));
+  await cluster.start(['--nodes=2', '--shards=1']);
+  const pairOf = (region: string) =>
+    until(async () => {
+      const nodes = (await cluster.nodes()).filter((node) => node.region === region);
+      const [leader, standby] = [true, false].map((leads) => nodes.find((node) => node.isLeader === leads));
+      return leader && standby && { leader, standby };
+    });
+  const stop = ({ name }) => cluster.local.workspace.programs.get(name).stop('SIGTERM');
+  async function expectRetryable(event: string, nodes, cause) {
+    const writing = await Promise.all(nodes.map(writeThrough));
+    await cause();
+    expect
+      .soft(await Promise.all(writing.map(({ failures }) => failures)), event)
+      .toEqual(nodes.map(() => Array(WRITERS).fill(SHUTDOWN_IN_PROGRESS)));
+  }
+  const [a, b, c] = await Promise.all(['A', 'B', 'C'].map(pairOf));
+  const remove = [ENTRY, 'regions', 'remove', 'C', `--cluster=${cluster.path}/credentials/admin.json`];
+  await expectRetryable('the region leaves', [c.leader, c.standby], () =>
+    promisify(execFile)(process.execPath, remove),
+  );
+  await expectRetryable('the standby stops', [b.standby], () => stop(b.standby));
+  await expectRetryable('the leader stops', [a.leader, a.standby], () => stop(a.leader));
+});
