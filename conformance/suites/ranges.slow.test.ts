@@ -1,5 +1,5 @@
 import type { Container, CosmosClient, FeedOptions } from '@azure/cosmos';
-import { beforeAll, describe, expect, test } from 'vitest';
+import { beforeAll, describe, expect, test, vi } from 'vitest';
 import { connect, makeContainer, makeDatabase, SDKS, type Sdk } from '../harness/sdks.ts';
 import { runCommand, ServerProcess } from '../harness/server-process.ts';
 import { TestedServer } from '../harness/tested-server.ts';
@@ -191,8 +191,11 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
     const before = await rests();
     await provide(client, made, 400);
     for (let left = 2; left > 0; left--) await change('merge', server.management, made);
-    const { containers } = await (await fetch(`${server.management}/overview`)).json();
-    expect(containers.find(({ database }) => database === made.database.id).ranges).toBe(1);
+    const shownRanges = async () => {
+      const { containers } = await (await fetch(`${server.management}/overview`)).json();
+      return containers.find(({ database }) => database === made.database.id).ranges;
+    };
+    await expect.poll(shownRanges).toBe(1);
     expect(await rests()).toEqual(before);
   });
 
@@ -202,9 +205,16 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
     const expected = await Promise.all(QUERIES.map((query) => readAll(made, query)));
     await provide(client, made, 400);
     for (let left = 2; left > 0; left--) await change('merge', server.management, made);
-    const newcomer = connect(sdk, { endpoint: server.endpoint });
-    const container = newcomer.database(made.database.id).container(made.id);
-    expect(await container.getFeedRanges()).toHaveLength(1);
+    // A client caches the ranges, and another node of a cluster may hear of the merge a moment later.
+    const container = await vi.waitFor(
+      async () => {
+        const newcomer = connect(sdk, { endpoint: server.endpoint });
+        const seen = newcomer.database(made.database.id).container(made.id);
+        expect(await seen.getFeedRanges()).toHaveLength(1);
+        return seen;
+      },
+      { timeout: 10_000, interval: 200 },
+    );
     for (const [place, query] of QUERIES.entries()) {
       const [found, before = []] = [await readAll(container, query), expected[place]];
       if (query.includes('ORDER BY')) expect(found, query).toEqual(before);
