@@ -184,3 +184,29 @@ test('the profiler records the commands of all nodes, and any node reads or drop
     await run({ drop: 'system.profile' });
     expect(await comments()).toEqual([]);
   }));
+
+test('a write is refused only when all nodes know that their region has become a read region', () =>
+  play(
+    async ({ cluster }) => {
+      const others = NODES.filter((name) => name !== cluster.coordinator);
+      cluster.network.setLink(cluster.coordinator, others[1], { ...PERFECT_LINK, delayMs: 300 });
+      const writable = () => NODES.filter((name) => !cluster.running.get(name).node.writesElsewhere);
+      const refusals = SESSIONS.map(async (session, at) => {
+        const client = await connectTo(cluster, others[at % 2]);
+        for (let txnNumber = 1; ; txnNumber++) {
+          const insert = { insert: 'c', documents: [{ _id: `${at} ${txnNumber}` }], ...session, txnNumber };
+          const error = await client.run(insert).then(
+            () => undefined,
+            (reason) => reason,
+          );
+          // A driver retries once, through a balancer that asks any node whether its region takes writes.
+          if (error !== undefined) return [error.code, writable()];
+        }
+      });
+      await cluster.sleep(2_000);
+      const { status } = await cluster.manage('B1', 'POST', '/regions/role', { region: 'A', role: 'read' });
+      expect(status).toBe(200);
+      expect(await Promise.all(refusals)).toEqual(SESSIONS.map(() => [91, []]));
+    },
+    { regions: ['A', 'B'], nodes: [...NODES, 'B1'] },
+  ));

@@ -17,6 +17,7 @@ import { errorReply } from '../error-reply.ts';
 import type { Services } from '../operation.ts';
 import { forgetUses, usesOf } from '../query/index-usage.ts';
 import { readCommandInTurns } from '../wire/command-reader.ts';
+import { isStateChangeError } from '../wire/topology.ts';
 import { runInItsRegion } from './homes.ts';
 import type { NodeMessage } from './region-nodes.ts';
 import {
@@ -29,6 +30,11 @@ import {
   sessionOf,
   vouchedFor,
 } from './relayed-command.ts';
+
+interface NodeAnswer extends RunAnswer {
+  /** The account's revision at the node that ran the command. Older nodes omit it. */
+  readonly revision?: number;
+}
 
 /** Tools compare these counters between samples, so the same node must always answer. */
 const ON_FIRST_NODE = new Set(['getDiagnosticData', 'serverStatus', 'top']);
@@ -100,7 +106,12 @@ async function runOn(request: Request, address: string): Promise<Reply | undefin
     const error = new MongoError('HostUnreachable', 'The node that ran the command did not answer');
     return errorReply(error, services, command);
   }
-  return replyOf(outcome.answer as RunAnswer, client);
+  const answer = outcome.answer as NodeAnswer;
+  const reply = replyOf(answer, client);
+  // This node decides when the driver may retry, so it must know of the change that caused the error.
+  if (reply instanceof Map && isStateChangeError(reply))
+    await services.nodes.awaitRevision(answer.revision ?? 0);
+  return reply;
 }
 
 /**
@@ -164,7 +175,8 @@ export async function answerNode(services: Services, message: NodeMessage): Prom
     case 'run': {
       const { client, payload } = message;
       const command = await readCommandInTurns({ payload, isLegacy: false }, services);
-      return answerOf(await runInSession({ services, client, command, payload }), client);
+      const reply = await runInSession({ services, client, command, payload });
+      return { ...answerOf(reply, client), revision: services.engine.account.revision } satisfies NodeAnswer;
     }
     case 'await':
     case 'spread':

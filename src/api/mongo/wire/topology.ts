@@ -87,6 +87,8 @@ export class Topology {
     const isFailover = hasSteppedDown || isPaused();
     const isOver = () => !isPaused() || this.#isClosed;
     await waitUntil(runtime, isOver, { pollMs: CHECK_MS, timeoutMs: HANDOVER_WAIT_MS });
+    // A load balancer asks any node whether this region takes writes.
+    if (isFailover && !this.#nodes.isAlone) await this.#nodes.spread(engine.account.revision);
     // The retry needs a new connection, because the global port leads to another region now.
     return isFailover && reply.has('errorLabels') ? this.asShutdown(reply) : this.#withNewVersion(reply);
   }
