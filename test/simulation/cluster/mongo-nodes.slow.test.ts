@@ -185,7 +185,10 @@ test('the profiler records the commands of all nodes, and any node reads or drop
     expect(await comments()).toEqual([]);
   }));
 
-test('a write is refused only when all nodes know that their region has become a read region', () =>
+test.each([
+  ['connected', []],
+  ['cut off', ['C1']],
+])('a write is refused only when all nodes know of the new read role, with a third region %s', (_, cutOff) =>
   play(
     async ({ cluster }) => {
       const others = NODES.filter((name) => name !== cluster.coordinator);
@@ -204,9 +207,11 @@ test('a write is refused only when all nodes know that their region has become a
         }
       });
       await cluster.sleep(2_000);
+      cluster.isolate(cutOff);
       const { status } = await cluster.manage('B1', 'POST', '/regions/role', { region: 'A', role: 'read' });
       expect(status).toBe(200);
       expect(await Promise.all(refusals)).toEqual(SESSIONS.map(() => [91, []]));
     },
-    { regions: ['A', 'B'], nodes: [...NODES, 'B1'] },
-  ));
+    { regions: ['A', 'B', 'C'], nodes: [...NODES, 'B1', 'C1'] },
+  ),
+);

@@ -15,8 +15,8 @@ import { runningWriters } from './primary.ts';
 const CHECK_MS = 200;
 /** A monitor gets a reply at least this often, well within the deadline of an unauthenticated connection. */
 const AWAIT_MS_MAX = 30_000;
-/** A planned failover pauses writes for at most this long. */
-const HANDOVER_WAIT_MS = 5_000;
+/** A planned failover or a change of role waits up to 5 s, and its outcome then has to reach this node. */
+const HANDOVER_WAIT_MS = 10_000;
 /**
  * For this long after a failover, monitors get a `hello` at every check. Behind the global port, a driver's
  * monitor and its writes can be in different regions, and a refused write waits for the next `hello`.
