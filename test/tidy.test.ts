@@ -83,7 +83,6 @@ interface Ban {
 /** Client-side code, which the simulator does not run. */
 const CLIENTS = [
   'cli/emulator-volume.ts',
-  'cli/http-request.ts',
   'cli/copy',
   'cli/data',
   'cli/library',
@@ -129,7 +128,7 @@ const BANNED: readonly Ban[] = [
   {
     text: /(?:await|return|=>?) fetch\(/,
     only: ['region/access/issuer-keys.ts'],
-    use: 'sendRequest or ByteClient',
+    use: 'sendRequest or HttpClient',
   },
   { text: /\bprocess\.env\b/, only: ['config'], use: 'an option of src/config' },
   {

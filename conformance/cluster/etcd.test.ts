@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { LogCandidate, loadLogEngine } from '../../src/log/index.ts';
-import { createNodeRuntime, JsonClient } from '../../src/runtime/index.ts';
+import { createNodeRuntime, HttpClient } from '../../src/runtime/index.ts';
 import { freePort } from '../../test/kit/ports.mjs';
 import { ENTRY, until } from './real-cluster.ts';
 import { SingleServers } from './single-servers.ts';
@@ -42,11 +42,11 @@ async function startEtcd(certificate: string, settings = { 'enable-grpc-gateway'
   };
   writeFileSync(`${servers.path}/${name}.yml`, JSON.stringify(configuration));
   servers.run('etcd', [`--config-file=${name}.yml`]);
-  const client = new JsonClient(`https://${address}`, 30_000, filesOf('both'));
-  await until(() => client.request('GET', '/health').catch(() => undefined));
+  const client = new HttpClient(`https://${address}`, { timeoutMs: 30_000, tls: filesOf('both') });
+  await until(() => client.json('GET', '/health').catch(() => undefined));
   return {
     url: (login = '', files = filesOf('both')) => `etcds://${login}${address}?${new URLSearchParams(files)}`,
-    call: (path: string, body = {}, headers = {}) => client.request('POST', `/v3/${path}`, body, headers),
+    call: (path: string, body = {}, headers = {}) => client.json('POST', `/v3/${path}`, body, headers),
   };
 }
 

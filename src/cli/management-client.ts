@@ -1,5 +1,22 @@
 import { type CLIENT_OPTIONS, managementUrl, type Values } from '../config/index.ts';
-import { type Received, type Sent, sendRequest } from './http-request.ts';
+import { sendRequest } from '../runtime/index.ts';
+
+const SILENCE_MS = 300_000;
+const REDIRECTS = { statuses: [301, 302, 307, 308], max: 5 };
+
+interface Sent {
+  readonly redirect?: 'manual';
+  readonly method: string;
+  readonly body?: string;
+  readonly signal?: AbortSignal;
+  readonly headers?: Record<string, string>;
+}
+
+interface Received {
+  readonly status: number;
+  readonly location?: string | undefined;
+  readonly bytes: Buffer;
+}
 
 /** The server refused a request or did not answer. The message is for the user. */
 export class ManagementError extends Error {
@@ -106,10 +123,22 @@ function reasonOf(error: unknown): string {
 /** The base `cluster:FILE` stands for the coordinator of a cluster. */
 async function send(base: string, path: string, init: Sent): Promise<Received> {
   const file = /^cluster:(.+)/.exec(base)?.[1];
-  if (file === undefined) return sendRequest(new URL(base + path), init);
+  if (file === undefined) return follow(new URL(base + path), init);
   const { askCoordinator } = await import('../cluster/index.ts');
   const response = await askCoordinator(file, path, init);
   return { status: response.status, bytes: Buffer.from(await response.arrayBuffer()) };
+}
+
+/** Follows redirects, but takes no credential to another origin. */
+async function follow(url: URL, sent: Sent, redirects = 0): Promise<Received> {
+  const { status, headers, body } = await sendRequest(url, { silenceMs: SILENCE_MS, ...sent });
+  const { location } = headers;
+  if (location === undefined || sent.redirect === 'manual' || !REDIRECTS.statuses.includes(status))
+    return { status, location, bytes: body };
+  if (redirects === REDIRECTS.max) throw new ManagementError('too many redirects');
+  const next = new URL(location, url);
+  const { authorization: _, ...others } = sent.headers ?? {};
+  return follow(next, next.origin === url.origin ? sent : { ...sent, headers: others }, redirects + 1);
 }
 
 /** The fields of `POST /homes` for `DATABASE` or `DATABASE/CONTAINER`. */

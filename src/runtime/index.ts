@@ -11,7 +11,7 @@
  *   slices, after the waiting requests. `waitUntil` polls for a condition, and `retry` repeats a failed call.
  * - `disk` has durable files, locks, spill files and the handling of a full disk.
  * - `net` has framed channels, RPC, TCP and WebSocket listeners, and the limits on clients before sign-in.
- * - `http` has the HTTP server with its fast path, and the HTTP clients. `tls` issues and serves
+ * - `http` has the HTTP server with its fast path, and the HTTP client. `tls` issues and serves
  *   certificates.
  * - `process` starts child processes, worker threads and WebAssembly, and compresses in the thread pool.
  *
@@ -32,7 +32,6 @@ export { createNodeDisk } from './disk/node-disk.ts';
 export { renameFileBlocking } from './disk/rename.ts';
 export { type SpillExtent, type SpillFile, SpillFolder } from './disk/spill-folder.ts';
 export { readWholeFile, replaceFile } from './disk/whole-files.ts';
-export { ByteClient, type ByteRequest, type ByteResponse, SilenceError } from './http/byte-client.ts';
 export type {
   HttpHandler,
   HttpListener,
@@ -43,8 +42,14 @@ export type {
   RequestSink,
   SecondProtocol,
 } from './http/http.ts';
+export {
+  type ByteRequest,
+  type ByteResponse,
+  HttpClient,
+  SilenceError,
+  sendRequest,
+} from './http/http-client.ts';
 export { droppedResponse, HttpProxy, isProxied, unproxied } from './http/http-proxy.ts';
-export { JsonClient } from './http/json-client.ts';
 export { listenHttp } from './http/node-http.ts';
 export { type PostWebhook, postWebhook } from './http/webhook.ts';
 export { addressMatcher, isAddressRange, isLoopback, ownAddresses } from './net/addresses.ts';

@@ -1,4 +1,6 @@
 /** Copies the items of one container by reading its change feed from the beginning. */
+
+import type { LimitFunction } from 'p-limit';
 import type { PartitionKeyDefinition } from '../../resource/index.ts';
 import {
   BulkWriter,
@@ -7,7 +9,6 @@ import {
   type WriteResult,
   type WriterOptions,
 } from '../data/bulk-writer.ts';
-import type { Limiter } from '../data/limiter.ts';
 import { type KeyRange, keyText, readRanges } from '../data/partition-keys.ts';
 import { backOff, Refusal, type SqlClient, type SqlResponse } from '../data/sql-client.ts';
 import { printable } from '../terminal.ts';
@@ -28,7 +29,7 @@ export interface CopyContext {
   readonly stateFile: StateFile;
   readonly report: CopyReport;
   /** Bounds the ranges that are read at a time, and with them the memory. */
-  readonly readers: Limiter;
+  readonly readers: LimitFunction;
 }
 
 export interface ContainerPlan {
@@ -106,7 +107,7 @@ export class ContainerCopy {
     state.positions = pieces.map(({ position }) => position);
     const ranges = this.#ranges;
     const read = ({ position, range }: (typeof pieces)[number]) =>
-      readers.run(() => this.#readRange(position, range));
+      readers(() => this.#readRange(position, range));
     // The feed of deletes starts before the first item is read, and no write is in flight during a delete.
     const isGone = this.#deletes?.isUnplaced && (await this.#deletes.advance(ranges)) === 'gone';
     const turns = await Promise.allSettled(isGone ? [] : pieces.map(read));

@@ -1,8 +1,8 @@
 /** `orrery copy`: between any two accounts. NoSQL containers need only the public REST API. */
 
 import { createHash } from 'node:crypto';
+import pLimit from 'p-limit';
 import { COPY_OPTIONS, environment, readFlags, type Values } from '../../config/index.ts';
-import { Limiter } from '../data/limiter.ts';
 import { SqlClient } from '../data/sql-client.ts';
 import { onStopSignal } from '../stop-signals.ts';
 import { CommandError, messageOf, printable, refuse, type Terminal } from '../terminal.ts';
@@ -74,11 +74,10 @@ async function run({ from, to, scope, values }: Job, report: CopyReport): Promis
     .update(JSON.stringify([from.endpoint, to.endpoint, scope]))
     .digest('hex');
   const stateFile = new StateFile(values.state ?? `orrery-copy-${digest.slice(0, 12)}.json`);
-  const account = new AccountCopy(
-    { ...sides, stateFile, report, readers: new Limiter(RANGES_AT_A_TIME) },
-    scope,
-    { ...values, isContinued: values.follow || values.state !== undefined },
-  );
+  const account = new AccountCopy({ ...sides, stateFile, report, readers: pLimit(RANGES_AT_A_TIME) }, scope, {
+    ...values,
+    isContinued: values.follow || values.state !== undefined,
+  });
   const signalled = new Promise<'stopped'>((resolve) => onStopSignal(() => resolve('stopped')));
   const timer = setInterval(() => report.progress(), PROGRESS_MS);
   let isStopped: boolean;

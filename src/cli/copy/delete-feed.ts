@@ -2,9 +2,10 @@
  * Follows a container's feed of all versions, and repeats its deletes in the target. The other feed brings
  * the writes, in no order with these. So an item is deleted only if the source still lacks it.
  */
+
+import pLimit from 'p-limit';
 import { childOf, type JsonObject, parseExact, plainScalar } from '../../base/index.ts';
 import { type PartitionKeyDefinition, splitPath } from '../../resource/index.ts';
-import { Limiter } from '../data/limiter.ts';
 import { type KeyRange, keyText } from '../data/partition-keys.ts';
 import { describeRefusal, QUERY_HEADERS, Refusal, type SqlClient } from '../data/sql-client.ts';
 import { printable } from '../terminal.ts';
@@ -30,7 +31,7 @@ const CHECKS_AT_A_TIME = 16;
 
 export class DeleteFeed {
   readonly #parts: Parts;
-  readonly #checks = new Limiter(CHECKS_AT_A_TIME);
+  readonly #checks = pLimit(CHECKS_AT_A_TIME);
   #isAvailable = true;
 
   constructor(parts: Parts) {
@@ -99,7 +100,7 @@ export class DeleteFeed {
       else known.push({ id: String(id), sourceKey, key: sourceKey });
     }
     const copies = [...known, ...(await items.find(sought))];
-    const exist = await Promise.all(copies.map((copy) => this.#checks.run(() => this.#isInSource(copy))));
+    const exist = await Promise.all(copies.map((copy) => this.#checks(() => this.#isInSource(copy))));
     onDeleted(await items.remove(copies.filter((_, at) => !exist[at])));
   }
 

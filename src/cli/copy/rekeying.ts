@@ -2,8 +2,9 @@
  * Writes items under another partition key than the source's. Two source items can then claim one place, and
  * a change can move an item. So each write first looks at what the target has.
  */
+
+import pLimit from 'p-limit';
 import type { BulkWriter } from '../data/bulk-writer.ts';
-import { Limiter } from '../data/limiter.ts';
 import type { ItemWrite } from './feed-page.ts';
 import type { TargetItems } from './target-items.ts';
 
@@ -17,7 +18,7 @@ interface Parts {
 export class Rekeying {
   readonly #parts: Parts;
   /** One page at a time, so that each sees the writes of the others. */
-  readonly #turns = new Limiter(1);
+  readonly #turns = pLimit(1);
   #hasNotedMissingKey = false;
 
   constructor(parts: Parts) {
@@ -25,7 +26,7 @@ export class Rekeying {
   }
 
   write(writes: readonly ItemWrite[]): Promise<void> {
-    return this.#turns.run(() => this.#write(writes));
+    return this.#turns(() => this.#write(writes));
   }
 
   async #write(all: readonly ItemWrite[]): Promise<void> {

@@ -2,6 +2,8 @@
  * Writes items to one container in bulk: as the official NoSQL clients do, each request to one range, or else
  * through the container's own API.
  */
+
+import pLimit, { type LimitFunction } from 'p-limit';
 import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
@@ -11,7 +13,6 @@ import {
 } from '../../resource/index.ts';
 import { printable } from '../terminal.ts';
 import type { ApiContainer } from './api-container.ts';
-import { Limiter } from './limiter.ts';
 import { type KeyRange, keyText, readRanges } from './partition-keys.ts';
 import {
   backOff,
@@ -80,9 +81,9 @@ export function identityOf(definition: PartitionKeyDefinition, key: PartitionKey
 
 export class BulkWriter<T extends Write> {
   readonly #options: WriterOptions<T>;
-  readonly #limiter: Limiter;
+  readonly #limiter: LimitFunction;
   /** A large row takes many times its size of the server's memory. */
-  readonly #largeRows = new Limiter(1);
+  readonly #largeRows = pLimit(1);
   readonly #batchSize: number;
   readonly #inFlight = new Set<{ readonly identities: ReadonlySet<string>; readonly done: Promise<void> }>();
   #ranges: Promise<KeyRange[]> | undefined;
@@ -90,7 +91,7 @@ export class BulkWriter<T extends Write> {
   constructor(options: WriterOptions<T>) {
     this.#options = options;
     // An edge needs its vertices, which earlier rows may bring.
-    this.#limiter = new Limiter(options.through?.container.api === 'gremlin' ? 1 : BATCHES_IN_FLIGHT);
+    this.#limiter = pLimit(options.through?.container.api === 'gremlin' ? 1 : BATCHES_IN_FLIGHT);
     this.#batchSize = options.through ? API_BATCH_ROWS : BATCH_OPERATIONS;
   }
 
@@ -106,7 +107,7 @@ export class BulkWriter<T extends Write> {
     const run = async () => {
       await Promise.all(earlier.map(({ done }) => done));
       const batches = this.#cut(writes, await this.#currentRanges());
-      const send = (batch: readonly T[]) => this.#limiter.run(() => this.#writeBatch(batch));
+      const send = (batch: readonly T[]) => this.#limiter(() => this.#writeBatch(batch));
       if (identities.size === writes.length) await Promise.all(batches.map(send));
       else for (const batch of batches) await send(batch);
     };
@@ -193,7 +194,7 @@ export class BulkWriter<T extends Write> {
     const { client, link, operationType, through } = this.#options;
     if (through) {
       const send = () => sendThrough(through, batch, operationType === 'Create');
-      return batch.some(({ body }) => body.length > REQUEST_BYTES_MAX) ? this.#largeRows.run(send) : send();
+      return batch.some(({ body }) => body.length > REQUEST_BYTES_MAX) ? this.#largeRows(send) : send();
     }
     if (batch.every(({ body }) => body.length <= BATCH_BYTES)) {
       const headers = { ...BULK_HEADERS, [RANGE_HEADER]: range.id };

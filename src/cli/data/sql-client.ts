@@ -1,9 +1,8 @@
 /** The small SQL API client of the command line. */
 import { createHmac } from 'node:crypto';
-import http from 'node:http';
-import https from 'node:https';
-import { finished } from 'node:stream/promises';
+import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { type ByteResponse, sendRequest } from '../../runtime/index.ts';
 import { CommandError, messageOf } from '../terminal.ts';
 
 export interface SqlRequest {
@@ -16,7 +15,7 @@ export interface SqlRequest {
 
 export interface SqlResponse {
   readonly status: number;
-  readonly headers: http.IncomingHttpHeaders;
+  readonly headers: IncomingHttpHeaders;
   readonly bytes: Buffer;
   readonly text: string;
 }
@@ -86,13 +85,13 @@ function innermostMessage(text: string): string {
 
 class Response implements SqlResponse {
   readonly status: number;
-  readonly headers: http.IncomingHttpHeaders;
+  readonly headers: IncomingHttpHeaders;
   readonly bytes: Buffer;
 
-  constructor({ statusCode = 0, headers }: http.IncomingMessage, bytes: Buffer) {
-    this.status = statusCode;
+  constructor({ status, headers, body }: ByteResponse) {
+    this.status = status;
     this.headers = headers;
-    this.bytes = bytes;
+    this.bytes = body;
   }
 
   get text(): string {
@@ -235,20 +234,11 @@ export class SqlClient {
     const url = `${endpoint}/${segments.map(encodeURIComponent).join('/')}`;
     const signed = { ...COMMON_HEADERS, ...headers, ...this.#sign(method, segments) };
     try {
-      const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
-        const sent = (url.startsWith('https:') ? https : http).request(
-          url,
-          { method, headers: signed },
-          resolve,
-        );
-        if (this.#patience) sent.setTimeout(SILENCE_MAX_MS, () => sent.destroy(new CommandError('timeout')));
-        sent.on('error', reject).end(body);
-      });
-      const chunks: Buffer[] = [];
-      await finished(response.on('data', (chunk: Buffer) => chunks.push(chunk)));
+      const silenceMs = this.#patience && SILENCE_MAX_MS;
+      const response = await sendRequest(url, { method, headers: signed, body, silenceMs });
       this.#hasAnswered = true;
       this.#serverDate = response.headers.date ?? this.#serverDate;
-      return new Response(response, Buffer.concat(chunks));
+      return new Response(response);
     } catch (error) {
       const reason = Object(error).code ?? messageOf(error);
       const advice = /CERT|SIGNATURE/.test(reason) ? 'see NODE_EXTRA_CA_CERTS' : 'is it running there?';

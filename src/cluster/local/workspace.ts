@@ -4,7 +4,7 @@ import type { ClusterFlags, Environment, UP_OPTIONS } from '../../config/index.t
 import {
   createNodeDisk,
   createNodeRuntime,
-  JsonClient,
+  HttpClient,
   listenTcp,
   readWholeFile,
   replaceFile,
@@ -60,7 +60,7 @@ export class Workspace {
   /** Kept between runs, because etcd and Patroni remember their members' addresses. */
   #kept: Record<string, unknown> = {};
   /** By address. A new connection for each health check would cost an idle node more than the check. */
-  readonly #clients = new Map<string, JsonClient>();
+  readonly #clients = new Map<string, HttpClient>();
   #unlock: (() => Promise<void>) | undefined;
 
   constructor(options: LocalClusterOptions) {
@@ -151,9 +151,10 @@ export class Workspace {
 
   /** A process's JSON answer, or undefined if it gives none. A body makes the request a POST. */
   async probe<T>(address: string, path: string, body?: object): Promise<T | undefined> {
-    const client = this.#clients.get(address) ?? new JsonClient(`http://${address}`, PROBE_TIMEOUT_MS);
+    const client =
+      this.#clients.get(address) ?? new HttpClient(`http://${address}`, { timeoutMs: PROBE_TIMEOUT_MS });
     this.#clients.set(address, client);
-    const answer = await client.request(body ? 'POST' : 'GET', path, body).catch(() => undefined);
+    const answer = await client.json(body ? 'POST' : 'GET', path, body).catch(() => undefined);
     return answer as T | undefined;
   }
 

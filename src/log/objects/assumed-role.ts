@@ -1,10 +1,10 @@
 import type { S3Keys, WebIdentity } from '../../base/index.ts';
-import { ByteClient, type Disk, type Runtime } from '../../runtime/index.ts';
+import { type Disk, HttpClient, type Runtime } from '../../runtime/index.ts';
 import { ObjectStoreError } from './object-store.ts';
 import { rootOf } from './store-client.ts';
 import { tokenFileReader } from './token-file.ts';
 
-const SILENCE_MS = 10_000;
+const TIMEOUTS = { silenceMs: 10_000, timeoutMs: 150_000 };
 const RENEWAL = { beforeMs: 300_000, retryMs: 30_000 };
 
 interface Assumed {
@@ -16,7 +16,7 @@ export class AssumedRole {
   readonly #runtime: Runtime;
   readonly #identity: WebIdentity;
   readonly #readToken: () => Promise<string>;
-  readonly #client: ByteClient;
+  readonly #client: HttpClient;
   #held: { readonly keys: S3Keys; readonly expiryMs: number; renewalMs: number } | undefined;
   #renewing: Promise<S3Keys> | undefined;
 
@@ -24,7 +24,7 @@ export class AssumedRole {
     this.#runtime = runtime;
     this.#identity = identity;
     this.#readToken = tokenFileReader(disk, identity.tokenFile);
-    this.#client = new ByteClient(identity.stsEndpoint, SILENCE_MS);
+    this.#client = new HttpClient(identity.stsEndpoint, TIMEOUTS);
   }
 
   /** While STS fails, the last keys serve until they expire. */

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { S3Mock } from '../../../test/kit/s3-mock.ts';
 import { objectVariablesOf, readObjectLocation } from '../../config/index.ts';
-import { ByteClient, createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
+import { createNodeDisk, createNodeRuntime, HttpClient } from '../../runtime/index.ts';
 import { ObjectStorage } from './object-storage.ts';
 import { openObjectStore } from './open-store.ts';
 
@@ -84,7 +84,10 @@ test("a server's Keep-Alive hint does not shorten the next request's timeout", a
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close().closeAllConnections());
-  const client = new ByteClient(`http://127.0.0.1:${server.address().port}`, 20_000);
+  const client = new HttpClient(`http://127.0.0.1:${server.address().port}`, {
+    silenceMs: 20_000,
+    timeoutMs: 20_000,
+  });
   for (const _ of [1, 2]) {
     expect((await client.request({ method: 'GET', target: '/', headers: {} })).status).toBe(200);
     await new Promise(setImmediate);

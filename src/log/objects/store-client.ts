@@ -1,11 +1,11 @@
 /** What the clients of S3 and Azure Blob Storage share: retries, errors, ranges and XML. */
 import { createHash } from 'node:crypto';
-import { XMLParser } from 'fast-xml-parser';
+import sax from 'sax';
 import {
-  ByteClient,
   type ByteRequest,
   type ByteResponse,
   type Disk,
+  HttpClient,
   type Runtime,
   SilenceError,
   sleep,
@@ -18,7 +18,7 @@ import {
   type StoredObject,
 } from './object-store.ts';
 
-const SILENCE_MS = 20_000;
+const TIMEOUTS = { silenceMs: 20_000, timeoutMs: 300_000 };
 const ATTEMPTS = 4;
 const BACKOFF_MS = { first: 200, max: 10_000 };
 /** A store that answers 429 may allow only one write a second to a key. */
@@ -47,7 +47,7 @@ export class StoreClient {
   readonly #runtime: Runtime;
   readonly #dialect: Dialect;
   readonly #patienceMs: number;
-  readonly #client: ByteClient;
+  readonly #client: HttpClient;
   #hasAnswered = false;
   #isClosed = false;
 
@@ -55,7 +55,7 @@ export class StoreClient {
     this.#runtime = runtime;
     this.#dialect = dialect;
     this.#patienceMs = patienceMs;
-    this.#client = new ByteClient(new URL(dialect.endpoint).origin, SILENCE_MS);
+    this.#client = new HttpClient(new URL(dialect.endpoint).origin, TIMEOUTS);
   }
 
   /** Retries after a broken connection or a transient error. Object Lock needs the body's checksum. */
@@ -133,20 +133,46 @@ export class StoreClient {
   }
 }
 
-const parser = new XMLParser({
-  parseTagValue: false,
-  trimValues: false,
-  htmlEntities: true,
-  isArray: (name) => name === 'Contents' || name === 'Blob',
-});
+interface XmlElement {
+  text: string;
+  children?: Record<string, unknown>;
+}
 
-/** The body's root element; undefined if it has another name, or the body is not whole XML. */
+/** The elements of listings that may occur many times. */
+const REPEATED = ['Contents', 'Blob'];
+
+/**
+ * The body's root element; undefined if it has another name, or the body is not whole XML. An element is an
+ * object of its children, or its text if it has none.
+ */
 export function rootOf<Root>({ body }: ByteResponse, name: string): Partial<Root> | undefined {
+  const document: XmlElement = { text: '' };
+  const open = [document];
+  const parser = sax.parser(true);
+  parser.onopentag = () => open.push({ text: '' });
+  parser.ontext = parser.oncdata = (text) => {
+    (open.at(-1) ?? document).text += text;
+  };
+  parser.onclosetag = (tag) => {
+    const { text, children } = open.pop() ?? document;
+    const parent = open.at(-1) ?? document;
+    const siblings: Record<string, unknown> = parent.children ?? Object.create(null);
+    parent.children = siblings;
+    if (!REPEATED.includes(tag)) siblings[tag] = children ?? text;
+    else if (Array.isArray(siblings[tag])) siblings[tag].push(children ?? text);
+    else siblings[tag] = [children ?? text];
+  };
+  parser.onerror = (error) => {
+    // S3 writes a control character of a key as `&#x1;`, which XML forbids. The other keys still count.
+    if (!error.message.startsWith('Invalid character entity')) throw error;
+    parser.resume();
+  };
   try {
-    return parser.parse(body.toString(), true)[name];
+    parser.write(body.toString()).close();
   } catch {
     return undefined;
   }
+  return document.children?.[name] as Partial<Root> | undefined;
 }
 
 export function codeOf(response: ByteResponse): string {

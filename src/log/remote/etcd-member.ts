@@ -1,4 +1,4 @@
-import { JsonClient } from '../../runtime/index.ts';
+import { HttpClient } from '../../runtime/index.ts';
 import { LogEngineError } from './log-engine.ts';
 
 const DEFAULT_PORT = '2379';
@@ -28,7 +28,7 @@ const CURES: readonly (readonly [RegExp, string])[] = [
 
 /** The JSON gateway of one etcd server. Signs in if the URL has a user. */
 export class EtcdMember {
-  readonly #client: JsonClient;
+  readonly #client: HttpClient;
   readonly #login: { readonly name: string; readonly password: string } | undefined;
   #token: Promise<string | undefined> | undefined;
 
@@ -36,7 +36,7 @@ export class EtcdMember {
   constructor({ protocol, hostname, port, searchParams, username, password }: URL) {
     const origin = `${protocol === 'etcds:' ? 'https' : 'http'}://${hostname}:${port || DEFAULT_PORT}`;
     this.#login = username === '' ? undefined : { name: decode(username), password: decode(password) };
-    this.#client = new JsonClient(origin, TIMEOUT_MS, Object.fromEntries(searchParams));
+    this.#client = new HttpClient(origin, { timeoutMs: TIMEOUT_MS, tls: Object.fromEntries(searchParams) });
   }
 
   /** Sends the request a second time only if etcd refused its token. */
@@ -44,7 +44,7 @@ export class EtcdMember {
     const signIn = this.#signIn();
     const token = await signIn;
     try {
-      return await this.#client.request('POST', path, body, token ? { authorization: token } : {});
+      return await this.#client.json('POST', path, body, token ? { authorization: token } : {});
     } catch (error) {
       if (this.#login === undefined || isRepeat || !UNAUTHORIZED.test((error as Error).message)) throw error;
       if (this.#token === signIn) this.#token = undefined;
@@ -54,7 +54,7 @@ export class EtcdMember {
 
   /** The server's release, such as `3.5.21`. */
   async version(): Promise<string> {
-    return ((await this.#client.request('GET', '/version')) as { etcdserver: string }).etcdserver;
+    return ((await this.#client.json('GET', '/version')) as { etcdserver: string }).etcdserver;
   }
 
   /** Describes a failure of `post`, with its fix if one is known. */
@@ -72,7 +72,7 @@ export class EtcdMember {
 
   #signIn(): Promise<string | undefined> | undefined {
     if (this.#login === undefined) return undefined;
-    this.#token ??= this.#client.request('POST', '/v3/auth/authenticate', this.#login).then(
+    this.#token ??= this.#client.json('POST', '/v3/auth/authenticate', this.#login).then(
       (answer) => (answer as { token: string }).token,
       (error: Error) => {
         // Nodes can get their password before etcd asks for it.
