@@ -2,10 +2,11 @@ import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { MANAGEMENT_ROUTES } from '../../src/api/management/index.ts';
 import { COMMANDS } from '../../src/config/index.ts';
+import { announcedBreaks, promisedTypes, unannouncedBreaks } from '../fixtures/interface/breaks.ts';
 import { commandsIn } from '../fixtures/interface/help.ts';
 import { declaredTypes, typeBreaks } from '../fixtures/interface/library.ts';
 import { fields, missingNames, type Recorder } from '../fixtures/interface/recorder.ts';
-import { recordInterface, releasedRecords } from '../fixtures/recorded-interface.ts';
+import { recordInterface, releasedRecord } from '../fixtures/recorded-interface.ts';
 import { ownServers } from './kit/own-servers.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
@@ -20,8 +21,8 @@ describe('the build', () => {
     expect(current.failures).toEqual([]);
   });
 
-  test.each(releasedRecords('interface.json'))('has every name of %s', (_, text) => {
-    expect(missingNames(JSON.parse(text), current.names)).toEqual([]);
+  test('has every name of the release, unless the changelog names the break', () => {
+    expect(unannouncedBreaks(JSON.parse(releasedRecord('interface.json')), current.names)).toEqual([]);
   });
 
   test('has no command that the recorder leaves out, but the one that the cluster suite runs', () => {
@@ -53,12 +54,37 @@ test('a field may be added, but may not go or change its type', () => {
     expect(missing(body)).toContain('route: [].n: number');
 });
 
+test.each([
+  ['orrery start --help', '--old: switch', ['--new'], '--old'],
+  ['GET /metrics', 'orrery_old_ms_bucket{le}', [], 'orrery_old_ms'],
+  ['GET /a (node)', '.nodes[].old.inner: string', ['.nodes[].older: string'], 'old'],
+  ['GET /a', '.n: number', ['.n: string'], 'n'],
+  ['GET /a', 'status 200', ['status 403'], 'GET /a'],
+  ['orrery old --help', '--flag', undefined, 'orrery old'],
+])('in %s, the loss of %s needs a row of the changelog', (subject, name, left, term) => {
+  const breaks = (changelog) =>
+    unannouncedBreaks({ [subject]: [name] }, { [subject]: left }, announcedBreaks(changelog));
+  const table = (change, step) => `### Breaking changes\n\n| ${change} | ${step} |\n`;
+  expect(breaks(`## 2\n${table(`\`${term}\` is gone`, 'Leave it out')}`)).toEqual([]);
+  for (const changelog of [
+    `## 2\n${table(`\`${term}\` is gone`, '')}`,
+    `## 2\n${table('`other` is gone', `Use \`${term}\``)}`,
+    `## 2\n## 1\n${table(`\`${term}\` is gone`, 'Leave it out')}`,
+  ])
+    expect(breaks(changelog)).toEqual([`${subject}: ${name} (name \`${term}\`)`]);
+});
+
 describe('the declared types', () => {
   const own = ownServers();
-  const records = releasedRecords('types.txt');
+  const text = releasedRecord('types.txt');
 
-  test.each(records)('serve a program for %s', (_, text) => {
-    expect(typeBreaks(text, declaredTypes(ROOT), own.data)).toBe('');
+  test('serve a program for the release, unless the changelog names the break', () => {
+    expect(typeBreaks(promisedTypes(text), declaredTypes(ROOT), own.data)).toBe('');
+  });
+
+  test('may lose an option that the changelog names', () => {
+    const promised = promisedTypes(text, new Set(['seed']));
+    expect(typeBreaks(promised, text.replace('seed?: string;', ''), own.data)).toBe('');
   });
 
   test.each([
@@ -69,7 +95,6 @@ describe('the declared types', () => {
     ['a method accepts less', 'timeoutMs?:', 'timeoutMs:'],
     ['a type is renamed', 'Apis', 'Connections'],
   ])('break if %s', (_, before, after) => {
-    const [[, text]] = records;
     expect(typeBreaks(text, text.replaceAll(before, after), own.data)).toMatch(/check\.ts.*error/);
   });
 });
