@@ -3,7 +3,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { GATE_FILES } from '../test/gate.mjs';
 
 /** A cluster rolls from the previous release, and needs a full stop from the one before. */
-const RELEASES = { previous: 'b77b74bc', older: 'e3676b7d' };
+const RELEASES = { previous: '446eea08', older: 'b77b74bc' };
 
 /**
  * @typedef {object} Stage

@@ -28,7 +28,7 @@ test('a data directory of e3676b7d serves all five APIs, with and without its st
     rmSync(`${data}/regions/Two/${store}`, { recursive: true });
   await expectWholeWithBank(data, recorded);
   // Workers of e3676b7d would refuse the raised account one by one, so that release must refuse the directory.
-  if (!IS_CLUSTER) expect(readFileSync(`${data}/format`, 'utf8')).toBe('6\n');
+  if (!IS_CLUSTER) expect(readFileSync(`${data}/format`, 'utf8')).toBe('7\n');
 });
 
 test('a backup of e3676b7d restores all five APIs, and its retry records', async () => {

@@ -263,7 +263,7 @@ testAlone('ranges spread when --workers grows, and move by hand, under an SDK cl
     stderr: expect.stringContaining('--workers'),
   });
   expect(await shards('add', 'two')).toMatchObject({ code: 2 });
-  expect(await readFile(`${data}/format`, 'utf8')).toBe('6\n');
+  expect(await readFile(`${data}/format`, 'utf8')).toBe('7\n');
 });
 
 test('an SDK client follows the failover of one shard between nodes', SLOW, async () => {

@@ -214,7 +214,7 @@ export interface ContainerRecord {
   readonly staged?: { readonly databaseRid: string; readonly definition: ContainerDefinition };
   /** For a global secondary index: what its builder has last reported. */
   readonly build?: IndexBuild;
-  /** For a global secondary index: at most one for each region. Since cluster version 3. */
+  /** For a global secondary index: at most one for each region. */
   readonly gaps?: readonly IndexGap[];
 }
 

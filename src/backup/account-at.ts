@@ -23,7 +23,7 @@ import { type BlobStore, readBlocks } from '../log/index.ts';
 import type { Chain } from './backup-catalog.ts';
 
 /**
- * When a change was made, in Unix milliseconds. Earlier releases logged no time: for their changes this is
+ * When a change was made, in Unix milliseconds. The oldest stored changes have no time: for them this is
  * the latest timestamp of the changed records, or 0.
  */
 export function changeTime({ atMs, databases, containers, offers, scripts }: AccountChange): number {

@@ -32,10 +32,18 @@ test.each([
   expect(ids).toContain(id);
 });
 
-test('a backup keeps the format of the previous release until its account has cluster version 3', () => {
-  const [previous, present] = [2, 3].map((version) => ({ features: namesOfVersion(version) }));
-  expect(formatAfter({ format: 3 }, { start: previous, changes: [{}, { fields: {} }] })).toBe(3);
-  expect(formatAfter({ format: 3 }, { start: present, changes: [] })).toBe(5);
-  expect(formatAfter({ format: 3 }, { changes: [{ fields: present }, {}] })).toBe(5);
-  expect(formatAfter({ format: 5 }, { changes: [] })).toBe(5);
+test('a backup keeps the format of the previous release until its account has cluster version 4', () => {
+  const [previous, present] = [3, 4].map((version) => ({ features: namesOfVersion(version) }));
+  expect(formatAfter({ format: 5 }, { start: previous, changes: [{}, { fields: {} }] })).toBe(5);
+  expect(formatAfter({ format: 5 }, { start: present, changes: [] })).toBe(6);
+  expect(formatAfter({ format: 5 }, { changes: [{ fields: present }, {}] })).toBe(6);
+  expect(formatAfter({ format: 6 }, { changes: [] })).toBe(6);
+});
+
+test('a backup of an older format is written as format 5', async () => {
+  const path = await mkdtemp(`${tmpdir()}/orrery-catalog-`);
+  onTestFinished(() => rm(path, { recursive: true }));
+  const blobs = createFileBlobStore(createNodeDisk(), path);
+  await writeCatalog(blobs, { format: 3, id: 'a', chains: [] });
+  expect((await readCatalog(blobs)).format).toBe(5);
 });

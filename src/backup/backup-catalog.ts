@@ -18,11 +18,11 @@ import { type BlobStore, BlobWriter, type Lsn, type PartitionNumber, readSoleBlo
  * 2: the first chains may be pruned, and the data may have retry records and merging upserts.
  * 3: the data may have updates for replay.
  * The number 4 is taken by the envelope of encrypted-backup.ts.
- * 5: the account has cluster version 3.
+ * 5 and 6: the account has cluster version 3 and 4.
  */
-const BACKUP_FORMAT = 5;
+const BACKUP_FORMAT = 6;
 /** The newest format that the previous release reads, and the oldest that this one writes. */
-export const PREVIOUS_FORMAT = 3;
+export const PREVIOUS_FORMAT = 5;
 export const CATALOG = 'catalog';
 
 /** A backup or a restore cannot be done, and trying again will not help. The message is for the operator. */

@@ -91,9 +91,7 @@ export class AccountNode {
     const onSilence = (node: string) => this.members.check(node, false);
     const onFailure = (node: string) => this.members.check(node, true);
     const watch = isSupervised ? undefined : new PeerWatch({ runtime, onSilence, onFailure });
-    // A node without an account must find the outdated nodes, so that it waits for them to stop.
-    const hasOlderPeers = () => !isSupervised && this.account === undefined;
-    this.peers = new Peers(runtime, network, { isBatching: isSupervised, hasOlderPeers, watch });
+    this.peers = new Peers(runtime, network, { isBatching: isSupervised, watch });
     const common = { runtime, logger, network, peers: this.peers };
     const members = this.#createMembers(saved);
     this.members = members;

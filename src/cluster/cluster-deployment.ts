@@ -230,7 +230,9 @@ export class ClusterDeployment implements Deployment {
   }
 
   takeUnserved(region: string): Promise<ListenerCounts[]> {
-    return this.readings.gather(region, (address) => this.#options.peers.call(address, 'takeUnserved', true));
+    return this.readings.gather(region, (address) =>
+      this.#options.peers.call(address, 'takeUnserved', undefined),
+    );
   }
 
   runningOperations(region: string): Promise<readonly RunningOperation[]> {

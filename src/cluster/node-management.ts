@@ -1,12 +1,6 @@
 import { clusterVersionOf, servingRegions, shardNumbers } from '../account/index.ts';
 import { isDirectFromLoopback } from '../api/protocol/index.ts';
-import {
-  type HttpHandler,
-  type HttpRequest,
-  type HttpResponse,
-  isLoopback,
-  NoResponseError,
-} from '../runtime/index.ts';
+import { type HttpHandler, type HttpRequest, type HttpResponse, NoResponseError } from '../runtime/index.ts';
 import { refuseUnlessReader } from '../server/index.ts';
 import type { AccountNode } from './account-node.ts';
 import { ClusterError, reasonOf } from './cluster-error.ts';
@@ -25,10 +19,6 @@ export function createNodeManagement(node: AccountNode): HttpHandler {
     const path = request.method === 'GET' ? request.target.split('?')[0] : undefined;
     if (path === '/healthz') return jsonResponse(200, { status: 'ok' });
     if (path === '/cluster') return (await refuseStranger(node, request)) ?? describeCluster(node);
-    const needsSignIn =
-      !isFromAdmin(request) && (node.management.requireSignIn || !isLoopback(`${request.peer}`));
-    // Until the node has an account, the coordinator may be of a release that lets every caller in.
-    if (node.account === undefined && needsSignIn) return NO_SIGN_IN;
     try {
       if (coordinator === null) throw new ClusterError('none is known');
       return await peers.call(coordinator, 'manage', request, RELAY_TIMEOUT_MS);

@@ -28,9 +28,9 @@ import {
   type HttpRequest,
   type HttpResponse,
   type Network,
-  nodeCalls,
   type Runtime,
   UnsendableError,
+  VALUE_CALLS,
 } from '../runtime/index.ts';
 import { ClusterError, reasonOf } from './cluster-error.ts';
 import type { GroupProbes } from './logs/log-groups.ts';
@@ -52,9 +52,9 @@ export interface NodeCalls {
   status(shard: number): RegionStatus | undefined;
   metrics(shard: number): RegionMetrics | undefined;
   fill(shard: number): ShardFill | undefined;
-  /** What the node has counted since the previous call. A node of cluster version 2 needs the argument. */
-  takeUnserved(withLatencies: true): ListenerCounts;
-  /** For each shard that the node leads. Since cluster version 3. */
+  /** What the node has counted since the previous call. */
+  takeUnserved(): ListenerCounts;
+  /** For each shard that the node leads. */
   peerLagsMs(): Record<string, number>[];
   slowOperations(): SlowOperation[];
   runningOperations(): RunningOperation[];
@@ -64,7 +64,6 @@ export interface NodeCalls {
   backup(call: { readonly shard: number; readonly request: BackupRequest }): Buffer | undefined;
   /** To the leader of a region's first shard. */
   load(load: ItemLoad): LoadOutcome | undefined;
-  /** Since cluster version 3. */
   countUnreplicated(call: {
     readonly shard: number;
     readonly replicated: ReplicatedEntries;
@@ -141,8 +140,6 @@ export function serveCalls(
 interface PeersOptions {
   /** Whether the calls of one turn of the event loop share a frame. That needs nodes of one release. */
   readonly isBatching?: boolean;
-  /** Whether other nodes may be of cluster version 1. By default they are not. */
-  readonly hasOlderPeers?: () => boolean;
   readonly watch?: PeerWatch | undefined;
 }
 
@@ -154,11 +151,11 @@ export class Peers {
   readonly #watch: PeerWatch | undefined;
 
   constructor(runtime: Runtime, network: Network, options: PeersOptions = {}) {
-    const { isBatching, hasOlderPeers = () => false, watch } = options;
+    const { isBatching, watch } = options;
     this.#watch = watch;
     this.#calling = {
       runtime,
-      encoding: nodeCalls(hasOlderPeers),
+      encoding: VALUE_CALLS,
       batching: isBatching ? runtime : undefined,
     };
     this.#network = network;

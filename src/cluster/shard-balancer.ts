@@ -275,10 +275,7 @@ export class ShardBalancer implements ShardPolicy {
   }
 }
 
-/**
- * The zone of each node, if all name one and there are several. A node of an older release names none, so
- * all nodes agree during an upgrade.
- */
+/** The zone of each node, if all name one and there are several. */
 function zonesOf(nodes: readonly Member[]): Map<string, string> | undefined {
   const zones = new Map(nodes.flatMap(({ address, zone }) => (zone === undefined ? [] : [[address, zone]])));
   return zones.size === nodes.length && new Set(zones.values()).size > 1 ? zones : undefined;

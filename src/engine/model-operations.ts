@@ -241,9 +241,7 @@ export interface IdRange {
   readonly slices?: readonly { readonly from: string; readonly to: string }[] | undefined;
   /** Each page also has this item as `ScanResult.head`, from the same snapshot as its rows. */
   readonly headId?: string | undefined;
-  /**
-   * Leaves out, free of charge, the rows that the head's range tombstones delete. Older nodes return them.
-   */
+  /** Leaves out, free of charge, the rows that the head's range tombstones delete. */
   readonly skipsDeleted?: boolean | undefined;
 }
 

@@ -164,7 +164,7 @@ export interface TransactionOperations {
   ): Promise<ResultHead & { readonly isSkipped?: boolean }>;
   /**
    * For a transaction whose shards have opened their snapshots at different moments. From the call on, its
-   * staged writes fail the validation of other transactions, which nodes of cluster version 1 rely on.
+   * staged writes fail the validation of other transactions.
    * @throws DatabaseError `PreconditionFailed` if an item that was read has changed, or is about to.
    */
   validateTransaction(request: ValidateRequest): Promise<unknown>;

@@ -188,7 +188,7 @@ export class StreamReader {
       read: (position: number, length: number) => this.#files.read(number, position, length),
     };
     const rows = await collectRows(file, header, extent);
-    // Earlier releases wrote no row for a partition that was dropped before the segment was sealed.
+    // An older segment has no row for a partition that was dropped before the segment was sealed.
     const wanted = rows.filter(({ partition }) => segment.rowOf(partition) >= 0);
     const { points } = encodeFooter(wanted, extent, header.mark);
     if (crc32(points) !== pointsCrc) throw damage(segmentName(number), pointsStart, 'its footer is wrong');

@@ -165,7 +165,7 @@ export interface Overwrite {
   readonly changes: readonly PathChange[] | undefined;
   /** The prefix of each run that the origin had, and that the body therefore includes. */
   readonly runs: readonly RunPrefix[];
-  /** The unstable updates that the body includes. Cluster version 2 did not record them. */
+  /** The unstable updates that the body includes. Entries of cluster version 2 lack them. */
   readonly included: readonly IncludedUpdate[] | undefined;
   /** The origin kept too many updates, and all regions drop those that it had seen. */
   readonly isCompaction: boolean;

@@ -150,7 +150,7 @@ function withIncrement(
   return [...next, { kind: 'count', base, ...increased({ path, terms, increments: [] }, more) }];
 }
 
-/** The value to which an increment added. Increments of earlier releases record only the result. */
+/** The value to which an increment added. The older stored form has only the result. */
 function foundBy({ body }: PatchPut, { path, by, from }: Extract<PathEdit, { kind: 'increment' }>): Json {
   if (from !== undefined) return from;
   const after = valueAt(JSON.parse(asBuffer(body).toString('utf8')) as Json, path);

@@ -9,7 +9,7 @@ export interface Summary {
   readonly max: number;
   /** A histogram over `FINE_BOUNDS`. The entry -n stands for n empty buckets. */
   readonly fine?: readonly number[];
-  /** Further values, which an older release counted in wide buckets; in ascending order. */
+  /** Further values, which older stored samples count in wide buckets; in ascending order. */
   readonly buckets?: readonly Bucket[];
 }
 

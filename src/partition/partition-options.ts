@@ -42,8 +42,6 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly correctsRaces: () => boolean;
   /** See `ContainerModel`. */
   readonly numberedFromMs?: (() => number | undefined) | undefined;
-  /** The account's cluster version, which says what forms this region may write. */
-  readonly clusterVersion: () => number;
   /** Told of each write that this region sees lose. */
   readonly onLoss?: OnLoss | undefined;
   readonly vectorViews: Pick<VectorViewsOptions, 'runtime' | 'memory' | 'warn'>;

@@ -97,7 +97,6 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       interpreters: options.interpreters,
       isOn: options.replaysUpdates,
       isOnlyRegion: options.isOnlyRegion,
-      version: options.clusterVersion,
       correctsRaces: options.correctsRaces,
       isStable,
     };

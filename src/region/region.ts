@@ -6,7 +6,6 @@
 import {
   type AccountChange,
   type AccountState,
-  clusterVersionOf,
   type ReplicatedEntries,
   shownRole,
 } from '../account/index.ts';
@@ -130,9 +129,8 @@ class RegionNode implements Region {
 
   #createHost(): PartitionHost {
     const { log, store, directory, onFailed, memory = MEMORY_DEFAULT } = this.#options;
-    const chunkIndex = new ChunkIndex();
     return new PartitionHost({
-      chunkIndex: () => (clusterVersionOf(directory.state) >= 3 ? chunkIndex : undefined),
+      chunkIndex: new ChunkIndex(),
       runtime: this.runtime,
       log,
       store,

@@ -25,7 +25,9 @@ interface ModelTraits {
   readonly hasJointCommits?: true;
   /** Items may exceed the limits of the NoSQL API. */
   readonly hasLargeItems?: true;
-  /** Partition keys have Murmur3 tokens, which a table of an earlier release gets from a derived index. */
+  /**
+   * Partition keys have Murmur3 tokens, which a table of data format 4 or earlier gets from a derived index.
+   */
   readonly hasPartitionTokens?: true;
   /** Clients can run operations that are linearizable across regions. */
   readonly hasSerialOperations?: true;
@@ -122,7 +124,9 @@ export interface SortedIndexDefinition {
 /** Sort keys from the first (inclusive) to the second (exclusive), one character for each byte. */
 export type KeyInterval = readonly [from: string, to: string];
 
-/** The condition of a partial index. Releases before 0.2.0 store only conditions on an item's sort keys. */
+/**
+ * The condition of a partial index. Data format 4 and earlier store only conditions on an item's sort keys.
+ */
 export type KeyCondition =
   | { readonly kind: 'and' | 'or'; readonly terms: readonly KeyCondition[] }
   | { readonly kind: 'defined'; readonly path: readonly string[] }

@@ -68,7 +68,7 @@ export interface ContainerDefinition {
   readonly model?: ContainerModel;
   /** For how long the account keeps all versions of this container's items, whatever its own policy. */
   readonly accountHistoryMinutes?: number;
-  /** Whether the full-text policy's `defaultSpec` and analysis settings apply. Version 0.1.0 ignored them. */
+  /** Whether the full-text policy's `defaultSpec` and analysis settings apply. Not up to data format 4. */
   readonly followsTextSpecs?: true;
   /** Set for a global secondary index. The account sets `sourceRid`. */
   readonly secondaryIndex?: {

@@ -53,7 +53,7 @@ export { droppedResponse, HttpProxy, isProxied, unproxied } from './http/http-pr
 export { listenHttp } from './http/node-http.ts';
 export { type PostWebhook, postWebhook } from './http/webhook.ts';
 export { addressMatcher, isAddressRange, isLoopback, ownAddresses } from './net/addresses.ts';
-export { type CallEncoding, nodeCalls, VALUE_CALLS } from './net/call-encodings.ts';
+export { type CallEncoding, VALUE_CALLS } from './net/call-encodings.ts';
 export {
   type AnswerOptions,
   answerCalls,

@@ -10,7 +10,7 @@
  * - `runs.ts` arranges files into sorted runs, and `manifest.ts` stores that.
  * - `reads` has lookups, snapshots and cursors.
  * - `compaction` keeps the runs few.
- * - `leveldb` migrates the stores of earlier releases.
+ * - `leveldb` migrates the stores of data format 5 and earlier.
  *
  * Read `store.ts` first for the contract, then `runs.ts` and `run-store.ts`.
  */

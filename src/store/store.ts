@@ -33,7 +33,7 @@ export class StoreLockedError extends Error {
   override name = 'StoreLockedError';
 }
 
-/** The store of an earlier release cannot be migrated for now. It is whole and must not be destroyed. */
+/** A store of data format 5 or earlier cannot be migrated for now. It is whole and must not be destroyed. */
 export class StoreMigrationError extends Error {
   override name = 'StoreMigrationError';
 }

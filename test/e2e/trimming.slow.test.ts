@@ -131,7 +131,7 @@ test(
     });
     await first.client.ask('DELETE', '/dbs/d');
     await first.server.stop();
-    expect(readFileSync(`${own.data}/format`, 'utf8')).toBe('6\n');
+    expect(readFileSync(`${own.data}/format`, 'utf8')).toBe('7\n');
     for (const region of readdirSync(`${own.data}/regions`))
       rmSync(`${own.data}/regions/${region}/store`, { recursive: true });
     const { ready, connect } = await startTrimming(own, own.data);

@@ -230,7 +230,7 @@ test("a peer's call is decoded or refused, and encodes to an equal one", () =>
 test("a tunnel's first frame describes a client, or the tunnel closes", () =>
   fuzz({
     inputs: 8_000,
-    samples: ['{"api":"mongo","port":1,"reportsSignIn":true,"secure":true,"host":"h","peer":"p:1"}', 'null'],
+    samples: ['{"api":"mongo","port":1,"secure":true,"host":"h","peer":"p:1"}', 'null'],
     words: ['null', '[]', '1', '"'],
     feed(input) {
       let isClosed = false;

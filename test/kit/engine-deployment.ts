@@ -1,9 +1,4 @@
-import {
-  type Directory,
-  initialAccountState,
-  namesOfVersion,
-  openEmbeddedDirectory,
-} from '../../src/account/index.ts';
+import { type Directory, initialAccountState, openEmbeddedDirectory } from '../../src/account/index.ts';
 import type { JsonObject, Settings } from '../../src/base/index.ts';
 import { HybridClock, VersionVector } from '../../src/causality/index.ts';
 import { createEngine, createForwarder, type EngineParts, serveForwarding } from '../../src/engine/index.ts';
@@ -16,7 +11,6 @@ import { createSimulatedClock, type SimulatedClock } from './simulated-clock.ts'
 
 export interface EngineDeploymentOptions {
   readonly settings?: Settings;
-  readonly clusterVersion?: number;
   readonly tokenSecret?: string;
   /** Two unless given. */
   readonly regions?: readonly string[];
@@ -92,9 +86,7 @@ export class EngineDeployment {
     const directory = await openEmbeddedDirectory({
       runtime,
       log,
-      initial: options.clusterVersion
-        ? { ...initial, features: namesOfVersion(options.clusterVersion) }
-        : initial,
+      initial,
     });
     const deployment = new EngineDeployment(runtime, directory, log, options);
     for (const region of deployment.regions) await region.listen();

@@ -140,7 +140,7 @@ export class OneContainer implements Items {
       explanation: {
         plan: { operator: 'index', path: '/a/?', isExact: true, estimate: { atLeast: 0, atMost: 9 } },
         steps: [{ kind: 'index scan' as const, path: '/a/?', calls: 1, entries: 3, bytes: 0, ms: 0.1 }],
-        ...{ operators: [], usedIndexes: ['/a/?'] },
+        ...{ operators: [], usedIndexes: ['/a/?'], aggregatedIndexes: [] },
         usedComposites: [['/a ASC', '/b DESC']],
         missingIndexes: ['/"ü b"/?'],
         missingComposites: [['/a ASC', '/c ASC']],

@@ -3,7 +3,6 @@ import {
   type ContainerRecord,
   type Directory,
   initialAccountState,
-  namesOfVersion,
   openEmbeddedDirectory,
 } from '../../src/account/index.ts';
 import type { RegionStatus } from '../../src/api/management/index.ts';
@@ -64,8 +63,6 @@ function impatientRunner(machine: SimulatedMachine, options: RegionDeploymentOpt
 
 export interface RegionDeploymentOptions extends Partial<Omit<AccountPlan, 'id'>> {
   readonly seed?: number;
-  /** Default: this release's. */
-  readonly clusterVersion?: number;
   readonly settings?: Settings;
   readonly link?: Partial<LinkQuality>;
   readonly operationTimeoutMs?: number;
@@ -254,7 +251,6 @@ export class RegionDeployment {
           },
           ...(options.topology === undefined ? {} : { topology: options.topology }),
         }),
-        ...(options.clusterVersion && { features: namesOfVersion(options.clusterVersion) }),
       },
     });
     const directory = await settle(runtime, opening);

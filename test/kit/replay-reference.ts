@@ -81,7 +81,7 @@ function replay({ put: base, merged }: ReferenceItem, updates: readonly Put[]) {
   const firstTouches = [];
   let item = start;
   for (const { context, update, incarnation } of updates) {
-    const { version, isTransactional } = update.program;
+    const { isTransactional } = update.program;
     const hashes = [...update.foundHashes];
     const isChanged = (path) => {
       const [hash, changes] = [hashes.shift(), base.overwrite?.changes];
@@ -91,10 +91,9 @@ function replay({ put: base, merged }: ReferenceItem, updates: readonly Put[]) {
       const differs = hash !== undefined && hash !== hashOfValue(valueAt(start, path));
       const verdict = earlier.length > 0 ? earlier.some((touch) => touch.verdict) : differs;
       if (!earlier.some((touch) => touch.path.length === path.length)) firstTouches.push({ path, verdict });
-      return verdict && !(version && incarnation !== base.incarnation);
+      return verdict && incarnation === base.incarnation;
     };
     const isOutdated = ({ effect, paths: [path] }) =>
-      version &&
       effect === 'assign' &&
       base.overwrite?.included?.some(
         (one) => one.path.length > 0 && one.turn > update.turn && overlap(one.path, path),
@@ -107,19 +106,19 @@ function replay({ put: base, merged }: ReferenceItem, updates: readonly Put[]) {
         return { op, path, value, from: op === 'move' ? value : undefined };
       });
     for (const unit of isTransactional ? operations.map((one) => [one]) : [operations])
-      item = serialPatch(item, unit, version !== undefined);
+      item = serialPatch(item, unit);
   }
   return item;
 }
 
 /** A patch that fails in its turn is dropped whole. */
-export function serialPatch(item, operations, removesAbsent: boolean) {
+export function serialPatch(item, operations) {
   const result = cloneJson(item);
   for (const operation of operations) {
     try {
       applyPatch(result, [operation]);
     } catch {
-      if (!removesAbsent || operation.op !== 'remove') return item;
+      if (operation.op !== 'remove') return item;
     }
   }
   return result;

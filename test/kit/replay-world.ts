@@ -45,8 +45,6 @@ export class ReplayRegion {
   skew = 0;
   /** Whether it merges by path, as at cluster version 1 or with the resolution path `/rank`. */
   isOld = false;
-  /** The cluster version that the region believes its account to have. */
-  version = 3;
 
   constructor(world: ReplayWorld, origin: number) {
     this.world = world;
@@ -74,7 +72,7 @@ export class ReplayRegion {
     const before = this.visible === undefined || isNew ? initial : parseExact(this.text);
     if (before === undefined) return false;
     const parsed = parsePatch(operations, []).operations;
-    const result = tryPatch(before, parsed, this.version >= 3);
+    const result = tryPatch(before, parsed);
     if (result === undefined) return false;
     for (const name of ['_rid', '_self', '_etag', '_attachments', '_ts']) delete result.item[name];
     const edits = before === initial ? undefined : result.edits;
@@ -126,16 +124,18 @@ export class ReplayRegion {
     const replay = {
       interpreters: this.world.interpreters,
       isOn: () => !this.isOld,
-      version: () => this.version,
-      correctsRaces: () => this.version >= 3,
+      correctsRaces: () => true,
       isOnlyRegion: () => false,
       isStable: (dot) => this.stable.covers(dot),
     };
     const lookup = () => ({ key: 'k', state: this.state, visible: this.visible, lsn: 0 });
     const changes = draftedChanges(head, { key: 'k', ...draft }, { replay, lookup, items: {} });
-    this.#apply([
-      decodeEntry(Buffer.from(encodeEntry({ changes }))).changes.map(({ operation }) => operation),
-    ]);
+    this.receive([Buffer.from(encodeEntry({ changes }))]);
+  }
+
+  /** Applies encoded log entries. */
+  receive(entries: readonly Buffer[]) {
+    this.#apply(entries.map((entry) => decodeEntry(entry).changes.map(({ operation }) => operation)));
   }
 
   /** Applies the next `count` entries of the other region's log that this one lacks, as one batch. */
@@ -190,10 +190,10 @@ export class ReplayRegion {
   }
 }
 
-function tryPatch(before, operations, hasAddresses) {
+function tryPatch(before, operations) {
   const item = cloneJson(before);
   try {
-    return { item, ...recordPatch(item, operations, hasAddresses) };
+    return { item, ...recordPatch(item, operations) };
   } catch {
     return undefined;
   }

@@ -95,10 +95,8 @@ function decideAny(view: AccountView, command: Command): Decision {
         change: { ...step(view.state), fields: { [command.setting]: command.isOn } },
         result: undefined,
       };
-    case 'enableFeatures': {
-      const features = [...new Set([...(view.state.features ?? []), ...command.features])];
-      return { change: { ...step(view.state), fields: { features } }, result: undefined };
-    }
+    case 'enableFeatures':
+      return { change: { ...step(view.state), fields: { features: command.features } }, result: undefined };
     case 'replaceOffer':
       return replaceOffer(view, command);
     case 'createScript':

@@ -1,7 +1,6 @@
 /** Commands that change the policies of an account: access, geo-fences, throughput, history, write mode. */
 
 import { DatabaseError } from '../../errors/index.ts';
-import { clusterVersionOf } from '../cluster-version.ts';
 import { checkConsistencyPolicy } from '../consistency-policy.ts';
 import type { AccountChange } from '../directory/account-change.ts';
 import type { GeoFence } from '../security/geo-fence.ts';
@@ -30,9 +29,6 @@ export function decidePolicy(state: AccountState, command: PolicyCommand): Decis
 }
 
 function checkMongoAccess(state: AccountState, { version }: MongoAccess): void {
-  // An older node would give a user's relayed command the rights of a key.
-  if (clusterVersionOf(state) < 3)
-    throw new DatabaseError('BadRequest', 'MongoDB users and roles need all nodes to be upgraded.');
   if (version !== mongoAccessOf(state).version + 1)
     throw new DatabaseError('PreconditionFailed', 'Another request has changed the MongoDB users or roles.');
 }

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { normalizeContainer } from '../../resource/index.ts';
-import { namesOfVersion } from '../cluster-version.ts';
 import { applyCommand } from '../commands/apply-command.ts';
 import { initialAccountState } from '../initial-state.ts';
 import { shardOf, shardState } from '../shards/shard-state.ts';
@@ -125,13 +124,11 @@ test('a truncation, a rename and a replacement by a copy keep the home', () => {
   expect(it.decider()).toBe('home B after A,B,C');
 });
 
-test('a home is refused in a read region, beside an offline write region, and below cluster version 3', () => {
+test('a home is refused in a read region, and beside an offline write region', () => {
   const it = account();
   for (const kind of ['beginRoleChange', 'completeRoleChange']) it.run(kind, { region: 'C', role: 'read' });
   expect(() => it.home('c', 'C')).toThrow("'C' only reads");
   expect(() => it.run('takeOffline', { region: 'B' }).home('d', 'A')).toThrow("'B', which is offline");
-  it.state = { ...it.state, features: namesOfVersion(2) };
-  expect(() => it.home('c', 'A')).toThrow('cluster version 3');
 });
 
 test.each([

@@ -1,14 +1,13 @@
 /** The commands that change a home, and that end a handover. */
 import { DatabaseError } from '../../errors/index.ts';
 import { own } from '../account-view.ts';
-import { clusterVersionOf } from '../cluster-version.ts';
 import { type Decision, find, step } from '../commands/decision.ts';
 import { findLive } from '../commands/former-names.ts';
 import type { AccountChange } from '../directory/account-change.ts';
 import { shardsOf } from '../shards/shard-state.ts';
 import type { AccountState, Term } from '../state.ts';
 import { findRegion, isWriteRegion, writeRegions } from '../topology/region-roles.ts';
-import { HOMES_VERSION, mayHaveHome } from './homes.ts';
+import { mayHaveHome } from './homes.ts';
 import { withTerm } from './terms.ts';
 
 export type HomeCommand =
@@ -53,11 +52,6 @@ function setHomeNotice(state: AccountState, rids: readonly string[], isHolding: 
 }
 
 function setHome(state: AccountState, rid: string, region: string | null): Edits {
-  if (clusterVersionOf(state) < HOMES_VERSION)
-    throw new DatabaseError(
-      'Conflict',
-      `Homes need cluster version ${HOMES_VERSION}; upgrade every node first.`,
-    );
   const record = own(state.databases, rid) ?? findLive(state, rid);
   if ('definition' in record && !mayHaveHome(record))
     throw new DatabaseError('BadRequest', 'A global secondary index has no home; give one to its source.');

@@ -3,8 +3,6 @@ import type { NamedHome } from '../failover-report.ts';
 import { isHiddenDatabase } from '../probe-container.ts';
 import type { AccountState, ContainerRecord } from '../state.ts';
 
-/** The cluster version that introduced homes. */
-export const HOMES_VERSION = 3;
 /** How long a planned move waits for long requests, in each of its two notices. */
 export const HOME_NOTICE_MS = 20_000;
 

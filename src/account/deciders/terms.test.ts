@@ -30,7 +30,7 @@ test('an account without a Cassandra table has nothing to drain', () => {
 test('in an account stored at version 1, the oldest region hands over when the version rises', () => {
   const old = { ...after(WITH_TABLE, B_FIRST), serial: undefined, features: namesOfVersion(1) };
   expect(termOf(old)).toEqual(['A']);
-  expect(termOf(after(old, { kind: 'enableFeatures', features: namesOfVersion(2) }))).toEqual(['B', 'A']);
+  expect(termOf(after(old, { kind: 'enableFeatures', features: namesOfVersion(3) }))).toEqual(['B', 'A']);
 });
 
 test('a late completion does not end the next handover', () => {

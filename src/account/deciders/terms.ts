@@ -8,14 +8,13 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { traitsOf } from '../../resource/index.ts';
-import { clusterVersionOf } from '../cluster-version.ts';
 import type { Decision } from '../commands/decision.ts';
 import { type AccountChange, type Edits, withEdits } from '../directory/account-change.ts';
 import { shardNumbers, shardsOf } from '../shards/shard-state.ts';
 import type { AccountState, ContainerRecord, Term } from '../state.ts';
 import { findRegion, isWriteRegion, takesWrites } from '../topology/region-roles.ts';
 import { serialTermOf } from './decider.ts';
-import { HOMES_VERSION, homeOf, mayHaveHome } from './homes.ts';
+import { homeOf, mayHaveHome } from './homes.ts';
 
 type Deciders = Pick<Term, 'region' | 'standIns' | 'isLast'>;
 
@@ -59,8 +58,7 @@ export function withTerms(before: AccountState, decision: Decision): Decision {
 /** The serial region follows the first write region. Undefined if its term goes on. */
 function nextSerialTerm(before: AccountState, after: AccountState): Term | undefined {
   if (!after.multipleWriteRegions) return undefined;
-  const shards = clusterVersionOf(after) >= HOMES_VERSION ? shardNumbers(after) : [];
-  const deciders = decidersFor(after, undefined, shards);
+  const deciders = decidersFor(after, undefined, shardNumbers(after));
   const present = serialTermOf(before);
   if (deciders === undefined) return undefined;
   const fresh = { ...deciders, revision: after.revision, predecessors: [] };

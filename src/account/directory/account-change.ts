@@ -23,7 +23,7 @@ export interface Edits<T extends { readonly rid: string }> {
 export interface AccountChange {
   /** The revision of the resulting state. */
   readonly revision: number;
-  /** When it was logged, in Unix milliseconds; earlier releases did not record that. */
+  /** When it was logged, in Unix milliseconds; the oldest stored changes lack it. */
   readonly atMs?: number | undefined;
   readonly fields?: Partial<
     Pick<

@@ -1,9 +1,8 @@
 import { assert, ByteReader, ByteWriter } from '../../base/index.ts';
 import { type Log, LogDamagedError, type Lsn } from '../../log/index.ts';
-import { NO_FENCING } from '../commands/fencing.ts';
-import type { AccountState, RegionRecord } from '../state.ts';
-import { wholeQuorum } from '../topology/quorum.ts';
+import type { AccountState } from '../state.ts';
 import { type AccountChange, withChanges } from './account-change.ts';
+import { upgraded } from './upgrade.ts';
 
 /**
  * The format of the directory's log: a snapshot of the whole state in one or more parts, appended as one
@@ -14,7 +13,7 @@ import { type AccountChange, withChanges } from './account-change.ts';
  *   snapshot part: index, count, body (a slice of the state's bytes)
  */
 const FORMAT = 2;
-/** The same layout. Releases that do not check the cluster version read only this format. */
+/** The same layout, up to data format 3. */
 const FORMAT_OLDEST = 1;
 const KIND_CHANGE = 1;
 const KIND_SNAPSHOT_PART = 2;
@@ -60,9 +59,9 @@ export async function readAccountHistory(log: Log, revision: number): Promise<Ac
   return { changes: history.changes.filter((change) => change.revision > revision) };
 }
 
-/** The state that a part of a history leads to, with defaults for what an earlier release did not know. */
+/** The state that a part of a history leads to. Both may have any stored form. */
 export function stateAfter(start: AccountState, changes: readonly AccountChange[]): AccountState {
-  return withPlaces(withChanges(withDefaults(start), changes));
+  return upgraded(withChanges(upgraded(start), changes));
 }
 
 export interface RecoveredState {
@@ -87,28 +86,6 @@ export async function recoverState(log: Log): Promise<RecoveredState | undefined
     next += entries.length;
   }
   return tail === 0 ? undefined : recovery.finish();
-}
-
-/** A snapshot of an earlier version lacks what that version did not know of. */
-function withDefaults(snapshot: AccountState): AccountState {
-  const { quorum, topology, foundingRegions, handover, fencing, automaticFailover } =
-    snapshot as Partial<AccountState>;
-  return {
-    ...snapshot,
-    quorum: quorum ?? wholeQuorum(snapshot.regions, 1),
-    topology: topology ?? { kind: 'auto' },
-    foundingRegions: foundingRegions ?? snapshot.regions.map(({ name }) => name),
-    handover: handover ?? null,
-    fencing: fencing ?? NO_FENCING,
-    automaticFailover: automaticFailover ?? false,
-  };
-}
-
-/** Earlier releases could not add or remove regions, so each region's `place` is its index. */
-function withPlaces(state: AccountState): AccountState {
-  const isLacking = (region: Partial<RegionRecord>) => region.place === undefined;
-  if (!state.regions.some(isLacking)) return state;
-  return { ...state, regions: state.regions.map((region, place) => ({ ...region, place })) };
 }
 
 /**
@@ -149,7 +126,7 @@ class Recovery {
   finish(): RecoveredState {
     if (this.#snapshot.length === 0) throw new LogDamagedError('the directory log has no complete snapshot');
     const body = Buffer.concat(this.#snapshot);
-    const snapshot = completed(JSON.parse(body.toString()) as AccountState);
+    const snapshot = upgraded(JSON.parse(body.toString()) as AccountState);
     const changes = this.#changes.map((bytes) => JSON.parse(bytes.toString()) as AccountChange);
     for (const [index, { revision }] of changes.entries()) {
       if (revision === snapshot.revision + 1 + index) continue;
@@ -159,11 +136,4 @@ class Recovery {
     const state = stateAfter(snapshot, changes);
     return { state, history: { start: snapshot, changes }, changeBytes, snapshotBytes: body.length };
   }
-}
-
-/** Adds the `scripts` that snapshots of the first release lack. */
-function completed(state: AccountState): AccountState {
-  const older: Partial<AccountState> = state;
-  if (older.scripts !== undefined) return state;
-  return { ...state, scripts: {}, next: { ...state.next, script: 1 } };
 }

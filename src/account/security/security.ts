@@ -41,7 +41,6 @@ export interface Security {
   readonly disableKeyBasedMetadataWriteAccess?: boolean;
   readonly roles: readonly RoleDefinition[];
   readonly assignments: readonly RoleAssignment[];
-  /** From cluster version 3 on. */
   readonly mongo?: MongoAccess;
   /** A server has run the account with another key than the public one. */
   readonly hasHadOwnKey?: boolean;

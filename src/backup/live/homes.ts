@@ -2,8 +2,6 @@
 import {
   type AccountState,
   type ContainerRecord,
-  clusterVersionOf,
-  HOMES_VERSION,
   servingRegions,
   writeRegions,
 } from '../../account/index.ts';
@@ -35,15 +33,11 @@ export function fittedHomes(
       region: given.containers[rid] ?? inherited,
     })),
   ];
-  const isOld = clusterVersionOf(state) < HOMES_VERSION;
-  const refusal = isStrict
-    ? '--strict refuses homes'
-    : isOld && `homes need cluster version ${HOMES_VERSION}`;
   const fit = (state.multipleWriteRegions ? writeRegions : servingRegions)(state).map(({ name }) => name);
   const { homes, warnings }: FittedHomes = { homes: {}, warnings: [] };
   for (const { rid, name, region } of wanted) {
     if (region === undefined) continue;
-    if (refusal) warnings.push(`the home of ${name} is left out: ${refusal}`);
+    if (isStrict) warnings.push(`the home of ${name} is left out: --strict refuses homes`);
     else if (fit.includes(region)) homes[rid] = region;
     else {
       homes[rid] = fit[0] ?? region;

@@ -16,7 +16,7 @@ export interface LoggedStore extends ServiceStore {
 
 /**
  * The control plane's state in the directory's log, which takes writes while regions fail over.
- * Adopts what it lacks of `local`, the monitor's folder that earlier releases kept on the coordinator's disk.
+ * Adopts what it lacks of `local`, the monitor's folder on the coordinator's disk at cluster version 0.
  */
 export async function openLoggedStore(log: Log, local?: Documents): Promise<LoggedStore> {
   const documents = await LoggedDocuments.open(log);

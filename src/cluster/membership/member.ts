@@ -13,8 +13,6 @@ export interface Member {
   readonly apiPorts: ApiPorts;
   /** Absent with one shard, and while the node is stopping or cannot reach its only log group. */
   readonly holdings?: Holdings | undefined;
-  /** No node reads this. It stays because `GET /cluster` shows it. */
-  readonly knowsMoves?: true;
   /** The node runs with `--allow-faults`. */
   readonly allowsFaults?: true;
   /** The names of the node's `--log-group` flags. */

@@ -26,7 +26,6 @@ export function ownRecord(
     apiPorts,
     leads,
     ...(zone !== undefined && { zone }),
-    knowsMoves: true,
     ...(options.management.allowFaults && { allowsFaults: true }),
     ...(logGroups !== undefined && logGroups.size > 0 && { logGroups: [...logGroups.keys()] }),
     ...options.keyRecord?.(),

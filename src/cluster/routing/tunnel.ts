@@ -25,10 +25,7 @@ export interface TunnelOptions {
   readonly port: number;
 }
 
-interface Opening extends Pick<Connection, 'secure' | 'host' | 'peer'>, TunnelOptions {
-  /** Without it, a leader of cluster version 2 sends no `signIn` and `keepAlive` frames. */
-  readonly reportsSignIn: true;
-}
+type Opening = Pick<Connection, 'secure' | 'host' | 'peer'> & TunnelOptions;
 
 export interface TunnelHandler extends ConnectionHandler {
   /** The node that has the client's socket stops, or no longer passes its clients on to this one. */
@@ -77,10 +74,7 @@ class TunnelEnd {
   readonly signIn = (): void => this.#channel.send(Buffer.of(Kind.signIn));
   readonly keepAlive = (): void => this.#channel.send(Buffer.of(Kind.keepAlive));
 
-  /**
-   * Asks the leader to end the connection, and waits a while for that. An older leader takes the frame for
-   * empty input.
-   */
+  /** Asks the leader to end the connection, and waits a while for that. */
   async handBack(): Promise<void> {
     if (!this.#isClosed) this.#channel.send(Buffer.of(Kind.stale));
     await waitUntil(this.#runtime, () => this.#isClosed, { pollMs: POLL_MS, timeoutMs: HAND_BACK_MS });
@@ -122,7 +116,7 @@ export function openTunnel(
   const opened = connecting.then(
     (channel) => {
       const { secure, host, peer } = client;
-      const opening: Opening = { ...options, secure, host, peer, reportsSignIn: true };
+      const opening: Opening = { ...options, secure, host, peer };
       channel.send(Buffer.from(JSON.stringify(opening)));
       const end = new TunnelEnd(runtime, channel);
       end.handler = pipe(end, client);
@@ -174,7 +168,7 @@ export function serveTunnel(
     if (end.handler !== undefined) return end.receive(frame);
     const opening = readOpening(frame);
     if (opening === undefined) return end.close();
-    const { api, reportsSignIn: _, ...client } = opening;
+    const { api, ...client } = opening;
     const { write, drained, pause, resume, close, signIn, keepAlive } = end;
     end.handler = accept(api, { ...client, write, drained, pause, resume, close, signIn, keepAlive });
     if (end.handler === undefined) close();

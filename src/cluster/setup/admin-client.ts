@@ -5,7 +5,6 @@ import {
   createNodeRuntime,
   createTlsNetwork,
   type HttpRequest,
-  NoResponseError,
 } from '../../runtime/index.ts';
 import { ClusterError } from '../cluster-error.ts';
 import { Peers } from '../peers.ts';
@@ -48,12 +47,7 @@ async function send(
 ): Promise<Response> {
   const runtime = createNodeRuntime();
   const network = new ServiceNetwork({ ...cluster, runtime, network: createTlsNetwork(cluster.tls) });
-  let isOlder = false;
-  const peers = new Peers(runtime, network, { hasOlderPeers: () => isOlder });
-  // A node of cluster version 1 closes the connection, because it cannot read this call.
-  await peers.call(address, 'isReady', undefined).catch((error: unknown) => {
-    isOlder = error instanceof NoResponseError;
-  });
+  const peers = new Peers(runtime, network);
   const response = await peers.call(address, 'manage', request, timeoutMs).finally(() => peers.close());
   return new Response(response.body, { status: response.status });
 }

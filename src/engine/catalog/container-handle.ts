@@ -17,7 +17,6 @@ import {
   type PartitionKey,
   partitionKeyRange,
   type ReadItem,
-  RULES_VERSION,
   requireKey,
   type SearchPolicies,
   searchPolicies,
@@ -68,8 +67,6 @@ export interface ContainerHandle {
    * updates by running them again. The partition logs the program only if `replaysUpdates` holds.
    */
   readonly mayReplay: boolean;
-  /** Whether the account's cluster version lets a program describe the array elements that it changes. */
-  readonly hasAddresses: boolean;
   /** The stored procedure that resolves conflicts, as the policy names it; undefined if there is none. */
   readonly mergeProcedure: string | undefined;
   readonly indexer: Indexer;
@@ -84,8 +81,6 @@ export interface ContainerHandle {
   readonly geospatialType: 'Geography' | 'Geometry';
   /** Whether queries and scripts fail where Azure's do (`--strict`). */
   readonly isStrict: boolean;
-  /** See `ExecuteOptions.impliesOrder`. */
-  readonly impliesOrder: boolean;
   /** The full-text and vector embedding policies. */
   readonly search: SearchPolicies;
   /** Undefined if the container has no computed properties, which is the common case. */
@@ -135,14 +130,13 @@ export interface AccountTraits {
   /** The account has a single write region. */
   readonly hasOneWriter: boolean;
   readonly hasOneRegion: boolean;
-  readonly version: number;
   readonly strictness: StrictContext | undefined;
 }
 
 export function prepareContainer(
   database: DatabaseRecord,
   record: ContainerRecord,
-  { hasOneWriter, hasOneRegion, version, strictness }: AccountTraits,
+  { hasOneWriter, hasOneRegion, strictness }: AccountTraits,
 ): ContainerHandle {
   const { definition } = record;
   const { conflictResolutionPath: priority, conflictResolutionProcedure: procedure } =
@@ -158,7 +152,7 @@ export function prepareContainer(
         )
       : undefined;
   const isPlain = definition.model === undefined && definition.indexingPolicy.indexingMode !== 'none';
-  const computed = computedPropertiesOf(definition, isPlain && version >= 3);
+  const computed = computedPropertiesOf(definition, isPlain);
   const costs = isPlain && !isHiddenDatabase(database.rid) ? strictness?.slowLog?.costs : undefined;
   return {
     record,
@@ -185,7 +179,6 @@ export function prepareContainer(
         : undefined,
     contestsDeletes: hasOneWriter || retainsLosers || procedure !== '' ? true : undefined,
     mayReplay: !hasOneWriter && !hasOneRegion && hasDefaultPolicy(definition),
-    hasAddresses: version >= RULES_VERSION,
     mergeProcedure: procedure === '' ? undefined : procedure,
     indexer: indexerFor(record, tokenColumns, computed?.indexed),
     indexUse: costs && new IndexUse(costs, { database: database.id, container: definition.id }, keyPaths),
@@ -194,7 +187,6 @@ export function prepareContainer(
     indexing: indexingOf(definition),
     search: searchPolicies(definition),
     computed,
-    impliesOrder: version >= 3,
     isStrict: strictness !== undefined && imitatesAzure(strictness),
     geospatialType: definition.geospatialConfig.type === 'Geometry' ? 'Geometry' : 'Geography',
   };

@@ -2,7 +2,6 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   type AccountState,
   type ContainerRecord,
-  clusterVersionOf,
   type DatabaseRecord,
   type Directory,
   expiryOf,
@@ -169,6 +168,5 @@ function accountTraitsOf(account: AccountState): Omit<AccountTraits, 'strictness
   return {
     hasOneWriter: !multipleWriteRegions,
     hasOneRegion: regions.length === 1,
-    version: clusterVersionOf(account),
   };
 }

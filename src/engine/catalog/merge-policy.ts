@@ -1,4 +1,4 @@
-import { type AccountState, clusterVersionOf } from '../../account/index.ts';
+import type { AccountState } from '../../account/index.ts';
 import type { ContainerDefinition } from '../../resource/index.ts';
 
 /**
@@ -24,5 +24,5 @@ export function replaysUpdates(account: AccountState, definition: ContainerDefin
  */
 export function correctsRaces(account: AccountState, definition: ContainerDefinition): boolean {
   const isAutomatic = definition.conflictResolutionPolicy.mode !== 'Custom';
-  return account.regions.length > 1 && isAutomatic && clusterVersionOf(account) >= 3;
+  return account.regions.length > 1 && isAutomatic;
 }

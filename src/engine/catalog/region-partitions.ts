@@ -1,6 +1,5 @@
 import {
   type ContainerRecord,
-  clusterVersionOf,
   type Directory,
   expiryOf,
   familyOf,
@@ -265,7 +264,6 @@ function rulesOf(
     replaysUpdates: () => replaysUpdates(directory.state, definition),
     isOnlyRegion: () => directory.state.regions.length === 1,
     correctsRaces: () => correctsRaces(directory.state, definition),
-    clusterVersion: () => clusterVersionOf(directory.state),
     numberedFromMs: () => directory.state.containers[rid]?.definition.model?.numberedFromMs,
     descent,
   };

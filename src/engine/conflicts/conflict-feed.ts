@@ -47,7 +47,7 @@ export interface Conflicts {
   read(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<JsonObject>;
   /** Ends the conflict in every region. @throws DatabaseError as `read`. */
   delete(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<void>;
-  /** Whether a race for a unique value, or a retry, awaits its correction. From cluster version 3 on. */
+  /** Whether a race for a unique value, or a retry, awaits its correction. */
   awaitsCorrection(path: ContainerPath): Promise<boolean>;
 }
 

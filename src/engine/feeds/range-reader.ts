@@ -157,7 +157,7 @@ export class RangeReader {
         source,
         indexer: source.indexer,
         isIndexApproximate: cells !== undefined,
-        impliesOrder: handle.impliesOrder && cells === undefined,
+        impliesOrder: cells === undefined,
         itemCountMax: room.itemCountMax,
         bytesMax: room.bytesMax,
         isBegun: room.isBegun,

@@ -68,7 +68,7 @@ export function otherHome(container: string, home: string, region: string): Data
 /** Whether a region has turned a request away without effect, because it does not decide it. */
 export function isRefusal(error: unknown, { kind }: Pick<Decider, 'kind'>): error is DatabaseError {
   if (!(error instanceof DatabaseError)) return false;
-  // `RetryWith` is the refusal that regions of cluster version 2 send and expect.
+  // A region of cluster version 3 refuses a serial request with `RetryWith`.
   if (error.code === 'RetryWith') return kind === 'serial';
   return ['HomeMoved', 'WriteForbidden', 'RegionGone', 'RegionDown'].includes(error.code);
 }

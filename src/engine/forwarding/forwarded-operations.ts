@@ -4,8 +4,8 @@
  *
  * An operation that is plain data travels whole. The callback of a transaction cannot travel, so the APIs
  * that have callbacks forward their requests before they get here; see request-forwarder.ts. What is left
- * runs its callback here, and the decider commits the result if its reads still hold: background jobs, the
- * rest of a request that a handover has overtaken, and requests during an upgrade from cluster version 2.
+ * runs its callback here, and the decider commits the result if its reads still hold: background jobs, and
+ * the rest of a request that a handover has overtaken.
  */
 import { type Decider, deciderOf, demandWriteRole, isGone, takesWrites } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
@@ -82,7 +82,7 @@ export function demandDecider(options: ForwardingOptions, subject: Subject): voi
     decider.kind === 'serial' &&
     (lacksLease || !decidesNow(decider, region) || !takesWrites(directory.state, region))
   )
-    throw new DatabaseError('RetryWith', `The region '${region}' does not run lightweight transactions now.`);
+    throw new DatabaseError('HomeMoved', `The region '${region}' does not run lightweight transactions now.`);
   demandWriteRole(directory.state, region);
   if (!decidesNow(decider, region)) throw homeMoved(region);
 }

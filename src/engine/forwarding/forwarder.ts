@@ -159,5 +159,5 @@ export function answerOf(outcome: Outcome): unknown {
   if ('answer' in outcome) return outcome.answer;
   const { error } = outcome;
   const head = error.head && { ...error.head, basedOn: 0 };
-  throw decodeError({ ...error, details: error.details ?? error, head });
+  throw decodeError({ ...error, head });
 }

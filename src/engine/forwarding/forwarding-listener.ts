@@ -13,10 +13,10 @@ import {
 import type { KeyRequest } from '../catalog/key-agreement.ts';
 import type { Items } from '../items-interface.ts';
 import { isReadOperation, operationOf, type ReadName } from '../operations.ts';
-import { encodeError } from '../routing/wire-error.ts';
+import { encodeError, type WireError } from '../routing/wire-error.ts';
 import { type HEARTBEAT, STOPPING } from './decider-link.ts';
 import type { ForwardedCall } from './forwarder.ts';
-import type { DeciderQuestion, ForwardedError, Outcome } from './questions.ts';
+import type { DeciderQuestion, Outcome } from './questions.ts';
 
 /** Serves all that other regions send, except for the reads that any region may serve. */
 export type ServeForwarded = (question: DeciderQuestion | KeyRequest) => Promise<Outcome>;
@@ -93,9 +93,8 @@ async function answer(items: Items, serve: ServeForwarded, call: Question): Prom
   return { answer: await operationOf(items, call.kind as ReadName)(call.request) };
 }
 
-export function describeError(error: unknown): ForwardedError {
+export function describeError(error: unknown): WireError {
   const known =
     error instanceof DatabaseError ? error : new DatabaseError('InternalServerError', String(error));
-  const encoded = encodeError(known);
-  return { ...encoded.details, ...encoded };
+  return encodeError(known);
 }

@@ -1,5 +1,3 @@
-/** What a region sends to the region that decides a write, and what it gets back. */
-import type { ErrorDetails } from '../../errors/index.ts';
 import type { PartitionKey } from '../../resource/index.ts';
 import type { ContainerPath, RequestContext, ResultHead } from '../messages.ts';
 import type { PartitionScope } from '../model-operations.ts';
@@ -64,12 +62,7 @@ export interface ForwardedRequest {
 
 export type DeciderQuestion = ForwardedOperation | ForwardedAttempt | ForwardedRequest;
 
-/** Cluster version 2 has two of the details beside the code, and no others. */
-export type ForwardedError = Omit<WireError, 'details'> &
-  Pick<ErrorDetails, 'additionalInfo' | 'retryAfterMs'> &
-  Partial<Pick<WireError, 'details'>>;
-
-export type Outcome = ({ readonly answer: unknown } | { readonly error: ForwardedError }) & {
+export type Outcome = ({ readonly answer: unknown } | { readonly error: WireError }) & {
   /** Of the receiver's account state. */
   readonly revision?: number;
   /** What the decision rests on, unless the head of the answer or error tells. */

@@ -10,7 +10,6 @@
 import {
   type AccountState,
   type ContainerRecord,
-  clusterVersionOf,
   type Decider,
   deciderOf,
   demandWriteRole,
@@ -101,8 +100,7 @@ export class RequestForwarder {
   isNeeded(subject: Subject): boolean {
     const { account, region } = this.#engine;
     if (subject.isSerial !== true && subject.isForwardable !== true && !hasHomes(account)) return false;
-    if (this.#isHeld(subject)) return true;
-    return !decidesNow(this.#deciderFor(subject), region) && clusterVersionOf(account) >= 3;
+    return this.#isHeld(subject) || !decidesNow(this.#deciderFor(subject), region);
   }
 
   /**

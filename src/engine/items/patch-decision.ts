@@ -119,9 +119,9 @@ export class PatchDecision {
   }
 
   #apply(item: JsonObject, sharesArrays: boolean): Applied {
-    const [{ mayReplay, hasAddresses }, { operations }] = [this.#handle, this.#patch];
+    const [{ mayReplay }, { operations }] = [this.#handle, this.#patch];
     return mayReplay
-      ? recordPatch(item, operations, hasAddresses, sharesArrays)
+      ? recordPatch(item, operations, sharesArrays)
       : applyPatch(item, operations, undefined, sharesArrays);
   }
 

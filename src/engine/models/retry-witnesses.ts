@@ -1,10 +1,5 @@
 /** Tells when a retryable statement needs witnesses, and logs them; see partition/write/retry-witness.ts. */
-import {
-  clusterVersionOf,
-  type Directory,
-  type PartitionRecord,
-  regionsWithOwnWrites,
-} from '../../account/index.ts';
+import { type Directory, type PartitionRecord, regionsWithOwnWrites } from '../../account/index.ts';
 import { logWitness, type PartitionReader } from '../../partition/index.ts';
 import { type ContainerHandle, effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import type { EngineOptions } from '../engine-options.ts';
@@ -22,8 +17,7 @@ export function lacksWriter(
   { record }: ContainerHandle,
   partition: PartitionReader,
 ): boolean | undefined {
-  if (state.regions.length === 1 || record.partitions.length === 1 || clusterVersionOf(state) < 3)
-    return undefined;
+  if (state.regions.length === 1 || record.partitions.length === 1) return undefined;
   const peers = peersOf(partition);
   const writers = regionsWithOwnWrites(state, record);
   if (new Set(writers.map(({ origin }) => origin)).size < 2) return undefined;

@@ -6,7 +6,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import { ITEM_BYTES_MAX, LARGE_ITEM_LIMITS } from '../../resource/index.ts';
 
 /**
- * Half of the longest frame that every release accepts. A longer frame would close the channel and fail its
+ * Half of the longest frame that a node accepts. A longer frame would close the channel and fail its
  * calls.
  */
 const BYTES_MAX = 32 << 20;

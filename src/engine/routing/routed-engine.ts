@@ -1,6 +1,4 @@
-import { clusterVersionOf } from '../../account/index.ts';
 import { AssertionError } from '../../base/index.ts';
-import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionWriter } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { AccessResources } from '../catalog/access-resources.ts';
@@ -49,15 +47,7 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
   const containers = new Containers(directory, NO_PARTITIONS);
   const host = { openSource: noPartition };
   const resources = createResources({ ...options, containers, partitions: NO_PARTITIONS, host });
-  resources.indexFigures = async (path) => {
-    // A node of an earlier release does not know the call.
-    if (clusterVersionOf(directory.state) < 3)
-      throw new DatabaseError(
-        'BadRequest',
-        'The figures of indexes need cluster version 3; finish the upgrade.',
-      );
-    return indexFigures(router, path);
-  };
+  resources.indexFigures = (path) => indexFigures(router, path);
   resources.usage = (path, rangeId) => usage(router, path, rangeId);
   resources.replaceContainer = async (path, body, ifMatch, model) => {
     containers.container(path);

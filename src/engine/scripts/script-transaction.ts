@@ -326,7 +326,7 @@ export class ScriptTransaction {
           ? { callFunctions: functionCaller(this.#options, handle.record, terms) }
           : {}),
         environment: beginEnvironment(runtime, handle),
-        impliesOrder: handle.impliesOrder,
+        impliesOrder: true,
         itemCountMax: pageSizeOf(pageSize),
         bytesMax: PAGE_BYTES_MAX,
         pause: this.#pauses(endMs),

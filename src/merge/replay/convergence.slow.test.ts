@@ -43,42 +43,33 @@ const onElements = fc.oneof(
 const patchOf = (operations) => fc.array(operations, { minLength: 1, maxLength: 2 });
 const patch = patchOf(fc.oneof(operation, onElements));
 
-function serialOutcome(patches, version) {
-  const run = (item, operations) => serialPatch(item, parsePatch(operations, []).operations, version >= 3);
+function serialOutcome(patches) {
+  const run = (item, operations) => serialPatch(item, parsePatch(operations, []).operations);
   return JSON.stringify(patches.reduce(run, START));
 }
 
-// From cluster version 3 on, an index follows its element: see elements/tracker.slow.test.ts.
-test.each([
-  [2, patch],
-  [3, patchOf(operation.filter(({ op, path }) => op === 'add' || path !== '/list/0'))],
-])(
-  'at cluster version %i, in every order of delivery, concurrent patches end as the serial run',
-  (version, patch) => {
-    const writes = fc.array(fc.tuple(fc.nat(2), patch), { minLength: 2, maxLength: 5 });
-    const property = fc.property(writes, (writes) => {
-      const world = new ReplayWorld(3);
-      world.regions[0].put(START);
-      world.heal();
-      for (const region of world.regions) region.version = version;
-      const accepted = writes.filter(([at, operations]) => world.regions[at].patch(operations));
-      const expected = serialOutcome(
-        accepted.map(([, operations]) => operations),
-        version,
-      );
-      const senders = world.regions.map((region) =>
-        accepted.filter(([at]) => at === region.origin - 1).map(() => region),
-      );
-      for (const order of interleavings(senders)) {
-        const [reader] = new ReplayWorld(1).regions;
-        reader.pull(world.regions[0], 1);
-        for (const sender of order) reader.pull(sender, 1);
-        expect(JSON.stringify(reader.item)).toBe(expected);
-      }
-    });
-    fc.assert(property, { numRuns: runs(2000) });
-  },
-);
+test('in every order of delivery, concurrent patches end as the serial run', () => {
+  // An index follows its element: see elements/tracker.slow.test.ts.
+  const patch = patchOf(operation.filter(({ op, path }) => op === 'add' || path !== '/list/0'));
+  const writes = fc.array(fc.tuple(fc.nat(2), patch), { minLength: 2, maxLength: 5 });
+  const property = fc.property(writes, (writes) => {
+    const world = new ReplayWorld(3);
+    world.regions[0].put(START);
+    world.heal();
+    const accepted = writes.filter(([at, operations]) => world.regions[at].patch(operations));
+    const expected = serialOutcome(accepted.map(([, operations]) => operations));
+    const senders = world.regions.map((region) =>
+      accepted.filter(([at]) => at === region.origin - 1).map(() => region),
+    );
+    for (const order of interleavings(senders)) {
+      const [reader] = new ReplayWorld(1).regions;
+      reader.pull(world.regions[0], 1);
+      for (const sender of order) reader.pull(sender, 1);
+      expect(JSON.stringify(reader.item)).toBe(expected);
+    }
+  });
+  fc.assert(property, { numRuns: runs(2000) });
+});
 
 const region = fc.nat(2);
 const weighted = (weight, fields) => ({ weight, arbitrary: fc.record({ at: region, ...fields }) });
@@ -89,7 +80,6 @@ const action = fc.oneof(
     times: fc.constantFrom(1, 1, 1, 3),
     guard: fc.constantFrom(undefined, 'transaction'),
   }),
-  weighted(1, { kind: fc.constant('version'), version: fc.constantFrom(2, 3) }),
   weighted(2, { kind: fc.constant('patch'), patch, times: fc.constant(130) }),
   weighted(2, { kind: fc.constant('upsert'), patch, isNew: fc.boolean() }),
   weighted(2, {
@@ -122,9 +112,8 @@ function play(world, { kind, at, ...action }) {
     for (let left = action.times; left > 0; left--) region.patch(action.patch, undefined, action);
   if (kind === 'wait') world.time += hybridTime(1000);
   if (kind === 'swap') swap(region, action);
-  if (kind === 'idle' && region.item && region.version >= 3 && !region.isOld)
+  if (kind === 'idle' && region.item && !region.isOld)
     for (let left = action.repeats; left > 0; left--) region.idle(programOfMerge([['s', region.item.s]]));
-  if (kind === 'version') region.version = action.version;
   if (kind === 'upsert') region.patch(action.patch, START, action);
   if (kind === 'put') region.put({ ...(region.item ?? START), ...action.change }, action);
   if (kind === 'end') region.end(action);

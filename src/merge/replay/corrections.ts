@@ -1,10 +1,6 @@
 /**
- * Updates that a region writes by itself, without a client, for items that merge by replay: they keep their
- * recent updates as *replay steps*, each a program of instructions (history.ts). There are two cases:
- *
- * - Two regions upserted an item for the same unique value, and only one item can be visible. The other's
- *   steps are run on it (`absorbSteps`). From cluster version 3 on, ../revision.ts joins the two instead.
- * - Two regions executed the same retried command. One of them undoes its own (`withoutRepeat`).
+ * Two regions executed the same retried command, and one of them undoes its own. The item merges by replay:
+ * it keeps its recent updates as *replay steps*, each a program of instructions (history.ts).
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -22,20 +18,14 @@ import { type ItemState, visiblePut } from '../item-state.ts';
 import type { Update } from '../operation.ts';
 import type { StoredPut } from '../register.ts';
 import { replay } from './derive.ts';
-import { hasAddresses, interferes, type Step, type UpdateHistory } from './history.ts';
+import { hasAddresses, interferes } from './history.ts';
 import { ReplayedItem } from './replayed-item.ts';
 
-/** The correction that runs the programs on `visible`, skipping those that fail or have another language. */
-function corrected(
-  visible: StoredPut,
-  programs: readonly [UpdateProgram, ...UpdateProgram[]],
-  interpreters: Interpreters,
-): Correction {
-  const [{ language }] = programs;
+/** The correction that runs the program on `visible`. It changes nothing if the program fails. */
+function corrected(visible: StoredPut, program: UpdateProgram, interpreters: Interpreters): Correction {
+  const { language } = program;
   const item = new ReplayedItem(visible.body, interpreters);
-  const instructions = programs
-    .filter((program) => program.language === language && finish(item.run(program)))
-    .flatMap((program) => program.instructions);
+  const instructions = finish(item.run(program)) ? program.instructions : [];
   const { text, ttl } = finish(item.finish());
   return {
     text: text.toString(),
@@ -44,22 +34,6 @@ function corrected(
     edits: [],
     program: { language, instructions },
   };
-}
-
-/** The winner of a unique value, with the updates of an item that was upserted for the same value. */
-export function absorbSteps(
-  winner: StoredPut,
-  { steps: [first, ...rest] }: UpdateHistory,
-  interpreters: Interpreters,
-): Correction | undefined {
-  // The winner was written later, so its own assignments take precedence.
-  const applies = ({ effect, paths: [path = []] }: Instruction) =>
-    effect !== 'assign' || valueInBody(winner.body, path) === undefined;
-  const programOf = ({ program }: Step) => ({
-    ...program,
-    instructions: program.instructions.filter(applies),
-  });
-  return first && corrected(winner, [programOf(first), ...rest.map(programOf)], interpreters);
 }
 
 /**
@@ -89,12 +63,12 @@ export function withoutRepeat(
     const kept = steps.map((step) => (step.context.covers(own) ? { ...step, checkpoint: undefined } : step));
     const result = replay({ ...history, steps: kept }, kept, interpreters);
     if (result?.incarnation === now.incarnation)
-      return { ...corrected(result, [{ language, instructions: [] }], interpreters), cancels: own.n };
+      return { ...corrected(result, { language, instructions: [] }, interpreters), cancels: own.n };
   }
   const tookEffect = ({ paths: [path = []] }: Instruction) =>
     !isDeepStrictEqual(valueInBody(old.body, path), valueInBody(now.body, path));
   const instructions = program.instructions.flatMap((one) =>
     one.amount !== undefined && tookEffect(one) ? { ...one, amount: negateAmount(one.amount) } : [],
   );
-  return instructions.length === 0 ? undefined : corrected(now, [{ language, instructions }], interpreters);
+  return instructions.length === 0 ? undefined : corrected(now, { language, instructions }, interpreters);
 }

@@ -147,17 +147,13 @@ test('increments survive while one region still merges by path', () => {
   expectEverywhere(world, { n: 5 });
 });
 
-test.each([
-  [3, 745],
-  [2, 350],
-])('at cluster version %i, three creates and their increments end at %i', (version, n) => {
+test('three creates and their increments merge', () => {
   const [world, ...regions] = worldWith(undefined);
   for (const [at, amount] of [2, 3, 7].entries()) {
-    regions[at].version = version;
     regions[at].put({ n: amount });
     repeat(amount === 7 ? 49 : 79, () => regions[at].patch([incr('/n', amount)]));
   }
-  expectEverywhere(world, { n });
+  expectEverywhere(world, { n: 745 });
   expect(regions[2].discards).toEqual(expect.arrayContaining(['fullWrite 1:1', 'fullWrite 2:1']));
 });
 
@@ -170,16 +166,12 @@ test('of two equal creates one is reported, and of two equal replaces none', () 
   expect(a.discards).toEqual(['fullWrite 1:1']);
 });
 
-test.each([
-  [3, 100],
-  [2, 0],
-])('at cluster version %i, a reset within a run leaves %i', (version, n) => {
+test('a reset within a run leaves the later increments', () => {
   const [world, a, b] = worldWith({ n: 0 });
-  b.version = version;
   repeat(140, () => b.patch([incr('/n')]));
   a.patch([set('/n', 0)]);
   repeat(100, () => b.patch([incr('/n')]));
-  expectEverywhere(world, { n });
+  expectEverywhere(world, { n: 100 });
 });
 
 test('each increment of a run that fails is reported once, by its dot', () => {

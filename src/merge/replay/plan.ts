@@ -15,7 +15,7 @@
  */
 
 import { type Dot, type HybridTime, sameDot } from '../../causality/index.ts';
-import { type Instruction, isSamePath, RULES_VERSION, type UpdateProgram } from '../../resource/index.ts';
+import { type Instruction, isSamePath, type UpdateProgram } from '../../resource/index.ts';
 import { type ItemState, visiblePut } from '../item-state.ts';
 import type { IncludedUpdate, Overwrite, PathChange, Update, UpdateRole } from '../operation.ts';
 import type { StoredPut } from '../register.ts';
@@ -56,8 +56,6 @@ export interface PlannedWrite {
   /** The version that the writer saw; undefined if it creates the item. */
   readonly shown: StoredPut | undefined;
   readonly isStable: IsStable;
-  /** The account's cluster version. */
-  readonly version: number;
   /** See `Acquisition`. All updates of a run have the same. */
   readonly searchedKey?: string | undefined;
 }
@@ -98,7 +96,7 @@ function roleOf(
       step.acquisition?.race?.searchedKey === searchedKey &&
       canContinue(step, program),
   )?.run;
-  const isInTrail = program.version !== undefined && hasRoomInTrails(runs, dot);
+  const isInTrail = hasRoomInTrails(runs, dot);
   if (own !== undefined) return { kind: 'run', first: own.first, isInTrail };
   const canRun = isLong && runs.length < RUNS_MAX && isRepeatable(program);
   return canRun ? { kind: 'run', first: dot.n, isInTrail } : PLAIN;
@@ -154,7 +152,7 @@ export function planOverwrite(
       first: firstDotOf(step),
       amounts: step.program.instructions.map(({ amount }) => amount ?? ''),
     }));
-  const included = write.version >= RULES_VERSION ? includedUpdates(history, write.isStable) : undefined;
+  const included = includedUpdates(history, write.isStable);
   if (shown === undefined) return { changes: undefined, runs, included, isCompaction };
   const own = isCompaction ? [] : changedPathsOf(shown.body, body);
   const byPath = new Map<string, PathChange>();

@@ -12,14 +12,13 @@
  * same log entry. Deriving the id from the unique value would avoid the second item, but applications read
  * the creation time from an ObjectId, and sort by it.
  *
- * From cluster version 3 on, only items that merge by path are combined here; see revision.ts for the others.
+ * Only items that merge by path are combined here; see revision.ts for the others.
  */
 import { assert, cloneJson, doubleOf, stringifyJson } from '../../base/index.ts';
 import {
   ANNOTATION,
   canSetAt,
   INITIAL_VALUE,
-  type Interpreters,
   numberAt,
   type PathEdit,
   setAt,
@@ -32,7 +31,6 @@ import { exactSum, shownSum, termsOf } from '../exact-sum.ts';
 import { type ItemState, parseItem, visiblePut } from '../item-state.ts';
 import { joinParts } from '../lineage-parts.ts';
 import type { StoredPut } from '../register.ts';
-import { absorbSteps } from '../replay/corrections.ts';
 
 /**
  * For an item that an upsert created after searching by a unique key: that key's name, and a body with the
@@ -58,9 +56,7 @@ function uniqueInitialValueOf({
 }
 
 /** The winner with the loser's increments, and with the fields that only the loser's updates have set. */
-export function absorb(winner: StoredPut, loser: ItemState, interpreters: Interpreters): Correction {
-  const replayed = loser.history && absorbSteps(winner, loser.history, interpreters);
-  if (replayed !== undefined) return replayed;
+export function absorb(winner: StoredPut, loser: ItemState): Correction {
   const [initial, visible] = [uniqueInitialValueOf(loser), visiblePut(loser)];
   assert(initial !== undefined && visible !== undefined, 'only an upserted item is absorbed');
   const [correction, source] = [beginCorrection(winner), parseItem(visible.body)];

@@ -35,7 +35,6 @@ async function chunksOf(checkpoint) {
 }
 
 test.each([
-  ['format 1', text, undefined, [1, 1.01]],
   ['text', text, runtime.compression, [0, 0.1]],
   ['base64', base64, runtime.compression, [1, 1.01]],
   ['text, then base64', (n) => (n < 106 ? text(n) : base64(n)), runtime.compression, [0.4, 0.6]],

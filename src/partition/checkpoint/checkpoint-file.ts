@@ -26,7 +26,6 @@ import { BLOCKING_COMPRESSION, type Compression } from '../../runtime/index.ts';
 import { decodePosition, encodePosition, type Position } from '../codec/record.ts';
 import { PLAIN, packChunk, unpackChunk } from './chunk-packing.ts';
 
-const PLAIN_FORMAT = 1;
 const PACKED_FORMAT = 2;
 const TRAILER_BYTES = 8;
 const CHUNK_BYTES = 512 << 10;
@@ -55,27 +54,24 @@ export interface CheckpointManifest {
   readonly storeFormat: number;
 }
 
-/**
- * Writes the records, which come in key order, and syncs the blob. Without `compression` it writes format 1,
- * which only the tests of its reader need.
- */
+/** Writes the records, which come in key order, and syncs the blob. */
 export async function writeCheckpointFile(
   blobs: BlobStore,
   name: string,
   manifest: CheckpointManifest,
   records: AsyncIterable<readonly StoreRecord[]>,
-  compression?: Compression,
+  compression: Compression,
 ): Promise<void> {
   const blob = new BlobWriter(blobs, name);
   const index = new ByteWriter(256);
   const append = async (firstKey: Buffer, chunk: Buffer) => {
     index.bytes(firstKey).uint(blob.size);
-    await blob.appendBlock(compression === undefined ? chunk : await packChunk(chunk, compression));
+    await blob.appendBlock(await packChunk(chunk, compression));
   };
   // One chunk is compressed and written while the next is gathered.
   let appending: Promise<void> | undefined;
   try {
-    for await (const { firstKey, chunk } of gatherChunks(records, compression !== undefined)) {
+    for await (const { firstKey, chunk } of gatherChunks(records)) {
       await appending;
       appending = append(firstKey, chunk);
       appending.catch(() => undefined);
@@ -87,7 +83,7 @@ export async function writeCheckpointFile(
   const indexOffset = blob.size;
   await blob.appendBlock(index.take());
   const trailer = Buffer.alloc(TRAILER_BYTES);
-  trailer.writeUInt16BE(compression === undefined ? PLAIN_FORMAT : PACKED_FORMAT, 0);
+  trailer.writeUInt16BE(PACKED_FORMAT, 0);
   trailer.writeUIntBE(blob.size, 2, 6);
   await blob.appendBlock(encodeManifest(manifest, indexOffset));
   await blob.appendBlock(trailer);
@@ -97,14 +93,13 @@ export async function writeCheckpointFile(
 /** Two buffers take turns, so a chunk stays valid until the caller asks for the one after the next. */
 async function* gatherChunks(
   records: AsyncIterable<readonly StoreRecord[]>,
-  isPacked: boolean,
 ): AsyncGenerator<{ readonly firstKey: Buffer; readonly chunk: Buffer }> {
   let [chunk, other] = [new ByteWriter(4096), new ByteWriter(0)];
   let firstKey: Buffer | undefined;
   for await (const batch of records) {
     for (const [key, value] of batch) {
       const suffix = key.subarray(PREFIX_BYTES);
-      if (firstKey === undefined && isPacked) chunk.u8(PLAIN);
+      if (firstKey === undefined) chunk.u8(PLAIN);
       firstKey ??= suffix;
       chunk.bytes(suffix).bytes(value);
       if (chunk.length < CHUNK_BYTES) continue;

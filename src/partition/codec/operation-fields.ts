@@ -32,7 +32,7 @@ const FLAG_KEEPS = 8;
 const FLAG_LOSERS = 16;
 const FLAG_UNINDEXED = 32;
 const FLAG_CONTESTS_DELETES = 64;
-/** `isUpdate` of a full write, and `isReplacement` of a patch. Earlier releases ignore it on a patch. */
+/** `isUpdate` of a full write, and `isReplacement` of a patch. */
 const FLAG_UPDATE = 128;
 /** The flags that few puts have. */
 const MARKED = FLAG_KEEPS | FLAG_LOSERS | FLAG_UNINDEXED | FLAG_CONTESTS_DELETES | FLAG_UPDATE;

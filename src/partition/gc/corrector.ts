@@ -96,7 +96,7 @@ export class Corrector {
     const partition = this.#partition;
     const item = partition.lookup(key);
     const winner = item && this.#absorberOf(item);
-    const isJoined = winner !== undefined && this.#isJoinable(item);
+    const isJoined = winner !== undefined && item?.state.history !== undefined;
     if (isJoined || repeats.has(key))
       return round.isOurs(NO_ORIGIN) ? this.#revise(isJoined ? winner.key : key, repeats, round) : undefined;
     if (item === undefined || !this.#isHidden(item)) return undefined;
@@ -112,7 +112,7 @@ export class Corrector {
     const item = partition.lookup(key);
     const isShown = partition.shown(item) !== undefined;
     const duplicates = item && isShown ? hiddenDuplicatesOf(item, partition.items) : [];
-    const absorbed = duplicates.filter((one) => this.#isHidden(one) && this.#isJoinable(one));
+    const absorbed = duplicates.filter((one) => this.#isHidden(one) && one.state.history !== undefined);
     const closes = [key, ...absorbed.map((one) => one.key)]
       .flatMap((one) => repeats.get(one) ?? [])
       .filter((repeat) => partition.retries.repeats.has(repeat));
@@ -138,12 +138,12 @@ export class Corrector {
     });
   }
 
-  /** For a duplicate that merges by path, and before cluster version 3. Its last writer absorbs it. */
+  /** For a duplicate that merges by path. Its last writer absorbs it. */
   #absorbByPatch(winner: HeldItem, loser: HeldItem, { stable, isOurs }: Round): Promise<void> | undefined {
     const [{ visible }, version] = [winner, candidateOf(loser)];
     if (!visible || !version || !isOurs(version.dot.origin) || !this.#isHiddenEverywhere(loser, stable))
       return undefined;
-    const write = absorb(visible, loser.state, this.#partition.replay.interpreters);
+    const write = absorb(visible, loser.state);
     return logRevision(this.#partition, winner.key, { write, absorbed: [loser] });
   }
 
@@ -153,10 +153,6 @@ export class Corrector {
     return duplicatesOf(item, partition.items.unique)
       .map((other) => partition.lookup(other))
       .find((other) => partition.shown(other) !== undefined);
-  }
-
-  #isJoinable(item: HeldItem | undefined): boolean {
-    return item?.state.history !== undefined && this.#partition.replay.version() >= 3;
   }
 
   /** Whether a unique key hides the item, and nothing else does. */

@@ -68,7 +68,7 @@ export function encodeLeftovers(leftovers: Leftovers): Buffer {
   return writer.finish();
 }
 
-/** Undefined for the empty record of earlier releases, which only marked the item as unsettled. */
+/** Undefined for the older, empty form of the record, which only marks the item as unsettled. */
 export function decodeLeftovers(record: Buffer): Leftovers | undefined {
   if (record.length === 0) return undefined;
   const reader = new ByteReader(record);

@@ -34,7 +34,7 @@ export interface PartitionHostOptions
   /** Called with the size of each append to a partition's log. */
   readonly onAppend?: (bytes: number) => void;
   /** See `ChunkSharing`. */
-  readonly chunkIndex?: () => ChunkIndex | undefined;
+  readonly chunkIndex?: ChunkIndex;
   /** Called with the changes of each local write; throws to refuse it. */
   readonly admitEntry?: (partition: PartitionNumber, changes: readonly Change[]) => void;
   readonly clock: HybridClock;
@@ -85,8 +85,6 @@ export interface PartitionRules {
   readonly isOnlyRegion?: () => boolean;
   /** Whether writes record what gc/corrector.ts needs. Default: they do not. */
   readonly correctsRaces?: () => boolean;
-  /** See PartitionOptions. Default: every form is allowed. */
-  readonly clusterVersion?: () => number;
 }
 
 /** A partition that will take over part of another partition's key range. */

@@ -107,7 +107,6 @@ export async function loadPartition(
     isOnlyRegion: rules.isOnlyRegion ?? (() => false),
     correctsRaces: rules.correctsRaces ?? (() => false),
     numberedFromMs: rules.numberedFromMs,
-    clusterVersion: rules.clusterVersion ?? (() => Number.POSITIVE_INFINITY),
     onLoss: options.onLoss,
     vectorViews: {
       runtime,

@@ -21,19 +21,19 @@ export class ChunkSharing {
   /** For each large item, how often it was logged whole, and its last entry. */
   readonly #copies = new WeightedCache<string, { readonly count: number; readonly lsn: Lsn }>(ITEMS_MAX);
   readonly #number: PartitionNumber;
-  readonly #index: () => ChunkIndex | undefined;
+  readonly #index: ChunkIndex | undefined;
   #firstLsn: Lsn | undefined;
   #isSuspended = false;
 
-  /** `index` returns undefined while some node of the cluster could not read shared chunks. */
-  constructor(number: PartitionNumber, index: () => ChunkIndex | undefined) {
+  /** Without an `index`, every entry is logged whole. */
+  constructor(number: PartitionNumber, index: ChunkIndex | undefined) {
     this.#number = number;
     this.#index = index;
   }
 
   /** The bytes to append after `tail`, which is an LSN of the partition's own log. */
   encode(tail: Lsn, entries: readonly Uint8Array[], decoded?: DecodedEntries): readonly Uint8Array[] {
-    const index = this.#isSuspended || !entries.some(isLong) ? undefined : this.#index();
+    const index = this.#isSuspended || !entries.some(isLong) ? undefined : this.#index;
     if (index === undefined) return entries;
     return entries.map((entry, at) =>
       isLong(entry) ? this.#encode(index, tail + 1 + at, entry, decoded?.[at]) : entry,

@@ -1,6 +1,6 @@
 /** Logs the updates that change nothing in this region; see merge/replay/idle.ts. */
 import { idlePartOf, mayKeepVersion, rewriteOf } from '../../merge/index.ts';
-import { RULES_VERSION, type UpdateProgram } from '../../resource/index.ts';
+import type { UpdateProgram } from '../../resource/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { StatementRecord } from '../codec/retry-record.ts';
 import { correctionIntent } from './correction-intent.ts';
@@ -29,17 +29,14 @@ export function logIdleUpdate(
   transaction.write(key, Object.assign(intent, body && { render: () => body, isIdle: true }), statement);
 }
 
-/** Before cluster version 3, only an item with steps takes them. */
+/** An item with steps shows that another region replays, even if this region has not yet learned of that. */
 export function logsIdleUpdates(transaction: Transaction, key: ItemKey): boolean {
-  const { isOn, version } = transaction.replay;
-  if (isOn() && version() >= RULES_VERSION) return true;
+  if (transaction.replay.isOn()) return true;
   return (transaction.peek(key).before?.state.history?.steps.length ?? 0) > 0;
 }
 
 function keepsVersion(transaction: Transaction, key: ItemKey): boolean {
   const { before, intent } = transaction.peek(key);
   if (intent !== undefined) return intent.isIdle === true;
-  return (
-    before !== undefined && transaction.replay.version() >= RULES_VERSION && mayKeepVersion(before.state)
-  );
+  return before !== undefined && mayKeepVersion(before.state);
 }

@@ -40,7 +40,7 @@ export class PartitionLog {
     number: PartitionNumber,
     ancestors: readonly PartitionNumber[] = [],
     onAppend?: (bytes: number) => void,
-    chunkIndex: () => ChunkIndex | undefined = () => undefined,
+    chunkIndex?: ChunkIndex,
   ) {
     this.chunks = new ChunkSharing(number, chunkIndex);
     this.#onAppend = onAppend;

@@ -86,8 +86,7 @@ function putOperation(
   const isWhole = covered !== undefined && needsWholeReport(covered.state);
   const hasHistory = covered?.state.history !== undefined;
   const isReplayed = isReplayedUpdate({ fields, covered, update }, replay);
-  const isAlone =
-    edits !== undefined && !isReplayed && replay.isOnlyRegion() && replay.version() >= RULES_VERSION;
+  const isAlone = edits !== undefined && !isReplayed && replay.isOnlyRegion();
   // Edits of paths cannot be merged with the steps of a history.
   const patch =
     isReplayed || hasHistory || isAlone ? undefined : patchOf(head, { covered, edits, fields }, replay);
@@ -107,13 +106,12 @@ function putOperation(
     state: covered?.state ?? EMPTY_ITEM,
     shown,
     isStable: replay.isStable,
-    version: replay.version(),
     searchedKey: fields.acquisition?.race?.searchedKey,
   };
   if (isReplayed && update !== undefined && update.isCompaction !== true) {
     const assigned = isWhole || shown === undefined ? WHOLE_ITEM : assignedPaths(edits);
     const role = roleOf(update, shown);
-    const program = marked(update.program, write.version, guard, fields);
+    const program = marked(update.program, guard, fields);
     return Object.assign(put, { update: planUpdate(write, { program, assigned, role }) });
   }
   const overwrite = planOverwrite(write, body, isReplayed);
@@ -135,17 +133,15 @@ function isReplayedUpdate(
 
 function marked(
   { language, instructions }: UpdateProgram,
-  version: number,
   guard: Guard | undefined,
   { isIdle }: PutMarks,
 ): UpdateProgram {
-  if (version < RULES_VERSION) return { language, instructions };
   return { language, instructions, version: RULES_VERSION, isTransactional: guard === 'transaction', isIdle };
 }
 
 /** Marks a conditional write, so that other regions can count its races. */
 function guarded(operation: ItemOperation, guard: Guard | undefined, replay: ReplayRules): ItemOperation {
-  const isMarked = guard !== undefined && !replay.isOnlyRegion() && replay.version() >= RULES_VERSION;
+  const isMarked = guard !== undefined && !replay.isOnlyRegion();
   return isMarked ? Object.assign(operation, { isConditional: true }) : operation;
 }
 
@@ -172,7 +168,7 @@ function keptLosers(covered: HeldItem | undefined): readonly Loser[] | undefined
 function patchOf(
   { dot, time }: EntryStamp,
   { covered: before, edits, fields: { keeps, priority } }: Pick<Decided, 'covered' | 'edits' | 'fields'>,
-  { version, isStable, isOn, correctsRaces }: ReplayRules,
+  { isStable, isOn, correctsRaces }: ReplayRules,
 ): Patch | undefined {
   const state = before?.state ?? EMPTY_ITEM;
   if (edits === undefined) {
@@ -188,7 +184,7 @@ function patchOf(
       : patchBase(state);
   const body = before?.visible?.body;
   // Where losers are kept, concurrent appends are a conflict.
-  if (!base || !body || keeps || version() < RULES_VERSION) return base && { base, edits };
+  if (!base || !body || keeps) return base && { base, edits };
   return withTails(
     { base, edits },
     { dot, time, body, pending: () => joinParts(state.pending ?? [], base), isStable },

@@ -7,8 +7,6 @@ export interface ReplayRules {
   /** Whether the container and the account call for replay now. */
   readonly isOn: () => boolean;
   readonly isOnlyRegion: () => boolean;
-  /** The account's cluster version. */
-  readonly version: () => number;
   /** See PartitionRules. */
   readonly correctsRaces: () => boolean;
   readonly isStable: (dot: Dot) => boolean;

@@ -2,7 +2,7 @@
  * A region's part in a restore into a running account. The restore fills a *staged* container, which lies in
  * a hidden database until it is complete, and sends its items in batches (*loads*).
  */
-import { clusterVersionOf, STAGING_DATABASE } from '../../account/index.ts';
+import { STAGING_DATABASE } from '../../account/index.ts';
 import type { ItemLoad, LoadOutcome, RestoredItem } from '../../api/management/index.ts';
 import type { Engine } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -29,8 +29,6 @@ export async function loadItems(engine: Engine, load: ItemLoad): Promise<LoadOut
   try {
     if (load.items.length === 0) return { itemCount: (await engine.resources.usage(path)).itemCount };
     const findsHidden = load.items[0]?.previousValues !== undefined;
-    if (findsHidden && clusterVersionOf(engine.account) < 3)
-      throw new DatabaseError('Conflict', 'The backup has hidden items, which need cluster version 3.');
     const written = runsOf(engine, load).map(({ partitionKey, items }) =>
       engine.items.transact({ path, partitionKey, isForwardable: true, findsHidden }, (transaction) => {
         for (const { id, ...item } of items)

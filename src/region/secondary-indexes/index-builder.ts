@@ -22,13 +22,7 @@
  *   hold another version.
  */
 import { createHash } from 'node:crypto';
-import {
-  type AccountState,
-  type ContainerRecord,
-  clusterVersionOf,
-  type IndexBuild,
-  sourceOf,
-} from '../../account/index.ts';
+import { type AccountState, type ContainerRecord, type IndexBuild, sourceOf } from '../../account/index.ts';
 import { isJsonObject, type JsonObject } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import type { ChangeResult, ChangeStart, Engine } from '../../engine/index.ts';
@@ -80,7 +74,7 @@ export class IndexBuilder {
     const index = engine.account.containers[this.#rid];
     const source = index && sourceOf(engine.account, index.definition);
     if (index === undefined || source === undefined) return false;
-    const expiresRows = this.#build?.expiresRows ?? hasExpiringRows(engine.account, source);
+    const expiresRows = this.#build?.expiresRows ?? hasExpiringRows(source);
     const rows = new IndexRows({ items: engine.items, index, source, expiresRows, warn });
     const step = { engine, index, source, rows };
     const startMs = runtime.nowMs();
@@ -114,7 +108,7 @@ export class IndexBuilder {
     const sourceEtag = (await changesOf(step, source, { kind: 'now' })).etag;
     const indexEtag = (await changesOf(step, index, { kind: 'now' })).etag;
     const status = isRestored ? 'InitialBuildAfterRestore' : (before?.status ?? 'InitialBuildAfterCreate');
-    const expiresRows = before?.expiresRows ?? hasExpiringRows(engine.account, source);
+    const expiresRows = before?.expiresRows ?? hasExpiringRows(source);
     const build = { status, basis, sourceEtag, indexEtag, percent: 0, lagSeconds: 0 };
     return withPass(expiresRows ? { ...build, expiresRows } : build);
   }
@@ -194,8 +188,8 @@ interface Step {
   readonly rows: IndexRows;
 }
 
-function hasExpiringRows(account: AccountState, source: ContainerRecord): boolean {
-  return source.definition.defaultTtl !== undefined && clusterVersionOf(account) >= 3;
+function hasExpiringRows(source: ContainerRecord): boolean {
+  return source.definition.defaultTtl !== undefined;
 }
 
 function withPass(build: IndexBuild): IndexBuild {

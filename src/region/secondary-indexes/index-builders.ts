@@ -3,7 +3,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
   type ContainerRecord,
-  clusterVersionOf,
   type Directory,
   hubOf,
   INDEX_HEARTBEAT_MS,
@@ -67,7 +66,7 @@ export class IndexBuilders {
   async #reportGaps(indexes: readonly ContainerRecord[]): Promise<void> {
     const { runtime, directory, region, exposure } = this.#options;
     const { state } = directory;
-    if (indexes.length === 0 || this.#isReportingGaps || clusterVersionOf(state) < 3) return;
+    if (indexes.length === 0 || this.#isReportingGaps) return;
     const observed = { nowMs: runtime.nowMs(), exposure: exposure(), startedMs: this.#startedMs };
     this.#isReportingGaps = true;
     for (const index of indexes) {

@@ -17,7 +17,7 @@ afterEach(() => rm(join(path, '..', '..'), { recursive: true, force: true }));
 
 test('a data directory is created, used by one process at a time, and reopened', async () => {
   const data = await DataDirectory.open(disk, path);
-  expect(await readFile(join(path, 'format'), 'utf8')).toBe('6\n');
+  expect(await readFile(join(path, 'format'), 'utf8')).toBe('7\n');
   const first = await data.openAccount(runtime);
   const second = await DataDirectory.open(disk, path);
   await expect(second.openAccount(runtime)).rejects.toThrow(/in use by another process/);
@@ -31,7 +31,7 @@ test('an older format stays until a server raises it', async () => {
   const data = await DataDirectory.open(disk, path);
   expect(await readFile(join(path, 'format'), 'utf8')).toBe('3\n');
   await data.raiseFormat(runtime, () => undefined);
-  expect(await readFile(join(path, 'format'), 'utf8')).toBe('6\n');
+  expect(await readFile(join(path, 'format'), 'utf8')).toBe('7\n');
 });
 
 test('the format stays if the disk lacks the room to migrate the stores', async () => {

@@ -144,9 +144,9 @@ export class DataDirectoryError extends Error {
 /**
  * 2: resources may have a model, and logs may be trimmed. 3: partitions may move.
  * 4: log entries may hold retry records and merging upserts. 5: the account has cluster version 2.
- * 6: it has cluster version 3, and the stores consist of runs.
+ * 6: it has cluster version 3, and the stores consist of runs. 7: it has cluster version 4.
  */
-const FORMAT = 6;
+const FORMAT = 7;
 
 /** A folder that exists while a restore fills the directory. */
 const RESTORING = 'unfinished-orrery-restore';

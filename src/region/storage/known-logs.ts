@@ -26,7 +26,7 @@ async function isKnown(disk: Disk, log: LogIdentity): Promise<boolean> {
 export async function demandKnownLog(disk: Disk, log: LogIdentity): Promise<void> {
   const { paths } = log;
   if (await hasFileLog(disk, paths.log)) return;
-  // Earlier releases kept no such record. They too created a region's log before its other folders.
+  // An older directory has no such record. There too, a region's log precedes its other folders.
   const hasViews = (await disk.list(paths.root)).some((name) => name === 'store' || name === 'checkpoints');
   if (hasViews || (await isKnown(disk, log)))
     throw new LogDamagedError(`the log in ${paths.log} is missing; put it back unchanged if it was moved`);

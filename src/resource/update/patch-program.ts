@@ -17,7 +17,7 @@ import {
 import { type Instruction, isAmount, type UpdateProgram } from './update-program.ts';
 import { hashOfValue } from './value-hash.ts';
 
-/** Removes a property, and in no cluster version fails if it is missing. */
+/** Removes a property, and does not fail if it is missing. */
 export const UNSET = 'unset';
 export const APPEND = 'append';
 /** Sets a path that has no value. */
@@ -31,11 +31,10 @@ export function jsonTree(root: JsonObject): ValueTree {
   return { root, child: childOf, names: namesOf, hash: hashOfValue };
 }
 
-/** As `applyPatch`, with the patch's program. Regions can read addresses from `RULES_VERSION` on. */
+/** As `applyPatch`, with the patch's program. */
 export function recordPatch(
   item: JsonObject,
   operations: readonly PatchOperation[],
-  hasAddresses: boolean,
   sharesArrays = false,
 ): Pick<ReturnType<typeof applyPatch>, 'edits'> & { readonly program: UpdateProgram } {
   const instructions: Instruction[] = [];
@@ -43,7 +42,7 @@ export function recordPatch(
     item,
     operations,
     (operation) => {
-      instructions.push((hasAddresses ? patchInstruction : unaddressed)(item, operation));
+      instructions.push(patchInstruction(item, operation));
     },
     sharesArrays,
   );

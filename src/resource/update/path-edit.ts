@@ -57,7 +57,7 @@ export interface InitialValueEdit {
   readonly isDivisible?: boolean;
 }
 
-/** The kind of an `InitialValueEdit`. Nodes of the previous release know it by this name. */
+/** The kind of an `InitialValueEdit`, as nodes send it. */
 export const INITIAL_VALUE = 'seed';
 
 export function hasInitialValue(edits: readonly PathEdit[] | undefined): boolean {
@@ -178,7 +178,7 @@ export function defineMember(object: JsonObject, name: string, value: Json): voi
   Object.defineProperty(object, name, { value, enumerable: true, configurable: true, writable: true });
 }
 
-/** `increment` is the form of earlier releases, which did not record `from`. */
+/** `increment` is the older stored form, which lacks `from`. */
 const CODES = {
   set: 0,
   remove: 1,

@@ -6,7 +6,7 @@ import type { ByteReader, ByteWriter, Steps } from '../../base/index.ts';
 import { type Address, decodeAddresses, type ElementTracker, encodeAddresses } from './element-address.ts';
 import { decodePath, decodePaths, encodePath, encodePaths } from './path-edit.ts';
 
-/** The cluster version from which writes carry what the present merge rules need. */
+/** Marks a logged program that carries what the present merge rules need. */
 export const RULES_VERSION = 3;
 
 const LANGUAGES = ['patch', 'mongo'] as const;

@@ -39,23 +39,12 @@ export const VALUE_CALLS: BatchEncoding = {
   },
 };
 
-/**
- * What nodes of cluster version 1 speak, and later ones until they have an account. A newer Node.js may write
- * a form that an older one cannot read.
- */
+/** Only for answers: a node of cluster version 3 calls in this encoding until it has an account. */
 const V8_CALLS: BatchEncoding = { encode: serialize, decode: (frame) => checked(deserialize(frame)) };
 
 /** The encoding in which a frame was written, and so that of its answer. */
 export function encodingOf(frame: Buffer): BatchEncoding {
   return frame[0] === V8_MARK ? V8_CALLS : VALUE_CALLS;
-}
-
-/** For a peer that may be of cluster version 1. `isOlder` is asked for each call. */
-export function nodeCalls(isOlder: () => boolean): BatchEncoding {
-  return {
-    encode: (content) => (isOlder() ? V8_CALLS : VALUE_CALLS).encode(content),
-    decode: (frame) => encodingOf(frame).decode(frame),
-  };
 }
 
 function checked(content: unknown): CallMessage | readonly CallMessage[] {

@@ -1,7 +1,7 @@
 import { deserialize, serialize } from 'node:v8';
 import { expect, test, vi } from 'vitest';
 import { createNodeRuntime } from '../node-runtime.ts';
-import { nodeCalls, VALUE_CALLS } from './call-encodings.ts';
+import { VALUE_CALLS } from './call-encodings.ts';
 import { answerCalls, Caller, NoResponseError, UnsendableError } from './calls.ts';
 import { createLocalNetwork } from './local-network.ts';
 import type { Channel } from './network.ts';
@@ -96,16 +96,4 @@ test('an answer that the channel refuses fails the call, and not the process tha
   const call = callerOn(near).call('question', 600_000);
   await expect(call).rejects.toBeInstanceOf(NoResponseError);
   await closed;
-});
-
-test("calls leave V8's encoding when no peer can be older, also with one still pending", async () => {
-  const [near, far] = await ends();
-  const sent = [near, far].map((channel) => vi.spyOn(channel, 'send'));
-  answerCalls(far, async (question) => question);
-  let isOlder = true;
-  const caller = callerOn(near, { encoding: nodeCalls(() => isOlder) });
-  const first = caller.call(1n, 600_000);
-  isOlder = false;
-  expect(await Promise.all([first, caller.call(2n, 600_000)])).toEqual([1n, 2n]);
-  for (const { mock } of sent) expect(mock.calls.map(([frame]) => frame[0])).toEqual([0xff, 0xfe]);
 });

@@ -65,7 +65,7 @@ class Sum implements Accumulator {
     this.#count++;
   }
 
-  /** A node of cluster version 1 reads the double, and ignores the digits of an exact sum. */
+  /** An exact sum also has its digits. */
   partial(): Value[] {
     const { double, integer } = this.#sum;
     return integer === undefined ? [double, this.#count] : [double, this.#count, String(integer)];

@@ -21,7 +21,7 @@ export interface ExecuteOptions extends PageLimits {
    * give only candidates: every item is loaded and tested, even for a count.
    */
   readonly isIndexApproximate?: boolean;
-  /** Whether to apply `withImpliedOrder`. A node of cluster version 2 would misread the continuations. */
+  /** Whether to apply `withImpliedOrder`. */
   readonly impliesOrder?: boolean;
   /** Restricts the query to items whose effective partition key is in this range. */
   readonly epkRange?: EpkRange;
@@ -103,6 +103,6 @@ export interface PageMatches {
 export interface PartialGroups extends Pick<QueryPage, 'retrievedCount' | 'retrievedBytes' | 'indexHits'> {
   readonly groups: readonly PartialGroup[];
   readonly postings: number;
-  /** Request units of computation. Older nodes omit them. */
-  readonly computed?: number;
+  /** Request units of computation. */
+  readonly computed: number;
 }

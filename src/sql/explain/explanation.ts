@@ -95,8 +95,8 @@ export interface Explanation {
   readonly steps: readonly ExplainedStep[];
   /** The paths whose indexes contributed to the result. */
   readonly usedIndexes: readonly string[];
-  /** The indexes of aggregated properties, even if loading the items was cheaper. Older nodes omit them. */
-  readonly aggregatedIndexes?: readonly string[];
+  /** The indexes of aggregated properties, even if loading the items was cheaper. */
+  readonly aggregatedIndexes: readonly string[];
   /** The composite indexes that contributed, each as its paths and directions, such as `/a ASC`. */
   readonly usedComposites: readonly (readonly string[])[];
   /** The paths that the query filters or sorts by, and that have no index. */

@@ -18,7 +18,7 @@ import {
 import { story } from './service-kit.ts';
 import { NODES } from './simulated-cluster.ts';
 
-const outdated = (account, version = 1) => ({
+const outdated = (account, version = 2) => ({
   ...account,
   features: version === 0 ? ['retryRecords'] : namesOfVersion(version),
 });
@@ -37,7 +37,7 @@ async function lead(cluster, home) {
 }
 
 /** Stops all nodes, and leaves an outdated account on their disks, in the shards' logs and in the directory. */
-async function stopAsOlderRelease(cluster, version = 1): Promise<void> {
+async function stopAsOlderRelease(cluster, version = 2): Promise<void> {
   await cluster.until(
     () => cluster.running.get('A1').node.account.shards === undefined || cluster.isSettled(),
   );
@@ -69,7 +69,7 @@ async function startOlderNode(cluster, name: string, record, { leads }) {
     serveCalls(runtime, channel, handlers),
   );
   if (leads) await lead(cluster, directoryHome(cluster, runtime, own.address));
-  const peers = new Peers(runtime, network, { hasOlderPeers: () => true });
+  const peers = new Peers(runtime, network);
   const beat = () =>
     runtime.after(1_000, () => {
       void Promise.allSettled([peers.call(`${cluster.coordinator}:1`, 'heartbeat', own)]).then(beat);
@@ -92,7 +92,7 @@ async function expectUpgraded(cluster): Promise<void> {
 
 for (const [version, shards] of [
   [0, 1],
-  [1, 2],
+  [2, 2],
 ])
   story(
     `after a full stop, no shard opens before the account is raised (version ${version}, shards: ${shards})`,
@@ -130,7 +130,7 @@ for (const [situation, leads, losesDisk] of [
     if (!leads) {
       // The node leaves the directory to the older release, and as that release wrote it.
       const { log } = await lead(cluster, directoryHome(cluster, cluster.runtime.forRegion('tool'), 'tool'));
-      expect(clusterVersionOf(await loggedAccount(log))).toBe(1);
+      expect(clusterVersionOf(await loggedAccount(log))).toBe(2);
       await log.close();
     }
 

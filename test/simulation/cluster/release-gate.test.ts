@@ -69,19 +69,3 @@ story('a node stops when the coordinator or its own disk shows a later version',
   cluster.fatal.length = 0;
   await expect(cluster.start(name)).rejects.toThrow(TOO_OLD);
 });
-
-story(
-  'the figures of indexes across shards wait for version 3, because an older node lacks their call',
-  { features: namesOfVersion(2), regions: ['A'], nodes: ['A1'], shards: 2, names: { A: 'A' } },
-  async (cluster) => {
-    const figures = () => cluster.engine('A1').resources.indexFigures({ database: 'd', container: 'c' });
-    await stranger(cluster, namesOfVersion(2)).beat();
-    await expect(figures()).rejects.toMatchObject({
-      code: 'BadRequest',
-      message: expect.stringContaining('finish the upgrade'),
-    });
-    await stranger(cluster, namesOfVersion(CLUSTER_VERSION)).beat();
-    await cluster.until(() => versions(cluster)[0] === CLUSTER_VERSION);
-    expect(await figures()).toBeInstanceOf(Array);
-  },
-);

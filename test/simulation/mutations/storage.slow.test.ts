@@ -44,8 +44,13 @@ describe('in checkpoints and trimming', () => {
     }
     plant(CHECKPOINT_FILE, async (original) => {
       const real = await original<{ writeCheckpointFile(...args: unknown[]): Promise<void> }>();
-      const writeCheckpointFile = (blobs: object, name: string, manifest: object, records: Records) =>
-        real.writeCheckpointFile(blobs, name, manifest, withoutTombstones(records));
+      const writeCheckpointFile = (
+        blobs: object,
+        name: string,
+        manifest: object,
+        records: Records,
+        compression,
+      ) => real.writeCheckpointFile(blobs, name, manifest, withoutTombstones(records), compression);
       return { ...real, writeCheckpointFile };
     });
     await expectFound('I18 only what everybody has is collected', {}, isolated);

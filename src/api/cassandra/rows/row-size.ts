@@ -1,5 +1,3 @@
-/** The limits on the size of a row. They count its values as CQL serializes them, and not its tombstones. */
-import { clusterVersionOf } from '../../../account/index.ts';
 import type { JsonObject, Steps } from '../../../base/index.ts';
 import { ITEM_BYTES_MAX, LARGE_ITEM_LIMITS } from '../../../resource/index.ts';
 import { refusesStrictly } from '../../protocol/index.ts';
@@ -13,8 +11,6 @@ import { liveItem } from './row.ts';
 
 /** The most that one request can carry. */
 const VALUE_BYTES_MAX = 16 << 20;
-/** A node of an earlier cluster version cannot rewrite a row above `ITEM_BYTES_MAX`. */
-const LARGE_ROWS_VERSION = 3;
 
 const ELEMENTS_PER_STEP = 1_024;
 const COUNT_BYTES = 4;
@@ -46,8 +42,7 @@ export function* checkRowSize(
 ): Steps<void> {
   const { before, after, storedBytes } = row;
   if (storedBytes <= ITEM_BYTES_MAX) return;
-  const mayBeLarge = clusterVersionOf(context.engine.account) >= LARGE_ROWS_VERSION;
-  const storedMax = mayBeLarge ? LARGE_ITEM_LIMITS.bytesMax : ITEM_BYTES_MAX;
+  const storedMax = LARGE_ITEM_LIMITS.bytesMax;
   if (storedBytes > storedMax)
     refuse(
       `A row of ${table.name} would take ${storedBytes} bytes as stored, and the maximum is ${storedMax}`,

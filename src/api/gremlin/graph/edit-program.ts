@@ -21,7 +21,6 @@ export function programOfEdits(
   names: readonly string[],
   before: JsonObject,
   after: JsonObject,
-  hasAddresses: boolean,
 ): UpdateProgram {
   const fieldOf = (item: JsonObject, name: string) => (Object.hasOwn(item, name) ? item[name] : undefined);
   const instructions = names.flatMap((name) => {
@@ -32,7 +31,7 @@ export function programOfEdits(
     const isEachAdded =
       addition &&
       (value as Json[]).length - ((old ?? []) as Json[]).length === assignmentsOf(group, name).length;
-    const byEntry = hasAddresses && !isEachAdded ? editsOfEntries(group, name, old, value) : undefined;
+    const byEntry = isEachAdded ? undefined : editsOfEntries(group, name, old, value);
     return byEntry ?? addition ?? programOfMerge([[name, value]]).instructions;
   });
   return { language: 'patch', instructions };

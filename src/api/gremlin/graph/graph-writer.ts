@@ -3,7 +3,6 @@
  * fails if what the traversal has read of that element differs in the stored item (see `read-set.ts`).
  */
 
-import { clusterVersionOf } from '../../../account/index.ts';
 import {
   isNumeric,
   isSharedDouble,
@@ -18,7 +17,7 @@ import {
 import { parseSessionTokens } from '../../../causality/index.ts';
 import type { Change, Item, ItemResult, ResultHead } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { checkItemId, MODEL_ID_BYTES_MAX, type PathEdit, RULES_VERSION } from '../../../resource/index.ts';
+import { checkItemId, MODEL_ID_BYTES_MAX, type PathEdit } from '../../../resource/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { imitatesAzure, refusesStrictly } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
@@ -311,7 +310,7 @@ export class GraphWriter {
       const { account } = this.#context.engine;
       const program =
         account.multipleWriteRegions && account.regions.length > 1
-          ? programOfEdits(group, edited, untouched, item, clusterVersionOf(account) >= RULES_VERSION)
+          ? programOfEdits(group, edited, untouched, item)
           : undefined;
       for (const name of edited) delete untouched[name];
       return {

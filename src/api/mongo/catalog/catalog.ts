@@ -21,7 +21,6 @@ import { changeOfRename, changesBetween, changesOfCreation, extended } from './d
 import { checkNewName, collectionNameOf, containerIdOf } from './namespace.ts';
 import { completeSchema } from './option-indexes.ts';
 import type { Parked } from './parking.ts';
-import { allowsSearchKeys } from './search-definition.ts';
 import { withUniqueTables } from './unique-tables.ts';
 
 const ALTER_ATTEMPTS_MAX = 64;
@@ -235,8 +234,7 @@ export class Catalog {
   }
 
   #modelOf(schema: Schema, options: ModelOptions = {}): Promise<ContainerModel> {
-    const hasSearchKeys = allowsSearchKeys(this.#engine.account);
-    const model = containerModelOf(schema, { hasSearchKeys, ...options }, this.#runtime.nowMs());
+    const model = containerModelOf(schema, options, this.#runtime.nowMs());
     const present = options.current?.record.definition.model?.uniqueKeys;
     return withUniqueTables(this.#runtime, model, schema, present);
   }

@@ -118,10 +118,9 @@ export function containerBodyOf(id: string, schema: Schema, keptMinutes = 0): Js
 export interface ModelOptions {
   /** The collection as it is; undefined for a new one. */
   readonly current?: Collection | undefined;
-  /** Makes `_id` unique under the collation of a collection that an earlier release created. */
+  /** Makes `_id` unique under the collation of a stored collection whose ids ignore it. */
   readonly collatesIds?: boolean | undefined;
   /** Whether text and geospatial indexes get sorted indexes of their own. */
-  readonly hasSearchKeys?: boolean;
 }
 
 export function containerModelOf(schema: Schema, options: ModelOptions, nowMs: number): ContainerModel {
@@ -143,10 +142,7 @@ export function containerModelOf(schema: Schema, options: ModelOptions, nowMs: n
     // An existing unique key keeps its original collation table: under a new one, stored documents could be
     // duplicates.
     uniqueKeys: uniqueKeys.map((key) => present?.find((old) => isSameKey(old, key)) ?? key),
-    sortedIndexes: [
-      ...indexes.filter(isSorted).map(sortedOf),
-      ...(options.hasSearchKeys ? indexes.flatMap(searchDefinitionsOf) : []),
-    ],
+    sortedIndexes: [...indexes.filter(isSorted).map(sortedOf), ...indexes.flatMap(searchDefinitionsOf)],
     ...(schema.options.has('size') && { numberedFromMs }),
   };
 }

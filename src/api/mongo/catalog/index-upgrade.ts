@@ -12,7 +12,7 @@ import { uniqueViolationOf } from '../../../engine/index.ts';
 import { toMongoError } from '../error-reply.ts';
 import type { Services } from '../operation.ts';
 import type { Collection } from './collection.ts';
-import { allowsSearchKeys, searchViewsOf } from './search-definition.ts';
+import { searchViewsOf } from './search-definition.ts';
 import { sortedViewsOf } from './sorted-definition.ts';
 
 /**
@@ -45,7 +45,7 @@ export async function upgradeIndexes(services: Services): Promise<void> {
   for (const collection of catalog.list()) {
     const namespace = { database: collection.path.database, container: collection.name };
     try {
-      const lacksKeys = allowsSearchKeys(account) && searchViewsOf(collection).some((view) => !view.isStored);
+      const lacksKeys = searchViewsOf(collection).some((view) => !view.isStored);
       if (!lacksKeys && !isOutdated(collection)) continue;
       await catalog.alter(namespace, rewrite, { collatesIds: true }).catch((error: unknown) => {
         // Some `_id` values are equal under the collation. Upgrade without making `_id` unique under it.

@@ -2,8 +2,8 @@
  * Checks a `partialFilterExpression`, and turns it into the engine's conditions.
  *
  * There are two forms. A new index stores the filter itself, for the query matcher to evaluate. An index of
- * an earlier release keeps a *lowered* filter: the same condition in the engine's own terms, on the paths of
- * the stored JSON.
+ * data format 4 or earlier keeps a *lowered* filter: the same condition in the engine's own terms, on the
+ * paths of the stored JSON.
  */
 import type { Filter, FilterPath, KeyCondition } from '../../../resource/index.ts';
 import {
@@ -85,8 +85,8 @@ function withSymbols(filter: Doc): Doc {
 }
 
 /**
- * The `where` of a unique key of a release before 0.2.0, which is part of the key's identity. Undefined for a
- * filter that those releases refuse.
+ * The `where` of a unique key of data format 4 or earlier, which is part of the key's identity. Undefined for
+ * a filter that such a key cannot have.
  */
 export function lowerPartialFilter(filter: Doc): Filter | undefined {
   const whole = (join: typeof allOf, terms: (Filter | undefined)[]) =>

@@ -1,8 +1,3 @@
-/**
- * The sorted indexes behind text and geospatial indexes (decision 212). The first part of such an index has
- * the terms or cells of a document, and the others have the fields that a compound index names beside them.
- */
-import { type AccountState, clusterVersionOf } from '../../../account/index.ts';
 import { DERIVED_MEMBER, sortedIndex } from '../../../index/index.ts';
 import type { SortedIndexDefinition } from '../../../resource/index.ts';
 import { itemPath, toNumber } from '../bson/index.ts';
@@ -14,9 +9,6 @@ import type { SortedView } from './sorted-definition.ts';
 export interface SearchView extends SortedView {
   readonly rule: SearchRule;
 }
-
-/** Whether every node can compute the keys. */
-export const allowsSearchKeys = (account: AccountState): boolean => clusterVersionOf(account) >= 3;
 
 function rulesOf({ weights, geoFields, key, spec }: Index): SearchRule[] {
   const rules = geoFields.map(

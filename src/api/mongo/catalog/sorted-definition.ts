@@ -42,7 +42,7 @@ export function collationOf({ spec }: Index, { options }: Pick<Schema, 'options'
 
 /**
  * With `usesMatcher`, the query matcher decides what a partial index holds. Otherwise a condition on sort
- * keys does, as in releases before 0.2.0.
+ * keys does, as in data format 4 and earlier.
  */
 export function sortedDefinitionOf(
   index: Index,

@@ -32,8 +32,8 @@ import {
 } from './relayed-command.ts';
 
 interface NodeAnswer extends RunAnswer {
-  /** The account's revision at the node that ran the command. Older nodes omit it. */
-  readonly revision?: number;
+  /** The account's revision at the node that ran the command. */
+  readonly revision: number;
 }
 
 /** Tools compare these counters between samples, so the same node must always answer. */
@@ -109,8 +109,7 @@ async function runOn(request: Request, address: string): Promise<Reply | undefin
   const answer = outcome.answer as NodeAnswer;
   const reply = replyOf(answer, client);
   // This node decides when the driver may retry, so it must know of the change that caused the error.
-  if (reply instanceof Map && isStateChangeError(reply))
-    await services.nodes.awaitRevision(answer.revision ?? 0);
+  if (reply instanceof Map && isStateChangeError(reply)) await services.nodes.awaitRevision(answer.revision);
   return reply;
 }
 

@@ -29,7 +29,6 @@ import {
 import { type Context, childOf, isDecimal, splitPath } from '../expression/index.ts';
 import { Draft } from './draft.ts';
 import { outsideArrays, PATH_WORK, type Path, type Touch } from './edits.ts';
-import { anchorOf, fixedNames, isInside } from './element-anchor.ts';
 import { MODIFIERS } from './modifiers.ts';
 import { addressIn, type Clause } from './tracking.ts';
 import { compileArrayFilters, expandPath, isArrayPart, pathOrderSteps } from './update-paths.ts';
@@ -72,7 +71,7 @@ export function* programOf(source: ProgramSource, execution: Execution): Steps<U
   const { original, result } = execution;
   const clauses = indexedClauses(source, execution);
   if (clauses.some(needsWhole)) {
-    const whole = wholeInstruction(clauses, source, original, undefined);
+    const whole = wholeInstruction(clauses, source, original);
     const addresses = clauses.flatMap((clause) => addressIn(original, clause) ?? []);
     return { language: 'mongo', instructions: [addresses.length > 0 ? { ...whole, addresses } : whole] };
   }
@@ -114,33 +113,24 @@ function indexedClauses(source: ProgramSource, { original, position }: Execution
   );
 }
 
-/** The program in the form of cluster version 2, which has no addresses. */
+/** The program of an upsert that inserts. It has no addresses, because its writer has seen no element. */
 export function* unaddressedProgramOf(source: ProgramSource, execution: Execution): Steps<UpdateProgram> {
-  const { original, position } = execution;
-  const given = clausesOf(source);
-  const array = positionalArrayOf(given);
-  const anchor =
-    array && position !== undefined ? anchorOf(original, array, position, source.fixedPaths()) : undefined;
-  const clauses = anchor ? given : given.map((clause) => atPosition(clause, position));
+  const clauses = clausesOf(source);
   if (clauses.some(needsWhole))
-    return { language: 'mongo', instructions: [wholeInstruction(clauses, source, original, anchor)] };
-  // The clauses inside the array run together, because one of them may change what identifies the element.
-  const anchored = anchor && array ? clauses.filter(({ parts }) => isInside(parts, array)) : [];
-  const others = anchor && array ? clauses.filter(({ parts }) => !isInside(parts, array)) : clauses;
-  const setting = yield* settingOf(others, source.context, execution);
-  const instructions = yield* mapSteps(yield* pathOrderSteps(others), PATH_WORK, (clause) =>
+    return { language: 'mongo', instructions: [wholeInstruction(clauses, source, execution.original)] };
+  const setting = yield* settingOf(clauses, source.context, execution);
+  const instructions = yield* mapSteps(yield* pathOrderSteps(clauses), PATH_WORK, (clause) =>
     instructionOf(clause, setting),
   );
-  if (anchor) instructions.push(wholeInstruction(anchored, source, original, anchor));
   return { language: 'mongo', instructions };
 }
 
-/** The path before `$`, if every clause with a `$` has the same. */
-function positionalArrayOf(clauses: readonly Clause[]): Path | undefined {
-  const [first, ...others] = clauses.flatMap(({ parts }) =>
-    parts.includes('$') ? [parts.slice(0, parts.indexOf('$'))] : [],
-  );
-  return others.every((path) => path.join('.') === first?.join('.')) ? first : undefined;
+/** The fields of an element of the array at a path that a filter fixes. */
+function fixedNames(element: MaybeValue, array: Path, fixedPaths: readonly Path[]): string[] {
+  return fixedPaths
+    .filter((path) => array.every((part, at) => path[at] === part))
+    .flatMap((path) => path.slice(array.length, array.length + 1))
+    .filter((name) => isDoc(element) && element.has(name));
 }
 
 function atPosition(clause: Clause, position: number | undefined): Clause {
@@ -243,7 +233,6 @@ function wholeInstruction(
   clauses: readonly Clause[],
   { arrayFilters, context }: ProgramSource,
   original: Doc,
-  anchor: Doc | undefined,
 ): Instruction {
   const paths: Path[] = [];
   for (const { operator, parts, operand } of clauses) {
@@ -251,7 +240,6 @@ function wholeInstruction(
       paths.push(itemPath(outsideArrays(original, path)));
   }
   const whole = doc({ update: updateOf(clauses), arrayFilters: [...arrayFilters] });
-  if (anchor) whole.set('anchor', anchor);
   const operand = operandText(WHOLE_UPDATE, whole, context);
   return {
     operator: WHOLE_UPDATE,
@@ -259,7 +247,6 @@ function wholeInstruction(
     operand,
     effect: 'other',
     paths,
-    ...(anchor && { followsElement: true }),
     ...(clauses.every(keepsElements) && { keepsElements: true }),
   };
 }

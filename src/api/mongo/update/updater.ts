@@ -60,7 +60,7 @@ export interface Updated {
   readonly edits: PathEdit[] | undefined;
   readonly isUpdate?: boolean;
   /** Set with `edits`. Only accounts with several write regions need the program. */
-  readonly program?: (hasAddresses: boolean) => UpdateProgram;
+  readonly program?: () => UpdateProgram;
   /** In place of `program`, for a replacement or a pipeline that has changed nothing. */
   readonly idleProgram?: (shardKey: string | undefined) => UpdateProgram | 'rewrite';
 }
@@ -256,10 +256,9 @@ function operatorUpdater(
           : checked(original, result, original),
         isModified: touches.length > 0,
         edits: pass(isLong, 'edits', editSteps(original, result, touches, reported)),
-        program: (hasAddresses) => {
+        program: () => {
           stamp = used;
-          const describe = hasAddresses ? programOf : unaddressedProgramOf;
-          return pass(isLong, 'program', describe(source, { original, result, position, touches }));
+          return pass(isLong, 'program', programOf(source, { original, result, position, touches }));
         },
       };
     },

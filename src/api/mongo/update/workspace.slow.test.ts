@@ -33,14 +33,13 @@ function update(region, request, nowMs?) {
   if (result?.isModified)
     region.write(result.text, {
       edits: result.edits,
-      update: { program: result.program(region.version >= 3) },
+      update: { program: result.program() },
     });
   return result?.isModified === true;
 }
 
-function worldOf(count, version = 3) {
+function worldOf(count) {
   const world = new ReplayWorld(count, { mongo: openMongoWorkspace });
-  for (const region of world.regions) region.version = version;
   world.regions[0].write(START, {});
   world.heal();
   return world;
@@ -55,7 +54,7 @@ test('replay in one workspace gives the bytes that the updates gave one by one',
     for (const request of requests) {
       const result = execute(text, request);
       // An update that fails here may fit the first version.
-      const program = (result ?? execute(START, request))?.program(true);
+      const program = (result ?? execute(START, request))?.program();
       if (program !== undefined)
         expect(finish(workspace.run(program.instructions))).toBe(result !== undefined);
       text = result?.text ?? text;
@@ -67,28 +66,23 @@ test('replay in one workspace gives the bytes that the updates gave one by one',
 
 const hasIndex = ({ update }) => /[a-z]\.\d|position":1/.test(JSON.stringify(update));
 
-test.each([
-  [2, operatorUpdate],
-  [3, operatorUpdate.filter((one) => !hasIndex(one))],
-])(
-  'at cluster version %i, in every order of delivery, concurrent updates end as the serial run',
-  (version, updates) => {
-    const writes = fc.array(fc.tuple(fc.nat(2), updates), { minLength: 2, maxLength: 5 });
-    const property = fc.property(writes, (writes) => {
-      const { regions } = worldOf(3, version);
-      const logged = writes.filter(([at, request]) => update(regions[at], request));
-      const expected = logged.reduce((text, [, request]) => execute(text, request)?.text ?? text, START);
-      const senders = regions.map((region, own) => logged.filter(([at]) => at === own).map(() => region));
-      for (const order of interleavings(senders)) {
-        const [reader] = new ReplayWorld(1, { mongo: openMongoWorkspace }).regions;
-        reader.pull(regions[0], 1);
-        for (const sender of order) reader.pull(sender, 1);
-        expect(documentIn(reader)).toBe(expected);
-      }
-    });
-    fc.assert(property, { numRuns: runs(3000) });
-  },
-);
+test('in every order of delivery, concurrent updates end as the serial run', () => {
+  const updates = operatorUpdate.filter((one) => !hasIndex(one));
+  const writes = fc.array(fc.tuple(fc.nat(2), updates), { minLength: 2, maxLength: 5 });
+  const property = fc.property(writes, (writes) => {
+    const { regions } = worldOf(3);
+    const logged = writes.filter(([at, request]) => update(regions[at], request));
+    const expected = logged.reduce((text, [, request]) => execute(text, request)?.text ?? text, START);
+    const senders = regions.map((region, own) => logged.filter(([at]) => at === own).map(() => region));
+    for (const order of interleavings(senders)) {
+      const [reader] = new ReplayWorld(1, { mongo: openMongoWorkspace }).regions;
+      reader.pull(regions[0], 1);
+      for (const sender of order) reader.pull(sender, 1);
+      expect(documentIn(reader)).toBe(expected);
+    }
+  });
+  fc.assert(property, { numRuns: runs(3000) });
+});
 
 test('runs of increments keep their types and digits, and a run of maximums its highest', () => {
   const world = worldOf(2);
@@ -175,7 +169,7 @@ test('replay of a positional $ beside other clauses gives the bytes that the upd
     const result = execute(START, { ...rest, update: positional, filter: { 'rows.k': 2 } });
     fc.pre(result !== undefined);
     const workspace = finish(openMongoWorkspace(Buffer.from(START)));
-    expect(finish(workspace.run(result.program(true).instructions))).toBe(true);
+    expect(finish(workspace.run(result.program().instructions))).toBe(true);
     expect(finish(workspace.finish()).text.toString()).toBe(result.text);
   });
   fc.assert(property, { numRuns: runs(2000) });
@@ -257,19 +251,19 @@ test('in a transaction, an operator beside $[] or $rename fails alone', () => {
   const { text, program } = execute(b.text, {
     update: { $inc: { n: 1, 'rows.$[].q': 1 }, $rename: { tags: 'o.y' } },
   });
-  b.write(text, { update: { program: program(true) }, guard: 'transaction' });
+  b.write(text, { update: { program: program() }, guard: 'transaction' });
   world.heal();
   expect(a.item).toMatchObject({ n: 2, rows: 0, tags: START_DOCUMENT.tags });
   expect(a.discards).toEqual(['operatorFailed 2:1']);
 });
 
-test('updates of both cluster versions give the same bytes in any order, and across collection', () => {
+test('updates give the same bytes in any order, and across collection', () => {
   const request = fc.oneof(operatorUpdate, operatorUpdate.filter(hasIndex), fc.constant(BY_KEY));
-  const action = fc.tuple(fc.nat(2), request, fc.constantFrom(2, 3, 3, 3), fc.subarray([0, 1, 2]));
+  const action = fc.tuple(fc.nat(2), request, fc.subarray([0, 1, 2]));
   const property = fc.property(fc.array(action, { minLength: 4, maxLength: 20 }), (actions) => {
     const world = worldOf(3);
-    for (const [at, one, version, sources] of actions) {
-      const region = Object.assign(world.regions[at], { version });
+    for (const [at, one, sources] of actions) {
+      const region = world.regions[at];
       update(region, one);
       for (const source of sources) region.pull(world.regions[source]);
       expect(region.text).toBe(region.uncollectedText());

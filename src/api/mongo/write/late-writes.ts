@@ -2,7 +2,7 @@
  * A command that replaces a collection by a copy of it drops the old container, and with it the writes
  * that have yet to arrive from other regions. So such a command first waits for those, or refuses.
  */
-import { clusterVersionOf, regionsWithOwnWrites } from '../../../account/index.ts';
+import { regionsWithOwnWrites } from '../../../account/index.ts';
 import { isJsonObject } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { waitUntil } from '../../../runtime/index.ts';
@@ -88,8 +88,8 @@ async function openRaceIn(
   { services }: Operation,
   { path, indexes }: Collection,
 ): Promise<string | undefined> {
-  const { account, conflicts } = services.engine;
-  if (clusterVersionOf(account) >= 3 && (await conflicts.awaitsCorrection(path)))
+  const { conflicts } = services.engine;
+  if (await conflicts.awaitsCorrection(path))
     return 'A race for a unique value, or a retry, is not corrected yet. Retry once every region is online';
   const listed = indexes.some(({ isUnique }) => isUnique) ? await conflicts.list(path, true, true) : [];
   return listed.some(({ details }) => isJsonObject(details) && details.rule === 'uniqueKey')

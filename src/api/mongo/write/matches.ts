@@ -1,8 +1,6 @@
 /** Updates and deletes: find candidates, then test the filter again inside each atomic write. */
 
-import { clusterVersionOf } from '../../../account/index.ts';
 import type { Guard } from '../../../engine/index.ts';
-import { RULES_VERSION } from '../../../resource/index.ts';
 import { RequestSteps } from '../../protocol/index.ts';
 import { CODES, type Doc, MongoError, Regex } from '../bson/index.ts';
 import type { DocumentKey } from '../catalog/collection.ts';
@@ -113,11 +111,10 @@ export function decisionOf(
   // A region may join before a transaction commits.
   const mayMerge =
     account.multipleWriteRegions && (account.regions.length > 1 || operation.transaction !== undefined);
-  const hasRules = clusterVersionOf(account) >= RULES_VERSION;
-  const program = mayMerge ? update.program?.(hasRules) : undefined;
+  const program = mayMerge ? update.program?.() : undefined;
   const searchedKey = program && collection && searchedIndexOf(options.filter, collection);
   if (update.isModified) return { document: update.doc, edits, program, isUpdate, searchedKey };
-  const idle = program ?? (mayMerge && hasRules ? update.idleProgram?.(collection?.shardKey) : undefined);
+  const idle = program ?? (mayMerge ? update.idleProgram?.(collection?.shardKey) : undefined);
   if (idle === 'rewrite') return { document: update.doc };
   return idle === undefined ? 'keep' : { idle, searchedKey };
 }

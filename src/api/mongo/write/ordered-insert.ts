@@ -134,7 +134,7 @@ export class OrderedInsert {
     const entries: Entry[] = [];
     try {
       for (let at = this.#start, end = this.#end, bytes = 0; at < end && bytes < WINDOW_BYTES; at++) {
-        // An earlier attempt on a node of cluster version 1 may have left gaps.
+        // The retry records of an earlier attempt may have gaps.
         if (this.#batch.results.has(at)) continue;
         const entry = ifQuick(this.#operation.evaluator, (position) => this.#entryAt(position), at);
         // A document whose validation takes long begins the next window.

@@ -1,4 +1,4 @@
-import { clusterVersionOf, demandWriteRole, rangeIdOf as listedIdOf } from '../../../account/index.ts';
+import { demandWriteRole, rangeIdOf as listedIdOf } from '../../../account/index.ts';
 import { joinSessionTokens } from '../../../causality/index.ts';
 import {
   type BatchOperationResult,
@@ -48,7 +48,7 @@ export function handleBatch(exchange: Exchange): Promise<HttpResponse> {
     // Clients look for another region only if the whole request is refused, and then send all of it again.
     // So the role counts now, and the writes of a request that has begun follow a handover.
     demandWriteRole(service.engine.account, service.engine.region);
-    scope.isForwardable = clusterVersionOf(service.engine.account) >= 3;
+    scope.isForwardable = true;
   }
   const done = runInItsRegion(service, { scope, headers, operations });
   return done.then((outcomes) => bulkResponse(exchange, operations, outcomes));

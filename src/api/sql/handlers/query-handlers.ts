@@ -143,9 +143,7 @@ function withImpliedIndexes({ service }: Exchange, query: QueryRequest, metrics:
   if (explanation === undefined) return metrics;
   const { partitionKey } = service.engine.resources.containerOf(query.path).definition;
   const paths = partitionKey.paths.slice(0, query.partitionKey?.length ?? 0).map((path) => `${path}/?`);
-  const usedIndexes = [
-    ...new Set([...explanation.usedIndexes, ...(explanation.aggregatedIndexes ?? []), ...paths]),
-  ];
+  const usedIndexes = [...new Set([...explanation.usedIndexes, ...explanation.aggregatedIndexes, ...paths])];
   return { ...metrics, explanation: { ...explanation, usedIndexes } };
 }
 

@@ -101,16 +101,6 @@ test('a run of increments follows its element through a swap', () => {
   expect(a.item.l).toEqual([TV, INK, { ...PEN, q: 100 }]);
 });
 
-test('a step of cluster version 2 keeps its plain index, and shifts the index of a later version', () => {
-  const [world, a, b, c] = worldWith([1, 2, 3, 4]);
-  a.version = b.version = 2;
-  a.patch([remove('/0')]);
-  b.patch([incr('/1', 10)]);
-  c.patch([incr('/1', 100)]);
-  world.heal();
-  for (const region of world.regions) expect(region.item.l).toEqual([102, 13, 4]);
-});
-
 test.each([
   [
     [incr('/1', 10), add('/-', 3)],

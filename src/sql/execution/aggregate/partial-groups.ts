@@ -15,7 +15,7 @@ export async function mergePartialGroups(execution: Execution, groups: Groups | 
   if (parts === undefined) return false;
   for (const part of parts) {
     execution.pacing.noteRetrieved(part.retrievedCount, part.retrievedBytes);
-    execution.pacing.noteComputed(part.computed ?? 0);
+    execution.pacing.noteComputed(part.computed);
     execution.rows.noteHits(part.indexHits);
     meter.postings += part.postings;
   }

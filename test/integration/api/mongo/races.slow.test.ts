@@ -1,5 +1,4 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { raiseClusterVersion } from '../../../../src/account/index.ts';
 import { DatabaseError } from '../../../../src/errors/index.ts';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { applyEvent } from '../../../kit/change-events.ts';
@@ -511,15 +510,4 @@ test('a session logs witnesses only when it has just arrived, and never for an u
   expect(await entriesOf({}, {}, {})).toBe(first + 2);
   await regions.run(60_000);
   expect(lossesOf('retry')).toBe(0);
-});
-
-test('writes of cluster version 2 give what they gave, also when an upgraded store is rebuilt', async () => {
-  await open([unique({ k: 1 }), insert(...[1, 2, 3].map((k) => ({ _id: k, k })))], { clusterVersion: 2 });
-  for (const [name, _id] of Object.entries({ A: 2, B: 3 }))
-    await run(name, ...inSession([update(ONE, INC)]), set(_id, { k: 8 }), upsert({ k: 9 }, INC));
-  const end = [{ _id: 1, k: 1, n: 1 }, { _id: 3, k: 8 }, made({ k: 9, n: 2 })];
-  expect(await healed()).toEqual(end);
-  await regions.until(raiseClusterVersion(regions.directory));
-  await restart('A', true);
-  expect(await healed()).toEqual(end);
 });

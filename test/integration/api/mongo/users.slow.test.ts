@@ -1,7 +1,5 @@
-import { expect, onTestFinished, test } from 'vitest';
-import { editMongoAccess } from '../../../../src/account/index.ts';
+import { expect, test } from 'vitest';
 import { KEYS } from '../../../kit/api-deployment.ts';
-import { EngineDeployment } from '../../../kit/engine-deployment.ts';
 import { connectMongo } from '../../../kit/mongo-client.ts';
 import { openMongoRegions } from '../../../kit/mongo-regions.ts';
 
@@ -30,10 +28,4 @@ test.each([1, 'c'])('an edited resume token shows no other database to a stream 
   await run({ insert: 'c', documents: [{ _id: 'secret' }], $db: 'other' });
   const resumeAfter = { _data: _data.replace(hex('other'), hex('mongo')) };
   await expect(watch('mongo', { resumeAfter })).rejects.toMatchObject({ code: 260 });
-});
-
-test('an account that may have older nodes has no users', async () => {
-  const deployment = await EngineDeployment.open({ regions: ['A'], clusterVersion: 2 });
-  onTestFinished(() => deployment.close());
-  await expect(editMongoAccess(deployment.directory, (access) => access)).rejects.toThrow('upgraded');
 });

@@ -1,7 +1,6 @@
 // The rules that recorded answers of Azure show, and similar queries of Entity Framework Core.
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { raiseClusterVersion } from '../../../../src/account/index.ts';
 import { FUNCTION_FAMILIES } from '../../../../src/sql/index.ts';
 import { EngineDeployment } from '../../../kit/engine-deployment.ts';
 import { runs } from '../../../kit/properties.ts';
@@ -21,9 +20,9 @@ const of = (expression) => `SELECT VALUE ${expression} FROM c WHERE c.id = 'a'`;
 const ids = (clauses) => `SELECT VALUE c.id FROM c ${clauses}`;
 const given = (query, ...pairs) => ({ query, parameters: pairs.map(([name, value]) => ({ name, value })) });
 
-async function open({ strict = false, items = ITEMS, definition = {}, clusterVersion = undefined } = {}) {
+async function open({ strict = false, items = ITEMS, definition = {} } = {}) {
   const settings = { strict };
-  const deployment = await EngineDeployment.open({ regions: ['A'], settings, clusterVersion });
+  const deployment = await EngineDeployment.open({ regions: ['A'], settings });
   await deployment.makeContainer(definition);
   const client = sqlClient(deployment, { settings });
   await Promise.all(items.map(client.upsert));
@@ -319,16 +318,4 @@ describe('the implied order', () => {
     expect(retrievedCount).toBe(3);
     expect(steps.reduce((sum, { entries }) => sum + entries, 0)).toBeLessThan(1_000);
   });
-
-  test.each(['SELECT DISTINCT VALUE c.city FROM c', 'SELECT VALUE c.city FROM c GROUP BY c.city'])(
-    'spares %s if it began before an upgrade',
-    async (query) => {
-      const client = await openForTest({ clusterVersion: 2 });
-      const first = await client.query(query, { 'x-ms-max-item-count': '1' });
-      await raiseClusterVersion(client.deployment.directory);
-      const rest = await client.query(query, { 'x-ms-continuation': first.headers['x-ms-continuation'] });
-      expect([...first.json.Documents, ...rest.json.Documents]).toEqual(['Oslo', 'Bern', 'Lima']);
-      expect(await client.rows(query)).toEqual(['Bern', 'Lima', 'Oslo']);
-    },
-  );
 });
