@@ -11,21 +11,13 @@ const CRC32C_MULTIPLE: SparseMultiple = [209, 144, 54, 39, 14, 0];
 const FOLDED_SEED = 0xffff_ffff;
 const MASK_DELTA = 0xa282ead8;
 
-/** Tables of 256 entries: table `n` has the CRC of a byte followed by `n` zero bytes. */
-function tablesOf(polynomial: number, count: number): Int32Array {
-  return Int32Array.from({ length: 256 * count }, (_, index) => {
-    let crc = index & 0xff;
-    for (let bits = 8 * (1 + (index >> 8)); bits > 0; bits--) crc = (crc >>> 1) ^ (crc & 1 ? polynomial : 0);
-    return crc;
-  });
-}
+/** For CRC-32C, by slicing by 8. Table `n` has the CRC of each byte followed by `n` zero bytes. */
+const TABLES = Int32Array.from({ length: 256 * 8 }, (_, index) => {
+  let crc = index & 0xff;
+  for (let bits = 8 * (1 + (index >> 8)); bits > 0; bits--) crc = (crc >>> 1) ^ (crc & 1 ? 0x82f63b78 : 0);
+  return crc;
+});
 
-const CRC32_TABLE = tablesOf(0xedb88320, 1);
-/** For CRC-32C, by slicing by 8. */
-const TABLES = tablesOf(0x82f63b78, 8);
-
-/** For fewer bytes a call into zlib costs more than it saves. */
-const NATIVE_BYTES_MIN = 48;
 /** For fewer bytes a DataView costs more than it saves. */
 const SLICED_BYTES_MIN = 64;
 
@@ -41,14 +33,10 @@ function ofWord(word: number, first: number): number {
 
 /** The CRC-32 of `bytes`, unsigned, continued from the checksum `seed`. */
 export function crc32(bytes: Uint8Array, seed = 0): number {
-  const { length } = bytes;
-  const folded = length >= FOLDED_BYTES_MIN ? foldMessage(bytes, seed, CRC32_MULTIPLE) : undefined;
-  if (folded !== undefined) return zlibCrc32(folded, FOLDED_SEED);
-  if (length >= NATIVE_BYTES_MIN) return zlibCrc32(bytes, seed);
-  let crc = ~seed;
-  for (let at = 0; at < length; at++)
-    crc = (CRC32_TABLE[(crc ^ (bytes[at] as number)) & 0xff] as number) ^ (crc >>> 8);
-  return ~crc >>> 0;
+  // For an empty buffer, zlib may return 0 instead of the seed.
+  if (bytes.length === 0) return seed >>> 0;
+  const folded = bytes.length >= FOLDED_BYTES_MIN ? foldMessage(bytes, seed, CRC32_MULTIPLE) : undefined;
+  return folded === undefined ? zlibCrc32(bytes, seed) : zlibCrc32(folded, FOLDED_SEED);
 }
 
 /** The CRC-32C of `bytes`, unsigned. */
