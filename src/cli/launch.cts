@@ -6,11 +6,10 @@
  */
 process.env.UV_THREADPOOL_SIZE ??= '16';
 
-// An installed command gets no V8 flags from `npm start`, and not every system takes flags in a shebang.
-const isInstalled = __dirname.includes('node_modules') || !process.argv[1]?.endsWith('.cjs');
 const wantsHelp = process.argv.includes('--help') || process.argv.includes('-h');
 const isServer = process.argv[2] === 'start' || process.argv[2] === 'emulator';
-if (isServer && !wantsHelp && (isInstalled || process.platform === 'win32')) {
+// Windows has no `execve`, and its pool takes its size only from the environment that a process starts with.
+if (isServer && !wantsHelp && process.platform === 'win32') {
   require('./server-launcher.cjs').supervise(process.argv.slice(2));
 } else {
   if (isServer || process.argv[2] === 'node') require('./server-launcher.cjs').restartWithFlags(process);

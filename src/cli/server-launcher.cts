@@ -3,7 +3,7 @@ import type { ChildProcess } from 'node:child_process';
 
 const { spawn }: typeof import('node:child_process') = require('node:child_process');
 
-/** The same as in `npm start`; docs/operating/operating.md gives the reasons. */
+/** Decision 007 gives the reasons. `npm start` repeats them, because Node.js 20 has no `execve`. */
 const V8_FLAGS = ['--v8-pool-size=1', '--initial-old-space-size=128', '--max-semi-space-size=32'];
 /** As in stop-signals.ts, which this file cannot import. */
 const ECHO_MS = 500;
@@ -37,7 +37,7 @@ function spawnServer(
   return child;
 }
 
-/** A server in a child process. The first signal stops it gracefully, the second kills it. */
+/** For Windows: a server in a child process. The first signal stops it gracefully, the second kills it. */
 function supervise(argv: readonly string[]): void {
   const child = spawnServer(argv, process.env, 'inherit', process.execArgv);
   let firstMs: number | undefined;

@@ -1,4 +1,4 @@
-import { readFileSync, symlinkSync } from 'node:fs';
+import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { expect, test, vi } from 'vitest';
 import { ownServers } from './kit/own-servers.ts';
@@ -27,17 +27,35 @@ test('a process restarts once, with the flags that its caller has not set', () =
   expect(execve.mock.calls).toEqual([['n', argv, env]]);
 });
 
-test.runIf(process.platform === 'linux').each(['installed', ...(process.execve ? ['direct'] : [])])(
-  'the %s command runs its server with the flags',
+async function start(entry) {
+  const server = new ServerProcess(['--port', '0', '--data', `${own.data}/data`], {}, entry);
+  own.running.push(server);
+  await server.firstLine();
+  return server;
+}
+
+const hasFlags = (pid) => readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(V8_FLAGS.join('\0'));
+const onLinux = test.runIf(process.platform === 'linux');
+
+onLinux.each(['installed', 'direct'])(
+  'the %s command is one process, which has the flags where Node.js has execve',
   async (how) => {
     const link = `${own.data}/orrery`;
     symlinkSync(LAUNCH, link);
-    const flags = ['--port', '0', '--data', `${own.data}/data`];
-    const server = new ServerProcess(flags, {}, how === 'direct' ? LAUNCH : link);
-    own.running.push(server);
-    await server.firstLine();
-    const pid = how === 'direct' ? server.pid : server.children()[0];
-    expect(readFileSync(`/proc/${pid}/cmdline`, 'utf8')).toContain(V8_FLAGS.join('\0'));
+    const server = await start(how === 'direct' ? LAUNCH : link);
+    expect(server.children()).toEqual([]);
+    expect(hasFlags(server.pid)).toBe('execve' in process);
     expect(await server.stop()).toMatchObject({ code: 0 });
   },
 );
+
+onLinux('the parent that Windows needs gives its server the flags, and stops it', async () => {
+  const [entry, launcher] = [
+    `${own.data}/parent.cjs`,
+    createRequire(LAUNCH).resolve('./server-launcher.cjs'),
+  ];
+  writeFileSync(entry, `require(${JSON.stringify(launcher)}).supervise(process.argv.slice(2));`);
+  const server = await start(entry);
+  expect(server.children().map(hasFlags)).toEqual([true]);
+  expect(await server.stop()).toMatchObject({ code: 0 });
+});
