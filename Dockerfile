@@ -1,6 +1,6 @@
 # `docker build .` makes the server's image, and `--target emulator` the stand-in for Microsoft's emulator.
 # A base needs Node.js 20.19 or later, npm, tar, and a user `node`.
-ARG BASE=node:22-bookworm-slim
+ARG BASE=node:24-bookworm-slim
 
 FROM ${BASE} AS build
 WORKDIR /source
@@ -14,7 +14,7 @@ COPY --from=build /source/package /opt/orrery
 RUN ln -s /opt/orrery/dist/cli/launch.cjs /usr/local/bin/orrery && install -d -o node -g node /data
 USER node
 ENV ORRERY_HOST=0.0.0.0 ORRERY_DATA=/data ORRERY_SINGLE_ENDPOINT=true
-# For `orrery node` on a base before Node.js 22.15.
+# For a base before Node.js 22.15, where the server cannot give itself V8's flags.
 ENV NODE_OPTIONS="--v8-pool-size=1 --max-semi-space-size=32"
 VOLUME /data
 # Not `orrery status`, which fails while a fault test has killed a region.

@@ -44,7 +44,7 @@ jobs:
     runs-on: ubuntu-24.04
     # The pipeline installs Debian's packages, and its cluster tests create network namespaces.
     container:
-      image: node:20-bookworm
+      image: node:24-bookworm
       options: --privileged --init
     timeout-minutes: 30
     steps:

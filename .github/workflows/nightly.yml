@@ -9,6 +9,23 @@ permissions:
   contents: read
 
 jobs:
+  audit:
+    name: npm audit (${{ matrix.folder }})
+    strategy:
+      fail-fast: false
+      matrix:
+        folder: [., bench, conformance, conformance/external/mongo-apps]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v4.2.2
+      - uses: actions/setup-node@v4.4.0
+        with:
+          node-version: 24
+      # The build bundles devDependencies into the package, so they count too.
+      - run: npm audit --package-lock-only --include=dev
+        working-directory: ${{ matrix.folder }}
+
   parts:
     runs-on: ubuntu-24.04
     outputs:
@@ -30,7 +47,7 @@ jobs:
         part: ${{ fromJSON(needs.parts.outputs.names) }}
     runs-on: ubuntu-24.04
     container:
-      image: node:20-bookworm
+      image: node:24-bookworm
       options: --privileged --init
     timeout-minutes: 45
     steps:
@@ -54,7 +71,7 @@ jobs:
     runs-on: ubuntu-24.04
     # The suites name Debian's packages.
     container:
-      image: node:20-bookworm
+      image: node:24-bookworm
       options: --init
     timeout-minutes: 180
     env:
@@ -104,7 +121,7 @@ jobs:
       - uses: actions/checkout@v4.2.2
       - uses: actions/setup-node@v4.4.0
         with:
-          node-version: 22
+          node-version: 24
       - id: orrery
         uses: ./
         with:
@@ -151,7 +168,7 @@ jobs:
       - uses: actions/checkout@v4.2.2
       - uses: actions/setup-node@v4.4.0
         with:
-          node-version: 20
+          node-version: 24
           cache: npm
       - run: npm ci
       - run: npm run test:coverage
