@@ -37,8 +37,8 @@ export const GATE_FILES = {
     'test/integration/store/',
     'test/simulation/cluster/full-stop.',
   ],
-  /** `kill -9`, a restore, and the data and interfaces of the releases. */
-  processes: ['test/e2e/recovery.', 'test/e2e/backup.', 'test/e2e/released-'],
+  /** `kill -9`, a restore, the frames of .NET, and the data and interfaces of the releases. */
+  processes: ['test/e2e/recovery.', 'test/e2e/backup.', 'test/e2e/direct-', 'test/e2e/released-'],
   /** Below `conformance`: the previous release's data in all five APIs, failovers, and the examples. */
   clients: ['suites/released-data.', 'suites/mongo/replica-set.', 'suites/region-names.', 'suites/example.'],
 };

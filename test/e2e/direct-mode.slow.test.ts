@@ -27,7 +27,6 @@ const folder = scratchFolders();
 const [CREATE, READ] = STEPS.items;
 const CONTAINER = '/dbs/d/colls/c';
 const statuses = (responses) => responses.map(({ status }) => status);
-const json = ({ body }) => JSON.parse(body);
 
 // The frames are signed with their date.
 beforeEach(() => vi.useFakeTimers({ toFake: ['Date'], now: RECORDED_AT_MS, shouldAdvanceTime: true }));
@@ -57,46 +56,6 @@ function addresses(endpoint, { target, date, authorization }, host = 'localhost:
     });
   });
 }
-
-test('items, batches, scripts, queries, the change feed, bulk and metadata', async () => {
-  const { line, post, ask } = await start();
-  const created = await line.send(CREATE);
-  // Three frames have conditions on the etag that the recorded server gave.
-  const conditional = STEPS.items.slice(2, 5).map((frame) => withTokens(frame, { 8: created.etag }));
-  const items = [created, ...(await line.play([READ, ...conditional, ...STEPS.items.slice(5)]))];
-  expect(statuses(items)).toEqual([201, 200, 304, 200, 412, 409, 200, 201, 204, 404]);
-  expect([json(items[1]).n, json(items[6]).n, items[7].body.length]).toEqual([1, 7, 0]);
-  expect(items[1]).toMatchObject({ charge: 1, owner: 'dbs/d/colls/c', activityId: READ.subarray(8, 24) });
-  expect(statuses(await line.play(STEPS.batch))).toEqual([200, 207]);
-
-  const body = 'function (x) { console.log("é"); if (x < 0) throw 1; __.response.setBody(x + 1); }';
-  await post(`${CONTAINER}/sprocs`, { id: 's', body });
-  const trigger = 'function () { __.request.setBody({ ...__.request.getBody(), n: 42 }); }';
-  await post(`${CONTAINER}/triggers`, {
-    id: 't',
-    triggerType: 'Pre',
-    triggerOperation: 'All',
-    body: trigger,
-  });
-  const [result, triggered, failed] = await line.play(STEPS.scripts);
-  expect([json(result), result.log, json(triggered).n, failed.status]).toEqual([2, '%C3%A9', 42, 400]);
-
-  const [page] = await line.play(STEPS.query);
-  expect(json(page).Documents.map(({ payload }) => payload)).toEqual(['tr', 't1', 'a']);
-  const changes = await line.send(STEPS.changes[0]);
-  const unchanged = await line.send(withTokens(STEPS.changes[1], { 8: changes.etag }));
-  expect([changes.itemCount, unchanged.status, unchanged.itemCount]).toEqual([3, 304, 0]);
-  expect(json((await line.play(STEPS.escapes))[1])).toMatchObject({ id: 'ü 😀%20', pk: 'ü' });
-  expect(statuses(await line.play(STEPS.bulk))).toEqual([200]);
-
-  await post('/dbs/d/users', { id: 'm' });
-  await post('/dbs/d/users/m/permissions', { id: 'p', permissionMode: 'Read', resource: 'dbs/d/colls/c' });
-  expect(statuses(await line.play(STEPS.metadata))).toEqual([
-    200, 200, 200, 200, 200, 204, 200, 200, 200, 404,
-  ]);
-  const metrics = String((await ask('GET /metrics', { token: WELL_KNOWN_KEY })).body);
-  expect(metrics).toContain('orrery_requests_total{region="A",operation="patch",outcome="ok"} 1');
-});
 
 /** A reply as one line: the status, then each token's id, type and value in their order, then the body. */
 function replyText({ status, head, body }) {

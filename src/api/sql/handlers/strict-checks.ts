@@ -136,7 +136,8 @@ function checkCommonHeaders({ request, route, service }: Exchange): void {
   if (size !== undefined && route.kind !== 'ranges' && !(/^(-1|\d+)$/.test(size) && Number(size) < 2 ** 31))
     throw new DatabaseError('BadRequest', `The input PageSize ${size.slice(0, 20)} is invalid.`);
   const text = headerOf(request, 'x-ms-consistency-level');
-  if (text !== undefined && route.kind !== 'account')
+  // In direct mode, .NET and Java ask for Strong whenever they address a database, a user or the like.
+  if (text !== undefined && (isDirect(request) ? route.type === 'docs' : route.kind !== 'account'))
     checkConsistency(service.engine.account, consistencyLevel(text, true));
   const token = route.type === 'docs' ? headerOf(request, 'x-ms-session-token') : undefined;
   for (const one of token === undefined ? [] : withoutLanes(token).split(','))
