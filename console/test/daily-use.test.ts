@@ -56,11 +56,11 @@ async function run(text) {
 
 test('an upload reads what import reads', async () => {
   await visit('data', ORDERS);
-  await pick(
-    'a.json',
-    Buffer.from('{"Documents":[{"id":3,"name":"Zoë","price":5,"ship-to":"Oslo"}]}', 'latin1'),
-  );
-  await see('Windows-1252');
+  const json = '{"Documents":[{"id":3,"name":"Zoë","price":5,"ship-to":"Oslo"}]}';
+  await pick('a.json', Buffer.from(json, 'latin1'));
+  await see('a.json, line 1: the text is not valid UTF-8');
+  await click('Continue');
+  await see('Upload a.json?');
   await inspect(page, 'upload-notes');
   await confirm();
   await pick('a.csv.gz', gzipSync('id;name;price\n4;"a;b";7,5\n'));

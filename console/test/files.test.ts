@@ -4,7 +4,7 @@ import { start } from '../../dist/cli/library.js';
 import { keyHeader, SqlClient } from '../../test/e2e/kit/sql-client.ts';
 import { largestDocument } from '../../test/kit/large-documents.ts';
 import { actionsOn } from './actions.ts';
-import { inspect, launchBrowser, openPage } from './browser.ts';
+import { inspect, launchBrowser, openPage, screenshot } from './browser.ts';
 
 const problems: string[] = [];
 const [browser, server] = await Promise.all([launchBrowser(), start({ regions: ['West US'] })]);
@@ -88,6 +88,30 @@ test("an upload first shows the columns' types and a missing key, or names a for
   await pick('a.xml', await readFile('test/fixtures/files/tinkerpop.graphml'));
   await confirm();
   await see('Earth');
+});
+
+test('an upload asks for the encoding of text that is not UTF-8, and shows a sample in the chosen one', async () => {
+  await visit('data', placeOf('sql'));
+  await pick('a.csv', Buffer.from('id,pk,name\nru,ru,\xcf\xf0\xe8\xe2\xe5\xf2 <img onerror>\n', 'latin1'));
+  await see('a.csv, line 2: the text is not valid UTF-8');
+  await see('Ïðèâåò');
+  const field = page.locator('dialog').getByLabel('Encoding');
+  await field.selectOption('shift_jis');
+  await click('Continue');
+  await see('the text is not valid SHIFT_JIS');
+  await field.selectOption('windows-1251');
+  await see('Привет');
+  const size = page.viewportSize();
+  for (const width of [1440, 390]) {
+    await page.setViewportSize({ width, height: 800 });
+    await screenshot(page, `upload-encoding-${width}`);
+  }
+  await page.setViewportSize(size);
+  await inspect(page, 'upload-encoding');
+  await click('Continue');
+  await see('Upload a.csv?');
+  await confirm();
+  await page.locator('.data-grid').getByText('Привет').waitFor();
 });
 
 test("the indexes of an uploaded dump's collection show their size and use", async () => {

@@ -47,7 +47,11 @@ export const IMPORT_OPTIONS = {
   dryRun: { ...SWITCH, help: 'Show the format, columns, first items and warnings, and write nothing.' },
   keepExisting: { ...SWITCH, help: 'Do not replace existing items.' },
   format: { ...FORMAT, help: 'Detected unless given.' },
-  encoding: { ...OPTIONAL, placeholder: 'NAME', help: 'Such as shift_jis; detected unless given.' },
+  encoding: {
+    ...OPTIONAL,
+    placeholder: 'NAME',
+    help: 'Of text without a byte order mark, such as windows-1252; UTF-8 unless given.',
+  },
   delimiter: { ...OPTIONAL, placeholder: 'CHARACTER|tab', help: 'CSV: detected unless given.' },
   headerLine: {
     ...OPTIONAL,

@@ -5,9 +5,10 @@ import { createServer, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { freePort } from '../kit/ports.mjs';
 import { orrery } from './kit/copy-accounts.ts';
-import { ServerProcess } from './kit/server-process.ts';
+import { LAUNCH, ServerProcess } from './kit/server-process.ts';
 import { SqlClient } from './kit/sql-client.ts';
 
 const FILES = join(import.meta.dirname, '../fixtures/files');
@@ -127,6 +128,76 @@ test('the input can be a pipe', async () => {
   expect(await say('mongo', 'piped/people', '{}')).toEqual(['{"_id":"ada"}']);
   expect(piped('id,n\na,1\n', 'sky/piped').stdout).toBe('imported 1 item\n');
   expect(piped('id,n\na,1\n').stderr).toContain('name DATABASE/CONTAINER');
+});
+
+const latin1 = (text) => Buffer.from(text, 'latin1');
+
+test('text in an unknown encoding is refused before anything is created, and imports with --encoding', async () => {
+  const rows = Array.from({ length: 20_000 }, (_, at) => `${at},plain\n`).join('');
+  const late = latin1(`id,name\n${rows}last,5 \x80\n`);
+  await save('cities/a.csv', '~id,~label,name\n1,city,Oslo\n');
+  await save('cities/b.csv', latin1('~id,~label,name\n2,city,K\xf6ln\n'));
+  const advice =
+    'the text is not valid UTF-8; save as UTF-8, or name the encoding, as in --encoding windows-1252';
+  for (const [path, place] of [
+    [await save('late.csv', late), 'late.csv, line 20002'],
+    [await save('late.csv.gz', gzipSync(late)), 'late.csv.gz, line 20002'],
+    [join(folder, 'cities'), 'b.csv, line 2'],
+  ])
+    expect((await load(1, 'coded/c', path)).err).toContain(`${place}: ${advice}`);
+  const words = ['dist/cli/launch.cjs', 'import', 'coded/c', '-', '--endpoint', endpoint];
+  expect(String(spawnSync(process.execPath, words, { input: late }).stderr)).toContain(
+    `line 20002: ${advice}`,
+  );
+  expect(await exists('coded')).toBe(false);
+
+  await load(0, 'coded/cities', join(folder, 'cities'), '--encoding', 'windows-1252');
+  expect(String(await say('gremlin', 'coded/cities', "g.V('2').values('name')"))).toContain('Köln');
+  const input = latin1('id,name\n1,5 \x80\n');
+  expect(spawnSync(process.execPath, [...words, '--encoding=windows-1252'], { input }).status).toBe(0);
+  expect((await client.ask('GET', '/dbs/coded/colls/c/docs')).json.Documents).toMatchObject([
+    { name: '5 €' },
+  ]);
+});
+
+test('a seed or an init script that is not UTF-8 is refused before anything is created', async () => {
+  await save('coded-seed/unseeded/a.csv', 'id\n1\n');
+  await save('coded-seed/unseeded/b.jsonl', latin1('{"id":"1"}\n{"id":"Zo\xeb"}\n'));
+  const manifest = await save('coded.json', latin1('{"databases":[{"id":"unseeded"},\n{"id":"Zo\xeb"}]}'));
+  const script = await save('init/a.csh', latin1('mkdb unseeded\nmkdb Zo\xeb\n'));
+  const flags = ['--regions=One', '--data', join(folder, 'coded-data')];
+  const ports = [
+    `--port=${await freePort(10)}`,
+    `--health-port=${await freePort()}`,
+    '--enable-explorer=false',
+  ];
+  const starts = {
+    'b.jsonl': () => new ServerProcess(['--port=0', ...flags, '--seed', join(folder, 'coded-seed')]),
+    'coded.json': () => new ServerProcess(['--port=0', ...flags, '--seed', manifest]),
+    'a.csh': () =>
+      new ServerProcess(
+        [...ports, '--init-path', dirname(script)],
+        { ENABLE_INIT_DATA: 'true', TMPDIR: folder, ORRERY_APIS: 'sql' },
+        LAUNCH,
+        'emulator',
+      ),
+  };
+  for (const [name, start] of Object.entries(starts)) {
+    const refused = start();
+    onTestFinished(async () => void (await refused.stop('SIGKILL')));
+    await expect
+      .poll(() => refused.stderr, { timeout: 30_000 })
+      .toContain(`${name}, line 2: the text is not valid UTF-8; save as UTF-8`);
+    expect((await refused.exited).code).toBe(1);
+    expect(refused.stderr).not.toContain('--encoding');
+  }
+  const { server: again, ready } = await ServerProcess.start(...flags);
+  const reader = new SqlClient(ready.endpoint);
+  onTestFinished(async () => {
+    reader.close();
+    await again.stop();
+  });
+  expect((await reader.ask('GET', '/dbs')).json.Databases).toEqual([]);
 });
 
 test('an import goes on after a dropped connection', async () => {

@@ -5,7 +5,8 @@ import {
   isArchive,
 } from '../../../src/cli/files/mongodump/archive.ts';
 import { addIndexes, seriesOf } from '../../../src/cli/files/mongodump/collections.ts';
-import type { FileBytes } from '../../../src/cli/files/text-file.ts';
+import { EncodingError, type FileBytes } from '../../../src/cli/files/text-file.ts';
+import type { Scope } from '../../api/items.ts';
 import { runStatement, transfer } from '../../api/sql.ts';
 import type { ContainerName } from '../../api/types.ts';
 import { ask } from '../../ui/dialog.tsx';
@@ -13,6 +14,7 @@ import { formatCount, formatNumber } from '../../ui/format.ts';
 import { type Option, Table } from '../../ui/parts.tsx';
 import type { Report } from '../../ui/tasks.tsx';
 import { showAsGraph } from '../open-source.ts';
+import { askForEncoding } from './encoding-question.tsx';
 import { readItems, readRows, unpacked } from './read-items.tsx';
 import { sendRows, upsertIn, upsertThrough } from './send-rows.ts';
 import type { Destination } from './upload.ts';
@@ -35,9 +37,24 @@ export async function previewFile(
     throw new Error(
       'This is no file of "mongodump --archive". Upload other files in the Items tab of a container.',
     );
-  const { api = scope.api, format, texts, notes, details } = await readItems(scope, bytes, report);
+  await previewItems(bytes, scope, onEnd, report).catch((error) => {
+    if (!(error instanceof EncodingError)) throw error;
+    askForEncoding(bytes, error, (encoding, progress) =>
+      previewItems(bytes, scope, onEnd, progress, encoding),
+    );
+  });
+}
+
+async function previewItems(
+  bytes: FileBytes,
+  scope: Scope,
+  onEnd: Destination['onEnd'],
+  report: Report,
+  encoding?: string,
+): Promise<void> {
+  const { api = scope.api, format, texts, notes, details } = await readItems(scope, bytes, report, encoding);
   ask({
-    title: `Upload ${file.name}?`,
+    title: `Upload ${bytes.path}?`,
     text: `Read as ${format}, it has ${formatCount(texts.length, 'item')}. ${REPLACES}`,
     notes,
     details: () => details,

@@ -37,12 +37,13 @@ export async function unpacked(file: File, bytesMax: number): Promise<FileBytes>
 }
 
 /** As `readRows`, for an existing container. */
-export async function readItems(scope: Scope, bytes: FileBytes, report: Report) {
+export async function readItems(scope: Scope, bytes: FileBytes, report: Report, encoding?: string) {
   const describe = async (api?: OtherApi) => api && describeContainer(scope.reader, { ...scope, api });
   const api = scope.api === 'sql' ? undefined : scope.api;
   const description = await describe(api);
   return readRows(bytes, report, {
     api,
+    encoding,
     otherApis: api ? [] : ['gremlin'],
     cqlColumns: description?.columns,
     series: seriesOf(description),
@@ -52,7 +53,7 @@ export async function readItems(scope: Scope, bytes: FileBytes, report: Report) 
 }
 
 interface Reading
-  extends Pick<ReadOptions, 'api' | 'otherApis' | 'cqlColumns' | 'series'>,
+  extends Pick<ReadOptions, 'api' | 'encoding' | 'otherApis' | 'cqlColumns' | 'series'>,
     Pick<KeyRules, 'paths'> {
   keyFieldsOf(api: OtherApi | undefined): Promise<string[] | undefined>;
 }

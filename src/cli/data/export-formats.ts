@@ -25,7 +25,7 @@ export async function* formatItems(pages: Pages, options: FileOptions): AsyncGen
   function* lines(): Generator<string> {
     const file = openFile(path);
     try {
-      for (const { text } of new TextFile(file, 'utf-8').lines()) yield text;
+      for (const { text } of new TextFile(file).lines()) yield text;
     } finally {
       file.close();
     }

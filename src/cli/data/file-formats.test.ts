@@ -70,7 +70,12 @@ test.each([
   ['a.net', '*Vertices 2\n1 a\n2 b', 'Pajek'],
   ['a.csv', 'PAR1\x15\x04', 'Parquet'],
   ['a', Buffer.from('6de299815f000000', 'hex'), 'archive of mongodump'],
-  ['a.csv', createHash('shake128', { outputLength: 2000 }).digest(), 'binary'],
+  ['a.csv', createHash('shake128', { outputLength: 2000 }).digest(), 'line 1: the text is not valid UTF-8'],
+  ['a', 'a,b\x01\x02\x03\x04\n', 'binary'],
+  ['a.csv', `${'a.csv'.padEnd(257, '\0')}ustar\0id\n1\n`, 'is a tar archive'],
+  ['a.csv', Buffer.from('d0cf11e0a1b11ae1', 'hex'), 'is an .xls workbook'],
+  ['a.csv', Buffer.from('fffe000069000000', 'hex'), 'is UTF-32'],
+  ['a.csv', Buffer.from('1f8b0800', 'hex'), 'is an archive'],
   ['a.bson', fixture('dump/store/orders.bson').subarray(0, -3), 'cut off or damaged in document 2'],
   ['a.graphml', fixture('networkx.graphml').subarray(0, -30), 'not valid XML'],
 ])('file %# is refused before its first row: %s', async (name, content, message) => {

@@ -1,7 +1,7 @@
 import { IMPORT_OPTIONS } from '../../config/index.ts';
 import { isArchive } from '../files/mongodump/archive.ts';
 import { addIndexes } from '../files/mongodump/collections.ts';
-import { type BadRow, bytesInMemory, type FileBytes } from '../files/text-file.ts';
+import { type BadRow, bytesInMemory, EncodingError, type FileBytes } from '../files/text-file.ts';
 import { CommandError, printable } from '../terminal.ts';
 import { API_NAMES, ApiContainer } from './api-container.ts';
 import { containerCommand } from './container-command.ts';
@@ -23,7 +23,11 @@ export const importItems = containerCommand({
   namesContainers: (path) => isFolder(path) || isPipe(path) || isArchiveFile(path),
   // A load balancer drops its connections when it changes nodes.
   outageMs: 30_000,
-  run,
+  run: (invocation) =>
+    run(invocation).catch((error) => {
+      if (!(error instanceof EncodingError)) throw error;
+      throw new CommandError(`${error.message}, or name the encoding, as in --encoding ${error.example}`);
+    }),
 });
 
 /** The import of one file. */
@@ -33,7 +37,7 @@ async function run(invocation: Import): Promise<number> {
   const { database, container, argument, json, terminal } = invocation;
   const note = (message: string) => terminal.err(noteLine(json, message));
   if (!isPipe(argument) && !isArchiveFile(argument))
-    return importAll(invocation, await sourcesOf(argument, invocation, note));
+    return importAll(invocation, await sourcesOf(argument, invocation, note, invocation.values.encoding));
   return withUnpacked(argument, async (bytes) => {
     if (isArchive(bytes)) return importAll(invocation, archivedSources(bytes, invocation, note));
     if (container === '')

@@ -23,6 +23,7 @@ export async function sourcesOf(
   path: string,
   { database, container }: ContainerName,
   note: (message: string) => void,
+  encoding: string | undefined,
 ): Promise<Source[]> {
   if (!isFolder(path)) {
     const isDumped = /\.bson(\.gz)?$/i.test(path) && isFolder(dirname(path));
@@ -37,7 +38,8 @@ export async function sourcesOf(
   }
   const folders = isDump(path) ? [path] : dumpedDatabases(path, note);
   if (folders.length === 0 && container === '') throw new CommandError(`${path} is no folder of mongodump`);
-  if (folders.length === 0) return (await graphFiles(path)).map((file) => ({ database, container, file }));
+  if (folders.length === 0)
+    return (await graphFiles(path, encoding)).map((file) => ({ database, container, file }));
   const nameOf = (folder: string) => basename(resolve(folder));
   return chosen(folders, database, nameOf).flatMap((folder) =>
     chosen(dumpedCollections(folder, note), container, ({ id }) => id).map((dumped) => ({
@@ -79,14 +81,19 @@ function chosen<T>(all: readonly T[], name: string, nameOf: (one: T) => string):
 }
 
 /** Neptune keeps vertices and edges in files of their own. Those of the vertices come first. */
-async function graphFiles(folder: string): Promise<string[]> {
+async function graphFiles(folder: string, encoding: string | undefined): Promise<string[]> {
   const [vertices, edges]: [string[], string[]] = [[], []];
   const files = entriesOf(folder).flatMap((path) => (isFolder(path) ? entriesOf(path) : path));
   const refusal = `${folder} is a folder, but neither a dump of MongoDB nor a graph in Neptune's CSV`;
   // Neptune's export puts its settings and statistics beside the graph.
   for (const path of files.filter((file) => !/\.(json|md)$/i.test(file)))
     await withUnpacked(path, async (bytes) => {
-      const { api, rows } = await openItems(bytes, { otherApis: ['gremlin'], sha256, note: () => undefined });
+      const { api, rows } = await openItems(bytes, {
+        otherApis: ['gremlin'],
+        encoding,
+        sha256,
+        note: () => undefined,
+      });
       if (api !== 'gremlin') throw new CommandError(`${refusal}: see ${path}`);
       (sampled(rows)[0][0]?.outV === undefined ? vertices : edges).push(path);
     });

@@ -6,6 +6,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Json, parseExact } from '../../base/index.ts';
+import { textOf } from '../files/text-file.ts';
 import { CommandError, messageOf } from '../terminal.ts';
 import { createMissing, type SeedTarget } from './seed.ts';
 import type { SeedDatabase } from './seed-files.ts';
@@ -41,7 +42,7 @@ export async function applyInitScripts(
   const names = readdirSync(folder).filter((name) => name.endsWith('.csh'));
   if (names.length === 0) note(`${folder} has no .csh script`);
   const paths = names.sort().map((name) => join(folder, name));
-  const scripts = paths.map((path) => ({ path, text: readFileSync(path, 'utf8') }));
+  const scripts = paths.map((path) => ({ path, text: textOf(path, readFileSync(path)) }));
   await createMissing(target, readInitScripts(scripts, note), note);
 }
 

@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
 import { openText } from '../files/item-rows.ts';
 import { jsonValues, rowsOfPage } from '../files/json-values.ts';
-import { bytesInMemory } from '../files/text-file.ts';
+import { bytesInMemory, TextFile } from '../files/text-file.ts';
 import { sha256 } from './disk-file.ts';
 import { formatItems } from './export-formats.ts';
 
@@ -18,7 +18,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 function read(extension, content, options = {}) {
   const path = join(folder, `items.${extension}`);
   writeFileSync(path, content);
-  const { rows } = openText(bytesInMemory(path, readFileSync(path)), {
+  const { rows } = openText(new TextFile(bytesInMemory(path, readFileSync(path))), {
     sha256,
     note: () => undefined,
     ...options,
@@ -32,8 +32,7 @@ const utf16 = (text) => Buffer.from(text, 'utf16le');
 test.each([
   ['a byte order mark', `\ufeff${CSV}`],
   ['UTF-16 and tabs', utf16(`\ufeff${CSV.replaceAll(',', '\t')}`)],
-  ['big-endian UTF-16 without a mark', utf16(CSV).swap16()],
-  ['Windows-1252', Buffer.from(CSV.replace('€', '\x80'), 'latin1')],
+  ['big-endian UTF-16', utf16(`\ufeff${CSV}`).swap16()],
   ['CRLF and empty rows', CSV.replaceAll('\n', '\r\n\r\n,,,\r\n')],
   ['CR', CSV.replaceAll('\n', '\r')],
   ['semicolons and decimal commas', `sep=;\n${CSV.replaceAll(',', ';').replace('.', ',')}`],
@@ -76,10 +75,9 @@ test.each(['{"id":"b"', '{"id":"b}', '{"id":b}', '{"v":[1}', '7', 'oops'])('JSON
   expect(read('jsonl', `{"id":"a"}\n\n${bad}\n{"id":3}`)).toEqual(expected);
 });
 
-test('a truncated array, a repeated heading and a workbook are refused', () => {
+test('a truncated array and a repeated heading are refused', () => {
   expect(() => read('json', '[{"id":"a"},')).toThrow('inside its array');
   expect(() => read('csv', 'id,v,v\n1,2,3')).toThrow("'v' twice");
-  expect(() => read('xlsx', 'PK\x03\x04')).toThrow('save it as CSV');
 });
 
 test('generated ids are distinct, and the same at every import', () => {
@@ -118,7 +116,8 @@ test.each([
   const path = join(folder, `long.${extension}`);
   writeFileSync(path, content);
   expect([
-    ...openText(bytesInMemory(path, readFileSync(path)), { sha256, note: () => undefined }).rows,
+    ...openText(new TextFile(bytesInMemory(path, readFileSync(path))), { sha256, note: () => undefined })
+      .rows,
   ]).toMatchObject([{ text }]);
 });
 
@@ -317,8 +316,4 @@ test("Cassandra's CSV may come from a spreadsheet, but not with its numbers for 
     3,
   ]);
   expect(read('csv', '1, Bo,\n', options)).toEqual([{ id: '1', name: ' Bo', day: null }]);
-});
-
-test('a tar archive is refused by name', () => {
-  expect(() => read('csv', `${'a.csv'.padEnd(257, '\0')}ustar\0${CSV}`)).toThrow('is a tar archive');
 });

@@ -10,7 +10,7 @@ import {
   SERVER_COLLECTION,
   SERVER_DATABASES,
 } from '../files/mongodump/collections.ts';
-import { bytesInMemory, signatureOf } from '../files/text-file.ts';
+import { bytesInMemory, signatureOf, textOf } from '../files/text-file.ts';
 import { CommandError, messageOf } from '../terminal.ts';
 import { entriesOf, isFolder, openFile } from './disk-file.ts';
 
@@ -86,7 +86,7 @@ function readMetadata(path: string | undefined): Metadata {
   if (path === undefined) return {};
   try {
     const bytes = readFileSync(path);
-    return Object(JSON.parse(String(/\.gz$/i.test(path) ? gunzipSync(bytes) : bytes)));
+    return Object(JSON.parse(textOf(path, /\.gz$/i.test(path) ? gunzipSync(bytes) : bytes)));
   } catch (error) {
     throw new CommandError(`cannot read ${path}: ${messageOf(error)}`);
   }

@@ -10,7 +10,7 @@ import { parse } from 'lossless-json';
 import { afterAll, expect, test } from 'vitest';
 import { openText } from '../files/item-rows.ts';
 import { rowsOfPage } from '../files/json-values.ts';
-import { bytesInMemory } from '../files/text-file.ts';
+import { bytesInMemory, TextFile } from '../files/text-file.ts';
 import { sha256 } from './disk-file.ts';
 import { formatItems, withoutSystemProperties } from './export-formats.ts';
 
@@ -78,7 +78,7 @@ function imported(extension, content) {
   const path = join(folder, `items.${extension}`);
   writeFileSync(path, content);
   return Array.from(
-    openText(bytesInMemory(path, readFileSync(path)), { sha256, note: () => undefined }).rows,
+    openText(new TextFile(bytesInMemory(path, readFileSync(path))), { sha256, note: () => undefined }).rows,
     (row) => row.text ?? expect.fail(row.problem),
   );
 }

@@ -3,7 +3,7 @@
 import { stringifyJson } from '../../base/index.ts';
 import type { NamedHome } from '../../deployment/index.ts';
 import type { OtherApi } from '../files/item-ids.ts';
-import { type ItemFile, itemRows, openItems } from '../files/item-rows.ts';
+import { checkEncoding, type ItemFile, itemRows, openItems } from '../files/item-rows.ts';
 import { SeenItems } from '../files/key-warnings.ts';
 import { addIndexes, seriesOf } from '../files/mongodump/collections.ts';
 import type { BadRow, FileBytes } from '../files/text-file.ts';
@@ -47,6 +47,12 @@ export async function applySeed(
 ): Promise<void> {
   if (target.path === undefined) return;
   const { databases, archives } = readSeed(target.path, note);
+  for (const { id, containers } of databases)
+    for (const { id: container, items, dumped } of containers)
+      if (typeof items === 'string' && dumped === undefined && !isArchiveFile(items))
+        await withUnpacked(items, async (bytes) => checkEncoding(bytes)).catch((error) => {
+          throw new CommandError(`seed of ${id}/${container}: ${messageOf(error)}`);
+        });
   await createMissing(target, databases, note);
   for (const { path, database } of archives)
     await withUnpacked(path, async (archive) => {

@@ -1,9 +1,10 @@
 /** Names the formats that import does not read, so that none of them is taken for CSV. */
 import { CommandError } from '../terminal.ts';
-import { type FileBytes, hexOf, type TextFile } from './text-file.ts';
+import { type FileBytes, hexOf } from './text-file.ts';
 
 const CONVERT = 'convert it to CSV or JSON';
 const UNPACK = 'unpack it first';
+const TAR_MAGIC_AT = 257;
 
 /** By the bytes with which a file begins. Where those are letters, a later byte tells it from a heading. */
 const SIGNATURES: readonly (readonly [hex: RegExp, what: string])[] = [
@@ -18,7 +19,13 @@ const SIGNATURES: readonly (readonly [hex: RegExp, what: string])[] = [
   [/^28b52ffd/, `compressed with zstd; ${UNPACK}`],
   [/^425a683.314159/, `compressed with bzip2; ${UNPACK}`],
   [/^fd377a585a/, `compressed with xz; ${UNPACK}`],
-  [/^(377abcaf|526172211a)/, `an archive; ${UNPACK}`],
+  [/^(377abcaf|526172211a|1f8b)/, `an archive; ${UNPACK}`],
+  [/^d0cf11e0/, 'an .xls workbook, or has a password; save it as .xlsx or CSV'],
+  [/^(fffe0000|0000feff)/, 'UTF-32; save as UTF-8'],
+  [
+    new RegExp(`^(?=(..){0,${TAR_MAGIC_AT - 1}}00)(..){${TAR_MAGIC_AT}}7573746172[02]0`),
+    'a tar archive; unpack it, and import each file',
+  ],
 ];
 
 const SQL_COMMENTS = /^(\s|--.*[\r\n]|\/\*.*[\r\n])*/.source;
@@ -44,23 +51,19 @@ const LANGUAGES: readonly (readonly [RegExp, string])[] = [
 ];
 
 const CONTROL = /[^\P{Cc}\s\u007f-\u009f]/gu;
-/** Other bytes, read as UTF-16, give halves of surrogate pairs and private characters. */
-const ODD_IN_UTF16 = /[^\P{Cc}\s]|[\ufffd\p{Co}]/gu;
 
 /** @throws CommandError for a known binary format. */
 export function refuseBySignature(file: FileBytes): void {
-  const start = hexOf(file.read(0, 16));
+  const start = hexOf(file.read(0, TAR_MAGIC_AT + 6));
   const [, what] = SIGNATURES.find(([signature]) => signature.test(start)) ?? [];
   if (what !== undefined) throw new CommandError(`${file.path} is ${what}`);
 }
 
-/** `isNamed`: the file's extension is that of a text format. @throws CommandError */
-export function refuseByText(file: TextFile, start: string, isNamed: boolean): void {
-  const isUtf8 = file.encoding === 'utf-8' && !file.hasInvalidBytes;
-  const oddCount = start.match(file.encoding.startsWith('utf-16') ? ODD_IN_UTF16 : CONTROL)?.length ?? 0;
-  if (!(isUtf8 && isNamed) && oddCount > Math.max(2, start.length / 50))
-    throw new CommandError(`${file.path} is a binary file of no format that import reads`);
+/** `isText`: the file's extension and its encoding leave no doubt that it is text. @throws CommandError */
+export function refuseByText(path: string, start: string, isText: boolean): void {
+  if (!isText && (start.match(CONTROL)?.length ?? 0) > Math.max(2, start.length / 50))
+    throw new CommandError(`${path} is a binary file of no format that import reads`);
   const [, name] = LANGUAGES.find(([pattern]) => pattern.test(start.slice(0, 4096))) ?? [];
   if (name !== undefined)
-    throw new CommandError(`${file.path} is ${name}, which import does not read; ${CONVERT}`);
+    throw new CommandError(`${path} is ${name}, which import does not read; ${CONVERT}`);
 }

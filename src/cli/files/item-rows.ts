@@ -21,15 +21,7 @@ import { bsonDocuments, isBson } from './mongodump/bson-documents.ts';
 import { bucketReader, type SeriesOptions } from './mongodump/measurements.ts';
 import { BSON_TYPES } from './preview.ts';
 import { sampled } from './row-sample.ts';
-import {
-  type BadRow,
-  bytesInMemory,
-  CHUNK_BYTES,
-  type FileBytes,
-  type Located,
-  signatureOf,
-  TextFile,
-} from './text-file.ts';
+import { type BadRow, type FileBytes, type Located, signatureOf, TextFile } from './text-file.ts';
 import type { SheetOptions } from './workbook.ts';
 import { type WrapOptions, wrappingName } from './wrapped-items.ts';
 
@@ -64,6 +56,7 @@ export function hasItemsExtension(path: string): boolean {
 }
 
 const GRAPHML = /^\s*(<[?!][\s\S]*?)?<(\w+:)?graphml[\s>]/;
+const XML_ENCODING = /^<\?xml[^>]*encoding=["'](?!utf|us-ascii)([\w-]+)/i;
 const CSV_OPTIONS = ['delimiter', 'headerLine', 'columns', 'decimal', 'text'] as const;
 
 export interface ItemFile {
@@ -87,7 +80,7 @@ export async function openItems(bytes: FileBytes, options: ReadOptions): Promise
     const { rows, progress } = bsonDocuments(bytes, bucketReader(bytes, options));
     return { ...kind, progress, rows: withIds(parsedRows(rows), { ...options, ...kind }) };
   }
-  if (signatureOf(bytes) === '504b0304') {
+  if (isZip(bytes)) {
     refuseOptions(options, ['encoding', 'delimiter', 'decimal', 'items'], 'does not apply to a workbook');
     const { readSheet } = await import('./workbook.ts');
     const { idHeading, rows, api = options.api } = openRecords(readSheet(bytes, options), options);
@@ -99,20 +92,38 @@ export async function openItems(bytes: FileBytes, options: ReadOptions): Promise
       rows: itemRows(rows, { ...options, api }),
     };
   }
-  refuseBySignature(bytes);
-  const [start = ''] = new TextFile(bytesInMemory(bytes.path, bytes.read(0, CHUNK_BYTES))).chunks();
-  if (!GRAPHML.test(start)) return openText(bytes, options);
+  const file = checkedText(bytes, options);
+  const [start = ''] = file.chunks();
+  if (!GRAPHML.test(start)) return openText(file, options);
   const kind = claim(bytes, 'GraphML', 'gremlin', options);
-  const declared = /^<\?xml[^>]*encoding=["'](?!utf|us-ascii)([\w-]+)/i.exec(start)?.[1];
-  const file = new TextFile(bytes, options.encoding ?? declared);
   const { graphmlRows } = await import('./graphml.ts');
-  return {
-    ...kind,
-    progress: progressOf(file),
-    rows: parsedRows(decodable(file, graphmlRows(file, options))),
-  };
+  return { ...kind, progress: progressOf(file), rows: parsedRows(graphmlRows(file, options)) };
 }
 
+/** For a caller that writes before it opens the items. @throws CommandError as `openItems` would. */
+export function checkEncoding(bytes: FileBytes): void {
+  if (!isBson(bytes) && !isZip(bytes)) checkedText(bytes, { note: () => undefined });
+}
+
+function checkedText(bytes: FileBytes, { encoding, note }: Pick<ReadOptions, 'encoding' | 'note'>): TextFile {
+  refuseBySignature(bytes);
+  const name = encoding ?? XML_ENCODING.exec(String.fromCharCode(...bytes.read(0, 200)))?.[1];
+  const named = name === undefined ? undefined : standardName(bytes, name);
+  const file = new TextFile(bytes, named);
+  if (encoding !== undefined && file.encoding !== named)
+    note(`the file is read as ${file.encoding}, which its byte order mark names, and not as ${encoding}`);
+  return file.checked();
+}
+
+function standardName({ path }: FileBytes, encoding: string): string {
+  try {
+    return new TextDecoder(encoding).encoding;
+  } catch {
+    throw new CommandError(`${path}: '${encoding}' is no known encoding, such as windows-1252 or shift_jis`);
+  }
+}
+
+const isZip = (bytes: FileBytes) => signatureOf(bytes) === '504b0304';
 const progressOf = (file: TextFile) => () => file.position / Math.max(1, file.size);
 const allows = ({ api, otherApis = [] }: ReadOptions, wanted: OtherApi) =>
   [api, ...otherApis].includes(wanted);
@@ -134,23 +145,20 @@ function claim(
 }
 
 /** As `openItems`, for JSON and delimited text. */
-export function openText(bytes: FileBytes, options: ReadOptions): ItemFile {
+export function openText(file: TextFile, options: ReadOptions): ItemFile {
   refuseOptions(options, ['sheet'], 'applies only to a workbook');
-  const file = new TextFile(bytes, options.encoding);
   const [start = ''] = file.chunks();
   const named = formatOf(file.path);
   const isTold = options.format !== undefined || CSV_OPTIONS.some((name) => options[name] !== undefined);
-  if (!isTold) refuseByText(file, start, named !== undefined);
+  if (!isTold) refuseByText(file.path, start, named !== undefined && file.encoding === 'utf-8');
   if (file.size === 0) options.note('the file is empty');
-  if (options.encoding === undefined && file.encoding === 'windows-1252')
-    options.note('the file is not UTF-8 and is read as Windows-1252; see --encoding');
   const format = options.format ?? (isTold ? named : undefined) ?? textFormat(start, named);
   if (format !== 'csv') return openJson(file, start, isJsonLines(start, format), options);
   refuseOptions(options, ['items'], 'applies only to JSON');
   const source = options.cqlColumns ? cqlRecords(file) : csvSource(file);
   const table = openRecords(source, { ...options, isInDoubt: !isTold && named !== 'csv' });
   const { maker, idHeading, api = options.api } = table;
-  const rows = itemRows(decodable(file, table.rows), { ...options, api });
+  const rows = itemRows(table.rows, { ...options, api });
   return { format: maker ? `CSV of ${maker}` : 'CSV', api, progress: progressOf(file), idHeading, rows };
 }
 
@@ -164,7 +172,7 @@ function textFormat(start: string, named: Format | undefined): Format {
 function openJson(file: TextFile, start: string, isLines: boolean, options: ReadOptions): ItemFile {
   refuseOptions(options, ['columns'], 'applies only to CSV');
   if (options.formulaGuard === false) throw new CommandError('--no-formula-guard applies only to CSV');
-  const texts = () => decodable(file, isLines ? file.lines() : jsonValues(file.chunks()));
+  const texts = () => (isLines ? file.lines() : jsonValues(file.chunks()));
   const progress = progressOf(file);
   const objects = options.items === undefined ? sampled(parsedRows(texts()))[0] : [];
   if (allows(options, 'gremlin') && isGraphson(objects, options.api === 'gremlin')) {
@@ -238,13 +246,6 @@ function hasOneValue(file: TextFile): boolean {
     // The pass that reads the rows will report this error.
     if (error instanceof CommandError) return false;
     throw error;
-  }
-}
-
-function* decodable(file: TextFile, rows: Iterable<Located | BadRow>): Generator<Located | BadRow> {
-  for (const row of rows) {
-    const isSpoiled = file.hasInvalidBytes && 'text' in row && row.text.includes('\ufffd');
-    yield isSpoiled ? { line: row.line, problem: 'it is not valid UTF-8; see --encoding' } : row;
   }
 }
 

@@ -4,7 +4,12 @@ export const CHUNK_BYTES = 1 << 16;
 /** Bounds the memory that one row takes. It has room for the JSON of any MongoDB document. */
 export const ROW_CHARACTERS_MAX = 256 << 20;
 
-const TAR_MAGIC_AT = 257;
+const MARKS = { efbbbf: 'utf-8', fffe: 'utf-16le', feff: 'utf-16be' };
+/**
+ * UTF-16 without a mark can be valid UTF-8. A cell may hold a NUL, so only these signs count: a NUL at an
+ * edge of the first line, or any line that begins with three Latin characters, as after PowerShell's `>>`.
+ */
+const UTF16 = { start: /^(.?\0|[^\n]*(\0\n|\n\0))/, line: /\n([^\0]\0){3}/ };
 
 /** A piece of a file, and the line on which it starts, counted from 1. */
 export interface Located {
@@ -22,9 +27,9 @@ export class RowError extends Error {
   override name = 'RowError';
 }
 
-export function rowOrProblem(line: number, textOf: () => string): Located | BadRow {
+export function rowOrProblem(line: number, read: () => string): Located | BadRow {
   try {
-    return { line, text: textOf() };
+    return { line, text: read() };
   } catch (error) {
     if (error instanceof RowError) return { line, problem: error.message };
     throw error;
@@ -54,37 +59,53 @@ export function hexOf(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
-/** A text file that is read in chunks, as often as needed. */
+/** A file is not text in the encoding in which it was read. */
+export class EncodingError extends CommandError {
+  override name = 'EncodingError';
+  /** Of the first bad byte. */
+  readonly offset: number;
+  /** What the user could name instead. */
+  readonly example: string;
+
+  constructor(problem: string, offset: number, example: string) {
+    super(`${problem}; save as UTF-8`);
+    this.offset = offset;
+    this.example = example;
+  }
+}
+
+/** A text file that is read in chunks, as often as needed. It replaces no byte, and guesses nothing. */
 export class TextFile {
   readonly path: string;
   readonly size: number;
+  /** That of the byte order mark, or else the given one. */
   readonly encoding: string;
-  /** The file is UTF-8 except for some invalid bytes, which are read as U+FFFD. */
-  hasInvalidBytes = false;
   /** How many bytes the latest pass has read. */
   position = 0;
   readonly #file: FileBytes;
 
-  /** Detects the encoding unless it is given. */
-  constructor(file: FileBytes, encoding?: string) {
+  constructor(file: FileBytes, encoding = 'utf-8') {
     this.#file = file;
     this.path = file.path;
     this.size = file.size;
-    this.encoding = encoding ?? this.#detectEncoding();
+    const start = signatureOf(file);
+    this.encoding = Object.entries(MARKS).find(([mark]) => start.startsWith(mark))?.[1] ?? encoding;
   }
 
-  /** The text, without its byte order mark. */
+  /** Decodes the whole file, so that no later pass fails halfway. @throws EncodingError */
+  checked(): this {
+    for (const _ of this.chunks());
+    this.position = 0;
+    return this;
+  }
+
+  /** The text, without its byte order mark. @throws EncodingError */
   *chunks(): Generator<string> {
-    const isUtf8 = this.encoding === 'utf-8';
-    const decoder = new TextDecoder(this.encoding, { ignoreBOM: isUtf8 });
-    let isFirst = isUtf8;
-    for (const bytes of this.#bytes()) {
-      // Node.js decodes UTF-8 several times as fast without `stream`.
-      const text = decoder.decode(bytes, { stream: !isUtf8 });
-      yield isFirst ? text.replace(/^\ufeff/, '') : text;
-      isFirst = false;
+    try {
+      yield* this.#decoded(this.size);
+    } catch (error) {
+      throw error instanceof TypeError ? this.#firstFault() : error;
     }
-    yield decoder.decode();
   }
 
   /** The lines, each with its ending: LF, CRLF or CR. */
@@ -107,54 +128,51 @@ export class TextFile {
     if (text !== '') yield { line, text };
   }
 
-  /** No chunk ends inside a sequence of UTF-8. */
-  *#bytes(): Generator<Uint8Array> {
+  /** Decodes single bytes from `singlyFrom` on. @throws TypeError for a bad byte. */
+  *#decoded(singlyFrom: number): Generator<string> {
+    const decoder = new TextDecoder(this.encoding, { fatal: true });
+    const start = String.fromCharCode(...this.#file.read(0, 4096));
+    if (!this.encoding.startsWith('utf-16') && UTF16.start.test(start))
+      throw new TypeError('NUL', { cause: UTF16 });
+    let tail = '';
     for (let from = 0; from < this.size; ) {
-      const bytes = this.#file.read(from, CHUNK_BYTES + 1);
+      const bytes = this.#file.read(from, Math.max(1, Math.min(CHUNK_BYTES, singlyFrom - from)));
       if (bytes.length === 0) throw new CommandError(`${this.path} has shrunk while it was read`);
-      let count = Math.min(bytes.length, CHUNK_BYTES);
-      while (count > CHUNK_BYTES - 3 && ((bytes[count] ?? 0) & 0xc0) === 0x80) count--;
-      from += count;
+      from += bytes.length;
       this.position = from;
-      yield bytes.subarray(0, count);
+      // Without `stream`, Node.js 20.20 also misreads the euro sign of Windows-1252.
+      const text = decoder.decode(bytes, { stream: true });
+      const joined = tail + text;
+      if (joined.includes('\0') && UTF16.line.test(joined)) throw new TypeError('NUL', { cause: UTF16 });
+      tail = joined.slice(-6);
+      yield text;
     }
+    yield decoder.decode();
   }
 
-  #detectEncoding(): string {
-    const start = signatureOf(this.#file);
-    if (start === 'd0cf11e0')
-      throw new CommandError(`${this.path} is an .xls workbook, or has a password; save it as .xlsx or CSV`);
-    // ZIP, gzip and UTF-32.
-    if (/^(504b0304|1f8b|fffe0000|0000feff)/.test(start))
-      throw new CommandError(`${this.path} is an archive or UTF-32; save it as CSV or JSON in UTF-8`);
-    if (
-      /^ustar[\0 ]/.test(String.fromCharCode(...this.#file.read(TAR_MAGIC_AT, 6))) &&
-      this.#file.read(0, TAR_MAGIC_AT).includes(0)
-    )
-      throw new CommandError(`${this.path} is a tar archive; unpack it, and import each file`);
-    if (/^(fffe|..00)/.test(start)) return 'utf-16le';
-    if (/^(feff|00)/.test(start)) return 'utf-16be';
-    if (this.#isUtf8()) return 'utf-8';
-    const decoder = new TextDecoder();
-    let invalidExcess = 0;
-    for (const bytes of this.#bytes()) {
-      for (const [character] of decoder.decode(bytes).matchAll(/\P{ASCII}/gu))
-        invalidExcess += character === '\ufffd' ? 1 : -1;
-    }
-    this.hasInvalidBytes = invalidExcess <= 0;
-    return this.hasInvalidBytes ? 'utf-8' : 'windows-1252';
-  }
-
-  #isUtf8(): boolean {
-    const decoder = new TextDecoder('utf-8', { fatal: true });
+  /** A decoder does not say where it failed, so this repeats the latest chunk byte by byte. */
+  #firstFault(): EncodingError {
+    let [line, previous, isUtf16] = [1, '', false];
     try {
-      for (const bytes of this.#bytes()) decoder.decode(bytes);
-      return true;
+      for (const text of this.#decoded(this.position - CHUNK_BYTES))
+        for (const piece of piecesOf(text)) {
+          if (isLineEnd(previous, piece)) line++;
+          previous = piece;
+        }
     } catch (error) {
-      if (error instanceof TypeError) return false;
-      throw error;
+      isUtf16 = Object(error).cause === UTF16;
     }
+    const place = `${this.path}, line ${isLineEnd(previous, '') ? line + 1 : line}`;
+    const [problem, example] = isUtf16
+      ? ['has NUL bytes, like UTF-16 without a byte order mark', 'utf-16le']
+      : [`is not valid ${this.encoding.toUpperCase()}`, 'windows-1252'];
+    return new EncodingError(`${place}: the text ${problem}`, this.position - 1, example);
   }
+}
+
+/** The whole text of a small file. @throws EncodingError */
+export function textOf(path: string, bytes: Uint8Array): string {
+  return [...new TextFile(bytesInMemory(path, bytes)).chunks()].join('');
 }
 
 /** Cuts a chunk after each line ending. */

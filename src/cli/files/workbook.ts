@@ -155,7 +155,9 @@ class Workbook {
     };
     try {
       const [bytes] = Object.values(unzipSync(this.#archive, { filter }));
-      return bytes ? xmlElements(path, new TextFile(bytesInMemory(path, bytes)).chunks(), [wanted]) : [];
+      return bytes
+        ? xmlElements(path, new TextFile(bytesInMemory(path, bytes)).checked().chunks(), [wanted])
+        : [];
     } catch (error) {
       throw this.#unreadable(messageOf(error));
     }

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import type { Json } from '../../base/index.ts';
 import { environment, REPORT_OPTIONS, readFlags, type Values } from '../../config/index.ts';
 import { type CostReport, type ReportTable, reportTables } from '../../monitor/index.ts';
-import { bytesInMemory, TextFile } from '../files/text-file.ts';
+import { EncodingError, textOf } from '../files/text-file.ts';
 import { demandManagement, ManagementError, targetOf } from '../management-client.ts';
 import { CommandError, messageOf, printable, refuse, type Terminal } from '../terminal.ts';
 import { htmlOf, markdownOf } from './documents.ts';
@@ -53,13 +53,14 @@ async function readGates({ budget, baseline, tolerance }: Flags, problems: strin
     if (path === undefined) return [];
     try {
       // Windows PowerShell redirects output to UTF-16.
-      const file = new TextFile(bytesInMemory(path, await readFile(path)));
-      return [gateOf(JSON.parse([...file.chunks()].join('')) as Json)];
+      return [gateOf(JSON.parse(textOf(path, await readFile(path))) as Json)];
     } catch (error) {
       const isExpected =
         error instanceof CommandError || error instanceof SyntaxError || 'code' in Object(error);
       if (!isExpected) throw error;
-      problems.push(printable(`${path}: ${messageOf(error)}`));
+      problems.push(
+        printable(error instanceof EncodingError ? error.message : `${path}: ${messageOf(error)}`),
+      );
       return [];
     }
   };
