@@ -3,10 +3,9 @@ import type { CosmosClient } from '@azure/cosmos';
 import { expect } from 'vitest';
 
 const RATE = 400;
-/** One write costs about a second of the rate, so a slow machine overloads the database too. */
-const PAD = ' '.repeat(700_000);
-/** The base charge, which budgets pay without `--strict`. */
-const WRITE_CHARGE = 332;
+/** One write costs about half a second of the rate, so a slow machine overloads the database too. */
+const PAD = ' '.repeat(500_000);
+const WRITE_CHARGE = 185.5;
 const REFUSALS = 80;
 
 /**
@@ -31,7 +30,7 @@ export async function checkSharedTotal(
       for (let n = 0, refused = 0; refused < REFUSALS; n++) {
         const outcome = await items.create({ id: `${n}`, pad: PAD }).catch((error) => error);
         expect([201, 429]).toContain(outcome.statusCode ?? outcome.code);
-        if (outcome.statusCode === 201) charge += WRITE_CHARGE;
+        if (outcome.statusCode === 201) charge += outcome.requestCharge;
         else refused++;
         await sleep(100);
       }

@@ -58,8 +58,6 @@ export interface ResultHead {
   readonly basedOn: number;
   /** Request units. */
   readonly charge: number;
-  /** The part of `charge` that budgets ignore without `--strict`; see requests/charge.ts. */
-  readonly surcharge?: number | undefined;
   /** The part of `charge` that other shards pay from their budgets, for their work in this read. */
   readonly chargedElsewhere?: number | undefined;
   /**
@@ -163,7 +161,7 @@ export interface BatchRequest extends RequestContext {
 }
 
 export type BatchOperationResult =
-  | Pick<ItemResult, 'status' | 'etag' | 'body' | 'charge' | 'surcharge'>
+  | Pick<ItemResult, 'status' | 'etag' | 'body' | 'charge'>
   /** Why the batch failed. */
   | { readonly error: DatabaseError }
   /** Not applied, because another operation failed. */

@@ -105,9 +105,7 @@ test("a partition's peak and throttled requests cover the period", async () => {
   const writes = Array.from({ length: 120 }, (_, n) => world.write('A', `${n}`, 1));
   const results = await world.until(Promise.allSettled(writes));
   const throttled = results.filter(({ reason }) => reason?.code === 'TooManyRequests').length;
-  const peak = expect.closeTo(
-    results.reduce((sum, { value }) => sum + (value ? value.charge - value.surcharge : 0), 0),
-  );
+  const peak = expect.closeTo(results.reduce((sum, { value }) => sum + (value?.charge ?? 0), 0));
   expect(throttled).toBeGreaterThan(0);
   await world.run(100_000);
   const { account, partitions } = await report();

@@ -97,7 +97,7 @@ export class ConsistencyGuard {
         answering = this.#unlessFenced(this.#onceCommitted(ask(), context, NO_EFFECT), generation, NO_EFFECT);
       else answering = ask();
       const answer = await answering;
-      return { ...answer, charge: answer.charge * factor, surcharge: (answer.surcharge ?? 0) * factor };
+      return { ...answer, charge: answer.charge * factor };
     } catch (error) {
       if (directory.state.fencing.generation > generation) return this.read(call, ask);
       throw ResultError.withCharge(error, factor);

@@ -20,7 +20,6 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { RequestContext, ResultHead } from '../messages.ts';
-import type { Charged } from '../requests/charge.ts';
 
 /** @throws DatabaseError `BadRequest` when the request asks for more than the account promises. */
 export function checkConsistency(state: AccountState, asked: ConsistencyLevel | undefined): void {
@@ -134,7 +133,7 @@ export function headOf(
   handle: ContainerHandle,
   record: PartitionRecord,
   partition: PartitionReader,
-  cost: number | Charged,
+  charge: number,
   basedOn: number = partition.durable.lsn,
 ): ResultHead {
   return {
@@ -144,8 +143,7 @@ export function headOf(
     sessionToken: presentToken(state, handle.record, record, partition),
     lsn: partition.durable.lsn,
     basedOn,
-    charge: typeof cost === 'number' ? cost : cost.charge,
-    surcharge: typeof cost === 'number' ? 0 : cost.surcharge,
+    charge,
     usage: partition.applied.usage,
   };
 }

@@ -41,7 +41,7 @@ import {
 import type { ForwardedCall } from '../forwarding/forwarder.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import type { FeedResult, FeedScope, QueryMetrics, QueryRequest, ResultHead } from '../messages.ts';
-import { atLeast } from '../requests/charge.ts';
+import { roundCharge } from '../requests/charge.ts';
 import { beginPace, type Pace } from '../requests/pace.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import { imitatesAzure, refusesStrictly, runsStrictChecks, type StrictContext } from '../strict-refusals.ts';
@@ -90,7 +90,6 @@ interface Page {
   readonly tokens: string[];
   bytes: number;
   charge: number;
-  surcharge: number;
   scan: FeedResult['scan'];
   isUnselective: boolean;
   chargedElsewhere: number;
@@ -190,7 +189,7 @@ export class Feeds {
       const next = part.page.continuation;
       const left = steps.slice(place + 1);
       if (next !== undefined) left.unshift({ ...step, inner: next });
-      const charge = atLeast(Math.floor(pace.compute(0)), page);
+      const charge = roundCharge(Math.max(Math.floor(pace.compute(0)), page.charge));
       const heads = parts.map(({ record, partition }) =>
         headOf(directory.state, handle, record, partition, charge),
       );
@@ -364,7 +363,6 @@ function addPart(page: Page, part: RangePage): void {
   page.retrievedCount += retrievedCount;
   page.retrievedBytes += retrievedBytes;
   page.charge += part.price.charge;
-  page.surcharge += part.price.surcharge ?? 0;
   page.scan ??= part.price.scan;
   page.isUnselective &&= part.price.isUnselective !== false;
   page.chargedElsewhere += part.chargedElsewhere;
@@ -393,7 +391,6 @@ function emptyPage(): Page {
     rows: [],
     tokens: [],
     explanations: [],
-    surcharge: 0,
     scan: undefined,
     isUnselective: true,
     ...counts,

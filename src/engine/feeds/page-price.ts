@@ -9,9 +9,10 @@ import {
   searchedNames,
 } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
-import { type Charged, charged, LOOKUP_CHARGE } from '../requests/charge.ts';
+import { LOOKUP_CHARGE, roundCharge } from '../requests/charge.ts';
 
-export interface PricedPage extends Charged {
+export interface PricedPage {
+  readonly charge: number;
   readonly scan?: ScanKind | undefined;
   readonly isUnselective?: boolean;
 }
@@ -24,10 +25,7 @@ export async function pricePage(
 ): Promise<PricedPage> {
   handle.indexUse?.searched(searchedNames(compiled));
   const { charge: units, scan, loaded } = await priceOf(compiled, options, page);
-  const { charge, surcharge } = charged(
-    isListing ? Math.max(LOOKUP_CHARGE, units - PAGE_CHARGE) : units,
-    page.charge,
-  );
+  const charge = roundCharge(isListing ? Math.max(LOOKUP_CHARGE, units - PAGE_CHARGE) : units);
   const isInVain = handle.indexUse !== undefined && (await isUnselective(compiled, options, page, loaded));
-  return { charge, surcharge, scan, isUnselective: isInVain };
+  return { charge, scan, isUnselective: isInVain };
 }

@@ -116,9 +116,10 @@ export class RangeReader {
       this.#name(run);
       suspended.keep(keyOf({ ...range, step: { ...step, inner } }), work);
     }
-    const counts = { bytes: 0, retrievedCount: 0, retrievedBytes: 0, indexHits: 0, charge: LOOKUP_CHARGE };
+    const counts = { bytes: 0, retrievedCount: 0, retrievedBytes: 0, indexHits: 0 };
     const page = { rows: [], continuation: inner, ...counts };
-    return { page, price: page, remoteTokens: [], chargedElsewhere: 0, functionMs: 0, ...UNTRACED };
+    const price = { charge: LOOKUP_CHARGE };
+    return { page, price, remoteTokens: [], chargedElsewhere: 0, functionMs: 0, ...UNTRACED };
   }
 
   #name(run: RangeRead['run']): string {
@@ -180,9 +181,9 @@ export class RangeReader {
         detail === undefined
           ? { page: await executePage(compiled, options), ...UNTRACED }
           : await tracedPage(compiled, options, { nowMs: () => runtime.monotonicMs(), detail });
-      const chargedElsewhere = billOtherShards(opened, page);
       const functionMs = waited.ms;
       const price = await pricePage({ handle, compiled, isListing: withUnindexed }, options, page);
+      const chargedElsewhere = billOtherShards(opened, { charge: price.charge, ...page });
       return {
         page,
         price,

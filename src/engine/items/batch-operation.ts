@@ -110,11 +110,9 @@ export function successOf(
   old: StoredPut | undefined,
   put: StoredPut | undefined,
 ): Success {
-  const { charge, surcharge } = writeCharge(handle, old, put, decision);
   return {
     status: decision.status,
-    charge,
-    surcharge,
+    charge: writeCharge(handle, old, put, decision),
     etag: put && etagOf(put),
     body: put && asBuffer(put.body),
   };

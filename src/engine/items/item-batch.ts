@@ -17,7 +17,7 @@ import type {
   RequestContext,
   ResultHead,
 } from '../messages.ts';
-import { type Charged, LOOKUP, readCharge, refusalCharge, totalCharge } from '../requests/charge.ts';
+import { LOOKUP_CHARGE, readCharge, refusalCharge, totalCharge } from '../requests/charge.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { BatchEdits } from './batch-edits.ts';
 import {
@@ -66,7 +66,7 @@ interface Attempt {
 
 interface BatchContext {
   readonly handle: ContainerHandle;
-  readonly head: (charge: Charged) => ResultHead;
+  readonly head: (charge: number) => ResultHead;
   /**
    * Yields to other requests.
    * @throws DatabaseError if the deadline has passed or the partition has closed.
@@ -190,7 +190,7 @@ async function decideBatch(
   try {
     const outcome = await transaction.commit({ hasWaited });
     const results = hasWaited ? asCommitted(done, prepared, outcome) : done;
-    return { ...head(totalCharge(done)), isCommitted: true, results };
+    return { ...head(totalCharge(done.map(({ charge }) => charge))), isCommitted: true, results };
   } catch (error) {
     throw ResultError.withHead(error, head(refusalCharge(error)));
   }
@@ -271,8 +271,8 @@ function perform(attempt: Attempt, operation: Prepared, before: readonly Prepare
     const { etag, body } = textOf(current);
     const isUnchanged = operation.ifNoneMatch === etag || operation.ifNoneMatch === '*';
     const status = isUnchanged ? 304 : 200;
-    const { charge, surcharge } = isUnchanged ? LOOKUP : readCharge(body.length);
-    return room.forRead({ status, charge, surcharge, etag, body: isUnchanged ? undefined : body });
+    const charge = isUnchanged ? LOOKUP_CHARGE : readCharge(body.length);
+    return room.forRead({ status, charge, etag, body: isUnchanged ? undefined : body });
   }
   if (operation.kind === 'rename') {
     const old = requireVisible(transaction.get(itemKey(transaction.epk, operation.removal.id)));
@@ -280,7 +280,7 @@ function perform(attempt: Attempt, operation: Prepared, before: readonly Prepare
     const create = operation.creation(old);
     const decide: Decide = (taken) => ({ ...create(taken), status: 200 });
     const created = perform(attempt, { kind: 'write', id: operation.id, decide }, before);
-    return { ...created, ...totalCharge([removed, created]) };
+    return { ...created, charge: totalCharge([removed.charge, created.charge]) };
   }
   const oldBytes = visible?.body.length ?? 0;
   const decision = decideOne(operation, visible, before);

@@ -152,5 +152,5 @@ class BulkRun {
 
 function chargeOf(result: BulkWriteResult): number {
   if (result === 'deferred') return 0;
-  return 'error' in result ? refusalCharge(result.error).charge : result.charge;
+  return 'error' in result ? refusalCharge(result.error) : result.charge;
 }

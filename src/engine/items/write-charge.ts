@@ -3,7 +3,7 @@ import { asBuffer } from '../../base/index.ts';
 import { type ChargedTerms, changedTerms } from '../../index/index.ts';
 import type { StoredPut } from '../../partition/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
-import { baseWriteCharge, type Charged, charged, sizeCharge, TERM_CHARGE } from '../requests/charge.ts';
+import { roundCharge, sizeCharge, TERM_CHARGE } from '../requests/charge.ts';
 
 const PATCH_OPERATION_CHARGE = 0.4;
 const NO_TERMS: ChargedTerms = [];
@@ -22,14 +22,10 @@ export function writeCharge(
   old: StoredPut | undefined,
   now: StoredPut | undefined,
   { terms, oldTerms, patchOperations = 0 }: WriteFacts,
-): Charged {
+): number {
   const sizes = (old ? sizeCharge(old.body.length) : 0) + (now ? sizeCharge(now.body.length) : 0);
   const count = termCount(handle, ifIndexed(old), ifIndexed(now), terms, oldTerms);
-  const base = baseWriteCharge(Math.max(old?.body.length ?? 0, now?.body.length ?? 0));
-  return charged(
-    sizes + TERM_CHARGE * count + PATCH_OPERATION_CHARGE * patchOperations,
-    old && now ? 2 * base : base,
-  );
+  return roundCharge(sizes + TERM_CHARGE * count + PATCH_OPERATION_CHARGE * patchOperations);
 }
 
 function ifIndexed(put: StoredPut | undefined): StoredPut | undefined {

@@ -29,7 +29,7 @@ import { putIntent, readReplacement, restoredIntent } from '../items/item-decisi
 import { type WriteFacts, writeCharge } from '../items/write-charge.ts';
 import type { ItemResult } from '../messages.ts';
 import type { Change, Item, ItemTransaction, PartitionScope, PutChange } from '../model-operations.ts';
-import { atLeast, type Charged, LOOKUP_CHARGE, readCharge, totalCharge } from '../requests/charge.ts';
+import { LOOKUP_CHARGE, readCharge, totalCharge } from '../requests/charge.ts';
 import { type LongTransaction, WRITE_WORK } from './long-transaction.ts';
 import type { Claimant, Reservations } from './reservations.ts';
 
@@ -66,7 +66,7 @@ export class ModelTransaction implements ItemTransaction {
   readonly #onStep: ((step: WriteStep) => void) | undefined;
   readonly #limits: ItemLimits | undefined;
   /** Request units by item id. The charge of a write includes reading the item. */
-  readonly #charges = new Map<string, Charged>();
+  readonly #charges = new Map<string, number>();
   /** The item of the latest put. */
   #lastRead: WriteFacts = {};
 
@@ -80,8 +80,8 @@ export class ModelTransaction implements ItemTransaction {
     if (isLarge) inner.entryBytesMax = LARGE_ENTRY_BYTES_MAX;
   }
 
-  get charge(): Charged {
-    return atLeast(LOOKUP_CHARGE, totalCharge(this.#charges.values()));
+  get charge(): number {
+    return Math.max(LOOKUP_CHARGE, totalCharge(this.#charges.values()));
   }
 
   /**

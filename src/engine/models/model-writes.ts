@@ -19,7 +19,7 @@ import type {
   PartitionScope,
   Retried,
 } from '../model-operations.ts';
-import { type Charged, LOOKUP_CHARGE, refusalCharge } from '../requests/charge.ts';
+import { LOOKUP_CHARGE, refusalCharge } from '../requests/charge.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { AttemptFences } from './attempt-fences.ts';
 import { LongTransaction, withYields } from './long-transaction.ts';
@@ -80,7 +80,7 @@ export function transact(
     const epk = effectiveKeyOf(owner, scope.partitionKey);
     const place = await items.openForTransaction(owner, partitionFor(owner, epk), epk, scope, true);
     const { handle, record, partition } = place;
-    const head = (charge: number | Charged) => headOf(directory.state, handle, record, partition, charge);
+    const head = (charge: number) => headOf(directory.state, handle, record, partition, charge);
     containers.requireOpen(handle, record, partition);
     const earlier = scope.retry && findEarlier(partition, scope.retry, scope.statements?.[0])?.earlier;
     if (earlier !== undefined) {

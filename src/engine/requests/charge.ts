@@ -1,33 +1,10 @@
-/**
- * Request units. A *charge* follows Azure's figures, and is what clients see. Rate limiting takes the *base
- * charge* unless `--strict` is set: it ignores indexing and interpolates sizes, and released programs have
- * sized their throughput by it. The *surcharge* is the difference, and may be negative.
- */
+/** Request units. A *charge* follows Azure's figures: clients see it, and budgets pay it. */
 import { DatabaseError } from '../../errors/index.ts';
 
-export interface Charged {
-  readonly charge: number;
-  /** Absent for 0. */
-  readonly surcharge?: number | undefined;
-}
-
-export function charged(units: number, base: number): Charged {
-  const charge = roundCharge(units);
-  return { charge, surcharge: charge - base };
-}
-
-export function totalCharge(parts: Iterable<Charged>): Charged {
-  let [charge, surcharge] = [0, 0];
-  for (const part of parts) {
-    charge += part.charge;
-    surcharge += part.surcharge ?? 0;
-  }
-  return { charge: roundCharge(charge), surcharge };
-}
-
-/** Raises both the charge and the base charge to `units`. */
-export function atLeast(units: number, { charge, surcharge = 0 }: Charged): Charged {
-  return charged(Math.max(units, charge), Math.max(units, charge - surcharge));
+export function totalCharge(charges: Iterable<number>): number {
+  let total = 0;
+  for (const charge of charges) total += charge;
+  return roundCharge(total);
 }
 
 /** The prices of items of 1, 2, 4 and so on to 2,048 KB. Those of writes are without indexing. */
@@ -35,20 +12,10 @@ const READS = [1, 1.05, 1.14, 1.33, 1.67, 2.19, 4.76, 9.95, 20.28, 40.95, 145.9,
 const WRITES = [4.95, 6.29, 6.67, 7.05, 9.52, 11.24, 22.67, 48.19, 98.29, 184.57, 625, 1250];
 /** The price of an index term; see index/charged-terms.ts. */
 export const TERM_CHARGE = 4 / 21;
-const BASE_READS = READS.with(1, 1.04);
-const BASE_WRITES = WRITES.with(3, 7.04).with(5, 11.23);
 
 /** Azure rounds a size up to the next step. */
 function stepOf(sizeBytes: number): number {
   return sizeBytes <= 1024 ? 0 : Math.min(22 - Math.clz32(sizeBytes - 1), READS.length - 1);
-}
-
-function interpolate(sizeBytes: number, prices: readonly number[]): number {
-  const step = stepOf(sizeBytes);
-  const above = prices[step] as number;
-  if (step === 0) return above;
-  const below = prices[step - 1] as number;
-  return roundCharge(below + Math.min(1, sizeBytes / (512 << step) - 1) * (above - below));
 }
 
 /** Charges have two decimals. */
@@ -56,8 +23,8 @@ export function roundCharge(units: number): number {
   return Math.round(units * 100) / 100;
 }
 
-export function readCharge(sizeBytes: number): Charged {
-  return charged(READS[stepOf(sizeBytes)] as number, interpolate(sizeBytes, BASE_READS));
+export function readCharge(sizeBytes: number): number {
+  return READS[stepOf(sizeBytes)] as number;
 }
 
 /** What writing or removing one version of an item costs, without its index terms. */
@@ -65,21 +32,15 @@ export function sizeCharge(sizeBytes: number): number {
   return WRITES[stepOf(sizeBytes)] as number;
 }
 
-/** The base charge of a create or a delete. That of a replace is double. */
-export function baseWriteCharge(sizeBytes: number): number {
-  return interpolate(sizeBytes, BASE_WRITES);
-}
-
 /** The charge of a response that reads no item: an unchanged or missing item, or metadata. */
 export const LOOKUP_CHARGE = 1;
-export const LOOKUP: Charged = charged(LOOKUP_CHARGE, LOOKUP_CHARGE);
-const REFUSED_BY_ITEM: Charged = charged(1.24, LOOKUP_CHARGE);
+const REFUSED_BY_ITEM_CHARGE = 1.24;
 
 /** The charge of a write that has failed. */
-export function refusalCharge(error: unknown): Charged {
+export function refusalCharge(error: unknown): number {
   return error instanceof DatabaseError && [404, 409, 412].includes(error.kind.status)
-    ? REFUSED_BY_ITEM
-    : LOOKUP;
+    ? REFUSED_BY_ITEM_CHARGE
+    : LOOKUP_CHARGE;
 }
 
 /** The charge of a change feed page. An empty page costs one lookup. */

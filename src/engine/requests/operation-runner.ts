@@ -226,7 +226,7 @@ export class OperationRunner {
     if (result === 'deferred') {
       if (running.ticket !== undefined) refund(running.ticket, this.#options.runtime.monotonicMs());
     } else if ('error' in result) {
-      this.#failed(running, ResultError.at(result.error, { ...head, ...refusalCharge(result.error) }));
+      this.#failed(running, ResultError.at(result.error, { ...head, charge: refusalCharge(result.error) }));
     } else this.#succeeded(running, Object.assign({}, head, result));
     return result;
   }
@@ -288,7 +288,7 @@ export class OperationRunner {
           if (deadline.end()) fail(error);
           // The caller has its timeout already, but the work until then is not free.
           else if (running.ticket !== undefined && error instanceof ResultError)
-            payLate(running.ticket, error.head, this.#options.runtime.monotonicMs());
+            payLate(running.ticket, error.head.charge, this.#options.runtime.monotonicMs());
         },
       );
     });

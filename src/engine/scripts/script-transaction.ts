@@ -37,7 +37,7 @@ import { ConditionPostponed, PatchCondition } from '../items/patch-condition.ts'
 import { PatchDecision } from '../items/patch-decision.ts';
 import { writeCharge } from '../items/write-charge.ts';
 import type { IndexingChoice, Preconditions } from '../messages.ts';
-import { atLeast, type Charged, LOOKUP, LOOKUP_CHARGE, readCharge, totalCharge } from '../requests/charge.ts';
+import { LOOKUP_CHARGE, readCharge, roundCharge } from '../requests/charge.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import { type FunctionCallerOptions, functionCaller } from './function-caller.ts';
 import { itemIn } from './script-items.ts';
@@ -83,7 +83,7 @@ export class ScriptTransaction {
   /** The script's own writes, with the etags that it saw. */
   readonly #seen = new Map<ItemKey, StoredPut>();
   #readBytes = 0;
-  #charge: Charged = { charge: 0 };
+  #charge = 0;
   #computed = 0;
   #isRolledBack = false;
   /** The error that left a write half done. It aborts the script. */
@@ -100,12 +100,12 @@ export class ScriptTransaction {
   }
 
   /** Request units so far. */
-  get charge(): Charged {
-    return atLeast(Math.max(LOOKUP_CHARGE, Math.floor(this.#computed)), this.#charge);
+  get charge(): number {
+    return Math.max(LOOKUP_CHARGE, Math.floor(this.#computed), this.#charge);
   }
 
-  #pay(...parts: Charged[]): void {
-    this.#charge = totalCharge([this.#charge, ...parts]);
+  #pay(charge: number): void {
+    this.#charge = roundCharge(this.#charge + charge);
   }
 
   /** Adds request units of computation. They count where they exceed those of the items. */
@@ -202,7 +202,7 @@ export class ScriptTransaction {
     const visible = requireVisible(this.get(key));
     const etag = etagOf(visible);
     if (ifNoneMatch === etag || ifNoneMatch === '*') {
-      this.#pay(LOOKUP);
+      this.#pay(LOOKUP_CHARGE);
       return { notModified: true, etag };
     }
     this.#pay(readCharge(visible.body.length));
@@ -335,10 +335,8 @@ export class ScriptTransaction {
         ...(place === NO_PLACE ? {} : { continuation: place.toString('base64url') }),
       };
       const page = await executePage(compiled, options);
-      this.#pay(
-        await pricePage({ handle, compiled, isListing: request.op === 'list' }, options, page),
-        LOOKUP,
-      );
+      const price = await pricePage({ handle, compiled, isListing: request.op === 'list' }, options, page);
+      this.#pay(price.charge + LOOKUP_CHARGE);
       for (const row of page.rows) this.#readBytes += row.length;
       const feed = page.rows.map((row) => JSON.parse(row.toString()) as Json);
       const next = page.continuation && seal.seal(purpose, Buffer.from(page.continuation, 'base64url'));

@@ -21,13 +21,13 @@ async function open(options = {}) {
     const { rid } = world.directory.offerFor(resources.containerOf(path).rid);
     return world.until(resources.replaceOffer(rid, { content: { offerThroughput } }));
   };
-  /** Starts each operation `perSecond` times a second; returns the base RU/s admitted for each. */
+  /** Starts each operation `perSecond` times a second; returns the RU/s admitted for each. */
   const load = async (seconds, perSecond, ...operations) => {
     const units = operations.map(() => 0);
     const attempt = async (operation, index) => {
       try {
-        const { charge, surcharge } = await operation();
-        units[index] += charge - surcharge;
+        const { charge } = await operation();
+        units[index] += charge;
       } catch (error) {
         if (error.code !== 'TooManyRequests') throw error;
       }
@@ -111,11 +111,8 @@ test('changes of throughput and of the switch apply at once', async () => {
   expectNear((await load(1, 200, write))[0], 1000);
 });
 
-test.each([
-  [false, 400 / 9.9],
-  [true, 400 / 29.33],
-])('index terms use the budget only under --strict (%s)', async (strict, perSecond) => {
-  const { world, write, load } = await open({ settings: { rateLimit: true, strict } });
+test('index terms use the budget', async () => {
+  const { world, write, load } = await open();
   let [sent, admitted] = [0, 0];
   const wide = async () => {
     const values = Object.fromEntries(Array.from({ length: 50 }, (_, n) => [`v${n}`, sent]));
@@ -126,18 +123,7 @@ test.each([
   };
   await world.until(wide());
   await load(30, 100, wide);
-  expectNear(admitted / 30, perSecond);
-});
-
-test('the implied order of DISTINCT uses no budget', async () => {
-  const { world, write } = await open();
-  for (let n = 0; n < 50; n++)
-    await world.until(write({ body: Buffer.from(JSON.stringify({ id: `${n}`, pk: 'p', n: -n })) }));
-  const spec = { query: 'SELECT DISTINCT TOP 1 VALUE c.n FROM c', parameters: [] };
-  const { rows, charge, surcharge } = await world.until(
-    world.items('A').query({ path: PATH, partitionKey: ['p'], spec }),
-  );
-  expect([String(rows), charge - surcharge]).toEqual(['-49', expect.closeTo(2.3)]);
+  expectNear(admitted / 30, 400 / 29.33);
 });
 
 test('burst capacity spends unused throughput at up to 3,000 RU/s', async () => {

@@ -28,10 +28,9 @@ import { DEFAULT_THROUGHPUT, throughputRate } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { ownerNotFound } from '../catalog/region-partitions.ts';
 import { isReadOperation } from '../operations.ts';
-import { baseWriteCharge, type Charged, LOOKUP_CHARGE, roundCharge } from '../requests/charge.ts';
+import { LOOKUP_CHARGE, sizeCharge } from '../requests/charge.ts';
 import { LATENCY_BOUNDS_MS } from '../requests/meter.ts';
 import { ResultError } from '../requests/result-error.ts';
-import { imitatesAzure, strictContextOf } from '../strict-refusals.ts';
 import { Budget } from './budget.ts';
 import { budgetsFor, type ChargedRequest } from './container-budgets.ts';
 import type { SharedBudgets } from './shared-budgets.ts';
@@ -58,7 +57,6 @@ export interface Ticket {
 
 interface OperationLedger {
   readonly operation: string;
-  readonly paysSurcharge: boolean;
   readonly byStatus: Map<number, RequestCounts>;
   readonly latencyMs: Histogram | undefined;
   /** A moving average, for a request of weight 1. */
@@ -75,7 +73,8 @@ interface ContainerLedger {
 }
 
 /** The parts of an operation's result that are counted. */
-export interface ChargedResult extends Charged {
+export interface ChargedResult {
+  readonly charge: number;
   readonly chargedElsewhere?: number | undefined;
   readonly status?: number;
   readonly body?: Buffer | undefined;
@@ -94,8 +93,9 @@ const POINT_OPERATIONS = [
 ];
 /** The latency SLA covers items of 1 KB; this allows for their system properties. */
 const POINT_BYTES_MAX = 1280;
-/** Above the base charge of replacing such an item. Excludes transactions over many items. */
-const POINT_CHARGE_MAX = 11;
+const POINT_WEIGHT_MAX = sizeCharge(POINT_BYTES_MAX) / sizeCharge(0);
+/** Above the charge of replacing such an item with 25 new values. Excludes transactions over many items. */
+const POINT_CHARGE_MAX = 33;
 /** One expensive operation must not make the following cheap ones reserve a whole budget. */
 const ESTIMATE_MAX = 100;
 /** The weight of the latest charge in the moving average. */
@@ -134,7 +134,7 @@ export class Governor {
       count(ledger, 429, 0);
       throw refusal;
     }
-    const weight = request.body === undefined ? 1 : baseWriteCharge(request.body.length) / baseWriteCharge(0);
+    const weight = request.body === undefined ? 1 : sizeCharge(request.body.length) / sizeCharge(0);
     const ticket = { budgets, isLowPriority, estimate: weight * ledger.typicalCharge, weight, ledger };
     spend(ticket, nowMs, ticket.estimate);
     return ticket;
@@ -168,9 +168,9 @@ export class Governor {
 
   /** Like `settle`, for an operation that failed. */
   settleFailure(ticket: Ticket, error: unknown, nowMs: number): void {
-    const cost = error instanceof ResultError ? error.head : { charge: 0 };
-    spend(ticket, nowMs, dueOf(ticket, cost) - ticket.estimate);
-    count(ticket.ledger, error instanceof DatabaseError ? error.kind.status : 500, cost.charge);
+    const charge = error instanceof ResultError ? error.head.charge : 0;
+    spend(ticket, nowMs, charge - ticket.estimate);
+    count(ticket.ledger, error instanceof DatabaseError ? error.kind.status : 500, charge);
     // Another shard's budget has refused its part.
     if (error instanceof DatabaseError && error.message.startsWith(REFUSAL)) this.#rateLimited++;
   }
@@ -247,12 +247,11 @@ export class Governor {
     const isRead = isReadOperation(operation);
     const ledger = {
       operation,
-      paysSurcharge: imitatesAzure(strictContextOf(this.#options)),
       byStatus: new Map(),
       latencyMs: POINT_OPERATIONS.includes(operation)
         ? this.#latencyMs[isRead ? 'read' : 'write']
         : undefined,
-      typicalCharge: isRead ? LOOKUP_CHARGE : baseWriteCharge(0),
+      typicalCharge: isRead ? LOOKUP_CHARGE : sizeCharge(0),
     };
     operations.set(operation, ledger);
     return ledger;
@@ -262,23 +261,19 @@ export class Governor {
 /** Replaces the estimate with the charge of an operation that succeeded after `elapsedMs`. */
 export function settle(ticket: Ticket, result: ChargedResult, nowMs: number, elapsedMs: number): void {
   const { ledger, estimate, weight } = ticket;
-  const { charge, surcharge = 0, chargedElsewhere = 0, status = 200, body } = result;
-  const due = dueOf(ticket, result) - chargedElsewhere;
+  const { charge, chargedElsewhere = 0, status = 200, body } = result;
+  const due = charge - chargedElsewhere;
   if (due !== estimate) spend(ticket, nowMs, due - estimate);
   ledger.typicalCharge += SMOOTHING * (Math.min(due / weight, ESTIMATE_MAX) - ledger.typicalCharge);
   count(ledger, status, charge);
-  if (charge - surcharge <= POINT_CHARGE_MAX && (body?.length ?? 0) <= POINT_BYTES_MAX)
+  if (charge <= POINT_CHARGE_MAX && weight <= POINT_WEIGHT_MAX && (body?.length ?? 0) <= POINT_BYTES_MAX)
     ledger.latencyMs?.add(elapsedMs);
 }
 
 /** Pays for an operation that has ended after its timeout was settled. */
-export function payLate(ticket: Ticket, cost: Charged, nowMs: number): void {
-  spend(ticket, nowMs, dueOf(ticket, cost));
-  count(ticket.ledger, 408, cost.charge, 0);
-}
-
-function dueOf({ ledger }: Ticket, { charge, surcharge = 0 }: Charged): number {
-  return ledger.paysSurcharge ? charge : roundCharge(charge - surcharge);
+export function payLate(ticket: Ticket, charge: number, nowMs: number): void {
+  spend(ticket, nowMs, charge);
+  count(ticket.ledger, 408, charge, 0);
 }
 
 /** Returns the estimate of an operation that another attempt will count and pay for. */

@@ -21,7 +21,7 @@ import { LONG_WRITES_MIN, LongTransaction } from '../models/long-transaction.ts'
 import { ModelTransaction } from '../models/model-transaction.ts';
 import { findEarlier, type ModelWritesOptions, requireUnfenced } from '../models/model-writes.ts';
 import type { Claimant } from '../models/reservations.ts';
-import { type Charged, LOOKUP_CHARGE, totalCharge } from '../requests/charge.ts';
+import { LOOKUP_CHARGE, totalCharge } from '../requests/charge.ts';
 import { overloaded } from '../requests/overload.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { JointResult, JointScope, LogicalPartition } from '../transaction-operations.ts';
@@ -67,7 +67,7 @@ export function transactMany(
     const unfinished = unfinishedIn(partitions);
     if (unfinished !== undefined) await unfinished;
     const timesNow = () => physical.map(({ partition }) => partition.applied.time);
-    const resultOf = (charge: number | Charged, lastTimes = timesNow(), time?: HybridTime): JointResult =>
+    const resultOf = (charge: number, lastTimes = timesNow(), time?: HybridTime): JointResult =>
       jointResultOf(options, places[0] as Place, physical, { charge, lastTimes, time });
     requireOpen(options, physical);
     const earlier = findEarlierInAny(scope, places, physical);
@@ -141,9 +141,9 @@ function jointResultOf(
     charge,
     lastTimes,
     time,
-  }: { charge: number | Charged; lastTimes: readonly HybridTime[]; time: HybridTime | undefined },
+  }: { charge: number; lastTimes: readonly HybridTime[]; time: HybridTime | undefined },
 ): JointResult {
-  const headAt = ({ handle, record, partition }: Place, own: number | Charged) =>
+  const headAt = ({ handle, record, partition }: Place, own: number) =>
     headOf(directory.state, handle, record, partition, own);
   const parts = physical.map((place, at) => ({
     scope: place.scope,

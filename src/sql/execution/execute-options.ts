@@ -41,7 +41,7 @@ export interface ExecuteOptions extends PageLimits {
    * if the request has been abandoned.
    */
   readonly pause?: () => Promise<void>;
-  /** Receives the request units of computation as it goes on. The page's `charge` leaves them out. */
+  /** Receives the request units of computation as it goes on. `priceOf` leaves them out. */
   readonly onWork?: (units: number) => void;
   /** Runs user-defined functions; without it they are refused. */
   readonly callFunctions?: FunctionCaller;
@@ -79,8 +79,6 @@ export interface QueryPage {
   readonly indexHits: number;
   /** The index entries read. */
   readonly postings?: number;
-  /** The base charge; query-charge.ts gives the one that clients see. */
-  readonly charge: number;
   /** Undefined for a fused ranking, and for a query that reads no items. */
   readonly matches?: PageMatches | undefined;
 }

@@ -34,11 +34,6 @@ import { DONE, Pacing } from './pacing.ts';
 import { PageRows } from './page-rows.ts';
 import { QueryMemory } from './query-memory.ts';
 
-/** The prices of the base charge, by which requests are rate limited without `--strict`. */
-const CHARGE_BASE = 2.3;
-const CHARGE_PER_ITEM = 0.02;
-const CHARGE_PER_KB = 0.02;
-const CHARGE_PER_POSTING = 0.0005;
 /** A step of deferred work takes a fraction of a millisecond. */
 const CHARGE_PER_STEP = 0.25;
 
@@ -261,21 +256,7 @@ export class Execution {
       retrievedBytes: this.pacing.retrievedBytes,
       indexHits: this.rows.hits,
       postings: this.meter.postings,
-      charge: CHARGE_BASE + this.#readCharge(),
       matches: access && { access, count, returned, returnedBytes, first, last, isLimited: page.take <= 0 },
     };
-  }
-
-  /** The reads for an order that the query has not asked for (implied-order.ts) must not get it throttled. */
-  #readCharge(): number {
-    const { tree, order, isGathering } = this.compiled;
-    const { retrievedCount, retrievedBytes } = this.pacing;
-    if (order.length > 0 && tree.orderBy === undefined && !isGathering)
-      return CHARGE_PER_POSTING * this.page.rows.length;
-    return (
-      CHARGE_PER_ITEM * retrievedCount +
-      (CHARGE_PER_KB * retrievedBytes) / 1024 +
-      CHARGE_PER_POSTING * this.meter.postings
-    );
   }
 }

@@ -29,13 +29,13 @@ async function offer(cluster, demand: Record<string, number>, seconds: number, n
   const writes = [];
   const writers = Object.entries(demand).map(async ([container, rate]) => {
     got[container] = 0;
-    const count = ({ charge, surcharge }) => {
-      for (const name of [container, 'total']) got[name] += (charge - surcharge) / seconds;
+    const count = ({ charge }) => {
+      for (const name of [container, 'total']) got[name] += charge / seconds;
     };
     while (cluster.runtime.elapsedMs < endMs) {
       const id = `${cluster.runtime.elapsedMs}`;
       // 16 KB cost about 10 RU.
-      const body = Buffer.from(JSON.stringify({ id, pad: ' '.repeat(17_000) }));
+      const body = Buffer.from(JSON.stringify({ id, pad: ' '.repeat(16_000) }));
       const write = items.create({ path: pathOf(container), partitionKey: [id], body });
       writes.push(write.then(count, ({ code }) => (got.refused += Number(code === 'TooManyRequests'))));
       await cluster.sleep(10_000 / rate);
@@ -130,8 +130,7 @@ test('each shard pays for its own part of a read across shards', () => {
       });
     for (const read of reads) {
       await cluster.sleep(13_000);
-      const result = await read();
-      const charge = result.charge - (result.surcharge ?? 0);
+      const { charge } = await read();
       await cluster.sleep(1_500);
       const paid = peaks();
       // The coordinator's estimate may lie in an earlier window than its refund.

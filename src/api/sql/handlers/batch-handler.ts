@@ -104,7 +104,7 @@ function positionOf(outcome: Outcome): ResultHead | undefined {
 
 function chargeOf(outcome: Outcome): number {
   if (outcome === 'skipped') return 0;
-  return 'answer' in outcome ? outcome.answer.charge : refusalCharge(outcome.error).charge;
+  return 'answer' in outcome ? outcome.answer.charge : refusalCharge(outcome.error);
 }
 
 function resultOf(outcome: Outcome): BatchOperationResult {

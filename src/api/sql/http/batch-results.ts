@@ -26,7 +26,7 @@ function rowOf(result: BatchOperationResult, withItem: boolean): ResultRow {
     const { kind, retryAfterMs, message } = result.error;
     return {
       statusCode: kind.status,
-      requestCharge: refusalCharge(result.error).charge,
+      requestCharge: refusalCharge(result.error),
       subStatusCode: kind.substatus,
       retryAfterMilliseconds: retryAfterMs && Math.ceil(retryAfterMs),
       message,
