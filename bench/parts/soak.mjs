@@ -103,7 +103,7 @@ async function sample(server, region) {
       .flatMap((line) => (line.startsWith(`orrery_${name}`) ? Number(line.split(' ').at(-1)) : []));
   return {
     writes: all(`replication_lag_operations{region="${region}"`).reduce((sum, one) => sum + one),
-    ms: Math.max(...all(`replication_lag_ms{region="${region}"`)),
+    ms: 1000 * Math.max(...all(`replication_lag_seconds{region="${region}"`)),
     heapMib: all('process_heap_bytes')[0] / 2 ** 20,
   };
 }

@@ -117,7 +117,7 @@ export class MixedLoad {
   /** The age of the oldest write that `region` lacks. */
   async #lagMsOf(region) {
     const lines = (await this.#manage('GET', 'metrics')).split('\n');
-    const own = lines.filter((line) => line.startsWith(`orrery_replication_lag_ms{region="${region}"`));
-    return Math.max(...own.map((line) => Number(line.split(' ').at(-1))));
+    const own = lines.filter((line) => line.startsWith(`orrery_replication_lag_seconds{region="${region}"`));
+    return 1000 * Math.max(...own.map((line) => Number(line.split(' ').at(-1))));
   }
 }

@@ -43,7 +43,7 @@ describe('Strong', () => {
       const region = server.region(2).name;
       // Just after a start, the region may know only one other clock. A first correction proves a majority.
       const healFirst = await server.faults.add({ kind: 'skew', region, ms: 3_600_000 });
-      await expect.poll(() => metrics(server)).toMatch(/^orrery_clock_correction_ms\{.*\} \d{7}/m);
+      await expect.poll(() => metrics(server)).toMatch(/^orrery_clock_correction_seconds\{.*\} \d{4}/m);
       await healFirst();
       for (const ms of [3_600_000, -3_600_000]) {
         const heal = await server.faults.add({ kind: 'skew', region, ms });

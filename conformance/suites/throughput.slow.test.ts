@@ -55,7 +55,7 @@ describe('with --rate-limit', () => {
     expect((await container.items.create({ pk: 'p' })).statusCode).toBe(201);
 
     expect((await manage('/alerts')).rules).toMatchObject([{ state: 'firing' }]);
-    const page = await (await fetch(`${server.management}/metrics?names=standard`)).text();
+    const page = await (await fetch(`${server.management}/metrics`)).text();
     expect(page).toContain('orrery_alert_firing{rule="hot"} 1');
     expect(page).toContain('orrery_sla_throughput_ratio{region="A"} 1');
     expect(page).toContain('orrery_request_duration_seconds_bucket{region="A",operation="read",le="0.01"}');

@@ -1,4 +1,4 @@
-# Prometheus alert rules for /metrics?names=standard; see docs/operating/monitoring.md.
+# Prometheus alert rules for /metrics; see docs/operating/monitoring.md.
 groups:
   - name: orrery
     rules:

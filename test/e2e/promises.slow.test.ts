@@ -103,7 +103,7 @@ describe('how soon writes are visible elsewhere', () => {
       expect(after(1_000)).toBeGreaterThan(0.5);
       expect(after(500)).toBeLessThanOrEqual(after(1_000) ?? 0);
     }
-    const counts = await samples(ready, 'orrery_visibility_ms_count');
+    const counts = await samples(ready, 'orrery_visibility_seconds_count');
     // One write at a time is followed on its way.
     for (const count of counts.values()) expect(count).toBeGreaterThan(2);
   });
@@ -113,11 +113,11 @@ describe('a wall clock that most regions contradict', () => {
   test('is announced and counted for as long as it is wrong', async () => {
     const { server, ready } = await start('--regions', 'One,Two,Three');
     const correction = async () =>
-      (await samples(ready, 'orrery_clock_correction_ms')).get('region="Two"') ?? 0;
+      (await samples(ready, 'orrery_clock_correction_seconds')).get('region="Two"') ?? 0;
     expect(await correction()).toBe(0);
     const { json } = await manage(ready, 'POST', '/faults', { kind: 'skew', region: 'Two', ms: 3_600_000 });
-    while ((await correction()) < 3_500_000) await pause(50);
-    expect(await correction()).toBeLessThan(3_650_000);
+    while ((await correction()) < 3_500) await pause(50);
+    expect(await correction()).toBeLessThan(3_650);
     while (!/"msg":"region Two: its wall clock is \d+ ms too far ahead/m.test(server.stderr)) await pause(50);
     await manage(ready, 'DELETE', `/faults/${json.id}`);
     while ((await correction()) !== 0) await pause(50);

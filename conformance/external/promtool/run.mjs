@@ -37,7 +37,7 @@ test('promtool accepts the metrics of a server that has served requests', async 
   const { container } = await database.containers.create({ id: 'c', partitionKey: '/id' });
   await container.items.create({ id: 'a' });
   client.dispose();
-  const page = await (await fetch(new URL('metrics?names=standard', server.management))).text();
+  const page = await (await fetch(new URL('metrics', server.management))).text();
   assert.match(page, /^orrery_request_duration_seconds_bucket/m);
   assert.equal(promtool(['check', 'metrics'], page), '');
 });

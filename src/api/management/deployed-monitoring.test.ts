@@ -14,7 +14,7 @@ const monitor = {
   backups: {},
   alerts: { rules: [] },
 };
-const exported = finish(metricFamilies([], [], { monitor, hasStandardNames: true })).flatMap(
+const exported = finish(metricFamilies([], [], { monitor })).flatMap(
   ({ name, type }) =>
     type === 'histogram' ? ['bucket', 'sum', 'count'].map((suffix) => `${name}_${suffix}`) : name,
 );

@@ -11,7 +11,7 @@ import {
 } from '../../account/index.ts';
 import { finishInTurns, isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type Monitor, oneOf } from '../../monitor/index.ts';
+import type { Monitor } from '../../monitor/index.ts';
 import {
   CooperativeScheduler,
   type HttpHandler,
@@ -357,9 +357,8 @@ function queryOf({ target }: HttpRequest): URLSearchParams {
   return new URLSearchParams(target.split('?')[1]);
 }
 
-async function metrics(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
-  const names = oneOf(['classic', 'standard'], queryOf(request).get('names') ?? 'classic', 'naming');
-  const text = metricsText(await readMetrics(options, names));
+async function metrics(options: ManagementOptions): Promise<HttpResponse> {
+  const text = metricsText(await readMetrics(options));
   const body = await finishInTurns(text, new CooperativeScheduler(options.runtime).begin());
   return { status: 200, headers: ['content-type', 'text/plain; version=0.0.4; charset=utf-8'], body };
 }

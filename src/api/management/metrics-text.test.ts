@@ -55,6 +55,8 @@ describe('the page', () => {
     'orrery_availability{region="A \\"1\\"",kind="write"} 1',
     'orrery_request_units_total{region="A \\"1\\"",operation="read"} 3.5',
     'orrery_replication_lag_operations{region="A \\"1\\"",peer="B"} 2',
+    'orrery_replication_lag_seconds{region="A \\"1\\"",peer="B"} 0.03',
+    'orrery_quorum_epoch_total{region="A \\"1\\""} 4',
     'orrery_quorum_regions{region="A \\"1\\""} 2',
     'orrery_clock_refusals_total{region="A \\"1\\""} 9',
     'orrery_log_bytes{region="A \\"1\\""} 5',
@@ -65,12 +67,12 @@ describe('the page', () => {
   });
 
   test('has cumulative histogram buckets, as Prometheus expects', () => {
-    const buckets = lines.filter((line) => /^orrery_request_duration_ms.*"read"/.test(line));
+    const buckets = lines.filter((line) => /^orrery_request_duration_seconds.*"read"/.test(line));
     expect(buckets.map((line) => line.replace(/.*?(le="[^"]*")?\} /, '$1 '))).toEqual([
-      'le="1" 3',
-      'le="10" 3',
+      'le="0.001" 3',
+      'le="0.01" 3',
       'le="+Inf" 4',
-      ' 40',
+      ' 0.04',
       ' 4',
     ]);
   });
@@ -96,7 +98,7 @@ describe('the page', () => {
       const name = /^[a-z_]+/.exec(line)?.[0] ?? '';
       expect(named.has(name) || named.has(name.replace(/_(bucket|sum|count)$/, '')), line).toBe(true);
     }
-    expect(lines.some((line) => line.startsWith('orrery_round_trip_ms{'))).toBe(false);
+    expect(lines.some((line) => line.startsWith('orrery_round_trip_seconds{'))).toBe(false);
   });
 });
 

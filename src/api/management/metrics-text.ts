@@ -47,7 +47,6 @@ const LABEL_OF_DIMENSION: Readonly<Record<string, string>> = {
 interface MetricsOptions {
   readonly monitor?: Monitor | undefined;
   readonly seeding?: readonly SeedingRow[] | undefined;
-  readonly hasStandardNames?: boolean;
 }
 
 interface MetricsSource {
@@ -57,16 +56,13 @@ interface MetricsSource {
 }
 
 /** The account's metrics now, for `/metrics` and for OTLP. */
-export async function readMetrics(
-  { runtime, deployment, monitor }: MetricsSource,
-  names: 'classic' | 'standard',
-): Promise<MetricFamily[]> {
+export async function readMetrics({ runtime, deployment, monitor }: MetricsSource): Promise<MetricFamily[]> {
   const reading = Promise.all(deployment.regions.map((region) => deployment.metrics(region)));
   const [found, seeding] = await Promise.all([reading, deployment.seeding?.rows(), monitor?.refresh()]);
   const families = metricFamilies(
     deployment.regions,
     found.filter((one) => one !== undefined),
-    { monitor, seeding, hasStandardNames: names === 'standard' },
+    { monitor, seeding },
   );
   return finishInTurns(families, new CooperativeScheduler(runtime).begin());
 }
@@ -75,9 +71,9 @@ export async function readMetrics(
 export function* metricFamilies(
   regions: readonly string[],
   found: readonly RegionMetrics[],
-  { monitor, seeding = [], hasStandardNames = false }: MetricsOptions = {},
+  { monitor, seeding = [] }: MetricsOptions = {},
 ): Steps<MetricFamily[]> {
-  const page = new Page(hasStandardNames);
+  const page = new Page();
   page.family('orrery_region_up', 'gauge', 'Whether the region runs and answers.');
   for (const region of regions) {
     page.sample({ region }, found.some((metrics) => metrics.region === region) ? 1 : 0);
@@ -174,7 +170,7 @@ function addOperations(page: Page, found: readonly RegionMetrics[]): void {
   page.each(found, ({ region, operations }) => {
     for (const { operation, charge } of operations) page.sample({ region, operation }, charge);
   });
-  page.family('orrery_request_duration_ms', 'histogram', 'Time from taking an operation to its end.');
+  page.family('orrery_request_duration_seconds', 'histogram', 'Time from taking an operation to its end.');
   page.each(found, ({ region, operations }) => {
     for (const { operation, latencyMs } of operations) page.histogram({ region, operation }, latencyMs);
   });
@@ -195,20 +191,20 @@ function addReplication(page: Page, found: readonly RegionMetrics[]): void {
   page.eachPeer(found, (labels, peer) => page.sample(labels, peer.isConnected ? 1 : 0));
   page.family('orrery_replication_lag_operations', 'gauge', "The other region's own writes that it lacks.");
   page.eachPeer(found, (labels, peer) => page.sample(labels, peer.lag.operations));
-  page.family('orrery_replication_lag_ms', 'gauge', 'For how long it has known of the oldest of them.');
-  page.eachPeer(found, (labels, peer) => page.sample(labels, peer.lag.ms));
+  page.family('orrery_replication_lag_seconds', 'gauge', 'For how long it has known of the oldest of them.');
+  page.eachPeer(found, (labels, peer) => page.sample(labels, peer.lag.ms / 1000));
   page.family('orrery_paced_writes_total', 'counter', 'Writes that waited for a lagging region.');
   page.each(found, ({ region, pacedWrites = 0 }) => page.sample({ region }, pacedWrites));
   page.family('orrery_unacknowledged_bytes', 'gauge', 'Sent to the other region and not durable there yet.');
   page.eachPeer(found, (labels, peer) => page.sample(labels, peer.unacknowledgedBytes));
-  page.family('orrery_round_trip_ms', 'gauge', 'Of the last question and its answer.');
+  page.family('orrery_round_trip_seconds', 'gauge', 'Of the last question and its answer.');
   page.eachPeer(found, (labels, peer) => {
-    if (peer.roundTripMs !== undefined) page.sample(labels, peer.roundTripMs);
+    if (peer.roundTripMs !== undefined) page.sample(labels, peer.roundTripMs / 1000);
   });
 }
 
 function addVisibility(page: Page, found: readonly RegionMetrics[]): void {
-  page.family('orrery_visibility_ms', 'histogram', "From a write's being durable here to there.");
+  page.family('orrery_visibility_seconds', 'histogram', "From a write's being durable here to there.");
   page.eachPeer(found, ({ region, peer: to }, { visibility }) => {
     if (visibility !== undefined) page.histogram({ from: region, to }, visibility);
   });
@@ -248,12 +244,12 @@ function addLevels(page: Page, found: readonly RegionMetrics[]): void {
   page.each(found, ({ region, quorum }) => {
     if (quorum !== undefined) page.sample({ region }, quorum.size);
   });
-  page.family('orrery_quorum_epoch', 'counter', 'Rises with each change of that set.');
+  page.family('orrery_quorum_epoch_total', 'counter', 'Rises with each change of that set.');
   page.each(found, ({ region, quorum }) => {
     if (quorum !== undefined) page.sample({ region }, quorum.epoch);
   });
-  page.family('orrery_clock_correction_ms', 'gauge', 'How far the wall clock is too far ahead.');
-  page.each(found, ({ region, clockCorrectionMs }) => page.sample({ region }, clockCorrectionMs));
+  page.family('orrery_clock_correction_seconds', 'gauge', 'How far the wall clock is too far ahead.');
+  page.each(found, ({ region, clockCorrectionMs }) => page.sample({ region }, clockCorrectionMs / 1000));
   page.family('orrery_clock_refusals_total', 'counter', 'Times of other regions too far ahead to follow.');
   page.each(found, ({ region, clockRefusals }) => page.sample({ region }, clockRefusals));
 }
@@ -323,23 +319,14 @@ function addMemory(page: Page, found: readonly RegionMetrics[]): void {
   for (const { id, heapBytes } of processes) page.sample({ process: id }, heapBytes);
 }
 
-/** Collects metric families. A sample belongs to the family that was named last. */
+/**
+ * Collects metric families. A sample belongs to the family that was named last. Names follow Prometheus's
+ * conventions: times are in seconds, and every counter ends in `_total`.
+ */
 class Page {
   readonly families: MetricFamily[] = [];
-  readonly #hasStandardNames: boolean;
-  /** Converts the current family's values to the unit in its name. */
-  #divisor = 1;
 
-  /** Standard names follow Prometheus's conventions: seconds, and `_total` on every counter. */
-  constructor(hasStandardNames: boolean) {
-    this.#hasStandardNames = hasStandardNames;
-  }
-
-  family(classic: string, type: 'counter' | 'gauge' | 'histogram', help: string): void {
-    const standard =
-      type === 'counter' ? classic.replace(/(_total)?$/, '_total') : classic.replace(/_ms$/, '_seconds');
-    const name = this.#hasStandardNames ? standard : classic;
-    this.#divisor = this.#hasStandardNames && classic.endsWith('_ms') ? 1000 : 1;
+  family(name: string, type: 'counter' | 'gauge' | 'histogram', help: string): void {
     this.families.push({ name, type, help, samples: [] });
   }
 
@@ -357,11 +344,12 @@ class Page {
   }
 
   sample(labels: Labels, value: number): void {
-    this.families.at(-1)?.samples.push({ labels, value: value / this.#divisor });
+    this.families.at(-1)?.samples.push({ labels, value });
   }
 
+  /** Takes milliseconds, and publishes seconds. */
   histogram(labels: Labels, { bounds, counts, sum }: HistogramSnapshot): void {
-    const value = { bounds: bounds.map((bound) => bound / this.#divisor), counts, sum: sum / this.#divisor };
+    const value = { bounds: bounds.map((bound) => bound / 1000), counts, sum: sum / 1000 };
     this.families.at(-1)?.samples.push({ labels, value });
   }
 }

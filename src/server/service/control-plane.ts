@@ -50,7 +50,7 @@ export async function openControlPlane(options: ControlPlaneOptions): Promise<Co
     return serveBackup({ runtime, deployment, accountLog, extras }, request);
   };
   const stopExport = activeTelemetry()?.addMetrics(monitor.state.id, () =>
-    readMetrics({ runtime, deployment, monitor }, 'standard'),
+    readMetrics({ runtime, deployment, monitor }),
   );
   const manage = createManagementApi({
     ...options,
