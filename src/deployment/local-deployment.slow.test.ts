@@ -110,28 +110,16 @@ describe('the routes of regions', () => {
     expect((await manage('POST', '/regions/role', { region: 'Four', role: 'read' })).status).toBe(404);
   });
 
-  test('refuse an unknown field, or warn of it where a released version took it without --strict', async () => {
+  test('refuse an unknown field', async () => {
+    const refusal = (name) => ({
+      status: 400,
+      json: { message: expect.stringContaining(`no field "${name}"`) },
+    });
     const body = { region: 'Three', rol: 'read' };
-    expect((await manage('POST', '/regions/role', { ...body, role: 'read' })).status).toBe(400);
-    const strict = createManagementApi({
-      runtime,
-      deployment,
-      allowFaults: true,
-      settings: { strict: true },
-    });
-    const request = { method: 'POST', headers: {}, body: Buffer.from(JSON.stringify(body)), secure: false };
-    for (const action of ['add', 'remove', 'offline', 'online', 'failover'])
-      expect(String((await strict({ ...request, target: `/regions/${action}` })).body)).toMatch(
-        /has no field/,
-      );
+    for (const action of ['add', 'remove', 'role', 'offline', 'online', 'failover'])
+      expect(await manage('POST', `/regions/${action}`, body)).toMatchObject(refusal('rol'));
     const misnamed = { consistency: { maxStalenessPrefix: 10 } };
-    const patch = { ...request, method: 'PATCH', target: '/account' };
-    expect((await strict({ ...patch, body: Buffer.from(JSON.stringify(misnamed)) })).status).toBe(400);
-    expect((await manage('PATCH', '/account', misnamed)).json.warning).toContain('"maxStalenessPrefix"');
-    expect((await manage('POST', '/regions/offline', body)).json).toMatchObject({
-      status: 'offline',
-      warning: expect.stringContaining('no field "rol"'),
-    });
+    expect(await manage('PATCH', '/account', misnamed)).toMatchObject(refusal('maxStalenessPrefix'));
   });
 });
 

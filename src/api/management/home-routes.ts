@@ -23,7 +23,7 @@ export function lacksHome(options: RegionRouteOptions, { database, container }: 
 export async function changeHome(options: RegionRouteOptions, body: Json | undefined): Promise<JsonObject> {
   const { deployment } = options;
   const { directory, changes } = deployment;
-  checkFields(body, { subject: 'POST /homes', known: ['database', 'container', 'region'], isStrict: true });
+  checkFields(body, 'POST /homes', ['database', 'container', 'region']);
   const { database, container = null, region: asked } = isJsonObject(body) ? body : ({} as JsonObject);
   if (typeof database !== 'string') throw new DatabaseError('BadRequest', 'database must name a database.');
   if (container !== null && typeof container !== 'string')

@@ -283,17 +283,13 @@ async function changeAccount(options: ManagementOptions, request: HttpRequest): 
   let { state } = deployment.directory;
   const body = bodyOf(request);
   const commands = accountCommands(body, state);
-  const warning = checkFields((body as JsonObject).consistency, {
-    subject: 'consistency',
-    known: ['level', 'stalenessOperations', 'stalenessSeconds'],
-    isStrict: options.settings?.strict === true,
-  });
-  if (warning !== undefined) options.logger?.warn(warning);
+  const known = ['level', 'stalenessOperations', 'stalenessSeconds'];
+  checkFields((body as JsonObject).consistency, 'consistency', known);
   // A dry run first, so that no command takes effect if a later one is refused.
   for (const command of commands) state = applyCommand(state, command).state;
   for (const command of commands) await deployment.directory.execute(command);
   await awaitPropagation(options);
-  return json(200, { ...accountBody(deployment.directory.state), ...(warning && { warning }) });
+  return json(200, accountBody(deployment.directory.state));
 }
 
 async function split(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {

@@ -20,7 +20,7 @@ import {
   spellingAmong,
   userContainers,
 } from '../../account/index.ts';
-import { isJsonObject, type Json, type JsonObject, type Logger, type Settings } from '../../base/index.ts';
+import { isJsonObject, type Json, type JsonObject, type Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { Deployment, RegionStatus } from './deployment.ts';
@@ -31,7 +31,6 @@ export interface RegionRouteOptions {
   readonly runtime: Runtime;
   readonly deployment: Deployment;
   readonly settings?: Settings | undefined;
-  readonly logger?: Logger;
 }
 
 /** The fields of each action's body besides `region` and `shard`. */
@@ -77,25 +76,7 @@ export async function changeRegion(
   action: string,
   body: Json | undefined,
 ): Promise<JsonObject> {
-  const warning = checkRegionFields(options, action, body);
-  return { ...(await act(options, action, body)), ...(warning !== undefined && { warning }) };
-}
-
-function checkRegionFields(
-  { settings, logger }: RegionRouteOptions,
-  action: string,
-  body: Json | undefined,
-): string | undefined {
-  const warning = checkFields(body, {
-    subject: `POST /regions/${action}`,
-    known: ['region', 'shard', ...(FIELDS[action] ?? [])],
-    isStrict: action === 'role' || settings?.strict === true,
-  });
-  if (warning !== undefined) logger?.warn(warning);
-  return warning;
-}
-
-async function act(options: RegionRouteOptions, action: string, body: Json | undefined): Promise<JsonObject> {
+  checkFields(body, `POST /regions/${action}`, ['region', 'shard', ...(FIELDS[action] ?? [])]);
   const deployment = scopeOf(options.deployment, action, body);
   const asked = isJsonObject(body) ? body.role : undefined;
   const { revision } = deployment.directory.state;

@@ -56,7 +56,7 @@ function jobBody({ atMs, requestedMs, result, ...job }: RestoreJob): object {
 function readRestoreOrder(body: Json | undefined): RestoreOrder {
   if (!isJsonObject(body)) throw new DatabaseError('BadRequest', 'The body must be a JSON object.');
   const known = ['database', 'container', 'at', 'as', 'disableTtl'];
-  checkFields(body, { subject: 'POST /restores', known, isStrict: true });
+  checkFields(body, 'POST /restores', known);
   const text = (name: string) => {
     const value = body[name] ?? undefined;
     if (value === undefined || (typeof value === 'string' && value !== '' && value.length <= NAME_LENGTH_MAX))
