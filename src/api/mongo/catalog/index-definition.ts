@@ -150,7 +150,7 @@ export function checkIdIndex(given: Doc): void {
     );
 }
 
-/** Refuses what MongoDB refuses, and what the stored definitions of earlier releases may have. */
+/** What MongoDB refuses of a new index. `parseIndex` accepts it, because a stored definition may have it. */
 export function checkNewIndex({ key, spec, weights }: Index): void {
   if (key.size === 1 && toNumber(key.get('_id')) < 0)
     throw new MongoError(

@@ -31,7 +31,6 @@ import { CLUSTER, may, maySee } from '../users/rights.ts';
 import { checkViewGraph } from '../views/resolve-view.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { withChangedIndex } from './indexes.ts';
-import { refuseIfStrict } from './tolerance.ts';
 
 const NOT_IN_VIEWS = ['$out', '$merge', '$changeStream'];
 
@@ -81,7 +80,7 @@ function checkGivenIdIndex(operation: Operation, options: Doc): void {
 async function create(operation: Operation): Promise<Doc> {
   const { services, namespace } = operation;
   const options = withViewChecked(operation, createdOptions(operation));
-  refuseIfStrict(operation, () => checkGivenIdIndex(operation, options));
+  checkGivenIdIndex(operation, options);
   const schema = { options, indexes: initialIndexes(options), shardKey: undefined };
   const existing = services.catalog.findAny(namespace);
   if (existing !== undefined && operation.transaction !== undefined)
@@ -100,7 +99,7 @@ async function collMod(operation: Operation): Promise<Doc> {
   if (operation.flag('dryRun')) throw unsupported("The option 'dryRun' of collMod");
   const index = operation.nested('index');
   if (index?.flag('unique', true) === false)
-    refuseIfStrict(operation, () => fail('BadValue', 'collMod cannot make an index non-unique'));
+    fail('BadValue', 'collMod cannot make an index non-unique');
   let reply = doc({});
   const altering = operation.services.catalog.alter(operation.namespace, (current) => {
     const options = withViewChecked(operation, changedOptions(operation, current));

@@ -51,7 +51,6 @@ import { noteIfSlow } from './slow-report.ts';
 import { checkStableApi } from './stable-api.ts';
 import { checkStrict } from './strict.ts';
 import { bucketCommandOf } from './time-series-buckets.ts';
-import { refuseIfStrict } from './tolerance.ts';
 import { VALIDATE_COMMANDS } from './validate.ts';
 import { WRITE_COMMANDS } from './writes.ts';
 
@@ -300,10 +299,10 @@ function applyReadConcern(operation: Operation): void {
   if (concern.body.has('atClusterTime') && !isSnapshotRead(operation))
     throw new MongoError('InvalidOptions', 'atClusterTime needs the level snapshot, outside a transaction');
   if ((level === 'available' || level === 'linearizable') && operation.body.has('autocommit'))
-    refuseIfStrict(operation, () => {
-      const message = "The readConcern level of a transaction must be 'local', 'majority' or 'snapshot'";
-      throw new MongoError('InvalidOptions', message);
-    });
+    throw new MongoError(
+      'InvalidOptions',
+      "The readConcern level of a transaction must be 'local', 'majority' or 'snapshot'",
+    );
   const homed = level === 'linearizable' ? namedPath(operation.body) : writtenPath(operation.body);
   if (homed !== undefined && operation.services.forwarder?.homeOf(homed) !== undefined) {
     // The home has all writes of the collection, whichever region the session has used before.

@@ -22,7 +22,6 @@ import { forgetUses } from '../query/index-usage.ts';
 import { sourceOf } from '../session/cursors.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { checkStoredSearchKeys } from '../write/search-indexes.ts';
-import { refuseIfStrict } from './tolerance.ts';
 
 const BUILD_POLL_MS = 10;
 /** A longer build continues in the background; queries scan until it ends. */
@@ -69,9 +68,9 @@ function checkCommitQuorum(operation: Operation): void {
 
 function requestedIndex(operation: Operation, given: Doc): Index {
   if (keyOf(given.get('key') ?? null) === keyOf(ID_INDEX.key))
-    refuseIfStrict(operation, () => checkIdIndex(given));
+    checkIdIndex(given);
   const index = parseIndex(operation.flag('ignoreUnknownIndexOptions') ? withKnownOptions(given) : given);
-  refuseIfStrict(operation, () => checkNewIndex(index));
+  checkNewIndex(index);
   if (isSearchIndex(index))
     throw new MongoError('CannotCreateIndex', 'Use createSearchIndexes for this index');
   return index;

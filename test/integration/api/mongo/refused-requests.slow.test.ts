@@ -1,4 +1,4 @@
-/** Requests that earlier releases accepted. The codes are those of MongoDB 7.0. */
+/** Requests that MongoDB 7.0 refuses, with its codes, and those that it only logs. */
 import { describe, expect, test } from 'vitest';
 import { openMongoRegions } from '../../../kit/mongo-regions.ts';
 
@@ -8,6 +8,8 @@ const REQUESTS = [
   [197, { createIndexes: 'c', indexes: [{ ...idIndex, background: true }] }],
   [197, { createIndexes: 'c', indexes: [{ ...idIndex, unique: true }] }],
   [2, { createIndexes: 'c', indexes: [{ key: { _id: -1 }, name: 'down' }] }],
+  [67, { createIndexes: 'c', indexes: [{ key: { t: 'text' }, name: 't', collation: { locale: 'fr' } }] }],
+  [2, { collMod: 'c', index: { name: 'n', unique: false } }],
   [2, { create: 'c', idIndex: { ...idIndex, key: { a: 1 } } }],
   [2, { create: 'c', idIndex: { ...idIndex, collation: { locale: 'fr' } } }],
   [197, { create: 'c', idIndex: { ...idIndex, unique: true } }],
@@ -18,12 +20,8 @@ describe('by default', async () => {
   const warnings = [];
   const { regions, run } = await openMongoRegions({ context: { warn: (line) => warnings.push(line) } });
 
-  test.each(REQUESTS)(
-    'a request that MongoDB refuses with %i is accepted with a warning: %j',
-    async (_, command) => {
-      expect(await run(command)).toMatchObject({ ok: 1 });
-      expect(warnings.join()).toContain(`refuse a ${Object.keys(command)[0]} that`);
-    },
+  test.each(REQUESTS)('the code is %i for %j', (code, command) =>
+    expect(run(command)).rejects.toMatchObject({ code }),
   );
 
   test('a validator that warns keeps the documents, and logs the first of a burst', async () => {
@@ -45,12 +43,4 @@ describe('by default', async () => {
     const { cursor } = await run({ aggregate: 'c', pipeline: [{ $changeStream }], cursor: {} });
     expect(cursor.firstBatch.at(-1).fullDocumentBeforeChange).toEqual({ _id: 1 });
   });
-});
-
-describe('under --strict', async () => {
-  const { run } = await openMongoRegions({ settings: { strict: true }, context: { strict: true } });
-
-  test.each(REQUESTS)('the code is %i for %j', (code, command) =>
-    expect(run(command)).rejects.toMatchObject({ code }),
-  );
 });
