@@ -327,9 +327,9 @@ function run() {
     watch(entry.apply(undefined, values));
     return;
   }
-  // A function of queries runs over many rows in one call; what is left out of JSON is undefined.
+  // A function of queries runs over many rows in one call; an empty list stands for undefined.
   response.setBody(values.map(function (row) {
-    var value = entry.apply(undefined, row.map(function (cell) { return cell[0]; }));
+    var value = entry.apply(undefined, row);
     return value === undefined ? [] : [value];
   }));
 }

@@ -238,11 +238,11 @@ describe('triggers and functions', () => {
     expect((await check(source, run)).outcome).toMatchObject({ requestBody: { id: 'a', op: 'Create' } });
   });
 
-  test('a function runs over rows, and undefined passes through', async () => {
+  test('a function runs over rows, and may return undefined', async () => {
     const rows: Json[] = [
-      [[1], [2]],
-      [[1], []],
-      [[{ a: 1 }], [null]],
+      [1, 2],
+      [1],
+      [{ a: 1 }, null],
     ];
     const source = 'function (a, b) { return b === undefined ? undefined : typeof getContext + typeof a; }';
     expect(await bodyOf(source, { kind: 'function', arguments: rows })).toEqual([

@@ -78,8 +78,6 @@ const TRAITS = {
   endsAtEmptyGroups: [JAVASCRIPT_FROM_4],
   /** Takes an empty page of a ranking for the last one (empty-pages.ts). */
   endsAtEmptyRanking: [JAVASCRIPT_BEFORE_4_10_1],
-  /** Asks for pages of 0 rows for `TOP 0`, and discards any rows that come. */
-  asksForEmptyPages: [JAVA],
 
   // Table
 

@@ -289,7 +289,7 @@ describe('feeds and queries', () => {
     },
   );
 
-  test.each(['0', '-2', '1.5', 'many'])('page size %s is refused', async (size) => {
+  test.each(['-2', '1.5', 'many'])('page size %s is refused', async (size) => {
     expect((await ask('GET', DOCS, { headers: { 'x-ms-max-item-count': size } })).status).toBe(400);
   });
 

@@ -40,11 +40,11 @@ test('functions work on values, nested and in conditions', async () => {
   expect(await query(text)).toEqual([0, 40, 80]);
 });
 
-test('undefined can be an argument and a result', async () => {
+test('an undefined argument skips the call, and a result can be undefined', async () => {
   await define('kind', 'function (x) { return typeof x; }');
   await define('nothing', 'function () {}');
   expect(await query('SELECT VALUE [udf.kind(c.none), udf.kind(c.n)] FROM c WHERE c.n = 1')).toEqual([
-    ['undefined', 'number'],
+    ['number'],
   ]);
   expect(await query('SELECT udf.nothing(c.n) AS a, c.n FROM c WHERE c.n = 1')).toEqual([{ n: 1 }]);
 });

@@ -161,27 +161,25 @@ function callIn(
   return (frame) => evaluate(frame.environment, ...operands.map((operand) => operand(frame)));
 }
 
-/** A call of a user-defined function. */
+/** A call of a user-defined function. As in Azure, an undefined argument makes it undefined. */
 export function userCallOf(name: string, operands: readonly Evaluator[], site: number): Evaluator {
   return (frame) => {
     const values = operands.map((operand) => operand(frame));
-    // Azure skips such a call. Released programs may rely on it to supply a default.
-    if (frame.environment.isStrict && values.includes(undefined)) return undefined;
+    if (!values.every((value) => value !== undefined)) return undefined;
     return frame.functions.valueOf(name, values, textOfOperands(values, site, frame));
   };
 }
 
 /** Builds `FunctionCall.text`. Serializing large operands is deferred, so that it can yield. */
-function textOfOperands(operands: readonly Value[], site: number, { work }: Frame): string {
-  const given: Json = operands.map((operand) => (operand === undefined ? [] : [operand]));
-  const write = () => stringifyWithLongs(given);
+function textOfOperands(operands: Json[], site: number, { work }: Frame): string {
+  const write = () => stringifyWithLongs(operands);
   if (operands.every(isSmall)) return write();
-  const effort = effortOf(given);
+  const effort = effortOf(operands);
   if (effort <= EFFORT_AT_ONCE) {
     work.effort += effort;
     return write();
   }
-  const text = work.valueOf(site, effort, write, () => jsonSteps(given));
+  const text = work.valueOf(site, effort, write, () => jsonSteps(operands));
   assert(typeof text === 'string', 'JSON is a text');
   return text;
 }

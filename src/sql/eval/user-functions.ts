@@ -5,7 +5,7 @@ import type { Value } from '../../scan/index.ts';
 export interface FunctionCall {
   readonly name: string;
   readonly operands: readonly Value[];
-  /** The operands as JSON, which has no undefined: each is a list of one value, or an empty one. */
+  /** The operands as a JSON array. None is undefined. */
   readonly text: string;
 }
 

@@ -31,7 +31,7 @@ test('--serverless gives one region, and refuses throughput in every API', async
 });
 
 test.each([
-  [[], 200, 'Session', 200],
+  [[], 400, 'BoundedStaleness', 200],
   [['--strict'], 400, 'BoundedStaleness', 405],
 ])('with %j, capabilities give throughput %i, %s and another API %i', async (flags, ...expected) => {
   const { ask, putAccount } = await start(...flags);

@@ -579,7 +579,7 @@ describe('the state that a page carries over to the next', () => {
 describe('user-defined functions', () => {
   const FUNCTIONS: Record<string, (...operands: (Json | undefined)[]) => Json | undefined> = {
     double: (x) => (typeof x === 'number' ? 2 * x : undefined),
-    kind: (x) => (x === undefined ? 'none' : typeof x),
+    kind: (x) => typeof x,
     pair: (x, y) => [x ?? 'no x', y ?? 'no y'],
   };
 
@@ -597,8 +597,8 @@ describe('user-defined functions', () => {
   test.each<[query: string, expected: Json[]]>([
     ['SELECT VALUE udf.double(f.n) FROM f', [6, 2, 6]],
     ['SELECT VALUE f.id FROM f WHERE udf.double(f.n) = 2', ['wakefield']],
-    ['SELECT VALUE udf.pair(udf.double(udf.double(f.n)), f.none) FROM f WHERE f.n = 1', [[4, 'no y']]],
-    ['SELECT VALUE udf.kind(f.none) FROM f WHERE f.n = 1', ['none']],
+    ['SELECT VALUE udf.pair(udf.double(udf.double(f.n)), f.none ?? null) FROM f WHERE f.n = 1', [[4, 'no y']]],
+    ['SELECT VALUE udf.kind(f.none) FROM f WHERE f.n = 1', []],
     [
       'SELECT VALUE f.id FROM f WHERE udf.double(f.n) > 1 ORDER BY f.id DESC',
       ['wakefield', 'bare', 'andersen'],

@@ -86,20 +86,12 @@ function checkNetwork(call: Call): void {
   if (object(call.body(), 'properties')?.[name]) admitUnenforced(call, name);
 }
 
-/** Capabilities take effect only under a flag, because programs have sent them to no effect. */
-function readNewAccount({ body, provider, param }: Call): AccountRequest {
-  const { settings, logger } = provider.options;
+function readNewAccount({ body }: Call): AccountRequest {
   const plain = readAccountRequest(body());
   const has = (capability: string) => plain.labels.capabilities?.includes(capability);
   const wanted =
-    settings?.strict && has('EnableTable') ? readAccountRequest(body(), NEW_TABLE_ACCOUNT) : plain;
+    has('EnableTable') ? readAccountRequest(body(), NEW_TABLE_ACCOUNT) : plain;
   if (!has('EnableServerless')) return wanted;
-  if (!settings?.strict && !settings?.serverless) {
-    logger.warn(
-      `account ${param('account')}: EnableServerless takes effect only under --strict or --serverless`,
-    );
-    return wanted;
-  }
   if ((wanted.regions?.length ?? 0) > 1)
     throw badRequest('More than one region is not supported for serverless accounts.');
   return { ...wanted, serverless: true };

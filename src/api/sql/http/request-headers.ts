@@ -127,7 +127,8 @@ export function itemCountMaxOf(request: HttpRequest): number | undefined {
   if (text === undefined) return undefined;
   const count = Number(text);
   if (Number.isSafeInteger(count) && (count > 0 || count === -1)) return count;
-  if (count === 0 && clientOf(request).asksForEmptyPages) return 1;
+  // As in Azure, 0 gives the default size. The Java client sends it for `TOP 0`, and discards the rows.
+  if (count === 0) return undefined;
   throw invalidHeader('x-ms-max-item-count', text);
 }
 

@@ -395,7 +395,7 @@ describe('only --strict', () => {
       await send(`POST ${COLL}/udfs`, { id: 'kind', body: '(first, second) => typeof second' });
       return rows('SELECT TOP 1 udf.kind(1, c.absent) a, udf.kind(1, null) b FROM c', 9, KEY_P);
     });
-    expect(answers).toEqual([[{ a: 'undefined', b: 'object' }], [{ b: 'object' }]]);
+    expect(answers).toEqual([[{ b: 'object' }], [{ b: 'object' }]]);
   });
 
   test('lacks console.warn', async () => {
@@ -408,6 +408,13 @@ describe('only --strict', () => {
   });
 });
 
+test.each([false, true])('a page size of 0 gives the default size (strict: %s)', async (strict) => {
+  const { send } = await open(strict);
+  expect((await send(`GET ${DOCS}`, '', { [SIZE]: '0' })).json._count).toBe(2);
+  expect((await send(`POST ${DOCS}`, ALL, { ...QUERY, [SIZE]: '0' })).json._count).toBe(2);
+  expect((await send('GET /dbs', '', { [SIZE]: '0' })).json._count).toBe(1);
+});
+
 test.each([
   ['a name with # or ?', 'POST /dbs', { id: 'x#y?' }, {}],
   ['an id of over 1,023 bytes', `POST ${DOCS}`, item('語'.repeat(400)), {}],
@@ -417,7 +424,6 @@ test.each([
   ['a patch that nests too deeply', `PATCH ${DOCS}/i`, set('/n', nested(131)), {}],
   ['a negative feed position', `GET ${DOCS}`, '', { ...FEED, 'if-none-match': '"-1"' }],
   ['a feed position ahead', `GET ${DOCS}`, '', { ...FEED, 'if-none-match': '"7000"' }],
-  ['a page size of 0', `GET ${DOCS}`, '', { [SIZE]: '0' }],
   ['a start that is no date', `GET ${DOCS}`, '', { ...FEED, 'if-modified-since': 'noon' }],
 ])('unlike in Azure, %s gets 400', async (_, line, body, headers) => {
   expect((await (await open()).send(line, body, headers)).status).toBe(400);
