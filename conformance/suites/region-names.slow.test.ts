@@ -70,8 +70,6 @@ test.each(SPELLINGS)('management takes %s and %s', async (west, north) => {
   await manage('POST', '/faults/quiesce');
 });
 
-test('only --keep-region-names shows the given names', async () => {
-  const kept = await ServerProcess.startAlone({ flags: [...flags, '--keep-region-names'] });
-  onTestFinished(() => kept.dispose());
-  expect([kept, server].map(({ regions }) => regions.map(({ name }) => name))).toEqual(SPELLINGS);
+test('the ready line shows the names as Azure spells them', () => {
+  expect(server.regions.map(({ name }) => name)).toEqual(SPELLINGS[1]);
 });

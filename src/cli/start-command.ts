@@ -16,7 +16,7 @@ export async function start(
   terminal: Terminal,
   supervisor?: Readable,
 ): Promise<number> {
-  const result = readOptions(argv, environment(), (data) => existsSync(`${data}/account`));
+  const result = readOptions(argv, environment(), { hasAccount: (data) => existsSync(`${data}/account`) });
   if (result.kind === 'problems') {
     refuse(terminal, argv.includes('--json'), result.problems);
     return 2;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { NODE_OPTIONS, readClusterFlags } from './index.ts';
+import { INIT_OPTIONS, NODE_OPTIONS, readClusterFlags, UP_OPTIONS } from './index.ts';
 
 const read = (argv, env = {}) => readClusterFlags(NODE_OPTIONS, [], argv, env);
 const [ONE, TWO] = ['postgres://u:secret@a,b/db?sslmode=require', 'postgresql://c/db'];
@@ -20,4 +20,10 @@ test.each([
   const problems = read(groups.map((group) => `--log-group=${group}`));
   expect(problems).toEqual([expect.stringContaining(reason)]);
   expect(problems[0]).not.toContain('secret');
+});
+
+test("cluster up gives a region Azure's spelling, and cluster init the one of its credentials", () => {
+  const regionsOf = (table, flag) => readClusterFlags(table, [], [flag], {}).start.regions;
+  expect(regionsOf(UP_OPTIONS, '--regions=westus')).toEqual(['West US']);
+  expect(regionsOf(INIT_OPTIONS, '--region=westus=https://us.example.com')).toEqual(['westus']);
 });

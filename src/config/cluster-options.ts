@@ -118,7 +118,7 @@ export const INIT_OPTIONS = {
 /** What `orrery cluster up` takes. */
 export const UP_OPTIONS = {
   data: { ...OPTIONS.data, default: './.orrery-cluster' },
-  ...shared('regions', 'keepRegionNames', 'port', 'key', 'logLevel'),
+  ...shared('regions', 'port', 'key', 'logLevel'),
   nodes: { type: 'integer', placeholder: 'N', default: 2, min: 1, max: 16, help: 'Nodes in each region.' },
   allowFaults: { ...ALLOW_FAULTS, help: 'Open the fault interface.' },
   ...OBJECT_OPTIONS,
@@ -268,9 +268,9 @@ export function readClusterFlags<T extends OptionTable>(
     .map((name) => `${flagOf(name)}=${values[name]}`);
   if (!sources.has('report')) startFlags.push(`--report=${values.allowFaults === true}`);
   // The credentials name each region as `--region` does, so the account must too.
-  if (endpoints.length > 0)
-    startFlags.push(`--regions=${endpoints.map(({ name }) => name)}`, '--keep-region-names', '--port=0');
-  const result = readOptions(startFlags, {});
+  const keepsRegionNames = endpoints.length > 0;
+  if (keepsRegionNames) startFlags.push(`--regions=${endpoints.map(({ name }) => name)}`, '--port=0');
+  const result = readOptions(startFlags, {}, { keepsRegionNames });
   return result.kind === 'problems'
     ? [...result.problems]
     : { values, positionals, endpoints, proxies, objects, logGroups, start: result.options };

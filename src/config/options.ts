@@ -18,12 +18,6 @@ export const OPTIONS = {
     default: 'West US,North Europe,Southeast Asia',
     help: 'Region names, in failover-priority order.',
   },
-  keepRegionNames: {
-    type: 'switch',
-    default: false,
-    see: 'operating/failover.md#region-names',
-    help: 'Show a region such as westus by that name, not as West US. New accounts only.',
-  },
   write: {
     type: 'choice',
     choices: ['multi', 'single'],

@@ -89,15 +89,21 @@ export type StartOptionsResult =
 
 const LATENCY_MS_MAX = 60_000;
 
+interface ReadingRules {
+  /** If it finds a stored account, the server compares the flags with that account, not with the defaults. */
+  readonly hasAccount?: (data: string) => boolean;
+  /** Names a region such as `westus` as it is given, not as `West US`. */
+  readonly keepsRegionNames?: boolean;
+}
+
 /**
  * Reads the options of `start` from its arguments (without the command word) and the environment. Every
- * problem is collected, so that the user can fix them all at once. If `hasAccount` finds a stored account,
- * the server compares the flags with that account, not with the defaults.
+ * problem is collected, so that the user can fix them all at once.
  */
 export function readOptions(
   argv: readonly string[],
   env: Environment,
-  hasAccount: (data: string) => boolean = () => false,
+  { hasAccount = () => false, keepsRegionNames = false }: ReadingRules = {},
 ): StartOptionsResult {
   const reading = readFlags(OPTIONS, argv, env);
   const { values } = reading;
@@ -105,7 +111,8 @@ export function readOptions(
   for (const word of reading.positionals) problems.push(`unexpected argument '${word}'`);
   const isOneRegion = values.serverless && !reading.sources.has('regions');
   const { regions, regionSpellings } = readRegions(
-    isOneRegion ? { ...values, regions: values.regions.replace(/,.*/, '') } : values,
+    isOneRegion ? values.regions.replace(/,.*/, '') : values.regions,
+    keepsRegionNames,
     problems,
   );
   if (values.serverless && regions.length > 1) problems.push('--serverless allows one region');
@@ -238,11 +245,12 @@ function readTls({ values }: Reading<typeof OPTIONS>, problems: string[]): Start
 }
 
 function readRegions(
-  values: Reading<typeof OPTIONS>['values'],
+  list: string,
+  keepsNames: boolean,
   problems: string[],
 ): Pick<StartOptions, 'regions' | 'regionSpellings'> {
-  const given = values.regions.split(',').map((name) => name.trim());
-  const regions = Object.freeze(values.keepRegionNames ? given : given.map(displayedRegionName));
+  const given = list.split(',').map((name) => name.trim());
+  const regions = Object.freeze(keepsNames ? given : given.map(displayedRegionName));
   const seen = new Set<string>();
   for (const name of regions) {
     const folded = foldedRegionName(name);

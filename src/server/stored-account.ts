@@ -13,7 +13,6 @@ import {
   REGION_NAMES,
   servingRegions,
   shardsToAdd,
-  spellingAmong,
 } from '../account/index.ts';
 import { nearestName } from '../base/index.ts';
 import { flagOf, type StartOptions, WELL_KNOWN_KEY } from '../config/index.ts';
@@ -78,9 +77,6 @@ export function checkSameAccount(state: AccountState, options: StartOptions): vo
 export function ignoredFlags(state: AccountState, options: StartOptions): string[] {
   const stored = 'the stored account has another setting; change it with PATCH /account';
   const reasons: Record<string, string | false> = {
-    keepRegionNames:
-      options.regions.some((name) => spellingAmong(state.foundingRegions, name) !== name) &&
-      'the stored account has named its regions',
     topology: !isDeepStrictEqual(state.topology, options.topology) && stored,
     automaticFailover: state.automaticFailover !== options.automaticFailover && stored,
     staleness: state.consistency.level !== 'BoundedStaleness' && 'the level is not BoundedStaleness',

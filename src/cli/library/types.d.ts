@@ -50,7 +50,6 @@ type OtherFlag =
   | 'gremlinPort'
   | 'httpFastPath'
   | 'json'
-  | 'keepRegionNames'
   | 'log'
   | 'logKeep'
   | 'mongoAddress'
@@ -154,9 +153,9 @@ export interface Report {
     }
   >;
   readonly hotKeys: Rows<{ partitionKey: string; requests: number; requestUnits: number; share: number }>;
-  readonly unusedIndexes?: Rows<{ path: string; requestUnits: number }>;
+  readonly unusedIndexes: Rows<{ path: string; requestUnits: number }>;
   readonly losingWrites: Rows<{ writes: number }>;
-  readonly conditionRaces?: Rows<{ writes: number }>;
+  readonly conditionRaces: Rows<{ writes: number }>;
   readonly strictRefusals: Rows<{ text: string; requests: number }>;
   readonly injectedFaults: Rows<{ text: string; requests: number }>;
   /** Why the figures may be too low. */
