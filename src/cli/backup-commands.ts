@@ -28,8 +28,6 @@ import { messageOf, printable, refuse, type Terminal } from './terminal.ts';
 const REQUEST_TIMEOUT_MS = 60_000;
 /** A continuous backup that finds nothing new reports this often. */
 const IDLE_REPORT_MS = 60_000;
-/** A server of an earlier release answers a dated signature with this message; see `askServer`. */
-const UNDATED_SERVER_REFUSAL = "A backup needs the account's key; pass it with --key.";
 
 const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
@@ -141,13 +139,12 @@ export function backup(argv: readonly string[], terminal: Terminal): Promise<num
   );
 }
 
-async function askServer(base: string, key: string, body: string, nowMs?: number): Promise<Buffer> {
+async function askServer(base: string, key: string, body: string, nowMs: number): Promise<Buffer> {
   const headers = { authorization: signBackupRequest(key, body, nowMs) };
   const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   const { status, bytes } = await fetchManagement(base, '/backup', { method: 'POST', body, headers, signal });
   if (status === 200) return bytes;
   const message = `the server answered ${status}: ${messageIn(bytes)}`;
-  if (nowMs !== undefined && message.endsWith(UNDATED_SERVER_REFUSAL)) return askServer(base, key, body);
   throw [401, 403, 404].includes(status) ? new BackupError(message) : new ManagementError(message, status);
 }
 

@@ -239,11 +239,7 @@ describe('triggers and functions', () => {
   });
 
   test('a function runs over rows, and may return undefined', async () => {
-    const rows: Json[] = [
-      [1, 2],
-      [1],
-      [{ a: 1 }, null],
-    ];
+    const rows: Json[] = [[1, 2], [1], [{ a: 1 }, null]];
     const source = 'function (a, b) { return b === undefined ? undefined : typeof getContext + typeof a; }';
     expect(await bodyOf(source, { kind: 'function', arguments: rows })).toEqual([
       ['undefinednumber'],

@@ -9,8 +9,6 @@ import type { BackupRequest, RestorePiece } from './storage-protocol.ts';
 export interface BackupEndpoint {
   readonly runtime: Pick<Runtime, 'nowMs'>;
   readonly access: Pick<AccessControl, 'security' | 'admits'> & { keys(): AccountKeySet };
-  /** Refuses a signature without a date on loopback too. */
-  readonly requireSignIn?: boolean;
   readonly serve: (request: BackupRequest | RestorePiece) => Promise<Buffer>;
 }
 
@@ -20,9 +18,9 @@ export const BACKUP_SIGNER_HEADER = 'x-orrery-signed-by';
 const SIGNERS = ['primary', 'secondary'] as const;
 const VALID_MS = 15 * 60_000;
 
-/** The `authorization` header of a backup request with this body. Earlier releases sign without a date. */
-export function signBackupRequest(key: string, body: string | Buffer, dateMs?: number): string {
-  const date = dateMs === undefined ? '' : `${Math.floor(dateMs)}:`;
+/** The `authorization` header of a backup request with this body. */
+export function signBackupRequest(key: string, body: string | Buffer, dateMs: number): string {
+  const date = `${Math.floor(dateMs)}:`;
   return (
     date +
     createHmac('sha256', Buffer.from(key, 'base64')).update(`${date}backup\n`).update(body).digest('hex')
@@ -50,7 +48,7 @@ export async function backupRoute(
 }
 
 /** Returns the kind of key that signed. IP rules and disabled key access never block a local backup. */
-function authorize({ runtime, access, requireSignIn }: BackupEndpoint, request: HttpRequest): string {
+function authorize({ runtime, access }: BackupEndpoint, request: HttpRequest): string {
   // A request without an address comes from a cluster's administrator, over mutual TLS.
   const isLocal = request.peer === undefined || isDirectFromLoopback(request);
   if (!isLocal) demandAdmitted(access, request);
@@ -58,6 +56,11 @@ function authorize({ runtime, access, requireSignIn }: BackupEndpoint, request: 
     throw new DatabaseError('Forbidden', "Local authorization is disabled: back up on the server's machine.");
   const given = String(request.headers.authorization);
   const dateMs = dateOfBackupSignature(given);
+  if (dateMs === undefined)
+    throw new DatabaseError(
+      'Unauthorized',
+      "The request lacks a dated signature; use the server's version of orrery backup.",
+    );
   const signer = SIGNERS.find((kind) =>
     sameSecret(given, signBackupRequest(access.keys()[kind], request.body, dateMs)),
   );
@@ -66,12 +69,7 @@ function authorize({ runtime, access, requireSignIn }: BackupEndpoint, request: 
       'Unauthorized',
       "A backup needs the account's key; pass a read-write one with --key.",
     );
-  if (dateMs === undefined && (!isLocal || requireSignIn))
-    throw new DatabaseError(
-      'Unauthorized',
-      "The signature has no date; use the server's version of orrery backup.",
-    );
-  if (dateMs !== undefined && Math.abs(runtime.nowMs() - dateMs) > VALID_MS)
+  if (Math.abs(runtime.nowMs() - dateMs) > VALID_MS)
     throw new DatabaseError(
       'Unauthorized',
       "The signature's date is over 15 minutes from the server's clock.",

@@ -60,7 +60,8 @@ function withCurrentKey(
   { access }: AccountTerm,
 ): HttpRequest {
   const given = String(request.headers.authorization);
-  if (!sameSecret(given, signBackupRequest(keys.primary, request.body, dateOfBackupSignature(given))))
+  const dateMs = dateOfBackupSignature(given);
+  if (dateMs === undefined || !sameSecret(given, signBackupRequest(keys.primary, request.body, dateMs)))
     return request;
   const authorization = signBackupRequest(access.keys().primary, request.body, runtime.nowMs());
   return { ...request, headers: { ...request.headers, authorization } };

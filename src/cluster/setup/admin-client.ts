@@ -27,7 +27,8 @@ export async function askCoordinator(
   if (coordinator === undefined) throw new ClusterError('no node is the coordinator');
   // The credentials have the account key, so a backup needs no --key.
   const dateMs = dateOfBackupSignature(headers.authorization ?? '');
-  const hasDefaultKey = headers.authorization === signBackupRequest(WELL_KNOWN_KEY, body, dateMs);
+  const hasDefaultKey =
+    dateMs !== undefined && headers.authorization === signBackupRequest(WELL_KNOWN_KEY, body, dateMs);
   const signed = hasDefaultKey ? { authorization: signBackupRequest(cluster.key, body, dateMs) } : headers;
   const request = { method, target, headers: signed, body: Buffer.from(body), secure: true };
   return send(cluster, coordinator, request, RELAY_TIMEOUT_MS);

@@ -34,7 +34,7 @@ export interface ControlPlane {
 }
 
 export async function openControlPlane(options: ControlPlaneOptions): Promise<ControlPlane> {
-  const { runtime, deployment, accountLog, access, requireSignIn } = options;
+  const { runtime, deployment, accountLog, access } = options;
   const monitor = await openMonitor(options);
   const target = new RestoreTarget({ runtime, deployment, settings: options.settings });
   const restores = target.jobs;
@@ -56,7 +56,7 @@ export async function openControlPlane(options: ControlPlaneOptions): Promise<Co
     ...options,
     monitor,
     restores,
-    backup: { runtime, access, requireSignIn, serve },
+    backup: { runtime, access, serve },
     webConsole: consoleBackend(options.sql, access),
   });
   const hosted = hostAccount({ ...options, monitor, restores, manage });

@@ -1,4 +1,5 @@
 /** Backups from other machines, and the management listener behind a reverse proxy. */
+import { createHmac } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
@@ -19,6 +20,7 @@ const A = accountResourceId('orrery');
 const DIRECT = { peer: '127.0.0.1' };
 const PROXIED = { ...DIRECT, headers: { 'x-forwarded-for': REMOTE } };
 const body = JSON.stringify({ kind: 'list', id: 'a', origin: 0, tails: {}, revision: -1 });
+const UNDATED = createHmac('sha256', Buffer.from(KEY, 'base64')).update(`backup\n${body}`).digest('hex');
 const start = (...flags) => serve('--ephemeral', '--regions', 'West US', '--apis', 'sql', ...flags);
 
 test('a backup obeys the access settings and its date, except that the owner may call directly', async () => {
@@ -34,7 +36,7 @@ test('a backup obeys the access settings and its date, except that the owner may
   expect(await statuses(signedAt(-14))).toEqual([200, 200, 200]);
   for (const stale of [signedAt(-16), signedAt(16), signedAt(-16).replace(/^\d+/, Date.now())])
     expect(await statuses(stale)).toEqual([401, 401, 401]);
-  expect(await statuses(signBackupRequest(KEY, body)), 'without a date').toEqual([401, 401, 200]);
+  expect(await statuses(UNDATED), 'without a date').toEqual([401, 401, 401]);
   for (const [settings, expected] of [
     [{ disableLocalAuth: true }, [403, 403, 200]],
     [{ ipRules: [{ ipAddressOrRange: '192.0.2.2' }] }, [403, 403, 200]],
@@ -52,7 +54,7 @@ test('the audit log has each run of a backup once, and each failed sign-in', asy
   const to = folder();
   for (const base of [management, management, `${management}${A.slice(1)}/management`])
     expect(await run(backup, '--to', to, '--key', KEY, '--management', base)).toMatchObject({ code: 0 });
-  await ask('POST /backup', { ...DIRECT, body, headers: { authorization: signBackupRequest(KEY, body) } });
+  await ask('POST /backup', { ...DIRECT, body, headers: { authorization: UNDATED } });
   await ask('GET /account', { token: '' });
   await ask('DELETE /faults', { token: 'mistyped' });
   const form = 'grant_type=client_credentials&client_id=a&client_secret=mistyped';

@@ -286,7 +286,7 @@ test('a tenant that is backed up with a rotated key and restored stays in its cl
   ).json();
   const ask = async (request) => {
     const body = JSON.stringify(request);
-    const headers = { authorization: signBackupRequest(primaryMasterKey, body) };
+    const headers = { authorization: signBackupRequest(primaryMasterKey, body, Date.now()) };
     return (await manage(`POST ${id}/management/backup`, { body, headers, peer: '127.0.0.1' })).body;
   };
   const [from, data] = [`${server.dataPath}/backup`, `${server.dataPath}/restored`];

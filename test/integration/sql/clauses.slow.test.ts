@@ -597,7 +597,10 @@ describe('user-defined functions', () => {
   test.each<[query: string, expected: Json[]]>([
     ['SELECT VALUE udf.double(f.n) FROM f', [6, 2, 6]],
     ['SELECT VALUE f.id FROM f WHERE udf.double(f.n) = 2', ['wakefield']],
-    ['SELECT VALUE udf.pair(udf.double(udf.double(f.n)), f.none ?? null) FROM f WHERE f.n = 1', [[4, 'no y']]],
+    [
+      'SELECT VALUE udf.pair(udf.double(udf.double(f.n)), f.none ?? null) FROM f WHERE f.n = 1',
+      [[4, 'no y']],
+    ],
     ['SELECT VALUE udf.kind(f.none) FROM f WHERE f.n = 1', []],
     [
       'SELECT VALUE f.id FROM f WHERE udf.double(f.n) > 1 ORDER BY f.id DESC',

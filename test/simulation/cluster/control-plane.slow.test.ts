@@ -30,7 +30,9 @@ story(
 
     // admin.json still has the first key.
     const body = { kind: 'list', id: 'x', tails: {}, revision: -1 };
-    const headers = { authorization: signBackupRequest(KEY, JSON.stringify(body)) };
+    const headers = {
+      authorization: signBackupRequest(KEY, JSON.stringify(body), cluster.running.get('B1').machine.nowMs()),
+    };
     expect((await cluster.manage('B1', 'POST', '/backup', body, { headers })).status).toBe(200);
     expect((await cluster.manage('B1', 'POST', '/backup', body, { headers, ...LOCAL })).status).toBe(401);
   },

@@ -465,7 +465,9 @@ async function openBackup(cluster) {
   const blobs = createFileBlobStore(disk, 'backup');
   const ask = async (request) => {
     const body = Buffer.from(JSON.stringify(request));
-    const headers = { authorization: signBackupRequest(KEY, body) };
+    const headers = {
+      authorization: signBackupRequest(KEY, body, cluster.running.get('A1').machine.nowMs()),
+    };
     const response = await createNodeManagement(cluster.running.get('A1').node)({
       method: 'POST',
       target: '/backup',

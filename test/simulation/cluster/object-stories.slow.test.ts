@@ -395,7 +395,9 @@ async function openBackup({ cluster, store }: World) {
   const [relayed, warnings] = [{ bytes: 0 }, []];
   const ask = async (request) => {
     const body = Buffer.from(JSON.stringify(request));
-    const headers = { authorization: signBackupRequest(KEY, body) };
+    const headers = {
+      authorization: signBackupRequest(KEY, body, cluster.running.get('A1').machine.nowMs()),
+    };
     const manage = createNodeManagement(cluster.running.get('A1').node);
     const response = await manage({ method: 'POST', target: '/backup', headers, body });
     expect(response.status).toBe(200);
