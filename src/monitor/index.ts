@@ -42,6 +42,7 @@ export {
   scanByReads,
 } from './costs/cost-ledger.ts';
 export {
+  COST_MODEL,
   type CostApi,
   type CostReport,
   type OperationCosts,

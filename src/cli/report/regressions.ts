@@ -1,6 +1,12 @@
 /** Compares a report with a budget or with an earlier report. */
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
-import { type CostReport, type OperationCosts, roundedUnits, unitsPerRequest } from '../../monitor/index.ts';
+import {
+  COST_MODEL,
+  type CostReport,
+  type OperationCosts,
+  roundedUnits,
+  unitsPerRequest,
+} from '../../monitor/index.ts';
 import { CommandError } from '../terminal.ts';
 
 export interface Regression {
@@ -21,11 +27,6 @@ const TOTALS = [...SUMS, 'losingWrites', 'strictRefusals'] as const;
 const SELECTORS = ['api', 'container', 'operation', 'shape'] as const;
 /** Counts that depend on timing. Against a baseline, only their first appearance is a regression. */
 const INCIDENTS = ['throttled', 'conflicts', 'losingWrites'] as const;
-
-/**
- * A few more items do not make a request dearer by the tolerance, because most of a page's charge is fixed.
- */
-const READS_OF_A_PAGE = 12;
 
 type Selection = Partial<Record<(typeof SELECTORS)[number], Json>>;
 
@@ -90,14 +91,14 @@ function checked(
 }
 
 /**
- * `tolerance` is the share by which request units may grow. Charges and scans of another cost model are not
- * comparable, so the requests and the items read stand in for them. Nor has such a baseline met all of
- * the NoSQL API's strict checks.
- * @throws CommandError if the file is no report.
+ * `tolerance` is the share by which request units may grow.
+ * @throws CommandError if the file is no report, or one of another cost model.
  */
 export function baselineGate(file: Json, tolerance: number): Gate {
   if (!isReport(file)) throw new CommandError('a baseline must be the output of orrery report --format json');
   const baseline = file as unknown as CostReport;
+  if (baseline.costModel !== COST_MODEL)
+    throw new CommandError('the baseline counts costs in another way than this release; record a new one');
   const earlier = new Map(baseline.operations.map((row) => [subjectOf(row), row]));
   const refusalOf = ({ api, container, text }: CostReport['strictRefusals'][number]) =>
     [api, container, text].filter(Boolean).join(' ');
@@ -105,21 +106,12 @@ export function baselineGate(file: Json, tolerance: number): Gate {
   const over = (figure: string, subject: string, actual: number, limit: number): Regression[] =>
     actual > limit ? [{ figure, subject, actual, limit, source: 'baseline' }] : [];
   const allowing = (units: number) => roundedUnits(units * (1 + tolerance));
-  return ({ totals, operations, strictRefusals, costModel }) => [
-    ...(costModel === baseline.costModel
-      ? over('requestUnits', '', totals.requestUnits, allowing(baseline.totals.requestUnits))
-      : over('requests', '', served(totals), allowing(served(baseline.totals)))),
+  return ({ totals, operations, strictRefusals }) => [
+    ...over('requestUnits', '', totals.requestUnits, allowing(baseline.totals.requestUnits)),
     ...INCIDENTS.flatMap((name) => (baseline.totals[name] > 0 ? [] : over(name, '', totals[name], 0))),
     ...operations.flatMap((row) => {
       const subject = subjectOf(row);
       const before = earlier.get(subject);
-      // DISTINCT had another order then, and so read other items.
-      if (before !== undefined && costModel !== baseline.costModel && /^SELECT DISTINCT/i.test(row.shape))
-        return [];
-      if (before !== undefined && costModel !== baseline.costModel)
-        return over('itemsReadEach', subject, readEach(row), allowing(readEach(before) + READS_OF_A_PAGE));
-      // The first model counted a scan only if it could advise an index.
-      if (costModel !== baseline.costModel && row.indexes.length === 0) return [];
       return [
         ...(before
           ? over('requestUnitsEach', subject, unitsPerRequest(row), allowing(unitsPerRequest(before)))
@@ -128,18 +120,9 @@ export function baselineGate(file: Json, tolerance: number): Gate {
       ];
     }),
     ...strictRefusals
-      .filter(({ api }) => api !== 'nosql' || costModel === baseline.costModel)
       .filter((refusal) => !known.has(refusalOf(refusal)))
       .flatMap((refusal) => over('strictRefusals', refusalOf(refusal), refusal.requests, 0)),
   ];
-}
-
-function served({ requests, throttled }: Pick<OperationCosts, 'requests' | 'throttled'>): number {
-  return requests - throttled;
-}
-
-function readEach(row: OperationCosts): number {
-  return roundedUnits(row.itemsRead / Math.max(1, served(row)));
 }
 
 function isReport(file: Json): boolean {

@@ -7,7 +7,7 @@ const FIGURES = { requests: 10, requestUnits: 100, scans: 0, throttled: 0, confl
 function reportWith(figures = {}, more = {}) {
   const row = { api: 'nosql', container: 'd/c', operation: 'query', shape: 'q', ...FIGURES, ...figures };
   const totals = { ...FIGURES, losingWrites: 0, strictRefusals: 0, ...figures };
-  return { totals, operations: [row], hotKeys: [], strictRefusals: [], ...more };
+  return { costModel: 2, totals, operations: [row], hotKeys: [], strictRefusals: [], ...more };
 }
 
 const figuresOf = (gate, report) => gate(report).map(({ figure }) => figure);
@@ -48,24 +48,8 @@ test.each([
   expect(figuresOf(baselineGate(report, 0), report)).toEqual([]);
 });
 
-test.each([
-  [{ requestUnits: 700, scans: 10 }, []],
-  [{ itemsRead: 2000 }, ['itemsReadEach']],
-  [{ requests: 20 }, ['requests']],
-])('against a baseline of an earlier cost model, %j gives %j', (figures, expected) => {
-  const report = reportWith({ itemsRead: 10, ...figures }, { costModel: 2 });
-  expect(figuresOf(baselineGate(reportWith({ itemsRead: 10 }), 0.1), report)).toEqual(expected);
-});
-
-test('a baseline of an earlier cost model passes what its release could not see', () => {
-  const found = (indexes, api) => {
-    const strictRefusals = [{ api, container: '', text: 'new', requests: 1 }];
-    const report = reportWith({ container: 'd/new', scans: 1, indexes }, { costModel: 2, strictRefusals });
-    return figuresOf(baselineGate(reportWith(), 0.1), report);
-  };
-  expect([found([], 'nosql'), found(['index'], 'mongo')]).toEqual([[], ['scans', 'strictRefusals']]);
-  const distinct = (itemsRead, more?) => reportWith({ shape: 'SELECT DISTINCT TOP ?', itemsRead }, more);
-  expect(figuresOf(baselineGate(distinct(10), 0.1), distinct(2000, { costModel: 2 }))).toEqual([]);
+test.each([undefined, 3])('a baseline of the cost model %s is refused', (costModel) => {
+  expect(() => baselineGate(reportWith({}, { costModel }), 0.1)).toThrow('record a new one');
 });
 
 test('a budget is no baseline', () => {

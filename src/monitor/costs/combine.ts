@@ -2,6 +2,7 @@
 
 import { OTHER_SHAPES, type RecordedCosts, SHAPES_MAX } from './cost-ledger.ts';
 import {
+  COST_MODEL,
   type CostReport,
   type Finding,
   type OperationCosts,
@@ -19,7 +20,7 @@ export function costReportOf(
   parts: readonly RecordedCosts[],
   losingWrites: CostReport['losingWrites'],
   warnings: readonly string[],
-): CostReport {
+): Omit<CostReport, 'conditionRaces'> {
   const operations = merged(
     parts.flatMap((part) => part.operations),
     ({ operation, shape }) => [operation, shape],
@@ -55,7 +56,7 @@ export function costReportOf(
         : []),
     ],
     unusedIndexes: unusedIndexesOf(parts),
-    costModel: 2,
+    costModel: COST_MODEL,
   };
 }
 

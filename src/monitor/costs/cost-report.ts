@@ -61,11 +61,13 @@ export interface UnusedIndex extends Located {
   readonly requestUnits: number;
 }
 
+/** Rises when charges or scans are counted in another way. */
+export const COST_MODEL = 2;
+
 export interface CostReport {
-  /** Rises when charges or scans are counted in another way. Absent for 1. */
-  readonly costModel?: number;
-  /** The most expensive first. Reports of earlier releases lack them. */
-  readonly unusedIndexes?: readonly UnusedIndex[];
+  readonly costModel: number;
+  /** The most expensive first. */
+  readonly unusedIndexes: readonly UnusedIndex[];
   readonly totals: CostTotals;
   /** The most expensive first; the same holds for `hotKeys`. */
   readonly operations: readonly OperationCosts[];
@@ -73,8 +75,8 @@ export interface CostReport {
   readonly hotKeys: readonly (KeyCosts & { readonly share: number })[];
   /** The acknowledged writes that have lost a conflict between regions. */
   readonly losingWrites: readonly { readonly container: string; readonly writes: number }[];
-  /** The conditional writes that met a concurrent write. Reports of earlier releases lack them. */
-  readonly conditionRaces?: readonly {
+  /** The conditional writes that met a concurrent write. */
+  readonly conditionRaces: readonly {
     readonly container: string;
     readonly writes: number;
     /** The command that gives the container a home. Absent once it has one, which `home` then names. */

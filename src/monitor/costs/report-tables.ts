@@ -23,7 +23,7 @@ export function homeCommand(container: string, region: string): string {
 
 /** The totals, and each further table that has a row. */
 export function reportTables(report: CostReport): ReportTable[] {
-  const { totals, operations, hotKeys, losingWrites, conditionRaces = [] } = report;
+  const { totals, operations, hotKeys, losingWrites, conditionRaces } = report;
   const tables: ReportTable[] = [
     {
       title: 'Totals',
@@ -84,11 +84,7 @@ export function reportTables(report: CostReport): ReportTable[] {
     {
       title: 'Indexed paths that no query used',
       head: ['Container', 'Exclude', 'RU saved'],
-      rows: (report.unusedIndexes ?? []).map((row) => [
-        code(row.container),
-        code(row.path),
-        row.requestUnits,
-      ]),
+      rows: report.unusedIndexes.map((row) => [code(row.container), code(row.path), row.requestUnits]),
     },
   ];
   return tables.filter(({ rows }) => rows.length > 0);
