@@ -67,12 +67,11 @@ export interface Topology {
   revision: number;
   account: Account;
   regions: Region[];
-  /** An older coordinator omits it. */
-  homes?: Home[];
+  homes: Home[];
   /** Null if the server does not allow fault injection. */
   faults: Fault[] | null;
-  /** The names of the rules that fire. An older coordinator omits it. */
-  firingAlerts?: string[];
+  /** The names of the rules that fire. */
+  firingAlerts: string[];
 }
 
 export interface ContainerName {

@@ -105,7 +105,7 @@ export function RegionActions({
           `Take ${name} offline`,
           'regions/offline',
           'This forces a failover. Unreplicated writes are unavailable until the region returns.' +
-            (homes?.some((home) => home.region === name)
+            (homes.some((home) => home.region === name)
               ? ' Its homes move, and a condition may hold twice.'
               : ''),
         )}

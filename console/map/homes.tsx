@@ -14,12 +14,12 @@ export const ownerName = ({ database, container }: Owner): string =>
   container === undefined ? database : `${database} / ${container}`;
 
 /** The owner's own home, or else that of its database. */
-export function homeOf({ homes = [] }: Topology, { database, container }: Owner): Home | undefined {
+export function homeOf({ homes }: Topology, { database, container }: Owner): Home | undefined {
   const find = (name?: string) => homes.find((one) => one.database === database && one.container === name);
   return find(container) ?? find();
 }
 
-export function homesIn({ homes = [] }: Topology, region: string): Home[] {
+export function homesIn({ homes }: Topology, region: string): Home[] {
   return homes.filter((home) => home.region === region);
 }
 
@@ -92,7 +92,7 @@ export function HomeCard({ topology, owner }: { topology: Topology; owner: Owner
 
 /** All homes of the account. */
 export function Homes({ topology, overview }: { topology: Topology; overview: Overview }) {
-  const rows = (topology.homes ?? []).map((home) => [
+  const rows = topology.homes.map((home) => [
     ownerName(home),
     home.region,
     <div class="row compact">

@@ -1,8 +1,7 @@
 import { useState } from 'preact/hooks';
-import { manage, tolerate } from '../api/http.ts';
+import { manage } from '../api/http.ts';
 import { Badge, Card, Empty, Loaded, Pager, Table } from '../ui/parts.tsx';
 import { useLoad } from '../ui/state.ts';
-import { NotInCluster } from '../ui/tabbed-page.tsx';
 import { Time } from './time.tsx';
 
 export interface AuditEntry {
@@ -19,11 +18,11 @@ export interface AuditEntry {
   error?: unknown;
 }
 
-/** One page of the server's log, which covers all accounts; null in a cluster. */
-export function loadAudit(before?: string): Promise<{ value: AuditEntry[]; before?: number } | null> {
+/** One page of the server's log, which covers all accounts. */
+export function loadAudit(before?: string): Promise<{ value: AuditEntry[]; before?: number }> {
   const root = location.pathname.replace(/(\/subscriptions\/.*|\/[^/]*)$/, '');
   const path = `${root}/audit${before ? `?before=${before}` : ''}`;
-  return manage<{ value: AuditEntry[] }>('GET', path).catch(tolerate(404));
+  return manage<{ value: AuditEntry[] }>('GET', path);
 }
 
 function rowOf({ time, caller, address, forwardedFor, method, path, status, body, error }: AuditEntry) {
@@ -48,8 +47,6 @@ function rowOf({ time, caller, address, forwardedFor, method, path, status, body
 export function AuditLog() {
   const [trail, setTrail] = useState<string[]>([]);
   const loading = useLoad(() => loadAudit(trail.at(-1)), [trail]);
-  if (loading.data === null)
-    return <NotInCluster text="The coordinator runs a release that keeps no audit log." />;
   return (
     <Card title="Audit log">
       <p class="muted">
@@ -58,12 +55,12 @@ export function AuditLog() {
       <Loaded from={loading}>
         {(page) => (
           <>
-            {page?.value.length ? (
+            {page.value.length ? (
               <Table head={['Time', 'Caller', 'Status', 'Request']} rows={page.value.map(rowOf)} />
             ) : (
               <Empty title="No entries yet" />
             )}
-            <Pager trail={trail} next={page?.before?.toString()} onChange={setTrail} />
+            <Pager trail={trail} next={page.before?.toString()} onChange={setTrail} />
           </>
         )}
       </Loaded>

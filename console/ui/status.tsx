@@ -11,7 +11,7 @@ const NAMED_MAX = 4;
 
 /** The header's summary. A region counts as online only if it is healthy. */
 export function Health({ topology }: { topology: Topology }) {
-  const { regions, faults, firingAlerts = [] } = topology;
+  const { regions, faults, firingAlerts } = topology;
   const states = regions.map((region) => regionHealth(region, topology));
   const online = states.filter(({ tone }) => tone === 'good').length;
   const others = new Set(states.filter(({ tone }) => tone !== 'good').map(({ text }) => text.toLowerCase()));
@@ -46,7 +46,7 @@ function listOf(names: string[], separator = ', '): string {
 }
 
 /** Injected faults, regions that are down, and firing alerts, each with its remedy. */
-export function Trouble({ topology: { regions, faults, firingAlerts = [] } }: { topology: Topology }) {
+export function Trouble({ topology: { regions, faults, firingAlerts } }: { topology: Topology }) {
   const isPaused = (name: string) => faults?.some(({ kind, region }) => kind === 'pause' && region === name);
   const down = regions
     .filter(({ name, status, isRunning }) => status === 'online' && !isRunning && !isPaused(name))

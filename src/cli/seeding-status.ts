@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { askManagement, type ManagementTarget } from './management-client.ts';
+import { demandManagement, type ManagementTarget } from './management-client.ts';
 import { describeCopy, megabytes, readStorage } from './storage-status.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -20,10 +20,8 @@ const POLL_MS = { adding: 250, added: 1_000 };
 /** `regions add` stops following a region that has made no progress in this many polls. */
 const STALLED_POLLS = 30;
 
-/** Undefined from a server of an earlier version, and from a cluster without a coordinator. */
-export async function readSeeding(target: ManagementTarget): Promise<SeedingRow[] | undefined> {
-  const { body } = await askManagement(target, 'GET', '/seeding');
-  return Array.isArray(body) ? body : undefined;
+export async function readSeeding(target: ManagementTarget): Promise<SeedingRow[]> {
+  return (await demandManagement(target, 'GET', '/seeding')) as SeedingRow[];
 }
 
 const isWhole = ({ totalBytes, loadedBytes }: Figures) => totalBytes > 0 && loadedBytes === totalBytes;

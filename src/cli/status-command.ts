@@ -29,15 +29,11 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
     const ready = await askManagement(target, 'GET', '/readyz');
     const replication = await demandManagement(target, 'GET', '/replication');
     const regions = (await demandManagement(target, 'GET', '/regions')) as Listed[];
-    // A server of an earlier version answers 404.
-    const { containers = [] } = Object((await askManagement(target, 'GET', '/overview')).body);
+    const { containers } = Object(await demandManagement(target, 'GET', '/overview'));
     const storage = await readStorage(target);
-    const seeding = (await readSeeding(target))?.filter(({ isDone }) => !isDone) ?? [];
-    const { body: groups } = await askManagement(target, 'GET', '/log-groups');
-    const logGroups: LogGroupRow[] = Array.isArray(groups) ? groups : [];
-    const backup: BackupLine | undefined = Object(
-      (await askManagement(target, 'GET', '/backups')).body,
-    ).backup;
+    const seeding = (await readSeeding(target)).filter(({ isDone }) => !isDone);
+    const logGroups = (await demandManagement(target, 'GET', '/log-groups')) as LogGroupRow[];
+    const { backup } = (await demandManagement(target, 'GET', '/backups')) as { backup?: BackupLine };
     if (values.json)
       terminal.out(
         JSON.stringify({

@@ -1,4 +1,4 @@
-import { askManagement, type ManagementTarget } from './management-client.ts';
+import { demandManagement, type ManagementTarget } from './management-client.ts';
 
 /** A row of `/storage`. */
 interface StorageRow {
@@ -29,10 +29,8 @@ export function megabytes(bytes: number): string {
   return `${(bytes / 1e6).toFixed(1)} MB`;
 }
 
-/** Empty for a server of an earlier version. */
 export async function readStorage(target: ManagementTarget): Promise<StorageRow[]> {
-  const { body } = await askManagement(target, 'GET', '/storage');
-  return Array.isArray(body) ? body : [];
+  return (await demandManagement(target, 'GET', '/storage')) as StorageRow[];
 }
 
 export function describeStorage(rows: readonly StorageRow[]): string[] {

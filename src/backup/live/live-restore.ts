@@ -68,8 +68,7 @@ export async function restoreAnnounced(options: LiveRestore): Promise<RestoreRes
   const [id, once] = [runtime.uuid(), callsThrough(runtime, options.ask, nameOf(order))];
   const announce = () => once('announce', { id, order });
   const ignore = () => undefined;
-  // The server of an earlier release refuses the call.
-  if ((await announce().catch(ignore)) === undefined) return restoreIntoAccount(options, once);
+  await announce();
   const stopAnnouncing = every(runtime, RENEW_MS, announce);
   const onProgress = (progress: BackupProgress) => {
     options.onProgress(progress);

@@ -43,7 +43,7 @@ export class OrderedRestores {
       return { error: message };
     };
     const once = callsThrough(runtime, ask, nameOf(order));
-    // A lost report is not repeated: the next one replaces it. The server of an earlier release refuses all.
+    // A lost report is not repeated: the next one replaces it.
     const onProgress: LiveRestore['onProgress'] = (progress) =>
       void once('progress', { id: order.id, progress }).catch(() => undefined);
     const outcome = await restoreIntoAccount({ ...this.#options, order, onProgress }).then(
