@@ -3,7 +3,6 @@
 import { createHmac } from 'node:crypto';
 import { sameSecret } from '../../base/index.ts';
 import type { ApiContext, ApiKey } from '../protocol/index.ts';
-import { refusesStrictly } from '../protocol/index.ts';
 import { TableError } from './errors.ts';
 import { ALWAYS, type Condition, compareText } from './filter.ts';
 import { FULL_ACCESS, type Grant, readOnly } from './grant.ts';
@@ -27,19 +26,11 @@ export function authenticate(context: ApiContext, request: TableRequest): Grant 
   return key.isReadOnly ? readOnly(grant) : grant;
 }
 
-/** The names that each instance of the API has warned of. */
-const warned = new WeakMap<ApiContext, Set<string>>();
-
 /** A SAS signs the name in lower case, so it does not say which of several such tables it was made for. */
 function checkUnambiguous(context: ApiContext, table: string): void {
   if (!isAmbiguous(context.engine, table)) return;
-  const problem = `Several tables differ from '${table}' only in case, so a table SAS`;
-  if (refusesStrictly(context, 'table', `${problem} is ambiguous`))
-    throw new TableError('AuthorizationFailure', `${problem} opens none of them.`);
-  const names = warned.get(context) ?? new Set();
-  if (!names.has(table))
-    context.warn?.(`${problem} for one opens all. Rename them, or refuse it by --strict.`);
-  warned.set(context, names.add(table));
+  const message = `Several tables differ from '${table}' only in case, so a table SAS opens none of them.`;
+  throw new TableError('AuthorizationFailure', message);
 }
 
 async function grantOfToken({ access }: ApiContext, token: string): Promise<Grant> {

@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto';
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { KEYS, openApiDeployment } from '../../../kit/api-deployment.ts';
 import { tableClient } from '../../../kit/table-client.ts';
 
@@ -49,13 +49,8 @@ test("an entity's ttl counts once its table has a default time to live", async (
   for (const client of [a, b]) expect(await rowKeys(client)).toEqual(['replaced', 'text', 'zero']);
 });
 
-test.each([
-  [false, 200, 1],
-  [true, 403, 0],
-])('with strict %s, the SAS of tables that differ only in case gets %i', async (strict, status, warnings) => {
-  const warn = vi.fn();
-  const options = { regions: ['A'], settings: { strict }, context: { warn } };
-  const { regions, endpoint } = await openApiDeployment('table', options);
+test('the SAS of tables that differ only in case opens neither', async () => {
+  const { regions, endpoint } = await openApiDeployment('table', { regions: ['A'] });
   onTestFinished(() => regions.close());
   const change = (...request) => regions.until(tableClient(endpoint('A')).send(...request));
   const se = new Date(endpoint('A').nowMs() + 3_600_000).toISOString();
@@ -69,8 +64,7 @@ test.each([
   await change('POST', '/Tables', { TableName: 'Mixed' });
   expect(await read('Mixed')).toBe(200);
   await change('POST', '/Tables', { TableName: 'MIXED' });
-  expect([await read('Mixed'), await read('MIXED')]).toEqual([status, status]);
-  expect(warn).toHaveBeenCalledTimes(warnings);
+  expect([await read('Mixed'), await read('MIXED')]).toEqual([403, 403]);
   await change('DELETE', "/Tables('MIXED')");
   expect(await read('Mixed')).toBe(200);
 });
