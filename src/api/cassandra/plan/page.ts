@@ -30,11 +30,6 @@ const PAGE_BYTES = 16 << 20;
 const UNPAGED_BYTES_MAX = 128 << 20;
 const NO_ROW = parsedRow({ id: '', _pk: '' });
 
-/** Whether the request continues a read whose rows had no `_token`. */
-export function continuesWithoutTokens({ options: { pagingState } }: Request): boolean {
-  return pagingState !== undefined && parsePosition(pagingState).last._token === undefined;
-}
-
 /** The state starts with `@` and the partition's `_token` if the rows were read with one. */
 function parsePosition(state: Buffer): Position {
   const [, _token, total, inPartition, id = '', _pk] =

@@ -14,13 +14,13 @@ import type { Screen, Verdict } from '../rows/read-options.ts';
 import { columnValue, type Row } from '../rows/row.ts';
 import { readRows } from '../rows/row-reader.ts';
 import { RowTranscoder } from '../rows/row-transcoder.ts';
-import { type Column, Table } from '../schema/table.ts';
+import type { Column, Table } from '../schema/table.ts';
 import { TYPES } from '../types/cql-type.ts';
 import { compareText } from '../types/values.ts';
 import { type BoundAccess, compileAccess, suggestedIndex } from './access.ts';
 import { coveredColumns, needsNoOrder } from './covered-columns.ts';
 import { compileNearest, type NearestRows } from './nearest.ts';
-import { continuesWithoutTokens, Page, type PageRules } from './page.ts';
+import { Page, type PageRules } from './page.ts';
 import { sharingSchemaReads } from './schema-reads.ts';
 import { compileSelection, type Selection } from './selection.ts';
 import { compileOptional, compileTerm, type Evaluate, type Scope } from './terms.ts';
@@ -101,30 +101,12 @@ export function compileSelect(select: Select, scope: Scope) {
     routing: routingMarkers(where),
     suggestedIndex: suggestedIndex(table, where),
     partitions: (request: Request) => partitionsOf(table, bindAccess(request)),
-    run:
-      table.tokens === 'derived' && !where.partition
-        ? withEarlierScans(select, scope, run)
-        : sharingSchemaReads(select, table, run),
+    run: sharingSchemaReads(select, table, run),
   };
 }
 
 function partitionsOf(table: Table, { partitions = [] }: BoundAccess): PartitionName[] {
   return partitions.map((_pk) => ({ table, key: { _pk } }));
-}
-
-/**
- * A scan that began before its table had Cassandra's tokens ends with the tokens and the order of that time.
- */
-function withEarlierScans(
-  select: Select,
-  scope: Scope,
-  run: (request: Request) => Promise<Rows>,
-): typeof run {
-  const { keyspace, name, stored } = scope.table;
-  return (request) =>
-    continuesWithoutTokens(request)
-      ? compileSelect(select, { table: new Table(keyspace, name, stored), variables: [] }).run(request)
-      : run(request);
 }
 
 /**

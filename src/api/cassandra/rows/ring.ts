@@ -8,8 +8,7 @@
  *
  * The index lists a partition's items in insertion order. A scan sorts those of a small partition; of a
  * larger one it takes only the key, and reads the rows by key. Aggregates whose result does not depend on the
- * order do not use the index. A paging state starts with its `_token`, and one without continues in the
- * store's order.
+ * order do not use the index. The paging state of a scan starts with its `_token`.
  *
  * The token must follow from the stored partition key. So a type in the partition key of a table that stores
  * tokens cannot gain a field, and 1.0 and 1.00 inside a frozen value name two partitions, as in Cassandra.
@@ -23,7 +22,7 @@ import {
   tokenDigits,
   tokenOfParts,
 } from '../../../resource/index.ts';
-import { refuse } from '../errors.ts';
+import { CqlError, refuse } from '../errors.ts';
 import type { Table } from '../schema/table.ts';
 import { serialize } from '../types/values.ts';
 
@@ -48,10 +47,17 @@ export const positionOf = ({ _pk, _token }: Placed): string => _token ?? hashOfR
 export const positionAfter = (placed: Placed): string => `${positionOf(placed)}00`;
 
 /** Refuses the position of a paging state if the table's order is no longer the one that it came from. */
-export function checkPosition({ tokens, tokenColumns }: Table, { _pk, _token }: Placed): void {
+export function checkPosition(
+  { tokens, tokenColumns }: Table,
+  { _pk, _token }: Placed,
+  isScan: boolean,
+): void {
   // The state has a `_token` and the table none, or the reverse: the table was dropped and created again.
   if (tokens === (_token === undefined ? 'stored' : 'own'))
     refuse('The paging state belongs to another table');
+  // Only a read by key does without derived tokens.
+  if (isScan && tokens === 'derived' && _token === undefined)
+    throw new CqlError('protocol', 'Invalid value for the paging state');
   if (tokenColumns !== undefined && _token !== undefined && !isPresentPosition(tokenColumns, _pk, _token))
     refuse(
       'A type of the partition key has changed, and with it the order of the table: start the query again',

@@ -99,7 +99,7 @@ class RowReader {
   async read(): Promise<boolean> {
     const { partitions } = this.#access;
     const { after } = this.#options;
-    if (after !== undefined) checkPosition(this.#table, after);
+    if (after !== undefined) checkPosition(this.#table, after, partitions === undefined);
     if (this.#table.keyspace.isSystem) {
       const items = await systemItems(this.#table, this.#request, this.#access);
       await this.#offerUnordered(

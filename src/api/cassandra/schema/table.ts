@@ -127,7 +127,7 @@ export class Table {
   readonly graceSeconds: number;
   /**
    * Cassandra's tokens are `stored` in the rows of new tables, and `derived` from the keys of older ones.
-   * A scan that began before cluster version 2 ends with Orrery's `own`. See `rows/ring.ts`.
+   * A table for whose key none can be derived has Orrery's `own`. See `rows/ring.ts`.
    */
   readonly tokens: 'stored' | 'derived' | 'own';
   /** Set if the tokens are derived. It gives a stored row its `_token`. */

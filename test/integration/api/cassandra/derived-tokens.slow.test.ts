@@ -108,7 +108,7 @@ await run(
 for (const at of [0, 1])
   await run(`INSERT INTO typed (${names}) VALUES (${KEYS.map(([, pair]) => pair[at])})`);
 await regions.run(30_000);
-const before = { rows: await run(SCAN), page: await page(SCAN), items: await stored('narrow') };
+const before = { page: await page(SCAN), items: await stored('narrow') };
 await upgrade();
 const spelledAtOnce = await run('SELECT token(k), k, c FROM priced');
 
@@ -154,10 +154,14 @@ test('scans page in token order through small, large, static and partly expired 
   expect(await run(`${SCAN} WHERE k = ${k} AND token(k) >= ${token}`)).not.toEqual([]);
 });
 
-test('a scan that began before the upgrade ends in its own order', async () => {
-  const rest = await page(SCAN, before.page.continuation);
-  expect([...before.page.rows, ...rest.rows].map(Object.values)).toEqual(before.rows);
-  expect(await run(SCAN)).not.toEqual(before.rows);
+test('a scan refuses a paging state without a token, and a read by key continues from one', async () => {
+  await expect(page(SCAN, before.page.continuation)).rejects.toThrow('Invalid value for the paging state');
+  for (const text of [SCAN, `${SCAN} WHERE k IN (8, 9)`]) {
+    const first = await page(text);
+    const rest = await page(text, first.continuation);
+    expect(first.continuation).toBeDefined();
+    expect([...first.rows, ...rest.rows].map(Object.values)).toEqual(await run(text));
+  }
 });
 
 test('new and deleted rows reach the index', async () => {
