@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { doc, encodeDocument } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
 import { firstKeyAt } from './event-key.ts';
 import { decodeToken, TokenPacker } from './resume-token.ts';
@@ -28,4 +29,9 @@ test('a resumed position gives the same tokens as the original, through the same
       }
     }),
   );
+});
+
+test('a position without the head of a token is invalid', () => {
+  const _data = encodeDocument(doc({ etags: doc() })).toString('base64url');
+  expect(() => decodeToken(new Fields('token', doc({ _data })))).toThrow('The resume token is not valid');
 });

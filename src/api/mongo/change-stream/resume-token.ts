@@ -1,7 +1,7 @@
 /**
  * Encodes a change stream's position as a resume token, and decodes it. A token is hexadecimal, and starts
  * like MongoDB's: the byte 0x82 and a cluster time, which tools read. The rest of an event key, a mark and
- * the position as BSON follow. Tokens of cluster version 1 are the position alone, in base64url.
+ * the position as BSON follow.
  *
  * Every event carries a token. So it omits the collections that its floor describes, and a position that is
  * still long is compressed.
@@ -63,8 +63,7 @@ export interface Floor {
 
 export interface DecodedToken {
   readonly position: StreamPosition;
-  /** Undefined for a token of cluster version 1. */
-  readonly head: TokenHead | undefined;
+  readonly head: TokenHead;
   /** The `Floor.time` of the watched collections that the position lacks. */
   readonly floorTime: HybridTime | undefined;
 }
@@ -216,15 +215,12 @@ export function decodeToken(token: Fields): DecodedToken {
   try {
     const text = token.string('_data') ?? '';
     const [, key, mark, body] = TOKEN_FORM.exec(text) ?? [];
-    const bytes = body === undefined ? Buffer.from(text, 'base64url') : Buffer.from(body, 'hex');
-    const fields = new Fields('token', decodeDocument(bytes));
+    if (key === undefined || body === undefined) throw invalidToken();
+    const fields = new Fields('token', decodeDocument(Buffer.from(body, 'hex')));
     const packed = fields.value('packed');
     const position = packed instanceof Binary ? unpack(packed, fields) : positionOf(fields);
     const watched = { database: fields.string('db'), name: fields.string('coll') };
-    const head =
-      key === undefined
-        ? undefined
-        : { key: key.toUpperCase(), mark: MARKS[Number(mark)] ?? 'batch', watched };
+    const head = { key: key.toUpperCase(), mark: MARKS[Number(mark)] ?? 'batch', watched };
     return { position, head, floorTime: fields.count('floor') };
   } catch (error) {
     throw error instanceof MongoError ? invalidToken() : error;

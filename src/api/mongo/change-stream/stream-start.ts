@@ -8,14 +8,7 @@ import type { Operation, Services } from '../operation.ts';
 import { catalogTimestamp } from '../session/cluster-time.ts';
 import { settleAll } from '../write/write-batch.ts';
 import { type EventKey, eventKey, firstKeyAt, unixMsOfKey } from './event-key.ts';
-import {
-  type DecodedToken,
-  decodeToken,
-  seenText,
-  type TokenHead,
-  TokenPacker,
-  type Watched,
-} from './resume-token.ts';
+import { type DecodedToken, decodeToken, seenText, TokenPacker, type Watched } from './resume-token.ts';
 import { type StreamPosition, updatePosition } from './stream-position.ts';
 
 const READS_AT_ONCE = 16;
@@ -133,12 +126,6 @@ function resumed(services: Services, watched: Watched, token: DecodedToken): Str
   const { position, head } = token;
   const { lastNameEndMs = 0 } = services.engine.account;
   if (position.sinceMs === undefined) position.droppedMs ??= lastNameEndMs;
-  if (head === undefined) {
-    const listed = position.collections.size;
-    narrow(services, watched, position, true);
-    if (listed > 0 && position.collections.size === 0) throw foreignToken();
-    return { position, key: firstKeyAt(0) };
-  }
   const [isWithin, isAround] = [contains(head.watched, watched), contains(watched, head.watched)];
   if (!isWithin && !isAround && head.mark !== 'batch') throw foreignToken();
   if (!isWithin && position.range !== undefined) throw foreignToken();
@@ -147,23 +134,22 @@ function resumed(services: Services, watched: Watched, token: DecodedToken): Str
     const isAfter = head.mark !== 'batch' && head.key >= eventKey(catalogTimestamp(unixMsOfKey(head.key)));
     position.droppedMs = Math.min(knownMsOf(position), unixMsOfKey(head.key) - (isAfter ? 0 : 1));
   }
-  if (!isAround) narrow(services, watched, position, false);
-  placeUnlisted(services, watched, token, head);
+  if (!isAround) narrow(services, watched, position);
+  placeUnlisted(services, watched, token);
   return { position, key: head.key, isEnding: head.mark === 'ending' && isWithin && isAround };
 }
 
 /** Removes the collections that the stream does not watch from a position. */
-function narrow(services: Services, watched: Watched, position: StreamPosition, keepsUnknown: boolean): void {
+function narrow(services: Services, watched: Watched, position: StreamPosition): void {
   const { catalog, engine } = services;
-  const { containers, purged } = engine.account;
+  const { purged } = engine.account;
   for (const rid of position.collections.keys()) {
     const collection = catalog.byRid(rid) ?? catalog.dropped.get(rid);
     const gone = purged?.names.find((one) => one.rid === rid && one.untilMs > knownMsOf(position));
     const name = collection
       ? nameAt(collection, position)
       : gone && { ...gone, name: collectionNameOf(gone.id) };
-    if (name ? !contains(watched, name) : !keepsUnknown || Object.hasOwn(containers, rid))
-      position.collections.delete(rid);
+    if (!name || !contains(watched, name)) position.collections.delete(rid);
   }
 }
 
@@ -171,8 +157,8 @@ function narrow(services: Services, watched: Watched, position: StreamPosition, 
  * Gives a start to the collections that a token does not list: its floor if its stream watched them, and
  * otherwise its own key.
  */
-function placeUnlisted(services: Services, watched: Watched, token: DecodedToken, head: TokenHead): void {
-  const { position, floorTime } = token;
+function placeUnlisted(services: Services, watched: Watched, token: DecodedToken): void {
+  const { position, head, floorTime } = token;
   const listed = new Set(position.collections.keys());
   if (watched.name !== undefined && listed.size > 0) return;
   const floorKey = floorTime === undefined ? undefined : firstKeyAt(floorTime);
