@@ -14,9 +14,8 @@ const monitor = {
   backups: {},
   alerts: { rules: [] },
 };
-const exported = finish(metricFamilies([], [], { monitor })).flatMap(
-  ({ name, type }) =>
-    type === 'histogram' ? ['bucket', 'sum', 'count'].map((suffix) => `${name}_${suffix}`) : name,
+const exported = finish(metricFamilies([], [], { monitor })).flatMap(({ name, type }) =>
+  type === 'histogram' ? ['bucket', 'sum', 'count'].map((suffix) => `${name}_${suffix}`) : name,
 );
 
 test.each(['grafana-dashboard.json', 'prometheus-rules.yml'])('each metric that %s names exists', (file) => {

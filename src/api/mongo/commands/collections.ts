@@ -98,8 +98,7 @@ async function create(operation: Operation): Promise<Doc> {
 async function collMod(operation: Operation): Promise<Doc> {
   if (operation.flag('dryRun')) throw unsupported("The option 'dryRun' of collMod");
   const index = operation.nested('index');
-  if (index?.flag('unique', true) === false)
-    fail('BadValue', 'collMod cannot make an index non-unique');
+  if (index?.flag('unique', true) === false) fail('BadValue', 'collMod cannot make an index non-unique');
   let reply = doc({});
   const altering = operation.services.catalog.alter(operation.namespace, (current) => {
     const options = withViewChecked(operation, changedOptions(operation, current));

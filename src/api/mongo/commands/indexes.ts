@@ -67,8 +67,7 @@ function checkCommitQuorum(operation: Operation): void {
 }
 
 function requestedIndex(operation: Operation, given: Doc): Index {
-  if (keyOf(given.get('key') ?? null) === keyOf(ID_INDEX.key))
-    checkIdIndex(given);
+  if (keyOf(given.get('key') ?? null) === keyOf(ID_INDEX.key)) checkIdIndex(given);
   const index = parseIndex(operation.flag('ignoreUnknownIndexOptions') ? withKnownOptions(given) : given);
   checkNewIndex(index);
   if (isSearchIndex(index))

@@ -1,6 +1,5 @@
 /** Connects the stages that touch other collections (`$lookup`, `$out`, `$merge`) to the engine. */
 
-import { refusesStrictly } from '../../protocol/index.ts';
 import { MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { collationOf } from '../catalog/sorted-definition.ts';
@@ -30,11 +29,7 @@ export function pipelineContext(operation: Operation, context: Context): Pipelin
     open: (target, outer) => openSource(operation, target, outer),
     replaceAll: (target, input, timeseries) => replaceAll(operation, outputOf(target), input, timeseries),
     canMergeOn: ({ database = operation.database, collection: container }, fields) =>
-      areUnique(catalog.findAny({ database, container }), fields, context) ||
-      !refusesStrictly(operation.services, 'mongo', '$merge on fields without a unique index', {
-        database,
-        container,
-      }),
+      areUnique(catalog.findAny({ database, container }), fields, context),
     save: async (target, given, isNew) => {
       const namespace = outputOf(target);
       creation ??= catalog.ensure(namespace);

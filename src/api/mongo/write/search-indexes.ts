@@ -1,8 +1,7 @@
 /**
- * A geospatial index refuses an invalid geometry, a vector index a vector that it cannot hold, and under
- * `--strict` a text index an unknown language.
+ * A geospatial index refuses an invalid geometry, a vector index a vector that it cannot hold, and a text
+ * index an unknown language.
  */
-import { refusesStrictly, runsStrictChecks, strictRefusalOf } from '../../../engine/index.ts';
 import { type Doc, doc, isIdentical } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { boundsOf, type Index } from '../catalog/index-definition.ts';
@@ -12,27 +11,13 @@ import { Query } from '../query/query.ts';
 import { checkVectors } from '../vectors/stored-vectors.ts';
 import { checkTextLanguages } from './text-languages.ts';
 
-const checksDocuments = ({ services }: Operation, { geoFields, weights, vector }: Index): boolean =>
-  geoFields.length > 0 || vector !== undefined || (weights !== undefined && runsStrictChecks(services));
+const checksDocuments = ({ geoFields, weights, vector }: Index): boolean =>
+  geoFields.length > 0 || vector !== undefined || weights !== undefined;
 
-function checkKeys(
-  operation: Operation,
-  collection: Collection,
-  index: Index,
-  document: Doc,
-  before?: Doc,
-): void {
+function checkKeys(index: Index, document: Doc, before?: Doc): void {
   if (index.geoFields.length > 0) checkGeoKeys(index.key, boundsOf(index.spec), document, before);
   if (index.vector !== undefined) checkVectors(index.vector, document);
-  // The check's own message has a value of the document, which the report must not show.
-  const { services } = operation;
-  if (strictRefusalOf(services, () => checkTextLanguages(index, document, before)) !== undefined)
-    refusesStrictly(
-      services,
-      'mongo',
-      'A document names a language that its text index lacks',
-      collection.path,
-    );
+  checkTextLanguages(index, document, before);
 }
 
 export function checkSearchKeys(
@@ -42,17 +27,11 @@ export function checkSearchKeys(
   before?: Doc,
 ): void {
   for (const index of collection.indexes) {
-    if (!checksDocuments(operation, index)) continue;
+    if (!checksDocuments(index)) continue;
     const { partialFilter } = index;
     const matcher = partialFilter && compileFilter(partialFilter, operation.contextFor(collection));
     if (matcher?.test(document) === false) continue;
-    checkKeys(
-      operation,
-      collection,
-      index,
-      document,
-      before && matcher?.test(before) !== false ? before : undefined,
-    );
+    checkKeys(index, document, before && matcher?.test(before) !== false ? before : undefined);
   }
 }
 
@@ -67,13 +46,13 @@ export async function checkStoredSearchKeys(
     const exists = collection.indexes.some(
       ({ name, key }) => name === index.name && isIdentical(key, index.key),
     );
-    if (!checksDocuments(operation, index) || exists) continue;
+    if (!checksDocuments(index) || exists) continue;
     const query = new Query(operation, collection, {
       filter: partialFilter,
       context: operation.contextFor(collection),
     });
     for await (const batch of query.batches()) {
-      for (const document of batch) checkKeys(operation, collection, index, document);
+      for (const document of batch) checkKeys(index, document);
       operation.noteProgress();
     }
   }

@@ -1,4 +1,4 @@
-/** Under `--strict`, a text index refuses a document that names a language which the index does not know. */
+/** A text index refuses a document that names a language which the index does not know. */
 import { type Doc, fail, type MaybeValue, show } from '../bson/index.ts';
 import type { Index } from '../catalog/index-definition.ts';
 import { isTextLanguage, ownLanguagesOf } from '../match/index.ts';

@@ -89,8 +89,7 @@ function checkNetwork(call: Call): void {
 function readNewAccount({ body }: Call): AccountRequest {
   const plain = readAccountRequest(body());
   const has = (capability: string) => plain.labels.capabilities?.includes(capability);
-  const wanted =
-    has('EnableTable') ? readAccountRequest(body(), NEW_TABLE_ACCOUNT) : plain;
+  const wanted = has('EnableTable') ? readAccountRequest(body(), NEW_TABLE_ACCOUNT) : plain;
   if (!has('EnableServerless')) return wanted;
   if ((wanted.regions?.length ?? 0) > 1)
     throw badRequest('More than one region is not supported for serverless accounts.');

@@ -44,3 +44,25 @@ describe('by default', async () => {
     expect(cursor.firstBatch.at(-1).fullDocumentBeforeChange).toEqual({ _id: 1 });
   });
 });
+
+describe('$merge', async () => {
+  const { run, find } = await openMongoRegions();
+
+  test('needs a whole unique index on exactly its `on` fields', async () => {
+    const merge = (on, into = 'c') =>
+      run({ aggregate: 'c', pipeline: [{ $merge: { into, on } }], cursor: {} });
+    const indexes = [
+      { key: { a: 1, b: -1 }, name: 'ab', unique: true },
+      { key: { p: 1 }, name: 'p', unique: true, partialFilterExpression: { p: 1 } },
+      { key: { n: 1 }, name: 'n' },
+    ];
+    await run({ createIndexes: 'c', indexes });
+    for (const on of ['a', 'p', 'n', ['a', 'b', 'n'], ['_id', 'a']])
+      await expect(merge(on)).rejects.toMatchObject({ code: 51183 });
+    await expect(merge(['a', 'b'], 'missing')).rejects.toMatchObject({ code: 51183 });
+    await run({ insert: 'c', documents: [{ _id: 1, a: 1, b: 1 }] });
+    await merge(['b', 'a']);
+    await merge('_id', 'copy');
+    expect(await find('copy')).toEqual([{ _id: 1, a: 1, b: 1 }]);
+  });
+});

@@ -208,19 +208,16 @@ test.each(['language', 'idioma'])('$text reads a text in the language that %s na
   expect(await search(field, 'maand')).toEqual([4]);
 });
 
-test('an unknown language is the default of the index, and only --strict refuses it', async () => {
-  const documents = ['klingon', 7].map((language, _id) => ({ _id, t: 'connected', language }));
-  await run({ insert: 'unknown', documents: [documents[0]] });
+test('a text index refuses a document with an unknown language', async () => {
   await index('unknown', { t: 'text' });
-  await run({ insert: 'unknown', documents: [documents[1]] });
-  expect(await search('unknown', 'connection')).toEqual([0, 1]);
-  await regions.run(2000);
-  // A region reads the settings when it gets its first client.
-  options.settings.strict = true;
-  const strict = await regions.until(connectMongo(endpoint('B')));
-  for (const [at, code] of [17262, 17261].entries()) {
-    const insertion = strict.run({ insert: 'unknown', documents: [{ ...documents[at], _id: 2 }] });
-    await expect(regions.until(insertion)).rejects.toMatchObject({ code });
+  for (const [language, code] of [
+    ['klingon', 17262],
+    [7, 17261],
+  ]) {
+    const documents = [{ t: 'connected', language }];
+    await expect(run({ insert: 'unknown', documents })).rejects.toMatchObject({ code });
+    await run({ insert: `unknown${code}`, documents });
+    await expect(index(`unknown${code}`, { t: 'text' })).rejects.toMatchObject({ code });
   }
 });
 

@@ -189,18 +189,6 @@ test.each([
   }
 });
 
-test('$merge on fields without a unique index fails if they match several documents', async () => {
-  const { run, insert, ids } = await open();
-  await insert({ _id: 1, k: 1 }, { _id: 2, k: 2 }, { _id: 3, k: 2 });
-  const merge = (k) => {
-    const pipeline = [{ $documents: [{ k, n: 1 }] }, { $merge: { into: 'c', on: 'k' } }];
-    return run({ aggregate: 1, pipeline, cursor: {} });
-  };
-  await merge(1);
-  await expect(merge(2)).rejects.toMatchObject({ code: 51183 });
-  expect(await ids({ filter: { n: 1 } })).toEqual([1]);
-});
-
 test('a collated, partial, multikey unique index converges across write regions', async () => {
   const { regions, clientIn, index, insert, ids } = await open({ regions: ['A', 'B'] });
   await index({ v: 1 }, { unique: true, collation: CASELESS, partialFilterExpression: { state: 'on' } });

@@ -27,20 +27,3 @@ test('--strict serves what Azure has', async () => {
   await run({ insert: 'c', documents: [{ _id: 1, n: 1 }] });
   expect(await find('c', { filter: { n: { $in: [1] } } })).toEqual([{ _id: 1, n: 1 }]);
 });
-
-test('under --strict, $merge needs a whole unique index on exactly its `on` fields', async () => {
-  const merge = (on, into = 'c') => run(aggregate({ $merge: { into, on } }));
-  const indexes = [
-    { key: { a: 1, b: -1 }, name: 'ab', unique: true },
-    { key: { p: 1 }, name: 'p', unique: true, partialFilterExpression: { p: 1 } },
-    { key: { n: 1 }, name: 'n' },
-  ];
-  await run({ createIndexes: 'c', indexes });
-  for (const on of ['a', 'p', 'n', ['a', 'b', 'n'], ['_id', 'a']])
-    await expect(merge(on)).rejects.toMatchObject({ code: 51183 });
-  await expect(merge(['a', 'b'], 'missing')).rejects.toMatchObject({ code: 51183 });
-  await run({ insert: 'c', documents: [{ _id: 1, a: 1, b: 1 }] });
-  await merge(['b', 'a']);
-  await merge('_id', 'copy');
-  expect(await find('copy')).toEqual([{ _id: 1, a: 1, b: 1 }]);
-});
