@@ -159,13 +159,14 @@ describe('a server', () => {
   test('goes on when nobody reads any more what it has to say', async () => {
     const { server, ready } = await start('--regions', 'One,Two,Three', '--isolation', 'process');
     server.ignoreOutput();
-    const running = async () => (await manage(ready, 'GET', '/readyz')).json.reason;
-    // Each end of a region's process is worth a line.
-    for (const pid of server.children().slice(1)) {
+    // Each end of a region's process is worth a line, which the server writes before it restarts the region.
+    const killed = server.children().slice(1);
+    for (const pid of killed) {
       process.kill(pid, 'SIGKILL');
       await pause(200);
     }
-    await expect.poll(running).toMatch(/^not running: \w+, \w+$/);
+    await expect.poll(() => server.children().filter((pid) => !killed.includes(pid))).toHaveLength(3);
+    await expect.poll(async () => (await manage(ready, 'GET', '/readyz')).status).toBe(200);
     expect(await server.stop()).toEqual({ code: 0, signal: null });
   });
 
