@@ -146,6 +146,17 @@ describe('orrery status', () => {
     const orders = { database: 'shop', container: 'orders', partitionKey: ['/customer'], ranges: 2 };
     answers['GET /regions'] = { status: 200, body: [region] };
     answers['GET /overview'] = { status: 200, body: { containers: [orders] } };
+    for (const path of ['/storage', '/seeding', '/log-groups'])
+      answers[`GET ${path}`] = { status: 200, body: [] };
+  });
+
+  test('a route that the server lacks is an error', async () => {
+    answers['GET /storage'] = { status: 404, body: { message: 'No such route.' } };
+    expect(await run(status, ['--management', management])).toEqual({
+      code: 1,
+      out: [],
+      err: ['orrery: the server answered 404: No such route.'],
+    });
   });
 
   test('one line for each region, with the worst lag', async () => {
