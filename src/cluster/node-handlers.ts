@@ -1,5 +1,7 @@
 /** The answers that every node gives to the calls of other nodes, for one account. */
 import { type AccountState, clusterVersionOf } from '../account/index.ts';
+import type { RegionMetrics } from '../api/management/index.ts';
+import { Histogram } from '../base/index.ts';
 import type { UnservedRequests } from '../engine/index.ts';
 import type { SlowLog } from '../monitor/index.ts';
 import type { AccountNodeOptions } from './account-node-options.ts';
@@ -54,7 +56,7 @@ export function nodeHandlers(node: Answering, parts: HandlerParts): Partial<Node
       return node.members.takeList(call);
     },
     status: (shard) => leased(shard)?.status(),
-    metrics: (shard) => node.shards.get(shard)?.metrics(),
+    metrics: (shard) => withPointLatencies(node.shards.get(shard)?.metrics()),
     fill: (shard) => leased(shard)?.fill(),
     takeUnserved: () => ({ ...node.unserved.take(), latencies: slowLog.latencies.take() }),
     peerLagsMs: () => [...node.shards.keys()].map((shard) => leased(shard)?.region?.peerLagsMs() ?? {}),
@@ -81,4 +83,12 @@ export function nodeHandlers(node: Answering, parts: HandlerParts): Partial<Node
     hasRevision: (revision) =>
       [...node.shards.values()].every(({ term }) => !term || term.account.state.revision >= revision),
   };
+}
+
+/** A coordinator of cluster version 3 adds up these histograms, although it shows nothing of them. */
+function withPointLatencies(metrics: RegionMetrics | undefined): RegionMetrics | undefined {
+  if (metrics === undefined) return undefined;
+  const empty = new Histogram([], { isFine: true }).snapshot();
+  const usage = { ...metrics.usage, pointLatencyMs: { read: empty, write: empty } };
+  return { ...metrics, usage };
 }

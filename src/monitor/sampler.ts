@@ -59,8 +59,6 @@ export class Sampler {
   /** The highest use of any budget, from 0 to 1, by the rid of the resource that has the offer. */
   readonly #utilization = new Map<string, number>();
   readonly #withOffer: ReadonlySet<string>;
-  /** The regions whose listeners have reported latencies. */
-  readonly #timed = new Set<string>();
 
   constructor(state: AccountState) {
     this.#state = state;
@@ -83,9 +81,8 @@ export class Sampler {
     this.#add('TotalRequests', [region, EMPTY, EMPTY, EMPTY, '503'], summaryOf(requests, requests));
   }
 
-  /** Adds the latencies that one process has measured. Call it before `addRegion`. */
+  /** Adds the latencies that one process has measured. */
   addLatencies(region: string, { read, write, query }: Latencies): void {
-    this.#timed.add(region);
     this.#add('LatencyP99', [region, 'read'], histogramSummary(read));
     this.#add('LatencyP99', [region, 'write'], histogramSummary(write));
     this.#add('QueryLatencyP99', [region], histogramSummary(query));
@@ -95,11 +92,6 @@ export class Sampler {
   addRegion(now: RegionReading, before: RegionReading | undefined): void {
     const { region, usage } = now;
     this.#addOutcomes(now, before);
-    // Nodes before cluster version 2 measure only the time in the engine.
-    for (const kind of this.#timed.has(region) ? [] : (['read', 'write'] as const)) {
-      const latency = histogramSummary(usage.pointLatencyMs[kind], before?.usage.pointLatencyMs[kind]);
-      this.#add('LatencyP99', [region, kind], latency);
-    }
     for (const { target, reads, violations, skipped } of usage.probes) {
       const old = before?.usage.probes.find((probe) => probe.target === target) ?? {
         reads: 0,

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { loggerOf } from '../../src/base/index.ts';
 import { aggregate, Files, HOUR_MS, MINUTE_MS, openMonitor, slaReport } from '../../src/monitor/index.ts';
+import { RequestLatencies } from '../../src/monitor/request-latencies.ts';
 import { RegionDeployment } from '../kit/region-deployment.ts';
 import { SimulatedCluster } from './cluster/simulated-cluster.ts';
 import { SimulatedDisk } from './environment/simulated-disk.ts';
@@ -16,11 +17,13 @@ const expectNear = (reported, seen) =>
 async function open(options = {}) {
   const world = await RegionDeployment.open({ regions: ['A', 'B'], ...options });
   const runtime = world.runtime.forRegion('monitor');
+  const latencies = new RequestLatencies({});
   const deployment = {
     regions: world.names,
     directory: world.directory,
     metrics: async (name) => (world.isUp(name) ? world.region(name).metrics() : undefined),
-    takeUnserved: async () => [],
+    takeUnserved: async (name) =>
+      name === 'A' ? [{ read: 0, write: 0, connection: 0, latencies: latencies.take() }] : [],
   };
   const disk = new SimulatedDisk({ random: () => 0.5 }).mount(runtime);
   const logger = loggerOf(() => undefined);
@@ -45,7 +48,7 @@ async function open(options = {}) {
         return world.runtime.elapsedMs - startMs;
       }),
     );
-  return { world, monitor, report, delay, watch };
+  return { world, monitor, report, delay, watch, latencies };
 }
 
 test.each([
@@ -88,14 +91,15 @@ test('overdue writes count during a split, and only once after it', async () => 
   expect(stored().count).toBe(20);
 });
 
-test.each([11, 110, 270])('latency is what a writer saw, with %i ms between regions', async (delayMs) => {
+test.each([11, 110, 270])('latency is what a listener noted, with %i ms between regions', async (delayMs) => {
   const consistency = { level: 'Strong', stalenessOperations: 1, stalenessSeconds: 1 };
-  const { world, report } = await open({ consistency, link: { delayMs } });
+  const { world, report, latencies } = await open({ consistency, link: { delayMs } });
   const seen = [];
   for (let n = 0; n < 10; n++) {
     const startMs = world.runtime.elapsedMs;
     await world.until(world.write('A', 'x', n));
     seen.push(world.runtime.elapsedMs - startMs);
+    latencies.note('write', seen.at(-1), 5);
   }
   expectNear((await report()).account.summary.writeP99Ms, rank(seen, 99));
 });

@@ -8,7 +8,7 @@ import { wholeQuorum } from '../topology/quorum.ts';
 
 export function upgraded(state: AccountState): AccountState {
   const stored: Partial<AccountState> = state;
-  // In data format 1 no region could join or leave, so its place is its index.
+  // In a form without places no region has joined or left, so its place is its index.
   const lacksPlaces = state.regions.some(({ place }: Partial<RegionRecord>) => place === undefined);
   return {
     ...state,

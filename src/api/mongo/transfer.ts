@@ -162,7 +162,7 @@ export class DocumentTransfer implements ItemTransfer {
       if (isStored) return yield* storedRow(text);
       const document = yield* documentIn(text);
       const stored = firstName(document) === 'id' && document.has('_id') ? yield* storedRow(text) : undefined;
-      // Earlier releases exported the stored form, which begins with the id that `_id` maps to.
+      // `export --api nosql` writes the stored form, which begins with the id that `_id` maps to.
       if (stored && itemIdOf(stored.document.get('_id') ?? null) === document.get('id')) return stored;
       if (firstName(document) === '_id') return { document };
       const id = document.has('_id') ? (document.get('_id') as Value) : this.#services.newObjectId();

@@ -16,7 +16,7 @@ export interface ApiDefinition {
   readonly throughput?: number | undefined;
 }
 
-/** The keys of the stored forms, which exports of earlier releases told the user to pass. */
+/** The partition keys of the stored forms, which `export --api nosql` writes. */
 const STORED_KEYS = /^\/?["']?(_partitionKey|\$pk|_pk)["']?$/;
 const KEY_RULES = {
   mongo: 'one shard key',
@@ -129,7 +129,7 @@ function pathsIn(item: JsonObject, prefix: string, depth: number): string[] {
 }
 
 /**
- * The API of rows that no NoSQL application would have: the stored forms that earlier releases exported, and
+ * The API of rows that no NoSQL application would have: the stored forms of `export --api nosql`, and
  * entities for the database of the tables. `key` is the value of `--partition-key`.
  */
 export function evidentApi(items: readonly JsonObject[], database: string, key = ''): OtherApi | undefined {

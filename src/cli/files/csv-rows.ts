@@ -109,7 +109,7 @@ function withTableNames(names: readonly string[]): string[] {
   });
 }
 
-/** Earlier releases exported each API's stored form, with the column `id` first. */
+/** `export --api nosql` writes each API's stored form, with the column `id` first. */
 function isStoredForm(names: readonly string[]): boolean {
   return names[0] === 'id' && (names.includes('_id') || names.includes('$pk'));
 }

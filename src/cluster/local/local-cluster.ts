@@ -47,7 +47,8 @@ export class LocalCluster {
     const regions = await this.#keptRegions();
     await warnOfForgottenKey(workspace);
     const endpoints = await this.#balancer.open(regions, spellings);
-    // Patroni stays in the etcd where an older release put it: only that one knows which member may lead.
+    // A folder of data format 3 has Patroni in the directory's etcd, and only that one knows which member may
+    // lead.
     const isShared = await workspace.keep('Patroni shares etcd', () => workspace.hasKept('password'));
     await this.etcd.start(regions);
     if (!isShared) await this.patroniEtcd.start([]);

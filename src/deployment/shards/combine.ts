@@ -62,10 +62,6 @@ function addUsage(a: RegionUsage, b: RegionUsage): RegionUsage {
     startedMs: Math.max(a.startedMs, b.startedMs),
     containers: byKey([...a.containers, ...b.containers], ({ rid }) => rid, addConsumption),
     rateLimited: a.rateLimited + b.rateLimited,
-    pointLatencyMs: {
-      read: addHistograms(a.pointLatencyMs.read, b.pointLatencyMs.read),
-      write: addHistograms(a.pointLatencyMs.write, b.pointLatencyMs.write),
-    },
     probes: byKey([...a.probes, ...b.probes], ({ target }) => target, addFields),
   };
 }

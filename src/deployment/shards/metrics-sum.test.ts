@@ -13,7 +13,6 @@ function reading(startedMs: number, count: number) {
     usage: {
       startedMs,
       containers: [{ rid: 'c', requests, ranges: [{ id: '0', throttled: count, items: 1 }] }],
-      pointLatencyMs: { read: latencyMs, write: latencyMs },
       probes: [{ target: 'A', reads: count }],
     },
   };

@@ -102,10 +102,6 @@ function countersOf(metrics: RegionMetrics, sign: 1 | -1): RegionMetrics {
         requests: requests.map((one) => ({ ...signed(one), status: one.status })),
         ranges: ranges.map((range) => ({ ...signed(range), peak: 0, bytes: 0, items: 0 })),
       })),
-      pointLatencyMs: {
-        read: histogram(usage.pointLatencyMs.read),
-        write: histogram(usage.pointLatencyMs.write),
-      },
       probes: usage.probes.map(signed),
     },
   };

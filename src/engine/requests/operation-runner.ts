@@ -251,7 +251,7 @@ export class OperationRunner {
     const nowMs = this.#options.runtime.monotonicMs();
     meter?.succeeded(nowMs - startMs, result.charge);
     if (ticket === undefined) return;
-    settle(ticket, result, nowMs, nowMs - startMs);
+    settle(ticket, result, nowMs);
     if (hasHead(result)) this.#options.loads?.add(result, key);
   }
 

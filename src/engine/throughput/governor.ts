@@ -22,14 +22,13 @@ import {
   SERVERLESS_RATE,
   userContainers,
 } from '../../account/index.ts';
-import { Histogram, type Settings } from '../../base/index.ts';
+import type { Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { DEFAULT_THROUGHPUT, throughputRate } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { ownerNotFound } from '../catalog/region-partitions.ts';
 import { isReadOperation } from '../operations.ts';
 import { LOOKUP_CHARGE, sizeCharge } from '../requests/charge.ts';
-import { LATENCY_BOUNDS_MS } from '../requests/meter.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { Budget } from './budget.ts';
 import { budgetsFor, type ChargedRequest } from './container-budgets.ts';
@@ -58,7 +57,6 @@ export interface Ticket {
 interface OperationLedger {
   readonly operation: string;
   readonly byStatus: Map<number, RequestCounts>;
-  readonly latencyMs: Histogram | undefined;
   /** A moving average, for a request of weight 1. */
   typicalCharge: number;
 }
@@ -77,25 +75,8 @@ export interface ChargedResult {
   readonly charge: number;
   readonly chargedElsewhere?: number | undefined;
   readonly status?: number;
-  readonly body?: Buffer | undefined;
 }
 
-const POINT_OPERATIONS = [
-  'read',
-  'readMany',
-  'create',
-  'upsert',
-  'replace',
-  'patch',
-  'delete',
-  'modify',
-  'transact',
-];
-/** The latency SLA covers items of 1 KB; this allows for their system properties. */
-const POINT_BYTES_MAX = 1280;
-const POINT_WEIGHT_MAX = sizeCharge(POINT_BYTES_MAX) / sizeCharge(0);
-/** Above the charge of replacing such an item with 25 new values. Excludes transactions over many items. */
-const POINT_CHARGE_MAX = 33;
 /** One expensive operation must not make the following cheap ones reserve a whole budget. */
 const ESTIMATE_MAX = 100;
 /** The weight of the latest charge in the moving average. */
@@ -108,10 +89,6 @@ export class Governor {
   readonly #ledgers = new Map<string, ContainerLedger>();
   /** By the rid of the container or database that has the throughput, then by range id. */
   readonly #budgets = new Map<string, Map<string, Budget>>();
-  readonly #latencyMs = {
-    read: new Histogram(LATENCY_BOUNDS_MS, { isFine: true }),
-    write: new Histogram(LATENCY_BOUNDS_MS, { isFine: true }),
-  };
   #rateLimited = 0;
 
   constructor(options: GovernorOptions) {
@@ -202,8 +179,7 @@ export class Governor {
       });
       return { rid: record.rid, requests: requests.map((counts) => ({ ...counts })), ranges };
     });
-    const pointLatencyMs = { read: this.#latencyMs.read.snapshot(), write: this.#latencyMs.write.snapshot() };
-    return { startedMs: this.#startedMs, containers, rateLimited: this.#rateLimited, pointLatencyMs };
+    return { startedMs: this.#startedMs, containers, rateLimited: this.#rateLimited };
   }
 
   #ledgerOf(record: ContainerRecord, nowMs: number): ContainerLedger {
@@ -248,9 +224,6 @@ export class Governor {
     const ledger = {
       operation,
       byStatus: new Map(),
-      latencyMs: POINT_OPERATIONS.includes(operation)
-        ? this.#latencyMs[isRead ? 'read' : 'write']
-        : undefined,
       typicalCharge: isRead ? LOOKUP_CHARGE : sizeCharge(0),
     };
     operations.set(operation, ledger);
@@ -258,16 +231,14 @@ export class Governor {
   }
 }
 
-/** Replaces the estimate with the charge of an operation that succeeded after `elapsedMs`. */
-export function settle(ticket: Ticket, result: ChargedResult, nowMs: number, elapsedMs: number): void {
+/** Replaces the estimate with the charge of an operation that has succeeded. */
+export function settle(ticket: Ticket, result: ChargedResult, nowMs: number): void {
   const { ledger, estimate, weight } = ticket;
-  const { charge, chargedElsewhere = 0, status = 200, body } = result;
+  const { charge, chargedElsewhere = 0, status = 200 } = result;
   const due = charge - chargedElsewhere;
   if (due !== estimate) spend(ticket, nowMs, due - estimate);
   ledger.typicalCharge += SMOOTHING * (Math.min(due / weight, ESTIMATE_MAX) - ledger.typicalCharge);
   count(ledger, status, charge);
-  if (charge <= POINT_CHARGE_MAX && weight <= POINT_WEIGHT_MAX && (body?.length ?? 0) <= POINT_BYTES_MAX)
-    ledger.latencyMs?.add(elapsedMs);
 }
 
 /** Pays for an operation that has ended after its timeout was settled. */

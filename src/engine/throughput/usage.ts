@@ -1,6 +1,5 @@
 /** A region's consumption as plain data. Counts are cumulative since `startedMs`. */
 
-import type { HistogramSnapshot } from '../../base/index.ts';
 import type { DiscardCause } from '../../partition/index.ts';
 
 export interface RegionUsage {
@@ -9,8 +8,6 @@ export interface RegionUsage {
   readonly containers: readonly ContainerConsumption[];
   /** Operations refused by a budget. Every other 429 counts against the throughput SLA. */
   readonly rateLimited: number;
-  /** The latency of successful point operations on small items. */
-  readonly pointLatencyMs: Readonly<Record<'read' | 'write', HistogramSnapshot>>;
   readonly probes: readonly ProbeCounts[];
 }
 
@@ -29,7 +26,7 @@ export interface RequestCounts {
 
 /**
  * By cause, the acknowledged writes that have lost a conflict since the range was opened, and the conditional
- * writes that met a concurrent one. Older nodes omit them.
+ * writes that met a concurrent one.
  */
 export type DiscardCounts = Readonly<Partial<Record<DiscardCause | 'conditionRaces', number>>>;
 

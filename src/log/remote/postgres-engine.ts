@@ -58,7 +58,7 @@ export class PostgresEngine implements LogEngine {
     const readSchema = () =>
       this.#checked<{ found: boolean; identified: boolean | null }>(sql.HAS_SCHEMA, []);
     const schema = await readSchema();
-    // For the table of an earlier release. If it is busy, the next start tries again.
+    // For a table of cluster version 2 or earlier. If it is busy, the next start tries again.
     if (schema?.identified === false)
       await this.#primary.query('bulk', sql.IDENTIFY_BLOBS).catch(() => undefined);
     if (!schema?.found) {

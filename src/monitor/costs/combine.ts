@@ -62,7 +62,7 @@ export function costReportOf(
 
 function unusedIndexesOf(parts: readonly RecordedCosts[]): UnusedIndex[] {
   const rows = merged(
-    parts.flatMap((part) => part.paths ?? []),
+    parts.flatMap((part) => part.paths),
     ({ name }) => [name],
   );
   const unknown = new Set(rows.filter(({ name }) => name === ANY_NAME).map(({ container }) => container));

@@ -35,8 +35,7 @@ export interface RecordedCosts {
   readonly keys: readonly KeyCosts[];
   readonly refusals: readonly Finding[];
   readonly faults: readonly Finding[];
-  /** Older nodes omit them. */
-  readonly paths?: readonly PathCosts[];
+  readonly paths: readonly PathCosts[];
 }
 
 export type LedgerMode = 'read' | 'reset' | 'pause' | 'resume';

@@ -36,7 +36,7 @@ export interface Schema {
   readonly indexes: readonly Index[];
   readonly shardKey: string | undefined;
   /**
-   * The catalog sets `createdMs` and `history`. Older releases stored `createdMs` only at the first schema
+   * The catalog sets `createdMs` and `history`. An older definition has `createdMs` only after a schema
    * change.
    */
   readonly createdMs?: number;

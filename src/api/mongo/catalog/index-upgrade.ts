@@ -1,6 +1,6 @@
 /**
- * Upgrades indexes in the background: adds sorted indexes to collections that earlier releases created, and
- * rebuilds those whose stored collation table differs from this process's. It also makes their capped
+ * Upgrades indexes in the background: adds sorted indexes to collections of data format 3 or earlier, and
+ * rebuilds those whose stored collation table differs from this process's. It also makes older capped
  * collections number documents by time.
  *
  * A *sorted index* is the engine's index in BSON order. With a collation, its definition stores a *collation

@@ -52,7 +52,7 @@ export function checkPartialFilter(filter: Doc): void {
 
 /**
  * The condition that has the query matcher decide what the index holds. Undefined for a malformed filter that
- * earlier releases accepted, such as an empty `$or`.
+ * a stored definition may have, such as an empty `$or`.
  */
 export function matcherConditionOf(filter: Doc): KeyCondition | undefined {
   try {

@@ -51,8 +51,8 @@ export type Pending = { readonly timeMs: number; readonly round: number } & (
       readonly kind: 'definition';
       readonly change: DefinitionChange;
       /**
-       * For a drop or a rename: the name that it ended, with the writes made under it. Older releases did not
-       * record it.
+       * For a drop or a rename: the name that it ended, with the writes made under it. Absent before cluster
+       * version 2.
        */
       readonly ended?: FormerName | undefined;
     }
