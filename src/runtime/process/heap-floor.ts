@@ -19,8 +19,8 @@ export function growthPercent(liveBytes: number): number {
 /**
  * Spaces out the full collections of a small heap. V8 counts new buffers against the heap's limit, so a
  * process with 35 MB of objects would collect after every few megabytes that it copies. Node.js takes
- * `--initial-old-space-size` only on its command line, which a node's service units and images do not
- * control. This saves a node about a fifth of the CPU of an upsert of 16 KB, and little for items of 1 KB.
+ * `--initial-old-space-size` only on its command line, which the launcher cannot change before Node.js
+ * 22.15. This saves a node about a fifth of the CPU of an upsert of 16 KB, and little for items of 1 KB.
  */
 export function keepHeapFloor(): void {
   const adjust = () =>
