@@ -1,8 +1,15 @@
 /** Clients keep their own tally in simulated time, which the SLA report must match. */
 import { expect, test } from 'vitest';
 import { loggerOf } from '../../src/base/index.ts';
-import { aggregate, Files, HOUR_MS, MINUTE_MS, openMonitor, slaReport } from '../../src/monitor/index.ts';
-import { RequestLatencies } from '../../src/monitor/request-latencies.ts';
+import {
+  aggregate,
+  Files,
+  HOUR_MS,
+  MINUTE_MS,
+  openMonitor,
+  SlowLog,
+  slaReport,
+} from '../../src/monitor/index.ts';
 import { RegionDeployment } from '../kit/region-deployment.ts';
 import { SimulatedCluster } from './cluster/simulated-cluster.ts';
 import { SimulatedDisk } from './environment/simulated-disk.ts';
@@ -17,7 +24,7 @@ const expectNear = (reported, seen) =>
 async function open(options = {}) {
   const world = await RegionDeployment.open({ regions: ['A', 'B'], ...options });
   const runtime = world.runtime.forRegion('monitor');
-  const latencies = new RequestLatencies({});
+  const { latencies } = new SlowLog(runtime, {});
   const deployment = {
     regions: world.names,
     directory: world.directory,
