@@ -8,7 +8,7 @@
  *
  * Bytes that the catalog does not count belong to an interrupted pass, and are ignored.
  */
-import { type AccountHistory, CLUSTER_VERSION_MIN, clusterVersionOf } from '../account/index.ts';
+import { type AccountHistory, clusterVersionOf } from '../account/index.ts';
 import type { ListedCheckpoint } from '../api/management/index.ts';
 import { ByteReader } from '../base/index.ts';
 import type { ClockSkew, HybridTime, Origin } from '../causality/index.ts';
@@ -21,6 +21,8 @@ import { type BlobStore, BlobWriter, type Lsn, type PartitionNumber, readSoleBlo
  * 5 and 6: the account has cluster version 3 and 4.
  */
 const BACKUP_FORMAT = 6;
+/** The cluster version that introduced that format. */
+const FORMAT_FROM_VERSION = 4;
 /** The newest format that the previous release reads, and the oldest that this one writes. */
 export const PREVIOUS_FORMAT = 5;
 export const CATALOG = 'catalog';
@@ -100,7 +102,9 @@ export async function writeCatalog(blobs: BlobStore, catalog: BackupCatalog): Pr
  */
 export function formatAfter({ format }: BackupCatalog, { start, changes }: AccountHistory): number {
   const states = [start, ...changes.map(({ fields }) => fields)];
-  return states.some((state) => clusterVersionOf(state ?? {}) > CLUSTER_VERSION_MIN) ? BACKUP_FORMAT : format;
+  return states.some((state) => clusterVersionOf(state ?? {}) >= FORMAT_FROM_VERSION)
+    ? BACKUP_FORMAT
+    : format;
 }
 
 export function entriesName(chain: Chain, partition: PartitionNumber, firstLsn: Lsn): string {

@@ -10,6 +10,8 @@ import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import {
   type AccountState,
+  CLUSTER_VERSION_MIN,
+  clusterVersionOf,
   lineagesOf,
   movesOf,
   partsOf,
@@ -54,6 +56,12 @@ export async function serveBackup(options: BackupServiceOptions, request: Backup
   const account =
     request.revision === revision ? { changes: [] } : await readAccountHistory(accountLog, request.revision);
   const { state } = deployment.directory;
+  // An older command would label the backup with a format that its own release restores, and cannot start.
+  if (clusterVersionOf(state) > (request.clusterVersion ?? CLUSTER_VERSION_MIN))
+    throw new DatabaseError(
+      'BadRequest',
+      "The account is newer than this command; use the server's version.",
+    );
   // A partition move has finished meanwhile, so the listing of its copy may be incomplete: list again.
   if (!isDeepStrictEqual(movedLogs(state), copiedFrom)) return serveBackup(options, request);
   const unfinished = new Set(

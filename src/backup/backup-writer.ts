@@ -10,6 +10,7 @@
  * Bytes are either *relayed* through this process, or *staged*: the server uploads them to its bucket, and
  * the object store copies them from there.
  */
+import { CLUSTER_VERSION } from '../account/index.ts';
 import type { BackupListing, BackupQuery, BackupRequest, ListedCheckpoint } from '../api/management/index.ts';
 import { type ClockSkew, type HybridTime, joinSkews, SKEW_MS_MIN, unixMs } from '../causality/index.ts';
 import { type BlobStore, BlobWriter, type Lsn, type PartitionNumber, verifyBlocks } from '../log/index.ts';
@@ -167,7 +168,8 @@ export class BackupWriter {
     const tails = Object.fromEntries(
       Object.entries(chain?.logs ?? {}).map(([number, { tail }]) => [number, tail]),
     );
-    const answer = await this.#ask({ kind: 'list', tails, revision: chain?.revision ?? -1 });
+    const revision = chain?.revision ?? -1;
+    const answer = await this.#ask({ kind: 'list', tails, revision, clusterVersion: CLUSTER_VERSION });
     const listing = JSON.parse(answer.toString()) as BackupListing;
     this.#origin = listing.origin;
     this.#staged.note(listing);

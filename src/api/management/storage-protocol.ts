@@ -57,7 +57,13 @@ export interface StorageStatus {
 /** A request of a backup to the server. LSNs count a partition's own entries, without its ancestors'. */
 export type BackupQuery =
   /** Returns a BackupListing as JSON. `tails` and `revision` say what the backup has stored. */
-  | { readonly kind: 'list'; readonly tails: Readonly<Record<number, number>>; readonly revision: number }
+  | {
+      readonly kind: 'list';
+      readonly tails: Readonly<Record<number, number>>;
+      readonly revision: number;
+      /** The highest cluster version for which the caller knows the backup format. Absent up to version 3. */
+      readonly clusterVersion?: number;
+    }
   /** Returns log entries, each prefixed with its length. */
   | { readonly kind: 'entries'; readonly partition: number; readonly fromLsn: number; readonly toLsn: number }
   /** Returns a piece of a checkpoint, or nothing if the checkpoint is gone. */

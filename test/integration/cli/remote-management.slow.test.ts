@@ -19,7 +19,7 @@ const folder = scratchFolders();
 const A = accountResourceId('orrery');
 const DIRECT = { peer: '127.0.0.1' };
 const PROXIED = { ...DIRECT, headers: { 'x-forwarded-for': REMOTE } };
-const body = JSON.stringify({ kind: 'list', id: 'a', origin: 0, tails: {}, revision: -1 });
+const body = JSON.stringify({ kind: 'list', id: 'a', origin: 0, tails: {}, revision: -1, clusterVersion: 4 });
 const UNDATED = createHmac('sha256', Buffer.from(KEY, 'base64')).update(`backup\n${body}`).digest('hex');
 const start = (...flags) => serve('--ephemeral', '--regions', 'West US', '--apis', 'sql', ...flags);
 

@@ -246,12 +246,25 @@ test('--require-sign-in asks loopback callers too', async ({ onTestFinished }) =
   const local = { on, peer: '127.0.0.1' };
   expect(await wrongManagementResults('', { ...local, token: '' })).toEqual([]);
   expect((await manage('DELETE /faults', local)).status).toBe(200);
-  const body = JSON.stringify({ kind: 'list', id: 'a', origin: 0, tails: {}, revision: -1 });
+  const body = JSON.stringify({
+    kind: 'list',
+    id: 'a',
+    origin: 0,
+    tails: {},
+    revision: -1,
+    clusterVersion: 4,
+  });
   const backUp = async (key) => {
     const headers = { authorization: signBackupRequest(key, body, Date.now()) };
     return (await manage(`POST ${A}/management/backup`, { ...local, body, headers })).status;
   };
   expect([await backUp(KEY), await backUp(WELL_KNOWN_KEY)]).toEqual([200, 401]);
+});
+
+test('an account refuses the backup command of an earlier release', async () => {
+  const body = JSON.stringify({ kind: 'list', id: 'a', origin: 0, tails: {}, revision: -1 });
+  const headers = { authorization: signBackupRequest(KEY, body, Date.now()) };
+  expect((await manage('POST /backup', { peer: '127.0.0.1', body, headers })).status).toBe(400);
 });
 
 test("a browser signs in with a password, and only for the listener's own pages", async () => {
@@ -435,7 +448,7 @@ test('a management connection leaves the budget of anonymous ones only by a cred
     const request = { method, target, headers, body: Buffer.from(body), secure: false, peer: REMOTE };
     return provesSignIn(await server.manage(request));
   };
-  const list = JSON.stringify({ id: 'x', kind: 'list', tails: {}, revision: -1 });
+  const list = JSON.stringify({ id: 'x', kind: 'list', tails: {}, revision: -1, clusterVersion: 4 });
   const backUp = (key) => signsIn('POST', '/backup', signBackupRequest(key, list, Date.now()), list);
   expect([await signsIn('GET', '/account', `Bearer ${KEY}`), await backUp(KEY)]).toEqual([true, true]);
   expect([

@@ -29,7 +29,7 @@ story(
     expect(await statusesAt(cluster, { key, peer: '198.51.100.7' })).toEqual(everywhere(403));
 
     // admin.json still has the first key.
-    const body = { kind: 'list', id: 'x', tails: {}, revision: -1 };
+    const body = { kind: 'list', id: 'x', tails: {}, revision: -1, clusterVersion: 4 };
     const headers = {
       authorization: signBackupRequest(KEY, JSON.stringify(body), cluster.running.get('B1').machine.nowMs()),
     };
