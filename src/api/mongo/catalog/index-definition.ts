@@ -50,7 +50,10 @@ const IDENTITY = [
   'wildcardProjection',
   'definition',
 ];
-const SETTINGS = ['cosmosSearchOptions', 'name', 'expireAfterSeconds', 'weights', 'min', 'max', 'bits'];
+const SETTINGS = [
+  ...['cosmosSearchOptions', 'name', 'expireAfterSeconds', 'min', 'max', 'bits'],
+  ...['weights', 'default_language', 'language_override'],
+];
 
 export interface Index {
   readonly name: string;

@@ -191,6 +191,14 @@ test.each([
   expect(executionStats.totalDocsExamined).toBeLessThanOrEqual(4);
 });
 
+test.each([{ language_override: 'other' }, { default_language: 'spanish' }])(
+  'a text index conflicts with itself under %j',
+  async (more) => {
+    await index('settled', { t: 'text' });
+    await expect(index('settled', { t: 'text' }, more)).rejects.toMatchObject({ code: 85 });
+  },
+);
+
 test.each(['language', 'idioma'])('$text reads a text in the language that %s names', async (field) => {
   await index(field, { t: 'text', 'part.t': 'text' }, { language_override: field });
   const documents = [
