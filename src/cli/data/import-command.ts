@@ -25,7 +25,7 @@ export const importItems = containerCommand({
   outageMs: 30_000,
   run: (invocation) =>
     run(invocation).catch((error) => {
-      if (!(error instanceof EncodingError)) throw error;
+      if (!(error instanceof EncodingError) || error.example === undefined) throw error;
       throw new CommandError(`${error.message}, or name the encoding, as in --encoding ${error.example}`);
     }),
 });

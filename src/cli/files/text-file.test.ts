@@ -49,9 +49,17 @@ test.each(['Zoe', 'Привет', 'Zoë €'])('UTF-16 needs a mark or its name:
       expect(await read(name, encode(`\ufeff${plain}`))).toBe(clean);
       expect(await read(name, encode(plain), { encoding })).toBe(clean);
       for (const wrong of [undefined, 'utf-8', 'windows-1252'])
-        await expect(open(name, encode(plain), { encoding: wrong })).rejects.toThrow('like UTF-16');
+        await expect(open(name, encode(plain), { encoding: wrong })).rejects.toMatchObject({
+          message: expect.stringContaining('like UTF-16'),
+          example: encoding,
+        });
     }
   }
+});
+
+test('no other encoding is suggested where a byte order mark names one', async () => {
+  const marked = Buffer.concat([Buffer.from('\ufeffid\n'), latin1('\xe9\n')]);
+  await expect(open('a.csv', marked)).rejects.toMatchObject({ name: 'EncodingError', example: undefined });
 });
 
 test('UTF-16 is refused also where it has no Latin letter, or was appended to UTF-8', async () => {

@@ -64,10 +64,10 @@ export class EncodingError extends CommandError {
   override name = 'EncodingError';
   /** Of the first bad byte. */
   readonly offset: number;
-  /** What the user could name instead. */
-  readonly example: string;
+  /** What the user could name instead. Undefined if a byte order mark has named the encoding. */
+  readonly example: string | undefined;
 
-  constructor(problem: string, offset: number, example: string) {
+  constructor(problem: string, offset: number, example: string | undefined) {
     super(`${problem}; save as UTF-8`);
     this.offset = offset;
     this.example = example;
@@ -83,13 +83,16 @@ export class TextFile {
   /** How many bytes the latest pass has read. */
   position = 0;
   readonly #file: FileBytes;
+  readonly #hasMark: boolean;
 
   constructor(file: FileBytes, encoding = 'utf-8') {
     this.#file = file;
     this.path = file.path;
     this.size = file.size;
     const start = signatureOf(file);
-    this.encoding = Object.entries(MARKS).find(([mark]) => start.startsWith(mark))?.[1] ?? encoding;
+    const marked = Object.entries(MARKS).find(([mark]) => start.startsWith(mark))?.[1];
+    this.encoding = marked ?? encoding;
+    this.#hasMark = marked !== undefined;
   }
 
   /** Decodes the whole file, so that no later pass fails halfway. @throws EncodingError */
@@ -164,9 +167,20 @@ export class TextFile {
     }
     const place = `${this.path}, line ${isLineEnd(previous, '') ? line + 1 : line}`;
     const [problem, example] = isUtf16
-      ? ['has NUL bytes, like UTF-16 without a byte order mark', 'utf-16le']
+      ? ['has NUL bytes, like UTF-16 without a byte order mark', this.#utf16Order()]
       : [`is not valid ${this.encoding.toUpperCase()}`, 'windows-1252'];
-    return new EncodingError(`${place}: the text ${problem}`, this.position - 1, example);
+    return new EncodingError(
+      `${place}: the text ${problem}`,
+      this.position - 1,
+      this.#hasMark ? undefined : example,
+    );
+  }
+
+  /** In big-endian text, the NUL of an ASCII character comes first. */
+  #utf16Order(): string {
+    const start = this.#file.read(0, 4096);
+    const at = start.indexOf(0x0a);
+    return start[0] === 0 || (at % 2 === 1 && start[at - 1] === 0) ? 'utf-16be' : 'utf-16le';
   }
 }
 
