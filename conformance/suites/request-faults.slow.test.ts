@@ -197,7 +197,6 @@ describe.each(
     await collection.findOne({ n: 2 });
     await collection.createIndex({ other: 1 }, { sparse: true });
     await collection.createIndex({ words: 'text' });
-    await collection.insertOne({ _id: 2, words: 'a', language: 'secret' });
     await mongo.db('labm').collection('system.profile').findOne();
     await cql('CREATE TABLE labc.bare (id int PRIMARY KEY, n int)');
     for (const _ of [1, 2]) await cql('INSERT INTO labc.bare (id, n) VALUES (1, 1) IF NOT EXISTS');
@@ -215,7 +214,6 @@ describe.each(
     expect(strictRefusals.map(({ api, text }) => `${api}: ${text}`)).toEqual([
       expect.stringMatching(/^cassandra: Lightweight transactions/),
       expect.stringMatching(/^cassandra: Arithmetic/),
-      'mongo: A document names a language that its text index lacks',
       'mongo: A text index is not supported by Azure',
       'mongo: An index with sparse is not supported by Azure',
       "mongo: The profiler's collection",

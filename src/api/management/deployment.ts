@@ -214,7 +214,7 @@ export interface RegionMetrics {
   /** The number of remote timestamps not adopted because they exceeded the drift limit. */
   readonly clockRefusals: number;
   /** The number of writes that waited for a lagging region. */
-  readonly pacedWrites?: number;
+  readonly pacedWrites: number;
   /** Bytes of items in the read cache; `dirtyBytes` counts those awaiting a flush. */
   readonly cachedBytes: number;
   readonly dirtyBytes: number;

@@ -194,7 +194,7 @@ function addReplication(page: Page, found: readonly RegionMetrics[]): void {
   page.family('orrery_replication_lag_seconds', 'gauge', 'For how long it has known of the oldest of them.');
   page.eachPeer(found, (labels, peer) => page.sample(labels, peer.lag.ms / 1000));
   page.family('orrery_paced_writes_total', 'counter', 'Writes that waited for a lagging region.');
-  page.each(found, ({ region, pacedWrites = 0 }) => page.sample({ region }, pacedWrites));
+  page.each(found, ({ region, pacedWrites }) => page.sample({ region }, pacedWrites));
   page.family('orrery_unacknowledged_bytes', 'gauge', 'Sent to the other region and not durable there yet.');
   page.eachPeer(found, (labels, peer) => page.sample(labels, peer.unacknowledgedBytes));
   page.family('orrery_round_trip_seconds', 'gauge', 'Of the last question and its answer.');

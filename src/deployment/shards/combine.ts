@@ -41,7 +41,7 @@ export function addMetrics(a: RegionMetrics, b: RegionMetrics): RegionMetrics {
     lease: a.lease?.held === false ? a.lease : b.lease,
     quorum: either(a.quorum, b.quorum, (one, other) => (one.size <= other.size ? one : other)),
     clockRefusals: a.clockRefusals + b.clockRefusals,
-    pacedWrites: (a.pacedWrites ?? 0) + (b.pacedWrites ?? 0),
+    pacedWrites: a.pacedWrites + b.pacedWrites,
     cachedBytes: a.cachedBytes + b.cachedBytes,
     dirtyBytes: a.dirtyBytes + b.dirtyBytes,
     log: addFields(a.log, b.log),

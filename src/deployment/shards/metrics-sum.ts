@@ -58,7 +58,7 @@ export class MetricsSum {
 /** Gauges, and the lists of containers, ranges and peers, are those of the last reading. */
 function withOffset({ last, offset }: ShardHistory): RegionMetrics {
   if (offset === undefined) return last;
-  const { operations, usage, peers, clockRefusals, pacedWrites = 0 } = addMetrics(last, offset);
+  const { operations, usage, peers, clockRefusals, pacedWrites } = addMetrics(last, offset);
   return {
     ...last,
     operations,

@@ -1,3 +1,4 @@
+/** What a region sends to the region that decides a write, and what it gets back. */
 import type { PartitionKey } from '../../resource/index.ts';
 import type { ContainerPath, RequestContext, ResultHead } from '../messages.ts';
 import type { PartitionScope } from '../model-operations.ts';

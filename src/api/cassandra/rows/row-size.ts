@@ -1,3 +1,4 @@
+/** The limits on the size of a row. They count its values as CQL serializes them, and not its tombstones. */
 import type { JsonObject, Steps } from '../../../base/index.ts';
 import { ITEM_BYTES_MAX, LARGE_ITEM_LIMITS } from '../../../resource/index.ts';
 import { refusesStrictly } from '../../protocol/index.ts';

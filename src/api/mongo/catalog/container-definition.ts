@@ -120,7 +120,6 @@ export interface ModelOptions {
   readonly current?: Collection | undefined;
   /** Makes `_id` unique under the collation of a stored collection whose ids ignore it. */
   readonly collatesIds?: boolean | undefined;
-  /** Whether text and geospatial indexes get sorted indexes of their own. */
 }
 
 export function containerModelOf(schema: Schema, options: ModelOptions, nowMs: number): ContainerModel {

@@ -1,3 +1,7 @@
+/**
+ * The sorted indexes behind text and geospatial indexes (decision 212). The first part of such an index has
+ * the terms or cells of a document, and the others have the fields that a compound index names beside them.
+ */
 import { DERIVED_MEMBER, sortedIndex } from '../../../index/index.ts';
 import type { SortedIndexDefinition } from '../../../resource/index.ts';
 import { itemPath, toNumber } from '../bson/index.ts';

@@ -115,12 +115,10 @@ test('the indexes of an earlier release answer correctly, until and while they g
   );
   const schema = new Collection(path, record);
   await regions.until(
-    engine.resources.replaceContainer(
-      path,
-      containerBodyOf('c', schema),
-      undefined,
-      containerModelOf(schema, {}),
-    ),
+    engine.resources.replaceContainer(path, containerBodyOf('c', schema), undefined, {
+      ...containerModelOf(schema, {}),
+      sortedIndexes: [],
+    }),
   );
   const costs = [];
   for (let n = 300; !(costs.at(-1) < 10); n++) {

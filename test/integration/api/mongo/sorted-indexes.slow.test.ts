@@ -336,7 +336,7 @@ test('a text index of an earlier release scans for other languages, and is compl
   const body = containerBodyOf('c', new Collection(PATH, record()));
   const policy = body.indexingPolicy;
   policy.includedPaths = policy.includedPaths.filter(({ path }) => path !== '/language/?');
-  const model = containerModelOf(new Collection(PATH, record()), {});
+  const model = { ...containerModelOf(new Collection(PATH, record()), {}), sortedIndexes: [] };
   await regions.until(engine.resources.replaceContainer(PATH, body, undefined, model));
   const query = { filter: { $text: { $search: 'gat' } } };
   expect([await ids(query), await examined(query)]).toEqual([[0], 3]);
