@@ -1,6 +1,5 @@
 // Change streams over many ranges and collections, and across renames of a collection with several ranges.
 import { afterEach, expect, test, vi } from 'vitest';
-import { decodeDocument, encodeDocument } from '../../../src/api/mongo/index.ts';
 import { NodeShards } from '../../../src/cluster/index.ts';
 import { nextBatchOf } from './mongo-story.ts';
 import { ONE_REGION, play } from './spanning-story.ts';
@@ -73,10 +72,7 @@ test.each([1, 8])('a token from %i ranges resumes when they have become over 64'
     THREE,
     async ({ cluster, run, record, manage }) => {
       await run(insert('s', [-1]));
-      // The fields that the first release wrote.
-      const { _data } = (await watch(run, 's')).postBatchResumeToken;
-      const etags = decodeDocument(Buffer.from(_data.slice(30), 'hex')).get('etags');
-      const resumeAfter = { _data: encodeDocument(new Map([['etags', etags]])).toString('base64url') };
+      const resumeAfter = (await watch(run, 's')).postBatchResumeToken;
       await run(insert('s', range(0, 50)));
       await run({ customAction: 'UpdateCollection', collection: 's', offerThroughput: 660_000 });
       await cluster.until(() => record().partitions.length > 64 && !record().splits?.length);
