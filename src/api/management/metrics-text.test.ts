@@ -38,6 +38,7 @@ const A: RegionMetrics = {
   quorum: { epoch: 4, size: 2 },
   clockCorrectionMs: 0,
   clockRefusals: 9,
+  pacedWrites: 0,
   cachedBytes: 1,
   dirtyBytes: 2,
   log: { sizeBytes: 5, damagedSegments: 1 },
