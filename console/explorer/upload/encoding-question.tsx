@@ -31,7 +31,7 @@ const ENCODINGS = Object.entries({
 
 export function askForEncoding(
   bytes: FileBytes,
-  { message, offset, example }: EncodingError,
+  { message, offset, example = '' }: EncodingError,
   read: (encoding: string, report: Report) => Promise<void>,
 ): void {
   // An even offset keeps the code units of UTF-16 whole.

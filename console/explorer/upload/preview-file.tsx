@@ -38,7 +38,7 @@ export async function previewFile(
       'This is no file of "mongodump --archive". Upload other files in the Items tab of a container.',
     );
   await previewItems(bytes, scope, onEnd, report).catch((error) => {
-    if (!(error instanceof EncodingError)) throw error;
+    if (!(error instanceof EncodingError) || error.example === undefined) throw error;
     askForEncoding(bytes, error, (encoding, progress) =>
       previewItems(bytes, scope, onEnd, progress, encoding),
     );
