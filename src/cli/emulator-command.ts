@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { type EmulatorOptions, environment, readEmulatorOptions } from '../config/index.ts';
 import { classicVolume } from './emulator-volume.ts';
+import { textOf } from './files/text-file.ts';
 import { type ServerExtras, serve } from './start-command.ts';
 import { refuse, type Terminal } from './terminal.ts';
 
@@ -13,7 +14,7 @@ export async function emulator(
 ): Promise<number> {
   const { data, note } = classicVolume(environment());
   const env = { ...environment(), ...(data && { ORRERY_DATA: data }) };
-  const options = readEmulatorOptions(argv, env, (path) => readFileSync(path, 'utf8'));
+  const options = readEmulatorOptions(argv, env, (path) => textOf(path, readFileSync(path)));
   if (!Array.isArray(options))
     return serve(options.start, terminal, supervisor, extrasOf(options, terminal, note));
   refuse(terminal, argv.includes('--json'), options);

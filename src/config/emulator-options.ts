@@ -164,7 +164,7 @@ function readKey(
     if (key === '') problems.push(`the key file ${path} is empty`);
     return key;
   } catch (error) {
-    problems.push(`the key file ${path} cannot be read (${Object(error).code})`);
+    problems.push(`the key file ${path} cannot be read (${Object(error).code ?? Object(error).message})`);
     return undefined;
   }
 }

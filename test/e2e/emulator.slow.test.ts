@@ -71,7 +71,8 @@ test.each([
 test('probes, console, key file, PKCS #12 certificate and init scripts', async () => {
   const key = btoa('a key of our own');
   mkdirSync(`${root}/init`);
-  writeFileSync(`${root}/key`, `${key}\n`);
+  // As `>` of Windows PowerShell writes it.
+  writeFileSync(`${root}/key`, `\ufeff${key}\r\n`, 'utf16le');
   writeFileSync(`${root}/init/1.csh`, `mkdb d\ncd d\nmkcon c /pk\nmkitem -container c '{"id":"a","pk":"p"}'`);
   const { until, PORT, HEALTH_PORT, EXPLORER_PORT } = await launch(
     [

@@ -68,6 +68,17 @@ test('UTF-16 is refused also where it has no Latin letter, or was appended to UT
   await expect(open('a.csv', appended)).rejects.toThrow('line 3: the text has NUL bytes');
 });
 
+test('ISO-2022-JP, which is also valid UTF-8, needs its name', async () => {
+  const file = 'id,n\n1,\x1b$BF|K\\\x1b(B\n';
+  await expect(open('a.csv', file)).rejects.toMatchObject({
+    message: expect.stringContaining('line 2: the text has escape sequences'),
+    example: 'iso-2022-jp',
+  });
+  expect(await read('a.csv', file, { encoding: 'iso-2022-jp' })).toBe('{"id":"1","n":"日本"}');
+  expect(await read('a.csv', file, { encoding: 'utf-8' })).toContain('\\u001b$B');
+  expect(await read('a.csv', 'id,n\n1,\x1b[31mred\x1b(B\n')).toContain('red');
+});
+
 test('a NUL in a cell and a replacement character are data', async () => {
   expect(await read('a.csv', 'id,n\n1,a\0b\ufffd\n')).toBe('{"id":"1","n":"a\\u0000b\ufffd"}');
 });

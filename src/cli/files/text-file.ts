@@ -10,6 +10,8 @@ const MARKS = { efbbbf: 'utf-8', fffe: 'utf-16le', feff: 'utf-16be' };
  * edge of the first line, or any line that begins with three Latin characters, as after PowerShell's `>>`.
  */
 const UTF16 = { start: /^(.?\0|[^\n]*(\0\n|\n\0))/, line: /\n([^\0]\0){3}/ };
+/** ISO 2022 is always valid UTF-8. This escape sequence, which is no colour code, selects its characters. */
+const ISO_2022 = '\x1b$';
 
 /** A piece of a file, and the line on which it starts, counted from 1. */
 export interface Located {
@@ -84,14 +86,16 @@ export class TextFile {
   position = 0;
   readonly #file: FileBytes;
   readonly #hasMark: boolean;
+  readonly #isAssumed: boolean;
 
-  constructor(file: FileBytes, encoding = 'utf-8') {
+  constructor(file: FileBytes, encoding?: string) {
     this.#file = file;
     this.path = file.path;
     this.size = file.size;
     const start = signatureOf(file);
     const marked = Object.entries(MARKS).find(([mark]) => start.startsWith(mark))?.[1];
-    this.encoding = marked ?? encoding;
+    this.encoding = marked ?? encoding ?? 'utf-8';
+    this.#isAssumed = (marked ?? encoding) === undefined;
     this.#hasMark = marked !== undefined;
   }
 
@@ -147,6 +151,7 @@ export class TextFile {
       const text = decoder.decode(bytes, { stream: true });
       const joined = tail + text;
       if (joined.includes('\0') && UTF16.line.test(joined)) throw new TypeError('NUL', { cause: UTF16 });
+      if (this.#isAssumed && joined.includes(ISO_2022)) throw new TypeError('ESC', { cause: ISO_2022 });
       tail = joined.slice(-6);
       yield text;
     }
@@ -155,7 +160,8 @@ export class TextFile {
 
   /** A decoder does not say where it failed, so this repeats the latest chunk byte by byte. */
   #firstFault(): EncodingError {
-    let [line, previous, isUtf16] = [1, '', false];
+    let [line, previous] = [1, ''];
+    let [problem, example] = [`is not valid ${this.encoding.toUpperCase()}`, 'windows-1252'];
     try {
       for (const text of this.#decoded(this.position - CHUNK_BYTES))
         for (const piece of piecesOf(text)) {
@@ -163,12 +169,12 @@ export class TextFile {
           previous = piece;
         }
     } catch (error) {
-      isUtf16 = Object(error).cause === UTF16;
+      const { cause } = Object(error);
+      if (cause === UTF16)
+        [problem, example] = ['has NUL bytes, like UTF-16 without a byte order mark', this.#utf16Order()];
+      if (cause === ISO_2022) [problem, example] = ['has escape sequences, like ISO-2022-JP', 'iso-2022-jp'];
     }
     const place = `${this.path}, line ${isLineEnd(previous, '') ? line + 1 : line}`;
-    const [problem, example] = isUtf16
-      ? ['has NUL bytes, like UTF-16 without a byte order mark', this.#utf16Order()]
-      : [`is not valid ${this.encoding.toUpperCase()}`, 'windows-1252'];
     return new EncodingError(
       `${place}: the text ${problem}`,
       this.position - 1,
