@@ -182,13 +182,14 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
     },
   );
 
-  test('get the rest of an unsorted query after a merge if they know the former ranges', async () => {
+  test('get the rest of an unsorted query after a merge, or 400', async () => {
     const made = await makeContainer(await makeDatabase(client), { throughput: 18_000 });
-    await fill(made, 8);
+    await fill(made, 40);
     const query = 'SELECT VALUE c.id FROM c';
     const tokens = (await controlledPages(made, query)).flatMap((page) => page.continuationToken ?? []);
-    const rests = () => Promise.all(tokens.map((token) => controlledPages(made, query, token).then(rowsOf)));
-    const before = await rests();
+    const restOf = (container, token) =>
+      controlledPages(container, query, token).then(rowsOf, ({ code }) => code);
+    const before = await Promise.all(tokens.map((token) => restOf(made, token)));
     await provide(client, made, 400);
     for (let left = 2; left > 0; left--) await change('merge', server.management, made);
     const shownRanges = async () => {
@@ -196,7 +197,14 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
       return containers.find(({ database }) => database === made.database.id).ranges;
     };
     await expect.poll(shownRanges).toBe(1);
-    expect(await rests()).toEqual(before);
+    const newcomer = connect(sdk, { endpoint: server.endpoint })
+      .database(made.database.id)
+      .container(made.id);
+    for (const container of [made, newcomer]) {
+      const after = await Promise.all(tokens.map((token) => restOf(container, token)));
+      for (const [at, rest] of after.entries())
+        if (rest !== 400) expect(sorted(rest)).toEqual(sorted(before[at]));
+    }
   });
 
   test('find the same in ranges that were made one as in those that they were', async () => {

@@ -147,8 +147,8 @@ export class Feeds {
     await pace.turn();
     const { identity, token, steps, confine } = await this.#stepsOf(handle, request, compiled, pace);
     const page = emptyPage();
-    const { geospatialType, search, isStrict } = handle;
-    const environment = beginEnvironment(runtime, { geospatialType, search, isStrict, ...startOf(token) });
+    const { geospatialType, search } = handle;
+    const environment = beginEnvironment(runtime, { geospatialType, search, ...startOf(token) });
     const wanted = wantedCount(request.itemCountMax);
     const run = { name: token?.runName };
     let answer: FeedResult | undefined;

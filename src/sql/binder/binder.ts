@@ -5,7 +5,7 @@ import type { Value } from '../../scan/index.ts';
 import { type Aggregate, findAggregate } from '../eval/aggregates.ts';
 import type { QueryEnvironment } from '../eval/environment.ts';
 import type { LongWork } from '../eval/long-work.ts';
-import { towardsResult } from '../eval/non-finite.ts';
+import { finiteOnly } from '../eval/non-finite.ts';
 import type { FunctionCalls } from '../eval/user-functions.ts';
 import type { BuiltInFunction } from '../functions/built-in-function.ts';
 import { printExpression } from '../syntax/printer.ts';
@@ -268,7 +268,7 @@ export class Binder {
     this.#scope.keys ??= { slots: new Map(), sizes: new Set() };
     this.#scope.keys.slots.set(printExpression(expression), slot);
     this.#scope.keys.sizes.add(this.sizeOf(expression));
-    return { evaluate: towardsResult(evaluate), slot };
+    return { evaluate: finiteOnly(evaluate), slot };
   }
 
   /** In group context, the slot of the group key that equals `expression`; otherwise undefined. */
@@ -335,7 +335,7 @@ export class Binder {
     this.#scope.aggregateSpan = node.span;
     const given = this.#at('aggregate', compileOperand);
     const isPlain = path !== undefined || aggregate.name === 'COUNT';
-    const evaluate = isPlain ? given : towardsResult(given, ['SUM', 'AVG'].includes(aggregate.name));
+    const evaluate = isPlain ? given : finiteOnly(given);
     aggregates.push({ aggregate, countsRows, path, slot, expression: operand, operand: evaluate });
     return slot;
   }

@@ -13,8 +13,6 @@ export interface QueryEnvironment {
   readonly geospatialType: GeospatialType;
   /** The container's full-text and vector policies. */
   readonly search: SearchPolicies;
-  /** Whether a result with infinity or NaN fails: see non-finite.ts. */
-  readonly isStrict?: boolean | undefined;
 }
 
 /** The default for a container without full-text or vector policies. */
@@ -25,7 +23,7 @@ export type GeospatialType = 'Geography' | 'Geometry';
 /** The environment of a page that starts now. Without `startedMs`, it is the query's first page. */
 export function beginEnvironment(
   runtime: { nowMs(): number; random(): number },
-  { geospatialType = 'Geography', search = NO_SEARCH, startedMs, isStrict }: Partial<QueryEnvironment> = {},
+  { geospatialType = 'Geography', search = NO_SEARCH, startedMs }: Partial<QueryEnvironment> = {},
 ): QueryEnvironment {
   const nowMs = Math.floor(runtime.nowMs());
   return {
@@ -34,7 +32,6 @@ export function beginEnvironment(
     random: () => runtime.random(),
     geospatialType,
     search,
-    isStrict,
   };
 }
 

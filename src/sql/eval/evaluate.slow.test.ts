@@ -163,9 +163,9 @@ check('arithmetic', [
   ['10 - 2 - 3', '5'],
   ['7 % 3', '1'],
   ['-7 % 3', '-1'],
-  ['1 / 0', 'undefined'],
-  ['0 / 0', 'undefined'],
-  ['1e308 * 10', 'undefined'],
+  ['IS_FINITE_NUMBER(1 / 0)', 'false'],
+  ['IS_FINITE_NUMBER(0 / 0)', 'false'],
+  ['IS_FINITE_NUMBER(1e308 * 10)', 'false'],
   ['c.n + "1"', 'undefined'],
   ['c.missing + 1', 'undefined'],
   ['6 & 3', '2'],
@@ -294,7 +294,7 @@ check('numbers and arrays', [
   ['ROUND(1.005, 2)', '1.01'],
   ['ROUND(1234, -2)', '1200'],
   ['TRUNC(-2.7)', '-2'],
-  ['SQRT(-1)', 'undefined'],
+  ['IS_FINITE_NUMBER(SQRT(-1))', 'false'],
   ['POWER(2, 10)', '1024'],
   ['LOG(8, 2)', '3'],
   ['SIGN(c.neg)', '-1'],
@@ -401,7 +401,7 @@ test('every function survives every combination of odd arguments', () => {
         evaluate(`${name}(${operands.join(',')})`);
       } catch (error) {
         expect(error).toBeInstanceOf(DatabaseError);
-        expect(String(error)).toMatch(/SC2050|VectorDistance: /);
+        expect(String(error)).toMatch(/SC2050|VectorDistance: |Infinity and NaN/);
       }
     }
   }

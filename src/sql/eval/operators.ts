@@ -5,7 +5,6 @@ import type { Binder, Evaluator, Frame } from '../binder/binder.ts';
 import { copyingEffort, joined } from '../functions/built-in-function.ts';
 import type { BinaryOperator } from '../syntax/syntax.ts';
 import { effortOf, equalSteps } from './long-values.ts';
-import { towardsResult } from './non-finite.ts';
 
 function not(value: Value): Value {
   return typeof value === 'boolean' ? !value : undefined;
@@ -87,13 +86,11 @@ export function compileBinary(
       return compileEquals(left, right, binder);
     case '!=':
       return negate(compileEquals(left, right, binder), true);
-    case '??': {
-      const preferred = towardsResult(left);
+    case '??':
       return (frame) => {
-        const value = preferred(frame);
+        const value = left(frame);
         return value === undefined ? right(frame) : value;
       };
-    }
     default:
       assert(operator === '||', 'the tables above hold all other operators');
       return compileJoin(left, right, binder);

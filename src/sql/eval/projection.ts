@@ -7,7 +7,6 @@ import type { Expression, SelectItem, Selection } from '../syntax/syntax.ts';
 import { duplicateName } from '../syntax/syntax-error.ts';
 import { expressionSteps } from './evaluate.ts';
 import { checkRowLength } from './long-values.ts';
-import { towardsResult } from './non-finite.ts';
 import { rowText } from './row-text.ts';
 
 /** Computes the output row from a frame. An undefined result means that the row is omitted. */
@@ -99,8 +98,7 @@ function* listSteps(
     members.push({
       name: names[index] ?? '',
       key: `${JSON.stringify(names[index])}:`,
-      // DISTINCT must compare the rows as they are returned.
-      evaluate: binder.isOutermost ? towardsResult(evaluate) : evaluate,
+      evaluate,
       write: (index === 1 && isOrderedRow(names) ? sortValuesWriter : writerOf)(evaluate, site),
       isItem: isItem(expression, itemNames),
     });

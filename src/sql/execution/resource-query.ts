@@ -81,7 +81,7 @@ function* rowsOver(compiled: CompiledQuery, frame: Frame, resources: readonly Js
   if (order.length > 0) found.sort((a, b) => compareKeys(a.keys, b.keys, order));
   const distinct = block.isDistinct ? new DistinctRows(new QueryMemory(), block.site) : undefined;
   const kept = found.filter(({ row }) => row !== undefined && distinct?.add(row, frame) !== false);
-  return kept.flatMap(({ row }) => valueText(row, frame.environment) ?? []);
+  return kept.flatMap(({ row }) => valueText(row) ?? []);
 }
 
 interface ItemCondition {

@@ -8,7 +8,6 @@ import { itemAliases } from '../binder/block.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
 import { type DocumentPath, pathOf } from '../binder/document-path.ts';
 import { ITEM_SLOT } from '../binder/frame-layout.ts';
-import { finiteOnly } from '../eval/non-finite.ts';
 import type { Continuation } from '../execution/continuation.ts';
 
 /** The query with its implied order, if it has one. A query that has begun in another order keeps that. */
@@ -29,7 +28,7 @@ export function withImpliedOrder(
     const [key, second] = block.grouping.keys;
     const onlyCounts = compiled.aggregates.every(({ aggregate }) => aggregate.name === 'COUNT');
     if (key === undefined || second !== undefined || !onlyCounts) return compiled;
-    return orderedBy(finiteOnly((frame) => frame.slots[key.slot]));
+    return orderedBy((frame) => frame.slots[key.slot]);
   }
   const path = distinctPathOf(compiled);
   if (path === undefined || !(isResumed || indexes.coverage(path).indexed)) return compiled;

@@ -5,6 +5,7 @@
  */
 import { type ContainerRecord, rangesOf } from '../../../account/index.ts';
 import { isJsonObject, type Json } from '../../../base/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
 import { clientOf } from '../../protocol/index.ts';
 import { headerOf } from '../http/request-headers.ts';
@@ -20,10 +21,6 @@ export interface QueryControlToken {
   /** For a sorted query: the sort values and the rid of the last row that the application has received. */
   readonly last: { readonly values: Json[]; readonly rid: string } | undefined;
 }
-
-export const MAY_LOSE_ROWS =
-  'the continuation token of an unsorted query is from before a merge of partition key ranges. A ' +
-  'JavaScript client that knows of the merge skips the rest of the merged range. Begin the query again.';
 
 /** Undefined for any other token, which the client or a later request refuses. */
 export function queryControlTokenOf(request: HttpRequest): QueryControlToken | undefined {
@@ -53,11 +50,21 @@ export function namesMergedPart({ entries }: QueryControlToken, container: Conta
   );
 }
 
+/** @throws DatabaseError `BadRequest` if the client may skip rows. */
+export function demandAllRows(token: QueryControlToken, container: ContainerRecord): void {
+  if (!mayLoseRows(token, container)) return;
+  throw new DatabaseError(
+    'BadRequest',
+    'Invalid Continuation Token: it is from before a merge of partition key ranges, and the JavaScript ' +
+      'client would skip the rest of the merged range. Begin the query again.',
+  );
+}
+
 /**
  * Whether the client may skip rows. In an unsorted query it treats all keys up to the end of the last listed
  * range as done. If that range is now the lower part of a merged one, it never requests the upper part.
  */
-export function mayLoseRows({ entries, last }: QueryControlToken, container: ContainerRecord): boolean {
+function mayLoseRows({ entries, last }: QueryControlToken, container: ContainerRecord): boolean {
   if (last !== undefined) return false;
   return rangesOf(container).some(({ range }) => {
     const inside = entries.filter(({ min, max }) => min >= range.min && max <= range.max);

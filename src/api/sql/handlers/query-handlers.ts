@@ -25,7 +25,7 @@ import { listedAsRunning } from '../http/slow-report.ts';
 import { queryPage } from './empty-pages.ts';
 import { javaScriptPage, withLastRow } from './merged-order.ts';
 import { pythonPage } from './python-pages.ts';
-import { MAY_LOSE_ROWS, mayLoseRows, namesMergedPart, queryControlTokenOf } from './query-control-tokens.ts';
+import { demandAllRows, namesMergedPart, queryControlTokenOf } from './query-control-tokens.ts';
 import { checkQueryStrictly } from './strict-queries.ts';
 
 /** Plans are free. */
@@ -36,8 +36,7 @@ export async function handleQueryPlan(exchange: Exchange): Promise<HttpResponse>
   const { request, route, service } = exchange;
   const container = service.engine.resources.containerOf(containerPath(route));
   const token = queryControlTokenOf(request);
-  if (token && mayLoseRows(token, container))
-    service.warn(`container ${container.definition.id}: ${MAY_LOSE_ROWS}`);
+  if (token !== undefined) demandAllRows(token, container);
   const { runtime } = service;
   const spec = (await longQuerySpecOf(request, runtime)) ?? querySpecOf(request);
   checkQueryStrictly(exchange, spec);

@@ -21,7 +21,6 @@ import {
 import { placeOf } from '../http/request-subject.ts';
 import { isBatch } from './batch-handler.ts';
 import { unnamedMigration } from './offer-handlers.ts';
-import { MAY_LOSE_ROWS, mayLoseRows, queryControlTokenOf } from './query-control-tokens.ts';
 
 /** The last valid Host header. Clients repeat theirs, and parsing one is slow. */
 let validHost: string | undefined;
@@ -46,7 +45,6 @@ function checkRequest(exchange: Exchange): void {
   if (route.kind === 'item' && !isDirect(request)) checkAddressable(route.id);
   if (isQuery(request) || isQueryPlan(request)) {
     if (route.kind === 'items' && !isQueryPlan(request)) checkEmptyKey(exchange);
-    if (route.kind === 'items' && isQueryPlan(request)) checkQueryControlToken(exchange);
     if (route.kind === 'conflicts') checkConflictsScope(exchange);
   } else if (
     route.kind === 'containers'
@@ -103,13 +101,6 @@ function checkEncryptionKept({ request, route, service }: Exchange): void {
   if (clientEncryptionPolicy === undefined || objectBody(request).clientEncryptionPolicy) return;
   const message = "'clientEncryptionPolicy' cannot be changed as part of collection replace operation.";
   throw new DatabaseError('BadRequest', message);
-}
-
-/** Without `--strict` this is a warning, because a client that knows the former ranges gets every row. */
-function checkQueryControlToken({ request, route, service }: Exchange): void {
-  const token = queryControlTokenOf(request);
-  if (token && mayLoseRows(token, service.engine.resources.containerOf(containerPath(route))))
-    throw new DatabaseError('BadRequest', `Invalid Continuation Token: ${MAY_LOSE_ROWS}`);
 }
 
 /** RFC 9112, sections 3.2 and 6.1. */

@@ -204,17 +204,29 @@ test.each([
   [given(of('@a'), ['@a', 1], ['@a', 2]), [2], "duplicate parameter name '@a'"],
   [of('{k: 1, "k": 2}'), [{ k: 2 }], 'SC2022'],
   ...['case', 'cast', 'having', 'udf', 'left'].map((word) => [of(`c.${word}`), [], `near '${word}'`]),
-  ...['c.n / c.z', 'c.n % 0', 'SQRT(-c.n)', 'EXP(999)', 'NaN'].map((number) => [of(number), [], '4001']),
-  [of('{k: [null, c.n / 0]}'), [{ k: [null] }], '4001'],
-  [given(of('[@long, 1 / 0]'), ['@long', Array(20_000).fill(0)]), [[Array(20_000).fill(0)]], '4001'],
-  [of('c.n / c.z ?? 0'), [0], '4001'],
-  ['SELECT DISTINCT c.n / c.z AS r FROM c', [{}, { r: 2 }], '4001'],
-  ['SELECT VALUE SUM(c.n / c.z) FROM c', [2], '4001'],
 ])('only --strict refuses query %#', async (spec, rows, phrase) => {
   expect(await lenient.rows(spec, 9, KEY_P)).toEqual(rows);
   await expectRefusal(strict, spec, phrase);
-  const { headers } = await strict.query(spec, KEY_P);
-  expect(headers['x-ms-substatus']).toBe(phrase === '4001' ? phrase : undefined);
+});
+
+test.each([
+  ...['c.n / c.z', 'c.n % 0', 'SQRT(-c.n)', 'EXP(999)', 'NaN', '{k: [null, c.n / 0]}', 'c.n / c.z ?? 0'].map(
+    of,
+  ),
+  given(of('[@long, 1 / 0]'), ['@long', Array(20_000).fill(0)]),
+  'SELECT DISTINCT c.n / c.z AS r FROM c',
+  ...['SUM', 'AVG', 'MAX', 'MIN'].map((name) => `SELECT VALUE ${name}(c.n / c.z) FROM c`),
+  'SELECT VALUE COUNT(1) FROM c GROUP BY c.n / c.z',
+])('infinity or NaN fails query %#, whose answer would lack it', async (spec) => {
+  const { status, headers } = await lenient.query(spec, KEY_P);
+  expect([status, headers['x-ms-substatus']]).toEqual([400, '4001']);
+});
+
+test('IS_FINITE_NUMBER leaves infinity and NaN out, and COUNT counts them', async () => {
+  expect(await lenient.rows('SELECT VALUE SUM(c.n / c.z) FROM c WHERE IS_FINITE_NUMBER(c.n / c.z)')).toEqual([
+    2,
+  ]);
+  expect(await lenient.rows('SELECT VALUE COUNT(c.n / c.z) FROM c')).toEqual([4]);
 });
 
 test.each([
