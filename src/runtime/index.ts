@@ -64,6 +64,7 @@ export {
 } from './net/calls.ts';
 export type { AcceptConnection, Connection, ConnectionHandler } from './net/connection.ts';
 export { listenConnections } from './net/connection-listener.ts';
+export { outlastReply } from './net/large-requests.ts';
 export { createLocalNetwork } from './net/local-network.ts';
 export type { Channel, Network, NetworkListener } from './net/network.ts';
 export { createTcpNetwork } from './net/node-network.ts';

@@ -1,7 +1,7 @@
 import type { Directory } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionKey } from '../../resource/index.ts';
-import type { Runtime } from '../../runtime/index.ts';
+import { outlastReply, type Runtime } from '../../runtime/index.ts';
 import type { RangeBarrier } from '../catalog/range-barrier.ts';
 import { atItsLevel } from '../consistency/request-gate.ts';
 import type { Items } from '../items-interface.ts';
@@ -277,7 +277,10 @@ export class OperationRunner {
         reject(ranges.outwardFailure(error, request));
       };
       const late = running.isRead ? readTooLate : tooLate;
-      const deadline = deadlines.begin(running.startMs, () => fail(late(deadlines.lengthMs)));
+      const deadline = deadlines.begin(running.startMs, () => {
+        if (!running.isRead) outlastReply(answering);
+        fail(late(deadlines.lengthMs));
+      });
       answering.then(
         (answer) => {
           if (!deadline.end()) return;

@@ -23,7 +23,7 @@ import {
 } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { partitionKeyRange } from '../../resource/index.ts';
-import { CooperativeScheduler, type Runtime, sleep } from '../../runtime/index.ts';
+import { CooperativeScheduler, outlastReply, type Runtime, sleep } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import { ownerNotFound, rangeGone } from '../catalog/region-partitions.ts';
 import type { ContainerPath, ResultHead } from '../messages.ts';
@@ -172,10 +172,12 @@ export class ShardRouter {
     const elapsedMs = runtime.monotonicMs() - startMs;
     const call = { shard, name, request, rest, elapsedMs, revision: directory.state.revision };
     const outcome = await new Promise<ShardOutcome>((resolve) => {
-      const deadline = UNTIMED.includes(name)
-        ? undefined
-        : this.#deadlines.begin(startMs, () => resolve('unknown'));
-      void transport.send(region, call).then((answer) => {
+      const onLate = (): void => {
+        outlastReply(sending);
+        resolve('unknown');
+      };
+      const deadline = UNTIMED.includes(name) ? undefined : this.#deadlines.begin(startMs, onLate);
+      const sending = transport.send(region, call).then((answer) => {
         deadline?.end();
         resolve(answer);
       });

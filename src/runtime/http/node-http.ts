@@ -231,7 +231,7 @@ class NodeHttpListener {
   #receive(message: IncomingMessage, response: ServerResponse): void {
     const length = message.headers['content-length'];
     if (length === undefined ? message.headers['transfer-encoding'] === undefined : length === '0') {
-      this.#handle(message, response, NO_BODY);
+      void this.#handle(message, response, NO_BODY);
       return;
     }
     const expected = length === undefined ? undefined : Number(length);
@@ -255,7 +255,9 @@ class NodeHttpListener {
     const anonymous = anonymousOf(message.socket);
     const mayBeLarge = anonymous === undefined && (expected ?? max) > LARGE_REQUEST_BYTES;
     const intake = mayBeLarge ? openIntake(() => message.resume()) : undefined;
-    if (intake !== undefined) response.once('close', intake.end);
+    let answering: Promise<void> | undefined;
+    if (intake !== undefined)
+      response.once('close', () => void (answering?.then(intake.end) ?? intake.end()));
     message.on('data', (chunk: Buffer) => {
       bytes += chunk.length;
       if (bytes <= max && (expected ?? 0) <= max) {
@@ -274,7 +276,7 @@ class NodeHttpListener {
       if (response.headersSent) return;
       if (bytes > max) this.#send(response, this.#refusal(413), false);
       else
-        this.#handle(
+        answering = this.#handle(
           message,
           response,
           chunks.length === 1 ? (chunks[0] ?? NO_BODY) : Buffer.concat(chunks, bytes),
@@ -282,9 +284,9 @@ class NodeHttpListener {
     });
   }
 
-  #handle(message: IncomingMessage, response: ServerResponse, body: Buffer): void {
+  #handle(message: IncomingMessage, response: ServerResponse, body: Buffer): Promise<void> | undefined {
     // After a refusal on this connection no response can be sent, so the request must not be executed.
-    if (!message.socket.writable) return;
+    if (!message.socket.writable) return undefined;
     const request: HttpRequest = {
       method: message.method ?? 'GET',
       target: message.url ?? '/',
@@ -301,8 +303,9 @@ class NodeHttpListener {
         ? this.#options.handler(request)
         : handleAnonymous(this.#options, anonymous, request);
     // A rejection breaks the handler's contract, so it is left to end the process.
-    if (answer instanceof Promise) void answer.then((later) => this.#send(response, later, false));
-    else this.#send(response, answer, false);
+    if (answer instanceof Promise) return answer.then((later) => this.#send(response, later, false));
+    this.#send(response, answer, false);
+    return undefined;
   }
 
   #send(response: ServerResponse, answer: HttpResponse, last: boolean): void {

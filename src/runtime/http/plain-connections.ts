@@ -133,7 +133,7 @@ class PlainConnection {
 
   readonly #leave = (): void => {
     this.#commons.open.delete(this);
-    this.#intake?.end();
+    if (!this.#isAnswering) this.#intake?.end();
   };
 
   /** A client that has closed its sending side still gets its response. An incomplete request gets none. */

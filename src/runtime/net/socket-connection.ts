@@ -58,7 +58,7 @@ export class SocketConnection implements Connection {
     socket.on('drain', () => this.#onDrain());
     socket.once('close', () => {
       this.#isClosed = true;
-      this.#intake?.end();
+      this.#intake?.lose();
       this.#onDrain();
       this.#handler.onClose();
     });
@@ -70,9 +70,9 @@ export class SocketConnection implements Connection {
   }
 
   write(data: Uint8Array | string, onSent?: () => void): boolean {
+    this.#intake?.end();
     if (this.#isClosed || !this.#socket.writable) return true;
     this.#framing.write(data, onSent);
-    this.#intake?.end();
     if (!this.#socket.writableNeedDrain) return true;
     this.#framing.pause();
     return false;
