@@ -112,5 +112,29 @@ test('a client encrypts a property with a stored key, and the server sees only c
   await client.database('d').rewrapClientEncryptionKey('k', { ...wrap, name: 'second' });
   expect((await container.item('x', 'x').read()).resource.secret).toBe('plain text');
   expect((await database.container('vault').item('x', 'x').read()).resource.secret).toMatch(/^\S{60,}$/);
+  const keyless = database.container('vault');
+  const { secret } = (await keyless.item('x', 'x').read()).resource;
+  await container.items.create({ id: 'nested', secret: { list: [1, true, null, ''], none: null } });
+  await container.item('x', 'x').patch([{ op: 'set', path: '/secret', value: 'changed' }]);
+  await keyless.items.create({ id: 'copy', secret });
+  expect((await container.item('copy', 'copy').read()).resource.secret).toBe('plain text');
+  const leak = { id: 'x', secret: '123-45-6789' };
+  const script = 'function (item) { __.upsertDocument(__.getSelfLink(), item, (e) => { if (e) throw e; }); }';
+  await keyless.scripts.storedProcedures.create({ id: 'put', body: script });
+  for (const write of [
+    () => keyless.items.create({ id: 'y', secret: [secret, 7] }),
+    () => keyless.items.upsert(leak),
+    () => keyless.item('x', 'x').replace(leak),
+    () => keyless.item('x', 'x').patch([{ op: 'set', path: '/secret', value: leak.secret }]),
+    () => keyless.scripts.storedProcedure('put').execute('x', [leak]),
+  ])
+    expect(await refusal(write())).toMatchObject({
+      code: 400,
+      message: expect.stringContaining('t encrypted'),
+    });
+  const operations = [{ operationType: 'Upsert', resourceBody: leak }];
+  expect((await keyless.items.batch(operations, 'x')).result[0].statusCode).toBe(400);
+  expect((await keyless.items.bulk(operations))[0].statusCode).toBe(400);
+  expect((await container.item('x', 'x').read()).resource.secret).toBe('changed');
   client.dispose();
 });

@@ -270,16 +270,19 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
       expect(outcomes.filter((one) => one.status === 'fulfilled')).toHaveLength(1);
     });
 
-    test('an upsert ignores If-None-Match, which the clients do not even send in direct mode', async () => {
-      const { etag } = await container.items.create({ id: 'overwritten', pk: 'p' });
-      for (const condition of [etag, '*']) {
-        const accessCondition = { type: 'IfNoneMatch', condition };
-        const written = await container.items.upsert(
-          { id: 'overwritten', pk: 'p', condition },
-          { accessCondition },
-        );
-        expect([written.statusCode, written.resource.condition]).toEqual([200, condition]);
+    test('If-None-Match keeps a write from overwriting', async () => {
+      const unless = (condition) => ({ accessCondition: { type: 'IfNoneMatch', condition } });
+      const body = { id: 'guarded', pk: 'p' };
+      const { etag, statusCode, item } = await container.items.upsert(body, unless('*'));
+      expect(statusCode).toBe(201);
+      for (const options of [unless(etag), unless('*')]) {
+        await expect(container.items.upsert(body, options)).rejects.toMatchObject({ code: 412 });
+        await expect(item.replace(body, options)).rejects.toMatchObject({ code: 412 });
+        await expect(item.delete(options)).rejects.toMatchObject({ code: 412 });
       }
+      const upsert = { operationType: 'Upsert', resourceBody: body, ifNoneMatch: '*' };
+      expect((await container.items.batch([upsert], 'p')).result[0].statusCode).toBe(412);
+      expect((await container.items.upsert(body, unless('"other"'))).statusCode).toBe(200);
     });
 
     test('If-None-Match spares the body of what is known', async () => {

@@ -21,7 +21,9 @@ test('a header moves an offer between manual and autoscale, and --strict demands
   expect([manual.offerThroughput, manual.offerAutopilotSettings]).toEqual([1_000, undefined]);
 });
 
-test('--strict refuses by name the policy fields that Orrery would ignore', async () => {
+const lenient = TestedServer.during({ flags: ['--regions=A'] });
+
+test('the policy fields that Orrery would ignore are refused by name, also without --strict', async () => {
   const embedding = { path: '/v', dataType: 'float32', dimensions: 2, distanceFunction: 'cosine' };
   const more = {
     fullTextPolicy: {
@@ -32,10 +34,23 @@ test('--strict refuses by name the policy fields that Orrery would ignore', asyn
     vectorEmbeddingPolicy: { vectorEmbeddings: [{ ...embedding, embeddingSource: { sourcePaths: ['/t'] } }] },
     indexingPolicy: { vectorIndexes: [{ path: '/v', type: 'diskANN', quantizerType: 'nonsense' }] },
   };
-  const { message } = await refusal(makeContainer(await makeDatabase(connect(sdk, server)), { more }));
+  const { message } = await refusal(makeContainer(await makeDatabase(connect(sdk, lenient)), { more }));
   expect(message.match(/\w+\.[\w.]*\w/g).slice(0, 3)).toEqual([
     'fullTextPolicy.package',
     'vectorEmbeddingPolicy.vectorEmbeddings.embeddingSource',
     'indexingPolicy.vectorIndexes.quantizerType',
   ]);
+});
+
+test('an analytical store may not promise to keep what the time to live deletes', async () => {
+  const database = await makeDatabase(connect(sdk, lenient));
+  const make = (more) => makeContainer(database, { more });
+  for (const analyticalStorageTtl of [-1, 61])
+    expect((await refusal(make({ defaultTtl: 60, analyticalStorageTtl }))).message).toContain(
+      'no analytical',
+    );
+  await make({ defaultTtl: 60, analyticalStorageTtl: 60 });
+  const container = await make({ analyticalStorageTtl: -1 });
+  const { resource } = await container.read();
+  expect(await refusal(container.replace({ ...resource, defaultTtl: 60 }))).toMatchObject({ code: 400 });
 });

@@ -91,7 +91,7 @@ export {
 } from './container/container-definition.ts';
 export { historyMinutes, RESTORED_TTL_PATH, ttlPathOf } from './container/container-policies.ts';
 export type { FullTextLanguage } from './container/full-text-language.ts';
-export { ignoredSearchFields } from './container/ignored-search-fields.ts';
+export { refuseIgnoredSettings } from './container/ignored-settings.ts';
 export { KEYLESS_BODY, parsePartitionKeyDefinition } from './container/partition-key-definition.ts';
 export {
   type SearchPolicies,
@@ -120,6 +120,7 @@ export {
   pointRange,
   rangesNeeded,
 } from './effective-key.ts';
+export { demandEncrypted } from './encrypted-members.ts';
 export { dotOfEtag, formatEtag, hashOfEtag, originOfEtag, timeOfEtag } from './etag.ts';
 export {
   ANY_ELEMENT,

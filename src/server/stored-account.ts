@@ -65,6 +65,8 @@ export function checkSameAccount(state: AccountState, options: StartOptions): vo
   ) {
     refuse(`--write ${mode} --consistency ${level}`);
   }
+  if (given.includes('automaticFailover') && state.automaticFailover !== options.automaticFailover)
+    refuse(`--${state.automaticFailover ? '' : 'no-'}automatic-failover, which PATCH /account changes`);
   const shards = state.shards?.length ?? 1;
   if (given.includes('workers') && options.workers < shards) refuse(`--workers ${shards}`);
   const bound = `${stalenessOperations},${stalenessSeconds}`;
@@ -78,7 +80,6 @@ export function ignoredFlags(state: AccountState, options: StartOptions): string
   const stored = 'the stored account has another setting; change it with PATCH /account';
   const reasons: Record<string, string | false> = {
     topology: !isDeepStrictEqual(state.topology, options.topology) && stored,
-    automaticFailover: state.automaticFailover !== options.automaticFailover && stored,
     staleness: state.consistency.level !== 'BoundedStaleness' && 'the level is not BoundedStaleness',
     unsafeBounds: !options.given.includes('staleness') && 'it applies to --staleness only',
     latency: options.latency.kind !== 'none' && state.regions.length === 1 && 'the account has one region',

@@ -128,6 +128,7 @@ test('a second start needs no flags, names ignored ones, and its seed changes no
   await orrery(first, 'import', 'shop/orders', await save('edit.csv', 'id,customer,total\n1,ada,6\n'));
   await first.stop();
   expect(await readFile(join(data, '.gitignore'), 'utf8')).toBe('*\n');
+  await expect(start({ data, automaticFailover: true })).rejects.toThrow('--no-automatic-failover');
   const { server, ready } = await ServerProcess.start('--data', data, '--seed', seed, '--topology', 'chain');
   onTestFinished(() => server.stop());
   expect(ready.regions.map(({ name }) => name)).toEqual(['Solo']);

@@ -7,6 +7,10 @@ export const ACCEPTED = [
     /^cosmosdb_\w*restore\w* (PUT|GET) databaseAccounts status 200, ours 40[04]/,
     'The provider does not restore a whole account: orrery restore does',
   ],
+  [
+    /^cosmosdb_gremlin_graph (PUT|GET) graphs (status 200, ours 40[04]|\.value\.length)/,
+    'The graph asks an analytical store to keep its expired items, and Orrery has none',
+  ],
   [/ services status 200, ours 404/, 'There is no dedicated gateway'],
   [
     /GET privateEndpointConnections status 200, ours 404/,

@@ -59,7 +59,10 @@ final class Features {
         Suite.check(texts(container, fuzzy.formatted("tractor")), List.of());
 
         var absent = new CosmosItemRequestOptions().setIfNoneMatchETag("*");
-        Suite.check(container.upsertItem(Map.of("id", "a", "pk", "a"), absent).block().getStatusCode(), 200);
+        Runnable upsert = () -> container.upsertItem(Map.of("id", "a", "pk", "a"), absent).block();
+        // Direct mode does not send the condition.
+        if (Scenarios.isGateway) Suite.check(Scenarios.statusOf(upsert), 412);
+        else upsert.run();
 
         container.replaceThroughput(ThroughputProperties.createAutoscaledThroughput(4_000)).block();
         Suite.check(container.readThroughput().block().getProperties().getAutoscaleMaxThroughput(), 4_000);

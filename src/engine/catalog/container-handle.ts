@@ -69,6 +69,8 @@ export interface ContainerHandle {
   readonly mayReplay: boolean;
   /** The stored procedure that resolves conflicts, as the policy names it; undefined if there is none. */
   readonly mergeProcedure: string | undefined;
+  /** The members that clients encrypt; undefined without such a policy. */
+  readonly encryptedNames: readonly string[] | undefined;
   readonly indexer: Indexer;
   /** Set for a NoSQL container under `--report`. */
   readonly indexUse: IndexUse | undefined;
@@ -79,7 +81,7 @@ export interface ContainerHandle {
   readonly indexing: 'chosen' | 'automatic' | 'none';
   /** Whether the spatial functions treat coordinates as points on the globe or in a plane. */
   readonly geospatialType: 'Geography' | 'Geometry';
-  /** Whether queries and scripts fail where Azure's do (`--strict`). */
+  /** Whether scripts fail where Azure's do (`--strict`). */
   readonly isStrict: boolean;
   /** The full-text and vector embedding policies. */
   readonly search: SearchPolicies;
@@ -151,6 +153,10 @@ export function prepareContainer(
           database.model?.schema as unknown as KeyspaceTypes | undefined,
         )
       : undefined;
+  const encrypted: readonly { path: string }[] | undefined = Object(
+    definition.others.clientEncryptionPolicy,
+  ).includedPaths;
+  const encryptedPaths = encrypted?.map(({ path }) => splitPath(path));
   const isPlain = definition.model === undefined && definition.indexingPolicy.indexingMode !== 'none';
   const computed = computedPropertiesOf(definition, isPlain);
   const costs = isPlain && !isHiddenDatabase(database.rid) ? strictness?.slowLog?.costs : undefined;
@@ -170,7 +176,8 @@ export function prepareContainer(
           container: definition.id,
         })),
     idBytesMax: definition.model === undefined ? undefined : MODEL_ID_BYTES_MAX,
-    wanted: wantedMembers([...keyPaths, priorityPath ?? []]),
+    wanted: wantedMembers([...keyPaths, priorityPath ?? [], ...(encryptedPaths ?? [])]),
+    encryptedNames: encryptedPaths?.flat(),
     // With a single write region, conflicts arise only when a failover leaves unreplicated writes behind. The
     // user chose no policy for that case, so the losers are kept rather than silently discarded.
     keepsConflicts:

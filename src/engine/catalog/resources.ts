@@ -31,6 +31,7 @@ import {
   type Model,
   migratedThroughput,
   normalizeContainer,
+  refuseIgnoredSettings,
   selfLink,
   type Throughput,
   throughputOfOffer,
@@ -188,6 +189,7 @@ class AccountResources implements Resources {
       encryptionKeyIds: keyIdsOf(this.#state, databaseRid),
       allowMissingKey: model !== undefined,
     });
+    refuseIgnoredSettings(body);
     if (definition.secondaryIndex !== undefined) projectedPaths(definition.secondaryIndex.query);
     computedPropertiesOf(definition);
     const timeMs = this.#runtime.nowMs();
@@ -219,6 +221,7 @@ class AccountResources implements Resources {
       previous: old.definition,
     });
     checkReplacement(old.definition, definition);
+    refuseIgnoredSettings(body, this.#resourceOf(old));
     computedPropertiesOf(definition);
     const timeMs = this.#runtime.nowMs();
     demandWriteRole(this.#state, this.#region);

@@ -21,6 +21,7 @@ import {
 } from '../../partition/index.ts';
 import {
   childSelfLink,
+  demandEncrypted,
   documentRid,
   etagWithin,
   formatEtag,
@@ -154,12 +155,14 @@ export function requireVisible(visible: StoredPut | undefined): StoredPut {
 export function putIntent(
   handle: ContainerHandle,
   item: ReadItem,
-  choice: IndexingChoice & Preconditions,
+  choice: IndexingChoice & Preconditions & Pick<PutChange, 'isRestored'>,
   linkedRid?: string,
   ttlCheck: 'checked' | 'unchecked' = 'checked',
 ): PutIntent {
   const { members, text } = item;
   const { rid } = handle.record;
+  if (handle.encryptedNames !== undefined && !choice.isRestored)
+    demandEncrypted(members, handle.encryptedNames);
   // Without a `defaultTtl`, any `ttl` is accepted. Record a valid one: the container may get a default later.
   const ttl = ownTtl(members);
   const isInvalid = ttl === undefined && Object.hasOwn(members, 'ttl');
@@ -181,8 +184,8 @@ export function putIntent(
   };
 }
 
-function guardOf({ ifMatch }: Preconditions): Guard | undefined {
-  return ifMatch === undefined || ifMatch === '*' ? undefined : 'condition';
+function guardOf({ ifMatch, ifNoneMatch }: Preconditions): Guard | undefined {
+  return (ifMatch === undefined || ifMatch === '*') && ifNoneMatch === undefined ? undefined : 'condition';
 }
 
 const ENDS_WITH_TIMESTAMP = /,"_ts":\d{1,10}\}$/;
@@ -207,12 +210,18 @@ function isLeftOut({ indexing: mode }: ContainerHandle, { indexing }: IndexingCh
   return mode === 'chosen' && indexing !== 'Include';
 }
 
-/** @throws DatabaseError `PreconditionFailed` if `ifMatch` names another version. */
-export function checkMatch(visible: StoredPut, { ifMatch }: Preconditions): void {
-  if (ifMatch === undefined || ifMatch === '*' || ifMatch === etagOf(visible)) return;
-  // A restored Table entity shows the etag that it had.
-  if (ifMatch === etagWithin(visible.body)) return;
+/**
+ * @throws DatabaseError `PreconditionFailed` if `ifMatch` names another version, or `ifNoneMatch` this one.
+ */
+export function checkMatch(visible: StoredPut, { ifMatch, ifNoneMatch }: Preconditions): void {
+  const isExcluded = ifNoneMatch !== undefined && names(ifNoneMatch, visible);
+  if (!isExcluded && (ifMatch === undefined || names(ifMatch, visible))) return;
   throw new DatabaseError('PreconditionFailed', 'One of the specified pre-condition is not met.');
+}
+
+function names(etag: string, visible: StoredPut): boolean {
+  // A restored Table entity shows the etag that it had.
+  return etag === '*' || etag === etagOf(visible) || etag === etagWithin(visible.body);
 }
 
 /** The id of an item that `readItem` has validated. */

@@ -183,12 +183,12 @@ export class ModelTransaction implements ItemTransaction {
   #intentOf(id: string, change: PutChange, linkedRid: string | undefined): PutIntent {
     const { body, edits, program, ttl, isUnindexed, isUpdate, isRestored, isWellFormed, guard } = change;
     const item =
-      isWellFormed && this.#handle.priorityPath === undefined
+      isWellFormed && this.#handle.priorityPath === undefined && this.#handle.encryptedNames === undefined
         ? { members: { id }, text: body, terms: undefined }
         : readReplacement(this.#handle, body, { id, partitionKey: this.#scope.partitionKey }, this.#limits);
     this.#lastRead = item;
     // In other data models `ttl` may be an ordinary field, so an invalid value is no error.
-    const fresh = putIntent(this.#handle, item, {}, linkedRid, 'unchecked');
+    const fresh = putIntent(this.#handle, item, { isRestored }, linkedRid, 'unchecked');
     const intent = isRestored ? restoredIntent(this.#handle, fresh, change) : fresh;
     if (this.#handle.record.definition.model?.mergeRule === 'cells')
       return {

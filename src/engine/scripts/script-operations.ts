@@ -381,9 +381,10 @@ function perform(
 }
 
 /** The request's preconditions and indexing directive, as the options of a script's write. */
-function writeOptions({ ifMatch, indexing }: Preconditions & IndexingChoice): JsonObject {
+function writeOptions({ ifMatch, ifNoneMatch, indexing }: Preconditions & IndexingChoice): JsonObject {
   return {
     ...(ifMatch === undefined || ifMatch === '*' ? {} : { etag: ifMatch }),
+    ...(ifNoneMatch === undefined ? {} : { ifNoneMatch }),
     ...(indexing === undefined ? {} : { indexAction: indexing.toLowerCase() }),
   };
 }

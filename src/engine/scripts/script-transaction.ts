@@ -347,12 +347,13 @@ export class ScriptTransaction {
   }
 }
 
-function conditionsIn({ etag, indexAction }: JsonObject): Preconditions & IndexingChoice {
+function conditionsIn({ etag, ifNoneMatch, indexAction }: JsonObject): Preconditions & IndexingChoice {
   const action = typeof indexAction === 'string' ? indexAction.toLowerCase() : indexAction;
   if (action && action !== 'default' && action !== 'include' && action !== 'exclude')
     throw new DatabaseError('BadRequest', "The option 'indexAction' is default, include or exclude.");
   return {
     ...(typeof etag === 'string' && etag !== '' ? { ifMatch: etag } : {}),
+    ...(typeof ifNoneMatch === 'string' && ifNoneMatch !== '' ? { ifNoneMatch } : {}),
     ...(action === 'include' ? { indexing: 'Include' } : {}),
     ...(action === 'exclude' ? { indexing: 'Exclude' } : {}),
   };

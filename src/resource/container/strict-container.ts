@@ -4,7 +4,6 @@
  */
 import type { JsonObject } from '../../base/index.ts';
 import { listAt, objectAt, objectsAt, refuse } from '../body-shape.ts';
-import { ignoredSearchFields } from './ignored-search-fields.ts';
 import { invalidKeyPath } from './partition-key-definition.ts';
 import { parseVectorIndexes, vectorDimensions } from './search-policies.ts';
 
@@ -16,8 +15,6 @@ export function checkContainerStrictly(body: JsonObject): void {
   for (const path of listAt(objectAt(body, 'partitionKey') ?? {}, 'paths') ?? []) {
     if (typeof path === 'string' && !KEY_PATH.test(path)) throw invalidKeyPath(path);
   }
-  const ignored = ignoredSearchFields(body);
-  if (ignored.length > 0) throw refuse(`Orrery does not support the value of ${ignored.join(', ')}.`);
   const textPolicy = objectAt(body, 'fullTextPolicy') ?? {};
   const defaultLanguage = objectAt(textPolicy, 'defaultSpec')?.language ?? textPolicy.defaultLanguage;
   for (const { language = defaultLanguage } of objectsAt(textPolicy, 'fullTextPaths') ?? []) {

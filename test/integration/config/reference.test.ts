@@ -18,7 +18,7 @@ const NOTES = {
 Regions, write mode, level, topology and automatic failover belong to the account. The first start stores
 them, and they can be [changed](../operating/failover.md) while the server runs. A later start takes
 them from the data directory.
-It is refused if a given \`--regions\`, \`--write\`, \`--consistency\` or \`--staleness\` differs from the account's.
+It is refused if a given \`--regions\`, \`--write\`, \`--consistency\`, \`--staleness\` or \`--automatic-failover\` differs from the account's.
 A flag without effect, such as another \`--topology\`, logs a warning. Ports, host and \`--key\` are not stored.
 
 * \`--latency real\` needs the names of public Azure regions.

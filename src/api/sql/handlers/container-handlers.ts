@@ -3,7 +3,7 @@ import type { JsonObject } from '../../../base/index.ts';
 import type { ContainerPath } from '../../../engine/index.ts';
 import { ITEM_QUOTA, itemUsage } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { ignoredSearchFields, KEYLESS_BODY } from '../../../resource/index.ts';
+import { KEYLESS_BODY } from '../../../resource/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
 import type { Exchange, Reply } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
@@ -21,7 +21,6 @@ export function handleContainers(exchange: Exchange): Reply {
     return metadataFeed(exchange, { ...feed, resources: resources.listContainers(route.database) });
   }
   if (request.method !== 'POST') throw methodNotAllowed(request);
-  warnOfIgnoredFields(exchange);
   return resources
     .createContainer(route.database, containerToCreate(request), throughputOf(request))
     .then((container) => resourceResponse(exchange, 201, container, ownerHeaders(exchange, container)));
@@ -37,7 +36,6 @@ export function handleContainer(exchange: Exchange): Reply {
     case 'HEAD':
       return readContainer(exchange, path);
     case 'PUT':
-      warnOfIgnoredFields(exchange);
       return resources
         .replaceContainer(path, objectBody(request), headerOf(request, 'if-match'))
         .then((container) => resourceResponse(exchange, 200, container, ownerHeaders(exchange, container)));
@@ -48,16 +46,6 @@ export function handleContainer(exchange: Exchange): Reply {
     default:
       throw methodNotAllowed(request);
   }
-}
-
-/** `--strict` refuses these fields. */
-function warnOfIgnoredFields({ request, service }: Exchange): void {
-  const body = objectBody(request);
-  const ignored = ignoredSearchFields(body);
-  if (ignored.length > 0)
-    service.warn(
-      `container ${JSON.stringify(body.id)}: Orrery ignores the value of ${JSON.stringify(ignored)}`,
-    );
 }
 
 /** The substatus 1003 tells a missing database from a missing container. */

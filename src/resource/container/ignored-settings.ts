@@ -1,5 +1,6 @@
-/** Finds the settings of a container's vector and full-text policies that Orrery would not honour. */
+/** Refuses the settings of a container that would mislead, because Orrery does not honour them. */
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+import { refuse } from '../body-shape.ts';
 import { languageOfTag } from './full-text-language.ts';
 import { ANALYSIS_FIELDS } from './text-analysis.ts';
 
@@ -17,8 +18,25 @@ const VECTOR_INDEX: Fields = {
   quantizerType: (value) => value === 'product' || value === 'spherical',
 };
 
+/** A replace may keep the settings that the `stored` container has. @throws DatabaseError `BadRequest` */
+export function refuseIgnoredSettings(body: JsonObject, stored: JsonObject = {}): void {
+  const kept = ignoredSearchFields(stored);
+  const added = ignoredSearchFields(body).filter((path) => !kept.includes(path));
+  if (added.length > 0) throw refuse(`Orrery does not support the value of ${added.join(', ')}.`);
+  if (archivesExpired(body) && !archivesExpired(stored))
+    throw refuse(
+      "Orrery has no analytical store, so nothing would keep the items that 'defaultTtl' deletes. " +
+        "Remove 'analyticalStorageTtl', or give 'defaultTtl' the time for which the items are needed.",
+    );
+}
+
+/** Whether Azure's analytical store would keep items after they have expired. */
+function archivesExpired({ defaultTtl, analyticalStorageTtl: kept }: JsonObject): boolean {
+  return Number(defaultTtl) > 0 && (kept === -1 || Number(kept) > Number(defaultTtl));
+}
+
 /** Each as the path of its field. */
-export function ignoredSearchFields(body: JsonObject): string[] {
+function ignoredSearchFields(body: JsonObject): string[] {
   const places: readonly [path: string, fields: Fields][] = [
     ['fullTextPolicy', TEXT_POLICY],
     ['fullTextPolicy.defaultSpec', { ...ANALYSIS_FIELDS, language: (tag) => !!languageOfTag(String(tag)) }],
