@@ -13,6 +13,7 @@ FROM ${BASE} AS installed
 COPY --from=build /source/package /opt/orrery
 RUN ln -s /opt/orrery/dist/cli/launch.cjs /usr/local/bin/orrery && install -d -o node -g node /data
 USER node
+# Beyond the container, the server needs ORRERY_KEY and TLS, or ORRERY_ALLOW_PUBLIC_KEY=true.
 ENV ORRERY_HOST=0.0.0.0 ORRERY_DATA=/data ORRERY_SINGLE_ENDPOINT=true
 # For a base before Node.js 22.15, where the server cannot give itself V8's flags.
 ENV NODE_OPTIONS="--v8-pool-size=1 --max-semi-space-size=32"

@@ -3,6 +3,8 @@ services:
   orrery:
     build: .
     environment:
+      # Published ports reach the container from beyond its loopback. With an ORRERY_KEY, clients need TLS.
+      ORRERY_ALLOW_PUBLIC_KEY: "true"
       ORRERY_TLS_NAMES: orrery,host.docker.internal
       # The regional ports are published below, so clients can choose their region.
       ORRERY_SINGLE_ENDPOINT: "false"

@@ -34,6 +34,7 @@ export const GATE_FILES = {
     'test/integration/replication/clocks.',
     'test/integration/replication/compound-faults.',
     'test/integration/replication/levels.',
+    'test/integration/server/route-guard.',
     'test/integration/store/',
     'test/simulation/cluster/full-stop.',
   ],

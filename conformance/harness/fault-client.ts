@@ -1,9 +1,11 @@
 /** The fault interface of a running server. */
 export class FaultClient {
   readonly #management: string;
+  readonly #signIn: Readonly<Record<string, string>>;
 
-  constructor(management: string) {
+  constructor(management: string, signIn: Readonly<Record<string, string>> = {}) {
     this.#management = management;
+    this.#signIn = signIn;
   }
 
   /** Adds a fault; the returned function heals it. */
@@ -51,9 +53,8 @@ export class FaultClient {
   async #ask(method: string, path: string, body?: unknown): Promise<unknown> {
     const response = await fetch(this.#management + path, {
       method,
-      ...(body === undefined
-        ? {}
-        : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }),
+      headers: { ...this.#signIn, 'content-type': 'application/json' },
+      body: JSON.stringify(body),
     });
     const text = await response.text();
     if (response.status >= 400) throw new Error(`${method} ${path} answered ${response.status}: ${text}`);

@@ -30,7 +30,7 @@ export const accountIn = (...names: string[]) => ({
 /** A request to a path below the subscription, for what the management client lacks. */
 export async function provide(server: ServerProcess, method: string, path: string, body?: unknown) {
   const url = `${server.management}/subscriptions/${SUBSCRIPTION}${path}?api-version=2025-10-15`;
-  const response = await fetch(url, { method, body: JSON.stringify(body) });
+  const response = await fetch(url, { method, headers: server.signIn, body: JSON.stringify(body) });
   return {
     status: response.status,
     headers: response.headers,

@@ -18,10 +18,14 @@ export class ServerProcess {
   readonly data: string;
   readonly certificate: string;
   readonly resourceId: string;
+  /** The headers that sign in to management, if the server has a key of its own. */
+  readonly signIn: Readonly<Record<string, string>>;
   readonly exited: Promise<Exit>;
   readonly #child: Running['process'];
 
-  private constructor(data: string, { process, exited, ready }: Running) {
+  private constructor(data: string, { process, exited, ready }: Running, { flags = [], env }: StartRequest) {
+    const key = flags.includes('--key') ? flags[flags.indexOf('--key') + 1] : env?.ORRERY_KEY;
+    this.signIn = key === undefined ? {} : { authorization: `Bearer ${key}` };
     this.#child = process;
     this.exited = exited;
     this.data = data;
@@ -37,14 +41,14 @@ export class ServerProcess {
     if (process.env.TEST_CLUSTER_LOG === undefined) return ServerProcess.startAlone(request);
     const { startCluster } = await import('./cluster/start-cluster.ts');
     const data = request.data ?? (await makeDataFolder());
-    return new ServerProcess(data, await startCluster(data, request));
+    return new ServerProcess(data, await startCluster(data, request), request);
   }
 
   /** `orrery start`, also in a run on clusters. */
   static async startAlone(request: StartRequest): Promise<ServerProcess> {
     const data = request.data ?? (await makeDataFolder());
     const { child, exited, ready } = startServer({ ...request, data });
-    return new ServerProcess(data, { process: child, exited, ready: await ready });
+    return new ServerProcess(data, { process: child, exited, ready: await ready }, request);
   }
 
   get pid(): number {

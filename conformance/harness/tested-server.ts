@@ -14,7 +14,7 @@ export class TestedServer {
   private constructor(open: () => Promise<ServerProcess>) {
     beforeAll(async () => {
       this.#process = await open();
-      this.#faults = new FaultClient(this.#process.management);
+      this.#faults = new FaultClient(this.#process.management, this.#process.signIn);
     });
     afterAll(() => this.#process?.dispose());
   }

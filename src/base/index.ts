@@ -89,7 +89,7 @@ export type { BlobLocation, ObjectLocation, S3Keys, S3Location, WebIdentity } fr
 export { sameSecret } from './same-secret.ts';
 export { ScratchBuffer } from './scratch-buffer.ts';
 export { KeyedQueue, SerialQueue } from './serial-queue.ts';
-export type { Settings } from './settings.ts';
+export type { ClientRules, Settings } from './settings.ts';
 export { Slots } from './slots.ts';
 export { sortInTurns, sortNumberSteps, sortNumbersInTurns, sortSteps } from './sorting.ts';
 export { SpreadMap } from './spread-map.ts';

@@ -1,5 +1,13 @@
+/** Which clients the listeners serve. With neither field, they serve all. */
+export interface ClientRules {
+  /** True refuses plain connections from loopback too. */
+  readonly requireTls?: boolean | undefined;
+  /** What a client beyond loopback gets on the ports of the five APIs: `tls` serves it only over TLS. */
+  readonly remoteClients?: 'served' | 'tls' | 'refused' | undefined;
+}
+
 /** Start flags that change how the engine and the APIs behave. Plain JSON: it is sent to region processes. */
-export interface Settings {
+export interface Settings extends ClientRules {
   /** Refuse what Orrery can do and the hosted service refuses. */
   readonly strict: boolean;
   /** Enforce provisioned throughput, unless the account has a setting of its own. */
@@ -26,8 +34,6 @@ export interface Settings {
   readonly vectorBytes?: number | undefined;
   /** False serves all HTTP through `node:http`. */
   readonly httpFastPath?: boolean | undefined;
-  /** Listeners refuse plain connections, so the addresses that the server announces ask for TLS. */
-  readonly requireTls?: boolean | undefined;
   /** The path of the keys for encryption at rest. With it, the server refuses plain backups. */
   readonly encryptionKeyFile?: string | undefined;
   /** Every Cassandra driver is told of all regions. */

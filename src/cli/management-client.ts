@@ -1,5 +1,5 @@
 import { type CLIENT_OPTIONS, managementUrl, type Values } from '../config/index.ts';
-import { sendRequest } from '../runtime/index.ts';
+import { isLoopback, sendRequest } from '../runtime/index.ts';
 
 const SILENCE_MS = 300_000;
 const REDIRECTS = { statuses: [301, 302, 307, 308], max: 5 };
@@ -35,7 +35,7 @@ export class ManagementError extends Error {
   }
 }
 
-/** A management listener, and the key to sign in with if it asks. */
+/** A management listener, and the key to sign in with. */
 export interface ManagementTarget {
   /** No trailing slash. */
   readonly base: string;
@@ -76,11 +76,13 @@ export async function askManagement(
 ): Promise<ManagementResult> {
   const content =
     body === undefined ? {} : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
-  let response = await fetchManagement(base, path, { method, ...content });
-  if (response.status === 401 && key !== undefined) {
-    const headers = { ...content.headers, authorization: `Bearer ${key}` };
-    response = await fetchManagement(base, path, { method, ...content, headers });
-  }
+  const unsigned = { method, ...content };
+  const signed = { ...unsigned, headers: { ...content.headers, authorization: `Bearer ${key}` } };
+  // The key crosses a network in plain text only if the server asks for it, and not for TLS.
+  const signsFirst = key !== undefined && !isPlainNetwork(base);
+  let response = await fetchManagement(base, path, signsFirst ? signed : unsigned);
+  if (response.status === 401 && key !== undefined && !signsFirst)
+    response = await fetchManagement(base, path, signed);
   const text = response.bytes.toString();
   if (text === '') return { status: response.status, body: undefined };
   try {
@@ -88,6 +90,11 @@ export async function askManagement(
   } catch {
     throw new ManagementError(`${base}${path} answered ${response.status} without JSON`, response.status);
   }
+}
+
+function isPlainNetwork(base: string): boolean {
+  const url = URL.canParse(base) ? new URL(base) : undefined;
+  return url?.protocol === 'http:' && url.hostname !== 'localhost' && !isLoopback(url.hostname);
 }
 
 /** @throws ManagementError also for every status from 400 on, with the server's own message. */

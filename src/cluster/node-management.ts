@@ -1,7 +1,6 @@
 import { clusterVersionOf, servingRegions, shardNumbers } from '../account/index.ts';
-import { isDirectFromLoopback } from '../api/protocol/index.ts';
 import { type HttpHandler, type HttpRequest, type HttpResponse, NoResponseError } from '../runtime/index.ts';
-import { refuseUnlessReader } from '../server/index.ts';
+import { isLocalCaller, refusalOfCaller } from '../server/index.ts';
 import type { AccountNode } from './account-node.ts';
 import { ClusterError, reasonOf } from './cluster-error.ts';
 import { isFromAdmin } from './control/cluster-service.ts';
@@ -39,8 +38,8 @@ async function refuseStranger(
   { access, management }: AccountNode,
   request: HttpRequest,
 ): Promise<HttpResponse | undefined> {
-  if (isFromAdmin(request) || (!management.requireSignIn && isDirectFromLoopback(request))) return undefined;
-  return access === undefined ? NO_SIGN_IN : refuseUnlessReader({ ...management, access }, request);
+  if (isFromAdmin(request) || (!management.requireSignIn && isLocalCaller(request))) return undefined;
+  return access === undefined ? NO_SIGN_IN : refusalOfCaller({ ...management, access }, request);
 }
 
 /** `GET /cluster`: the nodes as this one knows them, and the serving regions by priority. */

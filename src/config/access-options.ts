@@ -1,5 +1,5 @@
 /** The flags for sign-in and geo-fencing. */
-import type { Settings } from '../base/index.ts';
+import type { ClientRules, Settings } from '../base/index.ts';
 import type { OptionTable, Values } from './option.ts';
 
 const LIST = { type: 'text', placeholder: '"A,B"', default: undefined } as const;
@@ -29,9 +29,9 @@ export const ACCESS_OPTIONS = {
   },
   requireSignIn: {
     type: 'switch',
-    default: false,
+    default: undefined,
     see: 'operating/access.md#management-sign-in',
-    help: 'Management asks loopback callers to sign in too; needs --key.',
+    help: 'Management asks loopback callers to sign in too; on with --key, which it needs.',
   },
   publicUrl: {
     ...LIST,
@@ -43,7 +43,13 @@ export const ACCESS_OPTIONS = {
     type: 'switch',
     default: false,
     see: 'operating/access.md#keys',
-    help: 'Let a data directory that has had its own key listen beyond loopback with the public one.',
+    help: 'With the public key, give callers beyond loopback or behind a proxy full access too.',
+  },
+  allowKeyDowngrade: {
+    type: 'switch',
+    default: false,
+    see: 'operating/access.md#keys',
+    help: 'Open data that has had its own key with the public one.',
   },
 } as const satisfies OptionTable;
 
@@ -53,6 +59,18 @@ export function readList(text = ''): string[] {
     .split(',')
     .map((entry) => entry.trim())
     .filter((entry) => entry !== '');
+}
+
+/** The public key stays on this machine, and an own key crosses no network in plain text. */
+export function remoteClientsOf(
+  isKeyPublic: boolean,
+  {
+    allowPublicKey,
+    requireTls,
+  }: { readonly allowPublicKey: boolean; readonly requireTls: boolean | undefined },
+): ClientRules['remoteClients'] {
+  if (isKeyPublic) return allowPublicKey ? 'served' : 'refused';
+  return requireTls === false ? 'served' : 'tls';
 }
 
 /** The origin that `--public-url` names. */

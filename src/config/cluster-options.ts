@@ -17,9 +17,9 @@ function text(placeholder: string, help: string) {
 const ACCOUNT_OPTIONS = {
   requireSignIn: {
     ...OPTIONS.requireSignIn,
-    default: undefined,
     help: 'Management asks loopback callers to sign in too; on for a new cluster with a key of its own.',
   },
+  allowKeyDowngrade: OPTIONS.allowKeyDowngrade,
   ...shared('write', 'consistency', 'staleness', 'unsafeBounds', 'topology', 'automaticFailover', 'json'),
   shards: {
     type: 'integer',
@@ -193,7 +193,7 @@ export const NODE_OPTIONS = {
   ...shared('publicUrl', 'requireTls', 'cassandraPeers', 'skipForeignResources', 'recordNetworkRules'),
   ...shared('apis', 'mongoPort', 'cassandraPort', 'gremlinPort', 'tablePort', 'operationTimeout'),
   ...shared('rateLimit', 'probeSeconds', 'slowMs', 'oidcIssuer', 'oidcAudience', 'cacheSize', 'httpFastPath'),
-  ...shared('changeHistory', 'memory', 'vectorMemory'),
+  ...shared('changeHistory', 'memory', 'vectorMemory', 'allowPublicKey'),
   ...shared('checkpointBytes', 'logKeep', 'strict', 'cors', 'tlsCert', 'tlsKey', 'logLevel', 'json'),
 } as const satisfies OptionTable;
 

@@ -3,7 +3,7 @@ import { readApiPorts } from './api-options.ts';
 import { type Environment, type Reading, readFlags } from './flags.ts';
 import { flagOf, type Option, type OptionTable, variableOf } from './option.ts';
 import { OPTIONS, WELL_KNOWN_KEY } from './options.ts';
-import { readOptions, type StartOptions } from './start-options.ts';
+import { EMPTY_KEY_PROBLEM, readOptions, type StartOptions } from './start-options.ts';
 
 const PORT = { type: 'integer', placeholder: 'N', min: 0, max: 65_535 } as const;
 const PATH = { type: 'text', placeholder: 'PATH', default: undefined } as const;
@@ -122,20 +122,26 @@ export function readEmulatorOptions(
   const { values, sources, positionals } = reading;
   const problems = [...reading.problems, ...positionals.map((word) => `unexpected argument '${word}'`)];
   const variables = { ...env, ...variablesOf(reading, env, readKey(values.keyFile, readText, problems)) };
+  // The public key in place of a secret that did not arrive would open the data ports.
+  if (env.ORRERY_KEY === '' && !variables.ORRERY_KEY) problems.push(EMPTY_KEY_PROBLEM);
   if (problems.length > 0) return problems;
   const result = readOptions([`--json=${values.json}`, '--port=0'], variables);
   if (result.kind === 'problems') return [...result.problems];
   const { certPath: archive, port, enableExplorer, explorerPort } = values;
+  const { settings, key } = result.options;
+  const protocol = values.protocol === 'http' && !settings.requireTls ? 'http' : 'https';
   const start: StartOptions = {
     ...result.options,
+    // As Microsoft's emulator, it serves data to every client with the public key. Management stays closed.
+    ...(key === WELL_KNOWN_KEY && { settings: { ...settings, remoteClients: 'served' } }),
     // The other APIs keep their default ports, although the options above were read with `--port=0`.
     apis: readApiPorts(readFlags(OPTIONS, [], { ...variables, ORRERY_PORT: undefined }), []),
-    emulator: { port, managementPort: enableExplorer ? explorerPort : 0 },
+    emulator: { port, managementPort: enableExplorer ? explorerPort : 0, protocol },
     ...(archive && { tls: { names: [], files: { archive, passphrase: env.CERT_SECRET ?? '' } } }),
   };
   return {
     start,
-    protocol: values.protocol === 'http' && !start.settings.requireTls ? 'http' : 'https',
+    protocol,
     health: { port: values.healthPort, isRequired: sources.has('healthPort') },
     hasExplorer: enableExplorer,
     initPath: values.enableInitData ? values.initPath : undefined,

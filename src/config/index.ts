@@ -8,6 +8,7 @@
  * Read `option.ts` first, then `flags.ts` and `options.ts`.
  */
 
+export { remoteClientsOf } from './access-options.ts';
 export type { ApiPort } from './api-options.ts';
 export { BACKUP_OPTIONS, RESTORE_OPTIONS } from './backup-options.ts';
 export {

@@ -298,7 +298,7 @@ export const OPTIONS = {
     type: 'switch',
     default: undefined,
     see: 'operating/access.md#tls',
-    help: 'Refuse connections without TLS, except for health probes; off unless given.',
+    help: 'Refuse plain connections, except probes; unless given, those beyond loopback under an own key.',
   },
   encryptionKeyFile: {
     type: 'text',

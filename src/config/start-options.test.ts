@@ -25,10 +25,12 @@ describe('parsing options', () => {
       singleEndpoint: false,
       requireSignIn: false,
       allowPublicKey: false,
+      allowKeyDowngrade: false,
       unsafeBounds: false,
       operationTimeoutMs: 5_000,
       settings: {
         strict: false,
+        remoteClients: 'refused',
         probeSeconds: 10,
         slowMs: 100,
         report: false,

@@ -10,7 +10,7 @@ import {
   type Topology,
 } from '../account/index.ts';
 import type { LogLevel, Settings } from '../base/index.ts';
-import { readList, readPublicUrl, readTokenSettings } from './access-options.ts';
+import { readList, readPublicUrl, readTokenSettings, remoteClientsOf } from './access-options.ts';
 import { type ApiPort, readApiPorts } from './api-options.ts';
 import { type Environment, type Reading, readFlags } from './flags.ts';
 import { MANAGEMENT_OFFSET } from './management-url.ts';
@@ -45,6 +45,7 @@ export interface StartOptions {
   /** The origin of the proxy in front of the management listener. */
   readonly publicUrl?: string | undefined;
   readonly allowPublicKey: boolean;
+  readonly allowKeyDowngrade: boolean;
   readonly unsafeBounds: boolean;
   /** Upper bound of every operation on items, in milliseconds. */
   readonly operationTimeoutMs: number;
@@ -56,7 +57,9 @@ export interface StartOptions {
   /** 0: every listener takes a free port. */
   readonly port: number;
   /** The fixed ports of `orrery emulator`, whose regions take free ones. */
-  readonly emulator?: { readonly port: number; readonly managementPort: number } | undefined;
+  readonly emulator?:
+    | { readonly port: number; readonly managementPort: number; readonly protocol: 'http' | 'https' }
+    | undefined;
   readonly apis: readonly ApiPort[];
   readonly host: string;
   /** As given, so possibly relative to the working directory; undefined: ephemeral, deleted at exit. */
@@ -88,6 +91,7 @@ export type StartOptionsResult =
   | { readonly kind: 'problems'; readonly problems: readonly string[] };
 
 const LATENCY_MS_MAX = 60_000;
+export const EMPTY_KEY_PROBLEM = 'ORRERY_KEY is empty: set it to a key, or unset it to use the public key';
 
 interface ReadingRules {
   /** If it finds a stored account, the server compares the flags with that account, not with the defaults. */
@@ -132,6 +136,7 @@ export function readOptions(
   checkEngines(values.log, values.directory, problems);
   const publicUrl = readPublicUrl(values.publicUrl, problems);
   checkKey(values.key, problems);
+  checkEmptyKey(reading, env, problems);
   if (/[\s/]/.test(values.host)) problems.push(`--host must be an address or a name, not '${values.host}'`);
   if (problems.length > 0) return { kind: 'problems', problems };
   const options: StartOptions = {
@@ -146,9 +151,10 @@ export function readOptions(
     allowedRegions:
       values.allowedRegions === undefined ? undefined : Object.freeze(readList(values.allowedRegions)),
     singleEndpoint: values.singleEndpoint,
-    requireSignIn: values.requireSignIn,
+    requireSignIn: values.requireSignIn ?? values.key !== WELL_KNOWN_KEY,
     publicUrl,
     allowPublicKey: values.allowPublicKey,
+    allowKeyDowngrade: values.allowKeyDowngrade,
     unsafeBounds: values.unsafeBounds,
     operationTimeoutMs: values.operationTimeout,
     topology: Object.freeze(topology),
@@ -173,12 +179,23 @@ export function readOptions(
   return { kind: 'options', options: Object.freeze(options) };
 }
 
+/** An empty variable is often a secret that did not arrive, so the public key in its place opens nothing. */
+function checkEmptyKey(
+  { values, sources }: Reading<typeof OPTIONS>,
+  env: Environment,
+  problems: string[],
+): void {
+  if (env.ORRERY_KEY === '' && !sources.has('key') && (values.allowPublicKey || values.allowKeyDowngrade))
+    problems.push(EMPTY_KEY_PROBLEM);
+}
+
 function readSettings(values: Reading<typeof OPTIONS>['values'], problems: string[]): Settings {
   return {
     strict: values.strict,
     rateLimit: values.rateLimit,
     httpFastPath: values.httpFastPath,
     requireTls: values.requireTls,
+    remoteClients: remoteClientsOf(values.key === WELL_KNOWN_KEY, values),
     encryptionKeyFile: values.encryptionKeyFile,
     cassandraPeers: values.cassandraPeers,
     skipForeignResources: values.skipForeignResources,

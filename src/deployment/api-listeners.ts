@@ -1,10 +1,18 @@
 /** One endpoint, global or regional, of the APIs besides SQL: a listener for each. */
 
-import { type ApiName, CQL_SETUP_MS, odataError, tableRequestKind } from '../api/protocol/index.ts';
+import {
+  type ApiName,
+  CQL_SETUP_MS,
+  odataError,
+  refuseConnection,
+  tableRequestKind,
+} from '../api/protocol/index.ts';
 import type { ApiPort, CertificateFiles } from '../config/index.ts';
 import type { UnservedKind } from '../engine/index.ts';
 import { UNAVAILABLE } from '../region/index.ts';
 import {
+  type Connection,
+  type ConnectionHandler,
   type HttpRefusal,
   type HttpRequest,
   type HttpResponse,
@@ -15,6 +23,7 @@ import {
   type TcpProxy,
 } from '../runtime/index.ts';
 import { ApiConnections, type ApiTarget } from './api-connections.ts';
+import { refusalOfClient } from './client-rules.ts';
 import { listenHttpApi } from './http-listener.ts';
 
 export type ApiPorts = Readonly<Partial<Record<ApiName, number>>>;
@@ -74,7 +83,8 @@ export async function listenApis(
         proxies,
         transport,
         resets: needsResets(api),
-        accept: (client) => connections.accept(api, client),
+        screen: (source) => refusalOfClient(tls, source),
+        accept: (client) => refusedStream(api, tls, client) ?? connections.accept(api, client),
       });
     return listenHttpApi('table', {
       host,
@@ -91,6 +101,14 @@ export async function listenApis(
     dropStale: (staleApi) => connections.dropStale(staleApi),
     close: () => connections.shutDown().then(() => listeners.close()),
   };
+}
+
+/** Undefined for a client that is served. A WebSocket is screened at its handshake. */
+function refusedStream(api: ApiName, tls: ListenerTls, client: Connection): ConnectionHandler | undefined {
+  if (api !== 'mongo' && api !== 'cassandra') return undefined;
+  const peer = client.peer.replace(/:\d+$/, '');
+  const message = refusalOfClient(tls, { peer, secure: client.secure, headers: {} });
+  return message === undefined ? undefined : refuseConnection(api, client, message);
 }
 
 /**

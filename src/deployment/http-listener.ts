@@ -1,9 +1,9 @@
-/** What every HTTP listener of a server or node has in common: limits, sign-in and `--require-tls`. */
+/** What every HTTP listener of a server or node has in common: limits, sign-in and the client rules. */
+import { needOf } from '../api/management/index.ts';
 import { jsonResponse, odataError, SIGNED_IN_HEADER } from '../api/protocol/index.ts';
 import { directMode } from '../api/sql/index.ts';
 import type { Logger } from '../base/index.ts';
 import {
-  type HttpHandler,
   type HttpListener,
   type HttpListenOptions,
   type HttpRequest,
@@ -13,35 +13,33 @@ import {
   listenHttp,
   type Runtime,
 } from '../runtime/index.ts';
+import { refusalOfClient, TLS_REFUSAL } from './client-rules.ts';
 import { BODY_LIMITS } from './limits.ts';
 
-export interface ApiHttpOptions extends Omit<HttpListenOptions, 'tls' | 'bodyBytesMax' | 'provesSignIn'> {
+export interface ApiHttpOptions
+  extends Omit<HttpListenOptions, 'tls' | 'bodyBytesMax' | 'screen' | 'provesSignIn'> {
   readonly tls: ListenerTls;
-  /** Exempts a listener on loopback from `--require-tls`. */
+  /** No client of this listener needs TLS. */
   readonly allowsPlain?: boolean;
+  /** The server's global endpoint passes requests to this listener, and has screened their clients. */
+  readonly isBehindProxy?: boolean;
 }
 
 type HttpApiName = 'sql' | 'table' | 'management';
 
-const MESSAGE = 'This server requires TLS: use https://.';
-const FORBIDDEN = jsonResponse({ code: 'Forbidden', message: MESSAGE }, 403);
-const PLAIN_REFUSALS: Readonly<Record<HttpApiName, HttpResponse>> = {
-  sql: FORBIDDEN,
-  management: FORBIDDEN,
-  table: odataError(400, 'AccountRequiresHttps', MESSAGE),
-};
-/** The paths that are exempt from `--require-tls`. None of them takes or returns a secret. */
-const PROBES: Readonly<Record<HttpApiName, RegExp | undefined>> = {
-  sql: /^\/(alive|ready|warm|writable|_explorer\/emulator\.pem)(\?|$)/,
-  management: /^\/(healthz|readyz)(\?|$)/,
-  table: undefined,
+/** None of these paths takes or returns a secret. */
+const SQL_PROBE = /^\/(alive|ready|warm|writable|_explorer\/emulator\.pem)(\?|$)/;
+/** Probes are exempt from the client rules. */
+const IS_PROBE: Readonly<Record<HttpApiName, (request: HttpRequest) => boolean>> = {
+  sql: ({ method, target }) => (method === 'GET' || method === 'HEAD') && SQL_PROBE.test(target),
+  management: ({ method, target }) => needOf(method, target.split('?')[0] ?? '') === 'nothing',
+  table: () => false,
 };
 
 /** Rejects with the platform's error when the address cannot be bound. */
 export function listenHttpApi(api: HttpApiName, options: ApiHttpOptions): Promise<HttpListener> {
-  const isTlsRequired = options.tls.isRequired === true && options.allowsPlain !== true;
-  const handler = isTlsRequired ? requiringTls(api, options.handler) : options.handler;
-  return listenHttp({ ...options, handler, ...BODY_LIMITS, provesSignIn });
+  const screen = (request: HttpRequest) => refusalOf(api, options, request);
+  return listenHttp({ ...options, ...BODY_LIMITS, screen, provesSignIn });
 }
 
 /** Opens a port of the NoSQL API: HTTP, and direct mode beside it. Rejects as `listenHttpApi`. */
@@ -52,12 +50,25 @@ export function listenSql(
   return listenHttpApi('sql', { ...options, secondProtocol: directMode(runtime, logger) });
 }
 
-function requiringTls(api: HttpApiName, handler: HttpHandler): HttpHandler {
-  const refusal = { ...PLAIN_REFUSALS[api], isLast: true };
-  const isProbe = ({ method, target }: HttpRequest): boolean =>
-    (method === 'GET' || method === 'HEAD') && PROBES[api]?.test(target) === true;
-  return (request) =>
-    request.secure || isProbe(request) || (api === 'sql' && isProxied(request)) ? handler(request) : refusal;
+function refusalOf(
+  api: HttpApiName,
+  options: ApiHttpOptions,
+  request: HttpRequest,
+): HttpResponse | undefined {
+  const { tls, allowsPlain, isBehindProxy } = options;
+  const source =
+    isBehindProxy && isProxied(request)
+      ? { ...request, peer: '127.0.0.1', secure: true }
+      : { ...request, secure: request.secure || allowsPlain === true };
+  // Who may use management under the public key is up to its guard, which also sees `--public-url`.
+  const rules =
+    api === 'management' && tls.remoteClients === 'refused' ? { requireTls: tls.requireTls } : tls;
+  const message = refusalOfClient(rules, source);
+  if (message === undefined || IS_PROBE[api](request)) return undefined;
+  if (api !== 'table') return { ...jsonResponse({ code: 'Forbidden', message }, 403), isLast: true };
+  const [status, code] =
+    message === TLS_REFUSAL ? [400, 'AccountRequiresHttps'] : [403, 'AuthorizationFailure'];
+  return { ...odataError(status, code, message), isLast: true };
 }
 
 /**

@@ -27,6 +27,7 @@ export {
   proxyApis,
 } from './api-listeners.ts';
 export { AutomaticFailover } from './automatic-failover.ts';
+export { needsTls } from './client-rules.ts';
 export { endpointsFor, urlHost } from './endpoints.ts';
 export { type FaultEffects, FaultRegistry, type ListedFault } from './fault-registry.ts';
 export { listenHttpApi, listenSql, provesSignIn } from './http-listener.ts';

@@ -355,17 +355,3 @@ test('a region is not added again in another spelling, whose folder is the same 
   await expect(deployment.changes.add('one')).rejects.toMatchObject({ code: 'Conflict' });
   expect(await readdir(join(folder, 'one'))).toBeDefined();
 });
-
-test('pages of other sites cannot make a browser change anything', async () => {
-  const kill = async (headers: Record<string, string>) =>
-    (await manage('POST', '/faults/kill', { region: 'One' }, headers)).status;
-  expect(await kill({ host: '127.0.0.1:8090', origin: 'https://evil.example' })).toBe(403);
-  expect(await kill({ host: '127.0.0.1:8090', origin: 'http://127.0.0.1:3000' })).toBe(403);
-  expect(await kill({ host: '127.0.0.1:8090', origin: 'null' })).toBe(403);
-  // DNS rebinding: the owner of the name has pointed it at this machine.
-  expect(await kill({ host: 'evil.example:8090', origin: 'http://evil.example:8090' })).toBe(403);
-  expect(await statusOf('One')).toBe(401);
-  expect(await kill({ host: 'orrery.internal:8090' }), 'a script, by any name').toBe(200);
-  for (const host of ['localhost:8090', '127.0.0.1:8090', '[::1]:8090'])
-    expect(await kill({ host, origin: `http://${host}` }), 'a page of its own').toBe(409);
-});

@@ -23,12 +23,19 @@ export { openEmulatorServices } from './emulator-services.ts';
 export { limitMemory } from './limit-memory.ts';
 export { REGION_PORT_STEP } from './listeners/api-endpoints.ts';
 export { watchCertificate } from './listeners/certificate-watch.ts';
-export { loadOwnCertificate, readText, watchServerCertificate } from './listeners/certificates.ts';
+export {
+  clientRulesOf,
+  loadOwnCertificate,
+  readText,
+  watchServerCertificate,
+} from './listeners/certificates.ts';
 export { type ApiConnections, apiConnections } from './listeners/connection-strings.ts';
 export { withProbes } from './listeners/emulator-front.ts';
+export { KEY_DOWNGRADE_REFUSAL } from './public-key-guard.ts';
 export type { RunningServer } from './running-server.ts';
+export { isLocalCaller } from './service/caller-checks.ts';
 export { type ControlPlane, type ControlPlaneOptions, openControlPlane } from './service/control-plane.ts';
-export { refuseUnlessReader } from './service/management-gate.ts';
+export { refusalOfCaller } from './service/management-gate.ts';
 export type { Service } from './service/service.ts';
 export { ServiceFiles } from './service/service-files.ts';
 export type { ServiceStore } from './service/service-store.ts';

@@ -5,32 +5,30 @@ import { DataDirectoryError } from '../region/index.ts';
 
 const LOOPBACK_HOST = /^(localhost|::1|127(\.\d+){3})$/i;
 
+export const KEY_DOWNGRADE_REFUSAL =
+  'this data has had its own key, and the public key would open it to every caller; ' +
+  'pass --key, or --allow-key-downgrade';
+
 /**
- * Keeps a forgotten `--key` from opening a protected account to the network. Call it before any listener
- * opens. @throws DataDirectoryError
+ * Keeps a forgotten `--key` from opening a protected account, and says whom the public key admits. Call it
+ * before any listener opens. @throws DataDirectoryError
  */
 export async function guardPublicKey(
   directory: Pick<Directory, 'state' | 'execute'>,
-  {
-    key,
-    host,
-    publicUrl,
-    allowPublicKey,
-  }: Pick<StartOptions, 'key' | 'host' | 'publicUrl' | 'allowPublicKey'>,
+  options: Pick<StartOptions, 'key' | 'host' | 'publicUrl' | 'allowKeyDowngrade' | 'settings'>,
   logger: Logger,
 ): Promise<void> {
+  const { key, host, publicUrl, allowKeyDowngrade, settings } = options;
   if (key !== WELL_KNOWN_KEY) return rememberOwnKey(directory);
-  const { hasHadOwnKey } = securityOf(directory.state);
-  const isExposed = publicUrl !== undefined || !LOOPBACK_HOST.test(host);
-  const address = publicUrl ?? host;
-  if (isExposed && hasHadOwnKey && !allowPublicKey) {
-    throw new DataDirectoryError(
-      `this data directory has had its own key, and the public key would open it to all at ${address}; ` +
-        'pass --key, or --allow-public-key',
-    );
-  }
-  if (isExposed || hasHadOwnKey)
-    logger.warn(`the server uses the public key, so every caller at ${address} has full access; see --key`);
+  if (securityOf(directory.state).hasHadOwnKey && !allowKeyDowngrade)
+    throw new DataDirectoryError(KEY_DOWNGRADE_REFUSAL);
+  if (publicUrl === undefined && LOOPBACK_HOST.test(host)) return;
+  logger.warn(
+    settings.remoteClients === 'refused'
+      ? 'the server has the public key, so it serves only direct loopback callers; ' +
+          'pass --key, or --allow-public-key'
+      : `the server has the public key, so every caller at ${publicUrl ?? host} can use its data; see --key`,
+  );
 }
 
 /** Marks the account, and so its backups, as protected by a key that is not public. */

@@ -17,7 +17,7 @@ import { awaitConvergence, changeHome, type Deployment, lacksHome } from '../api
 import { accountResourceId } from '../api/protocol/index.ts';
 import { assert, type Logger } from '../base/index.ts';
 import { MANAGEMENT_OFFSET, type StartOptions } from '../config/index.ts';
-import { endpointsFor, LocalDeployment, latencyOf, listenHttpApi, urlHost } from '../deployment/index.ts';
+import { endpointsFor, LocalDeployment, latencyOf, needsTls, urlHost } from '../deployment/index.ts';
 import { type Log, readKeyFile } from '../log/index.ts';
 import {
   AccountAccess,
@@ -39,7 +39,7 @@ import { ApiEndpoints } from './listeners/api-endpoints.ts';
 import { loadTls, type ServerCertificate, watchServerCertificate } from './listeners/certificates.ts';
 import { withEmulatorFront } from './listeners/emulator-front.ts';
 import { createGlobalEndpoint } from './listeners/global-endpoint.ts';
-import { HttpPorts } from './listeners/http-ports.ts';
+import { HttpPorts, withLocalEndpoint } from './listeners/http-ports.ts';
 import { RegionListeners } from './listeners/region-listeners.ts';
 import { guardPublicKey, rememberOwnKey } from './public-key-guard.ts';
 import type { RunningServer } from './running-server.ts';
@@ -204,9 +204,7 @@ class Server {
     this.#globalPort = globalPort;
     if (seed !== undefined)
       await loadSeed({ runtime, deployment, settings }, (addHome) =>
-        this.#withPlainEndpoint(globalPort, tls, handleGlobal, (url) =>
-          seed(url, access.keys().primary, addHome),
-        ),
+        withLocalEndpoint(tls, handleGlobal, (url) => seed(url, access.keys().primary, addHome)),
       );
     this.#space.waitsForRoom = true;
     const store = new ServiceFiles(disk, data.path, logger);
@@ -237,19 +235,6 @@ class Server {
     this.#lifetime.watch(deployment);
     this.#isReady = tenant !== undefined;
     return { plane, store, access, deployment, certificates, endpoints };
-  }
-
-  /** The server need not trust its own certificate: under `--require-tls`, `use` gets a port on loopback. */
-  async #withPlainEndpoint(
-    globalPort: number,
-    tls: ServerCertificate,
-    handler: HttpHandler,
-    use: (endpoint: string) => Promise<void>,
-  ): Promise<void> {
-    if (tls.isRequired !== true) return use(this.#url(globalPort));
-    const host = '127.0.0.1';
-    const listener = await listenHttpApi('sql', { host, port: 0, handler, tls, allowsPlain: true });
-    await use(`http://${host}:${listener.port}/`).finally(() => listener.close());
   }
 
   /** Starts the default account, its tenants and the management listener. */
@@ -473,8 +458,8 @@ class Server {
   }
 
   #url(port: number): string {
-    const { host, settings } = this.#options;
-    return `${settings.requireTls ? 'https' : 'http'}://${urlHost(host)}:${port}/`;
+    const host = urlHost(this.#options.host);
+    return `${needsTls(this.#options.settings, host) ? 'https' : 'http'}://${host}:${port}/`;
   }
 
   async #close(): Promise<void> {

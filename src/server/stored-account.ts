@@ -88,6 +88,7 @@ export function ignoredFlags(state: AccountState, options: StartOptions): string
       (options.workers > 1 || state.shards !== undefined) &&
       'workers are processes',
     allowPublicKey: options.key !== WELL_KNOWN_KEY && '--key is given',
+    allowKeyDowngrade: options.key !== WELL_KNOWN_KEY && '--key is given',
     restored: options.data === undefined && 'an ephemeral server starts empty',
     tlsNames: options.tls.files !== undefined && 'the names are those of --tls-cert',
   };

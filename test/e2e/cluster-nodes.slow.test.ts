@@ -134,11 +134,12 @@ test('a new cluster asks for sign-in on loopback, and its IP rules see the clien
     '--log=file',
     `--advertise=${address}`,
     '--proxy-protocol=127.0.0.0/8',
+    '--no-require-tls',
   ];
   const node = launch(['node', ...flags, `--cluster=${root}/own/A.json`, `--data=${root}/own/data`]);
   const { endpoint, management } = JSON.parse(await node.firstLine());
   const { key } = JSON.parse(readFileSync(`${root}/own/admin.json`, 'utf8'));
-  // A restore without --key is refused for the network only if the account has this mark.
+  // A restore without --key is refused only if the account has this mark.
   expect(readFileSync(`${root}/own/A.json`, 'utf8')).toMatch(/"hasHadOwnKey": ?true/);
   expect((await fetch(`${management}account`)).status).toBe(401);
   expect(await run(['status', `--cluster=${root}/own/admin.json`])).toBe('0');

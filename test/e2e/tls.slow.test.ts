@@ -50,8 +50,8 @@ async function expectOnlyTls({ sql, mongo, cassandra, gremlin, table }, ca: stri
     [sql, get('/dbs'), /^HTTP\/1.1 403/, /^HTTP\/1.1 401/],
     [table, get('/Tables'), /^HTTP\/1.1 400/, /^HTTP\/1.1 403/],
     [gremlin, get('/'), /^HTTP\/1.1 403/, /^HTTP\/1.1 426/],
-    [mongo, messageOf({ hello: 1 }), /^$/, /isWritablePrimary/],
-    [cassandra, frame(5), /^$/, /CQL_VERSION/],
+    [mongo, messageOf({ hello: 1 }), /requires TLS/, /isWritablePrimary/],
+    [cassandra, frame(5), /requires TLS/, /CQL_VERSION/],
   ];
   for (const [port, request, plain, secured] of cases) {
     expect(await exchange(port, request)).toMatch(plain);

@@ -24,7 +24,7 @@ test('a rollout waits for a warm node, and only a dead one is restarted', () => 
 
 test('nodes require TLS unless the values say otherwise', () => {
   assert.match(render(), /- --require-tls\n/);
-  assert.doesNotMatch(render('requireTls: false'), /require-tls/);
+  assert.deepEqual(render('requireTls: false').match(/\S*require-tls/g), ['--no-require-tls']);
 });
 
 test('a node drains before it gets SIGTERM, and keeps its minute to stop', () => {

@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { connect, createServer } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { resolve } from 'node:path';
 import { test } from 'node:test';
 import { parseArgs } from 'node:util';
@@ -31,6 +32,13 @@ if (!wants('test')) process.exit(0);
 // Without a container engine, the image listens on this machine's own ports.
 for (const port of [1234, 8080, 8081, 8082, 8083, 8084, 8090])
   if (!(await isFree(port))) notRun(`Port ${port} is in use: stop its server`);
+
+// An engine's published ports reach a container from beyond its loopback.
+const OUTSIDE =
+  Object.values(networkInterfaces())
+    .flat()
+    .find(({ family, address }) => family === 'IPv4' && !address.startsWith('127.'))?.address ??
+  notRun('This machine has no address besides loopback');
 
 const [program, ...storage] = buildahIn(folder);
 const buildah = (...argv) => execFileSync(program, [...storage, ...argv], { encoding: 'utf8' }).trim();
@@ -63,7 +71,7 @@ function createContainer(t, image) {
 async function forward(t, port) {
   const sockets = [];
   const server = createServer((client) => {
-    const upstream = connect(port, '127.0.0.1');
+    const upstream = connect(port, OUTSIDE);
     for (const socket of [client, upstream]) sockets.push(socket.on('error', () => socket.destroy()));
     client.pipe(upstream).pipe(client);
   });
@@ -73,6 +81,12 @@ async function forward(t, port) {
     server.close();
   });
   return server.address().port;
+}
+
+async function expectRefusal(t, port) {
+  const response = await fetch(`http://127.0.0.1:${await forward(t, port)}/`);
+  assert.equal(response.status, 403);
+  assert.match(await response.text(), /ORRERY_ALLOW_PUBLIC_KEY/);
 }
 
 async function openOrders(t, endpoint, agent) {
@@ -87,7 +101,12 @@ async function openOrders(t, endpoint, agent) {
 test('the server runs as its user, passes its health check, and keeps its data through a stop', async (t) => {
   const { exec, start, checkHealth } = createContainer(t, 'orrery-server');
   const isReady = (line) => line.startsWith('orrery ready');
-  const stop = await start(isReady);
+  const stopClosed = await start(isReady);
+  for (const port of [8081, 8090]) await expectRefusal(t, port);
+  checkHealth();
+  await stopClosed();
+  const startOpen = () => start(isReady, undefined, '--env=ORRERY_ALLOW_PUBLIC_KEY=true');
+  const stop = await startOpen();
   const endpoint = `http://127.0.0.1:${await forward(t, 8081)}/`;
   const orders = await openOrders(t, endpoint);
   await orders.items.create({ id: '1', total: 42 });
@@ -101,7 +120,7 @@ test('the server runs as its user, passes its health check, and keeps its data t
   assert.match(await (await fetch(`http://127.0.0.1:${await forward(t, 8090)}/`)).text(), /<html/);
   await stop();
   await assert.rejects(fetch(`${endpoint}alive`, { signal: AbortSignal.timeout(1_000) }));
-  await start(isReady);
+  await startOpen();
   const again = await openOrders(t, `http://127.0.0.1:${await forward(t, 8081)}/`);
   assert.equal((await again.item('1', '1').read()).resource.total, 42);
 });
@@ -114,5 +133,6 @@ test("the emulator takes the emulator's arguments and variables, and has its cer
   assert.equal((await orders.items.create({ id: '1' })).statusCode, 201);
   assert.equal(exec('stat', '--format=%U', '/data/format'), 'node');
   checkHealth();
+  await expectRefusal(t, 1234);
   assert.match(exec('orrery', 'status'), /South Central US/);
 });

@@ -27,10 +27,12 @@ describe.each(processLayouts('none', 'process'))('API endpoints with --isolation
     ],
     spareRegions: ['C'],
   });
-  const listed = async () => (await fetch(`${server.management}/apis`)).json();
+  const listed = async () =>
+    (await fetch(`${server.management}/apis`, { headers: server.process.signIn })).json();
   const change = async (action, region) => {
     const response = await fetch(`${server.management}/regions/${action}`, {
       method: 'POST',
+      headers: server.process.signIn,
       body: JSON.stringify({ region }),
     });
     expect(response.status).toBe(200);

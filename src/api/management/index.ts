@@ -6,7 +6,6 @@ export {
   signBackupRequest,
 } from './backup-route.ts';
 export type { ConsoleBackend } from './console-routes.ts';
-export { CONSOLE_FILE_PATH } from './console-routes.ts';
 export type {
   ClockFault,
   Deployment,
@@ -27,7 +26,6 @@ export {
   createManagementApi,
   type ManagementOptions,
   ROUTES as MANAGEMENT_ROUTES,
-  refuseForeignPage,
 } from './management-api.ts';
 export { readMetrics } from './metrics-text.ts';
 export { awaitPropagation } from './propagation.ts';
@@ -41,6 +39,7 @@ export type {
   RestoredItem,
   RestoredUser,
 } from './restore-protocol.ts';
+export { ISSUER_PATHS, type Need, needOf, PROVIDER_PATH, withoutAccountPrefix } from './route-needs.ts';
 export { SeedingWatch, type ShardFill } from './seeding-watch.ts';
 export type {
   BackupListing,

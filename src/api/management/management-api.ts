@@ -74,8 +74,6 @@ interface Route {
 const QUIESCE_MS_DEFAULT = 30_000;
 const QUIESCE_MS_MAX = 3_600_000;
 const QUIESCE_POLL_MS = 25;
-/** An IP address or localhost. An attacker could point any other name at this machine (DNS rebinding). */
-const FIXED_HOST = /^(localhost|[\d.]+|\[[\da-f:]+\])(:\d+)?$/;
 
 export const ROUTES: readonly Route[] = [
   { method: 'GET', pattern: CONSOLE_FILE_PATH, isFault: false, run: showConsole },
@@ -146,7 +144,6 @@ export function createManagementApi(options: ManagementOptions): HttpHandler {
 
 async function route(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
   const path = request.target.split('?')[0] ?? '';
-  if (!CONSOLE_FILE_PATH.test(path)) refuseForeignPage(request);
   const matching = ROUTES.filter((candidate) => candidate.pattern.test(path));
   const found = matching.find((candidate) => candidate.method === request.method);
   if (found === undefined) {
@@ -160,20 +157,6 @@ async function route(options: ManagementOptions, request: HttpRequest): Promise<
     );
   }
   return found.run(options, request, decoded(found.pattern.exec(path)?.[1] ?? ''));
-}
-
-/**
- * Rejects cross-origin requests: any web page can make a browser on this machine send a POST here. Browsers
- * set `Origin` on every request that can change something; scripts send none.
- */
-export function refuseForeignPage({ headers: { origin, host }, secure }: HttpRequest): void {
-  if (origin === undefined) return;
-  if (origin === `${secure ? 'https' : 'http'}://${host}` && FIXED_HOST.test(String(host))) return;
-  throw new DatabaseError(
-    'Forbidden',
-    `Pages of '${origin}' may not use the management listener. Open it directly, by localhost or an ` +
-      "IP address, or give 'orrery start' the console's address as --public-url.",
-  );
 }
 
 function decoded(text: string): string {

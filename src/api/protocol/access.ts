@@ -28,6 +28,11 @@ export interface AccessControl {
   principalsOf(token: string): Promise<readonly string[] | 'any'>;
 }
 
+/** The message for a caller beyond loopback, or behind a proxy, while the server has the public key. */
+export const PUBLIC_KEY_REFUSAL =
+  'This server has the public key, so it serves only direct loopback callers. Start it with a --key of ' +
+  'your own, or with --allow-public-key (ORRERY_ALLOW_PUBLIC_KEY=true).';
+
 /** The message for a client that the IP rules keep out. */
 export function firewallMessage(address: string | undefined): string {
   return `The request from ${address} is blocked by the account's IP rules.`;

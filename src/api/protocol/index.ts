@@ -7,7 +7,13 @@ export {
   runsStrictChecks,
   type StrictContext,
 } from '../../engine/index.ts';
-export { type AccessControl, type Caller, firewallMessage, type Right } from './access.ts';
+export {
+  type AccessControl,
+  type Caller,
+  firewallMessage,
+  PUBLIC_KEY_REFUSAL,
+  type Right,
+} from './access.ts';
 export { Admission, payComputation } from './admission.ts';
 export { clientNamed, clientOf } from './client-traits.ts';
 export { withCors } from './cors.ts';
@@ -43,6 +49,7 @@ export {
   StatementWriteError,
   type Transfer,
 } from './protocol.ts';
+export { refuseConnection } from './refused-connection.ts';
 export {
   FAULT_APIS,
   FAULT_EFFECTS,

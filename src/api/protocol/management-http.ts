@@ -4,7 +4,7 @@
  */
 import type { Json } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type HttpRequest, type HttpResponse, isLoopback } from '../../runtime/index.ts';
+import { type ClientSource, type HttpRequest, type HttpResponse, isLoopback } from '../../runtime/index.ts';
 import { type AccessControl, firewallMessage } from './access.ts';
 
 const PROXY_HEADER = /^(forwarded|via|x-real-ip|x-forwarded-.*)$/;
@@ -31,13 +31,13 @@ export function urlOf({ secure, headers: { host = '' } }: HttpRequest): URL {
 }
 
 /** Whether a proxy sent the request. By default nginx adds no header, but asks to close under HTTP/1.0. */
-export function isForwarded({ headers, isHttp10 }: HttpRequest): boolean {
+export function isForwarded({ headers, isHttp10 }: ClientSource): boolean {
   if (isHttp10 && headers.connection === 'close') return true;
   return Object.keys(headers).some((name) => PROXY_HEADER.test(name));
 }
 
 /** A reverse proxy on this machine connects from loopback too, on behalf of any client. */
-export function isDirectFromLoopback(request: HttpRequest): boolean {
+export function isDirectFromLoopback(request: ClientSource): boolean {
   return isLoopback(request.peer ?? '') && !isForwarded(request);
 }
 

@@ -20,5 +20,5 @@ export {
   type Refusal,
 } from './http/refusal.ts';
 export { isReadOnly, sqlRequestKind } from './http/request-kind.ts';
-export { refuseReboundPage } from './http/web-pages.ts';
+export { isReboundPage, refuseReboundPage } from './http/web-pages.ts';
 export { createSqlApi, type SqlApi } from './sql-api.ts';

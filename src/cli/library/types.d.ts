@@ -36,6 +36,7 @@ type OtherFlag =
   | 'acceptAnyToken'
   | 'allVersionsFeed'
   | 'allowFaults'
+  | 'allowKeyDowngrade'
   | 'allowPublicKey'
   | 'allowedRegions'
   | 'automaticFailover'

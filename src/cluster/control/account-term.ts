@@ -43,6 +43,7 @@ import { unservedShards } from './unserved-shards.ts';
 /** The flags of the management listener. Only the coordinator's apply. */
 export interface ManagementFlags {
   readonly requireSignIn: boolean;
+  readonly allowPublicKey: boolean;
   readonly allowFaults: boolean;
   readonly publicUrl?: string | undefined;
 }
@@ -167,7 +168,7 @@ export class AccountTerm {
   openControlPlane(documents: Documents): Promise<ControlPlane> {
     const { directory, access } = this;
     const publicKey = () => (access.keys().primary === WELL_KNOWN_KEY ? WELL_KNOWN_KEY : undefined);
-    const regions = regionAccess(this.#seat, directory, publicKey, this.#seat.settings?.requireTls);
+    const regions = regionAccess(this.#seat, directory, publicKey, this.#seat.settings ?? {});
     return openControlPlane({
       ...this.#seat,
       ...this.#seat.management,

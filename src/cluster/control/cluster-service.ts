@@ -30,7 +30,7 @@ export async function openClusterService(
     store,
     tenants,
     publicUrl: seat.management.publicUrl,
-    allowPublicKey: false,
+    allowPublicKey: seat.management.allowPublicKey,
     openProvider: Provider.open,
     demandRoom(region) {
       if (!seat.members.all().some((node) => node.region === region))

@@ -2,6 +2,8 @@
  * How the coordinator's control plane reaches an account's regions, and which endpoints it gives to clients.
  */
 import { type Directory, findRegion, givenRegionName, servingRegions } from '../../account/index.ts';
+import type { ClientRules } from '../../base/index.ts';
+import { needsTls } from '../../deployment/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type HttpRequest, NoResponseError } from '../../runtime/index.ts';
 import { apiConnections, type ControlPlaneOptions } from '../../server/index.ts';
@@ -15,7 +17,7 @@ export function regionAccess(
   directory: Directory,
   /** The key for connection strings, if it is no secret. */
   publicKey: () => string | undefined,
-  requiresTls: boolean | undefined,
+  rules: ClientRules,
 ): Pick<Required<ControlPlaneOptions>, 'sql' | 'handleGlobal' | 'endpoints' | 'locate'> {
   const serving = () => servingRegions(directory.state).map(({ name }) => name);
   const leaderOf = (region: string) => members.leaderOf(findRegion(directory.state, region)?.origin, 0);
@@ -36,8 +38,9 @@ export function regionAccess(
     endpoints() {
       const leaders = serving().flatMap((name) => leaderOf(name) ?? []);
       const regions = leaders.map(({ region, endpoint, apiPorts: ports }) => {
+        const host = new URL(endpoint).hostname;
         const facts = {
-          host: new URL(endpoint).hostname,
+          host,
           ports,
           account: directory.state.id,
           region: givenRegionName(directory.state, region),
@@ -45,7 +48,12 @@ export function regionAccess(
         return {
           name: region,
           endpoint,
-          apis: apiConnections({ ...facts, key: publicKey(), isGlobal: false, requiresTls }),
+          apis: apiConnections({
+            ...facts,
+            key: publicKey(),
+            isGlobal: false,
+            requiresTls: needsTls(rules, host),
+          }),
         };
       });
       return { ...(regions[0] && { endpoint: regions[0].endpoint, apis: regions[0].apis }), regions };

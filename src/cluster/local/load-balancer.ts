@@ -18,7 +18,13 @@ import {
   type TcpListener,
   type TcpProxy,
 } from '../../runtime/index.ts';
-import { ACCOUNT_ID, type ApiConnections, apiConnections, REGION_PORT_STEP } from '../../server/index.ts';
+import {
+  ACCOUNT_ID,
+  type ApiConnections,
+  apiConnections,
+  isLocalCaller,
+  REGION_PORT_STEP,
+} from '../../server/index.ts';
 import { Loop } from '../loop.ts';
 import { jsonResponse } from '../node-management.ts';
 import type { LocalNode, LocalNodes } from './local-nodes.ts';
@@ -79,11 +85,11 @@ export class LoadBalancer {
   ): Promise<string> {
     const handler: HttpHandler = async (request) => {
       const route = `${request.method} ${request.target}`;
-      const isKeyPublic = this.#workspace.options.flags.start.key === WELL_KNOWN_KEY;
-      if (route === 'GET /cluster' && isKeyPublic) return jsonResponse(200, await describe());
+      const isOwner = this.#workspace.options.flags.start.key === WELL_KNOWN_KEY && isLocalCaller(request);
+      if (route === 'GET /cluster' && isOwner) return jsonResponse(200, await describe());
       // For all other requests, a node authenticates the caller first.
       const response = await this.#manage(request);
-      if (response.status === 401 || response.status === 403) return response;
+      if (response.status !== 200 && !isOwner) return response;
       if (route === 'GET /cluster') return jsonResponse(200, await describe());
       if (route !== 'GET /apis') return response;
       const { resourceId } = JSON.parse(Buffer.from(response.body ?? '{}').toString());

@@ -6,7 +6,7 @@ import { askCoordinator } from '../setup/admin-client.ts';
 import { ADMIN, credentialsPath, readCredentials, renewCredentials } from '../setup/credentials.ts';
 import { initCluster } from '../setup/init-cluster.ts';
 import { isSettled } from '../shard-balancer.ts';
-import { warnOfForgottenKey } from './forgotten-key.ts';
+import { refuseForgottenKey } from './forgotten-key.ts';
 import { type Endpoints, LoadBalancer } from './load-balancer.ts';
 import { LocalEtcd } from './local-etcd.ts';
 import { LocalNodes, type NodeView } from './local-nodes.ts';
@@ -45,7 +45,7 @@ export class LocalCluster {
     const { regionSpellings } = workspace.options.flags.start;
     const spellings = await workspace.keep('region spellings', () => (isNew ? regionSpellings : []));
     const regions = await this.#keptRegions();
-    await warnOfForgottenKey(workspace);
+    await refuseForgottenKey(workspace);
     const endpoints = await this.#balancer.open(regions, spellings);
     // A folder of data format 3 has Patroni in the directory's etcd, and only that one knows which member may
     // lead.

@@ -88,6 +88,8 @@ export class LocalNodes {
       `--cluster=${credentialsPath('credentials', region)}`,
       `--data=nodes/${name}`,
       ...(workspace.options.flags.values.allowFaults ? ['--allow-faults'] : []),
+      // To a site with an address of its own, the balancer's loopback clients come from another address.
+      ...(host === LOOPBACK ? [] : ['--allow-public-key', '--no-require-tls']),
       ...Object.entries(ports).map(([api, port]) => `--${api === 'sql' ? '' : `${api}-`}port=${port}`),
     ];
     // Not a flag: every user can read arguments, and the URL has the password.

@@ -117,7 +117,7 @@ class ChildNode {
       apiPorts: {},
       log: createMemoryLog(machine),
       // The supervisor's management API decides whether faults are allowed.
-      management: { requireSignIn: false, allowFaults: true },
+      management: { requireSignIn: false, allowPublicKey: false, allowFaults: true },
       coordinator: () => supervisor,
       shardHome() {
         const origin = findRegion(account.state, region)?.origin;
@@ -205,6 +205,7 @@ class ChildNode {
       port,
       tls: apis.tls,
       fastPath: apis.fastPath,
+      isBehindProxy: true,
       handler: (request) => router.handle(unproxied(request)),
       refuse: createHttpRefusal(this.#runtime),
     });

@@ -36,7 +36,7 @@ export interface ClusterDescription {
   readonly leaseMs: number;
   /** The account key. */
   readonly key: string;
-  /** Management asks loopback callers to sign in too. Absent up to data format 3. */
+  /** Management asks loopback callers to sign in too. Absent, and so true, up to data format 3. */
   readonly requireSignIn?: boolean;
   readonly endpoints: readonly RegionEndpoint[];
   /** After an import: the regions as `--region` spelled them. They name the files. */

@@ -6,6 +6,7 @@ import {
   logAccount,
   namesOfVersion,
   type RegionEndpoint,
+  securityOf,
   shardNumbers,
   shardsToAdd,
 } from '../../account/index.ts';
@@ -13,7 +14,7 @@ import type { Logger } from '../../base/index.ts';
 import { type StartOptions, WELL_KNOWN_KEY } from '../../config/index.ts';
 import { type Durability, readKeyFile } from '../../log/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
-import { checkNewRegions, checkSameAccount, newAccount } from '../../server/index.ts';
+import { checkNewRegions, checkSameAccount, KEY_DOWNGRADE_REFUSAL, newAccount } from '../../server/index.ts';
 import { ClusterError } from '../cluster-error.ts';
 import type { Bindings } from '../logs/log-bindings.ts';
 import { LoggedValue } from '../logs/logged-value.ts';
@@ -70,6 +71,8 @@ export async function initCluster(plan: ClusterPlan, logger: Logger): Promise<st
   const source = await ImportedServer.open({ ...context, logger }, from);
   try {
     checkSameAccount(source.account, { ...start, given: start.given.filter((name) => name !== 'regions') });
+    if (key === WELL_KNOWN_KEY && securityOf(source.account).hasHadOwnKey && !start.allowKeyDowngrade)
+      throw new ClusterError(KEY_DOWNGRADE_REFUSAL);
     const bindings = await source.copyLogs(plan.log?.split('\n') ?? [], plan.logDurability);
     const imported = {
       ...cluster,
@@ -105,7 +108,7 @@ async function publish(
   imported?: ImportedServer,
 ): Promise<string[]> {
   const { cluster, data: folder } = context;
-  // The mark keeps a restored backup from being served to the network with the public key.
+  // The mark keeps a restored backup from being opened with the public key.
   const account =
     cluster.key === WELL_KNOWN_KEY
       ? given

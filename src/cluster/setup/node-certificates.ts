@@ -2,7 +2,12 @@
 import type { Logger } from '../../base/index.ts';
 import type { StartOptions } from '../../config/index.ts';
 import type { Cancel, Disk, MutualTls, Runtime } from '../../runtime/index.ts';
-import { loadOwnCertificate, watchCertificate, watchServerCertificate } from '../../server/index.ts';
+import {
+  clientRulesOf,
+  loadOwnCertificate,
+  watchCertificate,
+  watchServerCertificate,
+} from '../../server/index.ts';
 import { ClusterError } from '../cluster-error.ts';
 import type { ClientListenOptions } from './client-listeners.ts';
 import { readCredentials } from './credentials.ts';
@@ -19,8 +24,8 @@ export async function openNodeCertificates(
   { tls: { files }, settings }: StartOptions,
 ): Promise<NodeCertificates> {
   const { runtime, disk, logger } = context;
-  const peers = { ...credentials, isRequired: settings.requireTls };
-  const own = files && (await loadOwnCertificate(disk, files, settings.requireTls));
+  const peers = { ...credentials, ...clientRulesOf(settings) };
+  const own = files && (await loadOwnCertificate(disk, files, settings));
   const load = async (): Promise<MutualTls> => {
     const { tls } = await readCredentials(path);
     if (tls.ca !== credentials.ca) throw new ClusterError(`${path} now names another certificate authority`);

@@ -7,9 +7,10 @@ import {
   environment,
   MANAGEMENT_OFFSET,
   type NODE_OPTIONS,
+  remoteClientsOf,
   WELL_KNOWN_KEY,
 } from '../../config/index.ts';
-import { createLogger, listenHttpApi, openTelemetry, urlHost } from '../../deployment/index.ts';
+import { createLogger, listenHttpApi, needsTls, openTelemetry, urlHost } from '../../deployment/index.ts';
 import { ObjectStorage, openFileLog, openObjectStore } from '../../log/index.ts';
 import { DiskReserve } from '../../region/index.ts';
 import {
@@ -63,13 +64,13 @@ const LOOPBACK = '127.0.0.1';
 const READY_POLL_MS = 50;
 
 /** Resolves once the node listens. After a rejection the process must exit. */
-export async function startNode(flags: NodeFlags, writeLog: (line: string) => void): Promise<RunningNode> {
+export async function startNode(given: NodeFlags, writeLog: (line: string) => void): Promise<RunningNode> {
   keepHeapFloor();
-  const context = await readContext(flags, writeLog);
+  const context = await readContext(given, writeLog);
+  const { runtime, disk, cluster, flags, region, owner: address } = context;
   // The caps of a region apply to each shard that the node leads.
   const layout = { regions: 1, hasChildren: false, containerBytes: containerMemoryLimit() };
   guardMemory(chooseMemoryBudget(flags.start.settings, layout, context.logger.warn));
-  const { runtime, disk, cluster, region, owner: address } = context;
   const { port, managementPort = port && port + MANAGEMENT_OFFSET } = flags.values;
   const source = { path: flags.values.cluster ?? '', credentials: cluster.tls };
   const { tls, trusted, peers, stopWatching } = await openNodeCertificates(context, source, flags.start);
@@ -118,9 +119,9 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   const awaitReady = async () => {
     await waitUntil(runtime, () => node.main.isReady, { pollMs: READY_POLL_MS });
     context.encryption.noteReady();
-    const scheme = tls.isRequired ? 'https' : 'http';
-    const managementOrigin = managementHost ? `${scheme}://${urlHost(managementHost)}` : `http://${LOOPBACK}`;
-    const endpoint = `${scheme}://${hostOf(address)}:${clients.port}/`;
+    const originAt = (host: string) => `${needsTls(tls, host) ? 'https' : 'http'}://${host}`;
+    const managementOrigin = managementHost ? originAt(urlHost(managementHost)) : `http://${LOOPBACK}`;
+    const endpoint = `${originAt(hostOf(address))}:${clients.port}/`;
     return {
       endpoint,
       management: `${managementOrigin}:${management.port}/`,
@@ -145,9 +146,10 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   };
 }
 
-async function readContext(flags: NodeFlags, writeLog: (line: string) => void): Promise<NodeContext> {
-  const { cluster: path = '', advertise = '', data } = flags.values;
-  const cluster = withEtcdKey(await readCredentials(path), flags.values.etcdKey);
+async function readContext(given: NodeFlags, writeLog: (line: string) => void): Promise<NodeContext> {
+  const { cluster: path = '', advertise = '', data } = given.values;
+  const cluster = withEtcdKey(await readCredentials(path), given.values.etcdKey);
+  const flags = withClientRules(given, cluster);
   const { region } = cluster;
   if (region === undefined) throw new ClusterError(`${path} is not the credentials file of a region`);
   if (flags.values.requireSignIn && cluster.key === WELL_KNOWN_KEY)
@@ -169,6 +171,12 @@ async function readContext(flags: NodeFlags, writeLog: (line: string) => void): 
     logger.warn('--encryption-key-file does not cover --log file; keep --data on an encrypted volume');
   const telemetry = await openTelemetry(environment(), logger);
   return { ...machine, cluster, flags, region, host, owner, data, objects, encryption, telemetry };
+}
+
+/** Which clients a node serves depends on the key, which is in the credentials and not among the flags. */
+function withClientRules(flags: NodeFlags, { key }: Credentials): NodeFlags {
+  const remoteClients = remoteClientsOf(key === WELL_KNOWN_KEY, flags.values);
+  return { ...flags, start: { ...flags.start, settings: { ...flags.start.settings, remoteClients } } };
 }
 
 function exit(logger: Logger, reason: unknown): void {
@@ -227,7 +235,8 @@ async function nodeOptions(
     bindings: cluster.bindings,
     management: {
       requireSignIn:
-        cluster.key !== WELL_KNOWN_KEY && (values.requireSignIn ?? cluster.requireSignIn ?? false),
+        cluster.key !== WELL_KNOWN_KEY && (values.requireSignIn ?? cluster.requireSignIn ?? true),
+      allowPublicKey: start.allowPublicKey,
       allowFaults: values.allowFaults,
       publicUrl: start.publicUrl,
     },

@@ -7,7 +7,7 @@ import { KEEP_ALIVE_MS } from './http-response-writer.ts';
  * may then idle as long as any other: pools open connections early, and health checks reuse theirs.
  */
 export function handleAnonymous(
-  { handler, provesSignIn }: Pick<HttpListenOptions, 'handler' | 'provesSignIn'>,
+  { handler, screen, provesSignIn }: Pick<HttpListenOptions, 'handler' | 'screen' | 'provesSignIn'>,
   connection: AnonymousConnection,
   request: HttpRequest,
   onAnswer = (): void => connection.settle(),
@@ -20,6 +20,6 @@ export function handleAnonymous(
     return response;
   };
   connection.beginRequest();
-  const answer = handler(request);
+  const answer = screen?.(request) ?? handler(request);
   return answer instanceof Promise ? answer.then(end) : end(answer);
 }

@@ -69,6 +69,11 @@ export interface HttpListenOptions {
   readonly handler: HttpHandler;
   /** If set, the same port also accepts TLS, detected by the first byte. */
   readonly tls?: ServedCertificate;
+  /**
+   * The refusal, if any, of a client that the listener does not serve. It is asked only until the connection
+   * has signed in, so later requests do not pay for it.
+   */
+  readonly screen?: ((request: HttpRequest) => HttpResponse | undefined) | undefined;
   /** Whether a response proves that its client has signed in. Without it, connections stay anonymous. */
   readonly provesSignIn?: ((response: HttpResponse) => boolean) | undefined;
   /** Default: the process's shared pool. */

@@ -23,7 +23,8 @@ const SWEEP_MS = 5_000;
 const ATTACHED_BYTES_MAX = 8_192;
 const NO_BODY = Buffer.alloc(0);
 
-export interface PlainConnectionsOptions extends Pick<HttpListenOptions, 'handler' | 'provesSignIn'> {
+export interface PlainConnectionsOptions
+  extends Pick<HttpListenOptions, 'handler' | 'screen' | 'provesSignIn'> {
   /** A request with a larger body is not plain. */
   readonly bodyBytesMax: number;
   /** Receives a paused socket whose next unread byte begins a request. */

@@ -8,7 +8,7 @@ function bare(address: string): string {
 }
 
 export function isLoopback(address: string): boolean {
-  return /^(127\.|::1$)/.test(bare(address));
+  return /^(127\.[\d.]+|::1)$/.test(bare(address));
 }
 
 /** Returns a test for the addresses that this machine has now. */

@@ -106,18 +106,6 @@ test('WebSockets take turns to send large messages before sign-in', async () => 
   await expect(Promise.all([signIn(), signIn(), signIn()])).resolves.toHaveLength(3);
 });
 
-test('with TLS required, a plain stream is closed unanswered and a plain WebSocket gets 403', async () => {
-  const port = await listenStream(poolOf(), 'stream', { isRequired: true });
-  const [plain, secured] = [await dial(port), await dial(port, { secure: true })];
-  for (const { socket } of [plain, secured]) socket.write('in');
-  await plain.closed;
-  await expect.poll(() => [plain.text, secured.text]).toEqual(['', 'ok']);
-  const socket = new WebSocket(
-    `ws://${HOST}:${await listenStream(poolOf(), 'websocket', { isRequired: true })}`,
-  );
-  expect(String(await once(socket, 'error'))).toContain('403');
-});
-
 const head = (target: string, length: number) =>
   `POST ${target} HTTP/1.1\r\nhost: a\r\ncontent-length: ${length}\r\n\r\n`;
 

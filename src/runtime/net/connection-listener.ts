@@ -1,12 +1,12 @@
 /** Byte streams or WebSockets, plain and over TLS on one port. */
 import type { Socket } from 'node:net';
-import { type ListenerTls, terminateTls } from '../tls/listener-tls.ts';
+import { type ServedCertificate, terminateTls } from '../tls/listener-tls.ts';
 import {
   type AnonymousConnections,
   anonymousOf,
   processAnonymousConnections,
 } from './anonymous-connections.ts';
-import type { AcceptConnection } from './connection.ts';
+import type { AcceptConnection, ScreenHandshake } from './connection.ts';
 import { behindProxies, inheritClient } from './proxy-protocol.ts';
 import { type Framing, SocketConnection } from './socket-connection.ts';
 import { listenTcp, resetSoon, type TcpListener, type TcpListenOptions } from './tcp-listener.ts';
@@ -17,16 +17,15 @@ export interface ConnectionListenOptions extends TcpListenOptions {
   readonly origins?: readonly string[] | undefined;
   /** IPv4 addresses or ranges of load balancers whose connections begin with a PROXY header. */
   readonly proxies?: readonly string[] | undefined;
-  readonly tls: ListenerTls;
+  readonly tls: ServedCertificate;
+  /** Why a WebSocket's handshake gets 403, if it does. */
+  readonly screen?: ScreenHandshake | undefined;
   /** Default: the process's shared pool. */
   readonly anonymous?: AnonymousConnections | undefined;
   /** Called once the client has sent its first bytes. */
   readonly accept: AcceptConnection;
 }
 
-const TLS_REQUIRED =
-  'HTTP/1.1 403 Forbidden\r\nconnection: close\r\ncontent-type: text/plain\r\n\r\n' +
-  'This server requires TLS: use wss://.\n';
 /** A TLS record header and the handshake type. */
 const TLS_PREFIX_BYTES = 6;
 const TLS_HANDSHAKE = 0x16;
@@ -43,8 +42,7 @@ export function listenConnections(options: ConnectionListenOptions): Promise<Tcp
   const greet = behindProxies(proxies, (socket) =>
     peek(socket, (head) => {
       if (isClientHello(head)) serveTls(socket);
-      else if (tls.isRequired !== true) serve(socket, socket);
-      else socket.end(options.transport === 'websocket' ? TLS_REQUIRED : '').resume();
+      else serve(socket, socket);
     }),
   );
   return listenTcp(options, (socket) => {
@@ -70,12 +68,16 @@ function streamServer({
   };
 }
 
-function webSocketServer({ accept, origins = [] }: ConnectionListenOptions): (socket: Socket) => void {
+function webSocketServer({
+  accept,
+  origins = [],
+  screen,
+}: ConnectionListenOptions): (socket: Socket) => void {
   let loading: Promise<(socket: Socket) => void> | undefined;
   return (socket) => {
     // Input that arrives while the module loads must wait in the socket.
     socket.pause();
-    loading ??= import('./web-sockets.ts').then((module) => module.serveWebSockets(accept, origins));
+    loading ??= import('./web-sockets.ts').then((module) => module.serveWebSockets(accept, origins, screen));
     void loading.then((serve) => {
       if (!socket.destroyed) serve(socket);
     });

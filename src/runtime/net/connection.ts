@@ -60,3 +60,15 @@ export interface ConnectionHandler {
 }
 
 export type AcceptConnection = (connection: Connection) => ConnectionHandler;
+
+/** Where a request or connection comes from. An `HttpRequest` has these fields. */
+export interface ClientSource {
+  /** The client's IP address. */
+  readonly peer?: string;
+  readonly secure: boolean;
+  readonly headers: Readonly<Record<string, string | string[] | undefined>>;
+  readonly isHttp10?: boolean;
+}
+
+/** The reason to refuse a WebSocket's handshake, or undefined. */
+export type ScreenHandshake = (source: ClientSource) => string | undefined;

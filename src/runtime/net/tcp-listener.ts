@@ -2,6 +2,7 @@
 
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { hasDescriptorForClient } from '../process/open-files.ts';
+import { isLoopback } from './addresses.ts';
 import { addressOfEnd, alsoOnIpv6Loopback } from './ipv6-loopback.ts';
 
 export interface ListenAddress {
@@ -94,7 +95,9 @@ export async function listenTcpProxy(
       dropSocket(client, address.resets);
       return;
     }
-    const upstream = connect({ host, port, noDelay: true });
+    // The target must not take a client for a loopback one because it dialled a loopback address.
+    const source = isLoopback(host) && !isLoopback(peer) ? { localAddress: peer } : {};
+    const upstream = connect({ host, port, noDelay: true, ...source });
     const drop = () => {
       dropSocket(client, address.resets);
       upstream.destroy();

@@ -2,7 +2,8 @@
 import { createServer, type IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { WebSocketServer } from 'ws';
-import type { AcceptConnection } from './connection.ts';
+import type { AcceptConnection, ScreenHandshake } from './connection.ts';
+import { clientAddress } from './proxy-protocol.ts';
 import { type Framing, SocketConnection } from './socket-connection.ts';
 
 /** A larger message closes the connection with code 1009. */
@@ -15,16 +16,26 @@ const LOOPBACK_ORIGIN = /^https?:\/\/(localhost|127\.0\.0\.1|\[::1\])(:\d+)?$/;
 export function serveWebSockets(
   accept: AcceptConnection,
   origins: readonly string[],
+  screen: ScreenHandshake | undefined,
 ): (socket: Socket) => void {
+  const refusalOf = ({ socket, headers }: IncomingMessage): string | undefined =>
+    screen?.({ peer: clientAddress(socket) ?? '', secure: 'encrypted' in socket, headers });
   const upgrader = new WebSocketServer({
     noServer: true,
     clientTracking: false,
     maxPayload: MESSAGE_BYTES_MAX,
-    verifyClient: ({ req }, done) => done(!isForeignPage(req, origins), 403),
+    verifyClient({ req }, done) {
+      const refusal = refusalOf(req);
+      done(refusal === undefined && !isForeignPage(req, origins), 403, refusal, {
+        'Content-Type': 'text/plain',
+      });
+    },
   });
-  const http = createServer((_request, response) => {
-    response.writeHead(426, { upgrade: 'websocket', connection: 'close', 'content-type': 'text/plain' });
-    response.end('This port accepts WebSocket connections only.\n');
+  const http = createServer((request, response) => {
+    const refusal = refusalOf(request);
+    const headers = { upgrade: 'websocket', connection: 'close', 'content-type': 'text/plain' };
+    response.writeHead(refusal === undefined ? 426 : 403, headers);
+    response.end(`${refusal ?? 'This port accepts WebSocket connections only.'}\n`);
   });
   http.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
     upgrader.handleUpgrade(request, socket, head, (webSocket) => {

@@ -8,7 +8,7 @@ import {
   TLSSocket,
   type TlsOptions,
 } from 'node:tls';
-import { assert } from '../../base/index.ts';
+import { assert, type ClientRules } from '../../base/index.ts';
 import type { CertificateWithKey } from './certificates.ts';
 
 /** A PKCS #12 archive in base64, which holds the key, and the PEM text of its certificate. */
@@ -21,8 +21,8 @@ interface ArchivedCertificate {
 /** Its owner may replace the fields: a listener reads them for each new connection. */
 export type ServedCertificate = CertificateWithKey | ArchivedCertificate;
 
-/** `isRequired` is `--require-tls`. */
-export type ListenerTls = ServedCertificate & { readonly isRequired?: boolean | undefined };
+/** What all listeners of a server or node share: the certificate, and which clients they serve. */
+export type ListenerTls = ServedCertificate & ClientRules;
 
 function identityOf(served: ServedCertificate): SecureContextOptions {
   // Accounts promise `minimalTlsVersion: Tls12`, so a flag of Node.js may raise the minimum but not lower it.

@@ -7,6 +7,7 @@ import {
   type ApiListenOptions,
   type ApiPorts,
   listenApis,
+  needsTls,
   proxyApis,
   type RegionListening,
   urlHost,
@@ -139,7 +140,7 @@ export class ApiEndpoints {
       key: this.#publicKey && keysOf(state, this.#publicKey).primary,
       region: givenRegionName(state, region ?? state.foundingRegions[0] ?? ''),
       isGlobal: region === undefined,
-      requiresTls: this.#global.tls.isRequired,
+      requiresTls: needsTls(this.#global.tls, urlHost(this.#global.host)),
     });
   }
 

@@ -1,5 +1,5 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import type { Logger } from '../../base/index.ts';
+import type { ClientRules, Logger } from '../../base/index.ts';
 import type { CertificateFiles, StartOptions } from '../../config/index.ts';
 import type { ApiListenOptions } from '../../deployment/index.ts';
 import {
@@ -36,8 +36,7 @@ export async function loadTls(
   { host, tls: { names, files }, settings }: Pick<StartOptions, 'host' | 'tls' | 'settings'>,
   { disk, directory, nowMs, logger }: { disk: Disk; directory: string; nowMs: number; logger: Logger },
 ): Promise<ServerTls> {
-  const isRequired = settings.requireTls;
-  if (files !== undefined) return loadOwnCertificate(disk, files, isRequired);
+  if (files !== undefined) return loadOwnCertificate(disk, files, settings);
   const trustedPath = `${directory}/ca.pem`;
   const before = await readText(disk, trustedPath).catch(() => undefined);
   const hosts = host === '0.0.0.0' || host === '::' ? names : [host.replace(/%.*$/, ''), ...names];
@@ -46,19 +45,23 @@ export async function loadTls(
   if (before !== undefined && before !== trusted) {
     logger.warn(`the certificate authority was replaced; HTTPS clients must trust ${trustedPath} again`);
   }
-  return { certificate: { ...certificate, isRequired }, trusted: () => trusted, trustedPath };
+  return { certificate: { ...certificate, ...clientRulesOf(settings) }, trusted: () => trusted, trustedPath };
 }
 
 /** The certificate of --tls-cert and --tls-key. */
 export async function loadOwnCertificate(
   disk: Disk,
   files: CertificateFiles,
-  isRequired?: boolean,
+  rules: ClientRules = {},
 ): Promise<ServerTls> {
-  const certificate = { ...(await readPair(disk, files)), files, isRequired };
+  const certificate = { ...(await readPair(disk, files)), files, ...clientRulesOf(rules) };
   // One file may hold both the certificates and the key.
   const trusted = () => `${(certificate.cert.match(PEM_CERTIFICATE) ?? []).join('\n')}\n`;
   return { certificate, trusted, trustedPath: 'archive' in files ? files.archive : files.cert };
+}
+
+export function clientRulesOf({ requireTls, remoteClients }: ClientRules): ClientRules {
+  return { requireTls, remoteClients };
 }
 
 async function readArchive(disk: Disk, path: string, passphrase: string): Promise<ServedCertificate> {

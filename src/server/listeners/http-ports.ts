@@ -2,7 +2,7 @@
 import type { Logger } from '../../base/index.ts';
 import type { StartOptions } from '../../config/index.ts';
 import { listenHttpApi, listenSql } from '../../deployment/index.ts';
-import type { HttpListener, HttpListenOptions, Runtime } from '../../runtime/index.ts';
+import type { HttpHandler, HttpListener, HttpListenOptions, Runtime } from '../../runtime/index.ts';
 import type { ServerCertificate } from './certificates.ts';
 
 interface HttpPortsOptions {
@@ -29,7 +29,8 @@ export class HttpPorts {
 
   /** Opens exactly this port of the NoSQL API. The caller must close it. */
   bindSql(port: Port): Promise<HttpListener> {
-    return listenSql(this.#options, { ...this.#common, ...port });
+    const allowsPlain = this.#options.flags.emulator?.protocol === 'http';
+    return listenSql(this.#options, { ...this.#common, ...port, allowsPlain });
   }
 
   /** Opens a port of the NoSQL API until `close`. A tenant takes a free port if it cannot have this one. */
@@ -63,4 +64,15 @@ export class HttpPorts {
     this.#listeners.push(listener);
     return listener;
   }
+}
+
+/** Lends `use` a plain NoSQL endpoint on loopback, since the client rules may keep it off the others. */
+export async function withLocalEndpoint(
+  tls: ServerCertificate,
+  handler: HttpHandler,
+  use: (endpoint: string) => Promise<void>,
+): Promise<void> {
+  const host = '127.0.0.1';
+  const listener = await listenHttpApi('sql', { host, port: 0, handler, tls, allowsPlain: true });
+  await use(`http://${host}:${listener.port}/`).finally(() => listener.close());
 }

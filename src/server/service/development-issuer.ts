@@ -1,27 +1,23 @@
 /** The routes that `az login` and Azure's identity libraries need: discovery and client credentials. */
+import { ISSUER_PATHS } from '../../api/management/index.ts';
 import { jsonResponse, urlOf } from '../../api/protocol/index.ts';
-import { refuseReboundPage } from '../../api/sql/index.ts';
 import type { AccountAccess } from '../../region/index.ts';
 import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
 import { kindOfKey, rightsOfKey } from './sign-in.ts';
 
-const DISCOVERY = /^\/([\w.-]+)(?:\/adfs|\/v2\.0)?\/\.well-known\/openid-configuration$/;
-const TOKEN = /^(\/adfs)?\/[\w.-]+\/oauth2(\/v2\.0)?\/token$/;
 const MANAGEMENT_HOSTS = ['management.azure.com', 'management.core.windows.net'];
 
-/** Undefined for a request to any other route. The URLs in responses begin with `root`. */
+/** `path` is one of `ISSUER_PATHS`. The URLs in responses begin with `root`. */
 export async function serveIssuer(
   access: AccountAccess,
   request: HttpRequest,
   path: string,
   root: URL,
-): Promise<HttpResponse | undefined> {
-  if (request.method === 'POST' && TOKEN.test(path)) return grantToken(access, request, root);
-  if (request.method !== 'GET') return undefined;
+): Promise<HttpResponse> {
+  if (ISSUER_PATHS.token.test(path)) return grantToken(access, request, root);
   const { href } = root;
-  if (path === '/metadata/endpoints') return describeCloud(href);
-  const tenant = DISCOVERY.exec(path)?.[1];
-  if (tenant === undefined) return undefined;
+  const tenant = ISSUER_PATHS.discovery.exec(path)?.[1];
+  if (tenant === undefined) return describeCloud(href);
   const issuer = href + tenant;
   // Clients insist on all of these, though the client credentials grant uses only the token endpoint.
   return jsonResponse({
@@ -57,7 +53,6 @@ function describeCloud(href: string): HttpResponse {
 
 /** The client's secret is an account key, and its id becomes the token's principal. */
 async function grantToken(access: AccountAccess, request: HttpRequest, root: URL): Promise<HttpResponse> {
-  if (access.isKeyPublic) refuseReboundPage(request);
   const form = new URLSearchParams(request.body.toString());
   const refuse = (status: number, error: string, description: string) =>
     jsonResponse({ error, error_description: description }, status);

@@ -4,7 +4,7 @@ import { demandAdmitted, firewallMessage } from '../../api/protocol/index.ts';
 import type { AccountEndpoints, HostedAccount } from '../../api/provider/index.ts';
 import { createRefusal } from '../../api/sql/index.ts';
 import type { Settings } from '../../base/index.ts';
-import type { ApiPorts } from '../../deployment/index.ts';
+import { type ApiPorts, needsTls } from '../../deployment/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { AccountAccess } from '../../region/index.ts';
 import type { HttpHandler, Runtime } from '../../runtime/index.ts';
@@ -57,7 +57,7 @@ export function hostAccount(parts: AccountParts): HostedAccount {
     connectionStrings(listenerHost, key) {
       const { apiHost: host, apiPorts: ports } = locate(listenerHost);
       const account = directory.state.id;
-      const requiresTls = parts.settings?.requireTls;
+      const requiresTls = needsTls(parts.settings ?? {}, host);
       const facts = { host, ports, account, key, region: '', isGlobal: true, requiresTls };
       const { cassandra, gremlin, ...others } = apiConnections(facts);
       return {

@@ -1,16 +1,16 @@
-/** The front of the management listener: sign-in, the audit log, and the choice of API. */
+/** The front of the management listener: the guard of `needOf`, the audit log, and the choice of API. */
 import { unescape as unescapePath } from 'node:querystring';
-import { BACKUP_SIGNER_HEADER, CONSOLE_FILE_PATH, refuseForeignPage } from '../../api/management/index.ts';
-import { type Caller, isForwarded, jsonResponse, SIGNED_IN_HEADER, urlOf } from '../../api/protocol/index.ts';
+import { BACKUP_SIGNER_HEADER, type Need, needOf, PROVIDER_PATH } from '../../api/management/index.ts';
+import { type Caller, jsonResponse, SIGNED_IN_HEADER, urlOf } from '../../api/protocol/index.ts';
 import type { ProviderOptions } from '../../api/provider/index.ts';
-import { refuseReboundPage } from '../../api/sql/index.ts';
 import type { Json, Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { AccountAccess } from '../../region/index.ts';
 import type { HttpHandler, HttpRequest, HttpResponse, Runtime } from '../../runtime/index.ts';
+import { refuseForeignPage, refuseReboundPage, refuseRemoteCaller } from './caller-checks.ts';
 import { serveIssuer } from './development-issuer.ts';
 import { RequestAudit } from './request-audit.ts';
-import { innerPathOf, isBackup, isData, isRead, pathOf } from './request-kinds.ts';
+import { innerPathOf, isData, pathOf } from './request-kinds.ts';
 import { identify } from './sign-in.ts';
 
 export interface SignInOptions {
@@ -19,23 +19,20 @@ export interface SignInOptions {
   readonly settings?: Settings | undefined;
   /** Loopback callers need a credential too. */
   readonly requireSignIn: boolean;
+  /** Under the public key, callers beyond loopback are served too. */
+  readonly allowPublicKey: boolean;
   /** The origin of the proxy in front of the listener. */
   readonly publicUrl?: string | undefined;
 }
 
 interface GateOptions extends SignInOptions, Pick<ProviderOptions, 'audit' | 'auditPage'> {
   readonly runtime: Runtime;
-  readonly allowPublicKey: boolean;
   /** The management API. */
   readonly manage: HttpHandler;
   /** The resource-provider API, which checks the caller's rights for each of its routes. */
   readonly provide?: (request: HttpRequest, caller: Caller) => Promise<HttpResponse>;
 }
 
-const PROVIDER_PATH = /^\/+(subscriptions|providers|tenants)(\/|$)/i;
-const PROBE_PATH = /^\/(healthz|readyz)$/;
-/** Responses that can hold a key, a webhook's secret or parts of an earlier request. */
-const CONFIDENTIAL_PATH = /^\/(apis|alerts|audit|slow|report)(\/|$)/;
 const REPORT_PATH = /(^|\/management)\/+report\/*$/i;
 const WEBHOOK_PATH = /\/(alerts|actionGroups)(\/|$)/i;
 
@@ -52,10 +49,12 @@ export function withSignIn(
     let caller: Caller | undefined;
     let response: HttpResponse | undefined;
     try {
-      response = await serveWithoutSignIn(options, request, root);
+      const need = needOf(request.method, path);
+      if (known === undefined) refuseUnderPublicKey(options, request, need);
+      response = await serveWithoutSignIn(options, request, need, root);
       if (response === undefined) {
-        caller = known ?? (await admit(options, request, path));
-        response = await dispatch(options, request, path, caller);
+        caller = known ?? (await admit(options, request, need));
+        response = await dispatch(options, request, need, caller);
         if (!caller.rights.includes('write')) response = withoutWebhooks(request, response);
         if (!caller.rights.includes('readOnlyKeys')) response = withoutPartitionKeys(request, response);
       }
@@ -70,25 +69,21 @@ export function withSignIn(
   };
 }
 
-/** The refusal of a caller who may not read, for a route that is served outside of `withSignIn`. */
-export async function refuseUnlessReader(
+/** The refusal, if any, of a request to a route that is served outside of `withSignIn`. */
+export async function refusalOfCaller(
   options: SignInOptions,
   received: HttpRequest,
 ): Promise<HttpResponse | undefined> {
   const publicUrl = options.publicUrl === undefined ? undefined : new URL(options.publicUrl);
   const request = publicUrl === undefined ? received : throughPublicUrl(received, publicUrl);
   try {
-    const path = pathOf(request);
-    const caller = await admit(options, request, path);
-    if (!caller.rights.includes('read')) throw forbidden(caller, request, path);
+    const need = needOf(request.method, pathOf(request));
+    refuseUnderPublicKey(options, request, need);
+    demandRight(await admit(options, request, need), request, need);
     return undefined;
   } catch (error) {
     return refusal(error, request, publicUrl ?? urlOf(request));
   }
-}
-
-function forbidden({ name }: Caller, { method }: HttpRequest, path: string): DatabaseError {
-  return new DatabaseError('Forbidden', `The caller '${name}' may not ${method} ${path}.`);
 }
 
 /**
@@ -111,59 +106,76 @@ function throughPublicUrl(request: HttpRequest, url: URL): HttpRequest {
   return { ...request, headers };
 }
 
+/** The public key is no secret, so it stands for an owner only on this machine. */
+function refuseUnderPublicKey(options: SignInOptions, request: HttpRequest, need: Need): void {
+  if (need !== 'nothing' && options.access.isKeyPublic && !options.allowPublicKey)
+    refuseRemoteCaller(request);
+}
+
 /** Undefined for a request that needs sign-in. */
 async function serveWithoutSignIn(
-  { access, allowPublicKey, manage, settings }: GateOptions,
+  { access, manage, settings }: GateOptions,
   request: HttpRequest,
+  need: Need,
   root: URL,
 ): Promise<HttpResponse | undefined> {
-  const [path, target] = [pathOf(request), innerPathOf(request)];
-  if (request.method === 'GET' && (PROBE_PATH.test(path) || CONSOLE_FILE_PATH.test(target)))
-    return manage({ ...request, target });
-  if (access.isKeyPublic && access.security.hasHadOwnKey && !allowPublicKey && isForwarded(request)) {
-    throw new DatabaseError(
-      'Forbidden',
-      'This server has had its own key. Behind a proxy, start it with --key or --allow-public-key.',
-    );
+  switch (need) {
+    case 'nothing':
+      return manage(request);
+    case 'console':
+      refuseReboundPage(request);
+      return manage({ ...request, target: innerPathOf(request) });
+    case 'issuer':
+      if (settings?.oidc) return undefined;
+      refuseReboundPage(request);
+      return serveIssuer(access, request, pathOf(request), root);
+    case 'signature':
+      refuseReboundPage(request);
+      refuseForeignPage(request);
+      return manage(request);
+    default:
+      return undefined;
   }
-  // A backup request carries a signature of its own.
-  if (isBackup(request) && path === target) return manage(request);
-  return settings?.oidc ? undefined : serveIssuer(access, request, path, root);
 }
 
 async function admit(
   { access, requireSignIn }: SignInOptions,
   request: HttpRequest,
-  path: string,
+  need: Need,
 ): Promise<Caller> {
-  const isProvider = PROVIDER_PATH.test(path);
-  // A tenant's backup request has its signature in place of a credential.
-  const caller = await identify(access, request, !requireSignIn || isBackup(request));
+  const caller = await identify(access, request, !requireSignIn || need === 'localSignature');
+  // Before the 401, whose challenge would let the page ask its visitor for the key.
+  if (caller.isAnonymous) refuseReboundPage(request);
   if (caller.isAnonymous && caller.rights.length === 0) {
     throw new DatabaseError(
       'Unauthorized',
-      'Sign in with an account key, as a bearer token or a password. Commands take --key or ORRERY_KEY.',
+      'Sign in with an account key, as a bearer token or a password. Commands take --key or ORRERY_KEY. ' +
+        'A server with --no-require-sign-in exempts direct loopback callers.',
     );
   }
-  if (caller.isAnonymous && (isProvider || CONFIDENTIAL_PATH.test(path))) refuseReboundPage(request);
+  // A signed-in page may use any host name.
   if (caller.isAnonymous || request.headers.origin !== urlOf(request).origin) refuseForeignPage(request);
   return caller;
+}
+
+function demandRight({ name, rights, isConfined }: Caller, request: HttpRequest, need: Need): void {
+  const isReading = need === 'read' || need === 'readAll';
+  if (rights.includes(isReading ? 'read' : 'write') && !(isConfined && need === 'readAll')) return;
+  throw new DatabaseError('Forbidden', `The caller '${name}' may not ${request.method} ${pathOf(request)}.`);
 }
 
 async function dispatch(
   { provide, manage, auditPage }: GateOptions,
   original: HttpRequest,
-  path: string,
+  need: Need,
   caller: Caller,
 ): Promise<HttpResponse> {
-  // `admit` has already checked the origin, and lets a signed-in page use any host name.
+  // `admit` has checked the origin, and the NoSQL API would check it again.
   const request = { ...original, headers: { ...original.headers, origin: undefined } };
+  const path = pathOf(request);
   if (provide !== undefined && PROVIDER_PATH.test(path)) return provide(request, caller);
-  const right = isRead(request) || isData(request) ? 'read' : 'write';
-  // The audit log covers all accounts.
-  if (!caller.rights.includes(right) || (caller.isConfined && path === '/audit'))
-    throw forbidden(caller, request, path);
-  if (path !== '/audit' || !isRead(request)) return manage(request);
+  demandRight(caller, request, need);
+  if (path !== '/audit' || request.method !== 'GET') return manage(request);
   const before = new URLSearchParams(request.target.slice(path.length)).get('before');
   if (before !== null && !/^\d+$/.test(before))
     throw new DatabaseError('BadRequest', 'before must be the number that the previous page gave.');

@@ -1,15 +1,13 @@
 /** The kinds of request that the management listener tells apart. */
+import { withoutAccountPrefix } from '../../api/management/index.ts';
 import type { HttpRequest } from '../../runtime/index.ts';
-
-const ACCOUNT_PREFIX = /^\/subscriptions(\/[^/]+){5}\/databaseAccounts\/[^/]+\/management(?=\/)/;
 
 export function pathOf({ target }: HttpRequest): string {
   return target.split('?')[0] ?? '';
 }
 
-/** The path within the management API of the default account or a tenant. */
 export function innerPathOf(request: HttpRequest): string {
-  return pathOf(request).replace(ACCOUNT_PREFIX, '');
+  return withoutAccountPrefix(pathOf(request));
 }
 
 export function isRead({ method }: HttpRequest): boolean {

@@ -10,7 +10,6 @@ export interface ServiceOptions
   extends SignInOptions,
     Pick<ProviderOptions, 'runtime' | 'logger' | 'defaultAccount' | 'tenants' | 'demandRoom'> {
   readonly store: ServiceStore;
-  readonly allowPublicKey: boolean;
   /** Replaces the provider's dynamic import, which the simulator could not schedule. */
   readonly openProvider?: typeof Provider.open;
 }

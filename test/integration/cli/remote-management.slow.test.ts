@@ -50,7 +50,7 @@ test('a backup obeys the access settings and its date, except that the owner may
 });
 
 test('the audit log has each run of a backup once, and each failed sign-in', async () => {
-  const { ask, management } = await start('--key', KEY, '--require-sign-in');
+  const { ask, management } = await start('--key', KEY);
   const to = folder();
   for (const base of [management, management, `${management}${A.slice(1)}/management`])
     expect(await run(backup, '--to', to, '--key', KEY, '--management', base)).toMatchObject({ code: 0 });
@@ -73,11 +73,12 @@ test('the audit log has each run of a backup once, and each failed sign-in', asy
 });
 
 test('every command signs in with --key', async () => {
-  const { management } = await start('--key', KEY, '--require-sign-in');
+  const { ask, management } = await start('--key', KEY);
   for (const [command, ...words] of [[status], [regions, 'list'], [fault, 'list']]) {
     expect(await run(command, ...words, '--management', management)).toMatchObject({ code: 1 });
     expect(await run(command, ...words, '--management', management, '--key', KEY)).toMatchObject({ code: 0 });
   }
+  expect((await ask('GET /audit')).json().value, 'only the runs without a key').toHaveLength(3);
   const refusal = await run(query, 'a/b', 'SELECT 1', '--management', management, '--key', KEY);
   expect(JSON.stringify(refusal), 'only the database is missing').toContain('404');
 });
@@ -102,7 +103,7 @@ test('behind a proxy the console loads, and a refusal names the flag', async () 
 
 test('--public-url admits its pages, and is the address in every link', async () => {
   const origin = 'https://db.example:8443';
-  const { ask, endpoint } = await start('--key', KEY, '--public-url', `${origin}/`);
+  const { ask, endpoint } = await start('--key', KEY, '--public-url', `${origin}/`, '--no-require-sign-in');
   const heal = async (headers, token = KEY) =>
     (await ask('DELETE /faults', { ...DIRECT, headers, token })).status;
   for (const headers of [{ origin }, { origin, host: 'db.example' }, { host: 'db.example:8443' }])
@@ -124,19 +125,15 @@ test.each(['db.test', 'ftp://db.test', 'https://db.test/below', 'https://a:b@db.
     expect(readOptions(['--public-url', url], {}).problems).toEqual([expect.stringContaining('must be')]),
 );
 
-test('a forgotten --key does not open the server through its proxy', async () => {
+test('data that has had its own key opens to the public one only with a flag of its own', async () => {
   const flags = ['--data', folder(), '--regions', 'A', '--apis', 'sql'];
   await (await serve(...flags, '--key', KEY)).close();
-  await expect(serve(...flags, '--public-url', 'https://db.test')).rejects.toThrow('--allow-public-key');
-  for (const [more, status] of [
-    [[], 403],
-    [['--allow-public-key'], 200],
-  ]) {
-    const { ask, close } = await serve(...flags, ...more);
-    expect((await ask(`POST ${A}/listKeys`, PROXIED)).status).toBe(status);
-    expect((await ask(`POST ${A}/listKeys`, DIRECT)).status).toBe(200);
-    await close();
-  }
+  const { ask, close } = await serve(...flags, '--allow-key-downgrade');
+  expect((await ask(`POST ${A}/listKeys`, PROXIED)).status).toBe(403);
+  expect((await ask(`POST ${A}/listKeys`, DIRECT)).status).toBe(200);
+  await close();
+  for (const more of [[], ['--allow-public-key']])
+    await expect(serve(...flags, ...more)).rejects.toThrow('--allow-key-downgrade');
 });
 
 test('a seed accepts existing containers of an account whose keys cannot create any', async () => {

@@ -15,6 +15,6 @@ test.each([
   const management = new URL(`${id}/management`, server.management).href;
   expect((await run(backup, '--to', folder, '--key', key, '--management', management)).code).toBe(0);
   expect((await run(restore, '--from', folder, '--data', data)).code).toBe(0);
-  const started = serve('--data', data, '--apis', 'sql', '--public-url', 'https://db.test');
+  const started = serve('--data', data, '--apis', 'sql');
   expect(await started.then(() => 'started', String)).toMatch(outcome);
 });

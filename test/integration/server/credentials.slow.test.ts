@@ -7,15 +7,14 @@ import { exportJWK, generateKeyPair, SignJWT, UnsecuredJWT } from 'jose';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { DATA_ACTIONS } from '../../../src/account/index.ts';
-import { MANAGEMENT_ROUTES } from '../../../src/api/management/index.ts';
 import { accountResourceId, jsonResponse } from '../../../src/api/protocol/index.ts';
-import { PROVIDER_ROUTES } from '../../../src/api/provider/index.ts';
 import { backUpToFolder, restoreFromFolder, signBackupRequest } from '../../../src/backup/index.ts';
 import { loggerOf } from '../../../src/base/index.ts';
 import { readOptions, WELL_KNOWN_KEY } from '../../../src/config/index.ts';
 import { provesSignIn } from '../../../src/deployment/index.ts';
 import { listenHttp } from '../../../src/runtime/index.ts';
 import { type RunningServer, startServer } from '../../../src/server/index.ts';
+import { ROUTE_LINES } from './route-lines.ts';
 
 const KEY = Buffer.alloc(64, 7).toString('base64');
 const A = accountResourceId('orrery');
@@ -76,7 +75,7 @@ function sql(secret, line, body?, more = {}, on = server) {
 }
 
 beforeAll(async () => {
-  server = await start('--oidc-issuer', issuer, '--oidc-audience', 'db', '--report');
+  server = await start('--oidc-issuer', issuer, '--oidc-audience', 'db', '--report', '--no-require-sign-in');
   const put = (path, properties) => manage(`PUT ${path}`, { body: { properties } });
   const tenantKeys = () => manage(`POST ${accountResourceId('other')}/listKeys`);
   await put(accountResourceId('other'), { locations: [{ locationName: 'East US' }] });
@@ -107,20 +106,7 @@ beforeAll(async () => {
 afterAll(() => Promise.all([server.close(), oidc.close()]));
 
 /** Requests with what each one needs. Placeholders and an invalid body keep them from changing anything. */
-const MANAGEMENT = [
-  'GET /audit',
-  // Every resource has the same routes for locks, so those of the account stand for the ones below it.
-  ...PROVIDER_ROUTES.filter(
-    ({ path }) => !/\{(account|name|policy)\}\/.+\/providers\/.+\/locks/.test(path),
-  ).map(({ method, path }) => `${method} ${path.replaceAll(/\{\w+\}/g, 'x')}`),
-  ...MANAGEMENT_ROUTES.map(
-    ({ method, pattern }) =>
-      `${method} ${pattern.source
-        .replace(/\(\?:.*\)\?/, '')
-        .replaceAll(/\((\w*)[^)]*\)/g, (_, word) => word || 'x')
-        .replaceAll(/[\\^$]/g, '')}`,
-  ),
-].map((line) => {
+const MANAGEMENT = ROUTE_LINES.map((line) => {
   if (/^GET \/(healthz|readyz)?$/.test(line)) return [line, ''];
   if (line === 'GET /audit' || line.includes('databaseAccountNames')) return [line, 'readAll'];
   if (line === 'POST /backup') return [line, 'signature'];
@@ -216,7 +202,7 @@ test.each([
   expect(wrong).toEqual([]);
 });
 
-test('loopback operates without a credential, but gets no keys', async () => {
+test('under --no-require-sign-in loopback operates without a credential, but gets no keys', async () => {
   expect(
     await wrongManagementResults('read readAll change', { token: '', peer: '::ffff:127.0.0.1' }),
   ).toEqual([]);
@@ -239,9 +225,9 @@ test.each(['x-forwarded-for', 'x-forwarded-proto', 'forwarded', 'x-real-ip', 'vi
   },
 );
 
-test('--require-sign-in asks loopback callers too', async ({ onTestFinished }) => {
+test('an own key asks loopback callers to sign in too', async ({ onTestFinished }) => {
   expect(readOptions(['--require-sign-in'], {}).problems).toEqual([expect.stringContaining('needs --key')]);
-  const on = await start('--require-sign-in');
+  const on = await start();
   onTestFinished(() => on.close());
   const local = { on, peer: '127.0.0.1' };
   expect(await wrongManagementResults('', { ...local, token: '' })).toEqual([]);
@@ -307,21 +293,11 @@ test('a tenant that is backed up with a rotated key and restored stays in its cl
   await backUpToFolder({ to: from, ask, goesOn: () => false, onProgress, onPass: vi.fn(), onRetry: vi.fn() });
   const { warnings } = await restoreFromFolder({ from, data, onProgress, allowedRegions: ['East US'] });
   expect(warnings).toEqual([]);
-  const on = await startWith('--data', data);
+  const on = await startWith('--data', data, '--key', KEY);
   onTestFinished(() => on.close());
   expect((await manage(`GET ${id}`, { on })).status).toBe(200);
   const added = await manage('POST /regions/add', { on, body: { region: 'China North' } });
   expect(added.json().message).toContain('sovereign-cloud:Public');
-});
-
-test('a rebound page gets no development token under the well-known key', async ({ onTestFinished }) => {
-  const on = await startWith('--ephemeral', '--regions', 'West US');
-  onTestFinished(() => on.close());
-  const body = 'grant_type=client_credentials&client_id=a';
-  const at = async (host) =>
-    (await manage('POST /adfs/oauth2/token', { on, body, headers: { host, origin: `http://${host}` } }))
-      .status;
-  expect([await at('localhost'), await at('other.example')]).toEqual([200, 403]);
 });
 
 test('the audit log pages through all its entries', async () => {
@@ -405,13 +381,6 @@ test('a development token for data ends with its key, in a tenant too', async ({
   expect(await statuses(), 'valid, but without a role').toEqual([403, 403]);
   await manage(`POST ${A}/regenerateKey`, { on, body: { keyKind: 'primary' } });
   expect(await statuses()).toEqual([401, 401]);
-});
-
-test('a directory that has had its own key keeps the public one on loopback', async () => {
-  const flags = ['--data', `${server.dataPath}/keyed`, '--regions', 'West US'];
-  await (await startWith(...flags, '--key', KEY)).close();
-  await (await startWith(...flags)).close();
-  await expect(startWith(...flags, '--host', '0.0.0.0')).rejects.toThrow('--allow-public-key');
 });
 
 test.each(['China North', 'usgovtexas', 'Germany Central'])(

@@ -197,12 +197,8 @@ test('with disableKeyBasedMetadataWriteAccess, only the provider changes definit
   for (const change of changes) expect((await change()).status).toBeLessThan(300);
 });
 
-test('minimalTlsVersion is checked, and warns that it does not refuse plain connections', async () => {
-  const { putAccount, logged } = await start();
-  const warnings = () => logged.filter((line) => line.includes('minimalTlsVersion allows plain connections'));
-  await putAccount('shop', { locations });
-  expect(warnings()).toEqual([]);
+test('minimalTlsVersion is checked', async () => {
+  const { putAccount } = await start();
+  await putAccount('shop', { locations, minimalTlsVersion: 'Tls12' });
   await expect(putAccount('shop', { minimalTlsVersion: 'Tls13' })).rejects.toThrow(/^400 .*must be Tls,/);
-  await putAccount('shop', { minimalTlsVersion: 'Tls12' });
-  expect(warnings()).toHaveLength(1);
 });

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { afterAll, onTestFinished, vi } from 'vitest';
 import { accountResourceId } from '../../../src/api/protocol/index.ts';
 import { loggerOf } from '../../../src/base/index.ts';
-import { readOptions } from '../../../src/config/index.ts';
+import { readOptions, WELL_KNOWN_KEY } from '../../../src/config/index.ts';
 import { startServer } from '../../../src/server/start-server.ts';
 import { SqlClient } from '../../e2e/kit/sql-client.ts';
 
@@ -40,7 +40,8 @@ export async function serve(...flags) {
     return client;
   }
 
-  async function ask(line, { token = KEY, body = '', peer = REMOTE, headers = {} } = {}) {
+  const usualPeer = options.key === WELL_KNOWN_KEY ? '127.0.0.1' : REMOTE;
+  async function ask(line, { token = KEY, body = '', peer = usualPeer, headers = {} } = {}) {
     const [method, path] = line.split(' ');
     const response = await server.manage({
       method,

@@ -210,7 +210,7 @@ test('errors that a dry run can find are refused before anything changes', async
 });
 
 test("a template has its caller's rights, and obeys locks", async () => {
-  const { ask, read } = await start();
+  const { ask, read } = await start('--no-require-sign-in');
   const asOperator = (template) =>
     ask(`PUT ${DEPLOYMENTS}/d`, { token: '', peer: '127.0.0.1', body: bodyOf(template) });
   const level = { properties: { level: 'ReadOnly' } };

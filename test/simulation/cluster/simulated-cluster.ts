@@ -47,7 +47,7 @@ export class SimulatedCluster {
   readonly running = new Map();
   readonly lines: string[] = [];
   readonly settings = { strict: false, cors: [], checkpointBytes: 8_000 };
-  readonly management = { requireSignIn: false, allowFaults: false };
+  readonly management = { requireSignIn: false, allowPublicKey: false, allowFaults: false };
   readonly fatal: unknown[] = [];
   /** The `--zone` of each node that has one. */
   readonly zones: Record<string, string> = {};

@@ -50,6 +50,8 @@ spec:
             - --advertise=$(POD_NAME).{{ .Release.Name }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
             {{- if .Values.requireTls }}
             - --require-tls
+            {{- else }}
+            - --no-require-tls
             {{- end }}
             {{- if .Values.metrics.enabled }}
             - --management-host=0.0.0.0

@@ -31,7 +31,6 @@ export interface AccountRequest {
   /** See `AccountState.historyMinutes`. */
   readonly historyMinutes: number | undefined;
   readonly backupPolicy: BackupPolicy | undefined;
-  readonly namesTlsVersion: boolean;
   readonly consistency: AccountState['consistency'];
   readonly security: Partial<Security>;
   readonly labels: Partial<
@@ -97,7 +96,6 @@ export function readAccountRequest(
     totalThroughputLimit: readThroughputLimit(properties),
     historyMinutes: historyMinutesOf(recorded),
     backupPolicy: backupPolicyOf(recorded),
-    namesTlsVersion: tlsVersion !== undefined,
     consistency: checkConsistencyPolicy(consistency, { regionCount, multipleWriteRegions, isUnsafe }),
     security: readSecurity(properties),
     labels: {

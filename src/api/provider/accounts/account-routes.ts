@@ -133,7 +133,6 @@ async function create(call: Call): Promise<HttpResponse> {
   const { accounts, operations } = call.provider;
   const { account, plan, wanted } = readCreation(call);
   const record = await accounts.reserve(account, plan);
-  warnOfPlainText(call, wanted);
   const work = () => accounts.create(record, (hosted) => updateAccount(hosted, wanted, operations));
   return ok(accountResource(call, record), 200, await operations.start(call, [record.name], work));
 }
@@ -147,20 +146,11 @@ async function update(call: Call): Promise<HttpResponse> {
   }
   const { record, hosted } = call.account();
   const wanted = readUpdate(call);
-  warnOfPlainText(call, wanted);
   const headers = await operations.start(call, [record.name], async () => {
     await updateAccount(hosted, wanted, operations);
     await accounts.amend(record, wanted.labels);
   });
   return ok(accountResource(call, record), 200, headers);
-}
-
-/** Listeners take no TLS below 1.2, but only `--require-tls` keeps clients from using none. */
-function warnOfPlainText({ provider: { options }, param }: Call, { namesTlsVersion }: AccountRequest): void {
-  if (!namesTlsVersion || options.settings?.requireTls) return;
-  options.logger.warn(
-    `account ${param('account')}: minimalTlsVersion allows plain connections without --require-tls`,
-  );
 }
 
 function readUpdate(call: Call): AccountRequest {

@@ -8,13 +8,18 @@ const PRIVATE_HOST = /^([\d.]+|\[[\da-f:]+\]|[^.:]+|[^:]+\.(localhost|local|inte
  * Guards against DNS rebinding. The owner of a public name can point it at this machine once their page has
  * loaded. The browser then treats the server as the page's own site, and the well-known key protects nothing.
  * Other clients may use any name. So may TLS requests, since the certificate has no attacker's name.
- * @throws DatabaseError `Forbidden` for a browser that used a public name without TLS.
  */
-export function refuseReboundPage({ headers, secure }: HttpRequest): void {
-  if (!isOfBrowser(headers) || secure || PRIVATE_HOST.test(String(headers.host))) return;
+export function isReboundPage({ headers, secure }: HttpRequest): boolean {
+  return isOfBrowser(headers) && !secure && !PRIVATE_HOST.test(String(headers.host));
+}
+
+/** @throws DatabaseError `Forbidden` for a browser that used a public name without TLS. */
+export function refuseReboundPage(request: HttpRequest): void {
+  if (!isReboundPage(request)) return;
   throw new DatabaseError(
     'Forbidden',
-    `Web pages may not use the well-known key at '${headers.host}': start the server with another --key.`,
+    `Web pages may not use the well-known key at '${request.headers.host}': ` +
+      'start the server with another --key.',
   );
 }
 
