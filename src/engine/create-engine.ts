@@ -198,7 +198,12 @@ function createDecidedOperations(options: EngineOptions, shared: SharedParts) {
     execute: forwarded.whole('execute', operations.execute),
     conflicts,
     forwarding,
-    inbox: { handlers, longRequests: new LongRequests(options.runtime, directory), operationTimeoutMs },
+    inbox: {
+      handlers,
+      longRequests: new LongRequests(options.runtime, directory),
+      operationTimeoutMs,
+      isLinked: (region: string) => forwarder.isLinked(region),
+    },
     serve: (question: DeciderQuestion) => serveAsDecider(context, question),
   };
 }

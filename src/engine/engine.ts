@@ -146,6 +146,8 @@ export interface Engine {
     readonly handlers: RequestHandlers;
     readonly longRequests: LongRequests;
     readonly operationTimeoutMs: number;
+    /** See `Forwarder.isLinked`. */
+    readonly isLinked: (region: string) => boolean;
   };
   readonly scripts: Scripts;
   readonly access: AccessResources;

@@ -43,7 +43,8 @@ export {
 } from './forwarding/forwarder.ts';
 export { type ForwardingListener, serveForwarding } from './forwarding/forwarding-listener.ts';
 export type { LongRequest } from './forwarding/long-requests.ts';
-export type { Place, Subject } from './forwarding/questions.ts';
+export type { Place, Position, Subject } from './forwarding/questions.ts';
+export { majorityOf, type Quorum, QuorumError, type RegionQuorums } from './forwarding/region-quorums.ts';
 export {
   type Destination,
   RequestForwarder,

@@ -43,6 +43,8 @@ func connect(at port) (*gocql.Session, error) {
 	cluster.Authenticator = gocql.PasswordAuthenticator{Username: at.Username, Password: at.Password}
 	cluster.Timeout, cluster.ConnectTimeout = 8*time.Second, 8*time.Second
 	cluster.NumConns, cluster.ProtoVersion = 1, 4
+	// The default, QUORUM, would make each commit wait for other regions, also behind a cut.
+	cluster.Consistency = gocql.LocalQuorum
 	// The driver would log each connection that a fault ends.
 	cluster.Logger = log.New(io.Discard, "", 0)
 	return cluster.CreateSession()

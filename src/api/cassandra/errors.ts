@@ -26,6 +26,8 @@ interface Details {
   readonly table?: string;
   /** The function that failed, and the types of its arguments. */
   readonly call?: { readonly name: string; readonly types: readonly string[] };
+  /** How many regions the consistency level requires, and how many are alive or have answered. */
+  readonly regions?: { readonly required: number; readonly answered: number };
   /** For `unprepared`: the id of the unknown statement. */
   readonly id?: Buffer;
 }

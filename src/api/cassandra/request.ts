@@ -107,6 +107,8 @@ export interface Request {
   readonly arrivedMs: number;
   /** How long it had waited in its socket by then. */
   readonly queuedMs: number;
+  /** Called when the request begins to wait for another region. */
+  onForward?: (() => void) | undefined;
   /** The client's `traceparent` and `tracestate`. */
   trace?: Readonly<Record<string, string | undefined>> | undefined;
 }

@@ -10,6 +10,7 @@ import type {
   Destination,
   Items,
   PartitionScope,
+  Position,
   RequestContext,
   ResultHead,
   RetryKey,
@@ -150,7 +151,7 @@ export type Commands = Readonly<Record<string, Command>>;
 /** A write, and how far its partition's log reached when it was acknowledged. */
 export interface WritePosition {
   readonly scope: PartitionScope;
-  readonly head: Pick<ResultHead, 'rangeId' | 'sessionToken'>;
+  readonly head: Position;
   /** The time of the write's last change event. */
   readonly time?: HybridTime | undefined;
 }
@@ -175,6 +176,8 @@ export class Operation extends Fields {
   isAwaiting = false;
   /** What the read concern asks of the engine. */
   readContext: RequestContext | undefined;
+  /** Whether the command may show only writes that a majority of the regions has. */
+  readsMajority = false;
   transaction: OpenTransaction | undefined;
   /** Set in a transaction or a snapshot session: the state that the command reads. */
   snapshot: Pick<Items, 'scan' | 'readMany'> | undefined;
@@ -270,7 +273,7 @@ export class Operation extends Fields {
     const earlier = this.written.get(key)?.time;
     const time = own === undefined ? earlier : Math.max(own, earlier ?? 0);
     this.charge += charge;
-    this.written.set(key, { scope, head: { rangeId, sessionToken }, time });
+    this.written.set(key, { scope, head: { containerRid, rangeId, sessionToken }, time });
     if (lastTime !== undefined) this.services.clock.observe(lastTime);
     this.noteStep();
   }

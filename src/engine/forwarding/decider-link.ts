@@ -55,11 +55,15 @@ export class DeciderLink {
     }, onClosed);
   }
 
+  /** Whether the link is open, and no heartbeat is overdue. */
+  get isHealthy(): boolean {
+    return this.#state === 'open' && this.#silentTicks <= OVERDUE_TICKS;
+  }
+
   /** `unreached`: the question was not sent. `unknown`: it was sent, and got no answer. */
   async call<Answer extends object>(question: object): Promise<Answer | 'unreached' | 'unknown'> {
     if (this.#state === 'connecting') await this.#settled;
-    const isOverdue = this.#silentTicks > OVERDUE_TICKS;
-    if (this.#caller === undefined || this.#state !== 'open' || isOverdue) return 'unreached';
+    if (this.#caller === undefined || !this.isHealthy) return 'unreached';
     this.#pending++;
     try {
       const answer = await this.#caller.call(question);

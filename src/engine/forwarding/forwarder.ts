@@ -32,6 +32,8 @@ export interface Forwarder {
   call(region: string, call: ForwardedCall, timeoutMs?: number): Promise<ItemResult | FeedResult>;
   /** Rejects with `RegionDown` if the question had no effect, and with `RequestTimeout` if it may have. */
   decide(region: string, question: DeciderQuestion): Promise<Outcome>;
+  /** Whether `decide` has a link to the region on which heartbeats return. */
+  isLinked(region: string): boolean;
   keys(region: string, request: KeyRequest, timeoutMs: number): Promise<KeyAnswer>;
   close(): void;
 }
@@ -92,6 +94,7 @@ export function createForwarder(options: ForwarderOptions): Forwarder {
       adopted((await ask(region, call, timeoutMs)) as ItemResult | FeedResult),
     decide: (region, question) =>
       isClosed ? Promise.reject(unreached(region)) : decide(options, links, region, question),
+    isLinked: (region) => links.get(region)?.isHealthy === true,
     keys: (region, request, timeoutMs) => ask(region, request, timeoutMs) as Promise<KeyAnswer>,
     close() {
       isClosed = true;

@@ -29,10 +29,10 @@ export interface PositionOptions {
 /** What this shard has on disk of the places. */
 export function positionsOf({ directory, host }: PositionOptions, places: readonly Place[]): Position[] {
   const positions = new Map<number, Position>();
-  for (const { path, partitionKey } of places) {
-    const container = directory.findContainer(path.database, path.container);
+  for (const place of places) {
+    const container = directory.findContainer(place.path.database, place.path.container);
     if (container === undefined) continue;
-    for (const record of partitionKey ? [partitionOfKey(container, partitionKey)] : container.partitions) {
+    for (const record of recordsAt(container, place)) {
       const partition = servingPartition(host, record);
       if (partition === undefined) continue;
       const sessionToken =
@@ -43,6 +43,10 @@ export function positionsOf({ directory, host }: PositionOptions, places: readon
     }
   }
   return [...positions.values()];
+}
+
+export function recordsAt(container: ContainerRecord, { partitionKey }: Place): readonly PartitionRecord[] {
+  return partitionKey ? [partitionOfKey(container, partitionKey)] : container.partitions;
 }
 
 /** The position's partition, or its children after a split. */

@@ -9,19 +9,15 @@
 
 import {
   type AccountState,
-  type ContainerRecord,
   type Decider,
   deciderOf,
   demandWriteRole,
   regionServing,
   shardNumbers,
-  shardOf,
-  shardsOf,
 } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import { awaitRevision } from '../catalog/await-revision.ts';
 import type { Engine } from '../engine.ts';
 import type { ContainerPath } from '../messages.ts';
 import type { UnservedRequests } from '../requests/unserved.ts';
@@ -29,8 +25,10 @@ import { shardFor } from '../routing/shard-router.ts';
 import { decidesNow, homedPartitions, homeMoved, untilDecided } from './deciders.ts';
 import { answerOf } from './forwarder.ts';
 import type { LongRequests } from './long-requests.ts';
-import { notApplied, partitionsAt } from './positions.ts';
-import type { ForwardedRequest, Outcome, Place, Position, RequestHandlers, Subject } from './questions.ts';
+import { notApplied } from './positions.ts';
+import type { ForwardedRequest, Outcome, Place, RequestHandlers, Subject } from './questions.ts';
+import { QUORUM_API, RegionQuorums } from './region-quorums.ts';
+import { RegionShards, unlessMissing } from './region-shards.ts';
 
 interface RequestForwarderOptions {
   readonly runtime: Runtime;
@@ -62,11 +60,12 @@ interface Sending {
 
 /** Bounds the memory of the requests that wait for a silent region. */
 const WAITING_MAX = 16_384;
-const NO_PATH: ContainerPath = { database: '', container: '' };
 const HELD = Symbol('held');
 
 export class RequestForwarder {
   readonly longRequests: LongRequests;
+  readonly quorums: RegionQuorums;
+  readonly #shards: RegionShards;
   readonly #engine: Engine;
   readonly #own: Engine;
   readonly #timing: { readonly runtime: Runtime; readonly operationTimeoutMs: number };
@@ -82,6 +81,9 @@ export class RequestForwarder {
     this.#timing = { runtime, operationTimeoutMs: own.inbox.operationTimeoutMs };
     this.longRequests = own.inbox.longRequests;
     this.#handlers = own.inbox.handlers;
+    this.#shards = new RegionShards(runtime, engine, own);
+    this.quorums = new RegionQuorums({ runtime, engine, shards: this.#shards, ...own.inbox });
+    this.listen(QUORUM_API, async (places: readonly Place[]) => ({ answer: undefined, places }));
   }
 
   /** Whether any database or container has a home, or is about to get one. */
@@ -128,7 +130,7 @@ export class RequestForwarder {
       // Where every shard has failed over, each operation finds its own way.
       if (region === engine.region || shard === undefined) return undefined;
       const to = { region, kind, shard };
-      const after = sending.after === undefined ? [] : await this.#positionsOf(sending.after);
+      const after = sending.after === undefined ? [] : await this.#shards.positionsOf(sending.after);
       sending.onSend?.(to);
       return this.#ask(to, {
         kind: 'request',
@@ -173,7 +175,7 @@ export class RequestForwarder {
   listen<M>(api: string, serve: (message: M) => Promise<Served>): void {
     const { region } = this.#engine;
     this.#handlers.set(api, async ({ subject, message, after }): Promise<Outcome> => {
-      if (after.length > 0 && !(await this.#reach(after)))
+      if (after.length > 0 && !(await this.#shards.reach(after)))
         throw new DatabaseError(
           'ServiceUnavailable',
           `The region '${region}' lacks the client's earlier writes.`,
@@ -183,27 +185,14 @@ export class RequestForwarder {
         if (this.#isHeld(subject) || !decidesNow(this.#deciderFor(subject), region)) throw homeMoved(region);
       }
       const { answer, places } = await serve(message as M);
-      return { answer, positions: await this.#positionsOf(places) };
+      return { answer, positions: await this.#shards.positionsOf(places) };
     });
   }
 
   async #ask<A>(to: Destination, request: ForwardedRequest): Promise<A> {
-    const engine = this.#engine;
-    const outcome = await this.#shard(to.shard).forward(
-      { path: NO_PATH, shard: to.shard },
-      to.region,
-      request,
-    );
-    const { revision = 0, positions = [] } = outcome;
-    if (revision > engine.account.revision) {
-      const directory = {
-        get state() {
-          return engine.account;
-        },
-      };
-      await awaitRevision(this.#timing.runtime, directory, revision);
-    }
-    if (!(await this.#reach(positions)) && to.kind === 'home') throw notApplied(to.region);
+    const outcome = await this.#shards.forward(to, request);
+    const { positions = [] } = outcome;
+    if (!(await this.#shards.reach(positions)) && to.kind === 'home') throw notApplied(to.region);
     return answerOf(outcome) as A;
   }
 
@@ -211,18 +200,10 @@ export class RequestForwarder {
     return isLong === true && this.longRequests.holds(path);
   }
 
-  #shard(shard: number): Engine['forwarding'] {
-    return (shard === (this.#own.account.shard ?? 0) ? this.#own : this.#engine).forwarding;
-  }
-
-  #containerAt(path: ContainerPath): ContainerRecord | undefined {
-    return unlessMissing(() => this.#engine.resources.containerOf(path));
-  }
-
   #deciderFor({ path, isSerial = false, isForwardable = false }: Subject): Decider {
     const { account, region, resources } = this.#engine;
     if (!hasHomes(account)) return deciderOf(account, { region, isSerial, isForwardable });
-    const container = this.#containerAt(path);
+    const container = this.#shards.containerAt(path);
     const database = container ? undefined : unlessMissing(() => resources.databaseOf(path.database));
     return deciderOf(account, { region, container, database, isSerial, isForwardable });
   }
@@ -236,55 +217,11 @@ export class RequestForwarder {
     if (account.shards === undefined) return 0;
     const isLinked = (shard: number): boolean =>
       [region, to].every((one) => regionServing(account, shard, one) === one);
-    const container = this.#containerAt(subject.path);
+    const container = this.#shards.containerAt(subject.path);
     const own = this.#own.account.shard ?? 0;
     const data = container === undefined ? own : shardFor(container, subject);
     const preferred = (subject.partitionKey === undefined ? [own, data] : [data]).filter(isLinked);
     return preferred[attempt % preferred.length] ?? shardNumbers(account).find(isLinked);
-  }
-
-  /** Leaves out a shard that does not answer: the request itself has failed if it needed that shard. */
-  async #positionsOf(places: readonly Place[]): Promise<Position[]> {
-    const shardsAt = (place: Place): number[] => {
-      const container = this.#containerAt(place.path);
-      if (container === undefined) return [];
-      return place.partitionKey === undefined ? shardsOf(container) : [shardFor(container, place)];
-    };
-    const answers = await this.#inShards(places, shardsAt, (shard, own) =>
-      this.#shard(shard).positions({ path: NO_PATH, shard }, own),
-    );
-    return answers.flatMap((positions) => positions ?? []);
-  }
-
-  async #reach(positions: readonly Position[]): Promise<boolean> {
-    const shardsAt = (position: Position): number[] => {
-      const container = this.#engine.account.containers[position.containerRid];
-      return container ? partitionsAt(container, position).map((one) => shardOf(container, one)) : [];
-    };
-    const answers = await this.#inShards(positions, shardsAt, (shard, own) =>
-      this.#shard(shard).reach({ path: NO_PATH, shard }, own),
-    );
-    return answers.every((isReached) => isReached === true);
-  }
-
-  /** Asks each shard about its own elements. The answer of a shard that fails is undefined. */
-  #inShards<T, A>(
-    all: readonly T[],
-    shardsAt: (one: T) => number[],
-    ask: (shard: number, own: readonly T[]) => Promise<A>,
-  ): Promise<(A | undefined)[]> {
-    if (this.#engine.account.shards === undefined) return ask(0, all).then((answer) => [answer]);
-    const groups = new Map<number, T[]>();
-    for (const one of all)
-      for (const shard of shardsAt(one)) {
-        const group = groups.get(shard) ?? [];
-        groups.set(shard, group);
-        group.push(one);
-      }
-    const orNothing = (error: unknown): undefined => {
-      if (!(error instanceof DatabaseError)) throw error;
-    };
-    return Promise.all([...groups].map(([shard, own]) => ask(shard, own).catch(orNothing)));
   }
 }
 
@@ -299,15 +236,6 @@ function hasHomes(account: AccountState): boolean {
     databaseHomes.set(databases, known);
   }
   return known || Boolean(account.homeNotice) || homedPartitions(account).size > 0;
-}
-
-function unlessMissing<T>(find: () => T): T | undefined {
-  try {
-    return find();
-  } catch (error) {
-    if (error instanceof DatabaseError && error.kind.status === 404) return undefined;
-    throw error;
-  }
 }
 
 /**

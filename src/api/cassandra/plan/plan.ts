@@ -5,6 +5,7 @@ import { checkStrictly } from '../../protocol/index.ts';
 import type { Batch, BatchType, CqlStatement } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
 import { type ColumnSpec, type PartitionName, type Request, type Result, VOID } from '../request.ts';
+import { readAtLevel } from '../rows/consistency.ts';
 import { commitMutations, type Mutation } from '../rows/mutations.ts';
 import { acrossTruncations, truncate } from '../rows/truncation.ts';
 import { type Catalog, checkModifiable, qualifyingKeyspace } from '../schema/catalog.ts';
@@ -53,17 +54,18 @@ export function* compilePlan(
     case 'select': {
       const table = catalog.table(statement.table, keyspace);
       const readsTopology = table.keyspace.name === 'system';
-      const read = (isChangeFeed(statement) ? compileChangeFeed : compileSelect)(statement, {
-        table,
-        variables,
-      });
+      const compile = isChangeFeed(statement) ? compileChangeFeed : compileSelect;
+      const read: Omit<Plan, 'variables'> = compile(statement, { table, variables });
       return {
         variables,
         table,
         isRead: true,
         readsTopology,
         ...read,
-        run: (request) => acrossTruncations(request.node.context, table.path, () => read.run(request)),
+        run: (request) =>
+          readAtLevel(request, table, read.partitions, () =>
+            acrossTruncations(request.node.context, table.path, () => read.run(request)),
+          ),
       };
     }
     case 'insert':

@@ -1,8 +1,84 @@
-/** Maps CQL consistency levels to the account's. */
-import type { RequestContext } from '../../../engine/index.ts';
-import { refusesStrictly } from '../../protocol/index.ts';
+/**
+ * CQL's consistency levels. Each serving region is one replica and one data center, so the levels above ONE
+ * count regions, and the LOCAL_ levels mean this region. Under `--strict` no level counts, as in Azure.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { servingRegions } from '../../../account/index.ts';
+import { assert } from '../../../base/index.ts';
+import { majorityOf, type Place, type RegionQuorums, type RequestContext } from '../../../engine/index.ts';
+import { imitatesAzure, refusesStrictly } from '../../protocol/index.ts';
 import { refuse } from '../errors.ts';
-import type { Request } from '../request.ts';
+import type { PartitionName, QueryOptions, Request, Result } from '../request.ts';
+import type { Table } from '../schema/table.ts';
+
+type Level = NonNullable<QueryOptions['consistency']>;
+
+const QUORUM_SIZES: Partial<Record<Level, (regions: number) => number>> = {
+  TWO: () => 2,
+  THREE: () => 3,
+  QUORUM: majorityOf,
+  EACH_QUORUM: (regions) => regions,
+  ALL: (regions) => regions,
+};
+/** A request with more partitions names their tables to the other regions. */
+const PLACES_MAX = 100;
+
+/** How many regions must take part in the request. 1 if the account's own level gives what it asks for. */
+export function quorumSizeOf({ node: { context }, options: { consistency } }: Request): number {
+  const sizeAmong = consistency && QUORUM_SIZES[consistency];
+  if (sizeAmong === undefined || imitatesAzure(context)) return 1;
+  const { account } = context.engine;
+  const regions = servingRegions(account).length;
+  const size = sizeAmong(regions);
+  const isGiven = regions === 1 || (account.consistency.level === 'Strong' && size <= majorityOf(regions));
+  return isGiven ? 1 : size;
+}
+
+/** Reads the partitions, or the whole table if there are none, at the request's level. */
+export function readAtLevel(
+  request: Request,
+  table: Table,
+  partitionsOf: ((request: Request) => readonly PartitionName[]) | undefined,
+  read: () => Promise<Result>,
+): Promise<Result> {
+  const size = table.keyspace.isSystem ? 1 : quorumSizeOf(request);
+  if (size === 1) return read();
+  const partitions = partitionsOf?.(request) ?? [];
+  const quorum = { size, places: partitions.length > 0 ? placesOf(partitions) : [{ path: table.path }] };
+  const quorums = quorumsOf(request);
+  const rowsOf = (result: Result): unknown => result.kind === 'rows' && result.rows;
+  const isSame = (one: Result, other: Result): boolean => isDeepStrictEqual(rowsOf(one), rowsOf(other));
+  request.onForward?.();
+  return quorums.demandReachable(quorum).then(() => quorums.read(quorum, read, isSame));
+}
+
+/** Writes nothing if too few regions can be reached. A timeout does not undo the write. */
+export async function writeAtQuorum(
+  request: Request,
+  size: number,
+  partitions: readonly PartitionName[],
+  write: () => Promise<Result>,
+): Promise<Result> {
+  const quorum = { size, places: placesOf(partitions) };
+  const quorums = quorumsOf(request);
+  request.onForward?.();
+  await quorums.demandReachable(quorum);
+  const result = await write();
+  await quorums.confirm(quorum);
+  return result;
+}
+
+function quorumsOf({ node }: Request): RegionQuorums {
+  const { forwarder } = node.context;
+  assert(forwarder !== undefined, 'an API with several regions has a forwarder');
+  return forwarder.quorums;
+}
+
+function placesOf(partitions: readonly PartitionName[]): Place[] {
+  if (partitions.length > PLACES_MAX)
+    return [...new Set(partitions.map(({ table }) => table))].map(({ path }) => ({ path }));
+  return partitions.map(({ table, key }) => ({ path: table.path, partitionKey: [key._pk] }));
+}
 
 export function readContextOf({ node, options: { consistency } }: Request): RequestContext {
   if (consistency === undefined) return {};

@@ -9,7 +9,7 @@ import type { BatchType } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
 import { type Node, type Request, type Result, VOID } from '../request.ts';
 import { Conditions, type Failure, type Guarded } from './conditions.ts';
-import { checkWriteLevel } from './consistency.ts';
+import { checkWriteLevel, quorumSizeOf, writeAtQuorum } from './consistency.ts';
 import { commitEdits } from './drafted-commit.ts';
 import type { Slice } from './keys.ts';
 import { PartitionWriter, type RowStore } from './partition-writer.ts';
@@ -60,8 +60,18 @@ export const partitionOf = ({ table, key }: Mutation): string =>
 
 const scopeOf = ([{ table, key }]: Group<Mutation>) => ({ path: table.path, partitionKey: [key._pk] });
 
-/** Runs the mutations of a statement or batch with one timestamp. */
-export async function commitMutations(
+/** Runs the mutations of a statement or batch with one timestamp, at the request's consistency level. */
+export function commitMutations(
+  request: Request,
+  mutations: readonly Mutation[],
+  batch: BatchType | undefined,
+): Promise<Result> {
+  const size = quorumSizeOf(request);
+  if (size === 1) return commitHere(request, mutations, batch);
+  return writeAtQuorum(request, size, mutations, () => commitHere(request, mutations, batch));
+}
+
+async function commitHere(
   request: Request,
   mutations: readonly Mutation[],
   batch: BatchType | undefined,

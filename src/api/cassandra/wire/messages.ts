@@ -81,7 +81,7 @@ function planOf(node: CqlNode, source: Buffer | string, keyspace: string | undef
 function* bindStatement(
   node: CqlNode,
   session: Session,
-  { opcode, version, body, attempt, trace }: Message,
+  { opcode, version, body, attempt, trace, onForward }: Message,
 ): Steps<BoundMessage> {
   const length = body.remaining;
   const isPrepared = opcode === OPCODES.execute;
@@ -93,6 +93,7 @@ function* bindStatement(
   attempt.writeType = plan.isRead ? undefined : 'SIMPLE';
   const request = node.request(plan, session, parameters, yield* bindValues(plan.variables, parameters));
   if (trace !== undefined) request.trace = trace;
+  request.onForward = onForward;
   // Only results with fixed columns can skip their metadata. Those of a conditional write depend on its
   // outcome.
   const known = metadataId &&
@@ -118,7 +119,7 @@ function* bindStatement(
 function* bindBatch(
   node: CqlNode,
   session: Session,
-  { version, body, attempt, trace }: Message,
+  { version, body, attempt, trace, onForward }: Message,
 ): Steps<BoundMessage> {
   const length = body.remaining;
   const type = BATCH_TYPES[body.byte()] ?? violation('Invalid BATCH message type');
@@ -129,6 +130,7 @@ function* bindBatch(
   const parameters = readParameters(body, version);
   const request = node.request({}, session, parameters, []);
   if (trace !== undefined) request.trace = trace;
+  request.onForward = onForward;
   const keyspace = parameters.keyspace ?? session.keyspace;
   const statements = [];
   const counter = new StepCounter(WORK_PER_TURN);

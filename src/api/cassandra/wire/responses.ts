@@ -1,5 +1,6 @@
 /** Encodes the bodies of RESULT and ERROR. */
 import { createHash } from 'node:crypto';
+import { QuorumError } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { CqlError, ERROR_CODES, errorKindOf } from '../errors.ts';
@@ -160,7 +161,8 @@ export function toCqlError(error: unknown, { writeType }: Attempt, context: ApiC
     const details = `ActivityID=${context.runtime.uuid()}, RetryAfterMs=${Math.ceil(retryAfterMs)}`;
     return new CqlError('overloaded', `Request rate is large: ${details}, Additional details='${message}'`);
   }
-  return new CqlError(errorKindOf(error, writeType !== undefined), message);
+  const details = error instanceof QuorumError ? { regions: error.regions } : {};
+  return new CqlError(errorKindOf(error, writeType !== undefined), message, details);
 }
 
 export function writeError(
@@ -170,10 +172,15 @@ export function writeError(
 ): void {
   out.int(ERROR_CODES[kind]).string(message);
   const level = CONSISTENCY_LEVELS.indexOf(consistency);
-  // The replica counts in these errors say that one was required, and that none was alive or answered.
-  if (kind === 'unavailable') out.short(level).int(1).int(0);
-  if (kind === 'writeTimeout') out.short(level).int(0).int(1).string(writeType);
-  if (kind === 'readTimeout') out.short(level).int(0).int(1).byte(0);
+  const { required, answered } = details.regions ?? { required: 1, answered: 0 };
+  if (kind === 'unavailable') out.short(level).int(required).int(answered);
+  if (kind === 'writeTimeout') out.short(level).int(answered).int(required).string(writeType);
+  if (kind === 'readTimeout')
+    out
+      .short(level)
+      .int(answered)
+      .int(required)
+      .byte(Number(answered > 0));
   if (kind === 'alreadyExists') out.string(details.keyspace ?? '').string(details.table ?? '');
   if (details.call) {
     out.string('system').string(details.call.name).short(details.call.types.length);

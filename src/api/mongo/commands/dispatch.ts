@@ -1,7 +1,7 @@
 /** The command table, and the checks and reply fields that all commands share. */
 
 import { findRegion, isWriteRegion } from '../../../account/index.ts';
-import { payComputation } from '../../protocol/index.ts';
+import { imitatesAzure, payComputation } from '../../protocol/index.ts';
 import {
   Binary,
   type Doc,
@@ -29,7 +29,7 @@ import { rightsOf } from '../users/rights.ts';
 import { ROLE_COMMANDS } from '../users/role-commands.ts';
 import { USER_COMMANDS } from '../users/user-commands.ts';
 import { SEARCH_INDEX_COMMANDS } from '../vectors/search-index-commands.ts';
-import { onceReplicated, writeConcernOf } from '../write/write-concern.ts';
+import { onceMajorityHolds, onceReplicated, writeConcernOf } from '../write/write-concern.ts';
 import { AGGREGATE_COMMANDS } from './aggregate.ts';
 import { COLLECTION_COMMANDS } from './collections.ts';
 import { CONCERN_COMMANDS } from './concerns.ts';
@@ -236,7 +236,9 @@ function executeNow(operation: Operation): Doc | Promise<Doc> {
   const concern = writeConcernOf(operation);
   if (isSnapshotRead(operation)) return services.sessions.snapshots.run(operation, command);
   const hasSessionState = command.access !== 'open' && (body.has('txnNumber') || body.has('autocommit'));
-  const reply = hasSessionState ? services.sessions.run(operation, command) : command.run(operation);
+  let reply = hasSessionState ? services.sessions.run(operation, command) : command.run(operation);
+  if (operation.readsMajority || name === 'getMore')
+    reply = Promise.resolve(reply).then((done) => onceMajorityHolds(operation, done));
   return concern === undefined ? reply : onceReplicated(operation, concern, reply);
 }
 
@@ -303,6 +305,9 @@ function applyReadConcern(operation: Operation): void {
       'InvalidOptions',
       "The readConcern level of a transaction must be 'local', 'majority' or 'snapshot'",
     );
+  // As in MongoDB, a transaction gets this guarantee from the write concern of its commit.
+  operation.readsMajority =
+    level === 'majority' && !operation.body.has('autocommit') && !imitatesAzure(operation.services);
   const homed = level === 'linearizable' ? namedPath(operation.body) : writtenPath(operation.body);
   if (homed !== undefined && operation.services.forwarder?.homeOf(homed) !== undefined) {
     // The home has all writes of the collection, whichever region the session has used before.

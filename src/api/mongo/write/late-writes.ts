@@ -4,12 +4,12 @@
  */
 import { regionsWithOwnWrites } from '../../../account/index.ts';
 import { isJsonObject } from '../../../base/index.ts';
+import { parseSessionTokens } from '../../../causality/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { waitUntil } from '../../../runtime/index.ts';
 import { MongoError } from '../bson/index.ts';
 import { type Collection, UNSHARDED } from '../catalog/collection.ts';
-import type { Operation, WritePosition } from '../operation.ts';
-import { hasReached } from './write-concern.ts';
+import type { Operation, Services, WritePosition } from '../operation.ts';
 
 const POLL_MS = 20;
 const CORRECTION_POLL_MS = 250;
@@ -55,12 +55,25 @@ export async function awaitLateWrites(
     let head: WritePosition['head'] | undefined;
     const hasItsWrites = async () => {
       head ??= await headIn(name);
-      return head !== undefined && (await hasReached(services, engine.region, { scope, head }));
+      return head !== undefined && (await hasReached(services, { scope, head }));
     };
     if (!(await waitUntil(runtime, hasItsWrites, waiting)))
       throw new MongoError('ExceededTimeLimit', `The region ${name} may have writes that the copy lacks`);
   }
   await awaitCorrections(operation, collection);
+}
+
+/** The session token of any read shows what this region has on disk for the partition. */
+async function hasReached({ engine }: Services, { scope, head }: WritePosition): Promise<boolean> {
+  try {
+    const keys = [{ partitionKey: scope.partitionKey, id: '~' }];
+    const read = await engine.items.readMany({ path: scope.path, keys, consistency: 'Eventual' });
+    const [held, needed] = [read, head].map((one) => parseSessionTokens(one.sessionToken, [one.rangeId]));
+    return held !== undefined && needed !== undefined && held.coversAll(needed);
+  } catch (error) {
+    if (error instanceof DatabaseError) return false;
+    throw error;
+  }
 }
 
 /**

@@ -1,14 +1,12 @@
-/** Write concerns. Each serving region counts as one member, and every write is journaled. */
+/**
+ * Write concerns, and the read concern `majority`. Each serving region counts as one member, and every write
+ * is journaled.
+ */
 import { servingRegions } from '../../../account/index.ts';
-import { parseSessionTokens } from '../../../causality/index.ts';
-import { DatabaseError } from '../../../errors/index.ts';
-import { sleep } from '../../../runtime/index.ts';
+import { assert } from '../../../base/index.ts';
+import { majorityOf, QuorumError, type RegionQuorums } from '../../../engine/index.ts';
 import { CODES, type Doc, doc, MongoError, toNumber } from '../bson/index.ts';
-import { interrupted } from '../interruption.ts';
-import type { Operation, Services, WritePosition } from '../operation.ts';
-
-const POLL_MS_MIN = 2;
-const POLL_MS_MAX = 250;
+import type { Operation } from '../operation.ts';
 
 export interface WriteConcern {
   /** How many regions besides this one must have the writes on disk. */
@@ -28,7 +26,7 @@ export function writeConcernOf(operation: Operation): WriteConcern | undefined {
   if (typeof mode === 'string' && mode !== 'majority')
     throw new MongoError('UnknownReplWriteConcern', `No write concern mode named '${mode}' exists`);
   const members = servingRegions(operation.services.engine.account).length;
-  const needed = mode === 'majority' ? Math.floor(members / 2) + 1 : (concern.count('w') ?? 1);
+  const needed = mode === 'majority' ? majorityOf(members) : (concern.count('w') ?? 1);
   if (needed > members)
     throw new MongoError(
       'UnsatisfiableWriteConcern',
@@ -44,63 +42,61 @@ export async function onceReplicated(
   running: Doc | Promise<Doc>,
 ): Promise<Doc> {
   const reply = await running;
-  const { services, written } = operation;
-  if (written.size === 0) return reply;
-  const { engine, runtime } = services;
-  const others = servingRegions(engine.account).filter(({ name }) => name !== engine.region);
-  let missing = replicas;
-  let isOver = false;
-  const poll = async (region: string, position: WritePosition) => {
-    for (let ms = POLL_MS_MIN; !isOver; ms = Math.min(2 * ms, POLL_MS_MAX)) {
-      if (await hasReached(services, region, position)) return;
-      await sleep(runtime, ms);
-    }
+  const written = [...operation.written.values()];
+  if (written.length === 0) return reply;
+  const quorum = {
+    places: written.map(({ scope: { path, partitionKey } }) => ({ path, partitionKey })),
+    size: 1 + replicas,
+    timeoutMs: Math.min(timeoutMs, operation.remainingMs),
   };
-  const replicated = new Promise<void>((resolve) => {
-    const cancel = runtime.after(Math.min(timeoutMs, operation.remainingMs), resolve);
-    const confirm = () => {
-      if (isOver || --missing > 0) return;
-      cancel();
-      resolve();
-    };
-    for (const { name } of others)
-      Promise.all([...written.values()].map((one) => poll(name, one))).then(confirm, services.onFault);
-  });
-  const isInterrupted = await operation.interruption.race(replicated).then(
-    () => false,
-    () => true,
-  );
-  isOver = true;
-  if (missing <= 0) return reply;
-  const { code, codeName, message: errmsg } = interrupted();
-  if (isInterrupted) return new Map(reply).set('writeConcernError', doc({ code, codeName, errmsg }));
-  const error = doc({
+  const heads = written.map(({ head }) => head);
+  try {
+    await operation.interruption.race(quorumsOf(operation).confirm(quorum, heads));
+    return reply;
+  } catch (error) {
+    // Copy the reply: a retryable write keeps the original for its next attempt, which may meet the write
+    // concern.
+    return new Map(reply).set('writeConcernError', concernErrorOf(error));
+  }
+}
+
+function concernErrorOf(error: unknown): Doc {
+  if (error instanceof MongoError)
+    return doc({ code: error.code, codeName: error.codeName, errmsg: error.message });
+  if (!(error instanceof QuorumError)) throw error;
+  return doc({
     code: CODES.WriteConcernFailed,
     codeName: 'WriteConcernFailed',
     errmsg: 'waiting for replication timed out',
     errInfo: { wtimeout: true },
   });
-  // Copy the reply: a retryable write keeps the original for its next attempt, which may meet the write
-  // concern.
-  return new Map(reply).set('writeConcernError', error);
 }
 
 /**
- * Whether the region `servedBy` has the write on disk. The session token of any read shows what that region
- * has on disk for the partition.
+ * Holds the reply of a `majority` read, or of its `getMore`, until a majority has all that it may show. A
+ * region keeps no older state to answer from.
  */
-export async function hasReached(
-  { engine }: Services,
-  servedBy: string,
-  { scope: { path, partitionKey }, head }: WritePosition,
-): Promise<boolean> {
+export async function onceMajorityHolds(operation: Operation, reply: Doc): Promise<Doc> {
+  const { work, readContext, readsMajority } = operation.continued ?? operation;
+  if (!readsMajority) return reply;
+  const { account, region } = operation.services.engine;
+  const size = majorityOf(servingRegions(account).length);
+  const paths = new Set(work.queries.flatMap(({ collection }) => collection?.path ?? []));
+  if (size === 1 || paths.size === 0 || account.consistency.level === 'Strong') return reply;
+  const scope = { places: [...paths].map((path) => ({ path })), timeoutMs: operation.remainingMs };
+  const quorums = quorumsOf(operation);
+  const servedBy = readContext?.servedBy ?? region;
   try {
-    const keys = [{ partitionKey, id: '~' }];
-    const read = await engine.items.readMany({ path, keys, servedBy, consistency: 'Eventual' });
-    const [held, needed] = [read, head].map((one) => parseSessionTokens(one.sessionToken, [one.rangeId]));
-    return held !== undefined && needed !== undefined && held.coversAll(needed);
+    if (servedBy !== region) await operation.interruption.race(quorums.catchUpWith(servedBy, scope));
+    await operation.interruption.race(quorums.confirm({ ...scope, size, timeoutMs: operation.remainingMs }));
+    return reply;
   } catch (error) {
-    if (error instanceof DatabaseError) return false;
-    throw error;
+    if (!(error instanceof QuorumError)) throw error;
+    throw new MongoError('MaxTimeMSExpired', `The read concern majority is not met. ${error.message}`);
   }
+}
+
+function quorumsOf({ services: { forwarder } }: Operation): RegionQuorums {
+  assert(forwarder !== undefined, 'an API with several regions has a forwarder');
+  return forwarder.quorums;
 }

@@ -45,6 +45,21 @@ test('a write concern waits for that many regions, also in a retry', async () =>
   expect(await attempt(3)).not.toHaveProperty('writeConcernError');
 });
 
+test('a majority read shows no write that only its own region has', async () => {
+  const readConcern = { level: 'majority' };
+  await run({ insert: 'm', documents: [{ _id: 1 }, { _id: 2 }] });
+  await regions.run(1000);
+  const { cursor } = await run({ find: 'm', batchSize: 1, readConcern });
+  regions.isolate('A');
+  expect((await run({ find: 'm', readConcern })).cursor.firstBatch).toHaveLength(2);
+  await run({ insert: 'm', documents: [{ _id: 3 }] });
+  for (const read of [{ find: 'm' }, { distinct: 'm', key: '_id' }, { count: 'm', query: { _id: 3 } }])
+    await expect(run({ ...read, readConcern, maxTimeMS: 500 })).rejects.toMatchObject({ code: 50 });
+  await expect(run({ getMore: cursor.id, collection: 'm' })).rejects.toMatchObject({ code: 50 });
+  regions.heal();
+  expect((await run({ find: 'm', readConcern })).cursor.firstBatch).toHaveLength(3);
+});
+
 test('an isolated region meets no majority for an update or a commit, and keeps both', async () => {
   const writeConcern = { w: 'majority', wtimeout: 500 };
   const session = { lsid: { id: 2 }, txnNumber: 1, autocommit: false };
