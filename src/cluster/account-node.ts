@@ -19,8 +19,8 @@ import {
   DirectoryReplica,
   findRegion,
   isGone,
-  servingRegions,
   writeRegionFor,
+  writeRegions,
 } from '../account/index.ts';
 import { UnservedRequests } from '../engine/index.ts';
 import { SlowLog } from '../monitor/index.ts';
@@ -69,6 +69,8 @@ export class AccountNode {
   readonly #apiNodes: RegionApiNodes;
   readonly #held: HeldShards;
   #directory: Directory | undefined;
+  /** The region to which the global Cassandra port leads, if this one takes no writes. */
+  #writeRegion: string | undefined;
   #access: AccountAccess | undefined;
 
   /** Does not wait for the coordinator, logs or other nodes. The node answers calls after `listen`. */
@@ -150,7 +152,7 @@ export class AccountNode {
       unserved: this.unserved,
       shard: () => this.#placement.front(),
       leader: () => this.#placement.firstLeader(),
-      writer: () => (this.writesElsewhere ? firstRegionLeader(this.account, members) : undefined),
+      writer: () => (this.writesElsewhere ? this.#writerLeader() : undefined),
       runsApis: (node) => this.#apiNodes.all().includes(node),
       isGone: () => this.account !== undefined && isGone(this.account, region),
     });
@@ -209,6 +211,15 @@ export class AccountNode {
     const { account } = this;
     const { region } = this.#options.shared;
     return account !== undefined && (isGone(account, region) || writeRegionFor(account, region) !== region);
+  }
+
+  /** The node keeps its write region while that one serves: another may lack its clients' writes. */
+  #writerLeader(): string | undefined {
+    const writers = this.account === undefined ? [] : writeRegions(this.account);
+    const leaders = writers.flatMap(({ origin }) => this.members.leaderOf(origin, 0) ?? []);
+    const leader = leaders.find(({ region }) => region === this.#writeRegion) ?? leaders[0];
+    this.#writeRegion = leader?.region;
+    return leader?.address;
   }
 
   /** Answers the calls of other nodes, and the connections that they pass on. `roles` adds further calls. */
@@ -288,9 +299,4 @@ export class AccountNode {
       ...this.#options.supervision?.shared,
     };
   }
-}
-
-function firstRegionLeader(account: AccountState | undefined, members: Members): string | undefined {
-  const [first] = account === undefined ? [] : servingRegions(account);
-  return members.leaderOf(first?.origin, 0)?.address;
 }

@@ -8,7 +8,7 @@
 
 import type { ApiName } from '../api/protocol/index.ts';
 import type { RegionApis } from '../region/index.ts';
-import type { Connection, ConnectionHandler } from '../runtime/index.ts';
+import type { Connection, ConnectionHandler, Hold } from '../runtime/index.ts';
 
 /** The APIs of the region that serves an endpoint. */
 export interface ApiTarget extends Pick<RegionApis, 'accept' | 'handle'> {
@@ -40,11 +40,13 @@ export function endStale(
 export class ApiConnections {
   readonly #target: () => ApiTarget | undefined;
   readonly #onUnserved: (() => void) | undefined;
+  readonly #hold: Hold | undefined;
   readonly #bound = new Map<Connection, Binding>();
   #isClosing = false;
 
   /** `target` is undefined while the region is down. */
-  constructor(target: () => ApiTarget | undefined, onUnserved?: () => void) {
+  constructor(target: () => ApiTarget | undefined, onUnserved?: () => void, hold?: Hold) {
+    this.#hold = hold;
     this.#target = target;
     this.#onUnserved = onUnserved;
   }
@@ -54,11 +56,17 @@ export class ApiConnections {
     const handler = target?.accept(api, connection);
     this.#bound.set(connection, { api, target, handler });
     if (target === undefined) this.#onUnserved?.();
+    const pass: ConnectionHandler['onData'] = (data, isText) => {
+      const isCurrent = this.#isCurrent(target) && !this.#isClosing;
+      if (handler !== undefined && (isCurrent || staysOpen(handler))) handler.onData(data, isText);
+      else connection.close();
+    };
     return {
       onData: (data, isText) => {
-        const isCurrent = this.#isCurrent(target) && !this.#isClosing;
-        if (handler !== undefined && (isCurrent || staysOpen(handler))) handler.onData(data, isText);
-        else connection.close();
+        const hold = this.#hold?.();
+        if (hold === undefined) return pass(data, isText);
+        const held = Buffer.from(data);
+        void hold.then(() => this.#bound.has(connection) && pass(held, isText));
       },
       onClose: () => {
         this.#bound.delete(connection);

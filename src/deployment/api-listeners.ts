@@ -13,6 +13,7 @@ import { UNAVAILABLE } from '../region/index.ts';
 import {
   type Connection,
   type ConnectionHandler,
+  type Hold,
   type HttpRefusal,
   type HttpRequest,
   type HttpResponse,
@@ -65,9 +66,10 @@ export async function listenApis(
   options: ApiListenOptions,
   target: () => ApiTarget | undefined,
   onUnserved?: (kind: UnservedKind | undefined) => void,
+  hold?: Hold,
 ): Promise<ApiListeners> {
   const { host, tls, origins, proxies } = options;
-  const connections = new ApiConnections(target, () => onUnserved?.('connection'));
+  const connections = new ApiConnections(target, () => onUnserved?.('connection'), hold);
   const unavailable = (request: HttpRequest): HttpResponse => {
     onUnserved?.(tableRequestKind(request));
     return UNAVAILABLE;
@@ -86,13 +88,15 @@ export async function listenApis(
         screen: (source) => refusalOfClient(tls, source),
         accept: (client) => refusedStream(api, tls, client) ?? connections.accept(api, client),
       });
+    const handler = (request: HttpRequest): HttpResponse | Promise<HttpResponse> =>
+      hold?.()?.then(() => handler(request)) ?? target()?.handle(api, request) ?? unavailable(request);
     return listenHttpApi('table', {
       host,
       port,
       tls,
       proxies,
       fastPath: options.fastPath,
-      handler: (request) => target()?.handle(api, request) ?? unavailable(request),
+      handler,
       refuse,
     });
   });
@@ -128,6 +132,7 @@ export async function proxyApis(
   target: (clientAddress: string) => ApiPorts | undefined,
   onRefused?: (clientAddress: string) => void,
   handBackMongo?: (port: number) => boolean,
+  hold?: Hold,
 ): Promise<ApiListeners> {
   const proxies = new Map<ApiName, TcpProxy>();
   const listeners = await listenEach(options, async (api, port) => {
@@ -138,6 +143,7 @@ export async function proxyApis(
         resets: needsResets(api),
         ageMsMin: api === 'cassandra' ? CQL_SETUP_MS : 0,
         handBack: api === 'mongo' ? handBackMongo : undefined,
+        hold,
       },
       (peer) => target(peer)?.[api],
       onRefused,

@@ -10,7 +10,8 @@
  * - `region-changes.ts` drives additions, removals and failovers, with `succession.ts` to choose a successor,
  *   `role-change.ts` and `deciders/`. `automatic-failover.ts` detects a lost write region.
  * - `local-deployment.ts` runs all regions in one process, with injected faults and latency.
- * - `api-listeners.ts` and `http-listener.ts` open the ports that clients connect to.
+ * - `api-listeners.ts` and `http-listener.ts` open the ports that clients connect to, and `global-route.ts`
+ *   chooses the region behind the global ones.
  * - `shards` places shards on nodes, and combines their status, metrics and backups into a region's.
  *
  * Read `region-changes.ts` first, then `local-deployment.ts`.
@@ -30,6 +31,7 @@ export { AutomaticFailover } from './automatic-failover.ts';
 export { needsTls } from './client-rules.ts';
 export { endpointsFor, urlHost } from './endpoints.ts';
 export { type FaultEffects, FaultRegistry, type ListedFault } from './fault-registry.ts';
+export { GlobalRoute, routedRegions } from './global-route.ts';
 export { listenHttpApi, listenSql, provesSignIn } from './http-listener.ts';
 export { latencyOf } from './latency.ts';
 export { BODY_LIMITS } from './limits.ts';

@@ -2,7 +2,7 @@
  * Runs all regions of an account in this process, connected by an in-memory network with injectable faults.
  */
 
-import { type Directory, type ReplicatedEntries, servingRegions } from '../account/index.ts';
+import type { Directory, ReplicatedEntries } from '../account/index.ts';
 import {
   type BackupRequest,
   type Deployment,
@@ -33,6 +33,7 @@ import {
 import type { HttpHandler } from '../runtime/index.ts';
 import { AutomaticFailover } from './automatic-failover.ts';
 import { FaultRegistry } from './fault-registry.ts';
+import { GlobalRoute, routedRegions } from './global-route.ts';
 import { ProcessSurroundings } from './process-surroundings.ts';
 import { RegionChanges, type RegionHosts } from './region-changes.ts';
 import { SERVER_TIMEOUT_MS, waitAtMost } from './start-timeout.ts';
@@ -68,6 +69,7 @@ export class LocalDeployment implements Deployment {
   readonly faults: FaultRegistry;
   readonly changes: RegionChanges;
   readonly seeding: SeedingWatch;
+  readonly route: GlobalRoute;
   readonly #failover: AutomaticFailover;
   readonly #options: LocalDeploymentOptions;
   readonly #admission: AdmissionOptions;
@@ -79,6 +81,11 @@ export class LocalDeployment implements Deployment {
     this.#options = options;
     this.directory = directory;
     this.seeding = new SeedingWatch(directory, async (region) => [this.#members.get(region)?.fill()]);
+    this.route = new GlobalRoute({
+      runtime,
+      regions: () => routedRegions(directory.state, (name) => this.#members.get(name)?.isServing === true),
+      progress: async (region) => latest(region),
+    });
     const latest = (region: string) => this.#members.get(region)?.status();
     this.#admission = {
       runtime,
@@ -196,14 +203,12 @@ export class LocalDeployment implements Deployment {
     return this.#member(region);
   }
 
-  /** Passes a request to the first serving region, by failover priority. */
-  readonly handleGlobal: HttpHandler = (request) => this.foremost().handle(request);
+  readonly handleGlobal: HttpHandler = (request) =>
+    this.route.hold?.then(() => this.handleGlobal(request)) ?? this.foremost().handle(request);
 
   /** The region behind the global endpoints. */
   foremost(): LocalRegion {
-    const serving = servingRegions(this.directory.state);
-    for (const { name } of serving) if (this.#member(name).isServing) return this.#member(name);
-    return this.#member(this.regions[0] ?? '');
+    return this.#member(this.route.region() ?? this.regions[0] ?? '');
   }
 
   async kill(region: string): Promise<void> {
@@ -213,6 +218,7 @@ export class LocalDeployment implements Deployment {
   async start(region: string): Promise<void> {
     await this.#member(region).open();
     await waitAtMost(this.#admission.runtime, this.#admit(region));
+    await this.route.settled();
   }
 
   async wipe(region: string): Promise<void> {
@@ -273,6 +279,7 @@ export class LocalDeployment implements Deployment {
   async close(): Promise<void> {
     this.changes.stop();
     this.#failover.stop();
+    this.route.stop();
     await Promise.all([...this.#members.values()].map((member) => member.close()));
     this.#surroundings.close();
   }

@@ -9,7 +9,12 @@ const SILENCE_POLL_MS = 50;
 const ASK_AGAIN_MS = 5_000;
 
 /** The version vectors of a region's partitions. */
-export type Progress = Pick<RegionStatus, 'partitions'>;
+export interface Progress {
+  readonly partitions: readonly Pick<
+    RegionStatus['partitions'][number],
+    'container' | 'pkRangeId' | 'vector' | 'acceptedVector'
+  >[];
+}
 
 /**
  * Whether the region's origin is newer than the account, because it joined later or was wiped. Such a region

@@ -25,7 +25,7 @@
 export { holdsPart } from '../engine/index.ts';
 export { AccountAccess } from './access/account-access.ts';
 export { type AdmissionOptions, awaitAdmission, marksOn } from './admission.ts';
-export { hasAllOf, lacksRangesOf, needsCatchingUp } from './catching-up.ts';
+export { hasAllOf, lacksRangesOf, needsCatchingUp, type Progress } from './catching-up.ts';
 export { LocalRegion } from './local-region.ts';
 export type { LocalRegionOptions } from './local-region-options.ts';
 export { BusyRanges } from './moves/busy-ranges.ts';

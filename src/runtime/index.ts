@@ -68,7 +68,7 @@ export { outlastReply } from './net/large-requests.ts';
 export { createLocalNetwork } from './net/local-network.ts';
 export type { Channel, Network, NetworkListener } from './net/network.ts';
 export { createTcpNetwork } from './net/node-network.ts';
-export { listenTcp, listenTcpProxy, type TcpListener, type TcpProxy } from './net/tcp-listener.ts';
+export { type Hold, listenTcp, listenTcpProxy, type TcpListener, type TcpProxy } from './net/tcp-listener.ts';
 export { createTlsNetwork, type MutualTls, NODE_TLS_NAME } from './net/tls-network.ts';
 export { createNodeRuntime } from './node-runtime.ts';
 export { type Child, onParentGone, readFirstInputLine, startChild } from './process/child-process.ts';

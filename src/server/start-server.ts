@@ -319,7 +319,7 @@ class Server {
     const { refuse } = deployment.listenerOf(deployment.regions[0] ?? '');
     const handler = this.#front(deployment.handleGlobal);
     const global = await this.#http.openSql({ port: this.#wantedGlobalPort, tls, handler, refuse });
-    await apis.openGlobal(() => deployment.foremost());
+    await apis.openGlobal(deployment);
     // Runs before the listeners drain: a request to a paused region would keep them from closing.
     this.#lifetime.onClose(() => deployment.faults.clear());
     return {
@@ -358,6 +358,7 @@ class Server {
       runtime,
       host,
       regionPort: () => deployment.foremostPort(),
+      route: deployment.route,
       unservedAt: (own) => deployment.unservedAt(own),
     });
     let global: HttpListener | undefined;

@@ -3,7 +3,7 @@ import type { Directory } from '../account/index.ts';
 import type { Deployment } from '../api/management/index.ts';
 import type { Logger } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
-import type { ApiListenOptions, ApiPorts } from '../deployment/index.ts';
+import type { ApiListenOptions, ApiPorts, GlobalRoute } from '../deployment/index.ts';
 import type { UnservedRequests } from '../engine/index.ts';
 import type { DataDirectory } from '../region/index.ts';
 import type { Disk, HttpHandler, HttpListener, Runtime } from '../runtime/index.ts';
@@ -32,7 +32,8 @@ export interface SupervisedRegions extends Deployment {
   open(): Promise<void>;
   /** The regions' ports, by priority. With `--port 0`, a region that has never listened has none. */
   places(): { readonly name: string; readonly port: number }[];
-  /** The port of the first region by priority that answers clients. */
+  readonly route: GlobalRoute;
+  /** The port of the region to which `route` leads. */
   foremostPort(): number | undefined;
   /** Tells a region to end the connections of the global MongoDB port. False if it is down or paused. */
   endGlobalMongo(region: string): boolean;

@@ -22,6 +22,7 @@ test('when a region leaves, its idle HTTP connections close, and its MongoDB cli
     alive,
     pick: (name) => alive(name)[0],
     checkHealth: async () => undefined,
+    progress: async () => ({ partitions: [] }),
     view: async () => ({ regions }),
   };
   const start = { port: 0, apis: [{ api: 'mongo', port: 0 }] };

@@ -2,12 +2,13 @@
  * The front of `orrery cluster up`. It stands in for a deployment's load balancers and global DNS name, on
  * the ports that `orrery start` uses.
  *
- * Each region's endpoint is a TCP proxy to one of its nodes. The global endpoint and the management port lead
- * to the first region by failover priority that has a ready node. Health is checked every second.
+ * Each region's endpoint is a TCP proxy to one of its nodes. The management port leads to the first region by
+ * failover priority that has a ready node, and the global endpoint follows by a `GlobalRoute`. Health is
+ * checked every second.
  */
 import { spellingAmong } from '../../account/index.ts';
 import { MANAGEMENT_OFFSET, WELL_KNOWN_KEY } from '../../config/index.ts';
-import { BODY_LIMITS, provesSignIn } from '../../deployment/index.ts';
+import { BODY_LIMITS, GlobalRoute, provesSignIn } from '../../deployment/index.ts';
 import {
   type CertificateWithKey,
   type HttpHandler,
@@ -51,6 +52,10 @@ export class LoadBalancer {
   /** The listeners whose clients keep pools of idle connections, and pause after each one that is reset. */
   readonly #pooled: TcpProxy[] = [];
   readonly #proxy = new HttpProxy();
+  readonly #global: TcpProxy[] = [];
+  readonly #route: GlobalRoute;
+  /** The regions that have served, and are being removed or offline. */
+  #left: readonly string[] = [];
   #checks: Loop | undefined;
   #spellings: readonly string[] = [];
   /** The regions that should serve, by failover priority. */
@@ -59,6 +64,25 @@ export class LoadBalancer {
   constructor(workspace: Workspace, nodes: LocalNodes) {
     this.#workspace = workspace;
     this.#nodes = nodes;
+    const routed = (name: string, isLeaving: boolean) => {
+      const node = nodes.pick(name);
+      const isRunning = isLeaving ? node !== undefined : node?.health === 'ready';
+      return { name, isRunning, isLeaving, isWriter: node?.isWritable === true || isLeaving };
+    };
+    this.#route = new GlobalRoute({
+      runtime: workspace.runtime,
+      regions: () => [
+        ...this.regions.map((name) => routed(name, false)),
+        ...this.#left.map((name) => routed(name, true)),
+      ],
+      progress: async (region) => {
+        const node = this.#foremost();
+        return node && nodes.progress(node, region);
+      },
+    });
+    this.#route.onHandover(() => {
+      for (const listener of this.#global) listener.dropStale(REDIRECT_MS);
+    });
   }
 
   async open(names: readonly string[], spellings: readonly string[]): Promise<Endpoints> {
@@ -70,7 +94,10 @@ export class LoadBalancer {
       () => this.#check(),
       () => undefined,
     );
-    const global = await this.#openEndpoint(0, names[0] ?? '', () => this.#foremost());
+    const global = await this.#openEndpoint(0, names[0] ?? '', () => {
+      const region = this.#route.region();
+      return region === undefined ? this.#foremost() : this.#nodes.pick(region);
+    });
     const regions: Endpoints['regions'][number][] = [];
     for (const [index, name] of names.entries())
       regions.push({ name, ...(await this.#openEndpoint(1 + index, name, () => this.#nodes.pick(name))) });
@@ -104,6 +131,7 @@ export class LoadBalancer {
 
   async close(): Promise<void> {
     this.#proxy.close();
+    this.#route.stop();
     await Promise.all([this.#checks?.stop(), ...this.#listeners.map((listener) => listener.close())]);
   }
 
@@ -119,9 +147,11 @@ export class LoadBalancer {
     const node = this.#foremost();
     const view = node && (await this.#nodes.view(node));
     if (!view?.regions.length) return;
-    const hasOneLeft = this.regions.some((region) => !view.regions.includes(region));
+    const left = this.regions.filter((region) => !view.regions.includes(region));
+    this.#left = [...this.#left.filter((region) => !view.regions.includes(region)), ...left];
     this.regions = view.regions;
-    if (hasOneLeft) for (const listener of this.#pooled) listener.dropStale(REDIRECT_MS);
+    this.#route.region();
+    if (left.length > 0) for (const listener of this.#pooled) listener.dropStale(REDIRECT_MS);
   }
 
   /** The live nodes that turn their clients away, because they are not ready or their region has left. */
@@ -151,7 +181,12 @@ export class LoadBalancer {
         [...this.#nodes.alive(pick()?.region), ...(api === 'mongo' ? this.#refusing() : [])].some(
           ({ ports }) => ports[name] === former,
         );
-      const listener = await listenTcpProxy({ host: LOOPBACK, port, handBack }, () => pick()?.ports[name]);
+      const hold = offset === 0 ? () => this.#route.hold : undefined;
+      const listener = await listenTcpProxy(
+        { host: LOOPBACK, port, handBack, hold },
+        () => pick()?.ports[name],
+      );
+      if (offset === 0) this.#global.push(listener);
       this.#listeners.push(listener);
       if (api === 'sql' || api === 'table') this.#pooled.push(listener);
       return listener.port;

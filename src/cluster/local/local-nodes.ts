@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { objectVariablesOf, WELL_KNOWN_KEY } from '../../config/index.ts';
 import type { ApiPorts } from '../../deployment/index.ts';
-import { slug } from '../../region/index.ts';
+import { type Progress, slug } from '../../region/index.ts';
 import type { Member } from '../membership/member.ts';
 import { askNode } from '../setup/admin-client.ts';
 import { ADMIN, credentialsPath } from '../setup/credentials.ts';
@@ -25,6 +25,8 @@ export interface LocalNode {
   };
   /** At the last health check. */
   health: 'down' | 'alive' | 'ready';
+  /** Whether `GET /writable` passed when the node was last ready. */
+  isWritable?: boolean;
   /** How many health checks in a row have timed out. */
   timeouts: number;
 }
@@ -35,6 +37,13 @@ export interface NodeView {
   readonly regions: readonly string[];
   readonly shards: number | null;
   readonly nodes: readonly (Member & { readonly isLive: boolean })[];
+}
+
+interface ReplicationRow {
+  readonly container: string;
+  readonly pkRangeId: string;
+  readonly region: string;
+  readonly vector: Readonly<Record<string, number>>;
 }
 
 /** Passes `--objects` and its credentials on to a node. */
@@ -63,6 +72,8 @@ function sharedVariables({ flags, env }: Workspace['options']): Workspace['optio
 export class LocalNodes {
   readonly all: LocalNode[] = [];
   readonly #workspace: Workspace;
+  /** Numbers the names in the vectors of `/replication`. */
+  readonly #writers: string[] = [];
 
   constructor(workspace: Workspace) {
     this.#workspace = workspace;
@@ -129,6 +140,7 @@ export class LocalNodes {
       const isReady = await passes('/ready');
       const isLate = !isReady && runtime.monotonicMs() - startMs > PROBE_TIMEOUT_MS / 2;
       node.timeouts = isLate ? node.timeouts + 1 : 0;
+      if (isReady) node.isWritable = Boolean(await passes('/writable'));
       if (isReady) node.health = 'ready';
       else if (!isLate || node.timeouts > TIMEOUTS_TOLERATED)
         node.health = (await passes('/alive')) ? 'alive' : 'down';
@@ -136,13 +148,34 @@ export class LocalNodes {
     await Promise.all(checks);
   }
 
-  async view({ ports, address }: LocalNode): Promise<NodeView | undefined> {
+  view(node: LocalNode): Promise<NodeView | undefined> {
+    return this.#ask(node, '/cluster');
+  }
+
+  /** The writes that a region has, as the coordinator tells `node`. Undefined for an offline region. */
+  async progress(node: LocalNode, region: string): Promise<Progress | undefined> {
+    const [regions, rows] = await Promise.all([
+      this.#ask<{ region: string; status: string; isRunning: boolean }[]>(node, '/regions'),
+      this.#ask<ReplicationRow[]>(node, '/replication'),
+    ]);
+    const listed = regions?.find((one) => one.region === region);
+    if (rows === undefined || !listed?.isRunning || listed.status === 'offline') return undefined;
+    const own = rows.filter((row) => row.region === region);
+    if (own.length === 0 && rows.length > 0) return undefined;
+    const numberOf = (writer: string): number =>
+      this.#writers.indexOf(writer) + 1 || this.#writers.push(writer);
+    const vectorOf = ({ vector }: ReplicationRow) =>
+      Object.entries(vector).map(([writer, count]) => [numberOf(writer), count] as const);
+    return { partitions: own.map((row) => ({ ...row, vector: vectorOf(row) })) };
+  }
+
+  async #ask<T>({ ports, address }: LocalNode, target: string): Promise<T | undefined> {
     const workspace = this.#workspace;
     if (workspace.options.flags.start.key === WELL_KNOWN_KEY)
-      return workspace.probe(`${LOOPBACK}:${ports.management}`, '/cluster');
+      return workspace.probe(`${LOOPBACK}:${ports.management}`, target);
     // The listener may ask for sign-in, and the key may have been regenerated.
-    return askNode(credentialsPath(`${workspace.path}/credentials`, ADMIN), address).then(
-      (response) => response.json() as Promise<NodeView>,
+    return askNode(credentialsPath(`${workspace.path}/credentials`, ADMIN), address, target).then(
+      (response) => (response.ok ? (response.json() as Promise<T>) : undefined),
       () => undefined,
     );
   }

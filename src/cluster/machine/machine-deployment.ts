@@ -6,9 +6,15 @@
  * a crash. While it is down, *fallback listeners* hold its ports and send clients elsewhere. A failover needs
  * no lease here: the old write region confirms the change, or is killed.
  */
-import { servingRegions } from '../../account/index.ts';
 import { SerialQueue } from '../../base/index.ts';
-import { latencyOf, type RegionHosts, SERVER_TIMEOUT_MS, waitAtMost } from '../../deployment/index.ts';
+import {
+  GlobalRoute,
+  latencyOf,
+  type RegionHosts,
+  routedRegions,
+  SERVER_TIMEOUT_MS,
+  waitAtMost,
+} from '../../deployment/index.ts';
 import type { UnservedRequests } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { ListenerCounts } from '../../monitor/index.ts';
@@ -39,6 +45,7 @@ const FAREWELL_MS = 1_000;
 const CRASH_LOOP_MS = 60_000;
 
 export class MachineDeployment extends ClusterDeployment implements SupervisedRegions {
+  readonly route: GlobalRoute;
   readonly #options: SupervisedRegionsOptions;
   readonly #supervisor: Supervisor;
   readonly #ports: RegionPorts;
@@ -62,6 +69,15 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     this.#options = options;
     this.#supervisor = supervisor;
     this.#ports = new RegionPorts(options, (region) => !supervisor.running.has(region) && !this.#isClosing);
+    const isRunning = (region: string): boolean => {
+      const nodes = supervisor.running.get(region);
+      return nodes?.isServing === true && !nodes.isPaused;
+    };
+    this.route = new GlobalRoute({
+      runtime: options.runtime,
+      regions: () => routedRegions(this.directory.state, isRunning),
+      progress: (region) => this.status(region),
+    });
     this.#admission = {
       ...options,
       marks: marksOn(options.disk, (region) => this.#rootOf(region)),
@@ -117,11 +133,8 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
   }
 
   foremostPort(): number | undefined {
-    const first = servingRegions(this.directory.state).find(({ name }) => {
-      const nodes = this.#supervisor.running.get(name);
-      return nodes?.isServing === true && !nodes.isPaused;
-    });
-    return first && this.#ports.of(first.name);
+    const region = this.route.region();
+    return region === undefined ? undefined : this.#ports.of(region);
   }
 
   endGlobalMongo(region: string): boolean {
@@ -152,6 +165,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
   override async start(region: string): Promise<void> {
     await this.#begin(region);
     await waitAtMost(this.#options.runtime, this.#admit(region));
+    await this.route.settled();
   }
 
   override wipe(region: string): Promise<void> {
@@ -177,6 +191,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
   async close(): Promise<void> {
     this.#isClosing = true;
     this.stop();
+    this.route.stop();
     await this.#ports.fallbacks.close();
     // A paused process could not flush.
     await this.faults.clear();

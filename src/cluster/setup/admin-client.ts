@@ -34,9 +34,13 @@ export async function askCoordinator(
   return send(cluster, coordinator, request, RELAY_TIMEOUT_MS);
 }
 
-/** `GET /cluster` at the node with this peer address, over mutual TLS. */
-export async function askNode(credentialsFile: string, address: string): Promise<Response> {
-  const request = { method: 'GET', target: '/cluster', headers: {}, body: Buffer.alloc(0), secure: true };
+/** A GET at the node with this peer address, over mutual TLS. */
+export async function askNode(
+  credentialsFile: string,
+  address: string,
+  target = '/cluster',
+): Promise<Response> {
+  const request = { method: 'GET', target, headers: {}, body: Buffer.alloc(0), secure: true };
   return send(await readCredentials(credentialsFile), address, request);
 }
 

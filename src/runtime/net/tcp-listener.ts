@@ -70,7 +70,11 @@ export interface TcpProxy extends TcpListener {
   dropStale(delayMs?: number): void;
 }
 
+/** Returns a promise while clients must wait, because their target may be about to change. */
+export type Hold = () => Promise<void> | undefined;
+
 export interface TcpProxyOptions extends TcpListenOptions {
+  readonly hold?: Hold | undefined;
   /** A connection to a former target stays until it has this age. */
   readonly ageMsMin?: number;
   /**
@@ -86,7 +90,9 @@ export async function listenTcpProxy(
   onRefused?: (clientAddress: string) => void,
 ): Promise<TcpProxy> {
   const checks = new Set<(delayMs: number) => void>();
-  const listener = await listenTcp(address, (client) => {
+  const accept = (client: Socket): void => {
+    const hold = address.hold?.();
+    if (hold !== undefined) return void hold.then(() => client.destroyed || accept(client));
     const peer = addressOfEnd(client, 'remoteAddress') ?? '';
     const port = targetPort(peer);
     const host = addressOfEnd(client, 'localAddress');
@@ -111,7 +117,15 @@ export async function listenTcpProxy(
     };
     checks.add(check);
     upstream.on('error', drop);
-    client.on('data', () => check(0));
+    client.on('data', () => {
+      const hold = address.hold?.();
+      if (hold === undefined) return check(0);
+      upstream.cork();
+      void hold.then(() => {
+        check(0);
+        upstream.uncork();
+      });
+    });
     client.once('close', () => {
       checks.delete(check);
       upstream.destroySoon();
@@ -120,7 +134,8 @@ export async function listenTcpProxy(
     // The target enforces the deadlines, also for a client that ignores the end of the stream.
     upstream.once('close', () => setTimeout(drop, LINGER_MS).unref());
     client.pipe(upstream).pipe(client, { end: !address.resets });
-  });
+  };
+  const listener = await listenTcp(address, accept);
   const dropStale = (delayMs = 0): void => {
     for (const check of checks) check(delayMs);
   };

@@ -6,6 +6,8 @@ import {
   type ApiListeners,
   type ApiListenOptions,
   type ApiPorts,
+  type GlobalRoute,
+  type LocalDeployment,
   listenApis,
   needsTls,
   proxyApis,
@@ -94,40 +96,44 @@ export class ApiEndpoints {
   }
 
   /** Opens the global ports in front of the regions of this process. */
-  async openGlobal(first: () => ServedRegion): Promise<void> {
-    this.#follow(
-      await listenApis(
-        this.#global,
-        () => first().apis,
-        (kind) => first().unserved.count(kind),
-      ),
+  async openGlobal(deployment: Pick<LocalDeployment, 'route' | 'foremost'>): Promise<void> {
+    const { route } = deployment;
+    const listeners = await listenApis(
+      this.#global,
+      () => deployment.foremost().apis,
+      (kind) => deployment.foremost().unserved.count(kind),
+      () => route.hold,
     );
+    this.#follow(listeners, route);
   }
 
   /** Opens the global ports in front of regions that run in processes of their own. */
   async proxyGlobal(admits: (address: string) => boolean, deployment: SupervisedRegions): Promise<void> {
-    const first = (): string | undefined => {
-      const port = deployment.foremostPort();
-      return deployment.places().find((place) => place.port === port)?.name;
-    };
+    const { route } = deployment;
     const onRefused = (peer: string): void => {
       if (admits(peer)) deployment.unservedAt(undefined).count('connection');
     };
-    const target = (peer: string) => (admits(peer) ? this.#proxyTargets.get(first() ?? '') : undefined);
+    const target = (peer: string) =>
+      admits(peer) ? this.#proxyTargets.get(route.region() ?? '') : undefined;
     const handBackMongo = (port: number): boolean =>
       [...this.#proxyTargets].some(
         ([region, { mongo }]) => mongo === port && deployment.endGlobalMongo(region),
       );
-    this.#follow(await proxyApis(this.#global, target, onRefused, handBackMongo));
+    this.#follow(await proxyApis(this.#global, target, onRefused, handBackMongo, () => route.hold), route);
   }
 
   get globalPorts(): ApiPorts {
     return this.#globalListeners?.ports ?? {};
   }
 
-  #follow(listeners: ApiListeners): void {
+  #follow(listeners: ApiListeners, route: GlobalRoute): void {
     this.#globalListeners = listeners;
-    this.#unsubscribe = this.#directory.onChange(() => listeners.dropStale());
+    route.onHandover(() => listeners.dropStale());
+    this.#unsubscribe = this.#directory.onChange(() => {
+      // Begins a handover, even if no client is connected.
+      route.region();
+      listeners.dropStale();
+    });
   }
 
   /** The connection strings of a region, or else of the global ports. They never hold a secret key. */

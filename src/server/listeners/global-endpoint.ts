@@ -5,6 +5,7 @@ import {
   createRegionDownRefusal,
   sqlRequestKind,
 } from '../../api/sql/index.ts';
+import type { GlobalRoute } from '../../deployment/index.ts';
 import type { UnservedRequests } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type HttpHandler, HttpProxy, type HttpRequest, type Runtime } from '../../runtime/index.ts';
@@ -14,7 +15,8 @@ export interface GlobalEndpointOptions {
   readonly runtime: Runtime;
   /** The address on which the regions listen. */
   readonly host: string;
-  /** The port of the first available region by failover priority; undefined when none is available. */
+  readonly route?: Pick<GlobalRoute, 'hold'>;
+  /** The port of the route's region; undefined when none is available. */
   readonly regionPort: () => number | undefined;
   /** Counts the failures to reach the region on `port`. */
   readonly unservedAt?: (port: number | undefined) => UnservedRequests;
@@ -57,9 +59,11 @@ export function createGlobalEndpoint(options: GlobalEndpointOptions): GlobalEndp
       return fail(error.code === 'ECONNREFUSED' ? unavailable : interrupted);
     });
   };
+  const handle: HttpHandler = (request) =>
+    options.route?.hold?.then(() => handle(request)) ?? forward(request, regionPort());
   return {
     forward,
-    handle: (request) => forward(request, regionPort()),
+    handle,
     refuse: createHttpRefusal(runtime),
     close: () => proxy.close(),
   };
