@@ -16,6 +16,7 @@ import {
   movesOf,
   partsOf,
   readAccountHistory,
+  regionsWithOwnWrites,
   servingRegions,
 } from '../account/index.ts';
 import type { BackupListing, BackupRequest, Deployment, RegionListing } from '../api/management/index.ts';
@@ -31,7 +32,7 @@ export interface BackupServiceOptions {
   /** The log of the account directory. */
   readonly accountLog: Log;
   /** Adds to a listing. */
-  readonly extras?: Pick<BackupListing, 'retentionMs' | 'restores'>;
+  readonly extras?: Pick<BackupListing, 'retentionMs' | 'restores' | 'accountIds'>;
 }
 
 /** How long a listing waits for the writes of the other regions. */
@@ -118,12 +119,15 @@ async function chooseRegion({ deployment }: BackupServiceOptions, request: Backu
  * Waits until `source` has the write regions' current writes. Returns the regions whose writes it may lack.
  */
 async function catchUp({ runtime, deployment }: BackupServiceOptions, source: string): Promise<string[]> {
-  const { regions, multipleWriteRegions } = deployment.directory.state;
-  const writers = (multipleWriteRegions ? regions : regions.slice(0, 1)).filter(
-    ({ name }) => name !== source,
-  );
+  const { state } = deployment.directory;
+  const writers = [
+    ...(state.multipleWriteRegions ? state.regions : state.regions.slice(0, 1)),
+    // These include the write region of a shard, and one that a forced failover has deposed.
+    ...Object.values(state.containers).flatMap((container) => regionsWithOwnWrites(state, container)),
+  ];
+  const others = [...new Set(writers.map(({ name }) => name))].filter((name) => name !== source);
   const goals = await Promise.all(
-    writers.map(async ({ name }) => ({ name, goal: await deployment.status(name) })),
+    others.map(async (name) => ({ name, goal: await deployment.status(name) })),
   );
   const deadlineMs = runtime.monotonicMs() + CATCH_UP_MS;
   for (;;) {

@@ -50,6 +50,7 @@ export interface BackupWriterOptions {
 /** What a backup covers after a pass. */
 export interface BackupSummary extends Pick<Chain, 'fromMs' | 'untilMs' | 'unreached'> {
   readonly copiedBytes: number;
+  readonly accountIds?: BackupListing['accountIds'];
   /** By how much the backup shrank, if it was pruned after the pass. */
   readonly prunedBytes?: number;
 }
@@ -116,7 +117,8 @@ export class BackupWriter {
     };
     await this.#commit(catalog);
     this.#serverLogs = listing.logs;
-    return { fromMs: chain.fromMs, untilMs: chain.untilMs, unreached, copiedBytes: this.#copiedBytes };
+    const { fromMs, untilMs } = chain;
+    return { fromMs, untilMs, unreached, accountIds: listing.accountIds, copiedBytes: this.#copiedBytes };
   }
 
   /** Call after a pass. Atomically drops the history before `horizonMs` (Unix); returns the bytes saved. */
@@ -159,7 +161,7 @@ export class BackupWriter {
   #ask(query: BackupQuery): Promise<Buffer> {
     const { id, chains } = this.#catalog;
     // Until a listing has shown that the server has this account, the backup must not vouch for it.
-    const covered = this.#isSameAccount && { coveredMs: chains.at(-1)?.untilMs ?? 0 };
+    const covered = this.#isSameAccount && { coveredMs: Math.max(0, ...chains.map((one) => one.completeMs)) };
     return this.#options.ask({ ...query, ...covered, id, origin: this.#origin });
   }
 

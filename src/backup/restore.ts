@@ -50,6 +50,8 @@ export interface RestorePlan extends EntrySource {
   readonly dataMs: number;
   readonly partitions: readonly PartitionPlan[];
   readonly warnings: readonly string[];
+  /** Whether acknowledged writes up to `atMs` may be missing. A warning names each such gap. */
+  readonly isPartial: boolean;
 }
 
 export type OnProgress = (doneBytes: number, totalBytes: number) => void;
@@ -91,6 +93,7 @@ export async function planRestore(
   const isToEnd = atMs === undefined || selected?.every(({ rid }) => account.ending.has(rid)) === true;
   const before = isToEnd ? Number.POSITIVE_INFINITY : hybridTime(atMs + 1);
   const warnings = [...damages.values()].map((damage) => `${damage}; this restore does not need it`);
+  const gaps: string[] = [];
   const partitions: PartitionPlan[] = [];
   const joint: PartitionPlan[] = [];
   let dataMs = 0;
@@ -98,13 +101,13 @@ export async function planRestore(
     const name = `${state.databases[container.databaseRid]?.id}/${container.definition.id}`;
     const copiedMs = account.deleted.has(container.rid) ? copiedUntilMs(chain, container) : momentMs;
     if (copiedMs === 0) {
-      warnings.push(`the container ${name} is left out: it was deleted before a backup copied it`);
+      gaps.push(`the container ${name} is left out: it was deleted before a backup copied it`);
       state = applyCommand(state, { kind: 'deleteContainer', rid: container.rid }).state;
       continue;
     }
     dataMs = Math.max(dataMs, Math.min(copiedMs, momentMs));
     if (copiedMs < momentMs)
-      warnings.push(
+      gaps.push(
         `the container ${name} is restored as of ${iso(copiedMs)}: it was deleted before the next backup`,
       );
     for (const record of container.partitions) {
@@ -115,7 +118,7 @@ export async function planRestore(
     }
   }
   if (momentMs > chain.completeMs)
-    warnings.push(
+    gaps.push(
       `the backup may lack the last writes of ${chain.unreached.join(', ')}, which it could not reach`,
     );
   if (!isToEnd) warnings.push(...skewWarnings(clockSkews, atMs));
@@ -131,7 +134,8 @@ export async function planRestore(
     partitions,
     joint,
     retired,
-    warnings,
+    warnings: [...gaps, ...warnings],
+    isPartial: gaps.length > 0,
   };
 }
 

@@ -101,11 +101,11 @@ export function backup(argv: readonly string[], terminal: Terminal): Promise<num
   if (goesOn) onStopSignal(stop);
   let reportedMs = 0;
   let reportedKeyId: string | undefined;
-  const onPass = (
-    { fromMs, untilMs, copiedBytes, prunedBytes, unreached }: BackupSummary,
-    keyId?: string,
-  ) => {
-    if (unreached.length > 0) reporter.warn(`the backup may lack the last writes of ${unreached.join(', ')}`);
+  let gaps: string[] = [];
+  const onPass = (summary: BackupSummary, keyId?: string) => {
+    const { fromMs, untilMs, copiedBytes, prunedBytes, unreached } = summary;
+    gaps = gapsOf(summary, managementUrl(values));
+    if (gaps.length > 0) reporter.warn(gaps.join('; '));
     const isIdle = copiedBytes === 0 && !prunedBytes && keyId === reportedKeyId;
     if (goesOn && isIdle && untilMs - reportedMs < IDLE_REPORT_MS) return;
     [reportedMs, reportedKeyId] = [untilMs, keyId];
@@ -124,8 +124,8 @@ export function backup(argv: readonly string[], terminal: Terminal): Promise<num
     ...(Number.isNaN(keepMs) ? [`--keep must be a duration like 90s, 30m, 12h or 7d, not '${keep}'`] : []),
   ];
   const place = placeOf('--to', to, found);
-  return reporter.run(found, () =>
-    backUpToFolder({
+  return reporter.run(found, async () => {
+    await backUpToFolder({
       to: place,
       keyFile: values.encryptionKeyFile,
       keepMs,
@@ -135,8 +135,23 @@ export function backup(argv: readonly string[], terminal: Terminal): Promise<num
       onPass,
       onWarning: (message) => reporter.warn(message),
       onRetry: (error) => reporter.warn(`${messageOf(error)} Trying again.`),
-    }),
-  );
+    });
+    demandComplete('backup', gaps.length > 0, values);
+  });
+}
+
+/** A management URL that names an account asks for only that one. */
+function gapsOf({ unreached, accountIds = [] }: BackupSummary, url: string): string[] {
+  const gaps = unreached.length > 0 ? [`the backup may lack the last writes of ${unreached.join(', ')}`] : [];
+  if (accountIds.length <= 1 || /\/databaseAccounts\//i.test(url)) return gaps;
+  const urls = accountIds.map((id) => `${url}${id}/management`).join(', ');
+  return [...gaps, `the backup has only the default account; back up each with its --management: ${urls}`];
+}
+
+/** What has been copied stays, and the warnings have named what is missing. */
+function demandComplete(noun: string, isPartial: boolean, values: { readonly allowPartial: boolean }): void {
+  if (isPartial && !values.allowPartial)
+    throw new BackupError(`the ${noun} is kept, but is not complete; --allow-partial accepts that`);
 }
 
 async function askServer(base: string, key: string, body: string, nowMs: number): Promise<Buffer> {
@@ -178,10 +193,11 @@ export function restore(argv: readonly string[], terminal: Terminal): Promise<nu
       const plan = await restoreFromFolder({ ...common, data, atMs, allowedRegions, disableTtl });
       const { containerCount: containers, warnings } = plan;
       for (const warning of warnings) reporter.warn(warning);
-      return reporter.result(
+      reporter.result(
         { event: 'restored', data, at: iso(plan.atMs), containers, warnings },
         `restored ${containers} container(s) as of ${iso(plan.atMs)}; next: orrery start --data ${data}`,
       );
+      return demandComplete('restore', plan.isPartial, values);
     }
     const [database = '', container] = name.split('/');
     const { atMs: momentMs, ...result } = await restoreIntoServer({
@@ -196,6 +212,7 @@ export function restore(argv: readonly string[], terminal: Terminal): Promise<nu
         `restored ${result.containers.join(', ')} with ${result.itemCount} item(s) as of ${iso(momentMs)}`,
       ),
     );
+    demandComplete('restore', result.isPartial === true, values);
   });
 }
 
@@ -210,8 +227,8 @@ function misusesOf(values: RestoreValues, name: string | undefined): string[] {
     return [`'${name}' is not DATABASE or DATABASE/CONTAINER`];
   return [
     ...(values.as !== undefined && name === undefined ? ['--as needs a DATABASE[/CONTAINER]'] : []),
-    ...(list && (values.at !== undefined || values.disableTtl)
-      ? ['--list takes no --at or --disable-ttl']
+    ...(list && (values.at !== undefined || values.disableTtl || values.allowPartial)
+      ? ['--list takes no --at, --disable-ttl or --allow-partial']
       : []),
   ];
 }

@@ -3,6 +3,13 @@ import { CLIENT_OPTIONS, OPTIONS } from './options.ts';
 
 const FOLDER = { type: 'text', placeholder: 'DIR', default: undefined, variable: false } as const;
 
+const ALLOW_PARTIAL = {
+  type: 'switch',
+  default: false,
+  variable: false,
+  help: 'Exit with 0 even if acknowledged writes may be missing.',
+} as const;
+
 /** What `orrery backup` takes. */
 export const BACKUP_OPTIONS = {
   to: { ...FOLDER, help: 'Folder, s3://… or azblob://…: a new one, or an earlier backup of this account.' },
@@ -21,6 +28,7 @@ export const BACKUP_OPTIONS = {
     ...OPTIONS.encryptionKeyFile,
     help: 'Keys that encrypt the backup, the newest first.',
   },
+  allowPartial: ALLOW_PARTIAL,
   ...CLIENT_OPTIONS,
   key: OPTIONS.key,
 } as const satisfies OptionTable;
@@ -56,6 +64,7 @@ export const RESTORE_OPTIONS = {
     help: 'With --data: a geo-fence in place of those that the backup violates.',
   },
   encryptionKeyFile: { ...OPTIONS.encryptionKeyFile, help: 'Keys that open an encrypted backup.' },
+  allowPartial: ALLOW_PARTIAL,
   ...CLIENT_OPTIONS,
   key: OPTIONS.key,
 } as const satisfies OptionTable;

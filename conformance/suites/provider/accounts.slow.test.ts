@@ -53,6 +53,16 @@ test('accounts share neither keys nor data', async () => {
   expect((await connect(sdk, { endpoint, key }).databases.readAll().fetchAll()).resources).toEqual([]);
 });
 
+test('a backup that leaves out further accounts names them, and exits with 1', async () => {
+  await tenant();
+  const backUp = async (url) =>
+    runCommand(['backup', `--to=${await makeDataFolder()}/b`, `--management=${url}`]);
+  const { code, stderr } = await backUp(server.management);
+  const [own, further] = stderr.match(/http\S+\/management/g);
+  expect([code, further]).toEqual([1, expect.stringContaining('/databaseAccounts/one/')]);
+  expect((await backUp(own)).code).toBe(0);
+});
+
 test('an account at its limit leaves the budget of another untouched', async () => {
   const writerTo = async ({ endpoint, key }) => {
     const { database } = await connect(sdk, { endpoint, key }).databases.create({ id: 'd' });

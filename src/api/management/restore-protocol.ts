@@ -76,7 +76,7 @@ export interface RestoreCalls {
     readonly itemCounts: Readonly<Record<string, number>>;
     readonly indexes: readonly RestoredContainer[];
     readonly homes?: RestoredHomes;
-  }): { readonly warnings: string[] };
+  }): { readonly warnings: string[]; readonly lacksIndexes?: boolean };
   /** Creates a user and its permissions, as far as the database lacks them. Returns warnings. */
   addUser(restored: { readonly database: string; readonly user: RestoredUser }): string[];
   discard(rids: readonly string[]): JsonObject;

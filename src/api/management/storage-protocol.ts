@@ -108,7 +108,7 @@ export type BackupRequest = BackupQuery & {
   readonly run?: string;
   /** The backup makes a pass every second, and runs the restores that a listing hands to it. */
   readonly isContinuous?: boolean;
-  /** The Unix millisecond up to which the backup has committed. */
+  /** The Unix millisecond up to which the backup has committed the writes of all regions. */
   readonly coveredMs?: number;
   /** The backup encrypts what it gets. */
   readonly isEncrypted?: boolean;
@@ -157,6 +157,8 @@ export interface BackupListing extends RegionListing {
   /** How far back the account's `backupPolicy` wants restores to reach, in milliseconds. */
   readonly retentionMs?: number | undefined;
   readonly restores?: readonly RestoreJob[];
+  /** In the default account's listing: the resource ids of the server's accounts. */
+  readonly accountIds?: readonly string[] | undefined;
   /** For the log of each moved partition: the logs that it was copied from, which have the same entries. */
   readonly copiedFrom?: Readonly<Record<number, readonly number[]>>;
 }

@@ -18,6 +18,8 @@ export interface RestoreResult {
   readonly containers: readonly string[];
   readonly itemCount: number;
   readonly warnings: readonly string[];
+  /** Whether writes, users or indexes may be missing. A warning names each such gap. */
+  readonly isPartial?: boolean;
 }
 
 /** A restore that a continuous backup runs for the console or the provider, or one of `orrery restore`. */

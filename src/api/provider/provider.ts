@@ -1,7 +1,7 @@
 /** The resource provider. It holds the state and the accounts, and routes and authorizes each request. */
 import { isJsonObject, type JsonObject } from '../../base/index.ts';
 import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
-import { type Caller, isForwarded, SUBSCRIPTION_ID, urlOf } from '../protocol/index.ts';
+import { accountResourceId, type Caller, isForwarded, SUBSCRIPTION_ID, urlOf } from '../protocol/index.ts';
 import { Accounts } from './accounts/accounts.ts';
 import { Operations } from './accounts/operations.ts';
 import { Deployments } from './deployments/deployments.ts';
@@ -77,6 +77,11 @@ export class Provider {
   check(outer: Call, inner: InnerRequest): void {
     const { route, call } = this.#admit(requestOf(outer, inner), outer.caller);
     if (inner.body !== undefined) route.check?.(call);
+  }
+
+  /** The resource id of each account, the default one too. */
+  get accountIds(): string[] {
+    return this.store.state.accounts.map((account) => accountResourceId(account.name, account.group));
   }
 
   async close(): Promise<void> {

@@ -107,17 +107,19 @@ export async function restoreIntoAccount(
     try {
       const itemCounts = await copyItems({ ...options, plan, rids, call, during });
       const late = await awaitRegions(runtime, call, rids);
-      const { warnings } = await call('publish', {
+      const { warnings, lacksIndexes = false } = await call('publish', {
         itemCounts,
         indexes: others.indexes,
         homes: homesOf(plan, order, rids),
       });
-      for (const user of users) warnings.push(...(await call('addUser', { database: database.id, user })));
+      const leftOut: string[] = [];
+      for (const user of users) leftOut.push(...(await call('addUser', { database: database.id, user })));
       return {
         atMs: plan.dataMs,
         containers: database.containers.map(({ definition }) => `${database.id}/${definition.id}`),
         itemCount: Object.values(itemCounts).reduce((sum, count) => sum + count, 0),
-        warnings: [...plan.warnings, ...warnings, ...late],
+        warnings: [...plan.warnings, ...warnings, ...leftOut, ...late],
+        isPartial: plan.isPartial || lacksIndexes || leftOut.length > 0,
       };
     } catch (error) {
       // If this fails too, the server discards the containers when they are no longer renewed.

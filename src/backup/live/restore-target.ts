@@ -156,7 +156,7 @@ export class RestoreTarget {
     itemCounts,
     indexes,
     homes,
-  }: Parameters<RestoreCalls['publish']>[0]): Promise<{ warnings: string[] }> {
+  }: Parameters<RestoreCalls['publish']>[0]): Promise<ReturnType<RestoreCalls['publish']>> {
     const { directory, timeMs } = this.#staging;
     const rids = Object.keys(itemCounts);
     const recordOf = (rid = '') => directory.state.containers[rid];
@@ -183,9 +183,9 @@ export class RestoreTarget {
         loadedIn: this.#region,
       });
     }
-    warnings.push(...(await createIndexes(this.#staging, recordOf(rids[0])?.databaseRid ?? '', indexes)));
+    const leftOut = await createIndexes(this.#staging, recordOf(rids[0])?.databaseRid ?? '', indexes);
     await awaitPropagation(this.#options);
-    return { warnings };
+    return { warnings: [...warnings, ...leftOut], lacksIndexes: leftOut.length > 0 };
   }
 
   async #discard(wanted: readonly string[]): Promise<void> {

@@ -49,6 +49,7 @@ export async function openClusterService(
       isFromAdmin(request)
         ? service.handle(withCurrentKey(request, seat, account), ADMIN)
         : service.handle(request),
+    accountIds: service.accountIds,
     close: () => service.close().finally(() => plane.close()),
   };
 }

@@ -38,6 +38,7 @@ export async function openControlPlane(options: ControlPlaneOptions): Promise<Co
   const monitor = await openMonitor(options);
   const target = new RestoreTarget({ runtime, deployment, settings: options.settings });
   const restores = target.jobs;
+  let service: Service | undefined;
   const serve = async (request: BackupRequest | RestorePiece) => {
     if (request.kind === 'restore') return target.serve(request);
     if (options.settings?.encryptionKeyFile !== undefined && request.isEncrypted !== true)
@@ -46,7 +47,11 @@ export async function openControlPlane(options: ControlPlaneOptions): Promise<Co
         'This server encrypts at rest: back up with --encryption-key-file.',
       );
     monitor.backups.noteBackup(request.coveredMs ?? 0, request.isContinuous === true);
-    const extras = { restores: restores.hear(request), retentionMs: monitor.backups.policy?.retentionMs };
+    const extras = {
+      restores: restores.hear(request),
+      retentionMs: monitor.backups.policy?.retentionMs,
+      accountIds: await service?.accountIds(),
+    };
     return serveBackup({ runtime, deployment, accountLog, extras }, request);
   };
   const stopExport = activeTelemetry()?.addMetrics(monitor.state.id, () =>
@@ -62,7 +67,10 @@ export async function openControlPlane(options: ControlPlaneOptions): Promise<Co
   const hosted = hostAccount({ ...options, monitor, restores, manage });
   return {
     hosted,
-    openService: (service) => openService({ ...options, ...service, defaultAccount: hosted }),
+    async openService(own) {
+      service = await openService({ ...options, ...own, defaultAccount: hosted });
+      return service;
+    },
     close() {
       stopExport?.();
       target.stop();

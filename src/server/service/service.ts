@@ -17,6 +17,8 @@ export interface ServiceOptions
 export interface Service {
   /** Serves the management listener. `caller` is given if the transport has already authenticated it. */
   readonly handle: (request: HttpRequest, caller?: Caller) => Promise<HttpResponse>;
+  /** The accounts' resource ids. Empty while the provider is not loaded: then there is no further account. */
+  accountIds(): Promise<string[]>;
   /** Stops the tenants. */
   close(): Promise<void>;
 }
@@ -51,6 +53,7 @@ export async function openService(options: ServiceOptions): Promise<Service> {
         return (await load()).handle(request, caller);
       },
     }),
+    accountIds: async () => (await provider)?.accountIds ?? [],
     close: async () => (await provider)?.close(),
   };
 }
