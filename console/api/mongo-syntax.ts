@@ -1,24 +1,8 @@
-/** Translates what people type into mongosh or Compass, such as `{name: 'Ada'}`, to Extended JSON. */
+/** Reads what people type into mongosh or Compass, such as `{name: 'Ada'}`, with the reader of import. */
+import * as notation from '../../src/cli/files/shell-notation.ts';
 import { ApiError } from './http.ts';
 
-const SPACE = /(?:\s+|\/\/.*|\/\*[\s\S]*?\*\/)*/y;
-const STRING = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"|'[^'\\\n]*(?:\\.[^'\\\n]*)*'/y;
-const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?/iy;
-const NAME = /[\p{L}\d_$][\p{L}\d_$.]*/uy;
-const REGEX = /\/(?:\\.|\[(?:\\.|[^\]\\\n])*\]|[^/\\[\n])+\/[a-z]*/y;
-const DEPTH_MAX = 200;
-
-const WRAPPERS = new Map(
-  Object.entries({
-    $oid: ['ObjectId'],
-    $date: ['ISODate', 'Date'],
-    $numberInt: ['NumberInt', 'Int32'],
-    $numberLong: ['NumberLong', 'Long'],
-    $numberDouble: ['Double'],
-    $numberDecimal: ['NumberDecimal', 'Decimal128'],
-    $uuid: ['UUID'],
-  }).flatMap(([wrapper, names]) => names.map((name) => [name, wrapper])),
-);
+export type Call = notation.Call;
 
 export function newObjectId(): string {
   const random = Array.from(crypto.getRandomValues(new Uint8Array(8)), (byte) =>
@@ -27,133 +11,23 @@ export function newObjectId(): string {
   return Math.floor(Date.now() / 1000).toString(16) + random.join('');
 }
 
-/** A method call, with each argument as Extended JSON. */
-export interface Call {
-  name: string;
-  args: string[];
-}
+const FRESH = { objectId: newObjectId, nowMs: Date.now };
 
-class Translator {
-  readonly #text: string;
-  #position: number;
-
-  constructor(text: string, position = 0) {
-    this.#text = text;
-    this.#position = position;
-    this.#take(SPACE);
+function withApiError<T>(read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    if (!(error instanceof notation.NotationError)) throw error;
+    throw Object.assign(new ApiError(error.message), { position: error.position });
   }
-
-  all(): string {
-    const json = this.#value(0);
-    return this.#position === this.#text.length ? json : this.#fail('the end');
-  }
-
-  calls(): Call[] {
-    const calls: Call[] = [];
-    while (this.#accept('.')) {
-      const name = this.#take(/\w+/y) ?? this.#fail('a method');
-      if (!this.#accept('(')) this.#fail("'('");
-      const args: string[] = [];
-      this.#list(')', () => String(args.push(this.#value(0))));
-      calls.push({ name, args });
-    }
-    this.#accept(';');
-    return this.#position === this.#text.length ? calls : this.#fail('the end');
-  }
-
-  #fail(expected: string, position = this.#position): never {
-    const found = this.#text[position];
-    const message = `Expected ${expected}, but found ${found === undefined ? 'the end' : `'${found}'`}.`;
-    throw Object.assign(new ApiError(message), { position });
-  }
-
-  #skip(length: number): void {
-    SPACE.lastIndex = this.#position + length;
-    SPACE.test(this.#text);
-    this.#position = SPACE.lastIndex;
-  }
-
-  #take(pattern: RegExp): string | undefined {
-    pattern.lastIndex = this.#position;
-    const token = pattern.exec(this.#text)?.[0];
-    if (token !== undefined) this.#skip(token.length);
-    return token;
-  }
-
-  #accept(symbol: string): boolean {
-    if (this.#text[this.#position] !== symbol) return false;
-    this.#skip(1);
-    return true;
-  }
-
-  #string(): string | undefined {
-    const start = this.#position;
-    const token = this.#take(STRING);
-    if (token === undefined) return undefined;
-    const requote = (part: string) => (part === "\\'" ? "'" : part === '"' ? '\\"' : part);
-    try {
-      return JSON.stringify(JSON.parse(`"${token.slice(1, -1).replace(/\\.|"/g, requote)}"`));
-    } catch {
-      return this.#fail('a string with valid escapes', start);
-    }
-  }
-
-  #list(end: string, element: () => string): string {
-    const elements: string[] = [];
-    while (!this.#accept(end)) {
-      elements.push(element());
-      if (!this.#accept(',') && this.#text[this.#position] !== end) this.#fail(`',' or '${end}'`);
-    }
-    return elements.join(',');
-  }
-
-  #field(depth: number): string {
-    const name = this.#string() ?? JSON.stringify(this.#take(NAME) ?? this.#fail('a field name'));
-    return this.#accept(':') ? `${name}:${this.#value(depth)}` : this.#fail("':'");
-  }
-
-  #value(depth: number): string {
-    if (depth > DEPTH_MAX) this.#fail(`at most ${DEPTH_MAX} levels`);
-    if (this.#accept('{')) return `{${this.#list('}', () => this.#field(depth + 1))}}`;
-    if (this.#accept('[')) return `[${this.#list(']', () => this.#value(depth + 1))}]`;
-    return this.#string() ?? this.#take(NUMBER) ?? this.#regex() ?? this.#named();
-  }
-
-  #regex(): string | undefined {
-    const token = this.#take(REGEX);
-    if (token === undefined) return undefined;
-    const end = token.lastIndexOf('/');
-    const options = [...token.slice(end + 1)].sort().join('');
-    return JSON.stringify({ $regularExpression: { pattern: token.slice(1, end), options } });
-  }
-
-  #named(): string {
-    const start = this.#position;
-    let name = this.#take(NAME) ?? '';
-    if (name === 'true' || name === 'false' || name === 'null') return name;
-    if (name === 'new') name = this.#take(NAME) ?? '';
-    const wrapper = WRAPPERS.get(name);
-    if (wrapper === undefined || !this.#accept('(')) this.#fail('a value', start);
-    let argument = this.#string() ?? this.#take(NUMBER);
-    if (wrapper === '$date') argument = dateArgument(argument);
-    else if (wrapper === '$oid') argument ??= `"${newObjectId()}"`;
-    else if (argument !== undefined && !argument.startsWith('"')) argument = `"${argument}"`;
-    if (argument === undefined) this.#fail('a string or a number');
-    return this.#accept(')') ? `{"${wrapper}":${argument}}` : this.#fail("')'");
-  }
-}
-
-/** A time without a zone is in UTC, whatever the server's zone. */
-function dateArgument(argument = String(Date.now())): string {
-  return argument.replace(/^("[\d-]+T[\d:.]+)"$/, '$1Z"');
 }
 
 /** The chain of calls from `position` to the end. @throws ApiError with a position. */
 export function parseCalls(text: string, position: number): Call[] {
-  return new Translator(text, position).calls();
+  return withApiError(() => notation.parseCalls(text, position, FRESH));
 }
 
 /** Exactly one JSON value, on one line, with its digits and field order. @throws ApiError with a position. */
 export function toExtendedJson(text: string): string {
-  return new Translator(text).all();
+  return withApiError(() => notation.toExtendedJson(text, FRESH));
 }

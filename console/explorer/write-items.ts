@@ -35,21 +35,21 @@ export async function* writeItems(
   const lines: string[] = [];
   const spool = { add: (line: string) => lines.push(line), lines: () => lines };
   if (download.kind === 'results')
-    return yield* csvText(pages(), spool, { format, firstNames: [], note: () => undefined });
+    return yield* csvText(pages(), spool, { format, firstNames: [], isReport: true });
   const { scope, keyFields } = download.source;
   if (scope.api === 'cassandra') {
     const { columns = [] } = await describeContainer(scope.reader, scope);
+    // The byte order mark tells import that a backslash is text, as it is in a spreadsheet.
     yield `\ufeff${cqlRecord(
       columns.map(({ name }) => escapeFormula(name)),
       ',',
+      undefined,
+      false,
     )}`;
-    return yield* cqlLines(pages(), ',', columns);
+    return yield* cqlLines(pages(), ',', columns, false);
   }
   const api = scope.api === 'sql' ? undefined : scope.api;
-  const note = (message: string) => {
-    throw new Error(`An upload of this CSV would change items: ${message}.`);
-  };
-  yield* csvText(pages(), spool, { format, api, firstNames: api && keyFields, markText: true, note });
+  yield* csvText(pages(), spool, { format, api, firstNames: api && keyFields });
 }
 
 async function* pagesOf<Row>(read: ReadPage<Row>): AsyncGenerator<Row[]> {
@@ -82,6 +82,8 @@ async function* itemPages({ source, filter }: Items, isCsv: boolean): Pages {
       yield items.map((item) => (scope.api === 'mongo' ? withBareDoubles(jsonOf(item)) : jsonOf(item)));
     return;
   }
+  // The list of a graph has only its vertices.
+  if (filter.trim() === '') return yield* exported({});
   const { keyFields } = await describeContainer(scope.reader, scope);
   const identityOf = (text: string) => {
     const { properties, ...members } = parseItem(text);

@@ -50,7 +50,7 @@ test.each([
       d: 5,
     },
   ],
-  ['cassandra', { id: '=a\\"', d: 'NaN', m: { "it's": 1 } }],
+  ['cassandra', { id: '=\\\\a\\"', d: 'NaN', m: { "it's": 1 } }],
   [
     'gremlin',
     { id: '1', label: 'a', properties: { n: { value: 5, type: 'Int64', properties: { by: 'b' } } } },
@@ -88,6 +88,23 @@ test("an upload first shows the columns' types and a missing key, or names a for
   await pick('a.xml', await readFile('test/fixtures/files/tinkerpop.graphml'));
   await confirm();
   await see('Earth');
+});
+
+test("a graph's download has its edges", async () => {
+  await visit('data', placeOf('gremlin'));
+  const [file] = await Promise.all([page.waitForEvent('download'), act('Download')]);
+  const text = await readFile(await file.path(), 'utf8');
+  for (const label of ['star', 'planet', 'orbits']) expect(text).toContain(`"label":"${label}"`);
+});
+
+test('an upload writes nothing if a row lacks its keys, or repeats them', async () => {
+  const before = await stored('table');
+  await visit('data', placeOf('table'));
+  await pick('a.csv', 'name,n\na,1\n');
+  await see('Nothing was uploaded. Line 2: it has no PartitionKey and no RowKey');
+  await pick('b.csv', 'PartitionKey,RowKey\np,r\np,r\n');
+  await see('Nothing was uploaded. Line 3: it has the PartitionKey and RowKey of an earlier row');
+  expect(await stored('table')).toEqual(before);
 });
 
 test('an upload asks for the encoding of text that is not UTF-8, and shows a sample in the chosen one', async () => {

@@ -46,6 +46,10 @@ export const IMPORT_OPTIONS = {
   },
   dryRun: { ...SWITCH, help: 'Show the format, columns, first items and warnings, and write nothing.' },
   keepExisting: { ...SWITCH, help: 'Do not replace existing items.' },
+  lastWins: {
+    ...SWITCH,
+    help: 'Let a row replace an earlier one with the same key; otherwise it is a bad row.',
+  },
   format: { ...FORMAT, help: 'Detected unless given.' },
   encoding: {
     ...OPTIONAL,
@@ -53,6 +57,16 @@ export const IMPORT_OPTIONS = {
     help: 'Of text without a byte order mark, such as windows-1252; UTF-8 unless given.',
   },
   delimiter: { ...OPTIONAL, placeholder: 'CHARACTER|tab', help: 'CSV: detected unless given.' },
+  quotes: {
+    ...SWITCH,
+    default: undefined,
+    help: 'CSV: a quote begins a quoted cell; with --no-quotes it is text. Detected in tab-separated text.',
+  },
+  escapes: {
+    ...SWITCH,
+    default: undefined,
+    help: "Cassandra's CSV: a backslash escapes, as in cqlsh; with --no-escapes it is text.",
+  },
   headerLine: {
     ...OPTIONAL,
     type: 'integer',
@@ -94,7 +108,11 @@ export const EXPORT_OPTIONS = {
     default: true,
     help: 'CSV: put an apostrophe before text that a spreadsheet would run; --no-formula-guard omits it.',
   },
-  markText: { ...SWITCH, help: 'CSV: put an apostrophe before text that spells a JSON array or object.' },
+  markText: {
+    ...SWITCH,
+    default: true,
+    help: 'CSV: put an apostrophe before text that spells JSON or an ObjectId; --no-mark-text omits it.',
+  },
   api: { ...API, help: "The items' form; that of the container's own API unless given." },
 } as const satisfies OptionTable;
 

@@ -51,9 +51,13 @@ test('an indented file is exported in every format, with the partition key to im
   const csv = join(folder, 'keyed.csv');
   expect((await run('export', 'files/keyed', '--to', csv)).stderr).toContain('--partition-key /pk');
   expect(await readFile(csv, 'utf8')).toContain('id,pk,n\r\n"1",');
-  expect((await run('import', 'files/unkeyed', csv)).stderr).toContain(
-    'line 3 has the id and partition key of an earlier row, and replaces it',
-  );
+  expect(await run('import', 'files/unkeyed', csv)).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/line 3: it has the id and partition key \(\/id\) of an .*--partition-key/),
+  });
+  expect(await account.items('files/unkeyed')).toEqual([items[0]]);
+  expect((await run('import', 'files/unkeyed', csv, '--last-wins')).code).toBe(0);
+  expect(await account.items('files/unkeyed')).toEqual([items[1]]);
 });
 
 test('the partition key follows a column that becomes the id, also in a second import', async () => {

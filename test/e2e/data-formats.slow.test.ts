@@ -255,10 +255,10 @@ test('a refused file and a dry run create nothing', async () => {
   await load(1, 'none/c', await save('a.json', '[1,2]'));
   await cp(join(FILES, 'dump/store'), join(folder, 'cut'), { recursive: true });
   await load(1, 'none', dirname(await save('cut/z.bson', '\x20\0\0\0\x10_id\0')));
-  const csv = await save('a.csv', 'id,n\na,1\na,null\nb\n');
+  const csv = await save('a.csv', 'id,n\na,1\nc,null\nb\na,2\n');
   const { out, err } = await load(1, 'none/c', csv, '--dry-run', '--partition-key', '/pk');
-  expect(out).toMatch(/CSV.*n +2 +number \(1\), null \(1\).*{"id":"a","n":1}.*2 items; 1 row failed/s);
-  expect(err).toMatch(/would create.*lack the partition key.*line 3 has the id.*line 4/s);
+  expect(out).toMatch(/CSV.*n +2 +number \(1\), null \(1\).*{"id":"a","n":1}.*2 items; 2 rows failed/s);
+  expect(err).toMatch(/would create.*lack the partition key.*line 4.*line 5: it has the id/s);
   const rows = await load(
     0,
     'none/c',

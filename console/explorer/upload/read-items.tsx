@@ -3,10 +3,10 @@ import { sha256 } from '@noble/hashes/sha2';
 import { bytesToHex } from '@noble/hashes/utils';
 import type { OtherApi } from '../../../src/cli/files/item-ids.ts';
 import { openItems, type ReadOptions } from '../../../src/cli/files/item-rows.ts';
-import { type KeyRules, KeyWarnings } from '../../../src/cli/files/key-warnings.ts';
 import { seriesOf } from '../../../src/cli/files/mongodump/collections.ts';
 import { filledCount, Preview, typesText } from '../../../src/cli/files/preview.ts';
-import { bytesInMemory, type FileBytes } from '../../../src/cli/files/text-file.ts';
+import { KeyCheck, type KeyRules } from '../../../src/cli/files/row-keys.ts';
+import { type BadRow, bytesInMemory, type FileBytes } from '../../../src/cli/files/text-file.ts';
 import { sleep } from '../../api/http.ts';
 import { type Scope, segmentsOf } from '../../api/items.ts';
 import { describeContainer } from '../../api/sql.ts';
@@ -52,6 +52,10 @@ export async function readItems(scope: Scope, bytes: FileBytes, report: Report, 
   });
 }
 
+const withCommand = (message: string) => message.replace(/see --/, 'see orrery import --');
+const refusalOf = ({ line, problem }: BadRow) =>
+  new Error(`Nothing was uploaded. Line ${line}: ${withCommand(problem)}.`);
+
 interface Reading
   extends Pick<ReadOptions, 'api' | 'encoding' | 'otherApis' | 'cqlColumns' | 'series'>,
     Pick<KeyRules, 'paths'> {
@@ -66,27 +70,29 @@ export async function readRows(
 ) {
   const notes: string[] = [];
   const note = (message: string) => {
-    if (notes.length < NOTES_MAX) notes.push(message.replace(/see --/, 'see orrery import --'));
+    if (notes.length < NOTES_MAX) notes.push(withCommand(message));
   };
   const { api, format, rows } = await openItems(bytes, {
     ...options,
     keyNames: paths.map(([name = '']) => name),
     sha256: (text) => bytesToHex(sha256(text)),
     note,
+  }).catch((error: Error) => {
+    throw Object.assign(error, { message: withCommand(error.message) });
   });
   const keyFields = await keyFieldsOf(api);
-  const warnings = new KeyWarnings({ link: '', paths, keyFields, note, placeOf: (line) => `line ${line}` });
+  const keys = new KeyCheck({ api, link: '', paths, keyFields, note, placeOf: (line) => `line ${line}` });
   const preview = new Preview(api, options.cqlColumns);
   const texts: string[] = [];
   for (const row of rows) {
-    if ('problem' in row) throw new Error(`Nothing was uploaded. Line ${row.line}: ${row.problem}.`);
-    warnings.check(row);
+    if ('problem' in row) throw refusalOf(row);
+    const bad = keys.check(row);
+    if (bad !== undefined) throw refusalOf(bad);
     preview.add(row);
     if (texts.push(row.text) % READ_AT_ONCE !== 0) continue;
     report(formatCount(texts.length, 'item'));
     await sleep(0);
   }
-  warnings.finish();
   return { api, format, texts, notes, details: <Details preview={preview} /> };
 }
 

@@ -22,6 +22,7 @@ import {
   type Transfer,
   textIn,
   unlessExisting,
+  withKey,
   writeEach,
 } from '../protocol/index.ts';
 import { fail, GremlinError } from './errors.ts';
@@ -196,6 +197,6 @@ export class ElementTransfer implements ItemTransfer {
       return { kind: 'put', body: Buffer.from(body) };
     });
     this.charge += charge;
-    return outcome;
+    return withKey(outcome, { ...target.partitionKey }, target.id);
   }
 }

@@ -90,5 +90,6 @@ export {
   runTransfer,
   textIn,
   unlessExisting,
+  withKey,
   writeEach,
 } from './transfer.ts';

@@ -20,6 +20,8 @@ export type RowOutcome = {
   readonly statusCode: number;
   readonly message?: string;
   readonly retryAfterMilliseconds?: number;
+  /** Equal for two rows of a container only if they name one item. Absent if the row was refused. */
+  readonly key?: string;
 };
 
 /** One API's part of a transfer. Without a container, `describe` and `create` concern the database. */
@@ -41,6 +43,12 @@ export interface ItemTransfer {
 export const CREATED: RowOutcome = { statusCode: 201 };
 export const REPLACED: RowOutcome = { statusCode: 200 };
 export const KEPT: RowOutcome = { statusCode: 409 };
+
+/** Adds the key of the row's item, by which an import finds two spellings of one key. */
+export function withKey(outcome: RowOutcome, partitionKey: unknown, id: string): RowOutcome {
+  const isStored = outcome.statusCode < 300 || outcome.statusCode === KEPT.statusCode;
+  return isStored ? { ...outcome, key: JSON.stringify([partitionKey, id]) } : outcome;
+}
 
 export async function runTransfer(
   engine: Engine,

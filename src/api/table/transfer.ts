@@ -13,6 +13,7 @@ import {
   TABLE_LAYOUT,
   type Transfer,
   unlessExisting,
+  withKey,
   writeEach,
 } from '../protocol/index.ts';
 import { encodeToken } from './continuation.ts';
@@ -87,7 +88,7 @@ export class EntityTransfer implements ItemTransfer {
         return change.kind === 'put' && ttl !== undefined ? { ...change, ttl } : change;
       });
       this.charge += charge;
-      return outcome;
+      return withKey(outcome, key.partitionKey, key.rowKey);
     });
   }
 }

@@ -15,7 +15,7 @@ import { readingAhead } from '../data/item-pages.ts';
 import { keyReader, keyText, partitionKeyOf } from '../data/partition-keys.ts';
 import { Refusal, type SqlClient } from '../data/sql-client.ts';
 import { rowsOfPage } from '../files/json-values.ts';
-import { rowIdentity } from '../files/key-warnings.ts';
+import { rowIdentity } from '../files/row-keys.ts';
 import { apiAt, checkPartitionKey, isSecondaryIndex, type Resource } from './definitions.ts';
 import { lifetimeOf } from './expiry.ts';
 import type { CopyReport } from './report.ts';

@@ -38,6 +38,8 @@ export interface WriteResult {
   readonly subStatusCode?: number;
   readonly message?: string;
   readonly retryAfterMilliseconds?: number;
+  /** Of a row that has gone through its container's own API; see `RowOutcome`. */
+  readonly key?: string;
 }
 
 export interface WriterOptions<T extends Write> {

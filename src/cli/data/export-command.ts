@@ -28,7 +28,7 @@ async function run(invocation: Invocation<typeof EXPORT_OPTIONS>): Promise<numbe
   if (/\.xlsx$/i.test(to))
     throw new CommandError('export writes no workbook; a spreadsheet opens a .csv file');
   if (!formulaGuard && format !== 'csv') throw new CommandError('--no-formula-guard applies only to CSV');
-  if (markText && format !== 'csv') throw new CommandError('--mark-text applies only to CSV');
+  if (!markText && format !== 'csv') throw new CommandError('--no-mark-text applies only to CSV');
   await client.demand({ method: 'GET', path: link });
   const isStored = values.api === 'nosql' || values.api === 'sql';
   const found = await findContainer(client, invocation, isStored ? undefined : values.api);
@@ -58,11 +58,11 @@ async function run(invocation: Invocation<typeof EXPORT_OPTIONS>): Promise<numbe
         formulaGuard,
         markText,
         api: through?.api,
-        note,
       });
   if (to === '-') for await (const piece of pieces) await writeOut(piece);
   else await replaceFile(to, pieces).finally(progress.stop);
   const flags = importFlags(through?.api, key, description);
+  if (delimiter === '\t' && format === 'csv') flags.push('--quotes');
   if (!formulaGuard) flags.push('--no-formula-guard');
   if (flags.length > 0) note(`import these items with ${flags.join(' ')}`);
   if (to !== '-')

@@ -1,6 +1,7 @@
 import { IMPORT_OPTIONS } from '../../config/index.ts';
 import { isArchive } from '../files/mongodump/archive.ts';
 import { addIndexes } from '../files/mongodump/collections.ts';
+import { SeenItems } from '../files/row-keys.ts';
 import { type BadRow, bytesInMemory, EncodingError, type FileBytes } from '../files/text-file.ts';
 import { CommandError, printable } from '../terminal.ts';
 import { API_NAMES, ApiContainer } from './api-container.ts';
@@ -33,8 +34,16 @@ export const importItems = containerCommand({
 /** The import of one file. */
 type FileImport = Import & Source;
 
+/** What the files before one have brought. */
+interface Earlier {
+  readonly vertexIds: Set<string>;
+  readonly seen: SeenItems;
+}
+
 async function run(invocation: Import): Promise<number> {
   const { database, container, argument, json, terminal } = invocation;
+  if (invocation.values.lastWins && invocation.values.keepExisting)
+    throw new CommandError('--last-wins replaces items, which --keep-existing forbids');
   const note = (message: string) => terminal.err(noteLine(json, message));
   if (!isPipe(argument) && !isArchiveFile(argument))
     return importAll(invocation, await sourcesOf(argument, invocation, note, invocation.values.encoding));
@@ -57,9 +66,9 @@ async function importAll(invocation: Import, sources: readonly Source[]): Promis
   // No file of a folder is written unless all are recognized.
   for (const one of imports.length > 1 ? imports : [])
     await withBytes(one, (bytes) => planImport(one, bytes, { note: () => undefined }));
-  const vertexIds = new Set<string>();
+  const earlier = { vertexIds: new Set<string>(), seen: new SeenItems() };
   let failed = 0;
-  for (const one of imports) failed += await withBytes(one, (bytes) => importFile(one, bytes, vertexIds));
+  for (const one of imports) failed += await withBytes(one, (bytes) => importFile(one, bytes, earlier));
   return failed === 0 ? 0 : 1;
 }
 
@@ -71,7 +80,11 @@ function withBytes<T>({ file, container, bytes }: Source, use: (bytes: FileBytes
 }
 
 /** Returns the number of rows and indexes that failed. */
-async function importFile(invocation: FileImport, bytes: FileBytes, vertexIds: Set<string>): Promise<number> {
+async function importFile(
+  invocation: FileImport,
+  bytes: FileBytes,
+  { vertexIds, seen }: Earlier,
+): Promise<number> {
   const { client, link, file, argument, dumped, values, json, terminal } = invocation;
   let progress: Progress | undefined;
   const say = (line: string) => (progress?.say ?? terminal.err)(line);
@@ -93,8 +106,11 @@ async function importFile(invocation: FileImport, bytes: FileBytes, vertexIds: S
   for (const problem of refused) note(problem);
   progress = await startProgress(terminal, !json, async () => bytes.size);
   const onProgress = (): void => progress.update(plan.progress() * bytes.size, loader.counts.imported);
-  const { keepExisting } = values;
-  const loader = new RowLoader({ client, link, through, keepExisting, onBadRow, note, onProgress });
+  const rules = {
+    keepExisting: values.keepExisting,
+    repeats: values.lastWins ? 'replace' : undefined,
+  } as const;
+  const loader = new RowLoader({ client, link, through, ...rules, seen, onBadRow, note, onProgress });
   const { counts } = loader;
   try {
     await loader.load(plan.rows, (line) => `line ${line}`);

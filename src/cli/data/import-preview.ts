@@ -1,7 +1,7 @@
 /** `orrery import --dry-run`: reads a whole file, and shows what an import would write. */
 import { ITEM_BYTES_MAX, splitPath } from '../../resource/index.ts';
-import { KeyWarnings } from '../files/key-warnings.ts';
 import { filledCount, Preview, typesText } from '../files/preview.ts';
+import { KeyCheck } from '../files/row-keys.ts';
 import type { BadRow } from '../files/text-file.ts';
 import { printable } from '../terminal.ts';
 import { API_NAMES } from './api-container.ts';
@@ -21,28 +21,26 @@ export function showPreview(
   const { database, container, link, argument: file, values, json, terminal } = invocation;
   const { api, format, paths } = plan;
   const preview = new Preview(api, plan.description?.columns);
-  const warnings = new KeyWarnings({
+  const keys = new KeyCheck({
+    api,
     link,
     paths: paths.map(splitPath),
     keyFields: keyFieldsOf(plan),
-    keepExisting: values.keepExisting,
+    repeats: values.lastWins ? 'replace' : undefined,
     note,
     placeOf: (line) => `line ${line}`,
   });
   let failed = 0;
   for (const row of plan.rows) {
-    if ('problem' in row) {
+    const isLarge = 'text' in row && api === undefined && Buffer.byteLength(row.text) > ITEM_BYTES_MAX;
+    const tooLarge = isLarge ? { line: row.line, problem: 'it is larger than 2 MB' } : undefined;
+    const bad = 'problem' in row ? row : (tooLarge ?? keys.check(row));
+    if (bad !== undefined) {
       failed++;
-      onBadRow(row);
-    } else if (api === undefined && Buffer.byteLength(row.text) > ITEM_BYTES_MAX) {
-      failed++;
-      onBadRow({ line: row.line, problem: 'it is larger than 2 MB' });
-    } else {
-      warnings.check(row);
-      preview.add(row);
-    }
+      onBadRow(bad);
+    } else if ('item' in row) preview.add(row);
   }
-  warnings.finish();
+  keys.finish();
   const { count: items, columns, first } = preview;
   if (json) {
     const facts = {

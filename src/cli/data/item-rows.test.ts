@@ -97,10 +97,26 @@ test('an array is cut into its elements wherever the chunks end', () => {
 });
 
 test.each(['json', 'jsonl', 'csv'])('an export as %s is imported as it was', async (format) => {
-  const values = ['=1+1', "'=1", '@x', '007', '42', 42, -1.5, '', ' a\n"b" ', null, true, [1], { a: 'b' }];
+  const values = [
+    '=1+1',
+    "'=1",
+    '@x',
+    '007',
+    '42',
+    42,
+    -1.5,
+    '',
+    ' a\n"b" ',
+    '[1,2]',
+    "'{}",
+    null,
+    true,
+    [1],
+    { a: 'b' },
+  ];
   const items = [{ id: 'none' }, ...values.map((value, at) => ({ id: `${at}`, '=v': value }))];
   const pages = Readable.from(items.map((item) => [JSON.stringify(item)]));
-  const exported = await readText(formatItems(pages, { format, note: expect.fail }));
+  const exported = await readText(formatItems(pages, { format }));
   expect(read(format, exported)).toEqual(items);
   if (format === 'csv') expect(exported).not.toMatch(/(^|,)"?[=@]/m);
 });
@@ -123,9 +139,7 @@ test.each([
 
 test('CSV export keeps the digits of a long integer', async () => {
   const pages = Readable.from([[`{"id":"1","t":${LONG},"a":[${LONG}]}`]]);
-  expect(await readText(formatItems(pages, { format: 'csv', note: () => undefined }))).toContain(
-    `"1",${LONG},[${LONG}]`,
-  );
+  expect(await readText(formatItems(pages, { format: 'csv' }))).toContain(`"1",${LONG},[${LONG}]`);
 });
 
 /** The items without their generated ids, and the notes. */

@@ -2,7 +2,6 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { isDeepStrictEqual } from 'node:util';
 import { parse as parseCsv } from 'csv-parse/sync';
 import Decimal from 'decimal.js';
 import fc from 'fast-check';
@@ -29,6 +28,9 @@ const TRICKY = [
   'true',
   'null',
   '[1]',
+  '[1,2]',
+  "'[1]",
+  '1.250',
   '{}',
   'ID',
   'sep=;',
@@ -38,6 +40,7 @@ const NUMBERS = [
   '9007199254740993',
   '-9007199254740993',
   '1.50',
+  '1.125',
   '1e5',
   '2.0E7',
   '-0',
@@ -74,11 +77,15 @@ const csvFile = fc
   .array(fc.tuple(cell, cell), { minLength: 1, maxLength: 5 })
   .map((rows) => ['csv', `id,a,b\n${rows.map((cells, at) => `${at},${cells}\n`).join('')}`]);
 
-function imported(extension, content) {
+function imported(extension, content, options = {}) {
   const path = join(folder, `items.${extension}`);
   writeFileSync(path, content);
   return Array.from(
-    openText(new TextFile(bytesInMemory(path, readFileSync(path))), { sha256, note: () => undefined }).rows,
+    openText(new TextFile(bytesInMemory(path, readFileSync(path))), {
+      sha256,
+      note: () => undefined,
+      ...options,
+    }).rows,
     (row) => row.text ?? expect.fail(row.problem),
   );
 }
@@ -90,35 +97,31 @@ function exactValue(json) {
 }
 
 test.each(['json', 'jsonl', 'csv', 'tsv'])(
-  'what imports comes back equal from an export as %s, or the export names what changes',
+  'what imports comes back equal from an export as %s, or the export refuses it',
   async (extension) => {
     const [format, delimiter] = extension === 'tsv' ? ['csv', '\t'] : [extension, ','];
     const property = fc.asyncProperty(fc.oneof(jsonFile, csvFile), async ([kind, content]) => {
       const stored = imported(kind, content);
       // Another client may have stored the item with line breaks.
       const page = `{"Documents":[${stored.map((item) => `{\n${item.slice(1, -1)}${SYSTEM}`)}],"_count":1}`;
-      const notes = [];
       const pages = Readable.from([rowsOfPage(page).map(withoutSystemProperties)]);
       const pieces = [];
-      for await (const piece of formatItems(pages, { format, delimiter, note: (note) => notes.push(note) }))
-        pieces.push(piece);
-      const file = pieces.join('');
-      // Two names that CSV cannot hold may come back as one.
-      if (notes.some((note) => note.includes('is a name'))) return;
-      const back = imported(extension, file).map(exactValue);
-      expect(back).toHaveLength(stored.length);
-      for (const [at, item] of stored.map(exactValue).entries()) {
-        for (const name of Object.keys({ ...item, ...back[at] })) {
-          const isNamed = notes.some((note) => note.startsWith(`'${name}' `));
-          expect(isNamed || isDeepStrictEqual(back[at][name], item[name]), `${name} in ${file}`).toBe(true);
-        }
+      try {
+        for await (const piece of formatItems(pages, { format, delimiter })) pieces.push(piece);
+      } catch (error) {
+        expect(error.message).toContain('CSV cannot hold');
+        expect([format, pieces]).toEqual(['csv', []]);
+        return;
       }
-      if (format !== 'csv') return void expect(notes).toEqual([]);
+      const file = pieces.join('');
+      const back = imported(extension, file, extension === 'tsv' ? { quotes: true } : {});
+      expect(back.map(exactValue), file).toEqual(stored.map(exactValue));
+      if (format !== 'csv') return;
       const cells = parseCsv(file, { bom: true, delimiter }).flat();
       expect(
         cells.filter((one) => /^\s*[=+\-@]|^[\t\r]/.test(one) && Number.isNaN(Number(one || 0))),
       ).toEqual([]);
     });
-    await fc.assert(property);
+    await fc.assert(property, { seed: 1, numRuns: 100 });
   },
 );

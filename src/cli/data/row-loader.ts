@@ -2,14 +2,14 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { splitPath } from '../../resource/index.ts';
 import type { ItemRow } from '../files/item-ids.ts';
-import { KeyWarnings, rowIdentity, type SeenItems } from '../files/key-warnings.ts';
+import { KeyCheck, type KeyRules, rowIdentity, SeenItems } from '../files/row-keys.ts';
 import type { BadRow } from '../files/text-file.ts';
 import type { ApiContainer } from './api-container.ts';
 import { BulkWriter, identityOf, problemOf, type Write, type WriteResult } from './bulk-writer.ts';
 import { keyReader, readPartitionKey } from './partition-keys.ts';
 import type { SqlClient } from './sql-client.ts';
 
-export interface LoadOptions {
+export interface LoadOptions extends Pick<KeyRules, 'repeats'> {
   readonly client: SqlClient;
   /** `dbs/d/colls/c`. */
   readonly link: string;
@@ -34,10 +34,15 @@ const GROUP_BYTES = 2 << 20;
 /** With fewer, the server waits for rows whenever its disk holds up a request. */
 const GROUPS_IN_FLIGHT = 4;
 
+const SPELLED_TWICE =
+  'another row has its key in another spelling, and only one of them is stored; see --last-wins';
+
 export class RowLoader {
   /** `replaced` is a part of `imported`. */
   readonly counts = { imported: 0, replaced: 0, kept: 0, failed: 0 };
   readonly #options: LoadOptions;
+  /** The keys as the server has stored them. Only it knows that `1` and `01`, say, name one row. */
+  readonly #storedKeys = new SeenItems();
 
   constructor(options: LoadOptions) {
     this.#options = options;
@@ -50,7 +55,7 @@ export class RowLoader {
     const keyOf = through ? () => [] : keyReader(definition);
     const keyFields = (await through?.describe())?.keyFields;
     const paths = definition.paths.map(splitPath);
-    const warnings = new KeyWarnings({ ...this.#options, paths, keyFields, placeOf });
+    const keys = new KeyCheck({ ...this.#options, api: through?.api, paths, keyFields, placeOf });
     const writer = new BulkWriter<RowWrite>({
       client,
       link,
@@ -79,8 +84,12 @@ export class RowLoader {
         }
         const key = keyOf(row.item);
         const identity = keyFields ? rowIdentity(keyFields, row) : identityOf(definition, key, row.item.id);
+        const refused = keys.check(row, identity);
+        if (refused !== undefined) {
+          this.#fail(refused);
+          continue;
+        }
         const write = { line: row.line, key, identity, body: Buffer.from(row.text) };
-        warnings.check(row, identity);
         groupBytes += write.body.length;
         if (group.push(write) === GROUP_ROWS || groupBytes > GROUP_BYTES) await flush();
       }
@@ -89,13 +98,15 @@ export class RowLoader {
       await flush();
       await Promise.all(writing);
     }
-    warnings.finish();
+    keys.finish();
   }
 
   #count(line: number, result: WriteResult): void {
-    const { statusCode, message = '' } = result;
-    if (statusCode === 200) this.counts.replaced++;
-    if (statusCode < 300) this.counts.imported++;
+    const { statusCode, message = '', key } = result;
+    const isRepeat = key !== undefined && this.#options.repeats === undefined && this.#storedKeys.add(key);
+    if (statusCode === 200 && !isRepeat) this.counts.replaced++;
+    if (isRepeat) this.#fail({ line, problem: SPELLED_TWICE });
+    else if (statusCode < 300) this.counts.imported++;
     else if (statusCode === 409 && this.#options.keepExisting && !/unique/i.test(message)) this.counts.kept++;
     else this.#fail({ line, problem: problemOf(result) });
     this.#options.onProgress?.();

@@ -4,8 +4,8 @@ import { stringifyJson } from '../../base/index.ts';
 import type { NamedHome } from '../../deployment/index.ts';
 import type { OtherApi } from '../files/item-ids.ts';
 import { checkEncoding, type ItemFile, itemRows, openItems } from '../files/item-rows.ts';
-import { SeenItems } from '../files/key-warnings.ts';
 import { addIndexes, seriesOf } from '../files/mongodump/collections.ts';
+import { SeenItems } from '../files/row-keys.ts';
 import type { BadRow, FileBytes } from '../files/text-file.ts';
 import { CommandError, messageOf } from '../terminal.ts';
 import { ApiContainer, findContainer } from './api-container.ts';
@@ -167,17 +167,16 @@ async function seedContainer(
   };
   const load = ({ api, rows }: Pick<ItemFile, 'api' | 'rows'>) => {
     const target = api && new ApiContainer(client, api, { database, container: container.id });
-    return new RowLoader({ client, link, through: target, keepExisting: true, seen, onBadRow, note }).load(
-      rows,
-      placeOf,
-    );
+    const rules = { keepExisting: true, repeats: 'skip', seen } as const;
+    return new RowLoader({ client, link, through: target, ...rules, onBadRow, note }).load(rows, placeOf);
   };
   if (through && dumped)
     for (const problem of await addIndexes(through, container.id, dumped.indexes)) note(problem);
-  const options = { api: through?.api, note, sha256 };
+  const options = { api: through?.api, note, sha256, isSeed: true };
   if (typeof items === 'string') {
-    const keyNames = keyNamesOf((await readPartitionKey(client, link)).paths);
     const description = await through?.describe();
+    const paths = (await readPartitionKey(client, link)).paths;
+    const keyNames = [...keyNamesOf(paths), ...(description?.keyFields ?? [])];
     const [cqlColumns, series] = [description?.columns, seriesOf(dumped, description)];
     const otherApis = (container.api ?? through) === undefined ? (['gremlin'] as const) : [];
     const loadFile = async (file: FileBytes) =>
@@ -185,7 +184,7 @@ async function seedContainer(
     await (bytes ? loadFile(bytes) : withUnpacked(items, loadFile));
   } else {
     const texts = items.map((item, at) => ({ line: at + 1, text: stringifyJson(item) }));
-    await load({ api: through?.api, rows: itemRows(texts, options) });
+    await load({ api: through?.api, rows: itemRows(() => texts, options) });
   }
   if (problems.length > 0) throw new CommandError(problems.join('\n'));
 }

@@ -20,8 +20,8 @@ export const BARE_EXPONENT = /^-?[1-9]\d*[eE]\d+$/;
 
 /** Collects the evidence for a column's type from its cells. */
 export class ColumnSurvey {
-  /** The decimal mark, if some cell shows it unambiguously. */
-  mark: DecimalMark | undefined;
+  /** The decimal marks that cells show unambiguously, in the order of their first cells. */
+  readonly marks = new Set<DecimalMark>();
   hasNumbers = false;
   hasFractions = false;
   /** Some cell is a code such as `007`. One postal code with a leading zero makes the whole column text. */
@@ -36,7 +36,8 @@ export class ColumnSurvey {
   add(text: string, line: number, number?: number): void {
     if (text === '' || text === 'null') return;
     this.hasCode ||= number === undefined && isCode(text);
-    this.mark ??= decimalMarkIn(text);
+    const shown = decimalMarkIn(text);
+    if (shown !== undefined) this.marks.add(shown);
     if ((number ?? numberIn(text, 'point')) !== undefined) {
       this.hasNumbers = true;
       this.hasFractions ||= text.includes('.');

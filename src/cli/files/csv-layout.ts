@@ -1,6 +1,6 @@
 /** Finds the delimiter and the header of a CSV file. */
 import { CommandError } from '../terminal.ts';
-import type { Cell, RecordSource } from './csv-records.ts';
+import type { Cell, CsvRecord, RecordSource } from './csv-records.ts';
 import { unescapeFormula } from './csv-values.ts';
 
 export interface CsvLayout {
@@ -11,6 +11,8 @@ export interface CsvLayout {
   readonly names: readonly string[];
   /** The first record has only quoted cells, so the file may quote all of them. */
   readonly startsQuoted: boolean;
+  /** The first record has a space after each delimiter, so the spaces around a cell are no data. */
+  readonly isSpaced: boolean;
 }
 
 export interface LayoutOptions {
@@ -26,8 +28,7 @@ export interface LayoutOptions {
   readonly note: (message: string) => void;
 }
 
-interface Sampled {
-  readonly line: number;
+interface Sampled extends CsvRecord {
   readonly cells: readonly Cell[];
 }
 
@@ -64,10 +65,11 @@ export function findLayout(file: RecordSource, options: LayoutOptions): CsvLayou
     );
   const { line, cells } = header;
   const startsQuoted = !file.isSheet && cells.every(({ text, isQuoted }) => isQuoted || text === '');
+  const style = { startsQuoted, isSpaced: isSpaced(header, delimiter) };
   if (columns !== undefined) {
     const headings = columns.split(',').map((name) => name.trim());
     const names = namesOf(headings, (name) => `--columns has '${name}' twice`);
-    return { delimiter, headerLine: options.headerLine === undefined ? 0 : line, names, startsQuoted };
+    return { delimiter, headerLine: options.headerLine === undefined ? 0 : line, names, ...style };
   }
   if (header !== records[0])
     note(`the header is line ${line}, and the lines above are skipped; see --header-line`);
@@ -84,7 +86,12 @@ export function findLayout(file: RecordSource, options: LayoutOptions): CsvLayou
     (name) =>
       `the header in line ${line} has '${name}' twice; rename one, or see --header-line and --columns`,
   );
-  return { delimiter, headerLine: line, names, startsQuoted };
+  return { delimiter, headerLine: line, names, ...style };
+}
+
+export function isSpaced({ text = '' }: CsvRecord, delimiter: string): boolean {
+  const [, ...others] = text.split(delimiter).filter((cell) => cell.trim() !== '');
+  return others.length > 0 && others.every((cell) => cell.startsWith(' '));
 }
 
 /** Prose, code and settings have delimiters too, but no row of names above rows of the same width. */
@@ -144,9 +151,10 @@ function hasProseCommas({ header }: Reading): boolean {
 
 function sample(file: RecordSource, delimiter: string, fromLine: number): Sampled[] {
   const records: Sampled[] = [];
-  for (const { line, cells = [] } of file.records(delimiter)) {
+  for (const record of file.records(delimiter)) {
+    const { line, cells = [] } = record;
     const isExcelHint = line === 1 && /^sep=.?$/i.test(cells[0]?.text ?? '');
-    if (line >= fromLine && !isExcelHint) records.push({ line, cells });
+    if (line >= fromLine && !isExcelHint) records.push({ ...record, cells });
     if (records.length === SAMPLE_RECORDS) break;
   }
   return records;

@@ -5,8 +5,11 @@ import { escapeFormula } from './csv-values.ts';
 import type { Located, TextFile } from './text-file.ts';
 
 export interface Cell {
+  /** Without the spaces around an unquoted cell. */
   readonly text: string;
   readonly isQuoted: boolean;
+  /** Of an unquoted cell with spaces around it: the whole cell. */
+  readonly padded?: string;
   /** Of a workbook's cell that holds a number. */
   readonly number?: number;
 }
@@ -15,6 +18,8 @@ export interface CsvRecord {
   readonly line: number;
   /** Undefined when the record's quotes do not match. */
   readonly cells: readonly Cell[] | undefined;
+  /** Its lines in a file of text. */
+  readonly text?: string;
 }
 
 /** A CSV file, or a sheet of a workbook. */
@@ -29,10 +34,37 @@ export function csvSource(file: TextFile): RecordSource {
   return { path: file.path, isSheet: false, records: (delimiter) => csvRecords(file.lines(), delimiter) };
 }
 
+/** Each line is a record, and a quote is text like any other. */
+export function unquotedSource(file: TextFile): RecordSource {
+  function* records(delimiter: string): Generator<CsvRecord> {
+    for (const { line, text } of file.lines()) {
+      const cells = unquotedCells(text, delimiter);
+      if (cells.some((cell) => cell.text !== '')) yield { line, cells, text };
+    }
+  }
+  return { path: file.path, isSheet: false, records };
+}
+
+export function unquotedCells(line: string, delimiter: string): Cell[] {
+  const end = line.length - (line.endsWith('\r\n') ? 2 : Number(line.endsWith('\n') || line.endsWith('\r')));
+  return line.slice(0, end).split(delimiter).map(unquotedCell);
+}
+
+export function unquotedCell(padded: string): Cell {
+  const text = padded.trim();
+  return text.length === padded.length ? { text, isQuoted: false } : { text, isQuoted: false, padded };
+}
+
 /** For a file without the formula guard: doubles each apostrophe that the reader of the cells removes. */
 export function keepingApostrophes(source: RecordSource): RecordSource {
   const kept = (cell: Cell): Cell =>
-    cell.text.startsWith("'") ? { ...cell, text: escapeFormula(cell.text) } : cell;
+    (cell.padded ?? cell.text).startsWith("'")
+      ? {
+          ...cell,
+          text: escapeFormula(cell.text),
+          ...(cell.padded && { padded: escapeFormula(cell.padded) }),
+        }
+      : cell;
   function* records(delimiter: string): Generator<CsvRecord> {
     for (const { line, cells } of source.records(delimiter)) yield { line, cells: cells?.map(kept) };
   }
@@ -48,8 +80,12 @@ function* csvRecords(lines: Generator<Located>, delimiter: string): Generator<Cs
   const next = (): Located | undefined => unread.pop() ?? lines.next().value;
   try {
     for (let first = next(); first !== undefined; first = next()) {
-      const cells = parseRecord(first.text, delimiter) ?? parseMultiline(first.text, delimiter, next, unread);
-      if (cells === undefined || cells.some(({ text }) => text !== '')) yield { line: first.line, cells };
+      const single = parseRecord(first.text, delimiter);
+      const { cells, text } = single
+        ? { cells: single, text: first.text }
+        : parseMultiline(first.text, delimiter, next, unread);
+      if (cells === undefined || cells.some((cell) => cell.text !== ''))
+        yield { line: first.line, cells, text };
     }
   } finally {
     lines.return(undefined);
@@ -62,7 +98,7 @@ function parseMultiline(
   delimiter: string,
   next: () => Located | undefined,
   unread: Located[],
-): Cell[] | undefined {
+): { cells: Cell[] | undefined; text: string } {
   const taken: Located[] = [];
   let text = start;
   for (let isOpen = endsInQuotes(start, delimiter, false); isOpen && text.length < RECORD_CHARACTERS_MAX; ) {
@@ -74,7 +110,7 @@ function parseMultiline(
   }
   const cells = parseRecord(text, delimiter);
   if (cells === undefined) for (const line of taken.reverse()) unread.push(line);
-  return cells;
+  return { cells, text: cells === undefined ? start : text };
 }
 
 /** Whether a quoted cell is open at the end of the line. Only a quote that begins a cell opens one. */
@@ -92,10 +128,20 @@ function endsInQuotes(line: string, delimiter: string, startsInQuotes: boolean):
   return isOpen;
 }
 
+/** The parser finds a quote behind spaces only if it trims all cells. This gives the unquoted theirs back. */
+function withPadding(cells: readonly Cell[], record: string, delimiter: string): Cell[] {
+  const pieces = unquotedCells(record, delimiter);
+  let at = 0;
+  return cells.map((cell) => {
+    if (!cell.isQuoted) return pieces[at++] ?? cell;
+    at += cell.text.split(delimiter).length;
+    return cell;
+  });
+}
+
 function parseRecord(text: string, delimiter: string, isRelaxed = false): Cell[] | undefined {
   // Setting up a parser takes longer than importing the row.
-  if (!text.includes('"'))
-    return text.split(delimiter).map((cell) => ({ text: cell.trim(), isQuoted: false }));
+  if (!text.includes('"')) return unquotedCells(text, delimiter);
   const cells: Cell[] = [];
   try {
     const records = parse(text, {
@@ -104,7 +150,7 @@ function parseRecord(text: string, delimiter: string, isRelaxed = false): Cell[]
       relax_quotes: isRelaxed,
       cast: (cell, { quoting }) => cells.push({ text: cell, isQuoted: quoting }),
     });
-    return records.length === 1 ? cells : undefined;
+    return records.length === 1 ? withPadding(cells, text, delimiter) : undefined;
   } catch (error) {
     if (!(error instanceof CsvError)) throw error;
     // A quote inside an unquoted cell, as in: 5" disk.

@@ -5,24 +5,26 @@ import { CommandError } from '../terminal.ts';
 import { BARE_EXPONENT, ColumnSurvey, SUM_LABEL } from './csv-columns.ts';
 import type { CellReader, CsvDialect } from './csv-dialect.ts';
 import { type CsvLayout, findLayout, type LayoutOptions } from './csv-layout.ts';
+import { fitsWidth, type QuoteOptions } from './csv-quotes.ts';
 import type { Cell, CsvRecord, RecordSource } from './csv-records.ts';
 import {
+  agreedMark,
   type DecimalMark,
   FORMATTED_NUMBER,
   groupedNumberIn,
+  hasTwoReadings,
   numberIn,
-  spellsNested,
   textOrNested,
   typedValue,
   unescapeFormula,
 } from './csv-values.ts';
 import type { GraphOptions } from './graph-rows.ts';
-import type { OtherApi } from './item-ids.ts';
-import { isMongoCsv, longIn, mongoDialect, OBJECT_ID } from './mongo-csv.ts';
+import type { OtherApi, Pass } from './item-ids.ts';
+import { isMongoCsv, longIn, mongoDialect, needsTextMark, OBJECT_ID } from './mongo-csv.ts';
 import { hasNeptuneHeadings, neptuneDialect } from './neptune-csv.ts';
 import { type BadRow, type Located, rowOrProblem } from './text-file.ts';
 
-export interface CsvOptions extends LayoutOptions, GraphOptions {
+export interface CsvOptions extends LayoutOptions, GraphOptions, QuoteOptions {
   /** Undefined for NoSQL. */
   readonly api?: OtherApi | undefined;
   /** The APIs that take the place of `api` if the file is in one of their formats. */
@@ -38,7 +40,12 @@ export interface CsvTable extends Pick<CsvDialect, 'maker' | 'api'> {
   /** The heading of the column that gives the ids: `id` in any letter case. */
   readonly idHeading: string | undefined;
   /** Each row as the JSON text of an object. An empty cell gives no property. */
-  readonly rows: Iterable<Located | BadRow>;
+  readonly rows: Pass<Located>;
+  /**
+   * The rows in the reading that a seed's stored keys and ids come from. It trims each unquoted cell, takes
+   * any text that spells JSON for JSON, and guesses the decimal mark.
+   */
+  readonly keyRows: Pass<Located>;
 }
 
 interface Column {
@@ -54,6 +61,8 @@ interface Column {
   isVerbatim: boolean;
   isText?: boolean;
   mark?: DecimalMark | undefined;
+  /** Neither the column nor the file shows what `1.250` is. */
+  isMarkInDoubt?: boolean;
   hasNote?: boolean;
 }
 
@@ -77,8 +86,24 @@ export function openCsv(file: RecordSource, options: CsvOptions): CsvTable {
   const idHeading = hasIds
     ? (names.find((name) => name === 'id') ?? names.find((name) => /^id$/i.test(name)))
     : undefined;
-  const table = new Table({ ...layout, idHeading, isSheet: file.isSheet }, dialect, { ...options, api });
-  return { ...dialect, idHeading, rows: csvRows(file, layout, table) };
+  if (options.text !== undefined) checkTextColumns(options.text, names);
+  const pass =
+    (isForKeys: boolean): Pass<Located> =>
+    (note) => {
+      // A graph's dialect counts the edges that it has made.
+      const own = note === options.note ? dialect : dialectOf(file, layout, { ...options, note });
+      const reading = { ...layout, idHeading, isSheet: file.isSheet, isForKeys };
+      return csvRows(file, layout, new Table(reading, own, { ...options, api, note }));
+    };
+  return { ...dialect, idHeading, rows: pass(false), keyRows: pass(true) };
+}
+
+const namesIn = (list: string | undefined) => list?.split(',').map((name) => name.trim()) ?? [];
+
+function checkTextColumns(list: string, names: readonly string[]): void {
+  const unknown = namesIn(list).find((name) => !names.includes(name));
+  if (unknown !== undefined)
+    throw new CommandError(`--text names '${unknown}', but the columns are ${names.join(', ')}`);
 }
 
 function dialectOf(file: RecordSource, layout: CsvLayout, options: CsvOptions): CsvDialect {
@@ -137,6 +162,13 @@ function* dataRecords(file: RecordSource, { delimiter, headerLine }: CsvLayout):
   }
 }
 
+interface Reading extends CsvLayout {
+  readonly idHeading: string | undefined;
+  readonly isSheet: boolean;
+  /** See `CsvTable.keyRows`. */
+  readonly isForKeys: boolean;
+}
+
 class Table {
   readonly #options: CsvOptions;
   readonly #columns: readonly Column[];
@@ -152,23 +184,18 @@ class Table {
   /** As export writes it, the file quotes each id and all other text. Its bare numbers are then exact. */
   #quotesAllText: boolean;
   readonly #dialect: CsvDialect;
+  readonly #reading: Reading;
 
-  constructor(
-    layout: CsvLayout & { idHeading: string | undefined; isSheet: boolean },
-    dialect: CsvDialect,
-    options: CsvOptions,
-  ) {
+  constructor(layout: Reading, dialect: CsvDialect, options: CsvOptions) {
     const { names, startsQuoted, delimiter, idHeading, isSheet } = layout;
     this.#dialect = dialect;
+    this.#reading = layout;
     this.#quotesAllText =
       !isSheet &&
       !startsQuoted &&
       /[,\t]/.test(delimiter) &&
       (names[0] === 'id' || names[0] === 'PartitionKey');
-    const texts = options.text?.split(',').map((name) => name.trim()) ?? [];
-    const unknown = texts.find((name) => !names.includes(name));
-    if (unknown !== undefined)
-      throw new CommandError(`--text names '${unknown}', but the columns are ${names.join(', ')}`);
+    const texts = namesIn(options.text);
     this.#options = options;
     this.#advice = isSheet ? 'format its cells as numbers, or see --text' : 'see --decimal and --text';
     this.#columns = names.map((name, at) => ({
@@ -186,8 +213,7 @@ class Table {
   }
 
   fits(cells: readonly Cell[]): boolean {
-    const width = this.#columns.length;
-    return cells.length >= width && cells.slice(width).every(({ text }) => text === '');
+    return fitsWidth(cells, this.#columns.length);
   }
 
   survey(cells: readonly Cell[], line: number): void {
@@ -210,7 +236,8 @@ class Table {
     if (this.#lastLabel !== undefined && SUM_LABEL.test(this.#lastLabel.text))
       this.#options.note(`line ${this.#lastLabel.line} looks like a row of totals, and becomes an item too`);
     for (const column of this.#columns) {
-      const { hasCode, proofOfText, typedCount, mark } = this.#surveyOf(column);
+      const { hasCode, proofOfText, typedCount, marks } = this.#surveyOf(column);
+      const [mark] = marks;
       column.isVerbatim ||= hasCode && !this.#quotesAllText;
       column.isText = column.isVerbatim || proofOfText !== undefined;
       if (!column.isText)
@@ -221,6 +248,10 @@ class Table {
         `line ${proofOfText.line}: '${proofOfText.text}' makes text of all of column '${column.names[0]}'`,
       );
     }
+    if (!this.#mayHaveDecimalComma || this.#options.decimal !== undefined || this.#reading.isForKeys) return;
+    const marksOf = (column: Column) => (column.isText ? [] : [...this.#surveyOf(column).marks]);
+    const fileMark = agreedMark(this.#columns.flatMap(marksOf));
+    for (const column of this.#columns) column.isMarkInDoubt = !(agreedMark(marksOf(column)) ?? fileMark);
   }
 
   #surveyOf({ quoted, plain }: Column): ColumnSurvey {
@@ -231,16 +262,36 @@ class Table {
     const entries: [string, Json][] = [];
     for (const [at, column] of this.#columns.entries()) {
       const cell = cells[at] as Cell;
-      const marked = this.#isAllQuoted ? { text: cell.text, isQuoted: false } : cell;
+      const marked = this.#isAllQuoted ? { ...cell, isQuoted: false } : cell;
       const value = column.read ? column.read(marked) : this.#inferred(marked, column, line);
       if (value !== undefined) for (const name of column.names) entries.push([name, value]);
     }
     return this.#dialect.textOf(entries);
   }
 
-  #inferred({ text, isQuoted, number }: Cell, column: Column, line: number): Json | undefined {
+  #inferred(cell: Cell, column: Column, line: number): Json | undefined {
+    const { isForKeys, isSpaced } = this.#reading;
+    const value = this.#trimmed(cell, column, line);
+    if (cell.padded === undefined || isSpaced || isForKeys) return value;
+    // Spaces belong to a text, as in a workbook. Around another value, or in its place, they mean nothing.
+    const isText = value === undefined ? column.isText : typeof value === 'string';
+    return isText ? unescapeFormula(cell.padded) : value;
+  }
+
+  /** Whether a cell that spells an array or object is text all the same. */
+  #isPlainlyText({ text, isQuoted }: Cell): boolean {
+    const { isForKeys, isSheet, delimiter } = this.#reading;
+    if (isForKeys) return false;
+    // Quotes that a cell does not need mark it as text.
+    const isMarked = isQuoted && !/["\r\n,;]/.test(text) && !text.includes(delimiter);
+    return isSheet || isMarked || this.#options.api === 'table';
+  }
+
+  #trimmed(cell: Cell, column: Column, line: number): Json | undefined {
+    const { text, isQuoted, number } = cell;
     if (text === '' && !isQuoted) return undefined;
-    if (isQuoted && text.startsWith("'") && spellsNested(text)) return text.slice(1);
+    if (isQuoted && text.startsWith("'") && needsTextMark(text, this.#options.api)) return text.slice(1);
+    if (/^[[{]/.test(text) && this.#isPlainlyText(cell)) return text;
     const isMongo = this.#options.api === 'mongo';
     const $oid = isMongo ? OBJECT_ID.exec(text)?.[1] : undefined;
     if ($oid !== undefined) return { $oid };
@@ -252,7 +303,7 @@ class Table {
       const isExact = this.#quotesAllText || (isMongo && text.endsWith('.0'));
       if (isExact && JSON_NUMBER.test(text) && Number.isFinite(Number(text))) return parseExact(text);
     }
-    const value = this.#valueOf(text, column, isQuoted);
+    const value = column.isMarkInDoubt && hasTwoReadings(text) ? text : this.#valueOf(text, column, isQuoted);
     if (!column.isText && !column.hasNote) this.#noteDoubt(column, { line, text }, value);
     return value;
   }
@@ -272,16 +323,12 @@ class Table {
   }
 
   #noteDoubt(column: Column, { line, text }: Located, value: Json): void {
-    const isGuess =
-      typeof value === 'number' &&
-      this.#mayHaveDecimalComma &&
-      column.mark === undefined &&
-      /[.,]/.test(text);
     const mayBeNumber =
       this.#surveyOf(column).hasNumbers || FORMATTED_NUMBER.test(text) || BARE_EXPONENT.test(text);
-    column.hasNote = isGuess || (typeof value === 'string' && mayBeNumber && /\D/.test(text));
-    if (!column.hasNote) return;
-    const outcome = isGuess ? `is read as ${value}` : 'stays text';
-    this.#options.note(`line ${line}: '${text}' in column '${column.names[0]}' ${outcome}; ${this.#advice}`);
+    column.hasNote = typeof value === 'string' && mayBeNumber && /\D/.test(text);
+    if (column.hasNote)
+      this.#options.note(
+        `line ${line}: '${text}' in column '${column.names[0]}' stays text; ${this.#advice}`,
+      );
   }
 }

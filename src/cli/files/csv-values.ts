@@ -76,6 +76,17 @@ export function decimalMarkIn(text: string): DecimalMark | undefined {
   return isPoint ? 'point' : 'comma';
 }
 
+/** Whether the text is a fraction with a decimal point, and a thousand times as much with a decimal comma. */
+export function hasTwoReadings(text: string): boolean {
+  return /^[-−]?[1-9]\d{0,2}\.\d{3}$/.test(text);
+}
+
+/** The mark that all of these are, if there is any. */
+export function agreedMark(marks: Iterable<DecimalMark | undefined>): DecimalMark | undefined {
+  const [mark, other] = [...new Set(marks)].filter((one) => one !== undefined);
+  return other === undefined ? mark : undefined;
+}
+
 /** The value of a cell that is not marked as text. */
 export function typedValue(text: string, mark: DecimalMark): Json {
   if (/^(true|false)$/i.test(text)) return text.toLowerCase() === 'true';

@@ -8,26 +8,35 @@ import {
   stringifyJson,
 } from '../../base/index.ts';
 import { CommandError, messageOf } from '../terminal.ts';
-import { type CqlColumn, cqlRecords, cqlRows } from './cql-csv.ts';
+import { type CqlColumn, type CqlOptions, cqlRows } from './cql-csv.ts';
+import { findLayout } from './csv-layout.ts';
+import { withQuoteRule } from './csv-quotes.ts';
 import { csvSource, keepingApostrophes, type RecordSource } from './csv-records.ts';
-import { type CsvOptions, openCsv } from './csv-rows.ts';
+import { type CsvOptions, type CsvTable, openCsv } from './csv-rows.ts';
 import { fromDynamo } from './dynamo-items.ts';
 import { refuseBySignature, refuseByText } from './foreign-formats.ts';
 import { graphsonRows, isGraphson } from './graphson.ts';
-import { type IdOptions, type ItemRow, type OtherApi, withIds } from './item-ids.ts';
+import { type IdOptions, type ItemRow, type OtherApi, type Pass, withIds, withKeysOf } from './item-ids.ts';
 import { jsonValues, oneLine } from './json-values.ts';
 import { fittingRows } from './large-rows.ts';
 import { bsonDocuments, isBson } from './mongodump/bson-documents.ts';
 import { bucketReader, type SeriesOptions } from './mongodump/measurements.ts';
 import { BSON_TYPES } from './preview.ts';
 import { sampled } from './row-sample.ts';
+import { isComment, NotationError, toExtendedJson, withoutFirstComments } from './shell-notation.ts';
 import { type BadRow, type FileBytes, type Located, signatureOf, TextFile } from './text-file.ts';
 import type { SheetOptions } from './workbook.ts';
 import { type WrapOptions, wrappingName } from './wrapped-items.ts';
 
 export type Format = 'json' | 'jsonl' | 'csv';
 
-export interface ReadOptions extends CsvOptions, WrapOptions, SheetOptions, IdOptions, SeriesOptions {
+export interface ReadOptions
+  extends CsvOptions,
+    CqlOptions,
+    WrapOptions,
+    SheetOptions,
+    IdOptions,
+    SeriesOptions {
   readonly format?: Format | undefined;
   readonly encoding?: string | undefined;
   /** False: an apostrophe before a formula is data. */
@@ -57,7 +66,7 @@ export function hasItemsExtension(path: string): boolean {
 
 const GRAPHML = /^\s*(<[?!][\s\S]*?)?<(\w+:)?graphml[\s>]/;
 const XML_ENCODING = /^<\?xml[^>]*encoding=["'](?!utf|us-ascii)([\w-]+)/i;
-const CSV_OPTIONS = ['delimiter', 'headerLine', 'columns', 'decimal', 'text'] as const;
+const CSV_OPTIONS = ['delimiter', 'headerLine', 'columns', 'decimal', 'text', 'quotes', 'escapes'] as const;
 
 export interface ItemFile {
   /** The format's name, for the user. */
@@ -78,19 +87,19 @@ export async function openItems(bytes: FileBytes, options: ReadOptions): Promise
     const kind = claim(bytes, 'BSON', 'mongo', options);
     refuseOptions(options, ['encoding'], 'does not apply to BSON');
     const { rows, progress } = bsonDocuments(bytes, bucketReader(bytes, options));
-    return { ...kind, progress, rows: withIds(parsedRows(rows), { ...options, ...kind }) };
+    const again = (note: ReadOptions['note']) =>
+      bsonDocuments(bytes, bucketReader(bytes, { ...options, note }));
+    const pass: Pass<ItemRow> = (note) => parsedRows(note === options.note ? rows : again(note).rows);
+    return { ...kind, progress, rows: withIds(pass, { ...options, ...kind }) };
   }
   if (isZip(bytes)) {
-    refuseOptions(options, ['encoding', 'delimiter', 'decimal', 'items'], 'does not apply to a workbook');
+    refuseOptions(
+      options,
+      ['encoding', 'delimiter', 'decimal', 'quotes', 'escapes', 'items'],
+      'does not apply to a workbook',
+    );
     const { readSheet } = await import('./workbook.ts');
-    const { idHeading, rows, api = options.api } = openRecords(readSheet(bytes, options), options);
-    return {
-      format: 'XLSX',
-      api,
-      progress: () => 0,
-      idHeading,
-      rows: itemRows(rows, { ...options, api }),
-    };
+    return { ...tableItems(readSheet(bytes, options), options), format: 'XLSX', progress: () => 0 };
   }
   const file = checkedText(bytes, options);
   const [start = ''] = file.chunks();
@@ -147,7 +156,7 @@ function claim(
 /** As `openItems`, for JSON and delimited text. */
 export function openText(file: TextFile, options: ReadOptions): ItemFile {
   refuseOptions(options, ['sheet'], 'applies only to a workbook');
-  const [start = ''] = file.chunks();
+  const start = withoutFirstComments(file.chunks().next().value ?? '');
   const named = formatOf(file.path);
   const isTold = options.format !== undefined || CSV_OPTIONS.some((name) => options[name] !== undefined);
   if (!isTold) refuseByText(file.path, start, named !== undefined && file.encoding === 'utf-8');
@@ -155,11 +164,8 @@ export function openText(file: TextFile, options: ReadOptions): ItemFile {
   const format = options.format ?? (isTold ? named : undefined) ?? textFormat(start, named);
   if (format !== 'csv') return openJson(file, start, isJsonLines(start, format), options);
   refuseOptions(options, ['items'], 'applies only to JSON');
-  const source = options.cqlColumns ? cqlRecords(file) : csvSource(file);
-  const table = openRecords(source, { ...options, isInDoubt: !isTold && named !== 'csv' });
-  const { maker, idHeading, api = options.api } = table;
-  const rows = itemRows(table.rows, { ...options, api });
-  return { format: maker ? `CSV of ${maker}` : 'CSV', api, progress: progressOf(file), idHeading, rows };
+  const { maker, ...items } = tableItems(file, { ...options, isInDoubt: !isTold && named !== 'csv' });
+  return { ...items, format: maker ? `CSV of ${maker}` : 'CSV', progress: progressOf(file) };
 }
 
 /** The extension decides, unless the text plainly contradicts it. */
@@ -170,18 +176,19 @@ function textFormat(start: string, named: Format | undefined): Format {
 }
 
 function openJson(file: TextFile, start: string, isLines: boolean, options: ReadOptions): ItemFile {
-  refuseOptions(options, ['columns'], 'applies only to CSV');
+  refuseOptions(options, ['columns', 'quotes', 'escapes'], 'applies only to CSV');
   if (options.formulaGuard === false) throw new CommandError('--no-formula-guard applies only to CSV');
-  const texts = () => (isLines ? file.lines() : jsonValues(file.chunks()));
+  const texts = () => (isLines ? file.lines() : jsonValues(file.chunks(), allows(options, 'mongo')));
   const progress = progressOf(file);
-  const objects = options.items === undefined ? sampled(parsedRows(texts()))[0] : [];
+  const objects =
+    options.items === undefined ? sampled(parsedRows(texts(), allows(options, 'mongo')))[0] : [];
   if (allows(options, 'gremlin') && isGraphson(objects, options.api === 'gremlin')) {
     const rows = parsedRows(graphsonRows(() => parsedRows(texts()), options));
     return { format: 'GraphSON', api: 'gremlin', progress, rows };
   }
   const isExtended = allows(options, 'mongo') && objects.some(isMongoDocument);
   const api = isExtended ? 'mongo' : options.api;
-  const rows = itemRows(texts(), { ...options, api }, /^\s*\{/.test(start) && hasOneValue(file));
+  const rows = itemRows(texts, { ...options, api }, /^\s*\{/.test(start) && hasOneValue(file));
   return {
     format: `${isExtended ? 'Extended ' : ''}${isLines ? 'JSON Lines' : 'JSON'}`,
     api,
@@ -205,15 +212,29 @@ function refuseOptions(options: ReadOptions, names: readonly (keyof ReadOptions)
     throw new CommandError(`--${given.replace(/[A-Z]/g, '-$&').toLowerCase()} ${reason}`);
 }
 
-function openRecords(source: RecordSource, options: ReadOptions): ReturnType<typeof openCsv> {
-  if (options.cqlColumns === undefined)
-    return openCsv(options.formulaGuard === false ? keepingApostrophes(source) : source, options);
-  refuseOptions(
-    options,
-    ['decimal', 'text'],
-    'does not apply to a Cassandra table, whose columns have types',
-  );
-  return { idHeading: undefined, rows: cqlRows(source, options.cqlColumns, options) };
+/** The items of delimited text, or of a sheet. */
+function tableItems(
+  file: TextFile | RecordSource,
+  options: ReadOptions,
+): Pick<ItemFile, 'api' | 'idHeading' | 'rows'> & Pick<CsvTable, 'maker'> {
+  if (options.cqlColumns !== undefined) {
+    refuseOptions(options, ['text'], 'does not apply to a Cassandra table, whose columns have types');
+    const rows = cqlRows(file, options.cqlColumns, options);
+    return { api: options.api, rows: itemRows(() => rows, options) };
+  }
+  refuseOptions(options, ['escapes'], 'applies only to a Cassandra table');
+  const shapeOf = (quoted: RecordSource) => {
+    const { delimiter, headerLine, names } = findLayout(quoted, { ...options, note: () => undefined });
+    return { delimiter, headerLine, width: names.length };
+  };
+  const records = file instanceof TextFile ? withQuoteRule(file, csvSource(file), shapeOf, options) : file;
+  const source = options.formulaGuard === false ? keepingApostrophes(records) : records;
+  const { maker, idHeading, api = options.api, rows: pass, keyRows } = openCsv(source, options);
+  const rows = itemRows(pass, { ...options, api });
+  if (!options.isSeed) return { maker, idHeading, api, rows };
+  const keyed = itemRows(keyRows, { ...options, api, note: () => undefined });
+  const keyNames = [api === 'mongo' ? '_id' : 'id', 'inV', ...(options.keyNames ?? [])];
+  return { maker, idHeading, api, rows: withKeysOf(rows, keyed, keyNames) };
 }
 
 /** Each kind of JSON is often saved under the extension of the other. */
@@ -251,10 +272,20 @@ function hasOneValue(file: TextFile): boolean {
 
 /** Parses JSON texts, and gives each item the id that its API needs. `isAlone`: the file is one object. */
 export function itemRows(
-  texts: Iterable<Located | BadRow>,
+  texts: Pass<Located>,
   options: WrapOptions & IdOptions,
   isAlone = false,
 ): Iterable<ItemRow | BadRow> {
+  const pass: Pass<ItemRow> = (note) =>
+    fittingRows(unwrappedRows(texts(note), { ...options, note }, isAlone), options.api);
+  return withIds(pass, options);
+}
+
+function* unwrappedRows(
+  texts: Iterable<Located | BadRow>,
+  options: WrapOptions & IdOptions,
+  isAlone: boolean,
+): Generator<ItemRow | BadRow> {
   let hasNoted = false;
   const unwrapped = (line: number, typed: Json | undefined): ItemRow | undefined => {
     const item = fromDynamo(typed);
@@ -263,41 +294,54 @@ export function itemRows(
     hasNoted = true;
     return { line, item, text: stringifyJson(item) };
   };
-  function* parsed(): Generator<ItemRow | BadRow> {
-    for (const row of parsedRows(texts)) {
-      if ('problem' in row) {
-        yield row;
-        continue;
-      }
-      const { line, item } = row;
-      const name = wrappingName(item, isAlone, options);
-      const isExported = item.Item !== undefined && Object.keys(item).length === 1;
-      if (name === undefined) yield (isExported ? unwrapped(line, item.Item) : undefined) ?? row;
-      else yield* elementsOf(row, name, (inner) => (name === 'Items' ? unwrapped(line, inner) : undefined));
+  for (const row of parsedRows(texts, options.api === 'mongo')) {
+    if ('problem' in row) {
+      yield row;
+      continue;
     }
+    const { line, item } = row;
+    const name = wrappingName(item, isAlone, options);
+    const isExported = item.Item !== undefined && Object.keys(item).length === 1;
+    if (name === undefined) yield (isExported ? unwrapped(line, item.Item) : undefined) ?? row;
+    else yield* elementsOf(row, name, (inner) => (name === 'Items' ? unwrapped(line, inner) : undefined));
   }
-  return withIds(fittingRows(parsed(), options.api), options);
 }
 
-function* parsedRows(texts: Iterable<Located | BadRow>): Generator<ItemRow | BadRow> {
+/** `isMongo`: a text may be in the notation of MongoDB's shell. */
+function* parsedRows(texts: Iterable<Located | BadRow>, isMongo = false): Generator<ItemRow | BadRow> {
   for (const text of texts) {
-    const row = 'problem' in text ? text : parseRow(text);
+    const row = 'problem' in text ? text : parseRow(text, isMongo);
     if (row !== undefined) yield row;
   }
 }
 
-function parseRow({ line, text: padded }: Located): ItemRow | BadRow | undefined {
+function parseRow({ line, text: padded }: Located, isMongo: boolean): ItemRow | BadRow | undefined {
   const text = padded.trim();
   if (text === '') return undefined;
   let item: Json;
   try {
     item = parseExact(text);
   } catch (error) {
+    if (isMongo) return isComment(text) ? undefined : parseShellRow({ line, text });
     return { line, problem: `it is not valid JSON (${messageOf(error)})` };
   }
   return isJsonObject(item)
     ? { line, text: oneLine(text), item }
     : { line, problem: 'it is not a JSON object' };
+}
+
+function parseShellRow({ line, text }: Located): ItemRow | BadRow | undefined {
+  try {
+    return parseRow({ line, text: toExtendedJson(text) }, false);
+  } catch (error) {
+    if (!(error instanceof NotationError)) throw error;
+    const at = line + text.slice(0, error.position).split('\n').length - 1;
+    const place = at === line ? '' : ` in line ${at}`;
+    return {
+      line,
+      problem: `it is not valid JSON, nor the notation of MongoDB's shell${place} (${error.message})`,
+    };
+  }
 }
 
 function elementsOf(

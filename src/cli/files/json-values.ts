@@ -7,9 +7,12 @@ import { endOfDecodedString } from '../../base/index.ts';
 import { CommandError } from '../terminal.ts';
 import { type Located, ROW_CHARACTERS_MAX } from './text-file.ts';
 
-/** @throws CommandError after the last value when the array is not closed. */
-export function* jsonValues(chunks: Iterable<string>): Generator<Located> {
-  const splitter = new Splitter();
+/**
+ * `isShell`: as in MongoDB's shell, apostrophes enclose strings too.
+ * @throws CommandError after the last value when the array is not closed.
+ */
+export function* jsonValues(chunks: Iterable<string>, isShell = false): Generator<Located> {
+  const splitter = new Splitter(isShell ? `"'` : '"');
   for (const chunk of chunks) yield* splitter.read(chunk);
   yield* splitter.end();
 }
@@ -50,7 +53,7 @@ export function rowsOfPage(page: string): string[] {
 }
 
 /** The part of a string in which no character changes the splitter's state. */
-const PLAIN_TEXT = /[^"\\\n]*/y;
+const PLAIN_TEXT = /[^"'\\\n]*/y;
 
 class Splitter {
   readonly #done: Located[] = [];
@@ -62,12 +65,18 @@ class Splitter {
   /** The last character outside strings that was not white space. */
   #previous = '';
   #isInArray = false;
-  #isInString = false;
+  readonly #quotes: string;
+  /** The quote that has opened the current string; empty outside strings. */
+  #quote = '';
   #isEscaped = false;
+
+  constructor(quotes: string) {
+    this.#quotes = quotes;
+  }
 
   read(chunk: string): Located[] {
     for (let at = 0; at < chunk.length; at++, this.#column++) {
-      if (this.#isInString && !this.#isEscaped) {
+      if (this.#quote !== '' && !this.#isEscaped) {
         PLAIN_TEXT.lastIndex = at;
         PLAIN_TEXT.test(chunk);
         this.#column += PLAIN_TEXT.lastIndex - at;
@@ -76,8 +85,8 @@ class Splitter {
       }
       const character = chunk.charAt(at);
       if (character === '\n') this.#nextLine(chunk, at);
-      else if (this.#isInString) {
-        this.#isInString = this.#isEscaped || character !== '"';
+      else if (this.#quote !== '') {
+        if (!this.#isEscaped && character === this.#quote) this.#quote = '';
         this.#isEscaped = !this.#isEscaped && character === '\\';
       } else if (character > ' ') {
         this.#take(character, chunk, at);
@@ -104,7 +113,7 @@ class Splitter {
     this.#line++;
     this.#column = -1;
     // A string cannot span lines, so a missing quote spoils only one.
-    this.#isInString = false;
+    this.#quote = '';
     this.#isEscaped = false;
     if (this.#open.length === 0) this.#finish(chunk, at);
   }
@@ -116,7 +125,7 @@ class Splitter {
       return;
     }
     this.#value ??= { line: this.#line, column: this.#column, text: '', from: at };
-    if (character === '"') this.#isInString = true;
+    if (this.#quotes.includes(character)) this.#quote = character;
     else if (character === '{' || character === '[') this.#open.push(character);
     else if (character === '}' || character === ']') {
       // A closing brace also ends the arrays that were left open inside its object.

@@ -2,10 +2,17 @@
 import { isJsonObject, type Json, type JsonObject, stringifyJson } from '../../base/index.ts';
 import type { CellReader, CsvDialect } from './csv-dialect.ts';
 import type { Cell } from './csv-records.ts';
+import { spellsNested } from './csv-values.ts';
+import type { OtherApi } from './item-ids.ts';
 import { integerIn, TYPED_HEADING, typedReader } from './mongoimport-types.ts';
 import { RowError } from './text-file.ts';
 
 export const OBJECT_ID = /^ObjectId\("?([\da-f]{24})"?\)$/i;
+
+/** Whether import takes the text for another type, after any apostrophes. An apostrophe marks it as text. */
+export function needsTextMark(text: string, api: OtherApi | undefined): boolean {
+  return spellsNested(text) || (api === 'mongo' && OBJECT_ID.test(text.replace(/^'+/, '')));
+}
 
 const HEX_ID = /^[\da-f]{24}$/;
 const INDEXES = /(?<=.)(\[\d{1,5}\])+$/;

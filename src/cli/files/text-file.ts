@@ -82,10 +82,11 @@ export class TextFile {
   readonly size: number;
   /** That of the byte order mark, or else the given one. */
   readonly encoding: string;
+  /** The file begins with a byte order mark. */
+  readonly hasMark: boolean;
   /** How many bytes the latest pass has read. */
   position = 0;
   readonly #file: FileBytes;
-  readonly #hasMark: boolean;
   readonly #isAssumed: boolean;
 
   constructor(file: FileBytes, encoding?: string) {
@@ -96,7 +97,7 @@ export class TextFile {
     const marked = Object.entries(MARKS).find(([mark]) => start.startsWith(mark))?.[1];
     this.encoding = marked ?? encoding ?? 'utf-8';
     this.#isAssumed = (marked ?? encoding) === undefined;
-    this.#hasMark = marked !== undefined;
+    this.hasMark = marked !== undefined;
   }
 
   /** Decodes the whole file, so that no later pass fails halfway. @throws EncodingError */
@@ -113,6 +114,11 @@ export class TextFile {
     } catch (error) {
       throw error instanceof TypeError ? this.#firstFault() : error;
     }
+  }
+
+  includes(character: string): boolean {
+    for (const chunk of this.chunks()) if (chunk.includes(character)) return true;
+    return false;
   }
 
   /** The lines, each with its ending: LF, CRLF or CR. */
@@ -178,7 +184,7 @@ export class TextFile {
     return new EncodingError(
       `${place}: the text ${problem}`,
       this.position - 1,
-      this.#hasMark ? undefined : example,
+      this.hasMark ? undefined : example,
     );
   }
 

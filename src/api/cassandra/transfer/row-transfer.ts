@@ -10,6 +10,7 @@ import {
   type Statement,
   type Transfer,
   textIn,
+  withKey,
   writeEach,
 } from '../../protocol/index.ts';
 import { parseCql } from '../cql/parse.ts';
@@ -173,7 +174,7 @@ export class RowTransfer implements ItemTransfer {
       };
       await commitMutations(request, [{ ...first, apply }], undefined);
       this.charge += request.charge;
-      return outcome;
+      return withKey(outcome, first.key._pk, first.key.id);
     });
   }
 

@@ -1,6 +1,6 @@
 /** The rows of a BSON file, in which the buckets of a time series give their measurements. */
 import { BsonError, isBucket, measurementsOf, type SeriesFields } from '../../../base/index.ts';
-import { SeenItems } from '../key-warnings.ts';
+import { SeenItems } from '../row-keys.ts';
 import { type FileBytes, RowError } from '../text-file.ts';
 import { extendedJsonOf } from './bson-documents.ts';
 
