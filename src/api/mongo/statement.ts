@@ -61,7 +61,10 @@ export async function runStatement(services: Services, statement: Statement): Pr
     if (failure !== undefined) throw new StatementError(String(failure.get('errmsg')));
     const cursor = reply.nested('cursor');
     const rows = cursor?.array('firstBatch') ?? cursor?.array('nextBatch') ?? [reply.body.set('ok', 1)];
-    const continuation = cursor?.count('id') ? `${cursor.count('id')}:${cursor.string('ns')}` : undefined;
+    const count = Number(command.get('afterCount') ?? 0) + rows.length;
+    const continuation = cursor?.count('id')
+      ? `${cursor.count('id')}+${count}:${cursor.string('ns')}`
+      : undefined;
     return { rows: await show(rows), charge, continuation };
   } catch (error) {
     if (!(error instanceof MongoError || error instanceof SyntaxError)) throw error;
@@ -102,8 +105,9 @@ async function runInDatabase(
 
 function* commandOf({ container, text, continuation }: Statement): Steps<Doc> {
   if (continuation !== undefined) {
-    const [, id = '0', collection] = /^(\d{1,16}):[^.]*\.(.*)$/s.exec(continuation) ?? [];
-    return doc({ getMore: BigInt(id), collection, batchSize: 100 });
+    const [, id = '0', count = 0, collection] =
+      /^(\d{1,16})\+(\d{1,15}):[^.]*\.(.*)$/s.exec(continuation) ?? [];
+    return doc({ getMore: BigInt(id), collection, batchSize: 100, afterCount: Number(count) });
   }
   const value = yield* parseExtendedSteps(text.trim() === '' ? '{}' : text);
   if (Array.isArray(value)) return doc({ aggregate: container || 1, pipeline: value, cursor: {} });

@@ -1,4 +1,4 @@
-/** Documents for import, export and copy, as Extended JSON. They go through MongoDB's own commands. */
+/** Documents for import, export and copy, as Extended JSON. MongoDB's own commands write them. */
 import { finish, type JsonObject, type Steps, WorkBudget } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { ownTtl, type Throughput } from '../../resource/index.ts';
@@ -12,6 +12,7 @@ import {
   StatementError,
   type Transfer,
   textIn,
+  withKey,
 } from '../protocol/index.ts';
 import {
   CODES,
@@ -19,6 +20,7 @@ import {
   doc,
   extendedTextSteps,
   firstName,
+  fromItemSteps,
   fromParsedItemSteps,
   isDoc,
   itemIdOf,
@@ -44,6 +46,11 @@ interface Row {
   /** The remaining life of a stored item, which no field of its document shows. */
   readonly ttl?: number | undefined;
   outcome?: RowOutcome;
+}
+
+interface Page {
+  readonly documents: Value[];
+  readonly continuation: string | undefined;
 }
 
 const PAGE_SIZE = 1000;
@@ -118,21 +125,42 @@ export class DocumentTransfer implements ItemTransfer {
     if (indexes.length > 0 && !options.has('viewOn')) await this.#run({ createIndexes: collection, indexes });
   }
 
+  /** A page follows from its continuation alone, so a request that is repeated gets the same page. */
   async read() {
+    const collection = this.#collection;
+    const { documents, continuation } = await (collection.view
+      ? this.#viewPage(collection)
+      : this.#storedPage(collection));
+    return { rows: await this.#budget.finish(extendedTextSteps(documents, toFileText)), continuation };
+  }
+
+  async #storedPage({ path }: Collection): Promise<Page> {
     const { continuation } = this.#statement;
-    if (continuation !== undefined && !/^\d{1,18}$/.test(continuation))
-      throw new StatementError('The continuation is not valid.');
-    const { name } = this.#collection;
-    const reply = await this.#run(
-      continuation === undefined
-        ? { find: name, batchSize: PAGE_SIZE }
-        : { getMore: BigInt(continuation), collection: name, batchSize: PAGE_SIZE },
-    );
+    const page = await this.#services.engine.items.list({
+      path,
+      itemCountMax: PAGE_SIZE,
+      ...(continuation !== undefined && { continuation }),
+    });
+    this.charge += page.charge;
+    return { documents: await this.#budget.finish(documentsOf(page.rows)), continuation: page.continuation };
+  }
+
+  /** A view has no stored order. Its cursor serves while it stands where the continuation does. */
+  async #viewPage({ name }: Collection): Promise<Page> {
+    const [, id, count] = /^(\d{1,18})\+(\d{1,15})$/.exec(this.#statement.continuation ?? '0+0') ?? [];
+    if (id === undefined) throw new StatementError('The continuation is not valid.');
+    const [skip, batchSize] = [Number(count), PAGE_SIZE];
+    const reopen = () => this.#run({ find: name, skip, batchSize });
+    const reply = await (id === '0'
+      ? reopen()
+      : this.#run({ getMore: BigInt(id), collection: name, batchSize, afterCount: skip }).catch((error) => {
+          if (error instanceof MongoError || error instanceof StatementError) return reopen();
+          throw error;
+        }));
     const cursor = reply.nested('cursor');
     const documents = cursor?.array('firstBatch') ?? cursor?.array('nextBatch') ?? [];
-    const id = cursor?.count('id');
-    const rows = await this.#budget.finish(extendedTextSteps(documents, toFileText));
-    return { rows, continuation: id ? String(id) : undefined };
+    const next = cursor?.count('id');
+    return { documents, continuation: next ? `${next}+${skip + documents.length}` : undefined };
   }
 
   /** An ordered insert commits many documents at once, so it is tried first. It stops at its first error. */
@@ -145,7 +173,12 @@ export class DocumentTransfer implements ItemTransfer {
     else await this.#replace(collection, open());
     if (collection.record.definition.defaultTtl !== undefined)
       await Promise.all(rows.map((row) => this.#setTtl(collection, row)));
-    return rows.map(({ outcome }) => outcome as RowOutcome);
+    return rows.map((row) => {
+      const outcome = row.outcome as RowOutcome;
+      if (outcome.statusCode >= 300 && outcome.statusCode !== KEPT.statusCode) return outcome;
+      const { partitionKey, id } = collection.keyOf(row.document);
+      return withKey(outcome, { ...partitionKey }, id);
+    });
   }
 
   *#rowsOf(texts: readonly string[], isStored: boolean): Steps<Row[]> {
@@ -229,6 +262,15 @@ function equalTo(value: Value = null): Value {
   return typeof value === 'object' && value !== null && (isDoc(value) || Object(value).type === 'regex')
     ? new Map([['$eq', value]])
     : value;
+}
+
+function* documentsOf(items: readonly (Buffer | string)[]): Steps<Doc[]> {
+  const documents: Doc[] = [];
+  for (const item of items) {
+    documents.push(yield* fromItemSteps(typeof item === 'string' ? Buffer.from(item) : item));
+    yield;
+  }
+  return documents;
 }
 
 function* documentIn(text: string): Steps<Doc> {

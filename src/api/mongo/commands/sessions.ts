@@ -73,7 +73,7 @@ export const SESSION_COMMANDS: Commands = {
   killCursors: { access: 'read', fields: ['cursors'], isTransactional: true, run: killCursors },
   getMore: {
     access: 'read',
-    fields: ['collection', 'batchSize'],
+    fields: ['collection', 'batchSize', 'afterCount'],
     isTransactional: true,
     run: (operation) => operation.services.cursors.getMore(operation),
   },

@@ -26,6 +26,8 @@ interface Cursor {
   /** Undefined once the source has ended. */
   pending: Doc[] | undefined;
   position: number;
+  /** How many documents the batches so far have had. */
+  sentCount: number;
   usedMs: number;
   isBusy: boolean;
 }
@@ -71,6 +73,7 @@ export class Cursors implements CursorTable {
       source,
       pending: [],
       position: 0,
+      sentCount: 0,
       usedMs,
       isBusy: false,
     };
@@ -99,6 +102,11 @@ export class Cursors implements CursorTable {
     if (namespace !== `${request.database}.${request.string('collection')}`)
       throw new MongoError('Unauthorized', `cursor id ${id} belongs to the namespace ${namespace}`);
     if (cursor.isBusy) throw new MongoError('CursorInUse', `cursor id ${id} is already in use`);
+    // A caller that repeats requests says where it stands, so that a lost reply cannot skip a batch.
+    if ((request.count('afterCount') ?? cursor.sentCount) !== cursor.sentCount) {
+      this.kill(id);
+      throw new MongoError('CursorNotFound', `cursor id ${id} has passed this batch, whose reply was lost`);
+    }
     cursor.isBusy = true;
     cursor.usedMs = request.startedMs;
     operation.restartTimeout();
@@ -197,6 +205,7 @@ async function takeBatch(
     if (bytes > BSON_BYTES_MAX && batch.length > 0) break;
     batch.push(new RawDocument(encoded));
     cursor.position++;
+    cursor.sentCount++;
   }
   const { pending = [], position } = cursor;
   const isMidPage = source.resumeToken !== undefined && position < pending.length;
