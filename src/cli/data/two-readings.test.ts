@@ -75,6 +75,7 @@ test.each([
   ['id;v;w;x\na;1.250;0.5;0,5\n', {}, ['1.250']],
   ['id,v\na,1.250\n', {}, [1.25]],
   ['_id;v\na;1.250\n', { api: 'mongo' }, ['1.250']],
+  ['v;v@odata.type\n1.250;Edm.Double\n', { api: 'table' }, [expect.stringContaining('see --decimal')]],
   ['id;v\na;1.000\n', cql('int'), [expect.stringContaining('see --decimal')]],
   ['id;v\na;1.000\n', { ...cql('int'), decimal: 'comma' }, ['1000']],
   ['id;v\na;1.250\nb;0,5\n', cql('decimal'), ['1250', '0.5']],

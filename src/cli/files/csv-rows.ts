@@ -22,7 +22,7 @@ import type { GraphOptions } from './graph-rows.ts';
 import type { OtherApi, Pass } from './item-ids.ts';
 import { isMongoCsv, longIn, mongoDialect, needsTextMark, OBJECT_ID } from './mongo-csv.ts';
 import { hasNeptuneHeadings, neptuneDialect } from './neptune-csv.ts';
-import { type BadRow, type Located, rowOrProblem } from './text-file.ts';
+import { type BadRow, type Located, RowError, rowOrProblem } from './text-file.ts';
 
 export interface CsvOptions extends LayoutOptions, GraphOptions, QuoteOptions {
   /** Undefined for NoSQL. */
@@ -266,7 +266,19 @@ class Table {
       const value = column.read ? column.read(marked) : this.#inferred(marked, column, line);
       if (value !== undefined) for (const name of column.names) entries.push([name, value]);
     }
+    if (this.#options.api === 'table' && !this.#options.isSeed) this.#checkDoubles(new Map(entries));
     return this.#dialect.textOf(entries);
+  }
+
+  /** The server reads the text of a Double with a decimal point. @throws RowError if that is a guess. */
+  #checkDoubles(values: ReadonlyMap<string, Json>): void {
+    for (const { names, isMarkInDoubt } of this.#columns) {
+      const [name = ''] = names;
+      const value = values.get(name);
+      if (!isMarkInDoubt || typeof value !== 'string' || !hasTwoReadings(value)) continue;
+      if (/Double$/.test(String(values.get(`${name}@odata.type`) ?? values.get(`${name}@type`))))
+        throw new RowError(`the point of '${value}' in column '${name}' may group digits; see --decimal`);
+    }
   }
 
   #inferred(cell: Cell, column: Column, line: number): Json | undefined {
