@@ -1,8 +1,11 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { freePort } from '../../../test/kit/ports.mjs';
-import { createNodeRuntime, listenTcp } from '../../runtime/index.ts';
+import { WELL_KNOWN_KEY } from '../../config/index.ts';
+import { createNodeRuntime, listenHttp, listenTcp } from '../../runtime/index.ts';
+import { isLocalCaller } from '../../server/index.ts';
 import { LoadBalancer } from './load-balancer.ts';
 
 const listen = (port: number) => listenTcp({ host: '127.0.0.1', port }, (socket) => socket.destroy());
@@ -45,4 +48,22 @@ test('a client stays with a node that is alive but not ready, and loses one that
 
   alive = [second];
   expect(await ask(client)).toBe('closed');
+});
+
+test('the list of processes is not for a caller whom a node would refuse', async () => {
+  const handler = (request) => ({ status: isLocalCaller(request) ? 200 : 403, headers: [], body: '{}' });
+  const node = await listenHttp({ host: '127.0.0.1', port: 0, bodyBytesMax: 0, handler });
+  const workspace = { options: { flags: { start: { port: 0, key: WELL_KNOWN_KEY } } } };
+  const balancer = new LoadBalancer(workspace, { pick: () => ({ ports: { management: node.port } }) });
+  balancer.regions = ['A'];
+  onTestFinished(() => Promise.all([balancer.close(), node.close()]));
+  const { port } = new URL(await balancer.openManagement({}, undefined, async () => []));
+  const status = async (version, headers) => {
+    const socket = connect(Number(port), '127.0.0.1');
+    socket.write(`GET /cluster HTTP/${version}\r\n${headers}\r\nconnection: close\r\n\r\n`);
+    return (await text(socket)).split(' ')[1];
+  };
+  expect(await status('1.1', 'host: localhost')).toBe('200');
+  expect(await status('1.0', 'host: localhost'), 'as nginx asks').toBe('403');
+  expect(await status('1.1', 'host: rebind.example.com\r\naccept-language: en')).toBe('403');
 });

@@ -7,6 +7,7 @@
  * checked every second.
  */
 import { spellingAmong } from '../../account/index.ts';
+import { isForwarded } from '../../api/protocol/index.ts';
 import { MANAGEMENT_OFFSET, WELL_KNOWN_KEY } from '../../config/index.ts';
 import { BODY_LIMITS, GlobalRoute, provesSignIn } from '../../deployment/index.ts';
 import {
@@ -135,7 +136,11 @@ export class LoadBalancer {
     await Promise.all([this.#checks?.stop(), ...this.#listeners.map((listener) => listener.close())]);
   }
 
-  readonly #manage = async (request: HttpRequest) => {
+  readonly #manage = async (received: HttpRequest) => {
+    // A proxy's only mark may be its HTTP version, which this hop does not pass on.
+    const request = isForwarded(received)
+      ? { ...received, headers: { via: '1.0 proxy', ...received.headers } }
+      : received;
     const port = this.#foremost()?.ports.management;
     const response =
       port && (await this.#proxy.forward(request, { host: LOOPBACK, port }).catch(() => undefined));
