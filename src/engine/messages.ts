@@ -260,8 +260,9 @@ export interface ChangeRequest extends FeedScope {
    * - `checked`: the client does not send the container's rid, so an etag that is an LSN must distinguish the
    *   container from a later one of the same name.
    * - `bounding`: the client names a merged range without bounds, so the etag must say which part it reads.
+   * - `opaque`: no client sees the etag, so it need not be an LSN.
    */
-  readonly etagForm?: 'number' | 'checked' | 'bounding' | undefined;
+  readonly etagForm?: 'number' | 'checked' | 'bounding' | 'opaque' | undefined;
   /** If given, `_lsn` counts these writes too, and those that the reader has seen in its other partitions. */
   readonly lsnOffset?: number | undefined;
   /** Long polling: how long to wait for a change if there is none. Ends before the request's deadline. */

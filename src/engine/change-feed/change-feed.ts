@@ -51,6 +51,7 @@ import { type ChangeToken, decodeChangeToken } from './change-token.ts';
 import { type DecodedEtag, EtagForms } from './etag-forms.ts';
 import { beginning, checkRetention } from './feed-start.ts';
 import { hasLsn, parseLsnEtag } from './lsn-etag.ts';
+import { checkedMsOf, demandOwnWrites, demandSameHistory } from './other-history.ts';
 import { type RemoteChangesOptions, readRemoteChanges } from './remote-changes.ts';
 import { fenceAt } from './time-fence.ts';
 import { NARROW_RANGES_MAX, WideFeed } from './wide-feed.ts';
@@ -169,7 +170,8 @@ export class ChangeFeed {
     const local = reached.filter((step) => 'partition' in step);
     const hasBacklog =
       request.etagForm === 'number' && request.mode === 'all' && !isCaughtUp && local.length > 1;
-    const etag = this.#etags.format(handle, request, reached, {
+    const marked = await this.#etags.marked(request, reached).catch((error) => this.#fail(local, error));
+    const etag = this.#etags.format(handle, request, marked, {
       isCaughtUp,
       isFromNow: request.start.kind === 'now',
       securedMax: token?.securedMax ?? Number.POSITIVE_INFINITY,
@@ -210,7 +212,10 @@ export class ChangeFeed {
     const reached = await this.#reach(step, page);
     if (typeof reached === 'object') return reached;
     const from = reached ? step : page.hasWaitedInVain ? this.#withoutOffline(step) : undefined;
-    return from === undefined ? step : { ...step, place: await this.#readRange(from, page) };
+    if (from === undefined) return step;
+    if (from.place.known.life !== this.#life)
+      await demandSameHistory(from.partition, from.place).catch((error) => this.#fail([from], error));
+    return { ...step, place: await this.#readRange(from, page) };
   }
 
   async #readRemote(step: RemoteStep, page: Page): Promise<RemoteStep> {
@@ -294,8 +299,13 @@ export class ChangeFeed {
       if (request.fenceTime !== undefined) await fenceAt(partition, request.fenceTime)?.catch(failure);
       const place =
         found === undefined
-          ? await beginning(record, partition, start).catch(failure)
+          ? {
+              ...(await beginning(record, partition, start).catch(failure)),
+              checkedMs: checkedMsOf(partition, runtime.nowMs()),
+            }
           : regained({ ...found, rangeId: record.id }, fateIn(gate, partition));
+      // During a failover, the next write region may already have given out an LSN.
+      if (directory.state.handover === null) demandOwnWrites(partition, place, this.#options.origin);
       steps.push({ handle, record, partition, place, turn });
     }
     return steps.sort((a, b) => a.turn - b.turn);
@@ -373,7 +383,8 @@ export class ChangeFeed {
       changes.isAll ||
       (changes.rows.length > 0 && hasLsn(partition.vector, record, this.#options.directory.state));
     const since = isPastStart ? 0 : place.since;
-    return advanced(place, { seen, known, since }, partition.vector, fateIn(gate, partition));
+    const checkedMs = checkedMsOf(partition, this.#options.runtime.nowMs());
+    return advanced(place, { seen, known, since, checkedMs }, partition.vector, fateIn(gate, partition));
   }
 
   /** Reads the changes after `seen`, and advances `seen` in place. */

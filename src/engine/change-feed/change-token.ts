@@ -79,6 +79,9 @@ function bytesOf({ madeMs, places }: ChangeToken): Uint8Array {
       encodeNear(seen, restsOn, writer);
     }
   }
+  // These come last, where a token may also end. 0 stands for no time.
+  for (const { checkedMs } of places)
+    writer.uint(checkedMs === undefined ? 0 : 1 + signed(checkedMs - Math.floor(madeMs)));
   return writer.take();
 }
 
@@ -166,7 +169,11 @@ export function decodeChangeToken(
   const madeMs = reader.uint();
   const places: ChangePosition[] = [];
   for (let left = reader.uint(); left > 0; left--) places.push(decodePlace(reader));
-  return { madeMs, places };
+  const withTime = (place: ChangePosition): ChangePosition => {
+    const code = reader.uint();
+    return code === 0 ? place : { checkedMs: madeMs + unsigned(code - 1), ...place };
+  };
+  return { madeMs, places: reader.remaining === 0 ? places : places.map(withTime) };
 }
 
 function decodePlace(reader: ByteReader): ChangePosition {

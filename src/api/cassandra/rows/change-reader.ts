@@ -79,6 +79,7 @@ export async function readChanges(
     const result = await items.changes({
       ...scope,
       mode: 'latest',
+      etagForm: 'opaque',
       epkRange: { min, max },
       start: etag === undefined ? first : { kind: 'etag', etag },
       itemCountMax: pageSize,
