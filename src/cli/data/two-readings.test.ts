@@ -23,17 +23,18 @@ const cql = (type) => ({
   ],
 });
 
-function workbookOf(table) {
+function workbookOf(...tables) {
   const cellOf = (value) =>
     typeof value === 'number' ? `<c><v>${value}</v></c>` : `<c t="inlineStr"><is><t>${value}</t></is></c>`;
-  const rows = table.map((row) => `<row>${row.map(cellOf).join('')}</row>`).join('');
-  const parts = {
-    'xl/workbook.xml': '<workbook xmlns:r="r"><sheets><sheet name="A" r:id="1"/></sheets></workbook>',
-    'xl/_rels/workbook.xml.rels':
-      '<Relationships><Relationship Id="1" Type="x/worksheet" Target="a.xml"/></Relationships>',
-    'xl/a.xml': `<worksheet><sheetData>${rows}</sheetData></worksheet>`,
-  };
-  return zipSync(Object.fromEntries(Object.entries(parts).map(([name, xml]) => [name, strToU8(xml)])));
+  const rowsOf = (table) => table.map((row) => `<row>${row.map(cellOf).join('')}</row>`).join('');
+  const sheets = tables.map((_, at) => `<sheet name="S${at}" r:id="${at}"/>`).join('');
+  const links = tables.map((_, at) => `<Relationship Id="${at}" Type="x/worksheet" Target="${at}.xml"/>`);
+  const parts = [
+    ['xl/workbook.xml', `<workbook xmlns:r="r"><sheets>${sheets}</sheets></workbook>`],
+    ['xl/_rels/workbook.xml.rels', `<Relationships>${links.join('')}</Relationships>`],
+    ...tables.map((table, at) => [`xl/${at}.xml`, `<worksheet>${rowsOf(table)}</worksheet>`]),
+  ];
+  return zipSync(Object.fromEntries(parts.map(([name, xml]) => [name, strToU8(xml)])));
 }
 
 /** As a spreadsheet saves it: with quotes only where a cell needs them. */
@@ -58,6 +59,13 @@ test.each([
   expect(items.map((item) => names.map((name) => item[name]))).toEqual(rows);
   for (const delimiter of ',;\t')
     expect(await read('a.csv', textOf(table, delimiter), options)).toEqual(items);
+});
+
+test('neither a cover sheet nor the comments below a title become items', async () => {
+  const table = [['Orders'], ['# By: Al'], ['# On: Monday'], ['id', 'v'], ['a', 1]];
+  const book = workbookOf([['About'], ['Exported on Monday']], table);
+  await expect(read('a.xlsx', book)).rejects.toThrow("'S0' may be a cover sheet, and 'S1' the table");
+  expect(await read('a.xlsx', book, { sheet: 'S1' })).toEqual([{ id: 'a', v: 1 }]);
 });
 
 test('a cell that is marked as text is no array, and an entity has none', async () => {

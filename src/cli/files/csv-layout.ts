@@ -166,12 +166,8 @@ function filledCount({ cells }: Sampled): number {
 
 function medianWidth(records: readonly Sampled[]): number {
   // The comments above a short table can outnumber its rows.
-  const rows = records.slice(
-    Math.max(
-      0,
-      records.findIndex(({ cells }) => !cells[0]?.text.startsWith('# ')),
-    ),
-  );
+  const others = records.filter(({ cells }) => !cells[0]?.text.startsWith('# '));
+  const rows = others.length > 0 ? others : records;
   return rows.map(filledCount).sort((a, b) => a - b)[(rows.length - 1) >> 1] ?? 1;
 }
 

@@ -13,6 +13,7 @@ import { childNamed, type XmlElement, xmlElements } from './xml-elements.ts';
 export interface SheetOptions {
   /** The sheet's name; the first visible one that has cells unless given. */
   readonly sheet?: string | undefined;
+  readonly isSeed?: boolean | undefined;
   readonly note: (message: string) => void;
 }
 
@@ -26,7 +27,7 @@ const EMPTY: Cell = { text: '', isQuoted: false };
 const PART_BYTES_MAX = 2 ** 30;
 
 /** The sheet is held in memory. @throws CommandError */
-export function readSheet(file: FileBytes, { sheet: wanted, note }: SheetOptions): RecordSource {
+export function readSheet(file: FileBytes, { sheet: wanted, isSeed, note }: SheetOptions): RecordSource {
   const book = new Workbook(file);
   const filled = book.sheets.filter((sheet) => !book.records(sheet).next().done);
   const namesOf = (sheets: Sheet[]) => sheets.map(({ name }) => `'${name}'`).join(', ');
@@ -39,12 +40,21 @@ export function readSheet(file: FileBytes, { sheet: wanted, note }: SheetOptions
         ? `${file.path} has no cells`
         : `--sheet names '${wanted}', but the sheets are ${namesOf(filled)}`,
     );
-  if (wanted === undefined && filled.length > 1)
-    note(`of the sheets ${namesOf(filled)}, only '${chosen.name}' is read; see --sheet`);
   const gaps = new Map<string, string>();
   const rows = [...book.records(chosen, (what, place) => gaps.set(what, gaps.get(what) ?? place))];
-  for (const [what, place] of gaps) note(`cells with ${what} are left out, the first in ${place}`);
   const width = rows.reduce((widest, { cells }) => Math.max(widest, cells.length), 0);
+  const hasColumns = (sheet: Sheet) => {
+    for (const { cells } of book.records(sheet)) if (cells.length > 1) return true;
+    return false;
+  };
+  const table = wanted === undefined && width === 1 && !isSeed ? visible.find(hasColumns) : undefined;
+  if (table !== undefined)
+    throw new CommandError(
+      `${file.path}: '${chosen.name}' may be a cover sheet, and '${table.name}' the table; see --sheet`,
+    );
+  if (wanted === undefined && filled.length > 1)
+    note(`of the sheets ${namesOf(filled)}, only '${chosen.name}' is read; see --sheet`);
+  for (const [what, place] of gaps) note(`cells with ${what} are left out, the first in ${place}`);
   function* records(): Generator<CsvRecord> {
     for (const { line, cells } of rows)
       yield { line, cells: Array.from({ length: width }, (_, at) => cells[at] ?? EMPTY) };
