@@ -54,7 +54,7 @@ const MARKS_VERSION = 4;
 export class EtagForms {
   readonly #options: EtagFormsOptions;
   readonly #numeric: NumericPositions;
-  /** The account has run before, so a copy of its stopped directory may exist. Until then no LSN has a mark. */
+  /** The account has run before, so a copy of its directory may exist. Until then no LSN has a mark. */
   readonly #isReopened: boolean;
 
   constructor(options: EtagFormsOptions) {
