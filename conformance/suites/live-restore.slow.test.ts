@@ -8,7 +8,7 @@ import { FaultClient } from '../harness/fault-client.ts';
 import * as graphs from '../harness/gremlin.mjs';
 import { mongoClients } from '../harness/mongo.ts';
 import { managementClient } from '../harness/provider.ts';
-import { connect, SDKS } from '../harness/sdks.ts';
+import { connect, KEY, SDKS } from '../harness/sdks.ts';
 import { launch, makeDataFolder, runCommand, ServerProcess } from '../harness/server-process.ts';
 
 const openMongo = mongoClients();
@@ -57,46 +57,61 @@ test('a restore names the time of its data, and an earlier copy if the last cont
   expect(again.stdout).toContain(`1 item(s) as of ${copiedAt}`);
 });
 
-test.each(['multi', 'single'])('a backup behind a cut and its restore exit with 1: %s', async (write) => {
-  const server = await ServerProcess.start({ flags: ['--regions=A,B', `--write=${write}`] });
-  onTestFinished(() => server.dispose());
-  const folder = await makeDataFolder();
-  const run = (...argv) => runCommand([...argv, '--management', server.management]);
-  const backUp = (...argv) => run('backup', `--to=${folder}/b`, ...argv);
-  const covered = async () =>
-    (await (await fetch(`${server.management}/backups`)).json()).backup.coveredUntil;
-  const writer = server.regions[write === 'multi' ? 1 : 0];
-  const client = connect(SDKS[0].sdk, { endpoint: writer.endpoint, isPinned: true });
-  const { database } = await client.databases.create({ id: 'shop' });
-  const { container } = await database.containers.create({ id: 'orders', partitionKey: '/id' });
-  expect((await backUp()).code).toBe(0);
-  const before = await covered();
-  const faults = new FaultClient(server.management);
-  await faults.add({ kind: 'isolate', region: writer.name });
-  await container.items.create({ id: '1' });
-  if (write === 'single') {
-    await faults.kill('A');
-    expect((await run('regions', 'offline', 'A')).code).toBe(0);
-  }
-  const gap = expect.stringContaining(`may lack the last writes of ${writer.name}`);
-  expect(await backUp()).toMatchObject({ code: 1, stderr: gap });
-  expect(await covered()).toBe(before);
-  const restore = (name, ...argv) =>
-    runCommand(['restore', `--from=${folder}/b`, `--data=${folder}/${name}`, ...argv]);
-  expect(await restore('one')).toMatchObject({
-    code: 1,
-    stdout: expect.stringContaining('restored 1'),
-    stderr: gap,
-  });
-  expect(await restore('two', '--allow-partial')).toMatchObject({ code: 0, stderr: gap });
-  if (write === 'single') return expect((await backUp('--allow-partial')).code).toBe(0);
-  await faults.quiesce();
-  expect(await backUp()).toMatchObject({ code: 0 });
-  expect(await run('restore', 'shop/orders', '--as=all', `--from=${folder}/b`)).toMatchObject({
-    code: 0,
-    stdout: expect.stringContaining('1 item(s)'),
-  });
-});
+test.each(['multi', 'single'])(
+  'behind a cut, backup, restore, export and copy exit with 1: %s',
+  async (write) => {
+    const server = await ServerProcess.start({ flags: ['--regions=A,B', `--write=${write}`] });
+    onTestFinished(() => server.dispose());
+    const folder = await makeDataFolder();
+    const run = (...argv) => runCommand([...argv, '--management', server.management]);
+    const backUp = (...argv) => run('backup', `--to=${folder}/b`, ...argv);
+    const covered = async () =>
+      (await (await fetch(`${server.management}/backups`)).json()).backup.coveredUntil;
+    const writer = server.regions[write === 'multi' ? 1 : 0];
+    const client = connect(SDKS[0].sdk, { endpoint: writer.endpoint, isPinned: true });
+    const { database } = await client.databases.create({ id: 'shop' });
+    const { container } = await database.containers.create({ id: 'orders', partitionKey: '/id' });
+    expect((await backUp()).code).toBe(0);
+    const before = await covered();
+    const faults = new FaultClient(server.management);
+    await faults.add({ kind: 'isolate', region: writer.name });
+    await container.items.create({ id: '1' });
+    if (write === 'single') {
+      await faults.kill('A');
+      expect((await run('regions', 'offline', 'A')).code).toBe(0);
+    }
+    const gap = expect.stringContaining(`may lack the last writes of ${writer.name}`);
+    expect(await backUp()).toMatchObject({ code: 1, stderr: gap });
+    expect(await covered()).toBe(before);
+    const target = await ServerProcess.start({ flags: ['--regions=A'] });
+    onTestFinished(() => target.dispose());
+    const [from, to] = [server, target].map(
+      ({ endpoint }) => `AccountEndpoint=${endpoint};AccountKey=${KEY}`,
+    );
+    const transfers = (...argv) =>
+      Promise.all([
+        runCommand(['export', 'shop/orders', `--endpoint=${server.endpoint}`, ...argv]),
+        runCommand(['copy', `--from=${from}`, `--to=${to}`, `--state=${folder}/${Date.now()}.json`, ...argv]),
+      ]);
+    expect(await transfers()).toMatchObject(Array(2).fill({ code: 1, stderr: gap }));
+    const restore = (name, ...argv) =>
+      runCommand(['restore', `--from=${folder}/b`, `--data=${folder}/${name}`, ...argv]);
+    expect(await restore('one')).toMatchObject({
+      code: 1,
+      stdout: expect.stringContaining('restored 1'),
+      stderr: gap,
+    });
+    expect(await restore('two', '--allow-partial')).toMatchObject({ code: 0, stderr: gap });
+    if (write === 'single') return expect((await backUp('--allow-partial')).code).toBe(0);
+    await faults.quiesce();
+    expect(await backUp()).toMatchObject({ code: 0 });
+    expect(await transfers()).toMatchObject([{ code: 0, stdout: '{"id":"1"}' }, { code: 0 }]);
+    expect(await run('restore', 'shop/orders', '--as=all', `--from=${folder}/b`)).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining('1 item(s)'),
+    });
+  },
+);
 
 describe.concurrent('in two regions with two workers each', () => {
   let server: ServerProcess;

@@ -23,7 +23,7 @@ import {
 import { fetchManagement, ManagementError } from './management-client.ts';
 import { onStopSignal } from './stop-signals.ts';
 import { megabytes } from './storage-status.ts';
-import { messageOf, printable, refuse, type Terminal } from './terminal.ts';
+import { demandComplete, messageOf, printable, refuse, type Terminal } from './terminal.ts';
 
 const REQUEST_TIMEOUT_MS = 60_000;
 /** A continuous backup that finds nothing new reports this often. */
@@ -146,12 +146,6 @@ function gapsOf({ unreached, accountIds = [] }: BackupSummary, url: string): str
   if (accountIds.length <= 1 || /\/databaseAccounts\//i.test(url)) return gaps;
   const urls = accountIds.map((id) => `${url}${id}/management`).join(', ');
   return [...gaps, `the backup has only the default account; back up each with its --management: ${urls}`];
-}
-
-/** What has been copied stays, and the warnings have named what is missing. */
-function demandComplete(noun: string, isPartial: boolean, values: { readonly allowPartial: boolean }): void {
-  if (isPartial && !values.allowPartial)
-    throw new BackupError(`the ${noun} is kept, but is not complete; --allow-partial accepts that`);
 }
 
 async function askServer(base: string, key: string, body: string, nowMs: number): Promise<Buffer> {

@@ -26,3 +26,15 @@ export function printable(text: string, characters = /\p{Cc}/gu): string {
     found === '\n' ? '\\n' : `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
 }
+
+/**
+ * Call it last: what the command has written stays, and its notes have named the gaps. @throws CommandError
+ */
+export function demandComplete(
+  noun: string,
+  isPartial: boolean,
+  values: { readonly allowPartial: boolean },
+): void {
+  if (isPartial && !values.allowPartial)
+    throw new CommandError(`the ${noun} is kept, but is not complete; --allow-partial accepts that`);
+}

@@ -1,14 +1,7 @@
 import type { OptionTable } from './option.ts';
-import { CLIENT_OPTIONS, OPTIONS } from './options.ts';
+import { ALLOW_PARTIAL, CLIENT_OPTIONS, OPTIONS } from './options.ts';
 
 const FOLDER = { type: 'text', placeholder: 'DIR', default: undefined, variable: false } as const;
-
-const ALLOW_PARTIAL = {
-  type: 'switch',
-  default: false,
-  variable: false,
-  help: 'Exit with 0 even if acknowledged writes may be missing.',
-} as const;
 
 /** What `orrery backup` takes. */
 export const BACKUP_OPTIONS = {

@@ -1,6 +1,6 @@
 /** The flags of `orrery query`, `import`, `export` and `copy`. */
 import type { OptionTable } from './option.ts';
-import { CLIENT_OPTIONS, EXPLAIN_OPTIONS } from './options.ts';
+import { ALLOW_PARTIAL, CLIENT_OPTIONS, EXPLAIN_OPTIONS } from './options.ts';
 
 /** How the data commands find the server. */
 export const DATA_OPTIONS = {
@@ -114,6 +114,7 @@ export const EXPORT_OPTIONS = {
     help: 'CSV: put an apostrophe before text that spells JSON or an ObjectId; --no-mark-text omits it.',
   },
   api: { ...API, help: "The items' form; that of the container's own API unless given." },
+  allowPartial: ALLOW_PARTIAL,
 } as const satisfies OptionTable;
 
 export const COPY_OPTIONS = {
@@ -139,4 +140,5 @@ export const COPY_OPTIONS = {
     help: 'Where the copy keeps its position, also after it is complete.',
   },
   json: CLIENT_OPTIONS.json,
+  allowPartial: ALLOW_PARTIAL,
 } as const satisfies OptionTable;

@@ -395,3 +395,10 @@ export const EXPLAIN_OPTIONS = {
   },
   json: OPTIONS.json,
 } as const satisfies OptionTable;
+
+export const ALLOW_PARTIAL = {
+  type: 'switch',
+  default: false,
+  variable: false,
+  help: 'Exit with 0 even if acknowledged writes may be missing.',
+} as const;

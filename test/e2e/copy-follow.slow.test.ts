@@ -98,7 +98,8 @@ test('--follow keeps up with writers through splits, merges, restarts and its ow
   expect((await target.client.read(DOCS, 'start')).status).toBe(200);
   expect(await target.items('later/notes')).toHaveLength(1);
   expect(run.stderr).toContain('shop/orders: deletes are not copied');
-  expect(await run.stop()).toEqual({ code: 0, signal: null });
+  // This run has resumed the killed one, without the deletes in between.
+  expect(await run.stop()).toEqual({ code: 1, signal: null });
   expect(run.stdout).toContain('"event":"caught-up"');
 }, 240_000);
 

@@ -208,6 +208,10 @@ test('after kill -9 a copy resumes, unless its target was replaced', async () =>
   await expect.poll(() => killed.stderr).toMatch(/\d+ of about 2500 items, \d+ a second/);
   await killed.stop('SIGKILL');
   const resumed = await copy('big', '--state', state, '--json');
+  expect(resumed).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('deleted since the earlier run stay'),
+  });
   expect(resumed.stderr).toContain('resuming big/items');
   expect(lastEvent(resumed).copied).toBeLessThan(2500);
   expect(await target.items('big/items')).toEqual(numbered(2500).sort());
@@ -233,6 +237,6 @@ test('a refused item is named, and tried again by the next run', async () => {
   expect(first).toMatchObject({ code: 1, stdout: expect.stringContaining('the target refused 1 item') });
   expect(first.stderr).toMatch(/unique\/users, item 'new' with the partition key \["a"\]: .*nique/);
   await target.ask('DELETE', `${docs}/old`, undefined, keyHeader('a'));
-  expect((await copy(...flags)).code).toBe(0);
+  expect((await copy(...flags, '--allow-partial')).code).toBe(0);
   expect(await target.items('unique/users')).toEqual(['{"id":"new","pk":"a","mail":"m"}']);
 });

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parsePartitionKeyDefinition } from '../../resource/index.ts';
 import { API_NAMES, ApiContainer } from '../data/api-container.ts';
+import { lackedWrites } from '../data/lacked-writes.ts';
 import { partitionKeyOf } from '../data/partition-keys.ts';
 import { Refusal, type SqlClient } from '../data/sql-client.ts';
 import type { OtherApi } from '../files/item-ids.ts';
@@ -21,6 +22,7 @@ import {
   type Resource,
   type Sides,
 } from './definitions.ts';
+import { missesDeletes } from './delete-feed.ts';
 import { SchemaCopy } from './schema-copy.ts';
 import { checkAccounts, checkListed, listScope, type Scope } from './scope.ts';
 import type { ContainerState } from './state-file.ts';
@@ -212,7 +214,7 @@ export class AccountCopy {
     let target = await this.#prepare(pair, api);
     const resumed = existing !== undefined && saved?.pair === pairOf(source, existing) ? saved : undefined;
     if (existing !== undefined && saved !== undefined && !saved.pair.startsWith(`${source._rid} `))
-      note(`${name} ${EMPTIED}`);
+      report.gap(`${name} ${EMPTIED}`);
     if (resumed === undefined && saved !== undefined)
       note(`${name} was replaced on one side, so its copy starts again`);
     else if (resumed !== undefined && !this.#skipped.has(name))
@@ -227,6 +229,12 @@ export class AccountCopy {
     };
     stateFile.containers.set(name, state);
     const place = { database, container: source.id };
+    const lacked = await lackedWrites(this.#context.source, place);
+    if (lacked !== undefined) report.gap(lacked);
+    if (api !== 'cassandra' && missesDeletes(state))
+      report.gap(
+        `${name}: items that were deleted since the earlier run stay in the target; --verify lists them`,
+      );
     const through = api && new ApiContainer(this.#context.target, api, place);
     const schema =
       through &&

@@ -91,7 +91,9 @@ export class ContainerCopy {
       context.report.deleted += count;
       this.#hasWritten ||= count > 0;
     };
-    if (plan.followsDeletes) this.#deletes = new DeleteFeed({ ...context, ...plan, items, note, onDeleted });
+    const gap = (message: string) => context.report.gap(`${name}: ${message}`);
+    if (plan.followsDeletes)
+      this.#deletes = new DeleteFeed({ ...context, ...plan, items, note, gap, onDeleted });
   }
 
   get refusedCount(): number {

@@ -5,7 +5,7 @@ import pLimit from 'p-limit';
 import { COPY_OPTIONS, environment, readFlags, type Values } from '../../config/index.ts';
 import { SqlClient } from '../data/sql-client.ts';
 import { onStopSignal } from '../stop-signals.ts';
-import { CommandError, messageOf, printable, refuse, type Terminal } from '../terminal.ts';
+import { CommandError, demandComplete, messageOf, printable, refuse, type Terminal } from '../terminal.ts';
 import { AccountCopy } from './account-copy.ts';
 import { type Connection, parseConnection } from './connection.ts';
 import { CopyReport } from './report.ts';
@@ -94,5 +94,6 @@ async function run({ from, to, scope, values }: Job, report: CopyReport): Promis
   if (isStopped) report.note(`stopped; the same command resumes from ${stateFile.path}`);
   else if (isWhole && values.state === undefined) stateFile.remove();
   report.finish(counts);
+  demandComplete('copy', report.isPartial, values);
   return isWhole && (values.follow || !isStopped) ? 0 : 1;
 }

@@ -23,11 +23,18 @@ interface Parts {
   readonly state: ContainerState;
   readonly stateFile: StateFile;
   readonly note: (message: string) => void;
+  readonly gap: (message: string) => void;
   readonly onDeleted: (count: number) => void;
 }
 
 const MODE = { 'a-im': 'Full-Fidelity Feed', 'x-ms-cosmos-changefeed-wire-format-version': '2021-09-15' };
 const CHECKS_AT_A_TIME = 16;
+
+/** Whether earlier runs have copied items, and left no position from which to follow their deletes. */
+export function missesDeletes({ positions, deletes }: ContainerState): boolean {
+  const isPlaced = ({ etag }: Position): boolean => etag !== undefined;
+  return positions.some(isPlaced) && deletes?.every(isPlaced) !== true;
+}
 
 export class DeleteFeed {
   readonly #parts: Parts;
@@ -35,10 +42,7 @@ export class DeleteFeed {
   #isAvailable = true;
 
   constructor(parts: Parts) {
-    const { state, note } = parts;
     this.#parts = parts;
-    if (state.deletes === undefined && state.positions.some(({ etag }) => etag !== undefined))
-      note('the earlier run did not follow deletes, so those since then are not copied; --verify lists them');
   }
 
   /** Whether some range has yet to learn where "now" is. */
@@ -59,7 +63,7 @@ export class DeleteFeed {
   }
 
   async #read(position: Position, range: KeyRange): Promise<Outcome> {
-    const { source, link, stateFile, note } = this.#parts;
+    const { source, link, stateFile, note, gap } = this.#parts;
     for (const startMs = performance.now(); performance.now() - startMs < TURN_MS; ) {
       const headers = { ...MODE, ...pageHeaders(position, range, position.etag ?? '*') };
       const page = await source.send({ method: 'GET', path: `${link}/docs`, headers });
@@ -70,7 +74,7 @@ export class DeleteFeed {
         return 'caught-up';
       }
       if (page.status === 400) {
-        note(`some deletes may be missed, and --verify lists them: ${describeRefusal(page)}`);
+        gap(`some deletes may be missed, and --verify lists them: ${describeRefusal(page)}`);
         position.etag = undefined;
         continue;
       }

@@ -15,6 +15,7 @@ export class CopyReport {
   copied = 0;
   deleted = 0;
   scripts = 0;
+  isPartial = false;
   readonly #terminal: Terminal;
   readonly #asJson: boolean;
   /** How many items there are to copy; undefined when that is not known. */
@@ -34,6 +35,12 @@ export class CopyReport {
 
   note(message: string): void {
     this.#terminal.err(noteLine(this.#asJson, message));
+  }
+
+  /** The target may differ from what the source had acknowledged when this run began. */
+  gap(message: string): void {
+    this.isPartial = true;
+    this.note(message);
   }
 
   refusedItem(container: string, { id, key }: RefusedItem, problem: string): void {

@@ -5,11 +5,12 @@ import { createGzip } from 'node:zlib';
 import { EXPORT_OPTIONS } from '../../config/index.ts';
 import { formatOf } from '../files/item-rows.ts';
 import { cqlLines } from '../files/item-writer.ts';
-import { CommandError } from '../terminal.ts';
+import { CommandError, demandComplete } from '../terminal.ts';
 import { ApiContainer, type Description, findContainer } from './api-container.ts';
 import { containerCommand, type Invocation } from './container-command.ts';
 import { formatItems } from './export-formats.ts';
 import { itemPages, readingAhead } from './item-pages.ts';
+import { lackedWrites } from './lacked-writes.ts';
 import { counted, noteLine, startProgress, writeOut } from './output.ts';
 import { queryPages } from './query-command.ts';
 import type { SqlClient } from './sql-client.ts';
@@ -37,6 +38,7 @@ async function run(invocation: Invocation<typeof EXPORT_OPTIONS>): Promise<numbe
   const storedKey = found.paths?.join(',');
   const key = description ? (description.partitionKey ?? undefined) : storedKey;
   const isCql = through?.api === 'cassandra' && format === 'csv';
+  const gap = await lackedWrites(client, invocation);
   const progress = await startProgress(terminal, !json && to !== '-', () => countItems(client, link));
   let exported = 0;
   async function* pages(): AsyncGenerator<string[]> {
@@ -64,6 +66,7 @@ async function run(invocation: Invocation<typeof EXPORT_OPTIONS>): Promise<numbe
   const flags = importFlags(through?.api, key, description);
   if (delimiter === '\t' && format === 'csv') flags.push('--quotes');
   if (!formulaGuard) flags.push('--no-formula-guard');
+  if (gap !== undefined) note(gap);
   if (flags.length > 0) note(`import these items with ${flags.join(' ')}`);
   if (to !== '-')
     terminal.out(
@@ -77,6 +80,7 @@ async function run(invocation: Invocation<typeof EXPORT_OPTIONS>): Promise<numbe
           })
         : `exported ${counted(exported, 'item')} to ${to}`,
     );
+  demandComplete('export', gap !== undefined, values);
   return 0;
 }
 

@@ -1,4 +1,5 @@
 /** `POST /_statements/{api}`: runs a statement in the language of another API, and returns JSON rows. */
+import { regionsWithOwnWrites } from '../../../account/index.ts';
 import {
   beforeCopying,
   isJsonObject,
@@ -6,6 +7,7 @@ import {
   type JsonObject,
   stringifyWithLongs,
 } from '../../../base/index.ts';
+import { type ContainerPath, QuorumError } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { type Statement, StatementError, StatementWriteError, type Transfer } from '../../protocol/index.ts';
@@ -18,6 +20,7 @@ import { tooLarge, USUAL_BYTES_MAX, unpackedBody } from './statement-body.ts';
 
 const ACTIONS = ['describe', 'create', 'read', 'write'] as const;
 const ROWS_MAX = 1000;
+const CATCH_UP_MS = 3_000;
 
 export async function handleStatement(exchange: Exchange): Promise<HttpResponse> {
   const { request, route, isReadOnly = false } = exchange;
@@ -25,6 +28,7 @@ export async function handleStatement(exchange: Exchange): Promise<HttpResponse>
   if (run === undefined) throw new DatabaseError('NotFound', 'This endpoint runs no statements.');
   if (request.method !== 'POST') throw methodNotAllowed(request);
   if (route.id === 'indexes') return listIndexes(exchange);
+  if (route.id === 'catch-up') return catchUp(exchange);
   try {
     const bytes = unpackedBody(request, isReadOnly);
     const statement = readStatement(route.id, bytes, isReadOnly);
@@ -54,15 +58,40 @@ export async function handleStatement(exchange: Exchange): Promise<HttpResponse>
   }
 }
 
+function namedContainer({ request }: Exchange): ContainerPath {
+  const { database, container } = objectBody(request);
+  if (typeof database === 'string' && typeof container === 'string') return { database, container };
+  throw new DatabaseError('BadRequest', "The body's 'database' and 'container' must be strings.");
+}
+
+function freeRows(exchange: Exchange, rows: readonly unknown[]): HttpResponse {
+  return { status: 200, headers: commonHeaders(exchange, 0), body: JSON.stringify({ rows, charge: 0 }) };
+}
+
 async function listIndexes(exchange: Exchange): Promise<HttpResponse> {
   const { resources } = exchange.service.engine;
-  const { database, container } = objectBody(exchange.request);
-  if (typeof database !== 'string' || typeof container !== 'string')
-    throw new DatabaseError('BadRequest', "The body's 'database' and 'container' must be strings.");
-  if (resources.containerOf({ database, container }).definition.model?.api === 'mongo')
+  const path = namedContainer(exchange);
+  if (resources.containerOf(path).definition.model?.api === 'mongo')
     throw new DatabaseError('BadRequest', 'For a MongoDB collection, use collStats and $indexStats.');
-  const rows = await resources.indexFigures({ database, container });
-  return { status: 200, headers: commonHeaders(exchange, 0), body: JSON.stringify({ rows, charge: 0 }) };
+  return freeRows(exchange, await resources.indexFigures(path));
+}
+
+/** Waits for the container's acknowledged writes. The rows are the regions whose writes may be missing. */
+async function catchUp(exchange: Exchange): Promise<HttpResponse> {
+  const { engine, forwarder } = exchange.service;
+  const path = namedContainer(exchange);
+  const writers = regionsWithOwnWrites(engine.account, engine.resources.containerOf(path));
+  const others = [...new Set(writers.map(({ name }) => name))].filter((name) => name !== engine.region);
+  const lacked = others.map(async (name) => {
+    try {
+      await forwarder?.quorums.catchUpWith(name, { places: [{ path }], timeoutMs: CATCH_UP_MS });
+      return [];
+    } catch (error) {
+      if (error instanceof QuorumError) return [name];
+      throw error;
+    }
+  });
+  return freeRows(exchange, (await Promise.all(lacked)).flat());
 }
 
 function readStatement(api: string, bytes: Buffer, isKeyReadOnly: boolean): Statement {
