@@ -170,8 +170,7 @@ export class ChangeFeed {
     const local = reached.filter((step) => 'partition' in step);
     const hasBacklog =
       request.etagForm === 'number' && request.mode === 'all' && !isCaughtUp && local.length > 1;
-    const marked = await this.#etags.marked(request, reached).catch((error) => this.#fail(local, error));
-    const etag = this.#etags.format(handle, request, marked, {
+    const etag = this.#etags.format(handle, request, reached, {
       isCaughtUp,
       isFromNow: request.start.kind === 'now',
       securedMax: token?.securedMax ?? Number.POSITIVE_INFINITY,

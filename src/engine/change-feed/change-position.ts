@@ -33,9 +33,8 @@ export interface ChangePosition {
   readonly since: HybridTime;
   /** The pages' dependencies on writes that not every region has yet, oldest first. */
   readonly footings: readonly ReadDependency[];
-  /** In Unix milliseconds: no write of `demand` is later. For this and `mark`, see other-history.ts. */
+  /** In Unix milliseconds: no write of `demand` is later. See other-history.ts. */
   readonly checkedMs?: number | undefined;
-  readonly mark?: number | undefined;
 }
 
 /**
@@ -76,8 +75,6 @@ export function positionAfter(
 export function regained(place: ChangePosition, { left, isEverywhere }: WriteSurvival): ChangePosition {
   const { footings } = place;
   const demand = left(place.demand);
-  if (demand !== place.demand && place.mark !== undefined)
-    return regained({ ...place, mark: undefined }, { left, isEverywhere });
   const lost = footings.findIndex(({ restsOn }) => left(restsOn) !== restsOn);
   const base = footings[lost];
   if (base !== undefined)

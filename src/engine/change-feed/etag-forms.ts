@@ -7,7 +7,7 @@
  *   do (numeric-positions.ts).
  * - A sealed token with the whole position, for every other case (change-token.ts).
  */
-import { type AccountState, clusterVersionOf, type PartitionRecord } from '../../account/index.ts';
+import type { AccountState, PartitionRecord } from '../../account/index.ts';
 import { unixMs } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type PartitionReader, peekEntry, readRetained } from '../../partition/index.ts';
@@ -25,7 +25,6 @@ import {
   hasLsn,
   hasOneWriter,
   isWriterLost,
-  markIn,
   parseLsnEtag,
   positionsAtLsn,
 } from './lsn-etag.ts';
@@ -37,7 +36,6 @@ import {
   type PageEnd,
   type ReadPartition,
 } from './numeric-positions.ts';
-import { markOf } from './other-history.ts';
 
 export interface EtagFormsOptions extends NumericPositionsOptions {
   readonly seal: TokenSeal;
@@ -48,43 +46,23 @@ export type DecodedEtag = ChangeToken & { readonly securedMax?: number };
 /** A partition in another shard has no `partition`. */
 type Reached = Omit<ReadPartition, 'partition'> & { readonly partition?: PartitionReader };
 
-/** The cluster version from which every node reads the mark of an LSN. */
-const MARKS_VERSION = 4;
-
 export class EtagForms {
   readonly #options: EtagFormsOptions;
   readonly #numeric: NumericPositions;
-  /** The account has run before, so a copy of its directory may exist. Until then no LSN has a mark. */
-  readonly #isReopened: boolean;
 
   constructor(options: EtagFormsOptions) {
     this.#options = options;
     this.#numeric = new NumericPositions(options);
-    this.#isReopened = Object.keys(options.directory.state.databases).length > 0;
-  }
-
-  /** The steps for `format`, with the mark that an LSN needs. */
-  async marked(request: ChangeRequest, steps: readonly Reached[]): Promise<readonly Reached[]> {
-    const account = this.#options.directory.state;
-    const [step] = steps;
-    if (!this.#isReopened || step?.partition === undefined || steps.length > 1) return steps;
-    const { record, partition, place } = step;
-    const isLsn = this.#mayBeShort(request) && hasLsn(place.seen, record, account);
-    const isCount = request.etagForm === 'number' && !countsAlike(account, record, partition);
-    if (!isLsn || isCount || clusterVersionOf(account) < MARKS_VERSION) return steps;
-    return [{ ...step, place: { ...place, mark: place.mark ?? (await markOf(partition, place.seen)) } }];
-  }
-
-  /** A sealed token is shorter than a marked LSN, and its check is exact. */
-  #mayBeShort({ roomBytes, etagForm, withDetails }: ChangeRequest): boolean {
-    const isOpaque = etagForm === 'opaque' || withDetails === true;
-    return roomBytes === undefined && etagForm !== 'bounding' && !(isOpaque && this.#isReopened);
   }
 
   /** `steps`: in the order in which the next page is to read them. */
   format(handle: ContainerHandle, request: ChangeRequest, steps: readonly Reached[], end: PageEnd): string {
     const { runtime, seal } = this.#options;
-    const short = this.#mayBeShort(request) ? this.#short(handle, request, steps, end) : undefined;
+    const form = request.etagForm;
+    // Only a sealed token shows a rollback (other-history.ts), so a reader that takes any form gets that.
+    const isOpaque = form === 'opaque' || request.withDetails === true;
+    const mayBeShort = request.roomBytes === undefined && form !== 'bounding' && !isOpaque;
+    const short = mayBeShort ? this.#short(handle, request, steps, end) : undefined;
     if (short !== undefined) return short;
     const token = { madeMs: runtime.nowMs(), places: steps.map(({ place }) => place) };
     const encode = request.rangeIds ? encodeWideToken : encodeChangeToken;
@@ -125,12 +103,7 @@ export class EtagForms {
     const identity = { container: handle.record.rid, mode };
     if (lsn === undefined) return decodeChangeToken(seal, identity, etag, request.isWide);
     checkSameContainer(etag, generationOf(handle.record));
-    const mark = markIn(etag);
-    // An LSN that cannot be placed exactly starts earlier, where its mark does not apply.
-    const places = (await this.#atLsn(feed, request, lsn)).map((place) =>
-      place.demand.total() === lsn ? { mark, ...place } : place,
-    );
-    return { places, madeMs: await this.#age(feed, lsn) };
+    return { places: await this.#atLsn(feed, request, lsn), madeMs: await this.#age(feed, lsn) };
   }
 
   /** The positions for an ETag that is a plain LSN. */

@@ -25,7 +25,7 @@ export interface FeedKind {
   readonly mode: ChangeMode;
 }
 
-/** Leading zeros tell apart this many containers that had one name. Further zeros are a position's `mark`. */
+/** Leading zeros tell apart this many containers that had one name. */
 const GENERATIONS = 251;
 
 /** The LSN in an ETag of the short form; undefined for any other ETag. */
@@ -36,21 +36,12 @@ export function parseLsnEtag(etag: string): number | undefined {
 
 /** @throws DatabaseError `BadRequest` if the ETag's leading zeros are those of another container. */
 export function checkSameContainer(etag: string, generation: number): void {
-  const zeros = zerosIn(etag);
-  if (zeros === '' || zeros.length > GENERATIONS || zeros === zerosOf(generation)) return;
+  const zeros = /^"?(0+)[1-9]/.exec(etag)?.[1];
+  if (zeros === undefined || zeros === zerosOf(generation)) return;
   throw new DatabaseError(
     'BadRequest',
     'Invalid Continuation Token: the etag is of another container, or of a deleted one with this name.',
   );
-}
-
-export function markIn(etag: string): number | undefined {
-  const { length } = zerosIn(etag);
-  return length > GENERATIONS ? length - GENERATIONS - 1 : undefined;
-}
-
-function zerosIn(etag: string): string {
-  return /^"?(0+)[1-9]/.exec(etag)?.[1] ?? '';
 }
 
 function zerosOf(generation: number): string {
@@ -73,13 +64,12 @@ export function formatLsnEtag(
 ): string | undefined {
   const [step] = steps;
   if (step === undefined || steps.length > 1 || isWriterLost(account)) return undefined;
-  const { seen, demand, since, footings, mark } = step.place;
+  const { seen, demand, since, footings } = step.place;
   if (since !== 0 || !hasLsn(seen, step.record, account) || !seen.equals(demand)) return undefined;
   const isSafe = hasOneWriter(account)
     ? footings.every(({ restsOn }) => hasLsn(restsOn, step.record, account))
     : mode === 'latest' && footings.every(({ restsOn }) => seen.coversAll(restsOn));
-  let zeros = generation === undefined || seen.total() === 0 ? '' : zerosOf(generation);
-  if (mark !== undefined) zeros = '0'.repeat(GENERATIONS + 1 + mark);
+  const zeros = generation === undefined || seen.total() === 0 ? '' : zerosOf(generation);
   return isSafe ? `"${zeros}${seen.total()}"` : undefined;
 }
 

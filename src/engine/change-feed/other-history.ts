@@ -3,50 +3,35 @@
  * directory is put back, new writes get the dots of the lost ones, and a reader would skip them as consumed.
  *
  * Once there are enough new writes, the counts no longer show that, but the writes' times do. A sealed token
- * has a time that none of its writes exceeds (`checkedMs`). An LSN has room only for a *mark*: the time of
- * its last write, modulo `MARKS`. A write that is trimmed has no time, and passes.
+ * has a time that none of its writes exceeds (`checkedMs`). An ETag that is a number has no room for it.
+ * A write that is trimmed has no time, and passes.
  */
 import { type Origin, unixMs, type VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { lsnOf, type PartitionReader, peekEntry, readRetained } from '../../partition/index.ts';
 import type { ChangePosition } from './change-position.ts';
 
-const MARKS = 251;
-const MARK_MS = 100;
-
 /** A cache: a reader that has caught up polls with the same position. */
 const lastFound = new WeakMap<PartitionReader, { writes: VersionVector; ms: number | undefined }>();
 
 /** A region has all of its own writes. @throws DatabaseError `BadRequest` */
 export function demandOwnWrites(partition: PartitionReader, place: ChangePosition, own: Origin): void {
-  const { demand, mark, checkedMs } = place;
+  const { demand, checkedMs } = place;
   // A client may have made up a plain LSN, or taken it from another range.
-  if (mark === undefined && checkedMs === undefined) return;
+  if (checkedMs === undefined) return;
   if (demand.get(own) > partition.vector.get(own)) throw otherHistory();
 }
 
 /** For a partition that has reached the position. @throws DatabaseError `BadRequest` */
 export async function demandSameHistory(partition: PartitionReader, place: ChangePosition): Promise<void> {
-  const { demand, mark, checkedMs } = place;
-  const hasLaterWrites = checkedMs !== undefined && unixMs(partition.applied.time) > checkedMs;
-  if (mark === undefined && !hasLaterWrites) return;
-  const ms = await newestMsOf(partition, demand);
-  if (ms === undefined) return;
-  if (mark === undefined ? ms > (checkedMs ?? ms) : markAt(ms) !== mark) throw otherHistory();
+  const { demand, checkedMs } = place;
+  if (checkedMs === undefined || unixMs(partition.applied.time) <= checkedMs) return;
+  if (((await newestMsOf(partition, demand)) ?? 0) > checkedMs) throw otherHistory();
 }
 
 /** The `checkedMs` of a position in the partition as it is now. */
 export function checkedMsOf(partition: PartitionReader, nowMs: number): number {
   return Math.ceil(Math.max(nowMs, unixMs(partition.applied.time)));
-}
-
-export async function markOf(partition: PartitionReader, writes: VersionVector): Promise<number | undefined> {
-  const ms = await newestMsOf(partition, writes);
-  return ms === undefined ? undefined : markAt(ms);
-}
-
-function markAt(ms: number): number {
-  return Math.floor(ms / MARK_MS) % MARKS;
 }
 
 /** The time of the newest of the writes that the log still has. */

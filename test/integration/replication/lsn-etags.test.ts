@@ -20,13 +20,13 @@ test('change feed ETags stay LSNs through planned failovers, and lose nothing in
       const { etag, rows } = await after(region, `"${lsn}"`);
       const rest = [1, 2, 3, 4, 5, 6, 7, 8].slice(lsn);
       expect(rows.map(({ id, _lsn }) => [id, _lsn])).toEqual(rest.map((n) => [`${n}`, n]));
-      expect(etag).toMatch(/^"0*8"$/);
+      expect(etag).toBe('"8"');
     }
   }
 
   deployment.isolate('C');
   await deployment.until(deployment.write('C', 'stranded', 0));
-  expect((await after('C', '"8"')).etag).toMatch(/^"0*9"$/);
+  expect((await after('C', '"8"')).etag).toBe('"9"');
   await deployment.until(deployment.changes.takeOffline('C'));
   await deployment.until(deployment.write('A', 'also the ninth', 0));
   await deployment.run(3_000);

@@ -231,7 +231,7 @@ test('a reader that names a merged range without bounds, as Go does, keeps to it
 test('after a forced failover the ETag is still a number', async () => {
   await open({ multipleWriteRegions: false });
   await writeAll(['A'], 'old', 5);
-  expect((await drain('A', 'beginning')).etag).toMatch(/^"0*5"$/);
+  expect((await drain('A', 'beginning')).etag).toBe('"5"');
   await deployment.until(deployment.changes.takeOffline('A'));
   await writeAll(['B'], 'new', 5);
   expect(await readCurrent('B')).toHaveLength(10);
