@@ -84,9 +84,11 @@ describe.each(layouts)('the global ports $flags', ({ flags }) => {
     await server.faults.quiesce();
     await server.faults.add({ kind: 'delay', from: 'A', to: 'B', ms: 100 });
     let isOver = false;
-    const failover = runCommand(['regions', 'order', 'B', 'A', '--management', server.management]).finally(() => {
-      isOver = true;
-    });
+    const failover = runCommand(['regions', 'order', 'B', 'A', '--management', server.management]).finally(
+      () => {
+        isOver = true;
+      },
+    );
     for (let v = 100, afterwards = 0; afterwards < 60; afterwards += Number(isOver), v++) {
       await write(v);
       expect(await read()).toEqual([v, v, v]);

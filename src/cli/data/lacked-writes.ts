@@ -16,5 +16,5 @@ export async function lackedWrites(
   if (response.status !== 200) throw new Refusal(response.status, describeRefusal(response));
   const regions: string[] = JSON.parse(response.text).rows;
   if (regions.length === 0) return undefined;
-  return `${database}/${container} may lack the last writes of ${regions.join(', ')}, which could not be reached`;
+  return `${database}/${container} may lack the last writes of ${regions.join(', ')}`;
 }

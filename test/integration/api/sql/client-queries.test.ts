@@ -174,20 +174,15 @@ describe('the Python client', () => {
   });
 });
 
-test('an unsorted token of the JavaScript client that may lose rows is refused only under --strict', async () => {
+test('an unsorted token of the JavaScript client that may lose rows is refused', async () => {
   await open({}, 12_000);
   const [{ range }] = rangesOf(container());
   const token = JSON.stringify({ rangeMappings: [{ queryRange: range, continuationToken: null }] });
   const headers = { ...PLAN, host: 'localhost', 'user-agent': 'azure-cosmos-js/4.10.1', [NEXT]: token };
-  const warnings = [];
-  const clients = [{ warn: (line) => warnings.push(line) }, { settings: { strict: true } }];
-  const statuses = () =>
-    Promise.all(
-      clients.map(async (one) => (await sqlClient(deployment, one).query('SELECT * FROM c', headers)).status),
-    );
-  expect([await statuses(), warnings]).toEqual([[200, 200], []]);
+  const status = async () => (await sqlClient(deployment).query('SELECT * FROM c', headers)).status;
+  expect(await status()).toBe(200);
   await merge();
-  expect([await statuses(), warnings]).toEqual([[200, 400], [expect.stringContaining('before a merge')]]);
+  expect(await status()).toBe(400);
 });
 
 describe('a parameter that names a property', () => {
