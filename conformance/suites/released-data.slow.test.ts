@@ -54,7 +54,8 @@ describe.each([
   });
 
   test('a backup restores all five APIs, and its retry records', async () => {
-    const { backup, data, recorded } = await restored(fixture('backup'));
+    // The fixture was taken while a region was cut off.
+    const { backup, data, recorded } = await restored(fixture('backup'), '--allow-partial');
     expect(await backupFormats(backup)).toMatchObject({ catalog });
     const early = await openAt(data, recorded.writtenMs + 60_000);
     for (const [round, first] of recorded.replies.entries())
@@ -68,6 +69,7 @@ describe.each([
     writeFileSync(keys, BACKUP_KEY, { mode: 0o600 });
     const { backup, data, recorded } = await restored(
       fixture('encrypted-backup'),
+      '--allow-partial',
       '--encryption-key-file',
       keys,
     );

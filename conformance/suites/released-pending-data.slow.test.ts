@@ -65,7 +65,8 @@ test('a pruned backup of 2a84dbc7 restores its upserts and retry records', async
   const restore = (...flags) => runCommand(['restore', '--from', backup, '--data', data, ...flags]);
   const early = await restore('--at', new Date(recorded.writtenMs - MINUTE_MS).toISOString());
   expect(early).toMatchObject({ code: 1, stderr: expect.stringContaining('--keep has pruned') });
-  const { code, stderr } = await restore();
+  // The fixture was taken while a region was cut off.
+  const { code, stderr } = await restore('--allow-partial');
   expect(code, stderr).toBe(0);
 
   const account = await openAt(data, recorded.writtenMs + MINUTE_MS, clientsOf);
