@@ -9,7 +9,7 @@
  *
  * - `clock` shares the event loop: `CooperativeScheduler` runs long requests and background jobs in short
  *   slices, after the waiting requests. `waitUntil` polls for a condition, and `retry` repeats a failed call.
- * - `disk` has durable files, locks, spill files and the handling of a full disk.
+ * - `disk` has durable files, locks, spill files, and the handling of damaged files and of a full disk.
  * - `net` has framed channels, RPC, TCP and WebSocket listeners, and the limits on clients before sign-in.
  * - `http` has the HTTP server with its fast path, and the HTTP client. `tls` issues and serves
  *   certificates.
@@ -24,6 +24,7 @@ export { retry } from './clock/retry.ts';
 export { SliceQueue } from './clock/slice-queue.ts';
 export { waitUntil } from './clock/wait-until.ts';
 export { CLAIM_AWAITED } from './clock/waiting-tasks.ts';
+export { damageMessage, fileFolder, releaseSetAside, setAside } from './disk/damaged-files.ts';
 export { lacksDescriptors } from './disk/descriptors.ts';
 export type { BlockingFile, Disk, DiskFile } from './disk/disk.ts';
 export { folderBytes } from './disk/folder-size.ts';
