@@ -74,6 +74,9 @@ test('an account shows the defaults of its API, and the settings that it was giv
   await ask(`PUT ${id}/mongodbDatabases/m`, named('m'));
   await ask(`PUT ${id}/mongodbDatabases/m/collections/c`, named('c', { analyticalStorageTtl: 90 }));
   expect((await read('/mongodbDatabases/m/collections/c')).resource.analyticalStorageTtl).toBe(90);
+  const indexes = [{ key: { keys: ['_ts'] }, options: { expireAfterSeconds: 60 } }];
+  const archived = named('d', { analyticalStorageTtl: -1, indexes });
+  expect((await ask(`PUT ${id}/mongodbDatabases/m/collections/d`, archived)).status).toBe(400);
   const permissions = ['readMetadata', 'sqlDatabases/containers/items/read'].map((action) => ({
     dataActions: [`Microsoft.DocumentDB/databaseAccounts/${action}`],
   }));

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type ContainerRecord, type DatabaseRecord, isHiddenDatabase } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
-import { selfLink } from '../../../resource/index.ts';
+import { refuseIgnoredSettings, selfLink } from '../../../resource/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { apiOf } from '../accounts/recorded-settings.ts';
 import { latestRestorable } from '../accounts/restorable-routes.ts';
@@ -164,6 +164,9 @@ class Catalog {
         ? integer(resource, 'analyticalStorageTtl')
         : undefined;
     const existing = this.container;
+    const stored = existing && this.#call.account().record.spellings?.[existing.rid];
+    if (analyticalStorageTtl !== undefined && analyticalStorageTtl !== stored?.analyticalStorageTtl)
+      refuseIgnoredSettings({ analyticalStorageTtl, defaultTtl: shortestTtlOf(resource) });
     if (existing === undefined) await family.createContainer(definition, this.#existingDatabase().rid);
     else {
       await family.updateContainer?.(definition, existing);
@@ -247,4 +250,13 @@ class Catalog {
       options,
     });
   }
+}
+
+/** Of a Cassandra table, or of a MongoDB collection's indexes; 0 if nothing expires. */
+function shortestTtlOf({ defaultTtl, indexes }: JsonObject): number {
+  const ofIndexes = Array.isArray(indexes)
+    ? indexes.map((one) => Object(one).options?.expireAfterSeconds)
+    : [];
+  const times = [defaultTtl, ...ofIndexes].map(Number).filter((seconds) => seconds > 0);
+  return times.length === 0 ? 0 : Math.min(...times);
 }
