@@ -66,6 +66,9 @@ test('an upload reads what import reads', async () => {
   await pick('a.csv.gz', gzipSync('id;name;price\n4;"a;b";7,5\n'));
   await confirm();
   await pick('a.xlsx', await readFile('src/cli/data/workbook.test.xlsx'));
+  await see('Choose a sheet of a.xlsx');
+  await click('Continue');
+  await see('Upload a.xlsx?');
   await confirm();
   for (const text of ['Zoë', 'a;b', 'José']) await see(text);
 });

@@ -5,7 +5,7 @@ import {
   isArchive,
 } from '../../../src/cli/files/mongodump/archive.ts';
 import { addIndexes, seriesOf } from '../../../src/cli/files/mongodump/collections.ts';
-import { EncodingError, type FileBytes } from '../../../src/cli/files/text-file.ts';
+import { EncodingError, type FileBytes, SheetChoiceError } from '../../../src/cli/files/text-file.ts';
 import type { Scope } from '../../api/items.ts';
 import { runStatement, transfer } from '../../api/sql.ts';
 import type { ContainerName } from '../../api/types.ts';
@@ -15,7 +15,7 @@ import { type Option, Table } from '../../ui/parts.tsx';
 import type { Report } from '../../ui/tasks.tsx';
 import { showAsGraph } from '../open-source.ts';
 import { askForEncoding } from './encoding-question.tsx';
-import { readItems, readRows, unpacked } from './read-items.tsx';
+import { type Answers, readItems, readRows, unpacked } from './read-items.tsx';
 import { sendRows, upsertIn, upsertThrough } from './send-rows.ts';
 import type { Destination } from './upload.ts';
 
@@ -38,10 +38,27 @@ export async function previewFile(
       'This is no file of "mongodump --archive". Upload other files in the Items tab of a container.',
     );
   await previewItems(bytes, scope, onEnd, report).catch((error) => {
+    const again = (answers: Answers, progress: Report) =>
+      previewItems(bytes, scope, onEnd, progress, answers);
+    if (error instanceof SheetChoiceError) return askForSheet(bytes, error, again);
     if (!(error instanceof EncodingError) || error.example === undefined) throw error;
-    askForEncoding(bytes, error, (encoding, progress) =>
-      previewItems(bytes, scope, onEnd, progress, encoding),
-    );
+    askForEncoding(bytes, error, (encoding, progress) => again({ encoding }, progress));
+  });
+}
+
+function askForSheet(
+  { path }: FileBytes,
+  { sheets }: SheetChoiceError,
+  read: (answers: Answers, report: Report) => Promise<void>,
+): void {
+  ask({
+    title: `Choose a sheet of ${path}`,
+    text: 'An upload reads one sheet.',
+    initial: { sheet: sheets[0] ?? '' },
+    fields: () => [{ name: 'sheet', label: 'Sheet', options: sheets }],
+    action: 'Continue',
+    isSilent: true,
+    run: read,
   });
 }
 
@@ -50,9 +67,9 @@ async function previewItems(
   scope: Scope,
   onEnd: Destination['onEnd'],
   report: Report,
-  encoding?: string,
+  answers?: Answers,
 ): Promise<void> {
-  const { api = scope.api, format, texts, notes, details } = await readItems(scope, bytes, report, encoding);
+  const { api = scope.api, format, texts, notes, details } = await readItems(scope, bytes, report, answers);
   ask({
     title: `Upload ${bytes.path}?`,
     text: `Read as ${format}, it has ${formatCount(texts.length, 'item')}. ${REPLACES}`,

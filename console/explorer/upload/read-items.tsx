@@ -36,14 +36,17 @@ export async function unpacked(file: File, bytesMax: number): Promise<FileBytes>
   throw new Error(`Use "orrery import" for more than ${formatBytes(bytesMax)}.`);
 }
 
+/** The user's choices for a file that can be read in several ways. */
+export type Answers = Pick<ReadOptions, 'encoding' | 'sheet'>;
+
 /** As `readRows`, for an existing container. */
-export async function readItems(scope: Scope, bytes: FileBytes, report: Report, encoding?: string) {
+export async function readItems(scope: Scope, bytes: FileBytes, report: Report, answers: Answers = {}) {
   const describe = async (api?: OtherApi) => api && describeContainer(scope.reader, { ...scope, api });
   const api = scope.api === 'sql' ? undefined : scope.api;
   const description = await describe(api);
   return readRows(bytes, report, {
+    ...answers,
     api,
-    encoding,
     otherApis: api ? [] : ['gremlin'],
     cqlColumns: description?.columns,
     series: seriesOf(description),
@@ -57,7 +60,8 @@ const refusalOf = ({ line, problem }: BadRow) =>
   new Error(`Nothing was uploaded. Line ${line}: ${withCommand(problem)}.`);
 
 interface Reading
-  extends Pick<ReadOptions, 'api' | 'encoding' | 'otherApis' | 'cqlColumns' | 'series'>,
+  extends Pick<ReadOptions, 'api' | 'otherApis' | 'cqlColumns' | 'series'>,
+    Answers,
     Pick<KeyRules, 'paths'> {
   keyFieldsOf(api: OtherApi | undefined): Promise<string[] | undefined>;
 }

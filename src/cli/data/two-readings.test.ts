@@ -61,10 +61,24 @@ test.each([
     expect(await read('a.csv', textOf(table, delimiter), options)).toEqual(items);
 });
 
+test('a column of JSON gives the same arrays and objects as CSV and as a workbook', async () => {
+  const table = [
+    ['name', 'v'],
+    ['a', '[1]'],
+    ['b', '[1,2]'],
+    ['c', '{"n":1}'],
+  ];
+  for (const file of [
+    ['a.xlsx', workbookOf(table)],
+    ['a.csv', textOf(table, ',')],
+  ])
+    expect(await valuesIn(...file)).toEqual([[1], [1, 2], { n: 1 }]);
+});
+
 test('neither a cover sheet nor the comments below a title become items', async () => {
   const table = [['Orders'], ['# By: Al'], ['# On: Monday'], ['id', 'v'], ['a', 1]];
   const book = workbookOf([['About'], ['Exported on Monday']], table);
-  await expect(read('a.xlsx', book)).rejects.toThrow("'S0' may be a cover sheet, and 'S1' the table");
+  await expect(read('a.xlsx', book)).rejects.toThrow("'S0' is the first sheet, but 'S1' has a table");
   expect(await read('a.xlsx', book, { sheet: 'S1' })).toEqual([{ id: 'a', v: 1 }]);
 });
 

@@ -18,17 +18,18 @@ async function read(bytes, options = {}) {
 }
 
 test("a sheet's cells keep their types, below a title", async () => {
-  expect(await read(WORKBOOK)).toEqual({
+  expect(await read(WORKBOOK, { sheet: 'Orders' })).toEqual({
     rows: [
       [4, { id: '1', name: 'José', zip: '42', price: 0.25, isNew: true, at: '2030-01-02' }],
       [5, { id: '2', name: 'a\nb', zip: '007', price: 20, at: '2030-01-02T03:04:05' }],
     ],
-    notes: [expect.stringContaining("'Orders', 'Other'"), expect.stringContaining('the header is line 3')],
+    notes: [expect.stringContaining('the header is line 3')],
   });
   expect((await read(WORKBOOK, { sheet: 'Other' })).rows).toEqual([[2, { id: 'x', n: '5' }]]);
 });
 
-test('a wrong sheet and a damaged workbook are refused by name', async () => {
+test('a second table, a wrong sheet and a damaged workbook are refused by name', async () => {
+  await expect(read(WORKBOOK)).rejects.toThrow("'Other' has a table; choose with --sheet");
   await expect(read(WORKBOOK, { sheet: 'None' })).rejects.toThrow("the sheets are 'Orders', 'Other'");
   await expect(read(WORKBOOK.subarray(0, 500))).rejects.toThrow('no readable .xlsx workbook');
 });

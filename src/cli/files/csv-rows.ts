@@ -55,7 +55,7 @@ interface Column {
   readonly read: CellReader | undefined;
   /** The survey of its unquoted cells. */
   readonly plain: ColumnSurvey;
-  /** The survey of its quoted cells, for a file that quotes every cell. */
+  /** The survey of its quoted cells, for a file that quotes every cell; or of a sheet's text. */
   readonly quoted: ColumnSurvey;
   /** Every cell is text, even `null`. */
   isVerbatim: boolean;
@@ -224,7 +224,8 @@ class Table {
       if (!isQuoted)
         this.#quotesAllText &&=
           at > 0 && (JSON_NUMBER.test(text) || /^(true$|false$|null$|[[{]|$)/.test(text));
-      if (column.read || column.isVerbatim || (isQuoted && !this.#isAllQuoted)) continue;
+      if (column.read || column.isVerbatim || (isQuoted && !this.#isAllQuoted && !this.#reading.isSheet))
+        continue;
       if (this.#options.api === 'mongo' && OBJECT_ID.test(text)) continue;
       const isLong = this.#options.api === 'mongo' && longIn(text) !== undefined;
       (isQuoted ? column.quoted : column.plain).add(text, line, isLong ? Number(text) : number);
@@ -291,19 +292,20 @@ class Table {
   }
 
   /** Whether a cell that spells an array or object is text all the same. */
-  #isPlainlyText({ text, isQuoted }: Cell): boolean {
+  #isPlainlyText({ text, isQuoted }: Cell, { quoted }: Column): boolean {
     const { isForKeys, isSheet, delimiter } = this.#reading;
     if (isForKeys) return false;
     // Quotes that a cell does not need mark it as text.
     const isMarked = isQuoted && !/["\r\n,;]/.test(text) && !text.includes(delimiter);
-    return isSheet || isMarked || this.#options.api === 'table';
+    // In a sheet, as in its CSV file, the other cells of the column decide.
+    return (isSheet ? quoted.proofOfText !== undefined : isMarked) || this.#options.api === 'table';
   }
 
   #trimmed(cell: Cell, column: Column, line: number): Json | undefined {
     const { text, isQuoted, number } = cell;
     if (text === '' && !isQuoted) return undefined;
     if (isQuoted && text.startsWith("'") && needsTextMark(text, this.#options.api)) return text.slice(1);
-    if (/^[[{]/.test(text) && this.#isPlainlyText(cell)) return text;
+    if (/^[[{]/.test(text) && this.#isPlainlyText(cell, column)) return text;
     const isMongo = this.#options.api === 'mongo';
     const $oid = isMongo ? OBJECT_ID.exec(text)?.[1] : undefined;
     if ($oid !== undefined) return { $oid };

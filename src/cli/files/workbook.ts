@@ -6,7 +6,7 @@
 import { unzipSync } from 'fflate';
 import { CommandError, messageOf } from '../terminal.ts';
 import type { Cell, CsvRecord, RecordSource } from './csv-records.ts';
-import { bytesInMemory, type FileBytes, TextFile } from './text-file.ts';
+import { bytesInMemory, type FileBytes, SheetChoiceError, TextFile } from './text-file.ts';
 import { builtInFormat, numberReader, plainNumber, shortDate } from './workbook-numbers.ts';
 import { childNamed, type XmlElement, xmlElements } from './xml-elements.ts';
 
@@ -47,10 +47,12 @@ export function readSheet(file: FileBytes, { sheet: wanted, isSeed, note }: Shee
     for (const { cells } of book.records(sheet)) if (cells.length > 1) return true;
     return false;
   };
-  const table = wanted === undefined && width === 1 && !isSeed ? visible.find(hasColumns) : undefined;
-  if (table !== undefined)
-    throw new CommandError(
-      `${file.path}: '${chosen.name}' may be a cover sheet, and '${table.name}' the table; see --sheet`,
+  const isOtherTable = (sheet: Sheet) => sheet !== chosen && hasColumns(sheet);
+  const other = wanted === undefined && !isSeed ? visible.find(isOtherTable) : undefined;
+  if (other !== undefined)
+    throw new SheetChoiceError(
+      `${file.path}: '${chosen.name}' is the first sheet, but '${other.name}' has a table`,
+      visible.map(({ name }) => name),
     );
   if (wanted === undefined && filled.length > 1)
     note(`of the sheets ${namesOf(filled)}, only '${chosen.name}' is read; see --sheet`);
