@@ -1,8 +1,10 @@
 import { cp, rename, rm } from 'node:fs/promises';
+import { ChangeFeedStartFrom } from '@azure/cosmos';
 import { MongoClient } from 'mongodb';
 import { expect, onTestFinished } from 'vitest';
 import { CREATE_KEYSPACE, cassandraClients } from '../harness/cassandra.ts';
 import { oneMachine } from '../harness/deployment.ts';
+import { connect, SDKS } from '../harness/sdks.ts';
 import { ServerProcess } from '../harness/server-process.ts';
 
 const { test } = oneMachine('it copies the data directory');
@@ -16,28 +18,35 @@ async function open(data, flags) {
   const mongo = await MongoClient.connect(server.apis.mongo);
   const cql = connectCql(server.apis.cassandra);
   const documents = mongo.db('m').collection('c');
+  const nosql = connect(SDKS[0].sdk, server);
+  const items = nosql.database('d').container('c').items;
   return {
     server,
+    nosql,
     cql,
     documents,
     async write(first, count) {
       for (let k = first; k < first + count; k++) {
         await documents.insertOne({ _id: k });
+        await items.create({ id: String(k) });
         await cql.execute('INSERT INTO ks.t (k) VALUES (?)', [k]);
       }
     },
     rows: (pageState) => cql.execute(FEED, [new Date(1000)], { pageState }),
+    changes: (changeFeedStartFrom) => items.getChangeFeedIterator({ changeFeedStartFrom }).readNext(),
     stop: () => Promise.all([mongo.close(), cql.shutdown()]).then(() => server.stop()),
   };
 }
 
 test.each([{ flags: ['--regions', 'A'] }, { flags: ['--regions', 'A,B'] }])(
-  'no MongoDB or CQL reader skips new writes after an older directory is put back: $flags',
+  'no NoSQL, MongoDB or CQL reader skips new writes after an older directory is put back: $flags',
   async ({ flags }) => {
     const first = await open(undefined, flags);
     const { data } = first.server;
     await first.cql.execute(CREATE_KEYSPACE);
     await first.cql.execute('CREATE TABLE ks.t (k int PRIMARY KEY)');
+    const { database } = await first.nosql.databases.create({ id: 'd' });
+    await database.containers.create({ id: 'c', partitionKey: '/id' });
     await first.write(0, 1);
     await first.stop();
     await cp(data, `${data}.copy`, { recursive: true });
@@ -51,12 +60,15 @@ test.each([{ flags: ['--regions', 'A'] }, { flags: ['--regions', 'A,B'] }])(
     await stream.tryNext();
     const resumeTokens = [events[2]._id, events[4]._id, stream.resumeToken];
     const { pageState } = await second.rows();
+    const read = await second.changes(ChangeFeedStartFrom.Beginning());
+    const resumed = ChangeFeedStartFrom.Continuation(read.continuationToken);
     await second.stop();
 
     // An ordinary restart refuses no token.
     const third = await open(data, flags);
     await third.write(20, 1);
     expect((await third.rows(pageState)).rows).toHaveLength(1);
+    expect((await third.changes(resumed)).result).toHaveLength(1);
     await third.stop();
     await rm(data, { recursive: true });
     await rename(`${data}.copy`, data);
@@ -65,9 +77,10 @@ test.each([{ flags: ['--regions', 'A'] }, { flags: ['--regions', 'A,B'] }])(
     await expect(last.rows(pageState)).rejects.toThrow(REFUSAL);
     await last.write(30, 7);
     await expect(last.rows(pageState)).rejects.toThrow(REFUSAL);
+    await expect(last.changes(resumed)).rejects.toThrow(REFUSAL);
     for (const resumeAfter of resumeTokens) {
-      const resumed = last.documents.watch([], { resumeAfter });
-      const outcome = await resumed.next().then(
+      const stream = last.documents.watch([], { resumeAfter });
+      const outcome = await stream.next().then(
         ({ documentKey }) => documentKey._id,
         ({ codeName }) => codeName,
       );

@@ -2,7 +2,8 @@
  * Chooses the form of a change feed ETag for a client, and reads every form. A reader's position is a set of
  * writes in each range, and there are three ways to spell it:
  *
- * - An LSN, such as `"5"`, where that names the same writes in every region (lsn-etag.ts).
+ * - An LSN, such as `"5"`, where that names the same writes in every region (lsn-etag.ts). After a restart
+ *   only clients that need a number get one.
  * - A signed number, such as `"+005"`, for clients that parse the ETag as an integer, where an LSN would not
  *   do (numeric-positions.ts).
  * - A sealed token with the whole position, for every other case (change-token.ts).
@@ -49,18 +50,21 @@ type Reached = Omit<ReadPartition, 'partition'> & { readonly partition?: Partiti
 export class EtagForms {
   readonly #options: EtagFormsOptions;
   readonly #numeric: NumericPositions;
+  /** The account has run before, so an older copy of its data may exist, and may be put back. */
+  readonly #isReopened: boolean;
 
   constructor(options: EtagFormsOptions) {
     this.#options = options;
     this.#numeric = new NumericPositions(options);
+    this.#isReopened = Object.keys(options.directory.state.databases).length > 0;
   }
 
   /** `steps`: in the order in which the next page is to read them. */
   format(handle: ContainerHandle, request: ChangeRequest, steps: readonly Reached[], end: PageEnd): string {
     const { runtime, seal } = this.#options;
     const form = request.etagForm;
-    // Only a sealed token shows a rollback (other-history.ts), so a reader that takes any form gets that.
-    const isOpaque = form === 'opaque' || request.withDetails === true;
+    // Only a sealed token shows a rollback (other-history.ts).
+    const isOpaque = form === 'opaque' || request.withDetails || (this.#isReopened && form !== 'number');
     const mayBeShort = request.roomBytes === undefined && form !== 'bounding' && !isOpaque;
     const short = mayBeShort ? this.#short(handle, request, steps, end) : undefined;
     if (short !== undefined) return short;
